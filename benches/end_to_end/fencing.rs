@@ -6,11 +6,11 @@ use std::time::{Duration, Instant};
 
 use eunoe_client::erasure_types::{ErasureReason, ErasureState, RequestErasureRequest, Target};
 use eunoe_client::types::ParticipantKind;
-use eunoe_client::{Client, ClientError, StreamOptions, input};
+use eunoe_client::{Client, ClientError, input};
 use serde_json::{Value, json};
 
 use eunoe_benches::background::Background;
-use eunoe_benches::cases::PURPOSE;
+use eunoe_benches::cases::{self, PURPOSE};
 use eunoe_benches::measure::{ms, percentile};
 
 /// Until the load is steady.
@@ -93,26 +93,17 @@ pub(crate) async fn fence(client: &Client, subject: &str) -> Result<Vec<Duration
 
 /// A person with a conversation and so many messages.
 async fn prepare(client: &Client, subject: &str, messages: u64) -> Result<(), ClientError> {
-    let mut stream = client.stream_append(StreamOptions::default());
     let person = input::participant(ParticipantKind::Visitor, subject);
     let request = input::support(subject, person.clone(), PURPOSE);
     let id = client.create_conversation(request).await?.conversation.id;
-    let mut last = None;
-    for _ in 0..messages {
-        let message = input::text_message(
-            id.clone(),
-            person.clone(),
-            PURPOSE,
-            "a message of some fifty bytes, as people write",
-        );
-        last = Some(stream.send(message).await?);
-    }
-    // The last ack stands for all before it: a refused one refuses what follows.
-    if let Some(last) = last {
-        last.await?;
-    }
-    stream.finish().await;
-    Ok(())
+    cases::write(
+        client,
+        &id,
+        person,
+        "a message of some fifty bytes, as people write",
+        messages,
+    )
+    .await
 }
 
 #[expect(clippy::print_stdout, reason = "the table is what the program is for")]

@@ -1,8 +1,7 @@
 //! What the same calls cost when a hundred times as much is stored. People have ten messages of some fifty bytes on average, or as many
 //! as `EUNOE_BENCH_EACH` says: most have a few, and one in twenty has pages of them.
 //!
-//! The memory of a node has RocksDB's block cache in it, of which nothing tells how full it is. It has a limit, so that what a person
-//! takes is seen in the difference of two rows, once the state of the first is larger than the cache.
+//! Memory is that of a node without what its metrics say is in RocksDB's block cache. It is looked at right after the loads, and after erasures.
 
 use std::collections::VecDeque;
 use std::error::Error;
@@ -92,7 +91,9 @@ const COSTS: [Cost; 9] = [
     ("bytes of state a message and node", "state_bytes", |row| {
         row.state_bytes
     }),
-    ("MB of memory a node", "memory_mb", |row| row.memory_mb),
+    ("MB a node beside the block cache", "memory_mb", |row| {
+        row.memory_mb
+    }),
     ("the same after erasures", "memory_mb_after_erasures", |row| {
         row.memory_mb_later
     }),
@@ -254,16 +255,16 @@ async fn look(
     };
     let append = median(Case::Unary(1), ids).await?;
     let page = median(Case::Page(64), &read).await?;
+    let memory_mb = memory_mb(cluster).await?;
     let fence = percentile(&fencing::fence(&client, &name(0)).await?, 50);
     tokio::time::sleep(PATIENCE).await;
     let mut state_bytes = 0;
     for node in 1..=NODES {
         state_bytes += processes::disk_bytes(&cluster.dir().join(format!("node-{node}/state")))?;
     }
-    let memory_mb = memory_mb(cluster)?;
     let making = making(cluster, &client, size).await?;
     let destroy = percentile(&destruction::erase(&client, erased).await?, 50);
-    let memory_mb_later = self::memory_mb(cluster)?;
+    let memory_mb_later = self::memory_mb(cluster).await?;
     drop(client);
     let begun = Instant::now();
     cluster.kill_and_start()?;
@@ -286,11 +287,12 @@ async fn look(
     })
 }
 
-/// Of one node, on average.
-fn memory_mb(cluster: &Cluster) -> Result<f64, Box<dyn Error>> {
+/// Of one node, on average, beside the block cache.
+async fn memory_mb(cluster: &Cluster) -> Result<f64, Box<dyn Error>> {
     let all = cluster.pids().iter().map(|pid| processes::memory_bytes(*pid));
     let bytes = all.sum::<Result<u64, _>>()?;
-    Ok(bytes as f64 / NODES as f64 / 1e6)
+    let [cached] = cluster.metrics(["eunoe_block_cache_bytes"]).await?;
+    Ok(bytes.saturating_sub(cached) as f64 / NODES as f64 / 1e6)
 }
 
 impl Row {

@@ -2,13 +2,15 @@
 //! cores. Prints what a call costs, so that two runs of one machine can be compared; absolute times of different
 //! machines cannot.
 //!
-//! Arguments name parts: `calls`, `fences`, `uploads`, `destruction`, `expiry`, `growth`; without any all but the last two are run.
+//! Arguments name parts: `calls`, `fences`, `uploads`, `destruction`, `disk`, `expiry`, `growth`; without any all but the last two are run.
 //! `EUNOE_BENCH_SECONDS` (default 5) is the length of a case of the first, `EUNOE_BENCH_PEOPLE` and `EUNOE_BENCH_ERASURES` are the
 //! size of `destruction`, `EUNOE_BENCH_LOAD` the appends a second beside it and others, `EUNOE_BENCH_MESSAGES` is that of `expiry` and `growth`,
 //! `EUNOE_BENCH_BIN` the directory of `eunoe` and `eunoed`
 //! (default: the release builds beside this one). `EUNOE_BENCH_JSON` names a file for all figures.
+//! `EUNOE_BENCH_CASES` keeps the cases of `calls` whose names contain one of its parts: `8 streams|page`.
 
 mod destruction;
+mod disk;
 mod expiry;
 mod fencing;
 mod growth;
@@ -17,7 +19,7 @@ mod uploads;
 use std::error::Error;
 use std::time::Duration;
 
-use eunoe_benches::cases::{Case, conversations};
+use eunoe_benches::cases::{self, Case, conversations};
 use eunoe_benches::clocks::Clocks;
 use eunoe_benches::cluster::Cluster;
 use eunoe_benches::measure::{Figures, Table};
@@ -70,6 +72,9 @@ async fn main() -> Result<(), Box<dyn Error>> {
         record.add("expiry", figures)?;
     }
     drop(client);
+    if is_asked("disk") {
+        record.add("disk", disk::run(&mut cluster).await?)?;
+    }
     if is_named("growth") {
         growth::run(&mut cluster, &conversations, &mut record).await?;
     }
@@ -82,8 +87,18 @@ async fn calls(
     conversations: &[String],
     length: Duration,
 ) -> Result<Value, Box<dyn Error>> {
+    // Pages are full, whichever cases come before them.
+    cases::fill(
+        client,
+        conversations,
+        &cases::text(0),
+        cases::PAGE.unsigned_abs().into(),
+    )
+    .await?;
     let mut table = Table::default();
-    for case in Case::ALL {
+    let wanted = std::env::var("EUNOE_BENCH_CASES").unwrap_or_default();
+    let is_wanted = |case: &Case| wanted.split('|').any(|part| case.name().contains(part));
+    for case in Case::ALL.into_iter().filter(is_wanted) {
         let before = cluster.counters().await?;
         let load = case.run(client, conversations, length).await?;
         let spent = cluster.counters().await? - before;

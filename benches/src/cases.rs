@@ -5,8 +5,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use eunoe_client::types::{MessageInput, Order, ParticipantKind};
+use eunoe_client::types::{MessageInput, Order, Participant, ParticipantKind};
 use eunoe_client::{Client, ClientError, MessageQuery, MessageStart, StreamOptions, input};
+use futures::future::try_join_all;
 use tokio::task::JoinSet;
 
 use crate::measure::Load;
@@ -17,7 +18,8 @@ pub const PURPOSE: &str = "support";
 pub const VALUE_BYTES: usize = 512;
 /// Conversations that a load is spread over.
 pub const CONVERSATIONS: usize = 64;
-const PAGE: i32 = 50;
+/// Messages of a page.
+pub const PAGE: i32 = 50;
 const BATCH: usize = 256;
 
 /// One load.
@@ -123,12 +125,48 @@ pub fn text(number: u64) -> String {
     letters.collect()
 }
 
+/// The person of a load's conversation.
+fn visitor(number: usize) -> Participant {
+    input::participant(ParticipantKind::Visitor, format!("visitor/{number}"))
+}
+
+/// Stores a text so many times in a conversation.
+pub async fn write(
+    client: &Client,
+    id: &str,
+    author: Participant,
+    text: &str,
+    times: u64,
+) -> Result<(), ClientError> {
+    let mut stream = client.stream_append(StreamOptions::default());
+    let mut last = None;
+    for _ in 0..times {
+        last = Some(
+            stream
+                .send(input::text_message(id, author.clone(), PURPOSE, text))
+                .await?,
+        );
+    }
+    // The last ack stands for all before it: a refused one refuses what follows.
+    if let Some(last) = last {
+        last.await?;
+    }
+    stream.finish().await;
+    Ok(())
+}
+
+/// Stores a text so many times in each conversation of a load.
+pub async fn fill(client: &Client, ids: &[String], text: &str, times: u64) -> Result<(), ClientError> {
+    let all = ids.iter().enumerate();
+    try_join_all(all.map(|(number, id)| write(client, id, visitor(number), text, times))).await?;
+    Ok(())
+}
+
 /// The conversations of a load.
 pub async fn conversations(client: &Client) -> Result<Vec<String>, Box<dyn Error>> {
     let mut ids = Vec::with_capacity(CONVERSATIONS);
     for number in 0..CONVERSATIONS {
-        let visitor = input::participant(ParticipantKind::Visitor, format!("visitor/{number}"));
-        let request = input::support(format!("bench-{number}"), visitor, PURPOSE);
+        let request = input::support(format!("bench-{number}"), visitor(number), PURPOSE);
         ids.push(client.create_conversation(request).await?.conversation.id);
     }
     Ok(ids)
@@ -146,8 +184,7 @@ impl Worker {
     fn message(&self, place: usize) -> MessageInput {
         let number = self.next.fetch_add(1, Ordering::Relaxed);
         let place = place % self.ids.len();
-        let author = input::participant(ParticipantKind::Visitor, format!("visitor/{place}"));
-        input::text_message(self.ids[place].clone(), author, PURPOSE, text(number))
+        input::text_message(self.ids[place].clone(), visitor(place), PURPOSE, text(number))
     }
 
     fn place(&self) -> usize {

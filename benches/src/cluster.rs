@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::{Duration, Instant};
 
-use eunoe_client::{Client, Context, Pem};
+use eunoe_client::{Context, Pem};
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
@@ -36,6 +36,8 @@ pub struct Counters {
     pub syncs: u64,
     /// Bytes of the logs.
     pub written: u64,
+    /// System calls that write, to connections and files.
+    pub write_calls: u64,
 }
 
 impl Sub for Counters {
@@ -46,6 +48,7 @@ impl Sub for Counters {
             cpu: self.cpu - earlier.cpu,
             syncs: self.syncs.saturating_sub(earlier.syncs),
             written: self.written.saturating_sub(earlier.written),
+            write_calls: self.write_calls.saturating_sub(earlier.write_calls),
         }
     }
 }
@@ -87,6 +90,7 @@ impl Spent {
             cpu: all.cpu.saturating_sub(idle.cpu.mul_f64(share)),
             syncs: all.syncs.saturating_sub(of(idle.syncs)),
             written: all.written.saturating_sub(of(idle.written)),
+            write_calls: all.write_calls.saturating_sub(of(idle.write_calls)),
         }
     }
 }
@@ -114,14 +118,12 @@ impl Cluster {
     }
 
     fn run(&mut self) -> Result<(), Box<dyn Error>> {
-        let started = Command::new(&self.eunoe)
-            .args(["dev", "--nodes", &NODES.to_string(), "--detach", "--dir"])
-            .arg(&self.dir)
-            .args(&self.arguments)
-            .output()?;
-        if !started.status.success() {
-            return Err(format!("eunoe dev failed: {}", String::from_utf8_lossy(&started.stderr)).into());
-        }
+        succeed(
+            Command::new(&self.eunoe)
+                .args(["dev", "--nodes", &NODES.to_string(), "--detach", "--dir"])
+                .arg(&self.dir)
+                .args(&self.arguments),
+        )?;
         let ready: serde_json::Value = serde_json::from_slice(&std::fs::read(self.dir.join("ready.json"))?)?;
         let list = |key: &str| ready[key].as_array().cloned().unwrap_or_default();
         let pids = list("pids").into_iter().filter_map(|pid| pid.as_u64());
@@ -146,6 +148,25 @@ impl Cluster {
         self.run()
     }
 
+    /// Stops all nodes in order, looks at what they left, and starts them again.
+    pub fn while_stopped<T>(
+        &mut self,
+        look: impl FnOnce(&Self) -> Result<T, Box<dyn Error>>,
+    ) -> Result<T, Box<dyn Error>> {
+        self.stop()?;
+        let seen = look(self)?;
+        self.run()?;
+        Ok(seen)
+    }
+
+    fn stop(&self) -> Result<(), Box<dyn Error>> {
+        succeed(
+            Command::new(&self.eunoe)
+                .args(["dev", "stop", "--dir"])
+                .arg(&self.dir),
+        )
+    }
+
     /// The nodes' processes.
     pub fn pids(&self) -> &[u32] {
         &self.pids
@@ -158,10 +179,6 @@ impl Cluster {
 
     /// How to talk to it.
     pub fn context(&self) -> Result<Context, Box<dyn Error>> {
-        self.context_of(self.endpoints.clone())
-    }
-
-    fn context_of(&self, endpoints: Vec<String>) -> Result<Context, Box<dyn Error>> {
         let text = std::fs::read_to_string(self.dir.join("context.toml"))?;
         let context: toml::Table = toml::from_str(&text)?;
         let path = |value: Option<&toml::Value>| {
@@ -177,7 +194,7 @@ impl Cluster {
                 .and_then(|r| r.get(key))
         };
         Ok(Context::new(
-            endpoints,
+            self.endpoints.clone(),
             path(context.get("ca"))?,
             path(role("cert"))?,
             path(role("key"))?,
@@ -206,20 +223,34 @@ impl Cluster {
             .iter()
             .map(|pid| processes::cpu(*pid))
             .sum::<Result<Duration, _>>()?;
-        let mut syncs = 0;
-        for endpoint in &self.endpoints {
-            let client = Client::connect(self.context_of(vec![endpoint.clone()])?).await?;
-            syncs += client.cluster().status().await?.log_syncs;
-        }
-        let mut written = 0;
-        for node in 1..=NODES {
-            written += self.log_bytes(node).await?;
-        }
-        Ok(Counters { cpu, syncs, written })
+        let [syncs, written] = self
+            .metrics(["eunoe_log_syncs_total", "eunoe_log_written_bytes_total"])
+            .await?;
+        let write_calls = self.pids.iter().map(|pid| processes::io_count(*pid, "syscw"));
+        Ok(Counters {
+            cpu,
+            syncs,
+            written,
+            write_calls: write_calls.sum::<Result<_, _>>()?,
+        })
     }
 
-    /// Bytes that a node wrote to its log, as its metrics say.
-    async fn log_bytes(&self, node: usize) -> Result<u64, Box<dyn Error>> {
+    /// Metrics without labels, each added up over the nodes.
+    pub async fn metrics<const N: usize>(&self, names: [&str; N]) -> Result<[u64; N], Box<dyn Error>> {
+        let mut sums = [0; N];
+        for node in 1..=NODES {
+            let all = self.scrape(node).await?;
+            for (sum, name) in sums.iter_mut().zip(names) {
+                let value = all
+                    .lines()
+                    .find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
+                *sum += value.ok_or_else(|| format!("no metric {name}"))?.parse::<u64>()?;
+            }
+        }
+        Ok(sums)
+    }
+
+    async fn scrape(&self, node: usize) -> Result<String, Box<dyn Error>> {
         let config = std::fs::read_to_string(self.dir.join(format!("conf/node-{node}.toml")))?;
         let config: toml::Table = toml::from_str(&config)?;
         let admin = config["listen"]["admin"].as_str().ok_or("no admin address")?;
@@ -228,23 +259,24 @@ impl Cluster {
         stream.write_all(request.as_bytes()).await?;
         let mut answer = String::new();
         stream.read_to_string(&mut answer).await?;
-        let value = answer
-            .lines()
-            .find_map(|line| line.strip_prefix("eunoe_log_written_bytes_total "));
-        Ok(value.ok_or("no such metric")?.parse()?)
+        Ok(answer)
     }
 }
 
 impl Drop for Cluster {
     fn drop(&mut self) {
-        let stopped = Command::new(&self.eunoe)
-            .args(["dev", "stop", "--dir"])
-            .arg(&self.dir)
-            .output();
-        if let Err(error) = stopped {
+        if let Err(error) = self.stop() {
             eprintln!("the cluster was not stopped: {error}");
         }
     }
+}
+
+fn succeed(dev: &mut Command) -> Result<(), Box<dyn Error>> {
+    let ended = dev.output()?;
+    if !ended.status.success() {
+        return Err(format!("eunoe dev failed: {}", String::from_utf8_lossy(&ended.stderr)).into());
+    }
+    Ok(())
 }
 
 fn binaries() -> Result<PathBuf, Box<dyn Error>> {
@@ -271,6 +303,7 @@ mod tests {
                 cpu: Duration::from_millis(cpu_ms),
                 syncs,
                 written,
+                write_calls: 0,
             },
             within: Duration::from_secs(seconds),
         };

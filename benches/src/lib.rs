@@ -13,6 +13,10 @@ use std::time::{Duration, Instant};
 
 use rustix::time::{ClockId, clock_gettime};
 
+/// The load shares its cores with the servers, of whichever system: what it spends on allocating they do not have.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 /// A point from which cost is counted. It counts all threads of the process.
 pub struct Meter {
     since: Instant,
@@ -61,10 +65,7 @@ fn cpu() -> Duration {
 
 /// The kernel's count of bytes for the device is no use here: a page of a large folio counts as all of it.
 fn written_bytes() -> std::io::Result<u64> {
-    let text = std::fs::read_to_string("/proc/self/io")?;
-    let line = text.lines().find_map(|line| line.strip_prefix("wchar:"));
-    let number = line.and_then(|number| number.trim().parse().ok());
-    number.ok_or_else(|| std::io::Error::other("/proc/self/io has no count of written bytes"))
+    processes::io_count(std::process::id(), "wchar")
 }
 
 /// A number that the environment may set.

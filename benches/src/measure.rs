@@ -25,6 +25,7 @@ pub struct Figures {
     cpu_us: f64,
     syncs_per_second: f64,
     per_sync: f64,
+    write_calls: f64,
 }
 
 impl Figures {
@@ -41,6 +42,7 @@ impl Figures {
             cpu_us: spent.cpu.as_micros() as f64 / done,
             syncs_per_second: spent.syncs as f64 / seconds / NODES as f64,
             per_sync: done * NODES as f64 / spent.syncs.max(1) as f64,
+            write_calls: spent.write_calls as f64 / done,
         }
     }
 }
@@ -74,12 +76,12 @@ impl Table {
     pub fn print(&self) {
         let base = self.rows.first().map_or(1.0, |row| row.per_second);
         println!(
-            "| case | per second | × first | p50 ms | p99 ms | server CPU µs, 3 nodes | syncs/s and node | per sync |"
+            "| case | per second | × first | p50 ms | p99 ms | server CPU µs, 3 nodes | syncs/s and node | per sync | system calls that write, 3 nodes |"
         );
-        println!("|---|---|---|---|---|---|---|---|");
+        println!("|---|---|---|---|---|---|---|---|---|");
         for row in &self.rows {
             println!(
-                "| {} | {:.0} | {:.1} | {:.2} | {:.2} | {:.0} | {:.0} | {:.1} |",
+                "| {} | {:.0} | {:.1} | {:.2} | {:.2} | {:.0} | {:.0} | {:.1} | {:.2} |",
                 row.name,
                 row.per_second,
                 row.per_second / base,
@@ -87,7 +89,8 @@ impl Table {
                 ms(row.p99),
                 row.cpu_us,
                 row.syncs_per_second,
-                row.per_sync
+                row.per_sync,
+                row.write_calls
             );
         }
     }
@@ -103,6 +106,7 @@ impl Table {
                 "server_cpu_us": row.cpu_us,
                 "syncs_per_second_and_node": row.syncs_per_second,
                 "messages_per_sync": row.per_sync,
+                "write_calls": row.write_calls,
             })
         });
         rows.collect()

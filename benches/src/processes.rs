@@ -34,6 +34,16 @@ pub fn memory_bytes(pid: u32) -> Result<u64, Box<dyn Error>> {
     Ok(kib * 1024 + children.sum::<u64>())
 }
 
+/// One of the kernel's counts of what a process has read and written, by its name in proc_pid_io(5).
+pub fn io_count(pid: u32, name: &str) -> std::io::Result<u64> {
+    let text = fs::read_to_string(format!("/proc/{pid}/io"))?;
+    let line = text
+        .lines()
+        .find_map(|line| line.strip_prefix(name)?.strip_prefix(':'));
+    let number = line.and_then(|number| number.trim().parse().ok());
+    number.ok_or_else(|| std::io::Error::other(format!("/proc/{pid}/io has no {name}")))
+}
+
 /// Whether a process has yet to end, with all its threads: the others may still hold its files when the first is gone. One that
 /// ended and was not waited for has.
 pub fn runs(pid: u32) -> bool {

@@ -1,0 +1,44 @@
+//! What a message takes on disk once the log is purged: the databases of the groups, after an orderly stop has left nothing in memory
+//! alone. People are not counted; `growth` has them.
+
+use std::error::Error;
+
+use eunoe_benches::cases::{self, VALUE_BYTES, conversations};
+use eunoe_benches::cluster::{Cluster, NODES};
+use eunoe_benches::processes::disk_bytes;
+use eunoe_client::Client;
+use serde_json::{Value, json};
+
+/// Messages of each conversation.
+const EACH: u64 = 3_000;
+
+/// Writes messages of each size of text.
+#[expect(clippy::print_stdout, reason = "the table is what the program is for")]
+pub(crate) async fn run(cluster: &mut Cluster) -> Result<Value, Box<dyn Error>> {
+    println!("\n| bytes of text | messages | bytes of state a message and node |\n|---|---|---|");
+    let mut rows = Vec::new();
+    let mut before = cluster.while_stopped(state_bytes)?;
+    for bytes in [50, VALUE_BYTES] {
+        let client = Client::connect(cluster.context()?).await?;
+        let ids = conversations(&client).await?;
+        cases::fill(&client, &ids, &cases::text(0)[..bytes], EACH).await?;
+        drop(client);
+        let (after, messages) = (cluster.while_stopped(state_bytes)?, EACH * ids.len() as u64);
+        let each = after.saturating_sub(before) as f64 / NODES as f64 / messages as f64;
+        println!("| {bytes} | {messages} | {each:.0} |");
+        rows.push(json!({ "text_bytes": bytes, "messages": messages, "state_bytes": each }));
+        before = after;
+    }
+    Ok(rows.into())
+}
+
+/// Of all nodes, without what only snapshots still have.
+fn state_bytes(cluster: &Cluster) -> Result<u64, Box<dyn Error>> {
+    let mut bytes = 0;
+    for node in 1..=NODES {
+        for group in std::fs::read_dir(cluster.dir().join(format!("node-{node}/state")))? {
+            bytes += disk_bytes(&group?.path().join("state"))?;
+        }
+    }
+    Ok(bytes)
+}
