@@ -5,6 +5,6 @@ pub(crate) fn ensure(id: &mut String) {
     if id.is_empty() {
         let mut random = [0u8; 16];
         getrandom::fill(&mut random).expect("the system has a source of randomness");
-        *id = random.iter().map(|byte| format!("{byte:02x}")).collect();
+        *id = format!("{:032x}", u128::from_be_bytes(random));
     }
 }

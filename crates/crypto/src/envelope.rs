@@ -5,7 +5,7 @@
 //! equal. The commitment makes the key unique: no ciphertext opens under two keys.
 
 use aws_lc_rs::aead::{Aad as CipherAad, CHACHA20_POLY1305, LessSafeKey, Nonce, UnboundKey};
-use subtle::ConstantTimeEq;
+use aws_lc_rs::constant_time::verify_slices_are_equal;
 use zeroize::{Zeroize, Zeroizing};
 
 use crate::aad::Aad;
@@ -80,9 +80,7 @@ pub fn open<P: Context>(key: &ContentKey, place: &P, envelope: &[u8]) -> Result<
     let aad = place.aad(key, SUITE);
     let aad_hash = *blake3::hash(aad.as_slice()).as_bytes();
     let message_key = MessageKey::derive(key, P::LABEL, parts.nonce, &aad_hash);
-    if !bool::from(message_key.commitment.ct_eq(parts.commitment)) {
-        return Err(OpenError::WrongKey);
-    }
+    verify_slices_are_equal(&message_key.commitment, parts.commitment).map_err(|_| OpenError::WrongKey)?;
     decrypt(&message_key, &aad, &parts)
 }
 

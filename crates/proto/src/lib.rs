@@ -1,6 +1,8 @@
-//! Generated gRPC code, and nothing else. No message implements a `Debug` that shows its fields: a request
+//! Generated gRPC code and its codec. No message implements a `Debug` that shows its fields: a request
 //! that is logged by accident shows its type and no content.
 #![allow(clippy::all, missing_docs, unreachable_pub)]
+
+mod codec;
 
 /// The descriptors of all public and internal services, for reflection.
 pub const DESCRIPTORS: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/descriptors.bin"));

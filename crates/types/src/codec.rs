@@ -154,6 +154,22 @@ impl<'a> Decoder<'a> {
         }
     }
 
+    /// A counted list of at most `max` items.
+    pub fn list<T>(
+        &mut self,
+        max: usize,
+        mut item: impl FnMut(&mut Self) -> Result<T, DecodeError>,
+    ) -> Result<Vec<T>, DecodeError> {
+        let count = self.count(max)?;
+        // Hardly more room than the input itself takes: what it says of its count may be wrong.
+        let room = self.rest.len().div_ceil(size_of::<T>().max(1));
+        let mut items = Vec::with_capacity(count.min(room));
+        for _ in 0..count {
+            items.push(item(self)?);
+        }
+        Ok(items)
+    }
+
     /// Exactly `count` bytes.
     pub fn fixed(&mut self, count: usize) -> Result<&'a [u8], DecodeError> {
         let (head, tail) = self.rest.split_at_checked(count).ok_or(DecodeError::Truncated)?;

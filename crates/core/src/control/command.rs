@@ -261,12 +261,12 @@ impl<'a> Command<'a> {
         let command = match d.u8()? {
             1 => Self::StagePages {
                 attempt: d.varint()?,
-                pages: list(&mut d, PAGES_MAX, Page::decode)?,
+                pages: d.list(PAGES_MAX, Page::decode)?,
             },
             2 => Self::Genesis(Genesis::decode(&mut d)?),
             3 => Self::CreateKeys {
                 time: TimeMs(d.varint()?),
-                keys: list(&mut d, limits::COMMAND_OPERATIONS_MAX, NewKey::decode)?,
+                keys: d.list(limits::COMMAND_OPERATIONS_MAX, NewKey::decode)?,
             },
             4 => Self::AdmitNode {
                 time: TimeMs(d.varint()?),
@@ -302,9 +302,7 @@ impl<'a> Command<'a> {
             32 => Self::CleanFiles(CleanFiles::decode(&mut d)?),
             40 => Self::RecordBackup(RecordBackup::decode(&mut d)?),
             41 => Self::BeginIncarnation(BeginIncarnation::decode(&mut d)?),
-            42 => Self::PurgeAgain(list(&mut d, limits::EPOCH_ERASURES_MAX, |d| {
-                Ok(ErasureId(d.array()?))
-            })?),
+            42 => Self::PurgeAgain(d.list(limits::EPOCH_ERASURES_MAX, |d| Ok(ErasureId(d.array()?)))?),
             43 => Self::AdmitRecovery {
                 time: TimeMs(d.varint()?),
                 node: NodeRow::decode_from(&mut d)?,
@@ -328,15 +326,6 @@ impl<'a> Command<'a> {
     }
 }
 
-/// A counted list of at most `max`.
-pub(super) fn list<'a, T>(
-    d: &mut Decoder<'a>,
-    max: usize,
-    mut item: impl FnMut(&mut Decoder<'a>) -> Result<T, DecodeError>,
-) -> Result<Vec<T>, DecodeError> {
-    (0..d.count(max)?).map(|_| item(d)).collect()
-}
-
 impl Genesis {
     fn encode(&self, e: &mut Encoder) {
         e.fixed(&self.realm.0)
@@ -358,14 +347,14 @@ impl Genesis {
             realm: Realm(d.array()?),
             attempt: d.varint()?,
             // Every name takes at least three bytes, so the input bounds the list.
-            pages: list(d, usize::MAX, PageName::decode)?,
+            pages: d.list(usize::MAX, PageName::decode)?,
             levels: d.u8()?,
             sharing: Sharing::decode(d)?,
             made: MadeRoot::decode(d)?,
             founder: Process::decode(d)?,
             data_groups: d.varint_u32()?,
             time: TimeMs(d.varint()?),
-            nodes: list(d, limits::VOTERS_MAX, NodeRow::decode_from)?,
+            nodes: d.list(limits::VOTERS_MAX, NodeRow::decode_from)?,
             policy: Policy::decode(d)?,
             log_key: d.array()?,
         })

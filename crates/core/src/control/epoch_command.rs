@@ -2,7 +2,6 @@
 
 use eunoe_types::{DecodeError, Decoder, Encoder, Kid, NodeId, TimeMs, limits};
 
-use super::command::list;
 use super::erasure_row::{decode_pending, encode_pending};
 use super::log_key::{NextLogKey, decode_next, encode_next};
 use super::root_row::{MadeRoot, Process, Sharing};
@@ -118,7 +117,7 @@ impl BeginEpoch {
     pub(super) fn decode(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
         let (epoch, attempt) = (d.varint()?, d.varint_u32()?);
         let (keys, pages) = decode_pending(d)?;
-        let recipients = list(d, limits::HOLDERS_MAX, Process::decode)?;
+        let recipients = d.list(limits::HOLDERS_MAX, Process::decode)?;
         Ok(Self {
             epoch,
             attempt,
@@ -148,8 +147,8 @@ impl<'a> EpochChunk<'a> {
         Ok(Self {
             attempt: d.varint_u32()?,
             number: d.varint_u32()?,
-            pages: list(d, PAGES_MAX, Page::decode)?,
-            rows: list(d, ROWS_MAX, |d| {
+            pages: d.list(PAGES_MAX, Page::decode)?,
+            rows: d.list(ROWS_MAX, |d| {
                 Ok(EpochRowOf {
                     tree: d.u8()?,
                     page: d.varint_u32()?,

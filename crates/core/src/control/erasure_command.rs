@@ -2,8 +2,6 @@
 
 use eunoe_types::{DecodeError, Decoder, Encoder, ErasureId, Kid, RequesterMac, TimeMs, limits};
 
-use super::command::list;
-
 /// Set in the last byte of a requester that proved itself by a token.
 const BY_TOKEN: u8 = 1;
 
@@ -97,7 +95,7 @@ impl RequestErasure {
                 hold_s if hold_s <= limits::HOLD_S_MAX => hold_s,
                 _ => return Err(DecodeError::Range),
             },
-            namesakes: list(d, limits::INCARNATIONS_MAX as usize, |d| Ok(Kid(d.array()?)))?,
+            namesakes: d.list(limits::INCARNATIONS_MAX as usize, |d| Ok(Kid(d.array()?)))?,
             nonce: d.flag()?.then(|| d.array()).transpose()?,
             time: TimeMs(d.varint()?),
         })

@@ -3,7 +3,6 @@
 use eunoe_evidence::Grade;
 use eunoe_types::{DecodeError, Decoder, Encoder, ErasureId, Kid, RequesterMac, TimeMs, limits};
 
-use super::command::list;
 use crate::{FORMAT, known_format, table};
 
 /// Where an erasure is on its ladder.
@@ -351,10 +350,8 @@ pub(super) fn encode_pending(e: &mut Encoder, keys: &[Kid], pages: &[(u8, u32)])
 type Pending = (Vec<Kid>, Vec<(u8, u32)>);
 
 pub(super) fn decode_pending(d: &mut Decoder<'_>) -> Result<Pending, DecodeError> {
-    let keys = list(d, limits::EPOCH_ERASURES_MAX, |d| Ok(Kid(d.array()?)))?;
-    let pages = list(d, 2 * limits::EPOCH_ERASURES_MAX, |d| {
-        Ok((d.u8()?, d.varint_u32()?))
-    })?;
+    let keys = d.list(limits::EPOCH_ERASURES_MAX, |d| Ok(Kid(d.array()?)))?;
+    let pages = d.list(2 * limits::EPOCH_ERASURES_MAX, |d| Ok((d.u8()?, d.varint_u32()?)))?;
     Ok((keys, pages))
 }
 
@@ -377,7 +374,7 @@ impl ReturnedRow {
         known_format(&mut d)?;
         let row = Self {
             number: d.varint()?,
-            kids: list(&mut d, limits::EXPAND_KEYS_MAX + 1, |d| Ok(Kid(d.array()?)))?,
+            kids: d.list(limits::EXPAND_KEYS_MAX + 1, |d| Ok(Kid(d.array()?)))?,
         };
         d.finish()?;
         Ok(row)

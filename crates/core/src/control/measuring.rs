@@ -10,7 +10,6 @@ use eunoe_merkle::{Hash, leaf_hash, root_of};
 use eunoe_types::{DecodeError, Decoder, Encoder, Fault, NodeId, TimeMs, limits};
 
 use super::apply::Answer;
-use super::command::list;
 use super::event::{Event, record_word};
 use super::log_query::event;
 use super::nearness;
@@ -114,7 +113,7 @@ impl RoundTrips {
     pub(super) fn decode(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
         Ok(Self {
             node: NodeId(d.varint()?),
-            answers: list(d, limits::HOLDERS_MAX, Answered::decode)?,
+            answers: d.list(limits::HOLDERS_MAX, Answered::decode)?,
             time: TimeMs(d.varint()?),
             signature: d.array()?,
         })

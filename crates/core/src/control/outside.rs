@@ -5,7 +5,6 @@
 use eunoe_types::{DecodeError, Decoder, Encoder, Fault, NodeId, TimeMs};
 
 use super::apply::Answer;
-use super::command::list;
 use super::erasure_query::prefixed;
 use super::event::Event;
 use super::placement::judge_place;
@@ -163,7 +162,7 @@ impl Outside {
             }),
             3 => Self::Reads(CountReads {
                 node: NodeId(d.varint()?),
-                reads: list(d, COUNTRIES_MAX, |d| Ok((named(d.text()?)?, d.varint()?)))?,
+                reads: d.list(COUNTRIES_MAX, |d| Ok((named(d.text()?)?, d.varint()?)))?,
             }),
             unknown => return Err(DecodeError::UnknownTag(unknown)),
         })

@@ -2,7 +2,6 @@
 
 use eunoe_types::{DecodeError, Decoder, Encoder, ErasureId, limits};
 
-use super::command::list;
 use crate::FORMAT;
 
 /// The answer to one command.
@@ -231,9 +230,7 @@ impl Reply {
         crate::known_format(&mut d)?;
         let reply = match d.u8()? {
             1 => Self::Done,
-            2 => Self::Keys(list(&mut d, limits::COMMAND_OPERATIONS_MAX, |d| {
-                KeyOutcome::from_tag(d.u8()?)
-            })?),
+            2 => Self::Keys(d.list(limits::COMMAND_OPERATIONS_MAX, |d| KeyOutcome::from_tag(d.u8()?))?),
             3 => Self::Rejected(Rejection::from_tag(d.u8()?)?),
             4 => Self::Erasure {
                 id: ErasureId(d.array()?),

@@ -6,7 +6,6 @@ use eunoe_merkle::{Frontier, leaf_hash};
 use eunoe_types::{DecodeError, Decoder, Encoder, Fault, NodeId, TimeMs, limits};
 
 use super::apply::Answer;
-use super::command::list;
 use super::event::Event;
 use super::query::{genesis, is_admitted};
 use super::reply::{Rejection, Reply};
@@ -116,7 +115,7 @@ impl PlacesRow {
                 leaf: d.varint()?,
                 size: d.varint()?,
                 time: TimeMs(d.varint()?),
-                measured: list(&mut d, limits::HOLDERS_MAX, Decoder::varint)?,
+                measured: d.list(limits::HOLDERS_MAX, Decoder::varint)?,
             }),
         };
         d.finish()?;

@@ -2,7 +2,6 @@
 
 use eunoe_types::{BootId, DecodeError, Decoder, Encoder, NodeId, limits};
 
-use super::command::list;
 use crate::{FORMAT, known_format, table};
 
 /// In the place of an epoch: no share and no root of any.
@@ -178,7 +177,7 @@ fn encode_nodes(e: &mut Encoder, nodes: &[NodeId]) {
 }
 
 fn decode_nodes(d: &mut Decoder<'_>) -> Result<Vec<NodeId>, DecodeError> {
-    list(d, limits::ROOT_HOLDERS_MAX, |d| Ok(NodeId(d.varint()?)))
+    d.list(limits::ROOT_HOLDERS_MAX, |d| Ok(NodeId(d.varint()?)))
 }
 
 impl MadeRoot {
@@ -193,7 +192,7 @@ impl MadeRoot {
     pub(super) fn decode(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
         Ok(Self {
             root_commit: d.array()?,
-            sub_keys: list(d, SUB_KEYS_MAX, |d| d.array())?,
+            sub_keys: d.list(SUB_KEYS_MAX, |d| d.array())?,
             kept: decode_nodes(d)?,
         })
     }

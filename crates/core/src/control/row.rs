@@ -4,7 +4,6 @@ use eunoe_types::{
     BootId, Bucket, DecodeError, Decoder, Encoder, ErasureId, Incarnation, Kid, NodeId, Realm, TimeMs, limits,
 };
 
-use super::command::list;
 use super::tree_command::PageName;
 use crate::{FORMAT, known_format, table};
 
@@ -151,7 +150,7 @@ impl GenesisRow {
             created: TimeMs(d.varint()?),
             log_key: d.array()?,
             // Each takes a byte at least, so that the input bounds the list.
-            former: list(&mut d, usize::MAX, |d| {
+            former: d.list(usize::MAX, |d| {
                 Ok(FormerLife {
                     last: d.varint()?,
                     leaf: d.varint()?,

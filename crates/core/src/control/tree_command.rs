@@ -2,7 +2,6 @@
 
 use eunoe_types::{Bucket, DecodeError, Decoder, Encoder, Kid};
 
-use super::command::list;
 use super::row::{encode_bucket, optional_bucket, optional_kid};
 
 /// Rows that one key brings: its record and its index row.
@@ -124,7 +123,7 @@ impl<'a> NewKey<'a> {
             epoch: d.varint()?,
             returns: d.varint()?,
             bucket: optional_bucket(d)?,
-            rows: list(d, ROWS_OF_KEY_MAX, |d| {
+            rows: d.list(ROWS_OF_KEY_MAX, |d| {
                 Ok(NewRow {
                     tree: d.u8()?,
                     page: d.varint_u32()?,

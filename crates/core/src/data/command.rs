@@ -171,13 +171,7 @@ pub fn encode_command<'a>(operations: impl ExactSizeIterator<Item = &'a [u8]> + 
 pub fn decode_command(command: &[u8]) -> Result<Vec<Operation<'_>>, DecodeError> {
     let mut d = Decoder::new(command);
     crate::known_format(&mut d)?;
-    let count = d.count(limits::COMMAND_OPERATIONS_MAX)?;
-    // Never more room than the command itself takes: what it says of its count may be wrong.
-    let room = command.len() / size_of::<Operation<'_>>();
-    let mut operations = Vec::with_capacity(count.min(room));
-    for _ in 0..count {
-        operations.push(Operation::decode(&mut d)?);
-    }
+    let operations = d.list(limits::COMMAND_OPERATIONS_MAX, Operation::decode)?;
     d.finish()?;
     Ok(operations)
 }
@@ -221,9 +215,7 @@ impl Purge {
     fn decode(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
         Ok(Self {
             first: d.varint()?,
-            keys: (0..d.count(limits::PURGE_KEYS_MAX)?)
-                .map(|_| Ok(Kid(d.array()?)))
-                .collect::<Result<_, DecodeError>>()?,
+            keys: d.list(limits::PURGE_KEYS_MAX, |d| Ok(Kid(d.array()?)))?,
         })
     }
 }
@@ -254,13 +246,9 @@ impl<'a> CreateConversation<'a> {
             tenant: Kid(d.array()?),
             time: TimeMs(d.varint()?),
             retention: RetentionClass(d.u8()?),
-            purposes: (0..d.count(limits::PURPOSES_MAX)?)
-                .map(|_| d.text())
-                .collect::<Result<_, _>>()?,
+            purposes: d.list(limits::PURPOSES_MAX, |d| d.text())?,
             sealed: d.bytes()?,
-            participants: (0..d.count(limits::PARTICIPANTS_MAX)?)
-                .map(|_| NewParticipant::decode(d))
-                .collect::<Result<_, _>>()?,
+            participants: d.list(limits::PARTICIPANTS_MAX, NewParticipant::decode)?,
         })
     }
 }
@@ -312,9 +300,7 @@ impl<'a> Append<'a> {
                 unknown => return Err(DecodeError::UnknownTag(unknown)),
             },
             purpose: d.u8()?,
-            sections: (0..d.count(limits::PARTS_MAX)?)
-                .map(|_| Section::decode(d))
-                .collect::<Result<_, _>>()?,
+            sections: d.list(limits::PARTS_MAX, Section::decode)?,
             attachments: Taken::decode_all(d)?,
             after: match d.u8()? {
                 0 => None,

@@ -231,9 +231,7 @@ impl Reply {
                 time: TimeMs(d.varint()?),
                 participant: d.varint_u32()?,
                 revisions: d.varint()?,
-                key_sets: (0..d.count(limits::PARTS_MAX)?)
-                    .map(|_| d.varint_u32())
-                    .collect::<Result<_, _>>()?,
+                key_sets: d.list(limits::PARTS_MAX, |d| d.varint_u32())?,
             })),
             3 => Ok(Self::Closed {
                 time: TimeMs(d.varint()?),

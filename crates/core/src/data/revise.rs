@@ -64,9 +64,7 @@ impl<'a> Edit<'a> {
             id: MessageId(d.array()?),
             time: TimeMs(d.varint()?),
             number: d.varint_u32()?,
-            sections: (0..d.count(limits::PARTS_MAX)?)
-                .map(|_| Section::decode(d))
-                .collect::<Result<_, _>>()?,
+            sections: d.list(limits::PARTS_MAX, Section::decode)?,
             attachments: Taken::decode_all(d)?,
         })
     }

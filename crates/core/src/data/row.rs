@@ -198,9 +198,7 @@ impl ConversationRow {
             tenant: Kid(d.array()?),
             created: TimeMs(d.varint()?),
             retention: RetentionClass(d.u8()?),
-            purposes: (0..d.count(limits::PURPOSES_MAX)?)
-                .map(|_| d.text().map(str::to_owned))
-                .collect::<Result<_, _>>()?,
+            purposes: d.list(limits::PURPOSES_MAX, |d| d.text().map(str::to_owned))?,
             sealed: d.bytes()?.to_vec(),
         };
         d.finish()?;
@@ -390,17 +388,13 @@ impl MessageRow {
             time: TimeMs(d.varint()?),
             participant: d.varint_u32()?,
             purpose: d.u8()?,
-            sections: (0..d.count(limits::PARTS_MAX)?)
-                .map(|_| {
-                    Ok(StoredSection {
-                        key_set: d.varint_u32()?,
-                        envelope: d.bytes()?.to_vec(),
-                    })
+            sections: d.list(limits::PARTS_MAX, |d| {
+                Ok(StoredSection {
+                    key_set: d.varint_u32()?,
+                    envelope: d.bytes()?.to_vec(),
                 })
-                .collect::<Result<_, DecodeError>>()?,
-            attachments: (0..d.count(limits::PARTS_MAX)?)
-                .map(|_| Ok(AttachmentId(d.array()?)))
-                .collect::<Result<_, DecodeError>>()?,
+            })?,
+            attachments: d.list(limits::PARTS_MAX, |d| Ok(AttachmentId(d.array()?)))?,
             standing: Standing::decode(&mut d)?,
         };
         d.finish()?;

@@ -127,29 +127,25 @@ impl PartInput {
             },
             unknown => return Err(DecodeError::UnknownTag(unknown)),
         };
-        let about = (0..d.count(limits::ABOUT_MAX)?)
-            .map(|_| d.text().map(str::to_owned))
-            .collect::<Result<_, _>>()?;
+        let about = d.list(limits::ABOUT_MAX, |d| d.text().map(str::to_owned))?;
         Ok(Self { content, about })
     }
 }
 
 /// The content of a section: parts with their places in the message.
-pub(super) fn encode_section(parts: &[(u8, &PartInput)]) -> Zeroizing<Vec<u8>> {
+pub(super) fn encode_section(parts: &[(u8, &PartInput)]) -> SecretBytes {
     // A buffer that grows leaves what was said in memory that nobody wipes.
     let room: usize = parts.iter().map(|(_, part)| part.room()).sum();
     let mut e = Encoder::with_capacity(8 + room);
     e.u8(FORMAT).varint(parts.len() as u64);
     parts.iter().for_each(|(place, part)| part.encode(e.u8(*place)));
-    Zeroizing::new(e.finish())
+    SecretBytes::new(e.finish())
 }
 
 /// Reads the content of a section.
 pub(super) fn decode_section(content: &SecretBytes) -> Result<Vec<(u8, PartInput)>, DecodeError> {
     let mut d = opened(content)?;
-    let parts = (0..d.count(limits::PARTS_MAX)?)
-        .map(|_| Ok((d.u8()?, PartInput::decode(&mut d)?)))
-        .collect::<Result<_, DecodeError>>()?;
+    let parts = d.list(limits::PARTS_MAX, |d| Ok((d.u8()?, PartInput::decode(d)?)))?;
     d.finish()?;
     Ok(parts)
 }
@@ -265,14 +261,14 @@ mod tests {
         };
         let section = encode_section(&[(0, &text), (1, &data), (2, &quote), (3, &attachment)]);
         assert_eq!(
-            hex(&section),
+            hex(section.expose()),
             "0104\
              00010368c3a90103626f62\
              010203612f6202090800\
              02030707070707070707070707070707070700\
              03040606060606060606060606060606060602c3a903612f62ac0200"
         );
-        let parts = decode_section(&SecretBytes::new(section.to_vec())).expect("it was encoded");
+        let parts = decode_section(&section).expect("it was encoded");
         assert_eq!(parts.len(), 4);
         assert!(matches!(&parts[0].1.content, PartContent::Text(text) if text == "hé"));
         let naming = Naming {

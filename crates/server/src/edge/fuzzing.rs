@@ -31,7 +31,7 @@ pub(crate) const CONTENTS: &[Form] = &[
     ("section", |bytes| {
         let parts = decode_section(&SecretBytes::from(&bytes[..]))?;
         let parts: Vec<_> = parts.iter().map(|(place, part)| (*place, part)).collect();
-        Ok(encode_section(&parts).to_vec().into())
+        Ok(encode_section(&parts).expose().to_vec().into())
     }),
     ("naming", |bytes| {
         let naming = Naming::decode(&SecretBytes::from(&bytes[..]))?;

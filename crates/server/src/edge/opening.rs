@@ -100,7 +100,7 @@ impl Edge {
         };
         let openers = page.key_sets.iter().map(opener);
         let openers: BTreeMap<u32, Opener> = openers.collect::<ApiResult<_>>()?;
-        let open = |(seq, row): &(Seq, MessageRow)| {
+        let open = |(seq, row): &(Seq, MessageRow)| -> ApiResult<MessageView> {
             let author = authors.get(&row.participant).cloned();
             let author = author.ok_or_else(|| Fault::broken("a message's author is missing"))?;
             let parts = open_parts(realm, id, row, &openers)?;
@@ -113,7 +113,11 @@ impl Edge {
                 standing: row.standing,
             })
         };
-        page.messages.iter().map(open).collect()
+        let mut messages = Vec::with_capacity(page.messages.len());
+        for message in &page.messages {
+            messages.push(open(message)?);
+        }
+        Ok(messages)
     }
 
     /// A participant's reference.
@@ -158,7 +162,7 @@ fn open_parts(
     row: &MessageRow,
     openers: &BTreeMap<u32, Opener>,
 ) -> ApiResult<Vec<PartView>> {
-    let mut parts: Vec<Option<PartView>> = Vec::new();
+    let mut parts: Vec<Option<PartView>> = Vec::with_capacity(row.sections.len());
     let mut some_erased = false;
     for (number, section) in (0u8..).zip(&row.sections) {
         if section.envelope.is_empty() {

@@ -57,8 +57,7 @@ impl Edge {
 
     async fn find_repeated(&self, message: &MessageInput, id: &MessageId) -> ApiResult<Option<Ack>> {
         let conversation = message.conversation;
-        // Boxed, because few calls are repeated: else the future of each append would have room for this.
-        Box::pin(self.barriers(&conversation)).await?;
+        self.barriers(&conversation).await?;
         let found = self.inner.groups.of(&conversation).with_view(|view| {
             let Some(seq) = data::message_seq(view, &conversation, id)? else {
                 return Ok(None);

@@ -89,7 +89,8 @@ impl Edge {
 
     /// The newest refs of keys that all content of a conversation needs, and of its owners.
     pub(super) fn refs(&self, common: &[KeyRef], owners: &[Kid]) -> ApiResult<KeyRefs> {
-        let mut refs = common.to_vec();
+        let mut refs = Vec::with_capacity(common.len() + owners.len());
+        refs.extend_from_slice(common);
         for owner in owners {
             refs.push(self.newest(*owner)?);
         }
@@ -127,7 +128,8 @@ impl Edge {
         let refs = self.refs(common, &section.owners)?;
         let key = self.inner.keys.content_key(&refs)?.ok_or_else(ApiError::erased)?;
         let content = content::encode_section(&section.parts);
-        let envelope = with_nonces(|nonces| seal(&key, place, &content, nonces)).map_err(|_| not_sealed())?;
+        let envelope =
+            with_nonces(|nonces| seal(&key, place, content.expose(), nonces)).map_err(|_| not_sealed())?;
         Ok(SealedSection { refs, day, envelope })
     }
 

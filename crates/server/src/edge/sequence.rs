@@ -1,11 +1,12 @@
 //! Order within a call: messages of one conversation are stored in the order given, or the later ones are refused.
 
 use std::collections::HashMap;
+use std::sync::Arc;
 
 use eunoe_core::data::Rejection;
 use eunoe_types::{ConversationId, MessageId, TenantId};
 use futures::future::{BoxFuture, FutureExt};
-use tokio::sync::watch;
+use tokio::sync::SetOnce;
 
 use super::append::Sealed;
 use super::refusing::{predecessor_refused, refused};
@@ -18,7 +19,22 @@ const ATTEMPTS: usize = 16;
 const CHAINS: usize = 4_096;
 
 /// What became of the message in front: nothing yet, stored, or not.
-type Settled = watch::Receiver<Option<bool>>;
+type Settled = Arc<SetOnce<bool>>;
+
+/// Says what became of a message. One whose task ends without a word was not stored as far as anybody knows.
+struct Settle(Settled);
+
+impl Settle {
+    fn say(&self, is_stored: bool) {
+        let _first_word_counts = self.0.set(is_stored);
+    }
+}
+
+impl Drop for Settle {
+    fn drop(&mut self) {
+        self.say(false);
+    }
+}
 
 /// The last message of a conversation in this call.
 #[derive(Clone)]
@@ -29,15 +45,7 @@ struct Predecessor {
 
 impl Predecessor {
     fn state(&self) -> Option<bool> {
-        *self.settled.borrow()
-    }
-
-    /// Waits; a message whose task ended without a word was not stored as far as anybody knows.
-    async fn stored(&mut self) -> bool {
-        self.settled
-            .wait_for(Option::is_some)
-            .await
-            .is_ok_and(|state| *state == Some(true))
+        self.settled.get().copied()
     }
 }
 
@@ -83,7 +91,8 @@ impl Sequencer {
             Ok(HandedIn::Before(ack)) => (Some(ack.id), Some(true)),
             Err(_) => (None, Some(false)),
         };
-        let (settle, settled) = watch::channel(stored);
+        let settled = Arc::new(SetOnce::new_with(stored));
+        let settle = Settle(Arc::clone(&settled));
         self.remember(conversation, Predecessor { id, settled });
         let edge = self.edge.clone();
         async move {
@@ -94,7 +103,7 @@ impl Sequencer {
                 Ok(HandedIn::Before(ack)) => Ok(ack),
                 Err(error) => Err(error),
             };
-            settle.send_replace(Some(result.is_ok()));
+            settle.say(result.is_ok());
             result
         }
         .boxed()
@@ -102,7 +111,7 @@ impl Sequencer {
 
     /// Refuses a message that is not even well-formed, and what comes after it in its conversation.
     pub fn refuse(&mut self, conversation: ConversationId) {
-        let (_, settled) = watch::channel(Some(false));
+        let settled = Arc::new(SetOnce::new_with(Some(false)));
         self.remember(conversation, Predecessor { id: None, settled });
     }
 
@@ -152,21 +161,22 @@ impl Edge {
         message: &MessageInput,
         sealed: &Sealed,
         submitted: Submitted,
-        mut before: Option<Predecessor>,
+        before: Option<Predecessor>,
     ) -> ApiResult<Ack> {
         let mut submitted = submitted;
         for _ in 0..ATTEMPTS {
             match self.acknowledge(message, sealed, submitted).await? {
                 Ok(ack) => return Ok(ack),
                 Err(Rejection::OutOfOrder) => {
-                    let Some(before) = &mut before else {
+                    let Some(before) = &before else {
                         return Err(predecessor_refused());
                     };
-                    if !before.stored().await {
+                    if !*before.settled.wait().await {
                         return Err(predecessor_refused());
                     }
                     let after = before.id;
-                    submitted = self.submit(sealed, after).await?;
+                    // Boxed, because it is rare and every message would have room for it.
+                    submitted = Box::pin(self.submit(sealed, after)).await?;
                 }
                 Err(rejection) => return Err(refused(&rejection)),
             }

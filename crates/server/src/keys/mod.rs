@@ -85,7 +85,8 @@ impl Keys {
     /// Waits until this node knows every rule of the control group that was in effect at the call (erasure.md
     /// R2), and says how far that is. It stands before every open of a ciphertext.
     pub async fn barrier(&self) -> ApiResult<u64> {
-        Ok(self.while_held(self.fences.learn()).await??)
+        // Boxed: an append may need one at many steps and seldom does, and its future is moved with room for all that it may do.
+        Ok(Box::pin(self.while_held(self.fences.learn())).await??)
     }
 
     /// Waits until this node knows every fence that was answered before the call. Beside a load it knows them already.
@@ -96,7 +97,7 @@ impl Keys {
         tokio::select! {
             passed = self.barrier() => passed.map(drop),
             // One that is under way may end sooner.
-            () = self.fences.become_known() => Ok(()),
+            () = Box::pin(self.fences.become_known()) => Ok(()),
         }
     }
 
@@ -265,6 +266,11 @@ impl Keys {
 
     /// The key's kid, made if there is none yet.
     async fn ensure(&self, name: &Name<'_>) -> ApiResult<Kid> {
+        // Boxed, as in `barrier`.
+        Box::pin(self.find_or_create(name)).await
+    }
+
+    async fn find_or_create(&self, name: &Name<'_>) -> ApiResult<Kid> {
         let stripe = &self.stripes[name.stripe()];
         let _turn = match stripe.try_lock() {
             Ok(turn) => turn,

@@ -5,6 +5,7 @@
 
 use std::sync::OnceLock;
 
+use futures::future::Either;
 pub(crate) use opentelemetry::Context;
 use opentelemetry::trace::{
     FutureExt as _, SpanContext, SpanId, SpanKind, TraceContextExt as _, TraceFlags, TraceId, TraceState,
@@ -82,26 +83,30 @@ pub(crate) fn header_of_peer() -> Option<(&'static str, MetadataValue<Ascii>)> {
 }
 
 /// Runs `work` in a span below the present one.
-pub(crate) async fn within<T>(stage: Stage, attributes: &[Attribute], work: impl Future<Output = T>) -> T {
-    under(present(), stage, attributes, work).await
+pub(crate) fn within<T>(
+    stage: Stage,
+    attributes: &[Attribute],
+    work: impl Future<Output = T>,
+) -> impl Future<Output = T> {
+    under(present(), stage, attributes, work)
 }
 
-/// Runs `work` in a span below `parent`, or as it is if there is none.
-pub(crate) async fn under<T>(
+/// Runs `work` in a span below `parent`, or as it is if there is none. Not `async`: its future would have room for `work` twice.
+pub(crate) fn under<T>(
     parent: Option<Context>,
     stage: Stage,
     attributes: &[Attribute],
     work: impl Future<Output = T>,
-) -> T {
+) -> impl Future<Output = T> {
     let (Some(parent), Some(tracer)) = (parent, TRACER.get()) else {
-        return work.await;
+        return Either::Left(work);
     };
     let attributes = attributes.iter().cloned().map(Attribute::into_key_value);
     let span = tracer
         .span_builder(stage.name())
         .with_attributes(attributes.collect::<Vec<_>>())
         .start_with_context(tracer, &parent);
-    work.with_context(parent.with_span(span)).await
+    Either::Right(work.with_context(parent.with_span(span)))
 }
 
 /// Says more of the call that this code runs in.

@@ -4,7 +4,6 @@ use eunoe_types::{
     DecodeError, Decoder, Encoder, ErasureId, Kid, NodeId, RetentionClass, RetentionPeriods, TimeMs, limits,
 };
 
-use super::super::command::list;
 use super::row::class_name;
 
 /// The next version of a class's rule.
@@ -76,7 +75,7 @@ fn encode_clocks(clocks: &[(NodeId, TimeMs)], e: &mut Encoder) {
 }
 
 fn decode_clocks(d: &mut Decoder<'_>) -> Result<Vec<(NodeId, TimeMs)>, DecodeError> {
-    list(d, limits::HOLDERS_MAX, |d| {
+    d.list(limits::HOLDERS_MAX, |d| {
         Ok((NodeId(d.varint()?), TimeMs(d.varint()?)))
     })
 }
@@ -91,7 +90,7 @@ impl Expire {
     pub(in super::super) fn decode(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
         Ok(Self {
             clocks: decode_clocks(d)?,
-            keys: list(d, limits::EXPIRE_KEYS_MAX, Expired::decode)?,
+            keys: d.list(limits::EXPIRE_KEYS_MAX, Expired::decode)?,
         })
     }
 }
