@@ -14,8 +14,8 @@ pub struct RaftConfig {
     pub election_timeout_min: Duration,
     /// A follower waits at most so long for the leader before it stands for election.
     pub election_timeout_max: Duration,
-    /// An append stream without an answer for so long is given up and opened again. Not longer than `election_timeout_min`: an answer
-    /// that is younger shows that there is no other leader.
+    /// An append stream without an answer for so long is given up and opened again. Not longer than `election_timeout_min`: by then
+    /// others may have another leader.
     pub append_timeout: Duration,
     /// A snapshot is given up when nothing more of it was taken for so long, and no answer came.
     pub snapshot_timeout: Duration,

@@ -42,15 +42,21 @@ pub(crate) async fn alone(id: NodeId, group: GroupId) -> (RaftNode, GroupHandle,
 
 type Answer<T> = BoxFuture<'static, Result<T, TransportError>>;
 
-/// Nobody can be reached, but for one append stream: it takes a request and gives these answers.
+/// Nobody can be reached, but for what is set here.
 #[derive(Default)]
 pub(crate) struct Peers {
+    /// What a node answers to any call.
+    pub(crate) call: Option<Box<dyn Fn(NodeId) -> Answer<Bytes> + Send + Sync>>,
+    /// One append stream takes a request and gives these.
     pub(crate) answers: Mutex<Option<mpsc::UnboundedReceiver<Bytes>>>,
 }
 
 impl PeerTransport for Peers {
-    fn call(&self, _: Target, _: GroupId, _: CallKind, _: Bytes, _: Duration) -> Answer<Bytes> {
-        ready(Err(TransportError::Unreachable)).boxed()
+    fn call(&self, to: Target, _: GroupId, _: CallKind, _: Bytes, _: Duration) -> Answer<Bytes> {
+        match &self.call {
+            Some(call) => call(to.id),
+            None => ready(Err(TransportError::Unreachable)).boxed(),
+        }
     }
 
     fn open_append_stream(

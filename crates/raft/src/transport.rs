@@ -36,7 +36,7 @@ pub enum CallKind {
     Heartbeat,
     /// The leader names its successor.
     TransferLeader,
-    /// A follower asks for the position that a read must wait for.
+    /// A follower asks for the position that a read must wait for, and says whom it follows.
     ReadPosition,
 }
 

@@ -87,6 +87,16 @@ pub(crate) struct Entry {
     pub(crate) encoded: Option<Bytes>,
 }
 
+impl Entry {
+    /// Bytes of its command.
+    pub(crate) fn command_bytes(&self) -> usize {
+        match &self.payload {
+            EntryPayload::Normal(command) => command.0.len(),
+            EntryPayload::Blank | EntryPayload::Membership(_) => 0,
+        }
+    }
+}
+
 impl RaftEntry for Entry {
     type CommittedLeaderId = LeaderId;
     type Payload = Payload;

@@ -17,7 +17,9 @@ mod tests;
 
 use eunoe_types::{DecodeError, Decoder, Encoder};
 
-pub(crate) use append::{decode_append, decode_append_result, encode_append, encode_append_result};
+pub(crate) use append::{
+    ENTRIES_MAX, decode_append, decode_append_result, encode_append, encode_append_result,
+};
 pub use applied::{applied_position, applied_voters, begun_anew};
 pub(crate) use applied::{decode_applied, encode_applied};
 pub(crate) use entry::{decode_entry, encode_entry};

@@ -7,27 +7,27 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Bytes;
 use eunoe_types::sabotage::{self, Sabotage};
-use eunoe_types::{GroupId, LogPosition};
-use openraft::ReadPolicy;
+use eunoe_types::{GroupId, LogPosition, NodeId};
 use openraft::async_runtime::watch::WatchReceiver;
-use openraft::errors::RaftError;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::Instant;
 
 use super::GroupHandle;
-use crate::codec::decode_log_id;
-use crate::types::{GroupRaft, LogId, position};
-use crate::{CallKind, Channel, PeerTransport, ReadError, Rest, Target};
+use super::canvass::Canvass;
+use super::claim::{Claim, vote_now};
+use crate::codec::{decode_log_id, encode_stored_vote};
+use crate::network::Network;
+use crate::types::{GroupRaft, LogId, Vote, position};
+use crate::{CallKind, Channel, PeerTransport, ReadError, Rest, Target, watch};
 
 /// Readers of one group that may wait at once.
 const READERS_MAX: usize = 16_384;
 /// The pause before a round that found no leader is tried again, unless the leader changes earlier.
 const RETRY_PAUSE: Duration = Duration::from_millis(25);
 
-/// After a round that readers shared, so that more of them share the next one: it takes heartbeats to all members, and a follower's
-/// also a call to the leader, however many it serves.
+/// After a round that readers shared, so that more of them share the next one: it takes a call to another node,
+/// however many it serves.
 const REST: Rest = Rest {
     divisor: 2,
     longest: Duration::from_millis(2),
@@ -45,7 +45,7 @@ pub(crate) enum RoundError {
 }
 
 struct Waiter {
-    /// Set by a follower's request: another node must not be asked in its name.
+    /// Another node must not be asked: a follower asks, or somebody who acts as the leader.
     here_only: bool,
     answer: oneshot::Sender<Result<LogId, RoundError>>,
 }
@@ -53,6 +53,7 @@ struct Waiter {
 /// The way into the rounds of a group.
 pub(crate) struct Barrier {
     tx: mpsc::Sender<Waiter>,
+    handed_over: watch::Sender<Option<Vote>>,
 }
 
 /// Runs the rounds of a group.
@@ -62,31 +63,41 @@ pub(crate) struct Rounds {
     raft: GroupRaft,
     transport: Arc<dyn PeerTransport>,
     timeout: Duration,
+    canvass: Canvass,
+    handed_over: watch::Receiver<Option<Vote>>,
 }
 
 impl Barrier {
     /// A barrier and the task that serves it. A round that takes longer than `timeout` has failed.
-    pub(crate) fn new(
-        group: GroupId,
-        raft: GroupRaft,
-        transport: Arc<dyn PeerTransport>,
-        timeout: Duration,
-    ) -> (Self, Rounds) {
+    pub(crate) fn new(raft: GroupRaft, network: &Network, timeout: Duration) -> (Self, Rounds) {
         let (tx, rx) = mpsc::channel(READERS_MAX);
-        (
-            Self { tx },
-            Rounds {
-                rx,
+        let (group, transport) = (network.group, Arc::clone(&network.transport));
+        let handed_over = watch::Sender::default();
+        let rounds = Rounds {
+            rx,
+            group,
+            raft,
+            canvass: Canvass::new(
                 group,
-                raft,
-                transport,
+                Arc::clone(&transport),
+                Arc::clone(&network.acknowledged),
                 timeout,
-            },
-        )
+            ),
+            transport,
+            timeout,
+            handed_over: handed_over.subscribe(),
+        };
+        (Self { tx, handed_over }, rounds)
+    }
+
+    /// Ends the rounds of this node as the leader with this vote. It takes no proposals any more, and each round would keep followers from
+    /// electing another one if the successor fails.
+    pub(super) fn hand_over(&self, vote: Vote) {
+        self.handed_over.send_replace(Some(vote));
     }
 
     /// The position of a round that begins after this call.
-    pub(crate) async fn position(&self, here_only: bool) -> Result<LogId, RoundError> {
+    async fn position(&self, here_only: bool) -> Result<LogId, RoundError> {
         let (answer, position) = oneshot::channel();
         self.tx
             .try_send(Waiter { here_only, answer })
@@ -102,15 +113,25 @@ impl Rounds {
     /// Serves rounds until the group's handles are gone.
     pub(crate) async fn run(mut self) {
         let mut waiters = Vec::new();
-        while let served @ 1.. = self.rx.recv_many(&mut waiters, READERS_MAX).await {
+        while let served @ 1.. = self.gather(&mut waiters).await {
             let begun = Instant::now();
             self.serve(&mut waiters).await;
-            REST.after(served, begun.elapsed(), || self.rx.len()).await;
+            let rx = &self.rx;
+            REST.after(served, begun.elapsed(), || rx.len()).await;
+        }
+    }
+
+    /// Waits for readers, and says how many there are; none when the handles are gone.
+    async fn gather(&mut self, waiters: &mut Vec<Waiter>) -> usize {
+        tokio::select! {
+            biased;
+            count = self.rx.recv_many(waiters, READERS_MAX) => count,
+            never = self.canvass.idle() => never,
         }
     }
 
     /// One round, for all of `waiters`.
-    async fn serve(&self, waiters: &mut Vec<Waiter>) {
+    async fn serve(&mut self, waiters: &mut Vec<Waiter>) {
         let metrics = self.raft.metrics().borrow_watched().clone();
         if metrics.state.is_leader() {
             let position = self.ask_here().await;
@@ -127,29 +148,41 @@ impl Rounds {
     }
 
     /// Confirms with a majority that this node leads now. Never by a lease: a restarted voter does not know of it.
-    async fn ask_here(&self) -> Result<LogId, RoundError> {
-        let round = self.raft.get_read_linearizer(ReadPolicy::ReadIndex);
-        match tokio::time::timeout(self.timeout, round).await {
-            Ok(Ok(linearizer)) => Ok(*linearizer.read_log_id().log_id()),
-            Ok(Err(RaftError::Fatal(_))) => Err(RoundError::Stopped),
-            Ok(Err(RaftError::APIError(_))) | Err(_) => Err(RoundError::NoLeader),
-        }
+    async fn ask_here(&mut self) -> Result<LogId, RoundError> {
+        let round = async {
+            let claim = Claim::of(&self.raft).await?;
+            if *self.handed_over.borrow() == Some(claim.vote) {
+                return Err(RoundError::NoLeader);
+            }
+            tokio::select! {
+                biased;
+                () = self.canvass.confirm(&claim) => Ok(claim.committed),
+                () = claim.lapsed(&self.raft) => Err(RoundError::NoLeader),
+            }
+        };
+        tokio::time::timeout(self.timeout, round)
+            .await
+            .unwrap_or(Err(RoundError::NoLeader))
     }
 
-    async fn ask(&self, leader: Option<(eunoe_types::NodeId, crate::Node)>) -> Result<LogId, RoundError> {
+    async fn ask(&mut self, leader: Option<(NodeId, crate::Node)>) -> Result<LogId, RoundError> {
         let (id, node) = leader.ok_or(RoundError::NoLeader)?;
         let to = Target {
             id,
             node,
             channel: Channel::Control,
         };
-        let call = self
-            .transport
-            .call(to, self.group, CallKind::ReadPosition, Bytes::new(), self.timeout);
-        match tokio::time::timeout(self.timeout, call).await {
-            Ok(Ok(bytes)) => decode_log_id(&bytes).map_err(|_| RoundError::NoLeader),
-            Ok(Err(_)) | Err(_) => Err(RoundError::NoLeader),
-        }
+        let call = async {
+            let vote = encode_stored_vote(&vote_now(&self.raft).await.ok_or(RoundError::Stopped)?);
+            let answer = self
+                .transport
+                .call(to, self.group, CallKind::ReadPosition, vote, self.timeout);
+            let answer = answer.await.map_err(|_| RoundError::NoLeader)?;
+            decode_log_id(&answer).map_err(|_| RoundError::NoLeader)
+        };
+        tokio::time::timeout(self.timeout, call)
+            .await
+            .unwrap_or(Err(RoundError::NoLeader))
     }
 }
 
@@ -161,16 +194,41 @@ fn answer(waiters: impl IntoIterator<Item = Waiter>, position: Result<LogId, Rou
 }
 
 impl GroupHandle {
+    /// The position for reads on `follower`, which had this vote after they began. That is what its answer to a heartbeat would say, so
+    /// that no round is needed where the two are a majority.
+    pub(crate) async fn position_for(
+        &self,
+        follower: NodeId,
+        vote: Option<Vote>,
+    ) -> Result<LogId, RoundError> {
+        let claim = Claim::of(&self.inner.raft).await?;
+        let position = match vote == Some(claim.vote) && claim.is_confirmed_by(&[follower]) {
+            true => claim.committed,
+            false => self.inner.barrier.position(true).await?,
+        };
+        self.inner.followers.awaits(follower, position);
+        Ok(position)
+    }
+
     /// Waits until this node has applied everything that was committed when this was called, and says how far
     /// that was: a read that begins now is linearizable.
     ///
     /// While there is no leader it waits for one, until `timeout`.
     pub async fn read_barrier(&self, timeout: Duration) -> Result<LogPosition, ReadError> {
+        self.barrier(false, timeout).await
+    }
+
+    /// As [`Self::read_barrier`], and shows that this node led after the call. It is a timeout at once when it is known that it does not.
+    pub async fn leader_barrier(&self, timeout: Duration) -> Result<LogPosition, ReadError> {
+        self.barrier(true, timeout).await
+    }
+
+    async fn barrier(&self, here_only: bool, timeout: Duration) -> Result<LogPosition, ReadError> {
         if sabotage::is(self.skipped_barrier()) {
             return Ok(self.applied().unwrap_or_default());
         }
         let deadline = Instant::now() + timeout;
-        let id = match tokio::time::timeout_at(deadline, self.confirmed()).await {
+        let id = match tokio::time::timeout_at(deadline, self.confirmed(here_only)).await {
             Ok(confirmed) => confirmed?,
             Err(_) => return Err(ReadError::Timeout),
         };
@@ -187,14 +245,17 @@ impl GroupHandle {
     }
 
     /// Repeats rounds until one gives a position.
-    async fn confirmed(&self) -> Result<LogId, ReadError> {
+    async fn confirmed(&self, here_only: bool) -> Result<LogId, ReadError> {
         let mut leadership = self.watch_leadership();
         loop {
             leadership.mark_unchanged();
-            match self.inner.barrier.position(false).await {
+            match self.inner.barrier.position(here_only).await {
                 Ok(id) => return Ok(id),
                 Err(RoundError::Overloaded) => return Err(ReadError::Overloaded),
                 Err(RoundError::Stopped) => return Err(ReadError::Stopped),
+                Err(RoundError::NoLeader) if here_only && !leadership.borrow().is_leader => {
+                    return Err(ReadError::Timeout);
+                }
                 Err(RoundError::NoLeader) => {}
             }
             if let Ok(Err(_)) = tokio::time::timeout(RETRY_PAUSE, leadership.changed()).await {

@@ -11,6 +11,7 @@ use tokio::time::Instant;
 use super::{Admission, Barrier, GroupStatus, Leadership, Replication};
 use crate::alive::Gone;
 use crate::log_store::LogMeter;
+use crate::network::Followers;
 use crate::state::{GroupState, Snapshots, stored_position};
 use crate::types::{GroupRaft, Metrics, position};
 use crate::{ReadError, node::TaskSet, watch};
@@ -42,6 +43,7 @@ pub(crate) struct GroupInner {
     pub(crate) tasks: TaskSet,
     pub(crate) gone: Gone,
     pub(crate) heard: Heard,
+    pub(crate) followers: Followers,
 }
 
 /// When a leader was heard last. Clones are the same.
@@ -54,7 +56,7 @@ impl Heard {
         *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Some(Instant::now());
     }
 
-    fn silence(&self) -> Option<Duration> {
+    pub(super) fn silence(&self) -> Option<Duration> {
         let last = *self.0.lock().unwrap_or_else(PoisonError::into_inner);
         last.map(|last| last.elapsed())
     }

@@ -58,7 +58,7 @@ pub(super) fn leadership(metrics: &openraft::metrics::RaftServerMetrics<TypeConf
     }
 }
 
-fn members(stored: &StoredMembership) -> Members {
+pub(super) fn members(stored: &StoredMembership) -> Members {
     Members {
         index: stored.log_id().as_ref().map(|id| id.index),
         voters: stored.voter_ids().map(NodeId).collect(),

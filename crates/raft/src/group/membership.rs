@@ -10,6 +10,7 @@ use openraft::ChangeMembers;
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::errors::{ChangeMembershipError, ClientWriteError, InitializeError, RaftError};
 
+use super::claim::vote_now;
 use super::{GroupHandle, Removal};
 use crate::types::{LeaderId, Metrics, TypeConfig, leader};
 use crate::{MembershipError, Node};
@@ -134,12 +135,14 @@ impl GroupHandle {
             return Err(MembershipError::NotVoter(to));
         }
         self.wait_caught_up(to, timeout).await?;
+        let vote = vote_now(&self.inner.raft).await.ok_or(MembershipError::Stopped)?;
         self.inner
             .raft
             .trigger()
             .transfer_leader(to.0)
             .await
             .map_err(|_| MembershipError::Stopped)?;
+        self.inner.barrier.hand_over(vote);
         let mut leadership = self.watch_leadership();
         let handed_over = leadership.wait_for(|now| now.leader == Some(to));
         match tokio::time::timeout(timeout, handed_over).await {

@@ -2,12 +2,15 @@
 
 mod admission;
 mod barrier;
+mod canvass;
+mod claim;
 mod handle;
 mod leadership;
 mod membership;
 mod propose;
 mod reach;
 mod renewal;
+mod standing;
 mod status;
 
 pub(crate) use admission::{Admission, Responder};
@@ -18,4 +21,5 @@ pub use leadership::GroupFailure;
 pub(crate) use leadership::watch_leadership;
 pub use reach::Removal;
 pub use renewal::RenewalError;
+pub(crate) use standing::stand_early;
 pub use status::{GroupStatus, Leadership, Members, Replication};

@@ -52,6 +52,16 @@ impl Members {
         !self.joint.is_empty()
     }
 
+    /// The voters, first the one that should lead `group`: group *g* prefers voter *g* modulo their number, so that leaders are spread
+    /// and every node computes the same without talking.
+    pub fn by_preference(&self, group: GroupId) -> Vec<NodeId> {
+        let mut voters = self.voters.clone();
+        voters.sort_unstable();
+        let first = (group.0 as usize).checked_rem(voters.len());
+        voters.rotate_left(first.unwrap_or_default());
+        voters
+    }
+
     /// The members that do not vote.
     pub fn learners(&self) -> impl Iterator<Item = NodeId> + '_ {
         self.nodes.keys().copied().filter(|id| !self.is_voter(*id))

@@ -16,12 +16,12 @@ use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
 use super::Peer;
-use super::commits::seldom_alone;
+use super::pacing::paced;
 use crate::TransportError;
 use crate::codec::{decode_append_result, encode_append};
 use crate::types::{TypeConfig, Vote};
 
-/// Requests in flight. With 1 MiB each at most, it also bounds their memory.
+/// Requests in flight. With little more than 1 MiB each at most, it also bounds their memory.
 const IN_FLIGHT_MAX: usize = 32;
 type Results<'s> = BoxStream<'s, Result<StreamAppendResult<TypeConfig>, RPCError<TypeConfig>>>;
 
@@ -90,7 +90,7 @@ where
     // Leases of keys and fences wait for what is committed in the control group.
     let input = match peer.group.is_control() {
         true => input.boxed(),
-        false => seldom_alone(input).boxed(),
+        false => paced(input, peer.target.id, &peer.followers).boxed(),
     };
     let input = stream::iter([first]).chain(input);
     // Not openraft's limit, which is made for one heartbeat: a follower answers only after its disk has synced.
@@ -129,7 +129,7 @@ fn results<'a>(
             () = in_flight.stalled(patience) => Err(TransportError::Timeout),
         };
         // It may have come while this node stood still, and others have another leader since. openraft would take it for an answer to
-        // what it sent later without entries, too, and confirm reads with it.
+        // what it sent later without entries, too, and say that a majority was heard just now.
         let answer = match in_flight.answered() < patience {
             true => answer,
             false => Err(TransportError::Timeout),
@@ -160,6 +160,7 @@ fn checked(
             peer.acknowledged.note(id, vote, *last);
             if let Some(last) = last {
                 peer.holds.matched(id, last.index);
+                peer.followers.matched(id, *last);
             }
             false
         }

@@ -28,12 +28,14 @@ async fn taken_after(
         },
         transport: Arc::new(Peers {
             answers: Mutex::new(Some(answers)),
+            ..Peers::default()
         }),
         append_timeout: PATIENCE,
         snapshot_chunk_bytes: 1,
         blocking: Blocking::Inline,
         acknowledged: Arc::default(),
         holds: crate::log_store::Holds::default(),
+        followers: crate::network::Followers::new(crate::watch::Sender::default().subscribe()),
     };
     let request = AppendEntriesRequest {
         vote: Vote::new_committed(1, 1),

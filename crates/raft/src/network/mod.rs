@@ -3,7 +3,8 @@
 //! openraft asks for three clients per peer: heartbeats, replication, snapshots. Each takes its own channel.
 
 mod append_stream;
-mod commits;
+mod followers;
+mod pacing;
 mod reverted;
 mod rpc;
 
@@ -16,9 +17,11 @@ use openraft::RaftNetworkFactory;
 use crate::log_store::Holds;
 use crate::types::TypeConfig;
 use crate::{Blocking, Channel, Node, PeerTransport, Target};
+pub(crate) use followers::Followers;
 pub(crate) use reverted::Acknowledged;
 
 /// Makes the clients of one group.
+#[derive(Clone)]
 pub(crate) struct Network {
     pub(crate) group: GroupId,
     pub(crate) node: NodeId,
@@ -30,6 +33,8 @@ pub(crate) struct Network {
     pub(crate) acknowledged: Arc<Acknowledged>,
     /// What its peers go on with after a snapshot.
     pub(crate) holds: Holds,
+    /// Which of its peers are waited for.
+    pub(crate) followers: Followers,
 }
 
 /// A client for one peer on one channel.
@@ -43,6 +48,7 @@ pub(crate) struct Peer {
     blocking: Blocking,
     acknowledged: Arc<Acknowledged>,
     holds: Holds,
+    followers: Followers,
 }
 
 impl Network {
@@ -61,6 +67,7 @@ impl Network {
             blocking: self.blocking,
             acknowledged: Arc::clone(&self.acknowledged),
             holds: self.holds.clone(),
+            followers: self.followers.clone(),
         }
     }
 }

@@ -41,7 +41,7 @@ impl Acknowledged {
     }
 
     /// The peer has everything up to `last`.
-    pub(super) fn note(&self, peer: NodeId, vote: &Vote, last: Option<LogId>) {
+    pub(crate) fn note(&self, peer: NodeId, vote: &Vote, last: Option<LogId>) {
         let mut peers = self.peers();
         let known = peers.entry(peer).or_insert_with(|| Acknowledgement::new(vote));
         // What is answered to an older leader comes too late.
@@ -51,6 +51,11 @@ impl Acknowledged {
         if known.vote == *vote {
             known.last = known.last.max(last);
         }
+    }
+
+    /// How far the peer said that it has the log of this leader.
+    pub(crate) fn last(&self, peer: NodeId, vote: &Vote) -> Option<LogId> {
+        self.peers().get(&peer).filter(|known| known.vote == *vote)?.last
     }
 
     /// Whether a peer that does not have `missing` had acknowledged it.

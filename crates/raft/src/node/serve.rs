@@ -9,8 +9,9 @@ use tokio::sync::oneshot;
 
 use super::RaftNode;
 use crate::codec::{
-    decode_append, decode_header, decode_transfer, decode_vote_request, encode_append_result, encode_log_id,
-    encode_snapshot_result, encode_transfer_result, encode_vote_response,
+    decode_append, decode_header, decode_stored_vote, decode_transfer, decode_vote_request,
+    encode_append_result, encode_log_id, encode_snapshot_result, encode_transfer_result,
+    encode_vote_response,
 };
 use crate::group::RoundError;
 use crate::state::receive;
@@ -100,12 +101,16 @@ impl RaftNode {
                 let result = raft.handle_transfer_leader(request).await;
                 Ok(encode_transfer_result(&result.map_err(|_| ServeError::Stopped)?))
             }
-            CallKind::ReadPosition => match handle.inner.barrier.position(true).await {
-                Ok(id) => Ok(encode_log_id(&id)),
-                Err(RoundError::NoLeader) => Err(ReadError::Timeout.into()),
-                Err(RoundError::Overloaded) => Err(ReadError::Overloaded.into()),
-                Err(RoundError::Stopped) => Err(ServeError::Stopped),
-            },
+            CallKind::ReadPosition => {
+                // Earlier releases send no vote.
+                let vote = (!body.is_empty()).then(|| decode_stored_vote(&body));
+                match handle.position_for(from, vote.transpose()?).await {
+                    Ok(id) => Ok(encode_log_id(&id)),
+                    Err(RoundError::NoLeader) => Err(ReadError::Timeout.into()),
+                    Err(RoundError::Overloaded) => Err(ReadError::Overloaded.into()),
+                    Err(RoundError::Stopped) => Err(ServeError::Stopped),
+                }
+            }
         }
     }
 

@@ -11,9 +11,9 @@ use openraft::errors::Fatal;
 
 use super::{NodeParts, TaskSet, recovery};
 use crate::alive::{Gone, alive};
-use crate::group::{Admission, Barrier, GroupFailure, GroupInner, Heard, watch_leadership};
+use crate::group::{Admission, Barrier, GroupFailure, GroupInner, Heard, stand_early, watch_leadership};
 use crate::log_store::{LogMeter, LogStore};
-use crate::network::Network;
+use crate::network::{Followers, Network};
 use crate::state::{GroupState, Slot, Snapshots, StateMachine};
 use crate::types::{GroupRaft, TypeConfig};
 use crate::{GroupHandle, Leadership, Panicked, StartError, watch};
@@ -79,9 +79,18 @@ impl<L: LogEngine, F: StateFactory> Parts<L, F> {
         let mut log = LogStore::new(group, self.parts.log.clone(), alive);
         let meter = log.meter();
         recovery::settle(&mut log, &state_machine).await?;
-        let raft = self.start_raft(group, log, state_machine).await?;
+        let leadership = watch::Sender::default();
+        let network = self.network(group, &meter, leadership.subscribe());
+        let raft = self.start_raft(network.clone(), log, state_machine).await?;
         let state = (state, snapshots, machine);
-        Ok(self.handle(group, raft, state, applied, (meter, gone), failures))
+        Ok(self.handle(
+            group,
+            (raft, leadership, network),
+            state,
+            applied,
+            (meter, gone),
+            failures,
+        ))
     }
 
     /// Opens what blocks, and shares it.
@@ -95,13 +104,8 @@ impl<L: LogEngine, F: StateFactory> Parts<L, F> {
         }
     }
 
-    async fn start_raft(
-        &self,
-        group: GroupId,
-        log: LogStore<L>,
-        state_machine: StateMachine,
-    ) -> Result<GroupRaft, Fault> {
-        let network = Network {
+    fn network(&self, group: GroupId, meter: &LogMeter, leadership: watch::Receiver<Leadership>) -> Network {
+        Network {
             group,
             node: self.parts.id,
             transport: Arc::clone(&self.parts.transport),
@@ -109,9 +113,18 @@ impl<L: LogEngine, F: StateFactory> Parts<L, F> {
             snapshot_chunk_bytes: self.parts.config.snapshot_chunk_bytes,
             blocking: self.parts.blocking,
             acknowledged: Arc::default(),
-            holds: log.meter().holds(),
-        };
-        let config = Arc::clone(&self.openraft);
+            holds: meter.holds(),
+            followers: Followers::new(leadership),
+        }
+    }
+
+    async fn start_raft(
+        &self,
+        network: Network,
+        log: LogStore<L>,
+        state_machine: StateMachine,
+    ) -> Result<GroupRaft, Fault> {
+        let (group, config) = (network.group, Arc::clone(&self.openraft));
         let started = GroupRaft::new(self.parts.id.0, config, network, log, state_machine).await;
         started.map_err(|fatal: Fatal<TypeConfig>| {
             Fault::broken(format!("group {group} does not start: {fatal}"))
@@ -121,19 +134,24 @@ impl<L: LogEngine, F: StateFactory> Parts<L, F> {
     fn handle(
         &self,
         group: GroupId,
-        raft: GroupRaft,
+        (raft, leadership_tx, network): (GroupRaft, watch::Sender<Leadership>, Network),
         (state, snapshots, machine): (Arc<dyn GroupState>, Arc<Snapshots>, Arc<dyn Machine>),
         applied: watch::Receiver<Option<eunoe_types::LogPosition>>,
         (meter, gone): (Arc<LogMeter>, Gone),
         failures: Failures,
     ) -> GroupHandle {
         let config = &self.parts.config;
-        let transport = Arc::clone(&self.parts.transport);
         // A round that takes longer than an election has lost its leader.
-        let (barrier, rounds) = Barrier::new(group, raft.clone(), transport, config.election_timeout_min);
-        let (leadership_tx, leadership) = watch::channel(Leadership::default());
+        let (barrier, rounds) = Barrier::new(raft.clone(), &network, config.election_timeout_min);
+        let (leadership, heard) = (leadership_tx.subscribe(), Heard::default());
         let tasks = TaskSet::default();
         tasks.spawn(rounds.run());
+        tasks.spawn(stand_early(
+            (group, self.parts.id),
+            raft.clone(),
+            heard.clone(),
+            config.clone(),
+        ));
         let watched = raft.clone();
         tasks.spawn(async move {
             if let Some(failure) = watch_leadership(group, watched, leadership_tx).await {
@@ -160,7 +178,8 @@ impl<L: LogEngine, F: StateFactory> Parts<L, F> {
             meter,
             tasks,
             gone,
-            heard: Heard::default(),
+            heard,
+            followers: network.followers,
         };
         GroupHandle {
             inner: Arc::new(inner),

@@ -197,24 +197,17 @@ async fn gather<S>(first: Item, entries: &mut S) -> Result<Vec<Item>, io::Error>
 where
     S: Stream<Item = Result<EntryResponder<TypeConfig>, io::Error>> + Unpin,
 {
-    let mut bytes = command_bytes(&first.0);
+    let mut bytes = first.0.command_bytes();
     let mut batch = vec![first];
     while batch.len() < BATCH_ENTRIES_MAX && bytes < BATCH_BYTES_MAX {
         let Some(Some(next)) = entries.next().now_or_never() else {
             break;
         };
         let next = next?;
-        bytes += command_bytes(&next.0);
+        bytes += next.0.command_bytes();
         batch.push(next);
     }
     Ok(batch)
-}
-
-fn command_bytes(entry: &Entry) -> usize {
-    match &entry.payload {
-        EntryPayload::Normal(command) => command.0.len(),
-        EntryPayload::Blank | EntryPayload::Membership(_) => 0,
-    }
 }
 
 impl RaftStateMachine<TypeConfig> for StateMachine {

@@ -5,6 +5,7 @@ mod chunks;
 mod machine;
 mod observer;
 mod receive;
+mod recent;
 mod slot;
 mod snapshot_dir;
 mod snapshots;

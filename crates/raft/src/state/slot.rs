@@ -1,12 +1,16 @@
 //! The state engine of a group in its slot: where it is used, and where a snapshot replaces it.
 
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard, TryLockError};
+use std::sync::{
+    Arc, Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard, TryLockError,
+};
 use std::time::{Duration, Instant};
 
 use eunoe_core::{Changes, StateView};
 use eunoe_store::{StateEngine, StateFactory};
 use eunoe_types::{Fault, GroupId};
+
+use super::recent::RecentRows;
 
 /// How long a state that is always read is tried to be had alone.
 const PATIENCE: Duration = Duration::from_secs(60);
@@ -52,6 +56,8 @@ pub(crate) struct Slot<F: StateFactory> {
     factory: Arc<F>,
     /// Empty after a replacement failed: the node is unfit then.
     engine: RwLock<Option<F::Engine>>,
+    /// Of that engine, and used only while it is held.
+    recent: Mutex<RecentRows>,
 }
 
 impl<F: StateFactory> Slot<F> {
@@ -62,7 +68,12 @@ impl<F: StateFactory> Slot<F> {
             group,
             factory,
             engine: RwLock::new(Some(engine)),
+            recent: Mutex::default(),
         })
+    }
+
+    fn recent(&self) -> MutexGuard<'_, RecentRows> {
+        self.recent.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn with_engine<T>(&self, run: impl FnOnce(&F::Engine) -> Result<T, Fault>) -> Result<T, Fault> {
@@ -109,8 +120,13 @@ impl<F: StateFactory> GroupState for Slot<F> {
 
     fn commit(&self, compute: Compute<'_>) -> Result<(), Fault> {
         self.with_engine(|engine| {
-            let (changes, applied) = compute(&engine.view())?;
-            engine.commit(changes, &applied)
+            // They are put back only if the commit succeeds.
+            let mut recent = std::mem::take(&mut *self.recent());
+            let (changes, applied) = compute(&recent.over(&engine.view()))?;
+            recent.follow(&changes);
+            engine.commit(changes, &applied)?;
+            *self.recent() = recent;
+            Ok(())
         })
     }
 
@@ -124,6 +140,7 @@ impl<F: StateFactory> GroupState for Slot<F> {
 
     fn replace(&self, from: &Path) -> Result<(), Fault> {
         let mut slot = self.alone();
+        *self.recent() = RecentRows::default();
         let old = slot
             .take()
             .ok_or_else(|| Fault::broken("the state is closed already"))?;

@@ -1,8 +1,8 @@
 //! Who leads, what is acknowledged, and what readers see.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
-use eunoe_raft::{CallKind, ProposeError, ReadError};
+use eunoe_raft::{CallKind, ProposeError, RaftConfig, ReadError};
 use eunoe_types::limits::COMMAND_BYTES_MAX;
 use eunoe_types::{NodeId, Outcome};
 
@@ -192,7 +192,7 @@ async fn leadership_is_handed_over_on_request() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn proposals_that_wait_are_bounded_and_the_room_comes_back() {
-    let config = eunoe_raft::RaftConfig {
+    let config = RaftConfig {
         proposals_in_flight_max: 4,
         ..config()
     };
@@ -227,4 +227,115 @@ async fn proposals_that_wait_are_bounded_and_the_room_comes_back() {
     }
     cluster.all_show(10..20).await;
     cluster.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_follower_confirms_its_own_read_where_two_are_a_majority() {
+    for (count, is_confirmed) in [(3, true), (5, false)] {
+        // Nobody is elected meanwhile.
+        let cluster = Cluster::start(count, without_timeouts()).await;
+        cluster.acknowledge(&cluster.ids(), 1, 50).await;
+        cluster.all_show([1]).await;
+        let leader = cluster.leader().await;
+        let follower = 1 + leader % count;
+        let others = cluster
+            .ids()
+            .into_iter()
+            .filter(|id| ![leader, follower].contains(id));
+        others.for_each(|id| cluster.isolate(id));
+        let heartbeats = || cluster.net.calls(leader, follower, CallKind::Heartbeat);
+        let (before, begun) = (heartbeats(), Instant::now());
+        if is_confirmed {
+            for _ in 0..100 {
+                assert_eq!(cluster.read(follower).await, [1]);
+            }
+            let by_the_clock = begun.elapsed().div_duration_f64(config().heartbeat_interval) as u64 + 5;
+            assert!(heartbeats() - before <= by_the_clock, "reads made heartbeats");
+        } else {
+            assert_eq!(
+                cluster.group(follower).read_barrier(SHORT).await,
+                Err(ReadError::Timeout)
+            );
+        }
+        cluster.shutdown().await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn nodes_that_start_together_elect_without_a_timeout_and_one_alone_disturbs_nobody() {
+    let mut cluster = Cluster::start(3, without_timeouts()).await;
+    cluster.acknowledge(&[1, 2, 3], 1, 50).await;
+    cluster.all_show([1]).await;
+    for id in 1..=3 {
+        cluster.crash(id).await;
+    }
+    for id in 1..=3 {
+        cluster.open(id).await;
+    }
+    cluster.acknowledge(&[1, 2, 3], 2, 50).await;
+    cluster.all_show([1, 2]).await;
+    let leader = cluster.leader().await;
+    let before = cluster.group(leader).leadership();
+    let follower = 1 + leader % 3;
+    cluster.crash(follower).await;
+    cluster.net.cut(leader, follower);
+    let asked = |cluster: &Cluster| cluster.net.calls(follower, 1 + follower % 3, CallKind::PreVote);
+    let asked_before = asked(&cluster);
+    cluster.open(follower).await;
+    eventually("it stands for election", || asked(&cluster) > asked_before + 2).await;
+    cluster.net.heal();
+    cluster.acknowledge(&[1, 2, 3], 3, 50).await;
+    cluster.all_show([1, 2, 3]).await;
+    assert_eq!(cluster.group(leader).leadership(), before);
+    cluster.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn only_who_leads_passes_a_leaders_barrier() {
+    let cluster = Cluster::start(3, without_timeouts()).await;
+    let leader = cluster.leader().await;
+    for id in cluster.ids() {
+        let passed = cluster.group(id).leader_barrier(PATIENCE).await;
+        assert_eq!(passed.is_ok(), id == leader, "node {id}");
+    }
+    cluster.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn reads_keep_no_leader_whose_successor_failed() {
+    let cluster = Cluster::start(3, config()).await;
+    cluster.acknowledge(&[1, 2, 3], 1, 50).await;
+    cluster.all_show([1]).await;
+    let old = cluster.leader().await;
+    let (group, successor) = (cluster.group(old), 1 + old % 3);
+    // The leader knows that it has everything once that is acknowledged.
+    eventually("all have caught up", || {
+        group.status().replication.iter().all(|peer| peer.lag == 0)
+    })
+    .await;
+    let before = group.leadership();
+    cluster.isolate(successor);
+    assert!(
+        group
+            .transfer_leader(NodeId(successor), SHORT / 10)
+            .await
+            .is_err()
+    );
+    within("another election", async {
+        while group.leadership().term == before.term {
+            let _passed_or_not = group.read_barrier(SHORT).await;
+        }
+    })
+    .await;
+    cluster.acknowledge(&[old, 1 + successor % 3], 2, 50).await;
+    cluster.shutdown().await;
+}
+
+/// No test waits until one of these elections begins.
+fn without_timeouts() -> RaftConfig {
+    RaftConfig {
+        election_timeout_min: 10 * PATIENCE,
+        election_timeout_max: 20 * PATIENCE,
+        ..config()
+    }
 }

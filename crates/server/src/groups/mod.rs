@@ -22,11 +22,6 @@ pub use changing::{ChangeError, change, change_here, hand_over};
 use lane::Lane;
 pub use proposer::may_propose;
 
-/// Lanes of one data group. A conversation always takes the same one, and a lane has one command under way at a
-/// time, so that nothing overtakes within a conversation even when commands are forwarded. More lanes make smaller commands, and
-/// a command costs far more than a message in it; one would have every message wait for the whole way of the command before it.
-const LANES: usize = 2;
-
 /// How long what callers hand in looks for a leader before it gives up: not as long as an attempt of the SDK lasts, so that they are
 /// told that there is none.
 const PROPOSE_TIMEOUT: Duration = Duration::from_secs(8);
@@ -73,6 +68,8 @@ pub type Submitted = oneshot::Receiver<Result<data::Reply, SubmitError>>;
 pub struct Groups {
     control: GroupHandle,
     data: Vec<GroupHandle>,
+    /// One for each data group. It has one command under way at a time, so that nothing overtakes within a conversation even when
+    /// commands are forwarded. More would make smaller commands, and a command costs far more than a message in it (ADR 0015).
     lanes: Vec<Lane>,
     /// A lane of each data group for what is large and in no hurry: it waits for no message, and no message for it.
     bulk: Vec<Lane>,
@@ -82,18 +79,12 @@ pub struct Groups {
 impl Groups {
     /// The groups behind their handles; `data[i]` is group `i + 1`. The lanes' tasks end with the groups.
     pub fn new(control: GroupHandle, data: Vec<GroupHandle>, peers: Peers, tasks: &TaskTracker) -> Arc<Self> {
-        let lanes = data
-            .iter()
-            .flat_map(|group| (0..LANES).map(|_| Lane::start(group.clone(), peers.clone(), tasks)))
-            .collect();
-        let bulk = data
-            .iter()
-            .map(|group| Lane::start(group.clone(), peers.clone(), tasks));
+        let start = |group: &GroupHandle| Lane::start(group.clone(), peers.clone(), tasks);
         Arc::new(Self {
             control,
-            bulk: bulk.collect(),
+            lanes: data.iter().map(start).collect(),
+            bulk: data.iter().map(start).collect(),
             data,
-            lanes,
             peers,
         })
     }
@@ -138,8 +129,7 @@ impl Groups {
     }
 
     fn lane(&self, conversation: &ConversationId) -> &Lane {
-        let spread = usize::from(conversation.as_bytes()[1]) % LANES;
-        &self.lanes[self.position(conversation.shard()) * LANES + spread]
+        &self.lanes[self.position(conversation.shard())]
     }
 
     /// Hands in an operation; those of one conversation take effect in the order of these calls. Waits for room

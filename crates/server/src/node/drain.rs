@@ -72,8 +72,7 @@ pub(super) async fn lead_no_more(shared: Arc<Shared>) -> Result<(), NodeError> {
     }
 }
 
-/// Moves leaderships to their preferred nodes for as long as the node runs. Group `g` prefers voter `g` modulo
-/// their number, so that every node computes the same without talking.
+/// Moves leaderships to their preferred nodes for as long as the node runs.
 pub(super) async fn spread_leaders(shared: Arc<Shared>) {
     let mut since: Vec<(GroupId, Instant)> = Vec::new();
     loop {
@@ -106,10 +105,11 @@ fn preferred(group: &GroupHandle) -> Option<NodeId> {
     if members.is_changing() {
         return None;
     }
-    let mut voters = members.voters;
-    voters.sort_unstable();
-    let place = (group.id().0 as usize).checked_rem(voters.len())?;
-    Some(voters[place]).filter(|preferred| *preferred != group.node_id())
+    members
+        .by_preference(group.id())
+        .first()
+        .copied()
+        .filter(|preferred| *preferred != group.node_id())
 }
 
 async fn offer(shared: &Shared, group: &GroupHandle, to: NodeId) {

@@ -125,7 +125,8 @@ pub(super) async fn grant(shared: &Arc<Shared>, node: NodeId) -> Result<GrantedL
     let position = if sabotage::is(Sabotage::LeaseWithoutRound) {
         control.applied().ok_or(RefusedGrant::NotRecorded)?
     } else {
-        let confirmed = control.read_barrier(ROUND_TIMEOUT).await;
+        // Not through another leader, who knows nothing of this lease and may call it over.
+        let confirmed = control.leader_barrier(ROUND_TIMEOUT).await;
         confirmed.map_err(|_| RefusedGrant::NotRecorded)?
     };
     may_have(control, node)?;

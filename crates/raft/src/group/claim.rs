@@ -1,0 +1,105 @@
+//! What a leader would answer a read with, and whose word makes that true (ADR 0015).
+//!
+//! ReadIndex (Ongaro's dissertation, §6.4) needs a majority of which each knew of no newer leader at some time after the read began. The
+//! leader's own look at its state is one such word. No clock is involved.
+
+use std::sync::Arc;
+
+use eunoe_types::NodeId;
+use openraft::async_runtime::watch::WatchReceiver as _;
+
+use super::RoundError;
+use crate::Node;
+use crate::types::{GroupRaft, LogId, StoredMembership, Vote};
+
+/// This node's vote, unless it is stopped. That of the metrics may be older than the call.
+pub(super) async fn vote_now(raft: &GroupRaft) -> Option<Vote> {
+    raft.with_raft_state(|state| *state.vote_ref()).await.ok()
+}
+
+/// What a leader knew at one moment.
+pub(super) struct Claim {
+    pub(super) vote: Vote,
+    pub(super) committed: LogId,
+    members: Arc<StoredMembership>,
+}
+
+impl Claim {
+    /// That of this node now, if it leads.
+    pub(super) async fn of(raft: &GroupRaft) -> Result<Self, RoundError> {
+        // One look, in openraft's core: its metrics may be behind a vote that it has given.
+        let looked = raft.with_raft_state(|state| {
+            let committed = state
+                .local_committed()
+                .filter(|_| state.server_state.is_leader())?;
+            let members = Arc::clone(state.membership_state.effective());
+            Self::new(*state.vote_ref(), *committed, members)
+        });
+        let claim = looked.await.map_err(|_| RoundError::Stopped)?;
+        claim.ok_or(RoundError::NoLeader)
+    }
+
+    /// None before an entry of its own is committed: until then a leader does not know how far those before it came.
+    pub(super) fn new(vote: Vote, committed: LogId, members: Arc<StoredMembership>) -> Option<Self> {
+        (committed.leader_id == vote.leader_id).then_some(Self {
+            vote,
+            committed,
+            members,
+        })
+    }
+
+    /// Whether these followers and the leader are a majority; while voters change, of those before and of those after.
+    pub(super) fn is_confirmed_by(&self, followers: &[NodeId]) -> bool {
+        let agrees =
+            |voter: &&u64| **voter == self.vote.leader_id.node_id || followers.contains(&NodeId(**voter));
+        let mut sides = self.members.membership().get_joint_config().iter();
+        sides.all(|voters| 2 * voters.iter().filter(agrees).count() > voters.len())
+    }
+
+    /// Waits until this node knows that it does not lead so any more.
+    pub(super) async fn lapsed(&self, raft: &GroupRaft) {
+        let mut metrics = raft.server_metrics();
+        while metrics.borrow_watched().vote == self.vote && metrics.changed().await.is_ok() {}
+    }
+
+    /// Those whose word counts, beside the leader's.
+    pub(super) fn voters(&self) -> impl Iterator<Item = (NodeId, &Node)> {
+        let others = self
+            .members
+            .voter_ids()
+            .filter(|id| *id != self.vote.leader_id.node_id);
+        others.filter_map(|id| Some((NodeId(id), self.members.get_node(&id)?)))
+    }
+}
+
+#[cfg(test)]
+pub(super) mod tests {
+    use super::*;
+    use crate::types::Membership;
+
+    /// That of node 1 in term 5, with these voters among five members.
+    pub(in crate::group) fn claim(sides: &[&[u64]]) -> Claim {
+        let sides = sides.iter().map(|voters| voters.iter().copied().collect());
+        let members = StoredMembership::new(None, Membership::new_with_defaults(sides.collect(), 1..=5));
+        let vote = Vote::new_committed(5, 1);
+        Claim::new(vote, LogId::new(vote.leader_id, 20), Arc::new(members)).unwrap()
+    }
+
+    #[test]
+    fn it_takes_a_majority_of_the_voters() {
+        let confirms = |sides: &[&[u64]], follower| claim(sides).is_confirmed_by(&[NodeId(follower)]);
+        assert!(confirms(&[&[1, 2, 3]], 2));
+        assert!(confirms(&[&[1, 2, 3], &[1, 2, 4]], 2));
+        assert!(!confirms(&[&[1, 2, 3]], 1), "the leader counts once");
+        assert!(!confirms(&[&[1, 2, 3]], 4), "a learner");
+        assert!(!confirms(&[&[2, 3, 4]], 2), "a leader that does not vote");
+        assert!(!confirms(&[&[1, 2, 3, 4]], 2));
+        assert!(!confirms(&[&[1, 2, 3], &[1, 3, 4]], 2), "one side of a change");
+    }
+
+    #[test]
+    fn a_new_leader_claims_nothing() {
+        let before = claim(&[&[1, 2, 3]]);
+        assert!(Claim::new(Vote::new_committed(6, 1), before.committed, before.members).is_none());
+    }
+}

@@ -1,0 +1,125 @@
+//! Rows that commands have read lately.
+//!
+//! Command after command reads the same few: the head of a conversation, whether a key is dead, the generation of a page. Only the state
+//! machine writes a group's state, so what it has read stays true until it changes that itself. Readers have views of their own and get
+//! nothing from here.
+
+use std::cell::RefCell;
+use std::collections::HashMap;
+
+use eunoe_core::{Changes, Row, ScanRange, StateView};
+use eunoe_types::Fault;
+
+/// Rows of one group, little more than a megabyte. Then all are forgotten: those in use are back after one command.
+const ROWS_MAX: usize = 4_096;
+/// A table, an id and a number. Longer keys name single messages, which are not asked for again.
+const KEY_BYTES_MAX: usize = 21;
+const VALUE_BYTES_MAX: usize = 192;
+
+/// Values under keys, and keys without one.
+#[derive(Default)]
+pub(super) struct RecentRows(RefCell<HashMap<Vec<u8>, Option<Vec<u8>>>>);
+
+impl RecentRows {
+    /// `view`, which must be of the newest state, with these in front of it.
+    pub(super) fn over<'a>(&'a self, view: &'a dyn StateView) -> impl StateView {
+        Remembering { rows: self, view }
+    }
+
+    /// Follows what is committed.
+    pub(super) fn follow(&mut self, changes: &Changes) {
+        let rows = self.0.get_mut();
+        for (key, value) in changes.iter().filter(|(key, _)| key.len() <= KEY_BYTES_MAX) {
+            if !is_small(value.as_deref()) {
+                rows.remove(key);
+            } else if let Some(known) = rows.get_mut(key) {
+                known.clone_from(value);
+            }
+        }
+    }
+}
+
+fn is_small(value: Option<&[u8]>) -> bool {
+    value.is_none_or(|value| value.len() <= VALUE_BYTES_MAX)
+}
+
+struct Remembering<'a> {
+    rows: &'a RecentRows,
+    view: &'a dyn StateView,
+}
+
+impl StateView for Remembering<'_> {
+    fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, Fault> {
+        if key.len() > KEY_BYTES_MAX {
+            return self.view.get(key);
+        }
+        let mut rows = self.rows.0.borrow_mut();
+        if let Some(known) = rows.get(key) {
+            return Ok(known.clone());
+        }
+        let value = self.view.get(key)?;
+        if is_small(value.as_deref()) {
+            if rows.len() == ROWS_MAX {
+                rows.clear();
+            }
+            rows.insert(key.to_vec(), value.clone());
+        }
+        Ok(value)
+    }
+
+    fn scan(&self, range: &ScanRange<'_>) -> Result<Vec<Row>, Fault> {
+        self.view.scan(range)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::cell::Cell;
+
+    use super::*;
+
+    #[derive(Default)]
+    struct Stored {
+        rows: Changes,
+        reads: Cell<usize>,
+    }
+
+    impl StateView for Stored {
+        fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, Fault> {
+            self.reads.set(self.reads.get() + 1);
+            Ok(self.rows.get(key).cloned().flatten())
+        }
+
+        fn scan(&self, _: &ScanRange<'_>) -> Result<Vec<Row>, Fault> {
+            Ok(Vec::new())
+        }
+    }
+
+    #[test]
+    fn a_small_row_is_read_once_and_is_always_what_was_committed() {
+        let (mut recent, mut stored) = (RecentRows::default(), Stored::default());
+        let large = Some(vec![3; VALUE_BYTES_MAX + 1]);
+        for (value, reads) in [
+            (None, 1),
+            (Some(vec![1]), 1),
+            (None, 1),
+            (large, 2),
+            (Some(vec![2]), 3),
+            (Some(vec![]), 3),
+        ] {
+            stored.rows = Changes::from([(vec![7], value.clone())]);
+            recent.follow(&stored.rows);
+            assert_eq!(recent.over(&stored).get(&[7]).unwrap(), value);
+            assert_eq!(stored.reads.get(), reads);
+        }
+    }
+
+    #[test]
+    fn there_are_never_too_many() {
+        let (recent, stored) = (RecentRows::default(), Stored::default());
+        for key in 0..2 * ROWS_MAX {
+            recent.over(&stored).get(&key.to_be_bytes()).unwrap();
+            assert!(recent.0.borrow().len() <= ROWS_MAX);
+        }
+    }
+}
