@@ -26,15 +26,24 @@ pub struct KeyringLimits {
     pub tenants: usize,
 }
 
-impl Default for KeyringLimits {
-    fn default() -> Self {
+impl KeyringLimits {
+    /// Room for so many conversations in use, each with a person of its own.
+    pub fn for_conversations(conversations: usize) -> Self {
         Self {
-            records: 65_536,
-            content_keys: 65_536,
-            conversations: 65_536,
-            index_rows: 65_536,
+            // The conversation's and the person's.
+            records: 2 * conversations,
+            // Those of today's messages and of the person's reference.
+            content_keys: 2 * conversations,
+            conversations,
+            index_rows: 2 * conversations,
             tenants: 4_096,
         }
+    }
+}
+
+impl Default for KeyringLimits {
+    fn default() -> Self {
+        Self::for_conversations(8_192)
     }
 }
 

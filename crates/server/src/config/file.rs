@@ -102,6 +102,9 @@ struct LimitsFile {
     tenant_messages_per_second: Option<u32>,
     proposals_in_flight: Option<usize>,
     snapshot_log_bytes: Option<u64>,
+    block_cache_bytes: Option<usize>,
+    memtable_bytes: Option<usize>,
+    cached_conversations: Option<usize>,
     client_connections: Option<usize>,
     client_connections_per_address: Option<usize>,
     streams_per_connection: Option<u32>,
@@ -245,6 +248,9 @@ impl LimitsFile {
                 .unwrap_or(default.tenant_messages_per_second),
             proposals_in_flight: self.proposals_in_flight.unwrap_or(default.proposals_in_flight),
             snapshot_log_bytes: self.snapshot_log_bytes.unwrap_or(default.snapshot_log_bytes),
+            block_cache_bytes: self.block_cache_bytes.unwrap_or(default.block_cache_bytes),
+            memtable_bytes: self.memtable_bytes.unwrap_or(default.memtable_bytes),
+            cached_conversations: self.cached_conversations.unwrap_or(default.cached_conversations),
             client_connections: self.client_connections.unwrap_or(default.client_connections),
             client_connections_per_address: self
                 .client_connections_per_address

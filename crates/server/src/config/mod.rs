@@ -154,6 +154,12 @@ pub struct Limits {
     pub proposals_in_flight: usize,
     /// A snapshot is taken when so many bytes were logged since the last one.
     pub snapshot_log_bytes: u64,
+    /// Memory for what is read from the states of all groups, with the indexes and filters of their tables.
+    pub block_cache_bytes: usize,
+    /// Memory for rows of all groups that are in no table yet. More saves compactions; a start after a crash applies as much again.
+    pub memtable_bytes: usize,
+    /// Conversations whose keys and numbers stay in memory, those used last. Any other costs some lookups in the state.
+    pub cached_conversations: usize,
     /// Connections of clients at once.
     pub client_connections: usize,
     /// Those of them that may come from one address; more are closed. Behind a proxy that hides where clients are, as many as all.
@@ -169,10 +175,14 @@ pub struct Limits {
 impl Default for Limits {
     fn default() -> Self {
         let raft = eunoe_raft::RaftConfig::default();
+        let states = eunoe_store::RocksOptions::default();
         Self {
             tenant_messages_per_second: 100_000,
             proposals_in_flight: raft.proposals_in_flight_max,
             snapshot_log_bytes: raft.snapshot_log_bytes,
+            block_cache_bytes: states.cache_bytes,
+            memtable_bytes: states.memtables_bytes,
+            cached_conversations: eunoe_custody::KeyringLimits::default().conversations,
             client_connections: 4_096,
             client_connections_per_address: 1_024,
             streams_per_connection: 1_024,
@@ -328,6 +338,19 @@ impl Limits {
         between(
             (1 << 20..=1 << 40).contains(&self.snapshot_log_bytes),
             "limits.snapshot_log_bytes",
+        )?;
+        between(
+            (16 << 20..=1 << 40).contains(&self.block_cache_bytes),
+            "limits.block_cache_bytes",
+        )?;
+        between(
+            (16 << 20..=1 << 36).contains(&self.memtable_bytes),
+            "limits.memtable_bytes",
+        )?;
+        // Their keys must fit into locked memory twice, while one epoch follows another.
+        between(
+            (256..=1 << 15).contains(&self.cached_conversations),
+            "limits.cached_conversations",
         )?;
         between(
             (1..=1 << 20).contains(&self.client_connections),

@@ -76,7 +76,7 @@ fn a_good_file_is_read_whole() {
 fn settings_that_are_given_replace_the_defaults() {
     let text = format!(
         "{GOOD}\n[placement]\npolicy = \"EEA\"\n[log]\nlevel = \"debug\"\n[limits]\nsnapshot_log_bytes = 1048576\ntails_per_person = 3\n\
-         client_connections_per_address = 5\n"
+         client_connections_per_address = 5\nblock_cache_bytes = 1073741824\nmemtable_bytes = 536870912\ncached_conversations = 300\n"
     );
     let config = Config::parse(&text).unwrap();
     assert_eq!(config.log.level, tracing::level_filters::LevelFilter::DEBUG);
@@ -85,6 +85,9 @@ fn settings_that_are_given_replace_the_defaults() {
         config.limits,
         Limits {
             snapshot_log_bytes: 1 << 20,
+            block_cache_bytes: 1 << 30,
+            memtable_bytes: 1 << 29,
+            cached_conversations: 300,
             client_connections_per_address: 5,
             tails: PlaceLimits {
                 per_person: 3,

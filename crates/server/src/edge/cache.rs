@@ -12,8 +12,6 @@ use eunoe_types::{ConversationId, Fault, Kid, RetentionClass};
 
 use super::{ApiError, ApiResult, Edge};
 
-/// Conversations that are remembered.
-const CONVERSATIONS: usize = 65_536;
 /// Newest key sets that are remembered of one conversation.
 const KEY_SETS: usize = 8;
 
@@ -102,9 +100,9 @@ pub(super) struct Cache {
 }
 
 impl Cache {
-    pub(super) fn new() -> Self {
+    pub(super) fn new(conversations: usize) -> Self {
         Self {
-            known: quick_cache::sync::Cache::new(CONVERSATIONS),
+            known: quick_cache::sync::Cache::new(conversations),
         }
     }
 

@@ -49,6 +49,7 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use self::places::{Kind, Places};
+use crate::config::Limits;
 use crate::groups::{Groups, Submitted};
 use crate::keys::{self, Keys};
 use crate::peer::Peers;
@@ -149,7 +150,7 @@ impl Edge {
         peers: Peers,
         hub: Arc<Hub>,
         quota: Quota,
-        tails: PlaceLimits,
+        limits: &Limits,
         stopping: CancellationToken,
     ) -> Self {
         let inner = Inner {
@@ -158,9 +159,9 @@ impl Edge {
             peers,
             hub,
             quota,
-            tails: Arc::new(Places::new(Kind::Tails, tails)),
+            tails: Arc::new(Places::new(Kind::Tails, limits.tails)),
             transfers: Arc::new(Places::new(Kind::Transfers, TRANSFERS)),
-            cache: cache::Cache::new(),
+            cache: cache::Cache::new(limits.cached_conversations),
             incarnation: OnceLock::new(),
             tells_control: AtomicBool::new(false),
             relays: Arc::new(Semaphore::new(RELAYS_MAX)),
@@ -208,7 +209,8 @@ impl Edge {
     /// Passes the barrier of one group.
     async fn barrier_of(&self, group: &GroupHandle) -> ApiResult<()> {
         let passed = group.read_barrier(BARRIER_TIMEOUT);
-        self.inner.keys.while_held(passed).await??;
+        // Boxed, as that of the control group is.
+        Box::pin(self.inner.keys.while_held(passed)).await??;
         Ok(())
     }
 

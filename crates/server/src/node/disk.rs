@@ -63,6 +63,9 @@ impl Disk {
         let log = SegmentLog::open(&log_dir, &SegmentLogOptions::default())?;
         let options = RocksOptions {
             groups: config.data_groups + 1,
+            cache_bytes: config.limits.block_cache_bytes,
+            memtables_bytes: config.limits.memtable_bytes,
+            memtable_bytes: config.limits.memtable_bytes / 4,
             ..RocksOptions::default()
         };
         let shared = options.clone();

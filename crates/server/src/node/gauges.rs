@@ -5,7 +5,7 @@ use std::sync::{Arc, Weak};
 use eunoe_core::StateView;
 use eunoe_core::control::{self, Stage};
 use eunoe_raft::GroupStatus;
-use eunoe_store::{LogStats, SegmentLog};
+use eunoe_store::{LogStats, RocksStates, SegmentLog};
 use eunoe_types::{Fault, GroupId, TimeMs};
 use tokio::time::Instant;
 
@@ -17,7 +17,7 @@ use crate::telemetry::metrics::{self, Definition, Observed};
 use crate::telemetry::{Attribute, observe};
 
 /// Metrics are read from `shared` for as long as it lives.
-pub(super) fn observe_all(shared: &Arc<Shared>, log: &SegmentLog) {
+pub(super) fn observe_all(shared: &Arc<Shared>, log: &SegmentLog, states: Arc<RocksStates>) {
     if !shared.config.recovery {
         observe_seal(shared);
     }
@@ -86,7 +86,7 @@ pub(super) fn observe_all(shared: &Arc<Shared>, log: &SegmentLog) {
         observed.set(shared.keyring.arena().used() as f64, &[]);
     });
     observe_places(shared);
-    observe_log(log);
+    observe_storage(log, states);
     observe_groups(shared);
 }
 
@@ -113,7 +113,10 @@ fn observe_seal(shared: &Arc<Shared>) {
     });
 }
 
-fn observe_log(log: &SegmentLog) {
+fn observe_storage(log: &SegmentLog, states: Arc<RocksStates>) {
+    observe(&metrics::BLOCK_CACHE, move |observed| {
+        observed.set(states.cached_bytes() as f64, &[]);
+    });
     of_log(log, &metrics::LOG_SYNCS, |log| log.syncs as f64);
     of_log(log, &metrics::LOG_BATCHES, |log| log.batches as f64);
     of_log(log, &metrics::LOG_RECORDS, |log| log.records as f64);

@@ -109,11 +109,11 @@ pub async fn run(config: Config) -> Result<(), NodeError> {
             .await
             .map_err(|_| NodeError::Panicked)??
     };
-    let log = disk.log.clone();
+    let (log, states) = (disk.log.clone(), Arc::clone(&disk.states));
     let doors = Doors::open(&config)?;
     let core = Core::new(parts(config, disk, &doors))?;
     let telemetry = Telemetry::start(&core.shared.config, &doors.material, &doors.directory)?;
-    gauges::observe_all(&core.shared, &log);
+    gauges::observe_all(&core.shared, &log, states);
     let ended = serve(&core, &doors, &log).await;
     telemetry.end().await;
     ended

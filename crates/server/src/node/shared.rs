@@ -81,6 +81,7 @@ impl Shared {
             Locking::Required
         };
         let arena = KeyArena::new(locking, KEYS_MAX)?;
+        let cached = KeyringLimits::for_conversations(config.limits.cached_conversations);
         let mut boot = BootId::default();
         SystemEntropy.fill(&mut boot.0).map_err(|_| NodeError::Entropy)?;
         let signer = Signer::new(&config, &*vault, signing)?;
@@ -93,7 +94,7 @@ impl Shared {
             peers,
             vault,
             blocking,
-            keyring: Arc::new(Keyring::new(arena, KeyringLimits::default(), Arc::new(BootClock))),
+            keyring: Arc::new(Keyring::new(arena, cached, Arc::new(BootClock))),
             hub: Arc::new(Hub::default()),
             custodian: Arc::new(Custodian::default()),
             health: Health::default(),

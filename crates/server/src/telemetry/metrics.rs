@@ -129,6 +129,7 @@ metrics! {
         DRAINING = ("eunoe_draining", Kind::Gauge, "1", [], "1 while the node hands over and takes nothing new");
         SERVING = ("eunoe_serving", Kind::Gauge, "1", [], "1 while the node is ready for clients, as `/readyz` says");
         KEYS = ("eunoe_keys_in_memory", Kind::Gauge, "1", [], "Keys in locked memory, of all caches");
+        BLOCK_CACHE = ("eunoe_block_cache_bytes", Kind::Gauge, "By", [], "Bytes in the block cache that the states of all groups share; a part of the resident memory");
         LOG_SYNCS = ("eunoe_log_syncs_total", Kind::Counter, "1", [], "Syncs of the Raft log's files, all groups together");
         LOG_BATCHES = ("eunoe_log_batches_total", Kind::Counter, "1", [], "Batches written to the Raft log");
         LOG_RECORDS = ("eunoe_log_records_total", Kind::Counter, "1", [], "Records written to the Raft log");

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use eunoe_types::{Fault, GroupId};
-use rocksdb::Options;
+use rocksdb::{Cache, Options};
 
 use super::{RocksOptions, RocksState, swap::Swap};
 use crate::{StateFactory, disk};
@@ -20,6 +20,7 @@ const DOOMED: &str = "removed-";
 pub struct RocksStates {
     root: PathBuf,
     options: Options,
+    cache: Cache,
 }
 
 impl RocksStates {
@@ -32,10 +33,17 @@ impl RocksStates {
         {
             disk::remove_dir(path)?;
         }
+        let cache = options.cache();
         Ok(Self {
             root: root.to_owned(),
-            options: options.build()?,
+            options: options.build(&cache)?,
+            cache,
         })
+    }
+
+    /// Bytes in the block cache now.
+    pub fn cached_bytes(&self) -> usize {
+        self.cache.get_usage()
     }
 
     fn group_dir(&self, group: GroupId) -> PathBuf {

@@ -11,7 +11,7 @@ use rustix::process::{Resource, getrlimit};
 pub struct RocksOptions {
     /// Bytes of the block cache; index and filter blocks are in it too.
     pub cache_bytes: usize,
-    /// Bytes of all memtables; beyond, the largest is flushed.
+    /// Bytes of all memtables; beyond, the one that is written to is flushed. No less than 3 MiB for each group are taken.
     pub memtables_bytes: usize,
     /// Bytes of one memtable of one group.
     pub memtable_bytes: usize,
@@ -30,8 +30,8 @@ impl Default for RocksOptions {
     fn default() -> Self {
         Self {
             cache_bytes: 256 << 20,
-            memtables_bytes: 128 << 20,
-            memtable_bytes: 32 << 20,
+            memtables_bytes: 64 << 20,
+            memtable_bytes: 16 << 20,
             background_bytes_per_second: 256 << 20,
             background_threads: 2,
             groups: 5,
@@ -43,20 +43,23 @@ impl Default for RocksOptions {
 /// Threads that use different parts of the block cache do not wait for each other.
 const CACHE_PARTS_MAX: usize = 64;
 const CACHE_PART_BYTES_MIN: usize = 4 << 20;
+/// A memtable takes more than a megabyte with its first rows: with little more than that for each, all would be flushed all the time.
+const MEMTABLE_BYTES_PER_GROUP_MIN: usize = 3 << 20;
 const OPEN_FILES_PER_GROUP_MIN: u32 = 64;
-const RATE_LIMITER_REFILL_US: i64 = 100_000;
+/// What is allowed for so long is written in one go, and the syncs of the log wait behind it.
+const RATE_LIMITER_REFILL_US: i64 = 5_000;
 const RATE_LIMITER_FAIRNESS: i32 = 10;
 
 impl RocksOptions {
     /// The options that every database of a node is opened with: opening copies references to cache, write
     /// buffer manager, rate limiter and threads, so that one value must serve all.
-    pub(super) fn build(&self) -> Result<Options, Fault> {
+    pub(super) fn build(&self, cache: &Cache) -> Result<Options, Fault> {
         let mut options = Options::default();
         options.create_if_missing(true);
         options.set_paranoid_checks(true);
         self.bound_memory(&mut options);
         self.bound_files(&mut options)?;
-        self.shape_tree(&mut options);
+        self.shape_tree(&mut options, cache);
         Ok(options)
     }
 
@@ -74,7 +77,10 @@ impl RocksOptions {
     fn bound_memory(&self, options: &mut Options) {
         // Memtables are charged to the cache's capacity apart: a flood of writes must not evict all blocks.
         let allow_stall = false;
-        let manager = WriteBufferManager::new_write_buffer_manager(self.memtables_bytes, allow_stall);
+        let bytes = self
+            .memtables_bytes
+            .max(self.groups as usize * MEMTABLE_BYTES_PER_GROUP_MIN);
+        let manager = WriteBufferManager::new_write_buffer_manager(bytes, allow_stall);
         options.set_write_buffer_manager(&manager);
         options.set_write_buffer_size(self.memtable_bytes);
         options.set_max_write_buffer_number(4);
@@ -102,7 +108,7 @@ impl RocksOptions {
     }
 
     /// A part that has no room for the filter of a table reads and hashes half a megabyte again for each row that is looked up.
-    fn cache(&self) -> Cache {
+    pub(super) fn cache(&self) -> Cache {
         let parts = (self.cache_bytes / CACHE_PART_BYTES_MIN).clamp(1, CACHE_PARTS_MAX);
         let mut options = LruCacheOptions::default();
         options.set_capacity(self.cache_bytes);
@@ -110,9 +116,9 @@ impl RocksOptions {
         Cache::new_lru_cache_opts(&options)
     }
 
-    fn shape_tree(&self, options: &mut Options) {
+    fn shape_tree(&self, options: &mut Options, cache: &Cache) {
         let mut table = BlockBasedOptions::default();
-        table.set_block_cache(&self.cache());
+        table.set_block_cache(cache);
         table.set_cache_index_and_filter_blocks(true);
         table.set_cache_index_and_filter_blocks_with_high_priority(true);
         table.set_pin_l0_filter_and_index_blocks_in_cache(true);
@@ -125,6 +131,8 @@ impl RocksOptions {
         options.set_compression_type(DBCompressionType::None);
         options.set_bottommost_compression_type(DBCompressionType::None);
         options.set_level_compaction_dynamic_level_bytes(true);
+        // Every new table overlaps all of the level below, which is written again each time: about as much should come as is there.
+        options.set_level_zero_file_num_compaction_trigger(8);
         options.set_target_file_size_base(32 << 20);
         options.set_max_bytes_for_level_base(128 << 20);
         options.set_max_background_jobs(self.background_threads.max(2));

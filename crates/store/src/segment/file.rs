@@ -16,6 +16,9 @@ use super::frame::{self, FRAME_HEAD_BYTES, Kind, Location};
 use crate::disk;
 
 static ZEROS: [u8; 256 * 1024] = [0; 256 * 1024];
+/// Zeros go to the disk in steps: the syncs of the log would wait behind a whole segment of them. In few, because the writer waits
+/// for all of them if it needs the segment early.
+const ZEROS_SYNCED_BYTES: usize = 4 << 20;
 
 /// The file of a segment.
 pub(crate) fn path(dir: &Path, segment: u64) -> PathBuf {
@@ -84,7 +87,10 @@ pub(crate) fn prepare(dir: &Path, segment: u64, bytes: u64) -> io::Result<Prepar
             .create(true)
             .truncate(true)
             .open(&path)?;
-        zero(&file, 0, bytes)?;
+        for from in (0..bytes).step_by(ZEROS_SYNCED_BYTES) {
+            zero(&file, from, bytes.min(from + ZEROS_SYNCED_BYTES as u64))?;
+            file.sync_data()?;
+        }
         file.sync_all()?;
         Ok(file)
     };

@@ -65,7 +65,7 @@ impl Default for SegmentLogOptions {
             batch_bytes_max: 4 << 20,
             queue_bytes_max: 32 << 20,
             queue_calls_max: 16_384,
-            cache_bytes: 32 << 20,
+            cache_bytes: 10 << 20,
         }
     }
 }

@@ -138,6 +138,10 @@ impl Shared {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    fn is_full(&self, state: &State) -> bool {
+        state.queue_bytes >= self.bounds.queue_bytes || state.queue.len() >= self.bounds.queue_calls
+    }
+
     /// Makes a call: waits for room, lets `change` update the callers' view, and queues what it returns.
     pub(crate) fn call(
         &self,
@@ -146,7 +150,7 @@ impl Shared {
         change: impl FnOnce(&mut Group, u64) -> Change,
     ) {
         let mut state = self.lock();
-        while state.queue_bytes >= self.bounds.queue_bytes || state.queue.len() >= self.bounds.queue_calls {
+        while self.is_full(&state) {
             state = self.room.wait(state).unwrap_or_else(PoisonError::into_inner);
         }
         state.last_call += 1;
@@ -171,6 +175,7 @@ impl Shared {
         while state.queue.is_empty() && !state.closing {
             state = self.work.wait(state).unwrap_or_else(PoisonError::into_inner);
         }
+        let was_full = self.is_full(&state);
         let mut batch = Batch {
             bytes: BATCH_HEAD_BYTES,
             ..Batch::default()
@@ -187,7 +192,10 @@ impl Shared {
         batch.last_call = state.taken_call;
         state.take_committed(&mut batch);
         drop(state);
-        self.room.notify_all();
+        // It is a system call, whether somebody waits or not.
+        if was_full {
+            self.room.notify_all();
+        }
         (!batch.calls.is_empty() || !batch.committed.is_empty()).then_some(batch)
     }
 
