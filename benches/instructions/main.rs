@@ -49,7 +49,7 @@ fn encodes(operation: Operation<'static>) -> (Operation<'static>, Vec<u8>) {
     (operation, encoded)
 }
 
-#[library_benchmark(config = at_most(646_000))]
+#[library_benchmark(config = at_most(616_000))]
 #[bench::of_64_messages(given::command())]
 fn applies((rows, command): (Rows, Command)) -> (Rows, Changes) {
     let mut txn = Txn::new(&rows);
