@@ -26,8 +26,8 @@ async fn a_node_whose_disk_does_not_answer_ends_itself_and_the_others_lead() {
     on.disk.thaw();
     assert_eq!(
         exit_code(&mut on.child).await,
-        None,
-        "its end waited for the disk"
+        Some(1),
+        "it ends as after any other fault of its disk"
     );
     on.recover().await;
 }
