@@ -1,8 +1,10 @@
 #!/usr/bin/env bash
-# Builds both programs in the profile that the tests use, so that nothing is compiled twice.
+# Builds eunoed and eunoe with the profile and the features of the tests, so that `make test` compiles no crate again.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-scripts/setup.sh
+scripts/setup.sh build
 . scripts/env.sh
 scripts/rocksdb.sh
-cargo build --locked -p eunoe-server -p eunoe-cli --bins
+scripts/prune-cache.sh
+# Cargo enables the features that dev-dependencies ask for only if the command selects tests, benchmarks or examples.
+cargo build --locked --workspace --bin eunoed --bin eunoe --examples

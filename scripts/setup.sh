@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
-# Installs the Debian packages that the build needs and that are not there. Rust is expected to be there.
-# What has what is asked for is left alone, so that a prepared machine needs neither root nor a network.
+# Installs missing Debian packages; Rust must be there already. A prepared machine needs neither root nor a network.
+#   scripts/setup.sh build    only what building and the demo need
+#   scripts/setup.sh          also what the tests and linters need
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -18,25 +19,29 @@ need g++ command -v g++
 need make command -v make
 need libclang1-14 have_libclang
 need libclang-common-14-dev have_clang_headers
-# buf, OpenBao and moto come as Python packages; the demo reads JSON.
+# The demo reads JSON.
 need python3 command -v python3
-need python3-venv python3 -c 'import ensurepip, venv'
-# Go's verifiers of the transparency log's formats, which check ours.
-need golang-go command -v go
-need golang-golang-x-mod-dev test -d /usr/share/gocode/src/golang.org/x/mod/sumdb
-# The auditor's guide by hand.
-need jq command -v jq
-need xxd command -v xxd
-# The tests' PKCS#11 token and file systems.
-need softhsm2 test -e /usr/lib/softhsm/libsofthsm2.so
-need btrfs-progs test -x /usr/sbin/mkfs.btrfs -o -x /sbin/mkfs.btrfs
-need xfsprogs test -x /usr/sbin/mkfs.xfs -o -x /sbin/mkfs.xfs
-# Counts instructions.
-need valgrind command -v valgrind
-# The rehearsal of an installation.
-need iproute2 command -v ip
-need curl command -v curl
-need openssl command -v openssl
+
+if [ "${1:-}" != build ]; then
+    # buf, OpenBao and moto come as Python packages.
+    need python3-venv python3 -c 'import ensurepip, venv'
+    # Go's verifiers of the transparency log's formats, which check ours.
+    need golang-go command -v go
+    need golang-golang-x-mod-dev test -d /usr/share/gocode/src/golang.org/x/mod/sumdb
+    # The manual checks of the auditor's guide.
+    need jq command -v jq
+    need xxd command -v xxd
+    # The tests' PKCS#11 token and file systems.
+    need softhsm2 test -e /usr/lib/softhsm/libsofthsm2.so
+    need btrfs-progs test -x /usr/sbin/mkfs.btrfs -o -x /sbin/mkfs.btrfs
+    need xfsprogs test -x /usr/sbin/mkfs.xfs -o -x /sbin/mkfs.xfs
+    # Counts instructions.
+    need valgrind command -v valgrind
+    # The installation rehearsal.
+    need iproute2 command -v ip
+    need curl command -v curl
+    need openssl command -v openssl
+fi
 
 if [ "${#missing[@]}" -gt 0 ]; then
     echo "installing ${missing[*]}"

@@ -3,7 +3,7 @@
 # its seed; FIRST=… SEEDS=1 with --trace shows what happened in it.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-scripts/setup.sh
+scripts/setup.sh build
 . scripts/env.sh
 scripts/rocksdb.sh
 exec cargo run --locked --release -p eunoe-sim -- --seeds "${SEEDS:-2000}" --first "${FIRST:-1}" "$@"

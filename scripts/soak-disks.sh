@@ -9,8 +9,8 @@ minutes="${EUNOE_SOAK_MINUTES:-30}"
 scripts/setup.sh
 . scripts/env.sh
 scripts/rocksdb.sh
-cargo build --locked -p eunoe-server -p eunoe-cli -p eunoe-tests --bins
-cargo test --locked -p eunoe-tests --test black_box --no-run
+scripts/build.sh
+cargo test --locked --workspace --test black_box --no-run
 
 export EUNOE_KILLS="${EUNOE_KILLS:-40}" EUNOE_POWER_FAILURES="${EUNOE_POWER_FAILURES:-20}" EUNOE_FLIPS="${EUNOE_FLIPS:-60}"
 fixed="${EUNOE_SEED:-}"
@@ -24,7 +24,7 @@ while :; do
         [ "$SECONDS" -lt "$end" ] || { echo "$minutes minutes are over: nothing was violated"; exit 0; }
         export EUNOE_SEED="${fixed:-$((RANDOM << 30 ^ RANDOM << 15 ^ RANDOM))}"
         printf '[%5d s] round %d: %s EUNOE_SEED=%s\n' "$SECONDS" "$round" "$test" "$EUNOE_SEED"
-        if ! cargo test --locked -q -p eunoe-tests --test black_box "$test" -- --nocapture >"$log" 2>&1; then
+        if ! cargo test --locked -q --workspace --test black_box "$test" -- --nocapture >"$log" 2>&1; then
             cat "$log"
             echo "violated: round $round, $test, EUNOE_SEED=$EUNOE_SEED" >&2
             exit 1

@@ -11,5 +11,5 @@ export EUNOE_SOAK_MINUTES="${EUNOE_SOAK_MINUTES:-30}"
 scripts/setup.sh
 . scripts/env.sh
 scripts/rocksdb.sh
-cargo build --locked -p eunoe-server -p eunoe-cli -p eunoe-tests --bins
-cargo test --locked -q -p eunoe-tests --test black_box soak:: -- --include-ignored --nocapture
+scripts/build.sh
+cargo test --locked -q --workspace --test black_box soak:: -- --include-ignored --nocapture

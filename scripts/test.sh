@@ -6,15 +6,15 @@ cd "$(dirname "$0")/.."
 scripts/setup.sh
 . scripts/env.sh
 scripts/rocksdb.sh
+scripts/prune-cache.sh
 scripts/openbao.sh version >/dev/null
 scripts/moto.sh --help >/dev/null
-# The black-box tests start the programs, which are no dependency of theirs. The whole workspace builds them anyhow, and
-# with the features of its tests: building them apart before would compile everything twice.
-[ $# -eq 0 ] || cargo build --locked -p eunoe-server -p eunoe-cli --bins
+# The black-box tests run the programs, which a run of selected tests may not build.
+[ $# -eq 0 ] || scripts/build.sh
 all="$([ $# -gt 0 ] || echo "${EUNOE_TESTS:-}")"
 # Faults on purpose, and steps at which nodes end, are compiled into no other build. With the workspace named, libraries of others
 # are those of the other tests.
-faults=(--locked --workspace --features eunoe-sim/sabotage,eunoe-sim/failpoints --test seeds)
+faults=(--locked --workspace --features eunoe-sim/sabotage,eunoe-sim/failpoints --test simulation)
 if cargo nextest --version >/dev/null 2>&1; then
     # Whoever names a test gets it.
     [ $# -eq 0 ] && [ "$all" != all ] || set -- --run-ignored all "$@"

@@ -1,5 +1,6 @@
 //! Where keys are while they are in memory, and until when they count as held.
 
+#[path = "it/support/mod.rs"]
 mod support;
 
 use std::fs::{self, File};

@@ -21,8 +21,7 @@ pub fn eunoed() -> PathBuf {
         .parent()
         .expect("a profile's folder is in the target folder");
     let built = Command::new(cargo)
-        // With the workspace and a test named, libraries of others have the features that they have for its tests, and are not
-        // built again.
+        // `--workspace --examples` selects the dependency features of the tests, so no dependency is compiled again.
         .args([
             "build",
             "--locked",
@@ -33,8 +32,7 @@ pub fn eunoed() -> PathBuf {
         .args([
             "--bin",
             "eunoed-instrumented",
-            "--test",
-            "dependency_rules",
+            "--examples",
             "--target-dir",
         ])
         .arg(target)

@@ -61,7 +61,7 @@ fn program(name: &str) -> PathBuf {
 fn present(path: PathBuf) -> PathBuf {
     assert!(
         path.is_file(),
-        "there is no {}: cargo build -p eunoe-server -p eunoe-cli -p eunoe-tests --bins",
+        "there is no {}: run scripts/build.sh",
         path.display()
     );
     path

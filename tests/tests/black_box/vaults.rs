@@ -2,12 +2,12 @@
 //! And nodes that lost their vaults, replaced as the page about vaults says.
 
 #[expect(dead_code, reason = "the suite of the vaults themselves uses all of it")]
-#[path = "../../../crates/vault/tests/vaults/openbao.rs"]
+#[path = "../../../crates/vault/tests/it/openbao.rs"]
 mod openbao;
-#[path = "../../../crates/vault/tests/vaults/own_process.rs"]
+#[path = "../../../crates/vault/tests/it/own_process.rs"]
 mod own_process;
 #[expect(dead_code, reason = "the suite of the vaults themselves uses all of it")]
-#[path = "../../../crates/vault/tests/vaults/softhsm.rs"]
+#[path = "../../../crates/vault/tests/it/softhsm.rs"]
 mod softhsm;
 
 use std::collections::BTreeMap;

@@ -1,0 +1,207 @@
+//! A set comes back as it was written, or not at all.
+
+use std::fs;
+use std::path::Path;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use eunoe_backup::{BackupError, Destination, Header, Place, SetManifest, Source};
+use eunoe_core::control::SetKind;
+use eunoe_store::mem::MemStates;
+use eunoe_store::{Snapshot, StateEngine as _, StateFactory as _, snapshot};
+use eunoe_types::{GroupId, Incarnation, NodeId, Realm, TimeMs};
+use tempfile::TempDir;
+
+const GROUPS: u32 = 2;
+
+struct World {
+    dir: TempDir,
+    snapshots: Vec<Snapshot>,
+}
+
+impl World {
+    fn new() -> Self {
+        let dir = tempfile::tempdir().unwrap();
+        let states = MemStates::new(dir.path().join("states"));
+        let snapshot = |group| {
+            let engine = states.open(GroupId(group)).unwrap();
+            let rows = (1..=50u8).map(|row| (vec![row], Some(vec![row; 40 * group as usize])));
+            engine.commit(rows.collect(), b"7").unwrap();
+            snapshot::build(&engine, &dir.path().join(format!("made-{group}")), "1", b"meta").unwrap()
+        };
+        let snapshots = (1..=GROUPS).map(snapshot).collect();
+        Self { dir, snapshots }
+    }
+
+    fn destination(&self) -> Destination {
+        Destination::open(&Place::Directory(self.there())).unwrap()
+    }
+
+    fn there(&self) -> std::path::PathBuf {
+        self.dir.path().join("there")
+    }
+
+    async fn write(&self, created: u64) -> Result<eunoe_backup::Written, BackupError> {
+        let sources: Vec<_> = (1..)
+            .zip(&self.snapshots)
+            .map(|(group, snapshot)| Source {
+                group: GroupId(group),
+                index: 7,
+                snapshot,
+            })
+            .collect();
+        let written = AtomicU64::new(0);
+        let count = |bytes| {
+            written.fetch_add(bytes, Ordering::Relaxed);
+        };
+        let set = self
+            .destination()
+            .write(header(created), &sources, &count)
+            .await?;
+        assert_eq!(written.load(Ordering::Relaxed), set.bytes);
+        Ok(set)
+    }
+
+    async fn newest(&self) -> SetManifest {
+        let found = self.destination().list(SetKind::Data).await.unwrap();
+        found.into_iter().find_map(|set| set.manifest).unwrap().0
+    }
+
+    async fn fetch(&self) -> Result<Vec<(GroupId, Snapshot)>, BackupError> {
+        let back = tempfile::tempdir_in(self.dir.path()).unwrap().keep();
+        self.destination()
+            .fetch(&self.newest().await, &back, &|_| {})
+            .await
+    }
+}
+
+fn header(created: u64) -> Header {
+    Header {
+        kind: SetKind::Data,
+        realm: Realm([1; 16]),
+        incarnation: Incarnation(1),
+        data_groups: GROUPS,
+        epoch: 3,
+        control_index: 9,
+        created: TimeMs(created),
+        node: NodeId(2),
+    }
+}
+
+fn files(below: &Path) -> Vec<std::path::PathBuf> {
+    let entries = fs::read_dir(below).unwrap().map(|entry| entry.unwrap().path());
+    let below = |path: std::path::PathBuf| if path.is_dir() { files(&path) } else { vec![path] };
+    entries.flat_map(below).collect()
+}
+
+#[tokio::test]
+async fn a_set_comes_back_as_it_was() {
+    let world = World::new();
+    let first = world.write(1_000).await.unwrap();
+    let second = world.write(2_000).await.unwrap();
+    assert_ne!(first.sha256, second.sha256);
+    let found = world.destination().list(SetKind::Data).await.unwrap();
+    let names: Vec<_> = found.iter().map(|set| set.name.clone()).collect();
+    assert_eq!(names, [second.name, first.name]);
+    assert_eq!(found[1].manifest.as_ref().unwrap().1, first.sha256);
+    assert!(world.destination().list(SetKind::Keys).await.unwrap().is_empty());
+    let fetched = world.fetch().await.unwrap();
+    assert_eq!(fetched.len(), 2);
+    for ((_, back), sent) in fetched.iter().zip(&world.snapshots) {
+        back.verify().unwrap();
+        assert_eq!(back.manifest(), sent.manifest());
+    }
+}
+
+#[tokio::test]
+async fn a_set_without_a_whole_manifest_is_none_and_hides_no_other() {
+    let world = World::new();
+    let (good, bad) = (
+        world.write(1_000).await.unwrap(),
+        world.write(2_000).await.unwrap(),
+    );
+    let manifest = world.there().join("data").join(&bad.name).join("MANIFEST");
+    let mut bytes = fs::read(&manifest).unwrap();
+    bytes[20] ^= 1;
+    fs::write(&manifest, bytes).unwrap();
+    for _ in 0..2 {
+        let found = world.destination().list(SetKind::Data).await.unwrap();
+        assert!(found.len() == 2 && found[0].manifest.is_none());
+        assert_eq!(found[1].manifest.as_ref().unwrap().1, good.sha256);
+        // The second time there is none at all.
+        fs::remove_file(&manifest).ok();
+    }
+}
+
+#[tokio::test]
+async fn a_flipped_byte_or_a_lost_file_is_found() {
+    let world = World::new();
+    world.write(1_000).await.unwrap();
+    let all = files(&world.there());
+    assert!(all.len() > 2);
+    for path in &all {
+        let good = fs::read(path).unwrap();
+        if path.ends_with("MANIFEST") || good.is_empty() {
+            continue;
+        }
+        let mut bad = good.clone();
+        bad[good.len() / 2] ^= 1;
+        fs::write(path, bad).unwrap();
+        assert!(
+            matches!(world.fetch().await, Err(BackupError::Refused(_))),
+            "{path:?}"
+        );
+        fs::remove_file(path).unwrap();
+        assert!(
+            matches!(world.fetch().await, Err(BackupError::Destination(_))),
+            "{path:?}"
+        );
+        fs::write(path, good).unwrap();
+    }
+    world.fetch().await.unwrap();
+}
+
+#[tokio::test]
+async fn a_file_that_rotted_before_it_was_sent_makes_no_set() {
+    let world = World::new();
+    let path = files(&world.snapshots[1].state_dir()).pop().unwrap();
+    let mut bytes = fs::read(&path).unwrap();
+    bytes[0] ^= 1;
+    fs::write(&path, bytes).unwrap();
+    assert!(matches!(world.write(1_000).await, Err(BackupError::Fault(_))));
+    let found = world.destination().list(SetKind::Data).await.unwrap();
+    assert!(found.iter().all(|set| set.manifest.is_none()));
+}
+
+#[tokio::test]
+async fn a_removed_set_is_none_from_the_first_moment_on_and_a_repetition_ends_it() {
+    let world = World::new();
+    let (old, new) = (
+        world.write(1_000).await.unwrap(),
+        world.write(2_000).await.unwrap(),
+    );
+    let there = world.destination();
+    let folder = world.there().join("data").join(&old.name);
+    // What a removal that broke leaves: a folder goes with its last file.
+    let gone = files(&folder).remove(0);
+    fs::remove_file(&gone).unwrap();
+    drop(fs::remove_dir(gone.parent().unwrap()));
+    fs::write(folder.join("MANIFEST"), "eunoe: this set is being removed\n").unwrap();
+    let found = there.list(SetKind::Data).await.unwrap();
+    assert!(found[1].manifest.is_none() && found[1].is_removed && !found[0].is_removed);
+
+    // And what a node leaves that was killed while it wrote.
+    let half = files(&folder).remove(0).with_extension("sst#1");
+    fs::write(half, "half of it").unwrap();
+    let node = header(0).node;
+    let latest = there.latest_by(node, SetKind::Data).await.unwrap();
+    assert_eq!(latest, Some(header(2_000).created));
+    assert_eq!(there.latest_by(NodeId(77), SetKind::Data).await.unwrap(), None);
+    for _ in 0..2 {
+        there.remove(SetKind::Data, &old.name).await.unwrap();
+        assert!(!folder.exists());
+    }
+    let left = there.list(SetKind::Data).await.unwrap();
+    assert_eq!(left.len(), 1);
+    assert_eq!(left[0].manifest.as_ref().unwrap().1, new.sha256);
+    world.fetch().await.unwrap();
+}

@@ -1,0 +1,9 @@
+//! The `eunoe` program, run as a user runs it.
+#![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
+
+mod dev;
+mod erasure;
+mod import;
+mod monitor;
+mod support;
+mod witness;

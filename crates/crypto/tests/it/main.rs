@@ -1,0 +1,9 @@
+//! Envelopes, key trees, secret sharing and their stored formats.
+
+mod common;
+mod envelope;
+mod pages;
+mod secrecy;
+mod sharing;
+mod specification;
+mod stored_forms;

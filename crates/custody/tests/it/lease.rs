@@ -1,0 +1,267 @@
+//! Keys are given only under a lease and only under the root that counts.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use eunoe_core::control::{self, Command, Reply};
+use eunoe_crypto::RootKey;
+use eunoe_custody::{Keyring, KeyringError, Reconciled};
+use eunoe_types::{ConversationId, TenantId};
+use crate::support::epoch::{copy, epoch, keep_next, prepared};
+use crate::support::small::Small;
+use crate::support::{Clock, Cluster, NOW, Seeded, keyring, keyring_under, other_root, sealed_keyring, tenant_id};
+
+/// Brings a root of the first epoch, or of an attempt at the next one, to a keyring that has a lease.
+fn keep_root(keyring: &Keyring, root: RootKey) {
+    let held = keyring.expect_root(0).expect("is taken");
+    keyring.keep_next(root, held).expect("has a lease");
+}
+
+#[test]
+fn a_lease_begins_expired_and_without_one_no_key_is_given() {
+    let (cluster, root) = Cluster::begun(1);
+    let clock = Arc::new(Clock::default());
+    clock.0.store(1_000, Ordering::Relaxed);
+    let keyring = keyring_under(clock.clone());
+    assert!(matches!(keyring.unsealed(), Err(KeyringError::Sealed)));
+    keyring.unseal(&cluster.rows, &root).expect("its root");
+    assert!(matches!(keyring.unsealed(), Err(KeyringError::LeaseOver)));
+    assert!(keyring.holds_root());
+    keyring.lease().renew(900, 50);
+    assert!(
+        matches!(keyring.unsealed(), Err(KeyringError::LeaseOver)),
+        "a lease counts from when it was asked for"
+    );
+    keyring.lease().renew(900, 200);
+    assert!(keyring.unsealed().is_ok());
+    assert_eq!(keyring.lease().left_ms(), 100);
+    clock.0.store(1_099, Ordering::Relaxed);
+    assert!(keyring.unsealed().is_ok());
+    clock.0.store(1_100, Ordering::Relaxed);
+    assert!(matches!(keyring.unsealed(), Err(KeyringError::LeaseOver)));
+    keyring.lease().renew(1_100, 1);
+    assert!(keyring.unsealed().is_ok(), "the cluster was heard again");
+}
+
+#[test]
+fn renewals_that_overtake_each_other_never_shorten_a_lease() {
+    let keyring = keyring_under(Arc::default());
+    for (asked, ttl, left) in [
+        (10, 100, 110),
+        (5, 100, 110),
+        (20, 0, 110),
+        (11, 100, 111),
+        (1, u64::MAX, u64::MAX),
+    ] {
+        keyring.lease().renew(asked, ttl);
+        assert_eq!(keyring.lease().left_ms(), left);
+    }
+}
+
+#[test]
+fn a_next_root_that_comes_after_the_lease_is_not_kept_and_one_from_before_counts_as_a_key() {
+    let clock = Arc::new(Clock::default());
+    let keyring = keyring_under(clock.clone());
+    keyring.lease().renew(0, 100);
+    let on_its_way = keyring.expect_root(0).expect("is taken");
+    clock.0.store(100, Ordering::Relaxed);
+    let late = keyring.keep_next(other_root(1), on_its_way);
+    assert!(matches!(late, Err(KeyringError::LeaseOver)));
+    assert!(keyring.is_empty());
+    keyring.lease().renew(100, 100);
+    keep_root(&keyring, other_root(1));
+    clock.0.store(200, Ordering::Relaxed);
+    // There is no current root beside it, and it has to be wiped all the same.
+    assert!(!keyring.holds_root() && !keyring.is_wiped());
+    keyring.seal();
+    assert!(keyring.is_empty());
+}
+
+#[test]
+fn under_the_state_of_another_epoch_a_key_is_never_said_not_to_exist() {
+    let mut world = Small::begun();
+    let message = world.message(1);
+    // This keyring does not hear of the epoch in time; it has nothing in its caches.
+    let late = keyring(&world.cluster, &world.root);
+    let keys = late.unsealed().expect("unsealed");
+    let before = world.cluster.rows.clone();
+    world.cluster.erase(world.tenant, world.people[0]);
+    let erased = world.cluster.fenced();
+    let root = epoch(&mut world.cluster, &world.keyring, erased, &mut world.entropy);
+
+    let rows = &world.cluster.rows;
+    let stale = |error| matches!(error, Some(KeyringError::StaleRoot));
+    assert!(stale(keys.tenant(rows, &tenant_id()).err()));
+    assert!(stale(keys.key(rows, world.people[1]).err()));
+    assert!(stale(keys.content_key(rows, &message.refs).err()));
+    assert!(stale(
+        keys.conversation(rows, &ConversationId(world.chats[1].0)).err()
+    ));
+    assert!(stale(
+        keys.new_tenant(
+            rows,
+            &TenantId::new("globex").expect("a name"),
+            NOW,
+            &mut Seeded(5)
+        )
+        .err()
+    ));
+    // And the other way round: the new root over state that is behind.
+    let ahead = world.keys();
+    assert!(stale(ahead.key(&before, world.people[1]).err()));
+
+    keep_root(&late, copy(&root));
+    assert_eq!(late.reconcile(rows).expect("reads"), Reconciled::Switched);
+    let keys = late.unsealed().expect("unsealed");
+    assert!(message.opens(&world.cluster, &keys));
+    assert_eq!(keys.epoch(), 1);
+}
+
+#[test]
+fn a_keyring_without_the_root_that_counts_seals_itself() {
+    let mut world = Small::begun();
+    let [without, wrong] = [(); 2].map(|()| keyring(&world.cluster, &world.root));
+    let other = other_root(77);
+    keep_root(&wrong, other);
+    let root = epoch(&mut world.cluster, &world.keyring, Vec::new(), &mut world.entropy);
+    for keyring in [without, wrong] {
+        assert_eq!(
+            keyring.reconcile(&world.cluster.rows).expect("reads"),
+            Reconciled::Sealed
+        );
+        assert!(matches!(keyring.unsealed(), Err(KeyringError::Sealed)));
+        assert!(!keyring.holds_root());
+        // Whatever is fenced now, nobody here learns it.
+        assert_eq!(
+            keyring.reconcile(&world.cluster.rows).expect("reads"),
+            Reconciled::Unlearned
+        );
+        assert!(matches!(
+            keyring.unseal(&world.cluster.rows, &world.root),
+            Err(KeyringError::WrongRoot)
+        ));
+        keyring
+            .unseal(&world.cluster.rows, &root)
+            .expect("the root that counts");
+        assert!(keyring.unsealed().is_ok());
+    }
+}
+
+#[test]
+fn under_the_seal_a_keyring_forgets_also_what_is_only_a_root_to_come() {
+    let (mut cluster, root) = Cluster::begun(1);
+    let keyrings = [keyring(&cluster, &root), sealed_keyring()];
+    for (keyring, reconciled) in keyrings
+        .iter()
+        .zip([Reconciled::Unchanged, Reconciled::Unlearned])
+    {
+        keep_root(keyring, other_root(77));
+        assert!(keyring.holds_any_root() && !keyring.is_wiped());
+        assert_eq!(keyring.reconcile(&cluster.rows).expect("reads"), reconciled);
+        assert!(keyring.holds_any_root());
+    }
+    assert_eq!(cluster.propose(&Command::Seal(true).encode()), Reply::Done);
+    for keyring in &keyrings {
+        for reconciled in [Reconciled::Sealed, Reconciled::Unlearned] {
+            assert_eq!(keyring.reconcile(&cluster.rows).expect("reads"), reconciled);
+            assert!(keyring.is_empty() && !keyring.holds_any_root());
+        }
+    }
+}
+
+#[test]
+fn a_root_of_an_attempt_that_was_given_up_is_not_taken() {
+    let mut world = Small::begun();
+    let (_, given_up) = prepared(&mut world.cluster, &world.keyring, Vec::new(), &mut world.entropy);
+    keep_root(&world.keyring, copy(given_up.dealt.root()));
+    assert_eq!(
+        world.keyring.reconcile(&world.cluster.rows).expect("reads"),
+        Reconciled::Unchanged
+    );
+    epoch(&mut world.cluster, &world.keyring, Vec::new(), &mut world.entropy);
+    let keyring = sealed_keyring();
+    assert!(matches!(
+        keyring.unseal(&world.cluster.rows, given_up.dealt.root()),
+        Err(KeyringError::WrongRoot)
+    ));
+}
+
+#[test]
+fn keys_of_a_former_root_count_as_held_until_the_last_user_is_done() {
+    let mut world = Small::begun();
+    let at = |world: &Small| {
+        control::epoch(&world.cluster.rows)
+            .expect("reads")
+            .expect("begun")
+    };
+    assert!(world.keyring.former_is_gone(&at(&world)));
+    let in_hand = world.keys();
+    epoch(&mut world.cluster, &world.keyring, Vec::new(), &mut world.entropy);
+    let first = at(&world);
+    assert!(
+        !world.keyring.former_is_gone(&first),
+        "work under way has the former keys"
+    );
+    drop(in_hand);
+    assert!(world.keyring.former_is_gone(&first));
+    epoch(&mut world.cluster, &world.keyring, Vec::new(), &mut world.entropy);
+    // Whoever still asks about the first epoch would wait for ever: it has to look at the state again.
+    assert!(!world.keyring.former_is_gone(&first));
+    assert!(world.keyring.former_is_gone(&at(&world)));
+}
+
+#[test]
+fn a_root_that_was_expected_before_an_epoch_keeps_its_node_from_speaking_and_none_follows() {
+    let mut world = Small::begun();
+    let asked = world.keyring.expect_root(0).expect("is taken");
+    epoch(&mut world.cluster, &world.keyring, Vec::new(), &mut world.entropy);
+    let present = control::epoch(&world.cluster.rows)
+        .expect("decodes")
+        .expect("begun");
+    world.keyring.refuse_before(&present);
+    assert!(
+        !world.keyring.former_is_gone(&present),
+        "a root of before may be on its way"
+    );
+    assert!(
+        matches!(world.keyring.expect_root(0), Err(KeyringError::StaleRoot)),
+        "a root of before is taken after the node began to speak"
+    );
+    let current = world.keyring.expect_root(1).expect("the current one is taken");
+    drop(asked);
+    assert!(world.keyring.former_is_gone(&present));
+    drop(current);
+}
+
+#[test]
+fn a_sealed_keyring_does_not_keep_the_root_of_an_attempt_that_is_over() {
+    let mut world = Small::begun();
+    let late = keyring(&world.cluster, &world.root);
+    late.seal();
+    let (_, given_up) = prepared(&mut world.cluster, &world.keyring, Vec::new(), &mut world.entropy);
+    keep_next(&world.cluster, &late, given_up.dealt.root());
+    epoch(&mut world.cluster, &world.keyring, Vec::new(), &mut world.entropy);
+    let present = control::epoch(&world.cluster.rows)
+        .expect("decodes")
+        .expect("begun");
+    late.reconcile(&world.cluster.rows).expect("reads");
+    assert!(!late.former_is_gone(&present), "it is in memory still");
+    late.refuse_before(&present);
+    assert!(late.former_is_gone(&present));
+}
+
+#[test]
+fn a_keyring_that_retired_takes_no_root_and_is_empty_when_all_work_is_done() {
+    let world = Small::begun();
+    let (in_hand, on_its_way) = (world.keys(), world.keyring.expect_root(0).expect("is taken"));
+    world.keyring.retire();
+    assert!(matches!(
+        world.keyring.expect_root(7),
+        Err(KeyringError::StaleRoot)
+    ));
+    assert!(!world.keyring.is_empty(), "work under way has keys");
+    drop(in_hand);
+    assert!(!world.keyring.is_empty(), "a root is on its way");
+    drop(on_its_way);
+    assert!(world.keyring.is_empty());
+}

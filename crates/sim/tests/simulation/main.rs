@@ -1,0 +1,4 @@
+//! The oracle, and simulated clusters that it checks.
+
+mod oracle;
+mod seeds;

@@ -1,0 +1,3 @@
+//! The codec of stored formats.
+
+mod codec;
