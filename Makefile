@@ -1,6 +1,6 @@
 # What people do here, one word each. The work is in scripts/, and each script installs and builds what it needs.
 .DEFAULT_GOAL := help
-.PHONY: help build demo test test-all sim soak soak-disks upgrade lint bench bench-peers fuzz proofs
+.PHONY: help build demo test test-all sim soak soak-disks upgrade compat lint bench bench-peers fuzz proofs
 
 help: ## Say what there is
 	@sed -n 's/^\([a-z-]*\):.*## \(.*\)/  make \1\t\2/p' Makefile | expand -t 16
@@ -28,6 +28,9 @@ soak-disks: ## Kill, cut power, fill, freeze and flip until something is lost (E
 
 upgrade: ## Upgrade a cluster under load, node by node, from another release (FROM=tag)
 	@scripts/upgrade.sh $(FROM)
+
+compat: ## Check that programs and data of the last release still work
+	@scripts/compat/check.sh
 
 lint: ## Check format, clippy and the protocol
 	@scripts/lint.sh

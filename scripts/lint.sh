@@ -9,6 +9,11 @@ scripts/prune-cache.sh
 cargo fmt --all --check
 cargo clippy --locked --workspace --all-targets -- -D warnings
 scripts/buf.sh lint
+. scripts/python-tool.sh
+python_tool ruff 0.14.0 ruff
+"$venv/bin/ruff" check --no-cache scripts
+python_tool mypy 1.18.2 mypy
+"$venv/bin/python" -m mypy --strict --cache-dir /dev/null scripts
 if command -v promtool >/dev/null; then
     scripts/alerts.sh
 else

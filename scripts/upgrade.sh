@@ -4,22 +4,10 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 from="${1:?which tag or commit to upgrade from}"
-commit="$(git rev-parse --verify --quiet "$from^{commit}")" || { echo "there is no $from here" >&2; exit 2; }
-scripts/setup.sh
-. scripts/env.sh
-before="$EUNOE_CACHE/before/$commit"
-if [ ! -x "$before/eunoed" ]; then
-    mkdir -p "$before"
-    git -C "$before" init --quiet source
-    git -C "$before/source" fetch --quiet --depth 1 "$PWD" "$commit"
-    git -C "$before/source" checkout --quiet --force FETCH_HEAD
-    (unset CARGO_TARGET_DIR && "$before/source/scripts/build.sh")
-    mv "$before/source/target/debug/eunoed" "$before/eunoed"
-    rm -rf "$before/source"
-fi
+before="$(scripts/compat/build-release.sh "$from")"
 program="$before/eunoed"
 # A release that does not know this field yet refuses what `eunoe dev` writes.
-if ! git grep --quiet certificate_days_max "$commit" -- crates/server/src/config; then
+if ! git grep --quiet certificate_days_max "$from" -- crates; then
     program="$before/without-certificate-days"
     cat >"$program" <<END
 #!/bin/sh

@@ -54,6 +54,7 @@ pub const ARROWS: &[(&str, &[&str])] = &[
             "eunoe-vault",
         ],
     ),
+    ("eunoe-compat", &["eunoe-proto", "eunoe-evidence", "eunoe-client"]),
     ("eunoe-sim", EVERY_LIBRARY),
     // Nothing builds on these, so they may use what they test and measure.
     ("eunoe-tests", EVERY_LIBRARY),

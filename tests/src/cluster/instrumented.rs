@@ -29,12 +29,7 @@ pub fn eunoed() -> PathBuf {
             "--features",
             "eunoe-tests/instrumented",
         ])
-        .args([
-            "--bin",
-            "eunoed-instrumented",
-            "--examples",
-            "--target-dir",
-        ])
+        .args(["--bin", "eunoed-instrumented", "--examples", "--target-dir"])
         .arg(target)
         .current_dir(crate::workspace_root())
         .status()

@@ -8,6 +8,7 @@ mod bad_calls;
 mod browser;
 mod canaries;
 mod catch_up;
+mod compat;
 mod disks;
 mod distance;
 mod erasure;

@@ -15,7 +15,7 @@ use crate::load::Load;
 const BEFORE: &str = "EUNOE_BEFORE";
 
 /// Has what nodes run be this program from their next start on.
-fn run_from_now_on(link: &Path, program: &Path) {
+pub(crate) fn run_from_now_on(link: &Path, program: &Path) {
     let next = link.with_extension("next");
     symlink(program, &next).unwrap();
     fs::rename(next, link).unwrap();

@@ -1,9 +1,9 @@
 //! The envelope and the tree, written a second time from the specification with other libraries, must agree
 //! byte for byte: BLAKE3 by hand, ChaCha20-Poly1305 of RustCrypto instead of aws-lc.
 
+use crate::common::*;
 use chacha20poly1305::aead::{Aead, KeyInit, Payload};
 use chacha20poly1305::{ChaCha20Poly1305, Nonce, XChaCha20Poly1305, XNonce};
-use crate::common::*;
 use eunoe_crypto::{
     ChunkAad, EditAad, Entropy, IndexKind, LeafName, LocatorKey, LookupKey, PageId, PageKeys, RequesterKey,
     RowHeader, Tree, key_commitment, open, seal, subject_commitment,

@@ -3,15 +3,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use eunoe_core::control::{self, Command, KeyState, Reply};
-use eunoe_crypto::{Entropy as _, LeafName, MetaPage, PageId, PageKeys, RootKey, RowHeader, RowTag, Tree};
-use eunoe_custody::Keyring;
-use eunoe_types::{Kid, TenantId};
 use crate::support::attacker::{Loot, loot};
 use crate::support::epoch::{Staged, copy, epoch, prepared};
 use crate::support::people::{new_bucket, new_conversation, new_subject, new_tenant};
 use crate::support::tamper::Old;
 use crate::support::{Cluster, Crowded, REALM, Seeded, keyring, levels, tenant_id};
+use eunoe_core::control::{self, Command, KeyState, Reply};
+use eunoe_crypto::{Entropy as _, LeafName, MetaPage, PageId, PageKeys, RootKey, RowHeader, RowTag, Tree};
+use eunoe_custody::Keyring;
+use eunoe_types::{Kid, TenantId};
 
 struct World {
     cluster: Cluster,

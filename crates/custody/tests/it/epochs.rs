@@ -1,11 +1,13 @@
 //! An epoch over real bytes: whoever survives it is found as before, whoever does not is nowhere.
 
+use crate::support::epoch::{copy, epoch, keep_next, prepared};
+use crate::support::people::{
+    Message, bucket, new_bucket, new_conversation, new_subject, new_tenant, tenant,
+};
+use crate::support::{Cluster, Seeded, keyring, tenant_id};
 use eunoe_core::control::{self, Reply};
 use eunoe_custody::{Keyring, Unsealed};
 use eunoe_types::{ConversationId, Kid};
-use crate::support::epoch::{copy, epoch, keep_next, prepared};
-use crate::support::people::{Message, bucket, new_bucket, new_conversation, new_subject, new_tenant, tenant};
-use crate::support::{Cluster, Seeded, keyring, tenant_id};
 
 /// One key of every kind.
 struct Everyone {

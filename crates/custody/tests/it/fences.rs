@@ -2,13 +2,13 @@
 
 use std::collections::HashSet;
 
-use eunoe_core::control::{Command, KeyOutcome};
-use eunoe_custody::{KeyringError, Reconciled, Unsealed};
-use eunoe_types::{ConversationId, ErasureId, TenantId, limits};
 use crate::support::epoch::epoch;
 use crate::support::people::{Message, new_bucket, new_conversation, new_subject, new_tenant, tenant};
 use crate::support::small::Small;
 use crate::support::{Cluster, NOW, keyring, tenant_id};
+use eunoe_core::control::{Command, KeyOutcome};
+use eunoe_custody::{KeyringError, Reconciled, Unsealed};
+use eunoe_types::{ConversationId, ErasureId, TenantId, limits};
 
 #[test]
 fn a_fenced_persons_keys_are_gone_at_once_from_caches_and_views_and_nobody_elses() {

@@ -1,11 +1,11 @@
 //! The keyring over a real control machine: what it created it finds, what it sealed it opens, and no other root does.
 
+use crate::support::people::bucket;
+use crate::support::{Cluster, NOW, REALM, Seeded, arena, keyring, other_root, tenant_id};
 use eunoe_core::control::{self, Command, Expire, KeyOutcome, Reply};
 use eunoe_crypto::{KeyKind, KeyRef, KeyRefs, MessageAad, RootKey, open, seal};
 use eunoe_custody::{KeyringError, Unsealed};
 use eunoe_types::{ConversationId, Day, Kid, MessageId, NodeId, limits};
-use crate::support::people::bucket;
-use crate::support::{Cluster, NOW, REALM, Seeded, arena, keyring, other_root, tenant_id};
 
 /// Tenant, visitor, bucket and conversation, created on first use.
 struct Names {

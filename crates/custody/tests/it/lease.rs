@@ -3,13 +3,15 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use crate::support::epoch::{copy, epoch, keep_next, prepared};
+use crate::support::small::Small;
+use crate::support::{
+    Clock, Cluster, NOW, Seeded, keyring, keyring_under, other_root, sealed_keyring, tenant_id,
+};
 use eunoe_core::control::{self, Command, Reply};
 use eunoe_crypto::RootKey;
 use eunoe_custody::{Keyring, KeyringError, Reconciled};
 use eunoe_types::{ConversationId, TenantId};
-use crate::support::epoch::{copy, epoch, keep_next, prepared};
-use crate::support::small::Small;
-use crate::support::{Clock, Cluster, NOW, Seeded, keyring, keyring_under, other_root, sealed_keyring, tenant_id};
 
 /// Brings a root of the first epoch, or of an attempt at the next one, to a keyring that has a lease.
 fn keep_root(keyring: &Keyring, root: RootKey) {

@@ -1,12 +1,12 @@
 //! Keys that come back when their erasure is taken back: known by state, whatever a keyring saw of it.
 
-use eunoe_core::control::KeyOutcome;
-use eunoe_custody::Reconciled;
-use eunoe_types::{ConversationId, Kid};
 use crate::support::epoch::epoch;
 use crate::support::people::{Message, new_conversation, new_subject, tenant};
 use crate::support::small::Small;
 use crate::support::{NOW, keyring, tenant_id};
+use eunoe_core::control::KeyOutcome;
+use eunoe_custody::Reconciled;
+use eunoe_types::{ConversationId, Kid};
 
 impl Small {
     fn follow(&self) -> Reconciled {

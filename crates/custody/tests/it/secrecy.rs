@@ -1,7 +1,7 @@
 //! Two realms share nothing, and nothing that can be printed, proposed or stored shows a key.
 
-use eunoe_core::control::Command;
 use crate::support::{Cluster, NOW, Rows, Seeded, genesis, keyring, tenant_id};
+use eunoe_core::control::Command;
 
 #[test]
 fn genesis_prepared_twice_differs_in_root_and_in_every_page() {

@@ -1,10 +1,10 @@
 //! A root is put together from any shares that are enough, and a false one names whose it is.
 
+use crate::support::{Seeded, arena};
 use eunoe_core::control::{MadeRoot, RootRow, Sharing};
 use eunoe_crypto::{DealtRoot, SecretBytes, ShareError};
 use eunoe_custody::{Gathering, KeyringError, RefusedShare, dealing, made_root, share_among};
 use eunoe_types::NodeId;
-use crate::support::{Seeded, arena};
 
 /// A root that 2, 5 and 7 share, and the row of it.
 fn shared(seed: u64) -> (DealtRoot, RootRow) {

@@ -1,5 +1,9 @@
 //! A second look at an epoch finds it right if it was prepared by the rules, and says of every other one what is wrong.
 
+use crate::support::epoch::{Staged, copy, made, prepared, sharing};
+use crate::support::people::{new_subject, new_tenant};
+use crate::support::tamper::Old;
+use crate::support::{Cluster, Crowded, REALM, Seeded, arena, keyring, levels, other_root, tenant_id};
 use eunoe_core::control::{self, Command, PageName, Reply};
 use eunoe_crypto::{
     IndexRecord, KeyRecord, LeafName, MetaPage, OpenedRow, PageId, PageKeys, RootKey, RowHeader, RowTag,
@@ -7,10 +11,6 @@ use eunoe_crypto::{
 };
 use eunoe_custody::{EpochPlan, Keyring, VerifyError, dealing};
 use eunoe_types::Kid;
-use crate::support::epoch::{Staged, copy, made, prepared, sharing};
-use crate::support::people::{new_subject, new_tenant};
-use crate::support::tamper::Old;
-use crate::support::{Cluster, Crowded, REALM, Seeded, arena, keyring, levels, other_root, tenant_id};
 
 const ROWS_DIFFER: &str = "a leaf page would lose, change or keep a row";
 const KEYS_DIFFER: &str = "a page has the key of another one, or a lost one";

@@ -6,7 +6,7 @@ mod lives;
 mod pruning;
 mod recovery;
 mod volume;
-mod world;
+pub(crate) mod world;
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -33,7 +33,7 @@ fn operator<'a>(arguments: &[&'a str]) -> Vec<&'a str> {
 }
 
 /// The table of a configuration that sends backups into a directory.
-fn to_directory(directory: &Path) -> String {
+pub(crate) fn to_directory(directory: &Path) -> String {
     format!(
         "[backup]\nsite = \"fr/par/par9\"\ndirectory = \"{}\"\n",
         directory.display()

@@ -1,0 +1,120 @@
+//! Commands, flags, JSON keys and metrics of the last release.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+
+use eunoe_tests::cluster::{Cluster, Setup, programs};
+use eunoe_tests::exposition;
+use serde_json::Value;
+use tokio::process::Command;
+
+use super::{Cli, released, stdout_of};
+use crate::erasure::SHORT_LEASE;
+
+/// Every command of a program, and every flag after its command, as `-h` lists them.
+async fn commands_and_flags(program: &Path) -> BTreeSet<String> {
+    let (mut found, mut pending) = (BTreeSet::new(), vec![String::new()]);
+    while let Some(command) = pending.pop() {
+        let help = stdout_of(Command::new(program).args(command.split_whitespace()).arg("-h")).await;
+        let commands = help.lines().skip_while(|line| *line != "Commands:").skip(1);
+        for line in commands.take_while(|line| !line.is_empty()) {
+            // Continuation lines are indented further, and give an empty name.
+            match line[2..].split(' ').next() {
+                None | Some("" | "help") => {}
+                Some(name) => pending.push(format!("{command} {name}")),
+            }
+        }
+        for line in help.lines() {
+            let flags = line.split_whitespace().take_while(|token| token.starts_with('-'));
+            let is_option = line.starts_with("  -") || line.starts_with("      --");
+            found.extend(
+                flags
+                    .filter(|_| is_option)
+                    .map(|flag| format!("{command} {}", flag.trim_end_matches(','))),
+            );
+        }
+    }
+    found
+}
+
+/// The path of every key in a JSON value.
+fn key_paths(value: &Value, prefix: &str) -> BTreeSet<String> {
+    let children: Vec<(String, &Value)> = match value {
+        Value::Object(map) => map
+            .iter()
+            .map(|(key, child)| (format!("{prefix}.{key}"), child))
+            .collect(),
+        Value::Array(items) => items.iter().map(|item| (format!("{prefix}[]"), item)).collect(),
+        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => Vec::new(),
+    };
+    let nested = children.iter().flat_map(|(path, child)| key_paths(child, path));
+    nested.chain([prefix.to_owned()]).collect()
+}
+
+fn assert_kept(old: &BTreeSet<String>, new: &BTreeSet<String>) {
+    assert!(old.len() > 3, "too little to compare: {old:?}");
+    let lost: Vec<_> = old.difference(new).collect();
+    assert!(lost.is_empty(), "the release has {lost:?}");
+}
+
+#[tokio::test]
+#[ignore = "for make compat"]
+async fn every_released_command_and_flag_exists() {
+    for (name, current) in [("eunoe", programs::eunoe()), ("eunoed", programs::eunoed())] {
+        assert_kept(
+            &commands_and_flags(&released(name)).await,
+            &commands_and_flags(&current).await,
+        );
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "for make compat"]
+async fn the_released_cli_works_with_new_nodes_and_verifies_their_evidence() {
+    let cluster = Cluster::start_with(Setup {
+        arguments: SHORT_LEASE,
+        ..Setup::default()
+    })
+    .await;
+    let [old, new] = Cli::both(&cluster);
+    old.store_chat("kept").await;
+    new.store_chat("erased").await;
+    new.erase_with_evidence("erased").await;
+    let (by_old, by_new) = (
+        old.verify_evidence("erased").await,
+        new.verify_evidence("erased").await,
+    );
+    assert_kept(&key_paths(&by_old, ""), &key_paths(&by_new, ""));
+    assert_eq!(old.run("read --ref kept").await[0]["text"], "edited");
+    for line in [
+        "read --ref kept",
+        "tail --ref kept --from-seq 1 --limit 1",
+        "conversation show --ref kept",
+        "conversation list --subject visitor/kept",
+        "erasure list",
+        "cluster status --role operator",
+    ] {
+        let (by_old, by_new) = (old.run(line).await.into(), new.run(line).await.into());
+        assert_kept(&key_paths(&by_old, line), &key_paths(&by_new, line));
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "for make compat"]
+async fn every_released_metric_exists() {
+    let mut names = Vec::new();
+    for eunoed in [released("eunoed"), programs::eunoed()] {
+        let cluster = Cluster::start_with(Setup {
+            nodes: 1,
+            eunoed,
+            ..Setup::default()
+        })
+        .await;
+        let [old, _] = Cli::both(&cluster);
+        old.store_chat("erased").await;
+        old.erase_with_evidence("erased").await;
+        let families = exposition::parse(&cluster.metrics(1).await).unwrap();
+        names.push(families.into_keys().collect());
+    }
+    assert_kept(&names[0], &names[1]);
+}
