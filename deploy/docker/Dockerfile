@@ -1,5 +1,5 @@
 # docker build -f deploy/docker/Dockerfile -t eunoe:0.1.0 .
-# With `--target prebuilt` it takes eunoed and eunoe from target/release in place of building them.
+# `--target prebuilt` copies eunoed and eunoe from target/release instead of building them.
 ARG BUILD_IMAGE=rust:1.95-bookworm
 ARG RUNTIME_IMAGE=debian:bookworm-slim
 
@@ -12,7 +12,7 @@ RUN scripts/setup.sh && . scripts/env.sh && scripts/rocksdb.sh && \
     strip --strip-debug target/release/eunoed target/release/eunoe
 
 FROM ${RUNTIME_IMAGE} AS runtime
-# Public authorities for S3, vault servers and identity providers; libstdc++ is RocksDB's.
+# Public CA certificates are for S3, key servers and identity providers. RocksDB needs libstdc++.
 RUN apt-get update -qq && \
     apt-get install -y -qq --no-install-recommends ca-certificates libstdc++6 && \
     rm -rf /var/lib/apt/lists/*

@@ -1,10 +1,10 @@
-# `promtool test rules` on this file (Debian: prometheus) shows that each alert that must never be silent fires when it should,
-# and only then. `scripts/alerts.sh` runs it.
+# Checks that the most important alerts fire when they should, and only then. `scripts/alerts.sh` runs this
+# file with `promtool test rules` (Debian package: prometheus).
 rule_files:
   - eunoe.rules.yml
 evaluation_interval: 15s
 tests:
-  # A cluster that is well: nothing fires, and nothing does while a node drains.
+  # No alert fires in a healthy cluster, even while a node drains.
   - interval: 15s
     input_series:
       - series: 'up{job="eunoe", instance="one"}'
@@ -27,7 +27,7 @@ tests:
         values: '7x480'
       - series: 'eunoe_oldest_held_root_epoch{job="eunoe", instance="one", node="1"}'
         values: '7x480'
-      # It left for good.
+      # Node 9 has left permanently.
       - series: 'eunoe_oldest_held_root_epoch{job="eunoe", instance="one", node="9"}'
         values: '18446744073709551615x480'
       - series: 'eunoe_certificate_left_seconds{job="eunoe", instance="one"}'
@@ -41,7 +41,7 @@ tests:
           - labels: '{}'
             value: 0
 
-  # Of three voters two stop, one after the other, and then the last one; a learner and a restart are no alarm.
+  # Three voters stop one after another. A learner and a brief restart trigger no alert.
   - interval: 15s
     input_series:
       - series: 'eunoe_group_voters{job="eunoe", instance="one", group="0"}'
@@ -67,7 +67,7 @@ tests:
         exp_alerts:
           - exp_labels: {job: eunoe, severity: critical}
             exp_annotations:
-              summary: "Voters that run: 2. With one less the cluster has no majority, and stops."
+              summary: "Only 2 voters are running. The cluster stops if one more fails."
       - alertname: EunoeMajorityDown
         eval_time: 39m
         exp_alerts: []
@@ -76,15 +76,15 @@ tests:
         exp_alerts:
           - exp_labels: {job: eunoe, severity: critical}
             exp_annotations:
-              summary: "Voters that run: 1. That is no majority, and nobody reads or writes until more do."
+              summary: "No majority of voters is running (1 up). All reads and writes fail."
       - alertname: EunoeMajorityDown
         eval_time: 90m
         exp_alerts:
           - exp_labels: {job: eunoe, severity: critical}
             exp_annotations:
-              summary: "Voters that run: 0. That is no majority, and nobody reads or writes until more do."
+              summary: "No majority of voters is running (0 up). All reads and writes fail."
 
-  # A change of voters that ends, and one that does not.
+  # One voter change completes, and one is interrupted.
   - interval: 15s
     input_series:
       - series: 'eunoe_group_joint{job="eunoe", instance="one", group="1"}'
@@ -97,9 +97,9 @@ tests:
         exp_alerts:
           - exp_labels: {job: eunoe, group: "2", severity: warning}
             exp_annotations:
-              summary: "A change of the voters of group 2 was left halfway: it needs two majorities for everything."
+              summary: "A voter change in group 2 was interrupted. The group needs majorities of both its old and its new voters."
 
-  # A node that is cut off.
+  # A node is partitioned.
   - interval: 15s
     input_series:
       - series: 'eunoe_group_quorum_silence_seconds{job="eunoe", instance="two", group="3"}'
@@ -117,7 +117,7 @@ tests:
         exp_alerts:
           - exp_labels: {job: eunoe, instance: two, group: "3", severity: critical}
             exp_annotations:
-              summary: "Node two knows no quorum of group 3: it is cut off, or too few nodes are left."
+              summary: "Node two sees no quorum in group 3. It is partitioned, or too few voters are running."
       - alertname: EunoeLeaseOver
         eval_time: 60s
         exp_alerts: []
@@ -126,9 +126,9 @@ tests:
         exp_alerts:
           - exp_labels: {job: eunoe, instance: two, severity: critical}
             exp_annotations:
-              summary: "The key lease of node two is over: it neither seals nor opens until the control group renews it."
+              summary: "The key lease of node two has expired. It cannot encrypt or decrypt until the control group renews the lease."
 
-  # An erasure that does not end, and a root that a node does not destroy.
+  # An erasure is never re-keyed, and a node does not destroy an old root key.
   - interval: 1m
     input_series:
       - series: 'eunoe_oldest_fence_age_seconds{job="eunoe", instance="one"}'
@@ -148,15 +148,15 @@ tests:
         exp_alerts:
           - exp_labels: {job: eunoe, severity: critical}
             exp_annotations:
-              summary: "An erasure has been FENCED for over an hour and no epoch has taken its keys away."
+              summary: "An erasure has been FENCED for over an hour without being re-keyed."
       - alertname: EunoeOldRootHeld
         eval_time: 75m
         exp_alerts:
           - exp_labels: {job: eunoe, node: "2", severity: warning}
             exp_annotations:
-              summary: "Node 2 has not said that it destroyed what it had of an old root: erasures of that time are not DESTROYED in full."
+              summary: "Node 2 has not attested the destruction of an old root key. Erasures from that time cannot reach grade FULL."
 
-  # A node that is not where its site is said to be.
+  # A node is not at its site's recorded coordinates.
   - interval: 1m
     input_series:
       - series: 'eunoe_nodes_too_near{job="eunoe", instance="one"}'
@@ -170,9 +170,9 @@ tests:
         exp_alerts:
           - exp_labels: {job: eunoe, severity: warning}
             exp_annotations:
-              summary: "A node answers sooner than light goes between two sites: one of the two nodes, or the record of a site, is wrong."
+              summary: "A node responds faster than light can travel between two sites. A node's declared site or a site's coordinates are wrong."
 
-  # Documents of a provider every six hours, for years.
+  # Provider documents have been recorded every six hours for years.
   - interval: 1m
     input_series:
       - series: 'eunoe_residency_entries_left{job="eunoe", instance="one"}'
@@ -188,9 +188,9 @@ tests:
         exp_alerts:
           - exp_labels: {job: eunoe, severity: warning}
             exp_annotations:
-              summary: "The log may have 5980 more entries about places; after that no residency report is made."
+              summary: "Only 5980 more residency entries fit in a residency report. After that, no report can be generated."
 
-  # What is kept for too long, readable or not.
+  # Retention expiry and a purge are overdue.
   - interval: 1m
     input_series:
       - series: 'eunoe_retention_overdue_seconds{job="eunoe", instance="one"}'
@@ -208,7 +208,7 @@ tests:
         exp_alerts:
           - exp_labels: {job: eunoe, severity: warning}
             exp_annotations:
-              summary: "Something is kept for over an hour longer than the controller's rules of retention say."
+              summary: "Data is still readable more than an hour after its retention period expired."
       - alertname: EunoeDeadBytesStay
         eval_time: 60m
         exp_alerts: []
@@ -217,9 +217,9 @@ tests:
         exp_alerts:
           - exp_labels: {job: eunoe, severity: warning}
             exp_annotations:
-              summary: "Ciphertext of what was erased is in files of some node after the deadline for its purge."
+              summary: "Ciphertext of erased data is still on a node's disk after the purge deadline."
 
-  # Damage, a disk that hangs and one that fills, a certificate that ends, files that cannot be used.
+  # Corruption, a hung disk, a nearly full disk, expiring certificates and failed reloads.
   - interval: 15s
     input_series:
       - series: 'eunoe_invariant_violations_total{job="eunoe", instance="one", group="2", invariant="no-gaps"}'
@@ -242,19 +242,19 @@ tests:
         exp_alerts:
           - exp_labels: {job: eunoe, instance: one, group: "2", invariant: no-gaps, severity: critical}
             exp_annotations:
-              summary: "Rows of group 2 break the rule no-gaps: damage, or a bug. `eunoed fsck` on the stopped node says more."
+              summary: "Rows of group 2 violate the invariant no-gaps, which means corruption or a bug. Stop the node and run `eunoed fsck`."
       - alertname: EunoeLogStalls
         eval_time: 45s
         exp_alerts:
           - exp_labels: {job: eunoe, instance: one, severity: critical}
             exp_annotations:
-              summary: "A write to the log hangs; the node ends when it has waited for 20 seconds."
+              summary: "A write to the Raft log is hanging. The node exits after 20 seconds."
       - alertname: EunoeDiskFills
         eval_time: 12m
         exp_alerts:
           - exp_labels: {instance: one, mountpoint: /var/lib/eunoe, severity: warning}
             exp_annotations:
-              summary: "The disk of one is 90 % full; a node stops at the first write without space."
+              summary: "The disk of one is over 90% full. A node stops when a write fails for lack of space."
       - alertname: EunoeCertificateEnds
         eval_time: 5m
         exp_alerts: []
@@ -263,24 +263,25 @@ tests:
         exp_alerts:
           - exp_labels: {job: eunoe, instance: one, severity: warning}
             exp_annotations:
-              summary: "The certificate of node one ends within a week."
+              summary: "The certificate of node one expires within a week."
           - exp_labels: {job: eunoe, instance: two, severity: warning}
             exp_annotations:
-              summary: "The certificate of node two ends within a week."
+              summary: "The certificate of node two expires within a week."
       - alertname: EunoeCertificateEndsSoon
         eval_time: 1m
         exp_alerts:
           - exp_labels: {job: eunoe, instance: two, severity: critical}
             exp_annotations:
-              summary: "The certificate of node two ends within a day, or is over: peers and clients refuse it then."
+              summary: "The certificate of node two expires within a day, or has expired. Peers and clients reject an expired certificate."
       - alertname: EunoeFilesUnusable
         eval_time: 8m
         exp_alerts:
           - exp_labels: {job: eunoe, instance: one, files: certificates, severity: warning}
             exp_annotations:
-              summary: "Changed files (certificates) of node one cannot be used; its log says why."
+              summary: "Node one cannot load its changed files (certificates). Its log gives the reason."
 
-  # One share of three lost is no alarm, two are; a cluster of one is none.
+  # Three shares are healthy and two trigger the alert. A single-node cluster does not trigger it.
+  # Also covers vault rollback and transparency log signing.
   - interval: 15s
     input_series:
       - series: 'eunoe_root_share_kept{job="eunoe", instance="one"}'
@@ -313,7 +314,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: eunoe, instance: one}
             exp_annotations:
-              summary: "What happened in the last 15m 0s is in no checkpoint that auditors would take: too few nodes or witnesses sign the transparency log."
+              summary: "Transparency log entries from the last 15m 0s are in no checkpoint that auditors would accept. Too few nodes or witnesses are signing."
       - alertname: EunoeLogNotCosigned
         eval_time: 1h30m
       - alertname: EunoeLogNotCosigned
@@ -321,7 +322,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: eunoe, instance: one, node: "3"}
             exp_annotations:
-              summary: "Node 3 does not sign the transparency log: it is not reached, or its tree is another one, and its log says so."
+              summary: "Node 3 is not cosigning the transparency log. It is unreachable or its tree differs; check its log output."
       - alertname: EunoeRootOneLossFromTheEnd
         eval_time: 1h
       - alertname: EunoeRootOneLossFromTheEnd
@@ -329,7 +330,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, job: eunoe}
             exp_annotations:
-              summary: "No more share of the root key may be lost: with one less, all data is gone once every node has stopped."
+              summary: "The root key has no spare share. If one more is lost, stopping all nodes loses all data."
       - alertname: EunoeVaultRolledBack
         eval_time: 59m
       - alertname: EunoeVaultRolledBack
@@ -337,4 +338,4 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, job: eunoe, instance: one}
             exp_annotations:
-              summary: "A destroyed share was in the vault of one again: somebody put the vault back from a copy."
+              summary: "A destroyed share reappeared in the vault of one. The vault was rolled back from a copy."

@@ -6,8 +6,9 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "A node does not answer; one more, and groups may lose their majority."
-      # Of the control group, whose voters are those of all groups. When no node is left, the last that was heard counts.
+          summary: "A node is not responding. Another failure may cost groups their majority."
+      # Uses the control group, which has the same voters as every other group. If no node is up, the last
+      # reported voter count applies.
       - alert: EunoeMajorityDown
         expr: >
           (sum by (job) (eunoe_group_votes{group="0"})
@@ -17,8 +18,8 @@ groups:
         for: 30s
         labels: {severity: critical}
         annotations:
-          summary: "Voters that run: {{ $value }}. That is no majority, and nobody reads or writes until more do."
-      # Two voters have none to spare ever.
+          summary: "No majority of voters is running ({{ $value }} up). All reads and writes fail."
+      # Excludes clusters of one or two voters, which never tolerate a failure.
       - alert: EunoeNoVoterToSpare
         expr: >
           sum by (job) (eunoe_group_votes{group="0"})
@@ -27,62 +28,62 @@ groups:
         for: 10m
         labels: {severity: critical}
         annotations:
-          summary: "Voters that run: {{ $value }}. With one less the cluster has no majority, and stops."
+          summary: "Only {{ $value }} voters are running. The cluster stops if one more fails."
       - alert: EunoeNotServing
         expr: eunoe_serving == 0 and eunoe_draining == 0
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "A node runs but does not serve; /readyz on its admin listener says why."
+          summary: "A node is running but not serving. /readyz on its admin listener gives the reason."
       - alert: EunoeSealed
         expr: eunoe_unsealed == 0
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "A node has no root: it can neither seal nor open."
+          summary: "A node has no root key and cannot encrypt or decrypt."
       - alert: EunoeNoLeader
         expr: max by (group) (eunoe_group_has_leader) == 0
         for: 30s
         labels: {severity: critical}
         annotations:
-          summary: "No node knows a leader of group {{ $labels.group }}: its conversations take no writes."
+          summary: "No node knows a leader of group {{ $labels.group }}. The group accepts no writes."
       - alert: EunoeNoQuorum
         expr: eunoe_group_quorum_silence_seconds > 15
         for: 15s
         labels: {severity: critical}
         annotations:
-          summary: "Node {{ $labels.instance }} knows no quorum of group {{ $labels.group }}: it is cut off, or too few nodes are left."
+          summary: "Node {{ $labels.instance }} sees no quorum in group {{ $labels.group }}. It is partitioned, or too few voters are running."
       - alert: EunoeVotersHalfChanged
         expr: max by (job, group) (eunoe_group_joint) == 1
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "A change of the voters of group {{ $labels.group }} was left halfway: it needs two majorities for everything."
+          summary: "A voter change in group {{ $labels.group }} was interrupted. The group needs majorities of both its old and its new voters."
       - alert: EunoeLeaseOver
         expr: eunoe_key_lease_left_seconds == 0 and on (job, instance) eunoe_draining == 0
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "The key lease of node {{ $labels.instance }} is over: it neither seals nor opens until the control group renews it."
-      # Longer than `erasure.epoch_period_s` (600 by default) by far: raise it with the period.
+          summary: "The key lease of node {{ $labels.instance }} has expired. It cannot encrypt or decrypt until the control group renews the lease."
+      # The threshold must be well above `erasure.epoch_period_s` (600 by default). Raise the two together.
       - alert: EunoeErasureDoesNotEnd
         expr: max by (job) (eunoe_oldest_fence_age_seconds) > 3600
         for: 10m
         labels: {severity: critical}
         annotations:
-          summary: "An erasure has been FENCED for over an hour and no epoch has taken its keys away."
+          summary: "An erasure has been FENCED for over an hour without being re-keyed."
       - alert: EunoeRetentionOverdue
         expr: max by (job) (eunoe_retention_overdue_seconds) > 3600
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "Something is kept for over an hour longer than the controller's rules of retention say."
+          summary: "Data is still readable more than an hour after its retention period expired."
       - alert: EunoeDeadBytesStay
         expr: max by (job) (eunoe_oldest_dead_bytes_age_seconds) > max by (job) (eunoe_purge_deadline_seconds)
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "Ciphertext of what was erased is in files of some node after the deadline for its purge."
+          summary: "Ciphertext of erased data is still on a node's disk after the purge deadline."
       - alert: EunoeOldRootHeld
         expr: >
           min by (job, node) (eunoe_oldest_held_root_epoch)
@@ -90,14 +91,15 @@ groups:
         for: 1h
         labels: {severity: warning}
         annotations:
-          summary: "Node {{ $labels.node }} has not said that it destroyed what it had of an old root: erasures of that time are not DESTROYED in full."
+          summary: "Node {{ $labels.node }} has not attested the destruction of an old root key. Erasures from that time cannot reach grade FULL."
       - alert: EunoeKeyTreesNotExported
         expr: max by (job) (eunoe_key_trees_exported) == 0
         for: 10m
         labels: {severity: critical}
         annotations:
-          summary: "The key trees of this epoch are not in the backup destination: no erasure is DESTROYED, and a restore has an older state."
-      # A share counts while a node that runs has it. A cluster of one has one, and says so here once only: in status.
+          summary: "This epoch's key trees are not in the backup destination. No erasure reaches DESTROYED, and a restore would use an older state."
+      # Only shares on running nodes count. Single-node clusters are excluded: `eunoe cluster status` warns
+      # about their only share.
       - alert: EunoeRootOneLossFromTheEnd
         expr: >
           sum by (job) (eunoe_root_share_kept) <= max by (job) (eunoe_root_threshold)
@@ -105,90 +107,90 @@ groups:
         for: 15m
         labels: {severity: critical}
         annotations:
-          summary: "No more share of the root key may be lost: with one less, all data is gone once every node has stopped."
-      # Such a series begins with its first event, so that an increase would miss it. It ends when the node is restarted.
+          summary: "The root key has no spare share. If one more is lost, stopping all nodes loses all data."
+      # The series first appears with its first event, which increase() would miss. A restart resets it.
       - alert: EunoeVaultRolledBack
         expr: eunoe_vault_rollbacks_total > 0
         labels: {severity: critical}
         annotations:
-          summary: "A destroyed share was in the vault of {{ $labels.instance }} again: somebody put the vault back from a copy."
+          summary: "A destroyed share reappeared in the vault of {{ $labels.instance }}. The vault was rolled back from a copy."
       - alert: EunoeLogNotCosigned
-        # The log is signed every 10 seconds while it grows: a node that is restarted misses some.
+        # The log is signed every 10 seconds while it grows, so a restarting node misses a few checkpoints.
         expr: increase(eunoe_log_cosignatures_missed_total[30m]) > 3
         for: 45m
         labels: {severity: warning}
         annotations:
-          summary: "Node {{ $labels.node }} does not sign the transparency log: it is not reached, or its tree is another one, and its log says so."
+          summary: "Node {{ $labels.node }} is not cosigning the transparency log. It is unreachable or its tree differs; check its log output."
       - alert: EunoeLogNotPublished
         expr: eunoe_log_uncosigned_seconds > 300
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "What happened in the last {{ $value | humanizeDuration }} is in no checkpoint that auditors would take: too few nodes or witnesses sign the transparency log."
+          summary: "Transparency log entries from the last {{ $value | humanizeDuration }} are in no checkpoint that auditors would accept. Too few nodes or witnesses are signing."
       - alert: EunoeNodeTooNear
         expr: max by (job) (eunoe_nodes_too_near) > 0
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "A node answers sooner than light goes between two sites: one of the two nodes, or the record of a site, is wrong."
+          summary: "A node responds faster than light can travel between two sites. A node's declared site or a site's coordinates are wrong."
       - alert: EunoePlacementEnds
         expr: eunoe_placement_left_seconds < 56 * 86400
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "The placement policy allows {{ $labels.field }} of node {{ $labels.instance }} for less than eight weeks, or no longer."
+          summary: "The placement policy's permission for {{ $labels.field }} of node {{ $labels.instance }} expires within eight weeks, or has expired."
       - alert: EunoeResidencyReportFull
         expr: min by (job) (eunoe_residency_entries_left) < 6000
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "The log may have {{ $value }} more entries about places; after that no residency report is made."
-      # Certificates of 30 days are renewed after 20 at the latest.
+          summary: "Only {{ $value }} more residency entries fit in a residency report. After that, no report can be generated."
+      # A 30-day certificate should be renewed by day 20.
       - alert: EunoeCertificateEnds
         expr: eunoe_certificate_left_seconds < 7 * 86400
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "The certificate of node {{ $labels.instance }} ends within a week."
+          summary: "The certificate of node {{ $labels.instance }} expires within a week."
       - alert: EunoeCertificateEndsSoon
         expr: eunoe_certificate_left_seconds < 86400
         labels: {severity: critical}
         annotations:
-          summary: "The certificate of node {{ $labels.instance }} ends within a day, or is over: peers and clients refuse it then."
+          summary: "The certificate of node {{ $labels.instance }} expires within a day, or has expired. Peers and clients reject an expired certificate."
       - alert: EunoeFilesUnusable
         expr: increase(eunoe_reload_failures_total[5m]) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "Changed files ({{ $labels.files }}) of node {{ $labels.instance }} cannot be used; its log says why."
-      # Of the node exporter, not of Eunoe; put the file system of `data_dir` here.
+          summary: "Node {{ $labels.instance }} cannot load its changed files ({{ $labels.files }}). Its log gives the reason."
+      # Uses node exporter metrics. Set `mountpoint` to the file system that holds `data_dir`.
       - alert: EunoeDiskFills
         expr: node_filesystem_avail_bytes{mountpoint="/var/lib/eunoe"} < 0.1 * node_filesystem_size_bytes{mountpoint="/var/lib/eunoe"}
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "The disk of {{ $labels.instance }} is 90 % full; a node stops at the first write without space."
+          summary: "The disk of {{ $labels.instance }} is over 90% full. A node stops when a write fails for lack of space."
       - alert: EunoeLeadersFlap
         expr: increase(eunoe_group_term[15m]) > 10
         labels: {severity: warning}
         annotations:
-          summary: "Group {{ $labels.group }} elects again and again."
+          summary: "Group {{ $labels.group }} held more than ten elections in 15 minutes."
       - alert: EunoeFollowerLags
         expr: eunoe_group_follower_lag_entries > 10000
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "Node {{ $labels.node }} is far behind in group {{ $labels.group }}."
+          summary: "Node {{ $labels.node }} is far behind the leader of group {{ $labels.group }}."
       - alert: EunoeLogStalls
         expr: eunoe_log_stalled_seconds > 2
         labels: {severity: critical}
         annotations:
-          summary: "A write to the log hangs; the node ends when it has waited for 20 seconds."
+          summary: "A write to the Raft log is hanging. The node exits after 20 seconds."
       - alert: EunoeStateBreaksRules
         expr: eunoe_invariant_violations_total > 0
         labels: {severity: critical}
         annotations:
-          summary: "Rows of group {{ $labels.group }} break the rule {{ $labels.invariant }}: damage, or a bug. `eunoed fsck` on the stopped node says more."
+          summary: "Rows of group {{ $labels.group }} violate the invariant {{ $labels.invariant }}, which means corruption or a bug. Stop the node and run `eunoed fsck`."
       - alert: EunoeErrors
         expr: >
           sum by (instance) (rate(eunoe_call_duration_seconds_count{code=~"INTERNAL|UNKNOWN|DATA_LOSS|UNAVAILABLE"}[5m]))
@@ -196,7 +198,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "More than one call of a hundred fails for a reason that is not the caller's."
+          summary: "More than 1% of calls fail with a server-side error."
       - alert: EunoeSlowAppends
         expr: >
           histogram_quantile(0.99, sum by (le) (rate(eunoe_call_duration_seconds_bucket{method=~".*/AppendMessages?"}[5m])))
@@ -204,10 +206,10 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "One append of a hundred takes longer than half a second."
+          summary: "The 99th percentile of append latency is above 500 ms."
       - alert: EunoeSpansDropped
         expr: rate(eunoe_telemetry_spans_dropped_total[5m]) > 0
         for: 15m
         labels: {severity: info}
         annotations:
-          summary: "The collector of traces does not keep up, or is gone. Calls do not wait for it."
+          summary: "Spans are being dropped because the trace collector is slow or unreachable. Calls do not wait for it."

@@ -1,11 +1,12 @@
-# Scrapes the nodes of one cluster. The metrics are on the admin listener (`listen.admin`): plain HTTP, not for the
-# public; let only Prometheus reach it.
+# Scrapes the nodes of one cluster. Metrics are served over plain HTTP on the admin listener (`listen.admin`).
+# Do not expose it publicly: allow only Prometheus and operators.
 global:
   scrape_interval: 15s
   evaluation_interval: 15s
 rule_files:
   - eunoe.rules.yml
-# Nobody is called before your Alertmanager is named here. What to do then: docs/operations/alerts.md has a section for each alert.
+# No notifications are sent until you configure an Alertmanager here.
+# docs/operations/alerts.md has a runbook for each alert.
 # alerting:
 #   alertmanagers:
 #     - static_configs:
@@ -13,9 +14,9 @@ rule_files:
 scrape_configs:
   - job_name: eunoe
     static_configs:
-      # Put your nodes here, and each that is added.
+      # List your nodes here, and update the list when you add one.
       - targets: ["10.0.0.1:7402", "10.0.0.2:7402", "10.0.0.3:7402"]
-  # Prometheus' node exporter on the same machines: nothing else says that a disk fills.
+  # The node exporter on the same machines. It is the only source for the disk space alert.
   - job_name: node
     static_configs:
       - targets: ["10.0.0.1:9100", "10.0.0.2:9100", "10.0.0.3:9100"]

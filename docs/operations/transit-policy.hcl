@@ -1,4 +1,4 @@
-# What node 1 may do at an OpenBao or Vault server whose transit engine is mounted at transit/.
+# Policy for node 1 on an OpenBao or Vault server whose transit engine is mounted at transit/.
 path "transit/keys/eunoe-1-*" {
   capabilities = ["create", "read", "update", "delete"]
 }

@@ -1,6 +1,6 @@
 apiVersion: v2
 name: eunoe
-description: A distributed, EU-resident chat store that can prove it forgot
+description: A replicated, encrypted, EU-resident chat store with verifiable erasure
 type: application
 version: 0.1.0
 appVersion: 0.1.0

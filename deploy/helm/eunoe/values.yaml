@@ -1,36 +1,37 @@
-# What these mean and how a cluster is made: docs/operations/kubernetes.md.
+# See docs/operations/kubernetes.md for these values and the install procedure.
 
 image:
   repository: eunoe
-  # The chart's appVersion without it.
+  # Defaults to the chart's appVersion.
   tag: ""
   pullPolicy: IfNotPresent
 imagePullSecrets: []
 
-# The identity of the data, for ever: 32 hexadecimal digits.
+# The permanent identity of the data: 32 hexadecimal digits.
 realm: ""
 
-# One entry a node. An id is never used again.
+# One entry per node. Never reuse an id.
 nodes: []
 #  - id: 1
-#    site: de/fra/fra1                # as its certificate says
-#    spkiSha256: 0123…                # of its key
-#    nodeSelector:                    # the machines that stand there
+#    site: de/fra/fra1                # must match the node's certificate
+#    spkiSha256: 0123…                # SHA-256 of the node's public key
+#    nodeSelector:                    # selects the machines at that site
 #      topology.kubernetes.io/zone: europe-west3-a
-#    join: true                       # it joins a cluster that runs
+#    join: true                       # join a running cluster instead of bootstrapping
 
-# Groups that messages are spread over, fixed for ever at the first start; 4 without it.
+# Number of Raft groups that store messages. Fixed permanently at the first start. Defaults to 4.
 dataGroups: null
 
-# Whole tables of eunoed.toml, the same for all nodes: `[backup]`, `[vault]`, `[limits]` … `[listen]` and `[tls]` are the chart's.
+# Whole tables of eunoed.toml, applied to all nodes, such as `[backup]`, `[vault]` and `[limits]`.
+# The chart sets `[listen]` and `[tls]`.
 config: ""
-# Files and variables that this needs, as a pod has them.
+# Volumes, mounts and environment variables that `config` needs, in pod spec syntax.
 extraVolumes: []
 extraVolumeMounts: []
 extraEnv: []
 
 storage:
-  # ext4 or xfs, on a disk that nobody snapshots. None is the cluster's default class.
+  # Must provide ext4 or xfs volumes that are never snapshotted. null selects the default storage class.
   className: null
   size: 100Gi
 
@@ -45,13 +46,14 @@ priorityClassName: ""
 tolerations: []
 
 networkPolicy:
-  # Peers reach each other, `clients` the port for clients, and `metrics` that for metrics. Both are lists of NetworkPolicyPeer; an empty one is nobody.
+  # Nodes can always reach each other. `clients` may reach the client port, and `metrics` the admin port.
+  # Both are lists of NetworkPolicyPeer. An empty list allows no traffic.
   enabled: true
   clients:
     - namespaceSelector: {}
   metrics: []
 
 prometheus:
-  # Prometheus Operator's ServiceMonitor and PrometheusRule.
+  # Creates a ServiceMonitor and a PrometheusRule for Prometheus Operator.
   enabled: false
   labels: {}

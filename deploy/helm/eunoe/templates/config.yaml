@@ -1,4 +1,4 @@
-{{- /* Founders wait for each other, and for nobody who joins later. */}}
+{{- /* Bootstrap nodes list only each other, so they do not wait for nodes that join later. */}}
 apiVersion: v1
 kind: ConfigMap
 metadata:

@@ -1,4 +1,4 @@
-# One node at a time: three bear the loss of one.
+# Evict one node at a time: a three-node cluster tolerates one failure.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
@@ -24,7 +24,7 @@ spec:
         - podSelector:
             matchLabels: {{- include "eunoe.selector" . | nindent 14 }}
       ports: [{port: client}, {port: peer}]
-    {{- /* Without `from` everybody would be let in. */}}
+    {{- /* Omit the rule if its list is empty: an empty `from` allows all sources. */}}
     {{- with .Values.networkPolicy.clients }}
     - from: {{- toYaml . | nindent 8 }}
       ports: [{port: client}]

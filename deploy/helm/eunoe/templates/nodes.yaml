@@ -1,4 +1,4 @@
-{{- /* A set for each node, not one for all: each has its own id, certificate, site and volume, and any of them may go. */}}
+{{- /* One StatefulSet per node: each has its own id, certificate, site and volume, and any can be removed. */}}
 {{- range .Values.nodes }}
 ---
 apiVersion: apps/v1
@@ -9,7 +9,7 @@ metadata:
 spec:
   serviceName: {{ include "eunoe.node" (list $ .) }}
   replicas: 1
-  # An upgrade would replace all nodes at once: whoever upgrades deletes one pod after the other.
+  # A rolling update would restart all nodes concurrently, so the operator deletes one pod at a time.
   updateStrategy: {type: OnDelete}
   selector:
     matchLabels: {{- include "eunoe.selector" $ | nindent 6 }}
@@ -21,14 +21,14 @@ spec:
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
-      # It hands its groups over first.
+      # Allow time to transfer leaderships before stopping.
       terminationGracePeriodSeconds: 90
       securityContext:
         runAsNonRoot: true
         runAsUser: 65532
         runAsGroup: 65532
         fsGroup: 65532
-        # Shares of the root key are files that nobody else may read.
+        # Avoid loosening file permissions on each mount: root key shares must stay private.
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: {type: RuntimeDefault}
       {{- with $.Values.imagePullSecrets }}
@@ -43,7 +43,7 @@ spec:
       {{- with $.Values.tolerations }}
       tolerations: {{- toYaml . | nindent 8 }}
       {{- end }}
-      # Two nodes on one machine are lost together.
+      # Two nodes on one machine would fail together.
       affinity:
         podAntiAffinity:
           requiredDuringSchedulingIgnoredDuringExecution:
@@ -62,7 +62,7 @@ spec:
             - {name: client, containerPort: 7400}
             - {name: peer, containerPort: 7401}
             - {name: admin, containerPort: 7402}
-          # It applies its log and may take a snapshot of each group before it has started.
+          # Start-up replays the Raft log and may install a snapshot for each group.
           startupProbe:
             httpGet: {path: /startupz, port: admin}
             periodSeconds: 5
@@ -88,7 +88,7 @@ spec:
             {{- toYaml . | nindent 12 }}
             {{- end }}
       volumes:
-        # Certificates that are renewed get here by themselves, and the node reads them again.
+        # Kubernetes updates renewed certificates in this volume, and the node reloads them.
         - name: config
           projected:
             defaultMode: 0440

@@ -8,7 +8,7 @@ metadata:
     {{- toYaml . | nindent 4 }}
     {{- end }}
 spec:
-  # The alerts know the nodes as the job `eunoe`.
+  # The alert rules expect the job name `eunoe`.
   jobLabel: app.kubernetes.io/name
   selector:
     matchLabels: {{- include "eunoe.selector" . | nindent 6 }}
@@ -25,7 +25,7 @@ metadata:
     {{- toYaml . | nindent 4 }}
     {{- end }}
 spec: {{- .Files.Get "files/eunoe.rules.yml" | nindent 2 }}
-    # A pod that does not exist is no target, and node exporter does not know the volume of one.
+    # A missing pod is not a scrape target, and the node exporter does not report pod volumes.
     - name: eunoe-kubernetes
       rules:
         - alert: EunoeNodeMissing
@@ -33,7 +33,7 @@ spec: {{- .Files.Get "files/eunoe.rules.yml" | nindent 2 }}
           for: 2m
           labels: {severity: warning}
           annotations:
-            summary: "Nodes that do not answer: {{ `{{ $value }}` }}. See EunoeNodeDown."
+            summary: "Nodes missing or not responding: {{ `{{ $value }}` }}. See EunoeNodeDown."
         - alert: EunoeVolumeFills
           expr: >
             kubelet_volume_stats_available_bytes{namespace={{ .Release.Namespace | quote }}, persistentvolumeclaim=~"data-{{ .Release.Name }}-.+"}
@@ -41,5 +41,5 @@ spec: {{- .Files.Get "files/eunoe.rules.yml" | nindent 2 }}
           for: 5m
           labels: {severity: warning}
           annotations:
-            summary: "Less than a fifth of a node's volume is free. See EunoeDiskFills."
+            summary: "Less than 20% of a node's volume is free. See EunoeDiskFills."
 {{- end }}

@@ -1,6 +1,6 @@
 {{- range .Values.nodes }}
 ---
-# One node, also while it is not ready: the others make it so.
+# Addresses one node even while it is not ready, because it needs its peers to become ready.
 apiVersion: v1
 kind: Service
 metadata:
@@ -16,7 +16,7 @@ spec:
     - {name: peer, port: 7401, targetPort: peer}
 {{- end }}
 ---
-# All that are ready, for clients that know no single node yet, and for metrics.
+# Addresses all ready nodes, for metrics and for clients that do not know a specific node yet.
 apiVersion: v1
 kind: Service
 metadata:
