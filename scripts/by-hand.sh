@@ -1,8 +1,9 @@
 #!/usr/bin/env bash
-# Runs the commands of "Verify a receipt by hand" in docs/audit.md as they are printed there, in a folder with the files that they name.
-# The first that finds something wrong ends it with an error, and what its paragraph is about is said.
+# Runs the commands of "Verify a receipt by hand" in docs/audit/receipts.md, exactly as printed, in a
+# directory with the files that they read. Stops at the first failure and names the check, which it takes
+# from the "**Title** (clause)" that starts the paragraph before each code block.
 set -euo pipefail
-guide="$(cd "$(dirname "$0")/.." && pwd)/docs/audit.md"
+guide="$(cd "$(dirname "$0")/.." && pwd)/docs/audit/receipts.md"
 commands="$(awk '
   /^## / { on = $0 == "## Verify a receipt by hand" }
   on && /^```/ { code = !code; next }
@@ -13,6 +14,6 @@ commands="$(awk '
     print "what=\"" what "\""
   }
 ' "$guide")"
-cd "${1:?usage: $0 FOLDER}"
+cd "${1:?usage: $0 DIRECTORY}"
 bash -euo pipefail -c "trap 'test \$? = 0 || echo \"not valid: \$what\" >&2' EXIT
 $commands"
