@@ -1,29 +1,29 @@
-# What people do here, one word each. The work is in scripts/, and each script installs and builds what it needs.
+# Each target runs a script in scripts/, which installs and builds what it needs.
 .DEFAULT_GOAL := help
 .PHONY: help build demo test test-all sim soak soak-disks upgrade compat lint bench bench-peers fuzz proofs
 
-help: ## Say what there is
+help: ## List the targets
 	@sed -n 's/^\([a-z-]*\):.*## \(.*\)/  make \1\t\2/p' Makefile | expand -t 16
 
 build: ## Build eunoed and eunoe
 	@scripts/build.sh
 
-demo: ## Three nodes, a chat file, a kill -9 in the middle (CHATS=FILE.jsonl[.gz])
+demo: ## Import chats into three nodes, kill a leader, erase two visitors (CHATS=FILE.jsonl[.gz])
 	@scripts/demo.sh $(CHATS)
 
-test: ## Run the tests (TESTS='-p eunoe-core' for some)
+test: ## Run the tests (TESTS='-p eunoe-core' selects a subset)
 	@scripts/test.sh $(TESTS)
 
-test-all: ## Run all tests, those that take long too: every cluster of real processes, faults on purpose
+test-all: ## Also run the slow tests: all multi-process clusters and injected bugs
 	@EUNOE_TESTS=all scripts/test.sh
 
 sim: ## Simulate clusters, one per seed (SEEDS=2000 FIRST=1)
 	@SEEDS=$(SEEDS) FIRST=$(FIRST) scripts/sim.sh
 
-soak: ## Everything goes wrong under load on machines of their own, as root (EUNOE_SOAK_MINUTES=30 EUNOE_SEED=…)
+soak: ## Inject faults under load; needs root (EUNOE_SOAK_MINUTES=30 EUNOE_SEED=…)
 	@scripts/soak.sh
 
-soak-disks: ## Kill, cut power, fill, freeze and flip until something is lost (EUNOE_SOAK_MINUTES=30)
+soak-disks: ## Repeat the crash, power-loss and disk-fault tests (EUNOE_SOAK_MINUTES=30)
 	@scripts/soak-disks.sh
 
 upgrade: ## Upgrade a cluster under load, node by node, from another release (FROM=tag)
@@ -32,17 +32,17 @@ upgrade: ## Upgrade a cluster under load, node by node, from another release (FR
 compat: ## Check that programs and data of the last release still work
 	@scripts/compat/check.sh
 
-lint: ## Check format, clippy and the protocol
+lint: ## Check formatting, clippy, the protocol, scripts, alerts and the chart
 	@scripts/lint.sh
 
-bench: ## Measure, and print a table with ratios
+bench: ## Run the benchmarks and print a table with ratios
 	@scripts/bench.sh $(BENCH)
 
-bench-peers: ## Measure beside etcd, PostgreSQL, NATS JetStream and Redis, in one run
+bench-peers: ## Compare with etcd, PostgreSQL, NATS JetStream and Redis in one run
 	@scripts/bench-peers.sh
 
-proofs: ## Flip every bit of a receipt, its policy and its ticket, and fuzz what auditors read 10 million times
+proofs: ## Flip every bit of a receipt, policy and ticket; fuzz audit formats 10 million times
 	@scripts/proofs.sh
 
-fuzz: ## Fuzz what reads bytes (FUZZ_SECONDS=60 for each, FUZZ_TARGET=NAME for one)
+fuzz: ## Fuzz the decoders (FUZZ_SECONDS=60 per target, FUZZ_TARGET=NAME selects one)
 	@scripts/fuzz.sh

@@ -5,7 +5,8 @@ lint:
   use:
     - STANDARD
     - COMMENTS
-  # The details of google.rpc.Status under their own names, for clients that generate their code from here.
+  # Copies of the google.rpc.Status detail messages under their original names, for clients that generate code
+  # from this directory.
   ignore:
     - proto/google
 breaking:

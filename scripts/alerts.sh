@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# Checks the alerts for Prometheus and runs their tests. Needs promtool (Debian: prometheus), which nothing else here does.
+# Checks the Prometheus alert rules and runs their tests. This is the only script that needs promtool (Debian:
+# prometheus).
 set -euo pipefail
 cd "$(dirname "$0")/../deploy/prometheus"
 command -v promtool >/dev/null || {

@@ -1,9 +1,10 @@
 #!/usr/bin/env bash
-# Stands in for `eunoed` where EUNOE_EUNOED names it: the nodes of a development cluster run as in production, with key trees of full
-# depth and memory that is locked and cannot be read. EUNOE_PRODUCTION_EUNOED names the program that is run.
+# A wrapper for `eunoed` that runs the nodes of a development cluster in production mode: full-depth key
+# trees, and memory that is locked and unreadable to other processes. Set EUNOE_EUNOED to this script and
+# EUNOE_PRODUCTION_EUNOED to the real binary.
 set -euo pipefail
 for argument in "$@"; do
     # The configuration that `eunoe dev` wrote.
     [ ! -f "$argument" ] || sed -i 's/^development = true$/development = false/' "$argument"
 done
-exec "${EUNOE_PRODUCTION_EUNOED:?names the eunoed to run}" "$@"
+exec "${EUNOE_PRODUCTION_EUNOED:?must name the eunoed to run}" "$@"

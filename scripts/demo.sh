@@ -1,17 +1,18 @@
 #!/usr/bin/env bash
-# Shows the promises on this machine: three nodes, a chat file, a leader killed in the middle of the import, every node
-# giving the same words back, and two visitors erased, of whom no node gives a word back.
-# Usage: scripts/demo.sh [FILE.jsonl[.gz]]. Leaves nothing running and nothing behind.
+# Demonstrates the guarantees on this machine. Starts three nodes, imports a chat file, kills a leader during
+# the import and reads the same messages from every node. Then erases two visitors and checks that no node
+# returns their messages.
+# Usage: scripts/demo.sh [FILE.jsonl[.gz]]. Stops all its processes, and removes its files unless it fails.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 chats="$(realpath "${1:-data/sample-chats.jsonl}")"
-[ -r "$chats" ] || { echo "there is no file $chats" >&2; exit 2; }
+[ -r "$chats" ] || { echo "cannot read $chats" >&2; exit 2; }
 
-begun=$SECONDS
-say() { printf '[%3d s] %s\n' "$((SECONDS - begun))" "$*"; }
-fail() { say "FAILED: $*" >&2; exit 1; }
+started=$SECONDS
+log() { printf '[%3d s] %s\n' "$((SECONDS - started))" "$*"; }
+fail() { log "FAILED: $*" >&2; exit 1; }
 
-say "building (the first time compiles RocksDB, which takes a while)"
+log "building (the first build compiles RocksDB and is slow)"
 scripts/build.sh
 . scripts/env.sh
 eunoe() { "$CARGO_TARGET_DIR/debug/eunoe" --output json "$@"; }
@@ -34,14 +35,14 @@ cleanup() {
 trap cleanup EXIT
 trap 'exit 130' INT TERM
 
-say "starting three nodes, each a process of its own, under $dir"
-# With a long period between epochs nothing but what is urgent gets beyond FENCED while we look at it.
+log "starting three node processes in $dir"
+# With a long epoch period, only urgent erasures advance beyond FENCED during the demo.
 eunoe dev --nodes 3 --dir "$dir" --epoch-period 3600 --detach >/dev/null
 status() { eunoe cluster status --role operator "$@"; }
 applied() { status | json 'sum(g["applied"] for g in d["groups"] if g["kind"] == "data")'; }
-say "they serve: $(json '", ".join(d["endpoints"])' <"$dir/ready.json")"
+log "the nodes are serving at $(json '", ".join(d["endpoints"])' <"$dir/ready.json")"
 
-# A small file would be in before the blow: its conversations are repeated, each time under other names.
+# The import of a small file would finish before the kill, so repeat its conversations under new IDs.
 size="$(python3 - "$chats" "$dir" <<'PY'
 import gzip, json, sys
 path, out = sys.argv[1:]
@@ -49,7 +50,7 @@ opened = gzip.open if path.endswith(".gz") else open
 with opened(path, "rt", encoding="utf-8") as lines:
     chats = [json.loads(line) for line in lines if line.strip()]
 if not chats:
-    sys.exit("there is no conversation in the file")
+    sys.exit("the file contains no conversation")
 copies = -(-5000 // max(1, sum(len(chat["turns"]) for chat in chats)))
 chats += [{**chat, "id": f"{chat['id']}~{copy}"} for copy in range(1, copies) for chat in chats]
 with open(f"{out}/chats.jsonl", "w", encoding="utf-8") as file:
@@ -60,7 +61,7 @@ with open(f"{out}/refs", "w") as refs:
         refs.write(f"{number} {chats[at]['id']}\n")
         with open(f"{out}/expected.{number}", "w") as expected:
             json.dump([[turn["from"], turn["text"]] for turn in chats[at]["turns"]], expected)
-# Three people: one is fenced, one destroyed, one stays.
+# Three data subjects: one is erased to FENCED, one to DESTROYED, and one is kept.
 people = {}
 for chat in chats:
     if len(people) < 3 and chat["turns"]:
@@ -82,11 +83,11 @@ PY
 )"
 messages="$(cat "$dir/messages")"
 
-say "importing $chats ($size)"
+log "importing $chats ($size)"
 before="$(applied)"
 eunoe import "$dir/chats.jsonl" --tenant demo >"$dir/imported.json" &
 import_pid=$!
-# The import stands still while we look, so that it cannot be over before the blow.
+# Suspend the import while checking its progress, so that it cannot finish before the kill.
 while :; do
     sleep 0.05
     kill -STOP "$import_pid" 2>/dev/null || fail "the import ended before the leader could be killed"
@@ -97,24 +98,24 @@ leader="$(status | json 'next(g["leader"] for g in d["groups"] if g["kind"] == "
 pid="$(json "d['pids'][d['ids'].index($leader)]" <"$dir/ready.json")"
 kill -9 "$pid"
 kill -CONT "$import_pid"
-say "killed node $leader (pid $pid), leader of a data group, with -9 in the middle of the import"
+log "killed node $leader (pid $pid), the leader of a data group, with SIGKILL during the import"
 
-wait "$import_pid" || fail "the import did not survive the death of a leader"
+wait "$import_pid" || fail "the import failed after the leader was killed"
 import_pid=
 counted() { json "d['messages'], d['already_stored']" <"$1" | tr -d '(),'; }
 read -r added retried <<<"$(counted "$dir/imported.json")"
 [ $((added + retried)) -eq "$messages" ] || fail "the import accounts for $((added + retried)) messages of $messages"
-say "the import finished: $added messages, and $retried that a retry found stored when the first answer was lost"
+log "the import finished: $added messages added, $retried found already stored by a retry after a lost response"
 
 eunoe dev start-node "$leader" --dir "$dir" >/dev/null
-say "started node $leader again on its own data"
+log "restarted node $leader on its existing data"
 
 eunoe import "$dir/chats.jsonl" --tenant demo >"$dir/again.json"
 read -r added known <<<"$(counted "$dir/again.json")"
-[ "$added" -eq 0 ] && [ "$known" -eq "$messages" ] || fail "importing again added $added messages and knew $known"
-say "imported the file again: all $known messages were known, nothing was added"
+[ "$added" -eq 0 ] && [ "$known" -eq "$messages" ] || fail "the second import added $added messages and found $known already stored"
+log "imported the file again: all $known messages were already stored, and none was added"
 
-# Whether the lines of a `read` are a conversation of the file, word for word and in order.
+# Succeeds if the output of `read` matches a conversation of the file exactly and in order.
 intact() {
     python3 - "$1" "$2" <<'PY'
 import json, sys
@@ -127,7 +128,7 @@ gap_free = [row["seq"] for row in rows] == list(range(1, len(expected) + 1))
 sys.exit(0 if got == expected and gap_free else 1)
 PY
 }
-# Whether every line of it is in its place, and none has a word.
+# Succeeds if every message keeps its position but is ERASED and has no text.
 erased() {
     python3 - "$1" "$2" <<'PY'
 import json, sys
@@ -136,8 +137,8 @@ with open(sys.argv[1], encoding="utf-8") as lines:
 with open(sys.argv[2]) as text:
     expected = json.load(text)
 gap_free = [row["seq"] for row in rows] == list(range(1, len(expected) + 1))
-silent = all(row["state"] == "ERASED" and "text" not in row for row in rows)
-sys.exit(0 if gap_free and silent else 1)
+all_erased = all(row["state"] == "ERASED" and "text" not in row for row in rows)
+sys.exit(0 if gap_free and all_erased else 1)
 PY
 }
 read_of() { eunoe read --tenant demo --node "$1" "${@:2}"; }
@@ -145,66 +146,68 @@ read_of() { eunoe read --tenant demo --node "$1" "${@:2}"; }
 for node in 1 2 3; do
     while read -r number ref; do
         read_of "$node" --ref "$ref" >"$dir/read.$node.$number"
-        intact "$dir/read.$node.$number" "$dir/expected.$number" || fail "node $node gave other words for $ref"
+        intact "$dir/read.$node.$number" "$dir/expected.$number" || fail "node $node returned different messages for $ref"
     done <"$dir/refs"
-    say "node $node gives $(wc -l <"$dir/refs") conversations back, word for word and in order"
+    log "node $node returns $(wc -l <"$dir/refs") conversations unchanged and in order"
 done
 
-# All three can be read before anybody is erased, else their silence afterwards would mean nothing.
+# Check that all three are readable first, otherwise the checks after the erasures would prove nothing.
 for role in fenced destroyed kept; do
     ref="$(cat "$dir/$role.ref")"
     eunoe conversation show --tenant demo --ref "$ref" | json 'd["id"]' >"$dir/$role.id"
     for node in 1 2 3; do
         read_of "$node" --ref "$ref" >"$dir/before"
-        intact "$dir/before" "$dir/expected.$role" || fail "node $node gave other words for $ref before the erasures"
+        intact "$dir/before" "$dir/expected.$role" || fail "node $node returned different messages for $ref before the erasures"
     done
 done
 erase() { eunoe subject erase --tenant demo --wait "$1" "${@:2}" -- "$(cat "$dir/$1.subject")"; }
 kept_is_intact() {
     for node in 1 2 3; do
         read_of "$node" --ref "$(cat "$dir/kept.ref")" >"$dir/after"
-        intact "$dir/after" "$dir/expected.kept" || fail "node $node lost words of $(cat "$dir/kept.subject"), whom nobody erased"
+        intact "$dir/after" "$dir/expected.kept" || fail "node $node lost messages of $(cat "$dir/kept.subject"), who was not erased"
     done
-    say "every node gives the conversation of $(cat "$dir/kept.subject"), whom nobody erased, word for word"
+    log "every node returns the conversation of $(cat "$dir/kept.subject") (not erased) unchanged"
 }
 
 erase fenced >"$dir/fenced.json"
 [ "$(json 'd["status"]' <"$dir/fenced.json")" = FENCED ] || fail "the erasure is not FENCED: $(cat "$dir/fenced.json")"
-say "erased $(cat "$dir/fenced.subject"): FENCED"
+log "erased $(cat "$dir/fenced.subject"): FENCED"
 for node in 1 2 3; do
     read_of "$node" --ref "$(cat "$dir/fenced.ref")" >"$dir/after"
-    erased "$dir/after" "$dir/expected.fenced" || fail "node $node does not give ERASED in every place of $(cat "$dir/fenced.ref")"
-    say "node $node gives the same conversation with ERASED in each of its $(wc -l <"$dir/after") places"
+    erased "$dir/after" "$dir/expected.fenced" || fail "node $node does not return ERASED for every message of $(cat "$dir/fenced.ref")"
+    log "node $node returns ERASED for all $(wc -l <"$dir/after") messages of that conversation"
 done
 kept_is_intact
 
 erase destroyed --urgent --ticket "$dir/ticket" >"$dir/destroyed.json"
 [ "$(json 'd["status"]' <"$dir/destroyed.json")" = DESTROYED ] || fail "the erasure is not DESTROYED: $(cat "$dir/destroyed.json")"
-say "erased $(cat "$dir/destroyed.subject"), urgently: DESTROYED"
+log "erased $(cat "$dir/destroyed.subject"), urgently: DESTROYED"
 for node in 1 2 3; do
     read_of "$node" --id "$(cat "$dir/destroyed.id")" >"$dir/after"
-    erased "$dir/after" "$dir/expected.destroyed" || fail "node $node does not give ERASED in every place of $(cat "$dir/destroyed.id")"
+    erased "$dir/after" "$dir/expected.destroyed" || fail "node $node does not return ERASED for every message of $(cat "$dir/destroyed.id")"
     if read_of "$node" --ref "$(cat "$dir/destroyed.ref")" >"$dir/after" 2>"$dir/refused"; then
         fail "node $node still finds the conversation by its reference"
     fi
-    [ "$(json 'd["error"]["code"]' <"$dir/refused")" = NOT_FOUND ] || fail "node $node said $(cat "$dir/refused")"
-    say "node $node gives ERASED in each place by the conversation's id, and knows its reference no more"
+    [ "$(json 'd["error"]["code"]' <"$dir/refused")" = NOT_FOUND ] || fail "node $node returned $(cat "$dir/refused")"
+    log "node $node returns ERASED for every message by conversation ID, and NOT_FOUND by reference"
 done
 kept_is_intact
 
 request="$(json 'd["request"]' <"$dir/destroyed.json")"
 eunoe erasure show --tenant demo "$request" >"$dir/shown.json"
-# Nobody can read it any more. Unreadable bytes leave the files of all nodes later, within the deadline for that.
+# The data is now unreadable. The nodes purge the ciphertext from their files later, within the purge
+# deadline.
+# wording: fixed (`leg` is a JSON field)
 complete='d["status"] == "DESTROYED" and d["keys_left"] == 0 and all(leg["state"] == "DONE" for leg in d["legs"] if leg["leg"] != "FILES")'
 [ "$(json "$complete" <"$dir/shown.json")" = True ] || fail "the erasure is not complete: $(cat "$dir/shown.json")"
 shown="$(json '"{status}({grade}), {keys} keys, missing nodes {missing}".format(**d)' <"$dir/shown.json")"
-say "erasure show: $shown"
+log "erasure show: $shown"
 
 eunoe erasure receipt --tenant demo "$request" -o "$dir/receipt"
 eunoe audit policy -o "$dir/policy"
 eunoe dev stop --dir "$dir" >/dev/null
-say "stopped all nodes"
+log "stopped all nodes"
 eunoe verify receipt "$dir/receipt" --policy "$dir/policy" --ticket "$dir/ticket" >"$dir/verdict.json"
 verdict='"{kind} key destroyed ({grade}), signed by nodes {attested}, log signed by {cosigners}".format(**d)'
-say "the receipt ($(wc -c <"$dir/receipt") bytes) is valid without them: $(json "$verdict" <"$dir/verdict.json")"
-say "done"
+log "the receipt ($(wc -c <"$dir/receipt") bytes) verifies offline: $(json "$verdict" <"$dir/verdict.json")"
+log "done"

@@ -1,6 +1,7 @@
 #!/bin/sh
-# The compiler of this workspace's crates when they are fuzzed (RUSTC_WORKSPACE_WRAPPER): adds coverage as libFuzzer
-# reads it, which stable Rust leaves to LLVM. Libraries of others are built as always, and so are build scripts.
+# The rustc wrapper for fuzzing (RUSTC_WORKSPACE_WRAPPER). Adds libFuzzer's coverage instrumentation to the
+# workspace's crates through LLVM options, because stable Rust has no flag for it. Third-party crates and
+# build scripts are not instrumented.
 case " $* " in
     *" --crate-name build_script_build "* | *" --crate-type proc-macro "*) exec "$@" ;;
 esac

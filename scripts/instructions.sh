@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
-# Counts the instructions of what every message goes through, and fails if one step takes more than it may. Built like the tests are,
-# so that nothing is compiled for it alone.
+# Counts the instructions of each step on the message path, and fails if a step exceeds its limit. Uses the
+# tests' build settings, so that no crate is recompiled.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 scripts/setup.sh
 . scripts/env.sh
 scripts/rocksdb.sh
-# The harness and the program that starts Valgrind for it must be of one version.
+# The harness and its Valgrind runner must have the same version.
 version="$(sed -n '/^name = "gungraun"$/{n;s/^version = "\(.*\)"$/\1/p}' Cargo.lock)"
 kept="$EUNOE_CACHE/gungraun-$version"
 [ -x "$kept/bin/gungraun-runner" ] ||

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Format, clippy, the protocol's rules and the alerts: all must be silent.
+# Checks formatting, clippy, the protocol, the Python scripts, the alerts and the chart. Any warning fails.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 scripts/setup.sh
@@ -8,8 +8,8 @@ scripts/rocksdb.sh
 scripts/prune-cache.sh
 cargo fmt --all --check
 cargo clippy --locked --workspace --all-targets -- -D warnings
-scripts/buf.sh lint
-. scripts/python-tool.sh
+scripts/tools/buf.sh lint
+. scripts/tools/python-tool.sh
 python_tool ruff 0.14.0 ruff
 "$venv/bin/ruff" check --no-cache scripts
 python_tool mypy 1.18.2 mypy
@@ -17,10 +17,10 @@ python_tool mypy 1.18.2 mypy
 if command -v promtool >/dev/null; then
     scripts/alerts.sh
 else
-    echo "promtool is not here (Debian: prometheus): the alerts are not tested"
+    echo "promtool is missing (Debian: prometheus): skipping the alert tests"
 fi
 if command -v helm >/dev/null; then
     scripts/chart.sh
 else
-    echo "helm is not here (conda-forge: kubernetes-helm): the chart is not checked"
+    echo "helm is missing (conda-forge: kubernetes-helm): skipping the chart check"
 fi

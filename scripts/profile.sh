@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# What the nodes' CPU time goes into while `end_to_end calls` runs, or the parts that are named: the share of samples of each kind of
-# work, then the functions that have most. Takes perf (Debian: linux-perf) and the right to use it. All samples stay in perf.data beside
-# the programs, for `perf report`.
+# Profiles the nodes' CPU time during `end_to_end calls`, or during the parts named in the arguments. Prints
+# each category's share of the samples, then the hottest functions. Needs perf (Debian: linux-perf) and
+# permission to use it. The samples stay in $CARGO_TARGET_DIR/perf.data for `perf report`.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 . scripts/env.sh
@@ -10,7 +10,7 @@ command -v perf >/dev/null || { echo "perf is missing (Debian: linux-perf)" >&2;
 cluster="$(mktemp -d)"
 bench=
 finish() {
-    # Nodes outlive a benchmark that was broken off.
+    # The nodes keep running if the benchmark is interrupted.
     [ -z "$bench" ] || kill "$bench" 2>/dev/null || true
     "${EUNOE_BENCH_BIN:-$CARGO_TARGET_DIR/release}/eunoe" dev stop --dir "$cluster" >/dev/null 2>&1 || true
     rm -rf "$cluster"
@@ -23,12 +23,13 @@ until pids="$(jq -er '.pids | join(",")' "$cluster/ready.json" 2>/dev/null)"; do
     sleep 0.2
 done
 samples="$CARGO_TARGET_DIR/perf.data"
-# It ends with the nodes.
+# perf exits when the nodes exit.
 perf record --quiet -g -F 499 -p "$pids" -o "$samples"
 wait "$bench"
 
-# A sample is an empty line and its frames, the innermost first. Frames of the kernel are all there, so that the first one counts that says
-# what it is for. The programs keep no frame pointers: of theirs only the innermost is sure, and counts by the crate that it names first.
+# A sample is an empty line and its frames, innermost first. Kernel stacks are complete, so the first frame
+# that matches a category decides. The binaries have no frame pointers, so only their innermost frame is
+# reliable. It is classified by the first crate that it names.
 by_kind='
 function first(name, kinds,    kind, found, at, length_found) {
     for (kind in kinds)
@@ -38,21 +39,21 @@ function first(name, kinds,    kind, found, at, length_found) {
     return found
 }
 function count() {
-    if (frames) { all++; counts[kind ? kind : "the rest of the kernel"]++ }
+    if (frames) { all++; counts[kind ? kind : "Rest of the kernel"]++ }
     frames = 0; kind = ""
 }
 BEGIN {
     kernel["fsync and files"] = "fsync|fdatasync|^_*(ext4|xfs|jbd2|blk|bio|submit_bio|virtblk|virtqueue|nvme|scsi)"
-    kernel["kernel network"] = "^_*(tcp|ip|inet|sk|sock|skb|net|netif|napi|dev|loopback|lock_sock|release_sock)_"
-    kernel["scheduler"] = "sched|futex|wake|epoll|switch|^_*(ep|ttwu|pick|enqueue|dequeue|hrtimer)_"
+    kernel["Kernel networking"] = "^_*(tcp|ip|inet|sk|sock|skb|net|netif|napi|dev|loopback|lock_sock|release_sock)_"
+    kernel["Scheduler"] = "sched|futex|wake|epoll|switch|^_*(ep|ttwu|pick|enqueue|dequeue|hrtimer)_"
     program["TLS"] = "rustls|aws_lc|aes|gcm"
     program["HTTP/2 and gRPC"] = "h2::|http::|http_body|hyper|tonic|prost|tower"
     program["openraft"] = "openraft"
     program["RocksDB"] = "rocksdb"
-    program["sealing"] = "eunoe_crypto|chacha|poly1305|blake3"
+    program["Message encryption"] = "eunoe_crypto|chacha|poly1305|blake3"
     program["Tokio"] = "tokio|mio::"
-    program["other code of Eunoe"] = "eunoe_"
-    program["allocating and copying"] = "malloc|calloc|realloc|free|mem(cpy|move|set|cmp)"
+    program["Other Eunoe code"] = "eunoe_"
+    program["Allocation and copying"] = "malloc|calloc|realloc|free|mem(cpy|move|set|cmp)"
 }
 NF == 0 { count(); next }
 { frames++ }
@@ -61,11 +62,11 @@ kind { next }
     is_kernel = $1 ~ /^ffff/
     sub(/^[ \t]*[0-9a-f]+ /, ""); sub(/ \([^ ]*\)$/, "")
     if (is_kernel) kind = first($0, kernel)
-    else if (frames > 1) kind = "the rest of the kernel"
-    else { kind = first($0, program); if (!kind) kind = "the rest" }
+    else if (frames > 1) kind = "Rest of the kernel"
+    else { kind = first($0, program); if (!kind) kind = "Unclassified" }
 }
 END { count(); for (kind in counts) printf "| %s | %.1f |\n", kind, 100 * counts[kind] / all }'
-printf '\n| of what | %% of samples |\n|---|---|\n'
+printf '\n| Work | %% of samples |\n|---|---|\n'
 perf script -i "$samples" --no-inline -F ip,sym,dso 2>/dev/null | awk "$by_kind" | sort -t '|' -k 3 -rn
 printf '\n'
 perf report -i "$samples" --stdio --no-children --no-inline -g none -F overhead,symbol 2>/dev/null |

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
-# The complete forms of what `make test` samples about proofs: every bit of a receipt, its policy and its ticket counts, and no
-# bytes break a decoder of auditors' formats in FUZZ_RUNS executions. Builds no node.
+# Runs the exhaustive proof checks that `make test` only samples: flipping any bit of a receipt, its policy or
+# its ticket is detected, and the audit formats' decoders survive FUZZ_RUNS fuzz executions. Does not build
+# the node.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 . scripts/env.sh

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
-# Keeps the incremental compilation cache below EUNOE_INCREMENTAL_GB (default 8). Cargo never deletes the cache of a renamed
-# target or of another feature set, so this deletes the least recently written directories. Their next build is a full one.
+# Keeps the incremental compilation cache below EUNOE_INCREMENTAL_GB (default 8). Cargo never deletes the
+# cache of a renamed target or of another feature set, so this deletes the least recently written directories.
+# Their next build is a full one.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 . scripts/env.sh

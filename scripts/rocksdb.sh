@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
-# Builds RocksDB once, optimised, and keeps the archive where every build of every checkout links it from.
-# One by one, as the crate would do it, its 343 files read the same headers again and again, for some 25 minutes on two cores.
-# A dozen at a time they take about a third of that; files that cannot stand together are compiled apart.
+# Builds an optimised RocksDB archive once, which every build in every checkout links. The crate would compile
+# the 343 files separately and parse the same headers for each, which takes about 25 minutes on two cores.
+# Compiling 12 files as one unit takes about a third of that. If a group does not compile as a unit, its files
+# are compiled separately.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 . scripts/env.sh
@@ -12,11 +13,12 @@ echo "building RocksDB $EUNOE_ROCKSDB_VERSION once into $ROCKSDB_LIB_DIR" >&2
 cargo fetch --locked --quiet
 source="$(cargo metadata --locked --offline --format-version 1 |
     grep -o '"manifest_path":"[^"]*/librocksdb-sys-[^"]*/Cargo.toml"' | cut -d'"' -f4 | xargs dirname)"
-# What a build that was ended had done stays done.
+# An interrupted build resumes from the groups that it completed.
 export BUILD="$ROCKSDB_LIB_DIR/build"
 mkdir -p "$BUILD"
 
-# What the crate's build script sets on Linux without features; .cargo/config.toml asks for the same processors.
+# The flags that the crate's build script sets on Linux without features. The CPU requirements match
+# .cargo/config.toml.
 FLAGS="-std=c++20 -O2 -fPIC -ffunction-sections -fdata-sections -w -include cstdint
     -I$source -I$source/rocksdb -I$source/rocksdb/include
     -DNDEBUG -DHAVE_ALIGNED_NEW -DHAVE_UINT128_EXTENSION -DOS_LINUX -DROCKSDB_PLATFORM_POSIX -DROCKSDB_LIB_IO_POSIX
@@ -27,7 +29,7 @@ case "$(uname -m)" in
 esac
 export FLAGS
 
-compile() { # compile GROUP: a file that names one source in each line
+compile() { # compile GROUP: a file that lists one source file per line
     local group="$BUILD/$1" line part=0
     [ ! -d "$group.done" ] || return 0
     rm -rf "$group.new"
@@ -44,7 +46,7 @@ compile() { # compile GROUP: a file that names one source in each line
 }
 export -f compile
 
-# The crate has this one file outside of RocksDB's folder, made for its version.
+# The crate ships a pre-generated build_version.cc outside the RocksDB directory.
 sed 's|^util/build_version.cc$|build_version.cc|' "$source/rocksdb_lib_sources.txt" | split -l 12 - "$BUILD/group-"
 (cd "$BUILD" && printf '%s\n' group-??) | xargs -P "$(nproc)" -I{} bash -euc 'compile {}'
 ar crs "$archive.tmp" "$BUILD"/*.done/*.o

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
-# Simulates clusters: SEEDS of them (2000), from FIRST (1) on. Ends with an error at the first that breaks a promise, and says
-# its seed; FIRST=… SEEDS=1 with --trace shows what happened in it.
+# Simulates one cluster per seed: SEEDS (default 2000) seeds, starting at FIRST (default 1). Fails at the
+# first violated guarantee and prints its seed. To trace that seed, run `FIRST=… SEEDS=1 scripts/sim.sh
+# --trace`.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 scripts/setup.sh build

@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
-# Upgrades a cluster under load, one node after the other, from the release at FROM (a tag or a commit) to this one. FROM is built
-# once, which takes as long as a first build.
+# Runs a rolling upgrade of a cluster under load, from FROM (a tag or commit) to this checkout. FROM is built
+# once, which takes as long as a clean build.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-from="${1:?which tag or commit to upgrade from}"
+from="${1:?name the tag or commit to upgrade from}"
 before="$(scripts/compat/build-release.sh "$from")"
 program="$before/eunoed"
-# A release that does not know this field yet refuses what `eunoe dev` writes.
+# A release without this field rejects the configuration that `eunoe dev` writes.
 if ! git grep --quiet certificate_days_max "$from" -- crates; then
     program="$before/without-certificate-days"
     cat >"$program" <<END

@@ -12,7 +12,7 @@ commit="$(cat compat/RELEASE)"
 released="$(mktemp -d)"
 trap 'rm -rf "$released"' EXIT
 git archive "$commit" buf.yaml proto | tar -x -C "$released"
-scripts/buf.sh breaking --against "$released"
+scripts/tools/buf.sh breaking --against "$released"
 echo "the protocol is compatible with ${commit:0:7}"
 
 # Compiles eunoe-compat. `--workspace --examples` selects the features of the tests, so their crates are reused.
