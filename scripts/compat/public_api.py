@@ -65,6 +65,7 @@ class Printer:
 
     def __init__(self, api: Api, crate: Crate, this: str) -> None:
         self.api, self.crate, self.this = api, crate, this
+        self.elided = ""
 
     def path(self, path: Json) -> str:
         origin = self.crate.origin(path["id"])
@@ -80,6 +81,7 @@ class Printer:
             raise UnnameableError(origin)
         match path["args"]:
             case {"parenthesized": call}:
+                self.elided = ""
                 output = self.type(call["output"])
                 return f"{name}({', '.join(map(self.type, call['inputs']))}) -> {output}"
             case {"angle_bracketed": angle}:
@@ -102,7 +104,7 @@ class Printer:
             case {"resolved_path": path}:
                 return self.path(path)
             case {"borrowed_ref": to}:
-                return f"&{to['lifetime'] or ''} {'mut ' * to['is_mutable']}{self.type(to['type'])}"
+                return f"&{to['lifetime'] or self.elided} {'mut ' * to['is_mutable']}{self.type(to['type'])}"
             case {"slice": of}:
                 return f"[{self.type(of)}]"
             case {"array": of}:
@@ -110,7 +112,10 @@ class Printer:
             case {"tuple": of}:
                 return f"({''.join(self.type(one) + ',' for one in of)})"
             case {"impl_trait": bounds}:
-                return f"impl {self.bounds(bounds)}"
+                # Rust does not elide a lifetime inside of `impl Trait`.
+                self.elided = "'a"
+                printed, self.elided = self.bounds(bounds), ""
+                return f"(impl {printed})"
             case {"dyn_trait": of}:
                 return f"(dyn {' + '.join(self.path(one['trait']) for one in of['traits'])})"
         raise UnnameableError(node)
@@ -122,9 +127,10 @@ class Printer:
             for one in function["generics"]["params"]
             if "type" in one["kind"] and not one["kind"]["type"]["is_synthetic"]
         ]
+        generics += [f"const {one['name']}: usize" for one in function["generics"]["params"] if "const" in one["kind"]]
         call = f"{path}({', '.join(f'a{number}' for number in range(len(inputs)))}){'.await' * function['header']['is_async']}"
         output = self.type(function["sig"]["output"])
-        check = f"fn is(_: {output}) {{}} is({call})" if "impl " in output else f"let _: {output} = {call}"
+        check = f"fn is<'a>(_: {output}) {{}} is({call})" if "impl " in output else f"let _: {output} = {call}"
         return f"async fn f<'a, {', '.join(generics)}>({', '.join(inputs)}) {{ {check}; }}"
 
     def field(self, field: Json) -> str:
@@ -156,7 +162,11 @@ class Printer:
                 try:
                     yield self.call(path, function)
                 except UnnameableError:
-                    yield f"fn f<'a>() {{ let _ = {path}; }}"
+                    self.elided = ""
+                    if not function["generics"]["params"]:
+                        yield f"fn f<'a>() {{ let _ = {path}; }}"
+                    elif not path.startswith("<"):
+                        yield f"use {path} as _;"
             case {"constant": constant} | {"assoc_const": constant}:
                 yield f"fn f<'a>() {{ let _: {self.type(constant['type'])} = {path}; }}"
             case {"struct": data} | {"enum": data} if all("lifetime" in one["kind"] for one in data["generics"]["params"]):
