@@ -11,7 +11,7 @@ use eunoe_store::mem::MemStates;
 use eunoe_store::{Snapshot, StateEngine as _, StateFactory as _, snapshot};
 use eunoe_types::{GroupId, Incarnation, NodeId, Realm, TimeMs};
 
-/// As in scripts/moto.sh.
+/// As in scripts/tools/moto.sh.
 const VERSION: &str = "5.2.5";
 /// Longer than a part of a large file.
 const LARGE: usize = 20 << 20;
@@ -75,7 +75,7 @@ fn program() -> PathBuf {
     let program = cache.join(format!("moto-{VERSION}/bin/moto_server"));
     assert!(
         program.exists(),
-        "moto is missing: scripts/moto.sh --help puts it at {}",
+        "moto is missing: scripts/tools/moto.sh --help puts it at {}",
         program.display()
     );
     program

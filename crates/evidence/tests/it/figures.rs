@@ -7,7 +7,7 @@ use eunoe_evidence::{Attester, Kept, Receipt, Statement, verify};
 
 use crate::story::{REALM, Story, policy};
 
-const GUIDE: &str = include_str!("../../../../docs/audit.md");
+const GUIDE: &str = include_str!("../../../../docs/audit/receipts.md");
 
 /// As people write it: 20,135.
 fn written(number: usize) -> String {

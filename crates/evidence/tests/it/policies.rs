@@ -41,7 +41,7 @@ fn a_quorum_is_two_nodes_and_the_witness() {
 /// The lines that the auditor's guide has for a witness, behind those of a cluster that knows none.
 #[test]
 fn a_witness_counts_beside_the_nodes_and_not_in_their_place() {
-    let guide = include_str!("../../../../docs/audit.md").lines();
+    let guide = include_str!("../../../../docs/audit/witnesses.md").lines();
     let advice = guide.skip_while(|line| !line.starts_with("witness w1 ")).take(3);
     let key = cosigner("w").verifier().to_string();
     let advice = advice.map(|line| line.replace("witness.example/w1+…", &key) + "\n");

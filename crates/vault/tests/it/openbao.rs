@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use ureq::tls::{Certificate, RootCerts, TlsConfig};
 use ureq::{Agent, http};
 
-/// As in scripts/openbao.sh.
+/// As in scripts/tools/openbao.sh.
 const VERSION: &str = "2.7.2";
 const ROOT: &str = "root-of-this-test";
 /// What docs/operations/vaults.md tells operators to write.
@@ -194,7 +194,7 @@ fn program() -> PathBuf {
     let program = cache.join(format!("openbao-{VERSION}/bin/bao"));
     assert!(
         program.exists(),
-        "OpenBao is missing: scripts/openbao.sh version puts it at {}",
+        "OpenBao is missing: scripts/tools/openbao.sh version puts it at {}",
         program.display()
     );
     program
