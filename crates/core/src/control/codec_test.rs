@@ -9,8 +9,8 @@ use proptest::option;
 use proptest::prelude::*;
 use proptest::sample::select;
 
-use super::erasure_row::{EpochRow, ErasureRow, ErasureState, PendingEpoch, PendingRow, ReturnedRow};
-use super::root_row::{HolderRow, MadeRoot, RootRow, Sharing};
+use super::custody::row::{HolderRow, MadeRoot, RootRow, Sharing};
+use super::erasure::row::{EpochRow, ErasureRow, ErasureState, PendingEpoch, PendingRow, ReturnedRow};
 use super::row::{FormerLife, GenesisRow, KeyState, KeyStateRow, NodeRow, NodeState};
 
 const GRADES: [Grade; 3] = [Grade::Evidence, Grade::Threshold, Grade::Full];

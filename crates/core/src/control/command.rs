@@ -2,22 +2,22 @@
 
 use eunoe_types::{DecodeError, Decoder, Encoder, ErasureId, NodeId, Realm, TimeMs, limits};
 
-use super::backup::{BeginIncarnation, RecordBackup};
-use super::epoch_command::{BeginEpoch, Decommission, EpochChunk, ShareEpoch, SwitchEpoch};
-use super::erasure_command::{CANCEL, CANCEL_KNOWING, CancelErasure, RequestErasure};
-use super::judging::Judged;
-use super::measuring::{RecordSite, RoundTrips};
-use super::nearness::LimitDistance;
-use super::outside::Outside;
-use super::purging::CleanFiles;
-use super::residency::Declare;
+use super::backup::sets::{BeginIncarnation, RecordBackup};
+use super::custody::attestation::{AttestDestroyed, LeaseOver, RegisterKeys, VaultRolledBack, VerifyEpoch};
+use super::custody::row::{MadeRoot, Process, Sharing};
+use super::erasure::command::{CANCEL, CANCEL_KNOWING, CancelErasure, RequestErasure};
+use super::erasure::epoch_command::{BeginEpoch, Decommission, EpochChunk, ShareEpoch, SwitchEpoch};
+use super::erasure::purge::CleanFiles;
+use super::keys::command::{NewKey, Page};
+use super::membership::approval::Judged;
+use super::residency::distance_limit::LimitDistance;
+use super::residency::documents::Vouch;
+use super::residency::egress::Outside;
+use super::residency::entries::Declare;
+use super::residency::latency::{RecordSite, RoundTrips};
+use super::residency::suspension::{Readmit, Suspend};
 use super::retention::{Expire, PutRetention};
-use super::root_row::{MadeRoot, Process, Sharing};
-use super::row::NodeRow;
-use super::suspension::{Readmit, Suspend};
-use super::tree_command::{NewKey, Page, PageName};
-use super::vouching::Vouch;
-use super::word::{AttestDestroyed, LeaseOver, RegisterKeys, VaultRolledBack, VerifyEpoch};
+use super::row::{NodeRow, PageName};
 use crate::FORMAT;
 use crate::placement::Policy;
 

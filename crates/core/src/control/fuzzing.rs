@@ -2,15 +2,16 @@
 
 use eunoe_types::fuzzing::Form;
 
-use super::judging::VerdictRow;
-use super::log_key::LogKeyRow;
-use super::replacing::ReplacingRow;
-use super::residency::PlacesRow;
-use super::rotation::RotationRow;
+use super::custody::rotation::RotationRow;
+use super::erasure::full_rekey::ReplacingRow;
+use super::membership::approval::VerdictRow;
+use super::residency::entries::PlacesRow;
+use super::residency::placement;
 use super::row::GenesisRow;
+use super::transparency::log_key::LogKeyRow;
 use super::{
     Command, EpochRow, ErasureRow, ExportRow, FilesRow, HolderRow, KeyStateRow, NodeRow, PendingRow, Reply,
-    RetentionRow, ReturnedRow, RootRow, SuspensionRow, placement,
+    RetentionRow, ReturnedRow, RootRow, SuspensionRow,
 };
 
 /// Every form with one encoding.

@@ -2,13 +2,12 @@
 
 use eunoe_types::{BootId, DecodeError, Fault, Kid, NodeId};
 
-use super::erasure_query::prefixed;
-use super::erasure_row::EpochRow;
+use super::erasure::row::EpochRow;
 use super::row::{
-    GenesisRow, KeyStateRow, NODES_MAX, NodeRow, leaf_row_key, page_generation_key, page_key, ram_set_key,
-    staged_page_key, version_key,
+    GenesisRow, KeyStateRow, NODES_MAX, NodeRow, PageName, leaf_row_key, page_generation_key, page_key,
+    ram_set_key, staged_page_key, version_key,
 };
-use super::tree_command::PageName;
+use super::scan::prefixed;
 use crate::state_view::decoded;
 use crate::{StateView, table};
 
@@ -99,4 +98,10 @@ pub fn leaf_row(view: &dyn StateView, tree: u8, page: u32, tag: &[u8; 16]) -> Re
 /// A key's state.
 pub fn key_state(view: &dyn StateView, kid: &Kid) -> Result<Option<KeyStateRow>, Fault> {
     decoded(view, &KeyStateRow::key(kid), KeyStateRow::decode)
+}
+
+/// The entry that a row of the list names.
+pub(super) fn index_of(value: &[u8]) -> Result<u64, DecodeError> {
+    let index = value.try_into().map(u64::from_be_bytes);
+    index.map_err(|_| DecodeError::Truncated)
 }

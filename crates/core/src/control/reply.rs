@@ -242,3 +242,6 @@ impl Reply {
         Ok(reply)
     }
 }
+
+/// A command's answer: both sides are replies, a fault is not.
+pub(super) type Answer = Result<Reply, Rejection>;

@@ -4,7 +4,6 @@ use eunoe_types::{
     BootId, Bucket, DecodeError, Decoder, Encoder, ErasureId, Incarnation, Kid, NodeId, Realm, TimeMs, limits,
 };
 
-use super::tree_command::PageName;
 use crate::{FORMAT, known_format, table};
 
 /// Bytes of an address or site.
@@ -121,11 +120,11 @@ impl GenesisRow {
         incarnation == self.incarnation || last.is_some_and(|life| index <= life.last)
     }
 
-    pub(super) fn key() -> Vec<u8> {
+    pub(crate) fn key() -> Vec<u8> {
         table::key(table::GENESIS, &[])
     }
 
-    pub(super) fn encode(&self) -> Vec<u8> {
+    pub(crate) fn encode(&self) -> Vec<u8> {
         let mut e = Encoder::with_capacity(96);
         e.u8(FORMAT)
             .fixed(&self.realm.0)
@@ -139,7 +138,7 @@ impl GenesisRow {
         e.finish()
     }
 
-    pub(super) fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
+    pub(crate) fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
         let mut d = Decoder::new(bytes);
         known_format(&mut d)?;
         let row = Self {
@@ -164,7 +163,7 @@ impl GenesisRow {
 
 impl NodeRow {
     /// Whether it is the same node at the same place, whatever its state.
-    pub(super) fn is_as(&self, other: &Self) -> bool {
+    pub(crate) fn is_as(&self, other: &Self) -> bool {
         let state = self.state;
         *self
             == Self {
@@ -173,17 +172,17 @@ impl NodeRow {
             }
     }
 
-    pub(super) fn key(id: NodeId) -> Vec<u8> {
+    pub(crate) fn key(id: NodeId) -> Vec<u8> {
         table::key(table::NODE, &[&id.0.to_be_bytes()])
     }
 
-    pub(super) fn encode(&self) -> Vec<u8> {
+    pub(crate) fn encode(&self) -> Vec<u8> {
         let mut e = Encoder::with_capacity(128);
         self.encode_into(e.u8(FORMAT));
         e.finish()
     }
 
-    pub(super) fn encode_into(&self, e: &mut Encoder) {
+    pub(crate) fn encode_into(&self, e: &mut Encoder) {
         e.varint(self.id.0)
             .text(&self.client_address)
             .text(&self.peer_address)
@@ -195,7 +194,7 @@ impl NodeRow {
         });
     }
 
-    pub(super) fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
+    pub(crate) fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
         let mut d = Decoder::new(bytes);
         known_format(&mut d)?;
         let row = Self::decode_from(&mut d)?;
@@ -203,7 +202,7 @@ impl NodeRow {
         Ok(row)
     }
 
-    pub(super) fn decode_from(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
+    pub(crate) fn decode_from(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
         let place = |d: &mut Decoder<'_>| match d.text()? {
             text if text.len() <= PLACE_BYTES_MAX => Ok(text.to_owned()),
             _ => Err(DecodeError::Range),
@@ -225,11 +224,11 @@ impl NodeRow {
 }
 
 impl KeyStateRow {
-    pub(super) fn key(kid: &Kid) -> Vec<u8> {
+    pub(crate) fn key(kid: &Kid) -> Vec<u8> {
         table::key(table::KEY_STATE, &[kid.as_bytes()])
     }
 
-    pub(super) fn encode(&self) -> Vec<u8> {
+    pub(crate) fn encode(&self) -> Vec<u8> {
         let mut e = Encoder::with_capacity(112);
         e.u8(FORMAT).u8(self.kind);
         match &self.state {
@@ -247,7 +246,7 @@ impl KeyStateRow {
         e.finish()
     }
 
-    pub(super) fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
+    pub(crate) fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
         let mut d = Decoder::new(bytes);
         known_format(&mut d)?;
         let kind = d.u8()?;
@@ -380,3 +379,28 @@ pub(super) fn version_key() -> Vec<u8> {
 
 /// At most so many nodes are listed, removed ones included.
 pub(super) const NODES_MAX: usize = 10 * limits::PAGE_MAX;
+
+/// The name of an interior page of a key tree.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct PageName {
+    /// Tree, as the crypto crate numbers them.
+    pub tree: u8,
+    /// Level, 0 at the top.
+    pub level: u8,
+    /// Position on the level.
+    pub index: u32,
+}
+
+impl PageName {
+    pub(crate) fn encode(self, e: &mut Encoder) {
+        e.u8(self.tree).u8(self.level).varint(u64::from(self.index));
+    }
+
+    pub(crate) fn decode(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
+        Ok(Self {
+            tree: d.u8()?,
+            level: d.u8()?,
+            index: d.varint_u32()?,
+        })
+    }
+}

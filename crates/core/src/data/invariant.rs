@@ -11,7 +11,7 @@ use super::row::{
 };
 use super::standing::{EditRow, RevisionRow, Standing};
 use crate::invariant::Invariant as Rule;
-use crate::invariant::pass::{Pass, Unchecked, beside, is_there, part};
+use crate::invariant::checks::{Pass, Unchecked, beside, is_there, part};
 use crate::{StateView, table};
 
 /// Checks what one row says, and what other rows must say for it.

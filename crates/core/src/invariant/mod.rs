@@ -3,13 +3,15 @@
 //! Each rule is checked row by row with a few look-ups around the row, so that a check may stop after any number of rows
 //! and go on later in a newer state. What it says names a rule and never a row: it may be logged and counted.
 
+pub(crate) mod checks;
 mod digest;
 pub(crate) mod pass;
 
 use std::fmt;
 
+pub use checks::Pass;
 pub use digest::digest;
-pub use pass::{Pass, Progress};
+pub use pass::Progress;
 
 /// A rule.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

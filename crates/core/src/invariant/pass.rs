@@ -1,23 +1,14 @@
 //! A walk over all rows of a group, in steps.
 
 use eunoe_merkle::Frontier;
-use eunoe_types::{DecodeError, Fault, GroupId};
+use eunoe_types::{Fault, GroupId};
 
 use super::Invariant;
+use super::checks::{Pass, Unchecked};
 use crate::{Row, ScanRange, StateView, control, data, table};
 
 /// Bytes of values that one step reads at most, so that its view is short.
 const STEP_BYTES_MAX: usize = 1 << 20;
-
-/// A walk over the rows of one group's state. It may begin each step on a newer state, never on an older one.
-pub struct Pass {
-    group: GroupId,
-    /// The first key that was not looked at.
-    next: Vec<u8>,
-    /// Leaves of the transparency log so far.
-    pub(crate) leaves: Frontier,
-    found: Vec<Invariant>,
-}
 
 /// What a step did.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -98,44 +89,4 @@ impl Pass {
             self.found.push(invariant);
         }
     }
-}
-
-/// Why a row was not checked.
-pub(crate) enum Unchecked {
-    /// It is not a row of its table.
-    Malformed,
-    /// The store cannot be read.
-    Fault(Fault),
-}
-
-impl From<DecodeError> for Unchecked {
-    fn from(_: DecodeError) -> Self {
-        Self::Malformed
-    }
-}
-
-impl From<Fault> for Unchecked {
-    fn from(fault: Fault) -> Self {
-        Self::Fault(fault)
-    }
-}
-
-/// A row beside the one that is checked. One that does not decode is reported in its own turn, and is as good as none.
-pub(crate) fn beside<T>(
-    view: &dyn StateView,
-    key: &[u8],
-    decode: impl FnOnce(&[u8]) -> Result<T, DecodeError>,
-) -> Result<Option<T>, Fault> {
-    Ok(view.get(key)?.and_then(|bytes| decode(&bytes).ok()))
-}
-
-/// Whether there is a row under a key.
-pub(crate) fn is_there(view: &dyn StateView, key: &[u8]) -> Result<bool, Fault> {
-    Ok(view.get(key)?.is_some())
-}
-
-/// An id in a key, after the table's byte and `skip` more.
-pub(crate) fn part<const N: usize>(key: &[u8], skip: usize) -> Result<[u8; N], DecodeError> {
-    let rest = key.get(1 + skip..).and_then(<[u8]>::first_chunk::<N>);
-    rest.copied().ok_or(DecodeError::Truncated)
 }

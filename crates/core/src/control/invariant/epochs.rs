@@ -2,14 +2,14 @@
 
 use eunoe_types::{DecodeError, NodeId};
 
-use super::super::backup::ExportRow;
-use super::super::erasure_row::{EpochRow, ErasureRow, ErasureState, PendingRow, frozen_key, sweep_key};
-use super::super::root_row::{HOLDS_NONE, HolderRow, MadeRoot, RootRow};
 use super::super::row::{KeyState, KeyStateRow, NodeRow, page_generation_key};
 use super::epoch_row;
 use crate::StateView;
+use crate::control::backup::sets::ExportRow;
+use crate::control::custody::row::{HOLDS_NONE, HolderRow, MadeRoot, RootRow};
+use crate::control::erasure::row::{EpochRow, ErasureRow, ErasureState, PendingRow, frozen_key, sweep_key};
 use crate::invariant::Invariant as Rule;
-use crate::invariant::pass::{Pass, Unchecked, beside, is_there, part};
+use crate::invariant::checks::{Pass, Unchecked, beside, is_there, part};
 
 /// A leaf page: its tree and its index.
 type Leaf = (u8, u32);

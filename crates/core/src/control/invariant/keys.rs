@@ -2,18 +2,18 @@
 
 use eunoe_types::{DecodeError, ErasureId, Kid, limits};
 
-use super::super::erasure_query::prefixed;
-use super::super::erasure_row::{
+use super::super::retention::bucket_key;
+use super::super::row::{KeyState, KeyStateRow};
+use super::epoch_row;
+use crate::control::custody::destruction::Standing;
+use crate::control::erasure::purge::unpurged_key;
+use crate::control::erasure::row::{
     ErasureRow, ErasureState, child_key, destroyed_key, erasure_of_key, expand_key, fenced_key,
     key_of_erasure, rekeyed_key,
 };
-use super::super::purging::unpurged_key;
-use super::super::retention::bucket_key;
-use super::super::row::{KeyState, KeyStateRow};
-use super::super::standing::Standing;
-use super::epoch_row;
+use crate::control::scan::prefixed;
 use crate::invariant::Invariant as Rule;
-use crate::invariant::pass::{Pass, Unchecked, beside, is_there, part};
+use crate::invariant::checks::{Pass, Unchecked, beside, is_there, part};
 use crate::{StateView, table};
 
 fn key_row(view: &dyn StateView, kid: &Kid) -> Result<Option<KeyStateRow>, Unchecked> {

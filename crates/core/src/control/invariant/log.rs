@@ -3,18 +3,19 @@
 use eunoe_merkle::{Frontier, Hash};
 use eunoe_types::{DecodeError, ErasureId, NodeId};
 
-use super::super::erasure_row::ErasureRow;
-use super::super::event::{append_leaf, is_kept_level};
-use super::super::log_key::LogKeyRow;
-use super::super::residency::{PlacesRow, index_of, place_event_key};
-use super::super::root_row::SummaryRow;
 use super::super::row::{NodeRow, event_key, frontier_key};
-use super::super::signing::NodeKeys;
-use super::super::standing::Standing;
 use super::epoch_row;
 use crate::StateView;
+use crate::control::custody::destruction::Standing;
+use crate::control::custody::node_keys::NodeKeys;
+use crate::control::custody::row::SummaryRow;
+use crate::control::erasure::row::ErasureRow;
+use crate::control::query::index_of;
+use crate::control::residency::entries::{PlacesRow, place_event_key};
+use crate::control::transparency::event::{append_leaf, is_kept_level};
+use crate::control::transparency::log_key::LogKeyRow;
 use crate::invariant::Invariant as Rule;
-use crate::invariant::pass::{Pass, Unchecked, beside, is_there, part};
+use crate::invariant::checks::{Pass, Unchecked, beside, is_there, part};
 
 /// Leaves that came while a pass went on, and that it looks at in one step.
 const LATE_LEAVES_MAX: u64 = 4_096;

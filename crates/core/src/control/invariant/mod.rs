@@ -8,17 +8,18 @@ mod retention;
 
 use eunoe_types::{Decoder, ErasureId, Kid, NodeId};
 
-use super::judging::VerdictRow;
-use super::log_key::LogKeyRow;
-use super::measuring::coordinates_of;
-use super::replacing::ReplacingRow;
-use super::residency::index_of;
+use super::custody::rotation::RotationRow;
+use super::erasure::full_rekey::ReplacingRow;
+use super::membership::approval::VerdictRow;
+use super::query::index_of;
+use super::residency::latency::coordinates_of;
+use super::residency::placement;
 use super::retention::passed_of;
-use super::rotation::RotationRow;
 use super::row::{GenesisRow, NodeRow, frontier_key, version_key};
-use super::{EpochRow, ReturnedRow, SuspensionRow, placement};
+use super::transparency::log_key::LogKeyRow;
+use super::{EpochRow, ReturnedRow, SuspensionRow};
 use crate::invariant::Invariant as Rule;
-use crate::invariant::pass::{Pass, Unchecked, beside, is_there, part};
+use crate::invariant::checks::{Pass, Unchecked, beside, is_there, part};
 use crate::{CLUSTER_VERSION, StateView, table};
 
 /// Two codes of countries and a hash.

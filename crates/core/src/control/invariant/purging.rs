@@ -2,12 +2,12 @@
 
 use eunoe_types::{ErasureId, NodeId};
 
-use super::super::erasure_row::{ErasureRow, kid_of};
-use super::super::purging::{FilesRow, dead_count, dead_key};
 use super::super::row::{KeyState, KeyStateRow, NodeRow};
 use crate::StateView;
+use crate::control::erasure::purge::{FilesRow, dead_count, dead_key};
+use crate::control::erasure::row::{ErasureRow, kid_of};
 use crate::invariant::Invariant as Rule;
-use crate::invariant::pass::{Pass, Unchecked, beside, is_there, part};
+use crate::invariant::checks::{Pass, Unchecked, beside, is_there, part};
 
 pub(super) fn dead(pass: &mut Pass, view: &dyn StateView, key: &[u8], value: &[u8]) -> Result<(), Unchecked> {
     let (number, kid) = (u64::from_be_bytes(part(key, 0)?), kid_of(value)?);

@@ -6,7 +6,7 @@ use super::super::retention::{RetentionRow, bucket_of};
 use super::super::row::KeyStateRow;
 use crate::StateView;
 use crate::invariant::Invariant as Rule;
-use crate::invariant::pass::{Pass, Unchecked, beside, is_there, part};
+use crate::invariant::checks::{Pass, Unchecked, beside, is_there, part};
 
 pub(super) fn rule(pass: &mut Pass, view: &dyn StateView, key: &[u8], value: &[u8]) -> Result<(), Unchecked> {
     RetentionRow::decode(value)?;

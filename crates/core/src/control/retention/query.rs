@@ -141,7 +141,7 @@ pub fn buckets(
 }
 
 /// The parts of a key of that table.
-pub(in super::super) fn bucket_of(key: &[u8]) -> Result<(Kid, BucketKey), DecodeError> {
+pub(crate) fn bucket_of(key: &[u8]) -> Result<(Kid, BucketKey), DecodeError> {
     let mut d = eunoe_types::Decoder::new(key.get(1..).unwrap_or_default());
     let tenant = Kid(d.array()?);
     let bucket = Bucket {
@@ -151,4 +151,10 @@ pub(in super::super) fn bucket_of(key: &[u8]) -> Result<(Kid, BucketKey), Decode
     let kid = Kid(d.array()?);
     d.finish()?;
     Ok((tenant, BucketKey { bucket, kid }))
+}
+
+/// The latest moment that more than half of so many nodes' clocks have reached, by those that are known.
+pub fn time_passed(mut clocks: Vec<TimeMs>, nodes: usize) -> Option<TimeMs> {
+    clocks.sort_unstable_by(|one, other| other.cmp(one));
+    clocks.get(nodes / 2).copied()
 }

@@ -99,7 +99,7 @@ impl RetentionRow {
 }
 
 /// The name of a class, as commands and rows have it.
-pub(super) fn class_name<'a>(d: &mut Decoder<'a>) -> Result<&'a str, DecodeError> {
+pub(crate) fn class_name<'a>(d: &mut Decoder<'a>) -> Result<&'a str, DecodeError> {
     match d.text()? {
         name if (1..=limits::RETENTION_CLASS_BYTES_MAX).contains(&name.len()) => Ok(name),
         _ => Err(DecodeError::Range),
@@ -107,21 +107,21 @@ pub(super) fn class_name<'a>(d: &mut Decoder<'a>) -> Result<&'a str, DecodeError
 }
 
 /// A tenant's buckets, by class and day. One of a day whose key was erased may have been followed by another.
-pub(in super::super) fn bucket_key(tenant: &Kid, bucket: Bucket, kid: &Kid) -> Vec<u8> {
+pub(crate) fn bucket_key(tenant: &Kid, bucket: Bucket, kid: &Kid) -> Vec<u8> {
     [&bucket_prefix(tenant, bucket), &kid.as_bytes()[..]].concat()
 }
 
 /// What the keys of one day begin with.
-pub(super) fn bucket_prefix(tenant: &Kid, bucket: Bucket) -> Vec<u8> {
+pub(crate) fn bucket_prefix(tenant: &Kid, bucket: Bucket) -> Vec<u8> {
     table::key(table::BUCKET, &[tenant.as_bytes(), &bucket.name()])
 }
 
 /// The newest time that is known to have passed.
-pub(in super::super) fn passed_key() -> Vec<u8> {
+pub(crate) fn passed_key() -> Vec<u8> {
     table::key(table::PASSED, &[])
 }
 
-pub(in super::super) fn passed_of(value: &[u8]) -> Result<TimeMs, DecodeError> {
+pub(crate) fn passed_of(value: &[u8]) -> Result<TimeMs, DecodeError> {
     let time = value.try_into().map_err(|_| DecodeError::Truncated)?;
     Ok(TimeMs(u64::from_be_bytes(time)))
 }

@@ -10,7 +10,7 @@ use eunoe_types::{BootId, Kid, NodeId, Realm, TimeMs};
 use proptest::prelude::*;
 use proptest::sample::{select, subsequence};
 
-use super::erasures::{self, Step, resolved};
+use super::erasure::requests::{self, Step, resolved};
 use super::group::{among, made, process};
 use crate::support::signing::UNSIGNED;
 
@@ -231,7 +231,7 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
         1 => admission(),
         3 => command().prop_map(|command| vec![Step::Is(command)]),
         3 => create_keys().prop_map(|command| vec![Step::Create(command)]),
-        6 => erasures::steps(),
+        6 => requests::steps(),
     ]
 }
 

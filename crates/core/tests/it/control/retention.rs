@@ -9,8 +9,8 @@ use eunoe_types::{
     Bucket, Day, ErasureId, KeyKind, Kid, NodeId, RetentionClass, RetentionPeriods, TimeMs, limits,
 };
 
+use super::custody::holders::events;
 use super::group::{Group, TENANT};
-use super::holders::events;
 
 const DAY_MS: u64 = 86_400_000;
 const CLASS: RetentionClass = RetentionClass(0);

@@ -7,8 +7,9 @@ use eunoe_core::{Machine, StateView};
 use eunoe_types::GroupId;
 use proptest::prelude::*;
 
+use crate::control;
+use crate::data::generate;
 use crate::support::{Rows, run, run_from};
-use crate::{control, data};
 
 const DATA: GroupId = GroupId(1);
 
@@ -46,10 +47,10 @@ fn always_holds(
 proptest! {
     #[test]
     fn every_history_of_a_data_group_keeps_them(
-        operations in data::generate::history(),
+        operations in generate::history(),
         steps in prop::collection::vec(1usize..9, 1..5),
     ) {
-        always_holds(&DataMachine, DATA, &data::generate::commands(&operations), &steps)?;
+        always_holds(&DataMachine, DATA, &generate::commands(&operations), &steps)?;
     }
 
     #[test]
@@ -63,10 +64,10 @@ proptest! {
 
     #[test]
     fn replicas_at_the_same_position_have_the_same_digest(
-        operations in data::generate::history(),
+        operations in generate::history(),
         batch in 1usize..20,
     ) {
-        let commands = data::generate::commands(&operations);
+        let commands = generate::commands(&operations);
         let (mut one, mut other) = (Rows::default(), Rows::default());
         run(&DataMachine, &mut one, &commands, 1);
         run(&DataMachine, &mut other, &commands, batch);
@@ -74,9 +75,9 @@ proptest! {
     }
 
     #[test]
-    fn a_changed_row_changes_the_digest(operations in data::generate::history(), at in any::<prop::sample::Index>()) {
+    fn a_changed_row_changes_the_digest(operations in generate::history(), at in any::<prop::sample::Index>()) {
         let mut rows = Rows::default();
-        run(&DataMachine, &mut rows, &data::generate::commands(&operations), 1);
+        run(&DataMachine, &mut rows, &generate::commands(&operations), 1);
         prop_assume!(!rows.0.is_empty());
         let before = digest(&rows);
         let key = rows.0.keys().nth(at.index(rows.0.len())).expect("is there").clone();

@@ -1,0 +1,104 @@
+//! Records backup sets and starts a new incarnation after a restore.
+
+use eunoe_types::{Fault, LogPosition};
+
+use super::old_shares;
+use crate::control::backup::sets::{BeginIncarnation, ExportRow, RecordBackup, SetKind};
+use crate::control::custody::apply::seal;
+use crate::control::epoch;
+use crate::control::erasure::apply::{epoch, purge};
+use crate::control::membership::apply::lifecycle;
+use crate::control::query::{cluster_version, genesis, node};
+use crate::control::reply::{Answer, Rejection, Reply};
+use crate::control::residency::apply::entries;
+use crate::control::residency::placement;
+use crate::control::row::{FormerLife, GenesisRow, NODES_MAX, NodeRow};
+use crate::control::transparency::event::Event;
+use crate::control::transparency::query::event_count;
+use crate::{Txn, VERSION_5, table};
+
+/// Records a set. The log names every one, whoever made it.
+pub(crate) fn record(txn: &mut Txn<'_>, new: &RecordBackup) -> Result<Answer, Fault> {
+    let Some(now) = epoch(txn)? else {
+        return Ok(Err(Rejection::NoGenesis));
+    };
+    if new.epoch > now.epoch {
+        return Ok(Err(Rejection::WrongEpoch));
+    }
+    if let Err(rejection) = placement::judge_place(txn, &new.site, new.time)? {
+        return Ok(Err(rejection));
+    }
+    let recorded = table::key(table::BACKUP, &[&new.manifest]);
+    if txn.contains(&recorded)? {
+        return Ok(Ok(Reply::Done));
+    }
+    txn.put(recorded, Vec::new());
+    let row = ExportRow {
+        epoch: new.epoch,
+        index: new.index,
+        time: new.time,
+    };
+    let known = txn.decoded(&ExportRow::key(), ExportRow::decode)?;
+    // Two nodes may export at once, and the slower one be recorded last.
+    let is_newer = known.is_none_or(|known| (known.epoch, known.index) < (row.epoch, row.index));
+    // Vaults destroyed the share of an epoch in between: its key trees open nothing, and must not take the place of those that do.
+    let opens = new.epoch == now.epoch || cluster_version(txn)? < Some(VERSION_5);
+    if new.kind == SetKind::Keys && is_newer && opens {
+        txn.put(ExportRow::key(), row.encode());
+    }
+    Event::new()
+        .number("epoch", new.epoch)
+        .bytes("manifest_sha256", &new.manifest)
+        .text("set", new.kind.name())
+        .text("site", &new.site)
+        .text("t", "eunoe/backup@v1")
+        .record(txn)?;
+    entries::note_sink(txn, "backup", &new.site, new.time)?;
+    Ok(Ok(Reply::Done))
+}
+
+/// Begins a new life of the data: its former nodes are gone, and the first one of now is admitted. What former nodes may hold
+/// of roots counts on, until they say otherwise, their leases are over, or there is evidence.
+pub(crate) fn begin_incarnation(
+    txn: &mut Txn<'_>,
+    at: LogPosition,
+    new: &BeginIncarnation,
+) -> Result<Answer, Fault> {
+    let Some(mut genesis) = genesis(txn)? else {
+        return Ok(Err(Rejection::NoGenesis));
+    };
+    if node(txn, new.node.id)?.is_some() {
+        return Ok(Err(Rejection::NodeIdUsed));
+    }
+    if let Err(rejection) = placement::judge_place(txn, &new.node.site, new.time)? {
+        return Ok(Err(rejection));
+    }
+    genesis.incarnation.0 += 1;
+    genesis.former.push(FormerLife {
+        last: at.index.saturating_sub(1),
+        leaf: event_count(txn)?,
+    });
+    txn.put(GenesisRow::key(), genesis.encode());
+    // Before anything else that is new: up to here the log is that of the life before.
+    Event::new()
+        .bytes("data_sha256", &new.data)
+        .number("incarnation", genesis.incarnation.0.into())
+        .bytes("keys_sha256", &new.keys)
+        .number("node", new.node.id.0)
+        .text("t", "eunoe/restored@v1")
+        .record_of_place(txn)?;
+    epoch::abandon(txn)?;
+    for (_, row) in txn.scan_prefix(&[table::NODE], None, NODES_MAX)? {
+        let known = NodeRow::decode(&row)?;
+        if new.is_behind && known.state.is_admitted() {
+            old_shares::suspect(txn, known.id)?;
+        }
+        // A node that is there can be removed, and one that was is left as it is.
+        let _removed = lifecycle::remove(txn, known.id)?;
+    }
+    // Whoever restores has what it takes to unseal.
+    let _unsealed = seal::set(txn, false)?;
+    purge::forget_clean(txn)?;
+    txn.delete(ExportRow::key());
+    lifecycle::admit(txn, &new.node, new.time, None)
+}

@@ -1,0 +1,4 @@
+//! Backups and restores.
+
+pub(crate) mod apply;
+pub(crate) mod sets;

@@ -1,0 +1,39 @@
+//! Requests a rotation of the root.
+
+use eunoe_types::Fault;
+
+use crate::control::custody::rotation::RotationRow;
+use crate::control::custody::seal;
+use crate::control::erasure::apply::full_rekey;
+use crate::control::query::{cluster_version, epoch};
+use crate::control::reply::{Answer, Rejection, Reply};
+use crate::control::transparency::event::Event;
+use crate::{Txn, VERSION_2};
+
+/// Notes that the root of `replaced` is to be replaced. One that was replaced already needs nothing.
+pub(crate) fn request(txn: &mut Txn<'_>, replaced: u64) -> Result<Answer, Fault> {
+    let Some(now) = epoch(txn)? else {
+        return Ok(Err(Rejection::NoGenesis));
+    };
+    if replaced > now.epoch {
+        return Ok(Err(Rejection::WrongEpoch));
+    }
+    let wanted = RotationRow { epoch: replaced };
+    let known = txn.decoded(&RotationRow::key(), RotationRow::decode)?;
+    if replaced < now.epoch || known == Some(wanted) {
+        return Ok(Ok(Reply::Done));
+    }
+    // Nobody holds a root then that a new one could be made with.
+    if seal::is_sealed(txn)? {
+        return Ok(Err(Rejection::Sealed));
+    }
+    txn.put(RotationRow::key(), wanted.encode());
+    if cluster_version(txn)? >= Some(VERSION_2) {
+        full_rekey::begin(txn, replaced);
+    }
+    Event::new()
+        .number("epoch", replaced)
+        .text("t", "eunoe/root-rotation-requested@v1")
+        .record(txn)?;
+    Ok(Ok(Reply::Done))
+}

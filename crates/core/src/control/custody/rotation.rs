@@ -1,0 +1,59 @@
+//! A new root on demand: an operator names the epoch whose root is to be replaced, so that asking again asks for nothing more.
+
+use eunoe_types::{DecodeError, Decoder, Encoder, Fault};
+
+use crate::control::erasure::full_rekey::pages_to_replace;
+use crate::control::query::epoch;
+use crate::state_view::decoded;
+use crate::{FORMAT, StateView, known_format, table};
+
+/// The newest epoch whose root somebody wanted to be replaced.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct RotationRow {
+    pub(crate) epoch: u64,
+}
+
+impl RotationRow {
+    pub(crate) fn key() -> Vec<u8> {
+        table::key(table::ROTATION, &[])
+    }
+
+    pub(crate) fn encode(self) -> Vec<u8> {
+        let mut e = Encoder::with_capacity(9);
+        e.u8(FORMAT).varint(self.epoch);
+        e.finish()
+    }
+
+    pub(crate) fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
+        let mut d = Decoder::new(bytes);
+        known_format(&mut d)?;
+        let epoch = d.varint()?;
+        d.finish()?;
+        Ok(Self { epoch })
+    }
+}
+
+/// Whether the current root is to be replaced although nothing is erased: for itself, or because pages are to get new keys.
+pub fn rotation_is_due(view: &dyn StateView) -> Result<bool, Fault> {
+    if pages_to_replace(view)? > 0 {
+        return Ok(true);
+    }
+    let wanted = decoded(view, &RotationRow::key(), RotationRow::decode)?;
+    let now = epoch(view)?;
+    Ok(wanted
+        .zip(now)
+        .is_some_and(|(wanted, now)| wanted.epoch == now.epoch))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_row_has_its_bytes() {
+        let row = RotationRow { epoch: 300 };
+        assert_eq!(row.encode(), [1, 0xac, 2]);
+        assert_eq!(RotationRow::decode(&[1, 0xac, 2]), Ok(row));
+        assert_eq!(RotationRow::key(), [0x68]);
+    }
+}

@@ -1,0 +1,191 @@
+//! `apply` of taking an erasure back: its keys are in use again, some at a time.
+//!
+//! As long as some are fenced still, a later erasure takes what it meets of them, so that nothing that it covers comes
+//! back (see [`hand_over`]).
+
+use eunoe_types::{ErasureId, Fault, Kid, LogPosition, TimeMs, limits};
+
+use super::epoch;
+use super::fence::may_be_fenced;
+use crate::control::erasure::command::CancelErasure;
+use crate::control::erasure::lookup::{lineage_is, named_erasure};
+use crate::control::erasure::query::{erasure, newest_tenant, returned};
+use crate::control::erasure::row::{
+    ErasureRow, ErasureState, ReturnedRow, asked_again_key, expand_key, fenced_key, key_of_erasure,
+    keys_of_erasure_prefix, kid_of,
+};
+use crate::control::query::{cluster_version, key_state};
+use crate::control::reply::{Answer, Rejection, Reply};
+use crate::control::row::{KeyState, KeyStateRow};
+use crate::control::transparency::event::Event;
+use crate::{Txn, VERSION_5};
+
+/// Whether an erasure was taken back and its keys are on their way. One whose request is being applied has no row yet.
+pub(super) fn is_returning(txn: &Txn<'_>, id: &ErasureId) -> Result<bool, Fault> {
+    let state = erasure(txn, id)?.map(|row| row.state);
+    Ok(matches!(state, Some(ErasureState::Cancelling { .. })))
+}
+
+/// Takes an erasure back as long as no key of it is erased. An attempt at an epoch that would erase one is given up:
+/// until its switch, taking back wins.
+pub(crate) fn cancel(txn: &mut Txn<'_>, at: LogPosition, asked: &CancelErasure) -> Result<Answer, Fault> {
+    let Some(mut row) = erasure(txn, &asked.id)? else {
+        return Ok(Err(Rejection::NoSuchErasure));
+    };
+    let time = asked.time;
+    match row.state {
+        ErasureState::Cancelling { .. } | ErasureState::Cancelled { .. } => return Ok(Ok(Reply::Done)),
+        ErasureState::Rekeyed { .. } | ErasureState::Destroyed { .. } => return Ok(Err(Rejection::TooLate)),
+        ErasureState::Requested => {
+            // Nothing was fenced, and the transparency log never heard of it.
+            row.state = ErasureState::Cancelled { time };
+            txn.put(ErasureRow::key(&asked.id), row.encode());
+            return Ok(Ok(Reply::Done));
+        }
+        ErasureState::Fenced if row.left < row.keys || !may_return(txn, &row.target)? => {
+            return Ok(Err(Rejection::TooLate));
+        }
+        // Nothing here leads from a tenant to its name, so whoever asks sees that no other has it (ADR 0007).
+        ErasureState::Fenced
+            if row.target == row.tenant
+                && asked.newest_tenant.is_some()
+                && asked.newest_tenant != Some(newest_tenant(txn)?) =>
+        {
+            return Ok(Err(Rejection::TenantMade));
+        }
+        ErasureState::Fenced if is_asked_again(txn, &asked.id)? => return Ok(Err(Rejection::AskedAgain)),
+        ErasureState::Fenced => {}
+    }
+    forget_asked_again(txn, &asked.id)?;
+    epoch::spare(txn, &asked.id)?;
+    txn.delete(row.under_way_key(&asked.id));
+    row.state = ErasureState::Cancelling { time };
+    txn.put(row.under_way_key(&asked.id), Vec::new());
+    Event::new()
+        .bytes("c", &row.commit)
+        .number("index", at.index)
+        .number("kind", u64::from(row.kind))
+        .bytes("request", asked.id.as_bytes())
+        .text("t", "eunoe/erase-cancelled@v1")
+        .record_of_key(txn)?;
+    // What a person usually has is back in the same moment.
+    return_more(txn, &asked.id, &mut row, time)?;
+    txn.put(ErasureRow::key(&asked.id), row.encode());
+    Ok(Ok(Reply::Done))
+}
+
+/// Notes that a name was erased again whose earlier key this erasure has: who was told that all of it is gone must not see
+/// that one come back. An erasure of something else that has the key, as a tenant's, is none of that name.
+pub(super) fn note_asked_again(
+    txn: &mut Txn<'_>,
+    earlier: &ErasureId,
+    (later, kind): (&ErasureId, u8),
+) -> Result<(), Fault> {
+    let is_of_name = earlier != later && erasure(txn, earlier)?.is_some_and(|row| row.kind == kind);
+    // The one that is named stands as long as any after it.
+    if cluster_version(txn)? >= Some(VERSION_5) && is_of_name && !is_asked_again(txn, earlier)? {
+        txn.put(asked_again_key(earlier), later.0.to_vec());
+    }
+    Ok(())
+}
+
+/// Whether a later erasure of the same name stands.
+fn is_asked_again(txn: &Txn<'_>, id: &ErasureId) -> Result<bool, Fault> {
+    let Some(later) = txn.get(&asked_again_key(id))? else {
+        return Ok(false);
+    };
+    let later = ErasureId::try_from(&later[..])
+        .map_err(|_| Fault::broken("the later erasure of a name is malformed"))?;
+    // One that is being applied has no row yet.
+    Ok(erasure(txn, &later)?.is_none_or(|row| row.state.cancelled().is_none()))
+}
+
+/// Forgets that, when it makes no difference any more.
+pub(super) fn forget_asked_again(txn: &mut Txn<'_>, id: &ErasureId) -> Result<(), Fault> {
+    let key = asked_again_key(id);
+    if txn.contains(&key)? {
+        txn.delete(key);
+    }
+    Ok(())
+}
+
+/// Whether all that a key dies with is in use, or on its way back.
+fn may_return(txn: &Txn<'_>, kid: &Kid) -> Result<bool, Fault> {
+    let parent = key_state(txn, kid)?.and_then(|key| key.parent);
+    lineage_is(txn, parent, |key| may_be_fenced(txn, key))
+}
+
+/// Brings some keys of an erasure back that was taken back, its target first.
+pub(super) fn return_more(
+    txn: &mut Txn<'_>,
+    id: &ErasureId,
+    row: &mut ErasureRow,
+    taken_back: TimeMs,
+) -> Result<(), Fault> {
+    let mut kids = Vec::new();
+    if txn.contains(&key_of_erasure(id, &row.target))? {
+        kids.push(row.target);
+    }
+    for (key, _) in txn.scan_prefix(&keys_of_erasure_prefix(id), None, limits::EXPAND_KEYS_MAX)? {
+        let kid = kid_of(&key)?;
+        if kid != row.target {
+            kids.push(kid);
+        }
+    }
+    for kid in &kids {
+        let mut key = key_state(txn, kid)?.ok_or_else(|| Fault::broken("a fenced key is not there"))?;
+        let KeyState::Fenced { erasure, index } = key.state else {
+            return Err(Fault::broken("a key of an erasure is not fenced"));
+        };
+        if erasure != *id {
+            return Err(Fault::broken("a key of an erasure is fenced by another"));
+        }
+        key.state = KeyState::Active;
+        txn.put(KeyStateRow::key(kid), key.encode());
+        leave(txn, id, row, index, kid)?;
+    }
+    note_end(txn, id, row, taken_back);
+    let number = returned(txn)?.number + 1;
+    txn.put(ReturnedRow::key(), ReturnedRow { number, kids }.encode());
+    Ok(())
+}
+
+/// Takes a key from an erasure that was taken back: a later one fences it.
+pub(super) fn hand_over(txn: &mut Txn<'_>, id: &ErasureId, index: u64, kid: &Kid) -> Result<(), Fault> {
+    let mut row = named_erasure(txn, id)?;
+    let ErasureState::Cancelling { time } = row.state else {
+        return Err(Fault::broken(
+            "a key is taken from an erasure that was not taken back",
+        ));
+    };
+    leave(txn, id, &mut row, index, kid)?;
+    note_end(txn, id, &mut row, time);
+    txn.put(ErasureRow::key(id), row.encode());
+    Ok(())
+}
+
+/// Deletes what makes a key one of an erasure's.
+fn leave(
+    txn: &mut Txn<'_>,
+    id: &ErasureId,
+    row: &mut ErasureRow,
+    index: u64,
+    kid: &Kid,
+) -> Result<(), Fault> {
+    txn.delete(fenced_key(index, kid));
+    txn.delete(key_of_erasure(id, kid));
+    if txn.contains(&expand_key(id, kid))? {
+        txn.delete(expand_key(id, kid));
+        row.expanding -= 1;
+    }
+    row.left -= 1;
+    Ok(())
+}
+
+/// Says so when no key is left to come back.
+fn note_end(txn: &mut Txn<'_>, id: &ErasureId, row: &mut ErasureRow, time: TimeMs) {
+    if row.left == 0 {
+        txn.delete(row.under_way_key(id));
+        row.state = ErasureState::Cancelled { time };
+    }
+}

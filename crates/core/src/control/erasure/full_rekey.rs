@@ -1,0 +1,108 @@
+//! New keys for all pages of the key trees. An epoch replaces the pages of what it erases and those above them; every other page
+//! keeps its key, and what is filed there later is sealed under it. So whoever has a root of before, and the trees of then, can open
+//! what came after a new root, until the last page has a new key.
+
+use eunoe_types::{DecodeError, Decoder, Encoder, Fault, NodeId, limits};
+
+use crate::control::custody::row::HolderRow;
+use crate::control::query::{genesis, index_of};
+use crate::control::scan::prefixed;
+use crate::state_view::decoded;
+use crate::{FORMAT, StateView, known_format, table};
+
+/// Both trees, as the crypto crate numbers them.
+const TREES: [u8; 2] = [1, 2];
+
+/// How far it is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct ReplacingRow {
+    /// The epoch whose root was to be replaced: pages got new keys in later ones.
+    pub(crate) since: u64,
+    /// Leaf pages that have new keys, in their order.
+    pub(crate) done: u32,
+}
+
+impl ReplacingRow {
+    pub(crate) fn key() -> Vec<u8> {
+        vec![table::REPLACING]
+    }
+
+    pub(crate) fn encode(self) -> Vec<u8> {
+        let mut e = Encoder::with_capacity(16);
+        e.u8(FORMAT).varint(self.since).varint(self.done.into());
+        e.finish()
+    }
+
+    pub(crate) fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
+        let mut d = Decoder::new(bytes);
+        known_format(&mut d)?;
+        let row = Self {
+            since: d.varint()?,
+            done: d.varint_u32()?,
+        };
+        d.finish()?;
+        Ok(row)
+    }
+}
+
+pub(super) fn pages_of_a_tree(view: &dyn StateView) -> Result<u32, Fault> {
+    Ok(genesis(view)?.map_or(0, |genesis| {
+        1 << (limits::TREE_ARITY_BITS * u32::from(genesis.levels))
+    }))
+}
+
+/// Leaf pages from the `done`th on, tree by tree.
+pub(super) fn pages_from(done: u32, of_a_tree: u32) -> impl Iterator<Item = (u8, u32)> {
+    let all = TREES
+        .into_iter()
+        .flat_map(move |tree| (0..of_a_tree).map(move |page| (tree, page)));
+    all.skip(done as usize)
+}
+
+/// How many leaf pages are still to get new keys.
+pub fn pages_to_replace(view: &dyn StateView) -> Result<u32, Fault> {
+    let row = decoded(view, &ReplacingRow::key(), ReplacingRow::decode)?;
+    let all = TREES.len() as u32 * pages_of_a_tree(view)?;
+    Ok(row.map_or(0, |row| all.saturating_sub(row.done)))
+}
+
+/// Those of them, as tree and index, that the next epoch takes along.
+pub fn next_to_replace(view: &dyn StateView) -> Result<Vec<(u8, u32)>, Fault> {
+    let Some(row) = decoded(view, &ReplacingRow::key(), ReplacingRow::decode)? else {
+        return Ok(Vec::new());
+    };
+    let pages = pages_from(row.done, pages_of_a_tree(view)?);
+    Ok(pages.take(limits::EPOCH_PAGES_ALONG).collect())
+}
+
+pub(super) fn free_of_key(node: NodeId) -> Vec<u8> {
+    table::key(table::FREE_OF, &[&node.0.to_be_bytes()])
+}
+
+/// From which epoch on no key hangs on what a node never spoke of; none before all pages were replaced.
+pub(crate) fn free_of(view: &dyn StateView) -> Result<Vec<(NodeId, u64)>, Fault> {
+    let rows = prefixed(view, &[table::FREE_OF], 10 * limits::HOLDERS_MAX)?;
+    let known = rows
+        .iter()
+        .map(|(key, epoch)| Ok((HolderRow::node_of(key)?, index_of(epoch)?)));
+    Ok(known.collect::<Result<_, DecodeError>>()?)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_row_has_its_bytes() {
+        let row = ReplacingRow { since: 300, done: 5 };
+        assert_eq!(row.encode(), [1, 0xac, 2, 5]);
+        assert_eq!(ReplacingRow::decode(&row.encode()), Ok(row));
+    }
+
+    #[test]
+    fn pages_are_taken_tree_by_tree() {
+        let pages: Vec<_> = pages_from(1, 2).collect();
+        assert_eq!(pages, [(1, 1), (2, 0), (2, 1)]);
+        assert_eq!(pages_from(4, 2).next(), None);
+    }
+}

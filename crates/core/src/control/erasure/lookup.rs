@@ -1,0 +1,38 @@
+//! Read-only checks of erasures and key lineage that several capabilities share.
+
+use eunoe_types::{ErasureId, Fault, Kid};
+
+use super::query::erasure;
+use super::row::ErasureRow;
+use crate::Txn;
+use crate::control::query::key_state;
+use crate::control::row::{KeyState, KeyStateRow};
+
+/// How deep keys are below each other: a conversation's below a subject's below a tenant's.
+pub(crate) const DEPTH: usize = 3;
+
+/// An erasure that other rows name.
+pub(crate) fn named_erasure(txn: &Txn<'_>, id: &ErasureId) -> Result<ErasureRow, Fault> {
+    erasure(txn, id)?.ok_or_else(|| Fault::broken("a row names an erasure that is not there"))
+}
+
+/// Whether a key and all that it dies with are in use.
+pub(crate) fn is_in_use(txn: &Txn<'_>, kid: Kid) -> Result<bool, Fault> {
+    lineage_is(txn, Some(kid), |key| Ok(key.state == KeyState::Active))
+}
+
+/// Whether a key and all that it dies with are there and like this.
+pub(super) fn lineage_is(
+    txn: &Txn<'_>,
+    mut next: Option<Kid>,
+    like: impl Fn(&KeyStateRow) -> Result<bool, Fault>,
+) -> Result<bool, Fault> {
+    for _ in 0..DEPTH {
+        let Some(kid) = next else { return Ok(true) };
+        match key_state(txn, &kid)? {
+            Some(key) if like(&key)? => next = key.parent,
+            Some(_) | None => return Ok(false),
+        }
+    }
+    Ok(next.is_none())
+}

@@ -1,0 +1,133 @@
+//! `apply` of new keys, many in one command: what is the same for all of them is read once.
+
+use std::collections::BTreeSet;
+
+use eunoe_types::{Fault, Kid};
+
+use crate::control::erasure::apply::fence;
+use crate::control::erasure::lookup;
+use crate::control::erasure::query::returned;
+use crate::control::erasure::row::frozen_key;
+use crate::control::keys::command::NewKey;
+use crate::control::query::{cluster_version, epoch, page_generation};
+use crate::control::reply::{Answer, KeyOutcome, Rejection, Reply};
+use crate::control::retention;
+use crate::control::row::{KeyState, KeyStateRow, leaf_row_key};
+use crate::control::transparency::event::{Appending, Event};
+use crate::{Txn, VERSION_2, table};
+
+/// One command's creation of keys.
+struct Creation {
+    /// The epoch, and how often keys had come back.
+    now: (u64, u64),
+    /// Whether an epoch is being prepared. Only then are pages frozen.
+    is_preparing: bool,
+    /// Keys that new ones die with and that are in use. Creating keys ends none of them.
+    parents: BTreeSet<Kid>,
+    log: Appending,
+}
+
+pub(crate) fn create_keys(txn: &mut Txn<'_>, keys: &[NewKey<'_>]) -> Result<Answer, Fault> {
+    let Some(epoch) = epoch(txn)? else {
+        return Ok(Err(Rejection::NoGenesis));
+    };
+    let mut creation = Creation {
+        now: (epoch.epoch, returned(txn)?.number),
+        is_preparing: epoch.pending.is_some(),
+        parents: BTreeSet::new(),
+        log: Appending::default(),
+    };
+    let outcomes = keys
+        .iter()
+        .map(|key| creation.create(txn, key))
+        .collect::<Result<_, _>>()?;
+    creation.log.finish(txn);
+    Ok(Ok(Reply::Keys(outcomes)))
+}
+
+impl Creation {
+    fn create(&mut self, txn: &mut Txn<'_>, key: &NewKey<'_>) -> Result<KeyOutcome, Fault> {
+        if let Some(obstacle) = self.obstacle(txn, key)? {
+            return Ok(obstacle);
+        }
+        for row in &key.rows {
+            let name = leaf_row_key(row.tree, row.page, row.generation, &row.tag);
+            txn.put(name, row.sealed.to_vec());
+        }
+        let leaf = Event::new()
+            .bytes("c", &key.commit)
+            .number("epoch", self.now.0)
+            .bytes("kc", &key.key_commit)
+            .number("kind", u64::from(key.kind))
+            .text("t", "eunoe/key-created@v1")
+            .finish();
+        let created_leaf = self.log.append(txn, leaf)?;
+        let state = KeyStateRow {
+            kind: key.kind,
+            state: KeyState::Active,
+            parent: key.parent,
+            commit: key.commit,
+            key_commit: key.key_commit,
+            created_leaf,
+            bucket: key.bucket,
+        };
+        txn.put(KeyStateRow::key(&key.kid), state.encode());
+        match &key.parent {
+            None if cluster_version(txn)? >= Some(VERSION_2) => {
+                txn.put(vec![table::NEWEST_TENANT], created_leaf.to_be_bytes().to_vec());
+            }
+            None => {}
+            Some(parent) => {
+                fence::note_child(txn, parent, &key.kid);
+                if let Some(bucket) = key.bucket {
+                    txn.put(retention::bucket_key(parent, bucket, &key.kid), Vec::new());
+                }
+            }
+        }
+        Ok(KeyOutcome::Created)
+    }
+
+    /// Why a key cannot be created, if it cannot.
+    fn obstacle(&mut self, txn: &Txn<'_>, key: &NewKey<'_>) -> Result<Option<KeyOutcome>, Fault> {
+        if txn.contains(&KeyStateRow::key(&key.kid))? {
+            return Ok(Some(KeyOutcome::Exists));
+        }
+        if let Some(parent) = key.parent
+            && !self.is_in_use(txn, parent)?
+        {
+            return Ok(Some(KeyOutcome::ParentErased));
+        }
+        if let (Some(tenant), Some(bucket)) = (&key.parent, key.bucket)
+            && retention::is_day_over(txn, tenant, bucket)?
+        {
+            return Ok(Some(KeyOutcome::DayOver));
+        }
+        if (key.epoch, key.returns) != self.now {
+            return Ok(Some(KeyOutcome::Stale));
+        }
+        for row in &key.rows {
+            if page_generation(txn, row.tree, row.page)? != row.generation {
+                return Ok(Some(KeyOutcome::Stale));
+            }
+            if self.is_preparing && txn.contains(&frozen_key(row.tree, row.page))? {
+                return Ok(Some(KeyOutcome::Frozen));
+            }
+            if txn.contains(&leaf_row_key(row.tree, row.page, row.generation, &row.tag))? {
+                return Ok(Some(KeyOutcome::Exists));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Whether a key to die with is in use. One that is not may still be created by the same command: only a yes is remembered.
+    fn is_in_use(&mut self, txn: &Txn<'_>, parent: Kid) -> Result<bool, Fault> {
+        if self.parents.contains(&parent) {
+            return Ok(true);
+        }
+        let is_in_use = lookup::is_in_use(txn, parent)?;
+        if is_in_use {
+            self.parents.insert(parent);
+        }
+        Ok(is_in_use)
+    }
+}

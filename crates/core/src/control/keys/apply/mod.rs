@@ -1,0 +1,4 @@
+//! State transitions of the `keys` capability.
+
+pub(crate) mod create;
+pub(crate) mod pages;

@@ -1,0 +1,135 @@
+//! Admission by a quorum: a new node is taken in if most nodes found its certificate right, each by its own authorities and its own
+//! clock, and signed that (ADR 14). One operator, and the node that he asks, admit nobody alone.
+//!
+//! Whoever is suspended has no word here: the words that it gave before go, and no new one is taken.
+
+use eunoe_evidence::Statement;
+use eunoe_types::{DecodeError, Decoder, Encoder, Fault, NodeId, TimeMs};
+
+use super::recovery::recovery_holders;
+use crate::control::custody::attestation::{Word, signature};
+use crate::control::query::{admitted, cluster_version, node};
+use crate::control::transparency::event::Event;
+use crate::placement::SITE_BYTES_MAX;
+use crate::{FORMAT, StateView, VERSION_4, known_format, table};
+
+/// A node's word that the certificate of a new one is right.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Judged {
+    /// Who says it.
+    pub node: NodeId,
+    /// The id that the certificate names.
+    pub candidate: NodeId,
+    /// SHA-256 of the certificate.
+    pub certificate: [u8; 32],
+    /// SHA-256 of its public key.
+    pub spki_sha256: [u8; 32],
+    /// The site that it names.
+    pub site: String,
+    /// When, as the node saw it.
+    pub time: TimeMs,
+    /// The node's.
+    pub signature: [u8; 64],
+}
+
+/// What a node says of a new one.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct VerdictRow {
+    pub(crate) spki_sha256: [u8; 32],
+    pub(crate) site: String,
+    pub(crate) time: TimeMs,
+}
+
+fn site(d: &mut Decoder<'_>) -> Result<String, DecodeError> {
+    match d.text()? {
+        site if site.len() <= SITE_BYTES_MAX => Ok(site.to_owned()),
+        _ => Err(DecodeError::Range),
+    }
+}
+
+impl Judged {
+    pub(crate) fn encode(&self, e: &mut Encoder) {
+        e.varint(self.node.0).varint(self.candidate.0);
+        e.fixed(&self.certificate).fixed(&self.spki_sha256);
+        e.text(&self.site).varint(self.time.0).fixed(&self.signature);
+    }
+
+    pub(crate) fn decode(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
+        Ok(Self {
+            node: NodeId(d.varint()?),
+            candidate: NodeId(d.varint()?),
+            certificate: d.array()?,
+            spki_sha256: d.array()?,
+            site: site(d)?,
+            time: TimeMs(d.varint()?),
+            signature: d.array()?,
+        })
+    }
+}
+
+impl Word for Judged {
+    signature!();
+
+    fn speaker(&self) -> NodeId {
+        self.node
+    }
+
+    fn statement(&self) -> Statement {
+        Statement::Judged
+    }
+
+    fn leaf(&self, signature: Option<&[u8; 64]>) -> Vec<u8> {
+        let event = Event::new()
+            .number("candidate", self.candidate.0)
+            .bytes("certificate", &self.certificate)
+            .number("node", self.node.0);
+        let event = event.signed(signature).text("site", &self.site);
+        let event = event.bytes("spki_sha256", &self.spki_sha256);
+        event.of(self.statement()).number("time", self.time.0).finish()
+    }
+}
+
+impl VerdictRow {
+    pub(crate) fn key(judge: NodeId, candidate: NodeId) -> Vec<u8> {
+        table::key(
+            table::VERDICT,
+            &[&judge.0.to_be_bytes(), &candidate.0.to_be_bytes()],
+        )
+    }
+
+    /// Whether it is of this key at this site, and at most so old. One that a wrong clock dated ahead is no better than an old one.
+    pub(crate) fn is_of(&self, (key, site): (&[u8; 32], &str), time: TimeMs, most_ms: u64) -> bool {
+        let is_young = time.0.abs_diff(self.time.0) <= most_ms;
+        is_young && (&self.spki_sha256, &*self.site) == (key, site)
+    }
+
+    pub(crate) fn encode(&self) -> Vec<u8> {
+        let mut e = Encoder::with_capacity(64);
+        e.u8(FORMAT).fixed(&self.spki_sha256);
+        e.text(&self.site).varint(self.time.0);
+        e.finish()
+    }
+
+    pub(crate) fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
+        let mut d = Decoder::new(bytes);
+        known_format(&mut d)?;
+        let row = Self {
+            spki_sha256: d.array()?,
+            site: site(&mut d)?,
+            time: TimeMs(d.varint()?),
+        };
+        d.finish()?;
+        Ok(row)
+    }
+}
+
+/// The nodes of which more than half must find a new node's certificate right, suspended ones included; nothing if it takes no verdict:
+/// before [`VERSION_4`], and for a node that is known.
+pub fn judges(view: &dyn StateView, candidate: NodeId) -> Result<Option<Vec<NodeId>>, Fault> {
+    if cluster_version(view)? < Some(VERSION_4) || node(view, candidate)?.is_some() {
+        return Ok(None);
+    }
+    let recovery = recovery_holders(view)?;
+    let nodes = admitted(view)?.into_iter();
+    Ok(Some(nodes.filter(|node| !recovery.contains(node)).collect()))
+}

@@ -1,0 +1,5 @@
+//! Membership: admission, approval and removal of nodes.
+
+pub(crate) mod apply;
+pub(crate) mod approval;
+pub(crate) mod recovery;

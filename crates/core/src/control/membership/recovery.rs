@@ -1,0 +1,25 @@
+//! Recovery holders: nodes that keep a share of each root in their vault and nothing else (erasure.md §4.10). They are in the
+//! control group, so that they know which roots are to be destroyed, and in no data group, and are never given a whole root.
+
+use eunoe_types::{DecodeError, Fault, NodeId};
+
+use crate::control::custody::row::HolderRow;
+use crate::control::row::NODES_MAX;
+use crate::control::scan::prefixed;
+use crate::{StateView, Txn, table};
+
+pub(super) fn key(node: NodeId) -> Vec<u8> {
+    table::key(table::RECOVERY, &[&node.0.to_be_bytes()])
+}
+
+/// Whether a node is one.
+pub(crate) fn is_one(txn: &Txn<'_>, node: NodeId) -> Result<bool, Fault> {
+    txn.contains(&key(node))
+}
+
+/// All of them, removed ones included, in the order of their ids.
+pub fn recovery_holders(view: &dyn StateView) -> Result<Vec<NodeId>, Fault> {
+    let rows = prefixed(view, &[table::RECOVERY], NODES_MAX)?;
+    let nodes = rows.iter().map(|(key, _)| HolderRow::node_of(key));
+    Ok(nodes.collect::<Result<_, DecodeError>>()?)
+}

@@ -1,0 +1,92 @@
+//! Appends residency entries and their summaries to the transparency log.
+
+use eunoe_types::{Fault, TimeMs};
+
+use super::index::places;
+use crate::control::query::{genesis, is_admitted};
+use crate::control::reply::{Answer, Rejection, Reply};
+use crate::control::residency::entries::{Declare, PlacesRow, Summary, sink_key};
+use crate::control::residency::{egress, latency};
+use crate::control::transparency::event::Event;
+use crate::{Txn, table};
+
+/// A summary is as good for so long, if nothing changed.
+const SUMMARY_MS: u64 = 600_000;
+
+/// Notes where something is sent, the first time that it is.
+pub(crate) fn note_sink(txn: &mut Txn<'_>, kind: &str, site: &str, time: TimeMs) -> Result<(), Fault> {
+    let key = sink_key(kind, site);
+    if txn.contains(&key)? {
+        return Ok(());
+    }
+    txn.put(key, Vec::new());
+    Event::new()
+        .text("kind", kind)
+        .text("site", site)
+        .text("t", "eunoe/sink@v1")
+        .number("time", time.0)
+        .record_of_place(txn)?;
+    Ok(())
+}
+
+/// Records what is said of a node beside its site.
+pub(crate) fn declare(txn: &mut Txn<'_>, said: &Declare) -> Result<Answer, Fault> {
+    if !is_admitted(txn, said.node)? {
+        return Ok(Err(Rejection::NoSuchNode));
+    }
+    let (key, claims) = (
+        table::key(table::CLAIMS, &[&said.node.0.to_be_bytes()]),
+        said.claims().concat(),
+    );
+    if txn.get(&key)?.as_ref() == Some(&claims) {
+        return Ok(Ok(Reply::Done));
+    }
+    txn.put(key, claims);
+    Event::new()
+        .bytes("evidence", &said.evidence)
+        .number("node", said.node.0)
+        .text("operator", said.operator.code())
+        .text("provider", said.provider.code())
+        .text("t", "eunoe/node-claims@v1")
+        .number("time", said.time.0)
+        .record_of_place(txn)?;
+    Ok(Ok(Reply::Done))
+}
+
+/// Sums up, unless that was just done.
+pub(crate) fn sum_up(txn: &mut Txn<'_>, time: TimeMs) -> Result<Answer, Fault> {
+    if genesis(txn)?.is_none() {
+        return Ok(Err(Rejection::NoGenesis));
+    }
+    let mut row = places(txn)?;
+    let (size, measured) = (row.tree.size(), latency::words(txn)?);
+    let is_new = |summary: &Summary| {
+        // One that a wrong clock dated far ahead is no more use than an old one.
+        let is_young = time.0.abs_diff(summary.time.0) < SUMMARY_MS;
+        is_young && summary.size == size && summary.measured == measured
+    };
+    if row.summary.as_ref().is_some_and(is_new) {
+        return Ok(Ok(Reply::Done));
+    }
+    let mut event = Event::new().number("count", size);
+    if !measured.is_empty() {
+        event = event.bytes("measured", &latency::root(txn, &measured)?);
+    }
+    let (readers, reads): (Vec<&str>, Vec<u64>) = egress::reads(txn)?.into_iter().unzip();
+    if !reads.is_empty() {
+        event = event.text("readers", &readers.join(" ")).numbers("reads", &reads);
+    }
+    let leaf = event
+        .bytes("root", &row.tree.root())
+        .text("t", "eunoe/residency@v1")
+        .number("time", time.0)
+        .record(txn)?;
+    row.summary = Some(Summary {
+        leaf,
+        size,
+        time,
+        measured,
+    });
+    txn.put(PlacesRow::key(), row.encode());
+    Ok(Ok(Reply::Done))
+}

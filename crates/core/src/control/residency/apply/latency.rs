@@ -1,0 +1,61 @@
+//! Records site coordinates and round-trip times.
+
+use eunoe_types::{Fault, NodeId};
+
+use super::distance_limit;
+use crate::Txn;
+use crate::control::custody::apply::node_keys::{self, record_word};
+use crate::control::custody::attestation::Word as _;
+use crate::control::query::{index_of, is_admitted};
+use crate::control::reply::{Answer, Rejection, Reply};
+use crate::control::residency::latency::{RecordSite, RoundTrips, measured_key, site_key};
+use crate::control::residency::placement::judge_place;
+use crate::control::transparency::event::Event;
+use crate::control::transparency::query::event;
+
+/// Records where a site is.
+pub(crate) fn record_site(txn: &mut Txn<'_>, new: &RecordSite) -> Result<Answer, Fault> {
+    if let Err(rejection) = judge_place(txn, &new.site, new.time)? {
+        return Ok(Err(rejection));
+    }
+    let (key, claims) = (site_key(&new.site), new.claims());
+    if txn.get(&key)?.as_ref() == Some(&claims) {
+        return Ok(Ok(Reply::Done));
+    }
+    txn.put(key, claims);
+    Event::new()
+        .text("coordinates", &new.coordinates.to_string())
+        .bytes("evidence", &new.evidence)
+        .text("site", &new.site)
+        .text("t", "eunoe/site@v1")
+        .number("time", new.time.0)
+        .record_of_place(txn)?;
+    Ok(Ok(Reply::Done))
+}
+
+/// Takes a node's word in the place of its last one.
+pub(crate) fn measured(txn: &mut Txn<'_>, said: &RoundTrips) -> Result<Answer, Fault> {
+    for node in said.answers.iter().map(|answer| answer.peer).chain([said.node]) {
+        if !is_admitted(txn, node)? {
+            return Ok(Err(Rejection::NoSuchNode));
+        }
+    }
+    if !node_keys::is_own(txn, said)? {
+        return Ok(Err(Rejection::NotSigned));
+    }
+    let key = measured_key(said.node);
+    if let Some(last) = txn.decoded(&key, index_of)?
+        && event(txn, last)? == Some(said.leaf(Some(&said.signature)))
+    {
+        return Ok(Ok(Reply::Done));
+    }
+    let index = record_word(txn, said)?;
+    txn.put(key, index.to_be_bytes().to_vec());
+    distance_limit::suspend_far(txn, said.time)?;
+    Ok(Ok(Reply::Done))
+}
+
+/// A node that is removed is nowhere any more.
+pub(crate) fn forget(txn: &mut Txn<'_>, node: NodeId) {
+    txn.delete(measured_key(node));
+}

@@ -1,0 +1,10 @@
+//! State transitions of the `residency` capability.
+
+pub(crate) mod distance_limit;
+pub(crate) mod documents;
+pub(crate) mod egress;
+pub(crate) mod entries;
+pub(crate) mod index;
+pub(crate) mod latency;
+pub(crate) mod placement;
+pub(crate) mod suspension;

@@ -1,0 +1,53 @@
+//! The placement policy: fixed by genesis, applied to every node that is to be admitted.
+
+use eunoe_types::{DecodeError, Decoder, Encoder, Fault, TimeMs};
+
+use crate::control::query::genesis;
+use crate::control::reply::Rejection;
+use crate::placement::{Policy, Site, allows_in_apply};
+use crate::state_view::decoded;
+use crate::{FORMAT, StateView, Txn, known_format, table};
+
+pub(crate) fn policy_key() -> Vec<u8> {
+    table::key(table::PLACEMENT, &[])
+}
+
+pub(crate) fn encode(policy: Policy) -> Vec<u8> {
+    let mut e = Encoder::with_capacity(2);
+    policy.encode(e.u8(FORMAT));
+    e.finish()
+}
+
+pub(crate) fn decode(bytes: &[u8]) -> Result<Policy, DecodeError> {
+    let mut d = Decoder::new(bytes);
+    known_format(&mut d)?;
+    let policy = Policy::decode(&mut d)?;
+    d.finish()?;
+    Ok(policy)
+}
+
+/// The placement policy; none before genesis.
+pub fn placement_policy(view: &dyn StateView) -> Result<Option<Policy>, Fault> {
+    decoded(view, &policy_key(), decode)
+}
+
+/// Whether the cluster's policy allows a site, of a node or of what is kept elsewhere.
+pub(crate) fn judge_place(txn: &Txn<'_>, site: &str, time: TimeMs) -> Result<Result<(), Rejection>, Fault> {
+    let Some(begun) = genesis(txn)? else {
+        return Ok(Err(Rejection::NoGenesis));
+    };
+    let Some(policy) = txn.get(&policy_key())? else {
+        return Err(Fault::broken("a realm has no placement policy"));
+    };
+    Ok(judge(decode(&policy)?, site, time.max(begun.created)))
+}
+
+pub(crate) fn judge(policy: Policy, place: &str, time: TimeMs) -> Result<(), Rejection> {
+    match Site::parse(place) {
+        Ok(site) if site.as_str() == place => {
+            let is_allowed = allows_in_apply(policy, &site, time.day());
+            is_allowed.then_some(()).ok_or(Rejection::SiteOutside)
+        }
+        Ok(_) | Err(_) => Err(Rejection::SiteMalformed),
+    }
+}

@@ -1,0 +1,179 @@
+//! Applies retention rules and expires keys by them.
+
+use eunoe_types::{Fault, KeyKind, Kid, LogPosition, NodeId, RequesterMac, RetentionClass, TimeMs, limits};
+
+use super::command::{Expire, Expired, PutRetention};
+use super::query::time_passed;
+use super::query::{newest_time, retention, retention_periods};
+use super::row::{DEFAULT_CLASS, RetentionRow, passed_key};
+use crate::Txn;
+use crate::control::erasure::apply::fence;
+use crate::control::erasure::command::RequestErasure;
+use crate::control::erasure::lookup;
+use crate::control::query::{admitted, key_state};
+use crate::control::reply::{Answer, Rejection, Reply};
+use crate::control::row::{KeyState, KeyStateRow};
+use crate::control::transparency::event::Event;
+
+/// Why keys are erased whose time is over, as the API numbers it.
+pub const REASON_RETENTION: u8 = 5;
+
+/// A new version of a class's rule, and the class if there is none of that name.
+pub(crate) fn put(txn: &mut Txn<'_>, new: &PutRetention<'_>) -> Result<Answer, Fault> {
+    if !lookup::is_in_use(txn, new.tenant)? {
+        return Ok(Err(Rejection::NoSuchKey));
+    }
+    let Some((class, version, present)) = find(txn, &new.tenant, new.name)? else {
+        return Ok(Err(Rejection::TooManyRules));
+    };
+    if version > 0 && present.as_ref().is_some_and(|row| row.periods == new.periods) {
+        // The same again, after an answer that got lost.
+        return Ok(Ok(Reply::Done));
+    }
+    if new.after.is_some_and(|after| after != version) {
+        return Ok(Err(Rejection::OtherVersion));
+    }
+    if version == limits::RETENTION_VERSIONS_MAX {
+        return Ok(Err(Rejection::TooManyRules));
+    }
+    if note_passed(txn, &new.clocks)?.is_none() {
+        return Ok(Err(Rejection::TooFewClocks));
+    }
+    // Clocks may have gone back since the last command: the day of grace counts from the later time.
+    let now = newest_time(txn)?;
+    let leaf = record(txn, new, (class, version + 1))?;
+    let row = RetentionRow {
+        name: new.name.to_owned(),
+        periods: new.periods,
+        // A class that was not there has nothing that its first rule could end too early.
+        former: present.map_or(new.periods, |row| row.periods_at(now)),
+        time: now,
+        leaf,
+    };
+    txn.put(RetentionRow::key(&new.tenant, class, version + 1), row.encode());
+    Ok(Ok(Reply::Done))
+}
+
+/// Says in the log what holds in a class from now on. The class has its number there: its name is the tenant's own word.
+fn record(
+    txn: &mut Txn<'_>,
+    new: &PutRetention<'_>,
+    (class, version): (RetentionClass, u32),
+) -> Result<u64, Fault> {
+    let tenant = key_state(txn, &new.tenant)?.ok_or_else(|| Fault::broken("a key in use is not there"))?;
+    let mut event = Event::new()
+        .bytes("c", &tenant.commit)
+        .number("class", class.0.into());
+    if let Some(days) = new.periods.closed_days {
+        event = event.number("closed_days", days.into());
+    }
+    event
+        .number("message_days", new.periods.message_days.into())
+        .text("t", "eunoe/retention@v1")
+        .number("version", version.into())
+        .record_of_key(txn)
+}
+
+/// A class with the version of its rule and what holds in it, unless it is new.
+type Found = (RetentionClass, u32, Option<RetentionRow>);
+
+/// The class of this name, or a free one; none if all are taken.
+fn find(txn: &Txn<'_>, tenant: &Kid, name: &str) -> Result<Option<Found>, Fault> {
+    for class in (0..limits::RETENTION_CLASSES_MAX).map(RetentionClass) {
+        let is_default = class == RetentionClass::default();
+        match retention(txn, tenant, class)? {
+            Some((version, row)) if row.name == name => return Ok(Some((class, version, Some(row)))),
+            None if is_default && name == DEFAULT_CLASS => {
+                return Ok(Some((class, 0, Some(RetentionRow::of_no_rule(txn)?))));
+            }
+            None if !is_default => return Ok(Some((class, 0, None))),
+            Some(_) | None => {}
+        }
+    }
+    Ok(None)
+}
+
+/// Begins the erasure of keys whose time is over.
+pub(crate) fn expire(txn: &mut Txn<'_>, at: LogPosition, said: &Expire) -> Result<Answer, Fault> {
+    let Some(now) = note_passed(txn, &said.clocks)? else {
+        return Ok(Err(Rejection::TooFewClocks));
+    };
+    for key in &said.keys {
+        if let Some((tenant, class)) = whose_time_is_over(txn, key, now)? {
+            let request = RequestErasure {
+                id: key.id,
+                target: key.target,
+                tenant,
+                requester: RequesterMac::default(),
+                two_people: false,
+                reason: REASON_RETENTION,
+                urgent: false,
+                hold_s: 0,
+                namesakes: Vec::new(),
+                nonce: None,
+                time: now,
+            };
+            // An erasure that has the key already is as good.
+            let rule = retention(txn, &tenant, class)?.map(|(_, row)| row.leaf);
+            let _fenced_or_taken = fence::request_by_rule(txn, at, &request, rule)?;
+        }
+    }
+    Ok(Ok(Reply::Done))
+}
+
+/// The latest moment that more than half of the admitted nodes' clocks have reached, which is remembered.
+fn note_passed(txn: &mut Txn<'_>, clocks: &[(NodeId, TimeMs)]) -> Result<Option<TimeMs>, Fault> {
+    let now = passed(txn, clocks)?;
+    if let Some(now) = now
+        && newest_time(txn)? < now
+    {
+        txn.put(passed_key(), now.0.to_be_bytes().to_vec());
+    }
+    Ok(now)
+}
+
+fn passed(txn: &Txn<'_>, clocks: &[(NodeId, TimeMs)]) -> Result<Option<TimeMs>, Fault> {
+    let admitted = admitted(txn)?;
+    // Of a node that is named twice the first word counts.
+    let clock_of = |node: &NodeId| clocks.iter().find(|(id, _)| id == node);
+    let times = admitted.iter().filter_map(clock_of).map(|(_, time)| *time);
+    Ok(time_passed(times.collect(), admitted.len()))
+}
+
+/// The tenant and the class of a key in use whose time is over.
+fn whose_time_is_over(
+    txn: &Txn<'_>,
+    key: &Expired,
+    now: TimeMs,
+) -> Result<Option<(Kid, RetentionClass)>, Fault> {
+    let row = key_state(txn, &key.target)?.filter(|row| row.state == KeyState::Active);
+    let Some(row) = row else { return Ok(None) };
+    let Some(tenant) = tenant_of(txn, &row)? else {
+        return Ok(None);
+    };
+    let end = match (row.bucket, key.closed) {
+        (Some(bucket), None) => {
+            let end = retention_periods(txn, &tenant, bucket.class, now)?.end_of_day(bucket.day);
+            Some((end, bucket.class))
+        }
+        (None, Some((class, closed))) if row.kind == KeyKind::Conv.tag() => {
+            let end = retention_periods(txn, &tenant, class, now)?.end_of_closed(closed);
+            end.map(|end| (end, class))
+        }
+        _ => None,
+    };
+    Ok(end
+        .filter(|(end, _)| *end <= now)
+        .map(|(_, class)| (tenant, class)))
+}
+
+/// The key at the top of those that a key dies with.
+fn tenant_of(txn: &Txn<'_>, row: &KeyStateRow) -> Result<Option<Kid>, Fault> {
+    let (mut top, mut next) = (None, row.parent);
+    // A conversation's is below a person's, which is below a tenant's.
+    for _ in 0..lookup::DEPTH {
+        let Some(kid) = next else { break };
+        (top, next) = (Some(kid), key_state(txn, &kid)?.and_then(|row| row.parent));
+    }
+    Ok(top)
+}

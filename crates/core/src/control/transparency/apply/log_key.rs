@@ -1,0 +1,62 @@
+//! Replaces the signing key of the transparency log.
+
+use eunoe_types::Fault;
+
+use crate::Txn;
+use crate::control::query::{epoch, genesis};
+use crate::control::reply::{Answer, Rejection, Reply};
+use crate::control::transparency::event::Event;
+use crate::control::transparency::log_key::{LogKeyRow, NextLogKey};
+
+pub(crate) fn event(key: &[u8; 32], epoch: u64, signature: Option<&[u8; 64]>) -> Event {
+    let event = Event::new().number("epoch", epoch).bytes("key", key);
+    event.signed(signature).text("t", "eunoe/log-key@v1")
+}
+
+fn change(txn: &mut Txn<'_>, edit: impl FnOnce(&mut LogKeyRow)) -> Result<(), Fault> {
+    let before = txn
+        .decoded(&LogKeyRow::name(), LogKeyRow::decode)?
+        .unwrap_or_default();
+    let mut row = before;
+    edit(&mut row);
+    if row != before {
+        txn.put(LogKeyRow::name(), row.encode());
+    }
+    Ok(())
+}
+
+/// Somebody has the key who should not have it any more, and may have that of the attempt under way.
+pub(crate) fn retire(txn: &mut Txn<'_>) -> Result<(), Fault> {
+    let last_attempt = epoch(txn)?.map(|row| row.last_attempt);
+    change(txn, |row| row.known_since = last_attempt.or(row.known_since))
+}
+
+/// An operator wants another key.
+pub(crate) fn replace(txn: &mut Txn<'_>) -> Result<Answer, Fault> {
+    if genesis(txn)?.is_none() {
+        return Ok(Err(Rejection::NoGenesis));
+    }
+    retire(txn)?;
+    Ok(Ok(Reply::Done))
+}
+
+/// Notes which key the attempt under way brings; none if that attempt is over or brings none.
+pub(crate) fn expect(txn: &mut Txn<'_>, next: Option<NextLogKey>) -> Result<(), Fault> {
+    change(txn, |row| row.next = next)
+}
+
+/// The attempt counts: the key that it brought signs from the next leaf on.
+pub(crate) fn switch(txn: &mut Txn<'_>, attempt: u32, epoch: u64) -> Result<(), Fault> {
+    let mut brought = None;
+    change(txn, |row| {
+        brought = row.next.take();
+        if let Some(next) = brought {
+            row.key = Some(next.key);
+            row.known_since = row.known_since.filter(|_| !row.is_due(attempt));
+        }
+    })?;
+    if let Some(next) = brought {
+        event(&next.key, epoch, Some(&next.signature)).record(txn)?;
+    }
+    Ok(())
+}

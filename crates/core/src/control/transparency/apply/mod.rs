@@ -1,0 +1,3 @@
+//! State transitions of the `transparency` capability.
+
+pub(crate) mod log_key;

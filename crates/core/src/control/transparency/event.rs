@@ -1,0 +1,212 @@
+//! Typed events: the leaves of the transparency log, written by apply since the first entry (erasure.md §6.2).
+//!
+//! A leaf is canonical JSON (RFC 8785 subset: sorted names, integers below 2^53, ASCII, base64) without personal
+//! data: keys appear as blinded commitments, never by kid or reference.
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use eunoe_evidence::Statement;
+use eunoe_merkle::{Frontier, Hash, leaf_hash};
+use eunoe_types::{Fault, NodeId};
+
+use super::query;
+use crate::Txn;
+use crate::control::custody::row::Process;
+use crate::control::residency::apply::index;
+use crate::control::row::{cluster_event_key, event_key, frontier_key, log_tree_key};
+
+/// Levels of one tile (C2SP tlog-tiles).
+const TILE_HEIGHT: u32 = 8;
+
+/// The largest number of a leaf (RFC 8785 §3.2.2.3).
+const NUMBER_MAX: u64 = (1 << 53) - 1;
+
+/// A leaf under construction: names must be added in their order.
+pub(crate) struct Event {
+    json: String,
+}
+
+impl Event {
+    /// Begins an event. `t` is added where it belongs in the order of names.
+    pub(crate) fn new() -> Self {
+        Self {
+            json: String::from("{"),
+        }
+    }
+
+    fn name(&mut self, name: &str) {
+        if self.json.len() > 1 {
+            self.json.push(',');
+        }
+        self.json.push('"');
+        self.json.push_str(name);
+        self.json.push_str("\":");
+    }
+
+    /// Adds a number. A reader takes none that a double does not hold; nothing true is larger.
+    pub(crate) fn number(mut self, name: &str, value: u64) -> Self {
+        self.name(name);
+        self.json.push_str(&value.min(NUMBER_MAX).to_string());
+        self
+    }
+
+    /// Adds bytes as base64.
+    pub(crate) fn bytes(mut self, name: &str, value: &[u8]) -> Self {
+        self.name(name);
+        self.json.push('"');
+        self.json.push_str(&STANDARD.encode(value));
+        self.json.push('"');
+        self
+    }
+
+    /// Adds a list of nodes.
+    pub(crate) fn nodes(self, name: &str, value: &[NodeId]) -> Self {
+        let ids: Vec<u64> = value.iter().map(|node| node.0).collect();
+        self.numbers(name, &ids)
+    }
+
+    /// Adds a list of numbers.
+    pub(crate) fn numbers(mut self, name: &str, values: &[u64]) -> Self {
+        self.name(name);
+        let numbers = values.iter().map(|value| (*value).min(NUMBER_MAX).to_string());
+        let numbers: Vec<String> = numbers.collect();
+        self.json.push_str(&format!("[{}]", numbers.join(",")));
+        self
+    }
+
+    /// Adds a text; whatever JSON would escape, and all that is not ASCII, becomes `_`.
+    pub(crate) fn text(mut self, name: &str, value: &str) -> Self {
+        self.name(name);
+        self.json.push('"');
+        let plain = |c: char| {
+            if matches!(c, ' '..='~') && c != '"' && c != '\\' {
+                c
+            } else {
+                '_'
+            }
+        };
+        self.json.extend(value.chars().map(plain));
+        self.json.push('"');
+        self
+    }
+
+    /// Adds the signature of whoever says it; none while that is what is signed.
+    pub(crate) fn signed(self, signature: Option<&[u8; 64]>) -> Self {
+        match signature {
+            Some(signature) => self.bytes("sig", signature),
+            None => self,
+        }
+    }
+
+    /// Adds the type of what somebody signs.
+    pub(crate) fn of(self, statement: Statement) -> Self {
+        self.text("t", &format!("eunoe/{}@v1", statement.role()))
+    }
+
+    /// Adds processes: each is a run of a node.
+    pub(crate) fn processes(mut self, name: &str, processes: &[Process]) -> Self {
+        self.name(name);
+        let each = processes.iter().map(|process| {
+            let event = Self::new().bytes("boot", process.boot.as_bytes());
+            let event = event.number("lease_ms", process.lease_ms);
+            event.number("node", process.node.0).json + "}"
+        });
+        self.json.push('[');
+        self.json.push_str(&each.collect::<Vec<_>>().join(","));
+        self.json.push(']');
+        self
+    }
+
+    /// The leaf's bytes.
+    pub(crate) fn finish(mut self) -> Vec<u8> {
+        self.json.push('}');
+        self.json.into_bytes()
+    }
+
+    /// Appends an event of the cluster to the log: one that receipts are made of, whomever they are for. Says which leaf it
+    /// is.
+    pub(crate) fn record(self, txn: &mut Txn<'_>) -> Result<u64, Fault> {
+        record_of_cluster(txn, self.finish())
+    }
+
+    /// Appends an event of the cluster that says where nodes or copies of the data stand, or may.
+    pub(crate) fn record_of_place(self, txn: &mut Txn<'_>) -> Result<(), Fault> {
+        let leaf = self.finish();
+        let index = record_of_cluster(txn, leaf.clone())?;
+        index::note(txn, index, &leaf)
+    }
+
+    /// Appends an event of one key to the log. Says which leaf it is.
+    pub(crate) fn record_of_key(self, txn: &mut Txn<'_>) -> Result<u64, Fault> {
+        record(txn, self.finish())
+    }
+}
+
+pub(crate) fn record_of_cluster(txn: &mut Txn<'_>, leaf: Vec<u8>) -> Result<u64, Fault> {
+    let index = record(txn, leaf)?;
+    txn.put(cluster_event_key(index), Vec::new());
+    Ok(index)
+}
+
+fn record(txn: &mut Txn<'_>, leaf: Vec<u8>) -> Result<u64, Fault> {
+    let mut appending = Appending::default();
+    let index = appending.append(txn, leaf)?;
+    appending.finish(txn);
+    Ok(index)
+}
+
+/// Appends many leaves to the log, whose frontier is read and written once for all of them. Nobody else appends before it is
+/// finished.
+#[derive(Default)]
+pub(crate) struct Appending {
+    /// None before the first leaf.
+    frontier: Option<Frontier>,
+}
+
+impl Appending {
+    /// Appends a leaf. Says which one it is.
+    pub(crate) fn append(&mut self, txn: &mut Txn<'_>, leaf: Vec<u8>) -> Result<u64, Fault> {
+        let mut frontier = match self.frontier.take() {
+            Some(frontier) => frontier,
+            None => query::frontier(txn)?,
+        };
+        let index = frontier.size();
+        append_leaf(&mut frontier, &leaf, |key, hash| txn.put(key, hash.to_vec()));
+        txn.put(event_key(index), leaf);
+        self.frontier = Some(frontier);
+        Ok(index)
+    }
+
+    /// Writes the frontier, if there was a leaf.
+    pub(crate) fn finish(self, txn: &mut Txn<'_>) {
+        if let Some(frontier) = self.frontier {
+            txn.put(frontier_key(), frontier.encode());
+        }
+    }
+}
+
+/// Whether the log keeps the hashes of subtrees of this level: of those that are a tile of the level below.
+pub(crate) fn is_kept_level(level: u32) -> bool {
+    level > 0 && level.is_multiple_of(TILE_HEIGHT)
+}
+
+/// Appends a leaf to the tree. `keep` is called with the row of each hash that the log keeps beside its leaves: of these
+/// tiles of a large log are served, and proofs made, without a pass over its leaves.
+pub(crate) fn append_leaf(tree: &mut Frontier, leaf: &[u8], mut keep: impl FnMut(Vec<u8>, &Hash)) {
+    tree.append_and_tell(leaf_hash(leaf), |level, index, hash| {
+        if is_kept_level(level) {
+            keep(log_tree_key(level, index), hash);
+        }
+    });
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn what_json_would_escape_is_replaced() {
+        let event = Event::new().text("site", "Paris \u{e9} \"x\"\\\n");
+        assert_eq!(event.json, r#"{"site":"Paris _ _x___""#);
+    }
+}

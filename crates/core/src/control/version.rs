@@ -1,0 +1,34 @@
+//! Raises the cluster version.
+
+use eunoe_types::Fault;
+
+use super::reply::{Answer, Rejection, Reply};
+use super::row::version_key;
+use super::transparency::event::Event;
+use crate::{CLUSTER_VERSION, Txn};
+
+pub(super) fn raise(txn: &mut Txn<'_>, version: u32) -> Result<Answer, Fault> {
+    let present = match txn.get(&version_key())?.as_deref().map(<[u8; 4]>::try_from) {
+        Some(Ok(bytes)) => u32::from_be_bytes(bytes),
+        Some(Err(_)) => return Err(Fault::broken("the cluster version is malformed")),
+        None => return Ok(Err(Rejection::NoGenesis)),
+    };
+    if version == present {
+        return Ok(Ok(Reply::Done));
+    }
+    if version < present {
+        return Ok(Err(Rejection::WrongVersion));
+    }
+    if version > CLUSTER_VERSION {
+        // An answer here would differ from that of newer replicas.
+        return Err(Fault::broken(
+            "the cluster was raised to a version that this release does not know",
+        ));
+    }
+    txn.put(version_key(), version.to_be_bytes().to_vec());
+    Event::new()
+        .text("t", "eunoe/version-raised@v1")
+        .number("version", u64::from(version))
+        .record(txn)?;
+    Ok(Ok(Reply::Done))
+}

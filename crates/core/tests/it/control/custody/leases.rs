@@ -1,0 +1,172 @@
+//! How the end of its lease speaks for the memory of a process that is silent.
+
+use eunoe_core::control::{self, BeginEpoch, Command, ErasureState, Process, Rejection, Reply};
+use eunoe_evidence::Grade;
+use eunoe_types::{BootId, NodeId, TimeMs, limits};
+
+use super::holders::{attest_all_but, is_destroyed};
+use crate::control::group::{BOOT, Group, TENANT, among, erasure_id, kid, process, request};
+
+#[test]
+fn one_silent_node_of_three_keeps_nothing_from_being_destroyed_once_its_lease_is_over() {
+    let mut group = Group::with_subjects(1);
+    group.grant_all();
+    group.propose(&request(erasure_id(0), kid(0), 1, false));
+    assert_eq!(group.begin_for(1..=3, vec![kid(0)], Vec::new()), Reply::Done);
+    group.switch();
+    attest_all_but(&mut group, 1..=3, 3);
+    assert_eq!(group.lease_over(3), Reply::Done);
+    let state = group.erasure(erasure_id(0)).state;
+    assert_eq!(
+        state,
+        ErasureState::Destroyed {
+            epoch: 0,
+            rekeyed: TimeMs(5),
+            time: TimeMs(7),
+            full: None,
+            grade: Grade::Threshold,
+        }
+    );
+    // It comes back.
+    assert_eq!(group.attest(3, 1), Reply::Done);
+    let full = Some(TimeMs(6));
+    let time = TimeMs(7);
+    let rekeyed = TimeMs(5);
+    assert_eq!(
+        group.erasure(erasure_id(0)).state,
+        ErasureState::Destroyed {
+            epoch: 0,
+            rekeyed,
+            time,
+            full,
+            grade: Grade::Full,
+        }
+    );
+}
+
+#[test]
+fn the_end_of_every_lease_says_nothing_of_vaults() {
+    let mut group = Group::with_subjects(1);
+    group.grant_all();
+    group.propose(&request(erasure_id(0), kid(0), 1, false));
+    assert_eq!(group.begin(vec![kid(0)], Vec::new()), Reply::Done);
+    group.switch();
+    for node in 1..=3 {
+        assert_eq!(group.lease_over(node), Reply::Done);
+    }
+    assert!(!is_destroyed(&group, 0));
+    assert_eq!(group.missing(erasure_id(0)), [1, 2, 3].map(NodeId));
+}
+
+#[test]
+fn a_lease_is_over_only_for_the_process_that_was_given_a_root_last_and_for_what_it_had() {
+    let mut group = Group::with_subjects(1);
+    group.grant_all();
+    let later = BootId([0xb1; 16]);
+    assert_eq!(group.grant_to(3, later), Reply::Done);
+    group.propose(&request(erasure_id(0), kid(0), 1, false));
+    assert_eq!(group.begin_for(1..=2, vec![kid(0)], Vec::new()), Reply::Done);
+    group.switch();
+    attest_all_but(&mut group, 1..=2, 0);
+    let unknown = Reply::Rejected(Rejection::NoSuchNode);
+    assert_eq!(
+        group.lease_over_of(3, BOOT, 1),
+        unknown,
+        "it started anew, and was given the root again"
+    );
+    assert_eq!(group.lease_over_of(9, later, 1), unknown);
+    assert_eq!(
+        group.lease_over_of(3, later, 2),
+        Reply::Rejected(Rejection::WrongEpoch),
+        "an epoch that has not come"
+    );
+    assert_eq!(
+        group.lease_over_of(3, later, 0),
+        Reply::Done,
+        "as was said before the switch: nothing follows"
+    );
+    assert!(!is_destroyed(&group, 0));
+    assert_eq!(group.lease_over_of(3, later, 1), Reply::Done);
+    assert!(is_destroyed(&group, 0));
+
+    // A root that it is given afterwards counts anew.
+    assert_eq!(group.grant_to(3, later), Reply::Done);
+    let (_, held) = control::holders(&group.rows).expect("reads")[2];
+    assert_eq!((held.memory, held.dark, held.in_memory()), (0, 1, 1));
+    group.create(kid(1), Some(TENANT), Vec::new());
+    group.propose(&request(erasure_id(1), kid(1), 1, false));
+    assert_eq!(group.begin_for(1..=2, vec![kid(1)], Vec::new()), Reply::Done);
+    group.switch();
+    attest_all_but(&mut group, 1..=2, 0);
+    assert_eq!(
+        group.lease_over_of(3, later, 1),
+        Reply::Done,
+        "the end of the lease of before"
+    );
+    assert!(!is_destroyed(&group, 1));
+    assert_eq!(group.missing(erasure_id(1)), [NodeId(3)]);
+    assert_eq!(group.lease_over_of(3, later, 2), Reply::Done);
+    assert!(is_destroyed(&group, 1));
+}
+
+#[test]
+fn a_lease_is_waited_for_as_long_as_its_own_process_may_use_it() {
+    let mut group = Group::with_subjects(1);
+    group.grant_all();
+    let patient = Process {
+        lease_ms: 60_000,
+        ..process(NodeId(3), BOOT)
+    };
+    let grant = |process, epoch| Command::GrantRoot { process, epoch };
+    assert_eq!(group.propose(&grant(patient, 0)), Reply::Done);
+    assert_eq!(
+        group.grant(3),
+        Reply::Done,
+        "that it names a shorter one takes nothing back"
+    );
+    group.propose(&request(erasure_id(0), kid(0), 1, false));
+    assert_eq!(group.begin_for(1..=2, vec![kid(0)], Vec::new()), Reply::Done);
+    group.switch();
+    attest_all_but(&mut group, 1..=3, 3);
+    let before = group.rows.clone();
+    // Long enough for a lease of the one who waits.
+    for waited_ms in [0, 32_300, 62_599] {
+        assert_eq!(
+            group.lease_over_after(3, (BOOT, 1), waited_ms),
+            Reply::Rejected(Rejection::LeaseNotOver)
+        );
+    }
+    assert_eq!(group.rows, before);
+    assert!(!is_destroyed(&group, 0));
+    assert_eq!(group.lease_over_after(3, (BOOT, 1), 62_600), Reply::Done);
+    assert!(is_destroyed(&group, 0));
+}
+
+#[test]
+fn no_process_is_given_a_root_without_a_lease_or_for_longer_than_one_may_be() {
+    let mut group = Group::with_subjects(0);
+    let before = group.rows.clone();
+    let longest_ms = u64::from(limits::LEASE_S_MAX) * 1_000;
+    let leased = |lease_ms| Process {
+        lease_ms,
+        ..process(NodeId(2), BOOT)
+    };
+    let given = |group: &mut Group, process| {
+        let granted = group.propose(&Command::GrantRoot { process, epoch: 0 });
+        let begun = group.propose(&Command::BeginEpoch(BeginEpoch {
+            epoch: 1,
+            attempt: 1,
+            keys: Vec::new(),
+            pages: Vec::new(),
+            recipients: vec![process],
+            sharing: among([2]),
+        }));
+        [granted, begun]
+    };
+    for lease_ms in [0, longest_ms + 1, u64::MAX] {
+        let refused = Reply::Rejected(Rejection::BadLease);
+        assert_eq!(given(&mut group, leased(lease_ms)), [refused.clone(), refused]);
+        assert_eq!(group.rows, before);
+    }
+    assert_eq!(given(&mut group, leased(longest_ms)), [Reply::Done, Reply::Done]);
+}

@@ -1,0 +1,6 @@
+//! Shares, holders, leases and attestations.
+
+mod attestations;
+pub(crate) mod holders;
+mod leases;
+mod sharing;

@@ -1,0 +1,132 @@
+//! When an erasure is purged: when all admitted nodes said twice that nothing of it is in their files.
+
+use eunoe_core::control::{self, BeginIncarnation, CleanFiles, Command, FilesRow, Rejection, Reply};
+use eunoe_types::{NodeId, TimeMs};
+
+use crate::control::custody::holders::events;
+use crate::control::group::{Group, REALM, erasure_id, kid, node, request};
+use crate::support::signing::{UNSIGNED, signed};
+
+const NOW: TimeMs = TimeMs(77);
+
+fn erased() -> Group {
+    let mut group = Group::with_subjects(3);
+    group.propose(&request(erasure_id(0), kid(0), 1, false));
+    group.begin(vec![kid(0)], Vec::new());
+    group.switch();
+    group
+}
+
+fn say(group: &mut Group, node: u64, clean: u64, settled: u64) -> Reply {
+    let said = CleanFiles {
+        node: NodeId(node),
+        files: FilesRow { clean, settled },
+        time: NOW,
+        signature: UNSIGNED,
+    };
+    group.propose(&Command::CleanFiles(signed(REALM, said)))
+}
+
+fn missing(group: &Group) -> Vec<u64> {
+    let row = group.erasure(erasure_id(0));
+    let nodes = control::unpurged_nodes(&group.rows, &row).expect("decode");
+    nodes.into_iter().map(|node| node.0).collect()
+}
+
+#[test]
+fn one_word_of_each_is_not_enough() {
+    let mut group = erased();
+    assert_eq!(control::dead_keys(&group.rows, 0, 9).expect("decode"), [kid(0)]);
+    assert_eq!(missing(&group), [1, 2, 3]);
+    // Node 1 says everything at once: others may still send it what they have.
+    assert_eq!(say(&mut group, 1, 1, 1), Reply::Done);
+    say(&mut group, 2, 1, 0);
+    assert_eq!(
+        control::files(&group.rows, NodeId(1)).expect("decodes").settled,
+        0
+    );
+    say(&mut group, 3, 1, 1);
+    assert_eq!(missing(&group), [1, 2]);
+    say(&mut group, 1, 1, 1);
+    assert_eq!(group.erasure(erasure_id(0)).purged, None);
+    let after =
+        |group: &Group, dead| control::oldest_dead_ms(&group.rows, dead, TimeMs(u64::MAX)).expect("decodes");
+    let age = |group: &Group| after(group, 0);
+    assert!(age(&group) > 0);
+    assert_eq!(
+        after(&group, 1),
+        0,
+        "whoever has his files free of it waits for others"
+    );
+    say(&mut group, 2, 0, 1);
+    assert_eq!(group.erasure(erasure_id(0)).purged, Some(NOW));
+    assert_eq!(missing(&group), [0; 0]);
+    assert_eq!(age(&group), 0);
+    // Each node's last word, and what they come to.
+    let said: Vec<String> = events(&group).into_iter().rev().take(2).collect();
+    assert_eq!(
+        said[0],
+        r#"{"dead":1,"nodes":[1,2,3],"t":"eunoe/files-purged@v1"}"#
+    );
+    assert!(
+        said[1].starts_with(r#"{"clean":0,"node":2,"settled":1,"sig":""#),
+        "{}",
+        said[1]
+    );
+    let words = events(&group);
+    let words = words.iter().filter(|leaf| leaf.contains("eunoe/files-clean@v1"));
+    assert_eq!(words.count(), 3, "a word that settles nothing is no leaf");
+}
+
+#[test]
+fn a_node_that_is_gone_keeps_nothing_back() {
+    let mut group = erased();
+    for _ in 0..2 {
+        say(&mut group, 1, 1, 1);
+        say(&mut group, 2, 1, 1);
+    }
+    assert_eq!(missing(&group), [1, 2, 3]);
+    group.propose(&Command::RemoveNode(NodeId(3)));
+    assert!(!control::purge_is_due(&group.rows).expect("decodes"));
+    say(&mut group, 1, 1, 1);
+    assert_eq!(missing(&group), [2]);
+    say(&mut group, 2, 1, 1);
+    assert_eq!(group.erasure(erasure_id(0)).purged, Some(NOW));
+}
+
+#[test]
+fn what_a_restore_brought_back_is_purged_only_when_the_nodes_of_now_have_said_so() {
+    let mut group = erased();
+    for _ in 0..2 {
+        (1..=3).for_each(|node| drop(say(&mut group, node, 1, 1)));
+    }
+    let id = erasure_id(0);
+    assert_eq!(group.erasure(id).purged, Some(NOW));
+    group.propose(&Command::BeginIncarnation(BeginIncarnation {
+        node: node(4),
+        keys: [0x4e; 32],
+        data: [0xda; 32],
+        time: NOW,
+        is_behind: false,
+    }));
+    group.register(4);
+    let (purged, last) = control::purged_erasures(&group.rows, None, 9).expect("decodes");
+    assert_eq!((&purged[..], last), (&[id][..], Some(id)));
+    for _ in 0..2 {
+        assert_eq!(group.propose(&Command::PurgeAgain(purged.clone())), Reply::Done);
+        assert_eq!(group.erasure(id).purged, None);
+        assert_eq!(missing(&group), [4]);
+    }
+    let (purged, _) = control::purged_erasures(&group.rows, None, 9).expect("decodes");
+    assert_eq!(purged, []);
+    assert!(control::oldest_dead_ms(&group.rows, 0, TimeMs(u64::MAX)).expect("decodes") > 0);
+    say(&mut group, 4, 1, 1);
+    assert_eq!(group.erasure(id).purged, Some(NOW));
+}
+
+#[test]
+fn nobody_speaks_of_keys_that_live_or_for_a_node_that_is_none() {
+    let mut group = erased();
+    assert_eq!(say(&mut group, 1, 2, 0), Reply::Rejected(Rejection::KeyNotErased));
+    assert_eq!(say(&mut group, 9, 1, 0), Reply::Rejected(Rejection::NoSuchNode));
+}

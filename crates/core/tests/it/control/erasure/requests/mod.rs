@@ -1,0 +1,327 @@
+//! Erasures and epochs in histories: some as a driver would propose them to the state that they meet, some hostile.
+
+mod fitted;
+
+use eunoe_core::control::{
+    self, AttestDestroyed, BeginEpoch, BeginIncarnation, CancelErasure, Command, Decommission, EpochChunk,
+    EpochRowOf, EvidenceKind, LeaseOver, MadeRoot, NextLogKey, Page, RecordBackup, RegisterKeys,
+    RequestErasure, SetKind, ShareEpoch, Sharing, SwitchEpoch, VaultRolledBack, VerifyEpoch,
+};
+use eunoe_types::{BootId, ErasureId, Kid, NodeId, RequesterMac, TimeMs, VaultClass};
+use proptest::collection::vec;
+use proptest::prelude::*;
+
+use crate::control::generate::{FLAWS, Flaw, NODES, NOW, REALM, node, page_name, sealed};
+use crate::control::group::process;
+use crate::support::signing::{UNSIGNED, keys, signed_by};
+
+pub(crate) use fitted::resolved;
+
+/// One step of a history.
+#[derive(Clone, Debug)]
+pub(crate) enum Step {
+    /// A command as it is.
+    Is(Command<'static>),
+    /// Keys, prepared in the present epoch for the present generations of their pages.
+    Create(Command<'static>),
+    /// The next attempt at the next epoch, for so many of the keys that are ripe, shared among nodes that may be given it.
+    Begin { command: BeginEpoch, ripe: usize },
+    /// The attempt's root, kept by all of its holders or by just enough.
+    Share { all: bool, flaw: Option<Flaw> },
+    /// What the holder with this number finds, one after the other.
+    Verify(usize),
+    /// The next chunk, with those rows whose pages are frozen.
+    Chunk(EpochChunk<'static>),
+    /// The switch to what is staged.
+    Switch(SwitchEpoch),
+    /// A grant of the present root.
+    Grant(NodeId, BootId),
+    /// What a node holds in truth: no root but the present one, or none for good.
+    Attest(AttestDestroyed),
+    /// The end of the lease of the process that this node was last known by.
+    LeaseOver(LeaseOver),
+}
+
+fn kid() -> impl Strategy<Value = Kid> {
+    (0x41u8..0x4a).prop_map(|byte| Kid([byte; 16]))
+}
+
+fn node_id() -> impl Strategy<Value = NodeId> {
+    NODES.prop_map(NodeId)
+}
+
+fn boot() -> impl Strategy<Value = BootId> {
+    (0u8..3).prop_map(|boot| BootId([boot; 16]))
+}
+
+fn request() -> impl Strategy<Value = Command<'static>> {
+    (
+        (0xe0u8..0xe6, kid(), 0x41u8..0x43),
+        (0u8..8, 0u8..3, 0u8..3, any::<bool>()),
+        (any::<u16>(), vec(kid(), 0..2)),
+    )
+        .prop_map(
+            |((id, target, tenant), (hold, requester, people, urgent), (time, namesakes))| {
+                Command::RequestErasure(RequestErasure {
+                    id: ErasureId([id; 16]),
+                    // Mostly the target of this id.
+                    target: if hold == 0 {
+                        target
+                    } else {
+                        Kid([id - 0xe0 + 0x41; 16])
+                    },
+                    tenant: Kid([tenant; 16]),
+                    requester: RequesterMac([requester; 8]),
+                    two_people: people == 0,
+                    reason: people,
+                    urgent,
+                    hold_s: u32::from(hold) * 100,
+                    namesakes,
+                    nonce: urgent.then_some([9; 32]),
+                    time: TimeMs(u64::from(time)),
+                })
+            },
+        )
+}
+
+fn pages() -> impl Strategy<Value = Vec<(u8, u32)>> {
+    vec((1u8..3, 0u32..3), 0..4)
+}
+
+fn sharing() -> impl Strategy<Value = Sharing> {
+    (vec(node_id(), 0..5), 0u8..6).prop_map(|(holders, threshold)| Sharing { holders, threshold })
+}
+
+fn begin() -> impl Strategy<Value = BeginEpoch> {
+    let recipients = vec(
+        (node_id(), boot()).prop_map(|(node, boot)| process(node, boot)),
+        1..6,
+    );
+    (
+        0u64..4,
+        0u32..6,
+        vec(kid(), 0..3),
+        pages(),
+        (recipients, sharing()),
+    )
+        .prop_map(
+            |(epoch, attempt, keys, pages, (recipients, sharing))| BeginEpoch {
+                epoch,
+                attempt,
+                keys,
+                pages,
+                recipients,
+                sharing,
+            },
+        )
+}
+
+fn share() -> impl Strategy<Value = ShareEpoch> {
+    (0u32..6, vec(node_id(), 0..4), 0usize..4).prop_map(|(attempt, kept, sub_keys)| ShareEpoch {
+        attempt,
+        made: MadeRoot {
+            root_commit: root_commit(attempt),
+            sub_keys: vec![[8; 32]; sub_keys],
+            kept,
+        },
+        log_key: next_log_key(attempt),
+    })
+}
+
+fn verify() -> impl Strategy<Value = VerifyEpoch> {
+    (0u32..6, node_id(), any::<[bool; 2]>()).prop_map(|(attempt, node, [right, same])| VerifyEpoch {
+        attempt,
+        node,
+        digest: [u8::from(!right); 32],
+        root_commit: root_commit(attempt + u32::from(!same)),
+        signature: UNSIGNED,
+    })
+}
+
+/// Every other attempt brings another key for the log.
+fn next_log_key(attempt: u32) -> Option<NextLogKey> {
+    attempt.is_multiple_of(2).then_some(NextLogKey {
+        key: [0x10 + attempt as u8; 32],
+        signature: [7; 64],
+    })
+}
+
+/// What commits to the root of an attempt.
+fn root_commit(attempt: u32) -> [u8; 32] {
+    [0x60 + attempt as u8; 32]
+}
+
+fn chunk() -> impl Strategy<Value = EpochChunk<'static>> {
+    let page = (page_name(), sealed()).prop_map(|(name, sealed)| Page { name, sealed });
+    let row = (1u8..3, 0u32..3, 0u8..6, sealed()).prop_map(|(tree, page, tag, sealed)| EpochRowOf {
+        tree,
+        page,
+        tag: [tag; 16],
+        sealed,
+    });
+    (0u32..6, 0u32..3, vec(page, 0..3), vec(row, 0..6)).prop_map(|(attempt, number, pages, rows)| {
+        EpochChunk {
+            attempt,
+            number,
+            pages,
+            rows,
+        }
+    })
+}
+
+fn switch() -> impl Strategy<Value = SwitchEpoch> {
+    (0u32..6, any::<bool>()).prop_map(|(attempt, right)| SwitchEpoch {
+        attempt,
+        digest: [u8::from(!right); 32],
+        time: TimeMs(5_000),
+    })
+}
+
+fn attest() -> impl Strategy<Value = AttestDestroyed> {
+    // Epochs that have not come yet among them.
+    let epoch = prop_oneof![29 => 0u64..6, 1 => Just(control::HOLDS_NONE)];
+    (node_id(), boot(), epoch).prop_map(|(node, boot, epoch)| AttestDestroyed {
+        node,
+        boot,
+        epoch,
+        time: TimeMs(6_000),
+        vault: VaultClass::Test,
+        signature: UNSIGNED,
+    })
+}
+
+fn lease_over() -> impl Strategy<Value = LeaseOver> {
+    (node_id(), boot(), 0u64..6).prop_map(|(node, boot, epoch)| LeaseOver {
+        node,
+        boot,
+        epoch,
+        waited_ms: 32_300,
+        time: TimeMs(7_000),
+        by: NodeId(1),
+        signature: UNSIGNED,
+    })
+}
+
+/// What is said of nodes that do not speak for themselves, or of what nobody expected.
+fn evidence() -> impl Strategy<Value = Command<'static>> {
+    prop_oneof![
+        2 => lease_over().prop_map(Command::LeaseOver),
+        2 => node_id().prop_map(|node| Command::Decommission(Decommission {
+            node,
+            evidence: [0xe5; 32],
+            kind: EvidenceKind::VaultReset,
+            recorded_by: "acme operations".to_owned(),
+            time: TimeMs(8_000),
+        })),
+        1 => (node_id(), boot(), 0u64..4, 0u32..4).prop_map(|(node, boot, epoch, attempt)| {
+            Command::VaultRolledBack(VaultRolledBack { node, boot, epoch, attempt, signature: UNSIGNED })
+        }),
+        1 => prop::bool::weighted(0.3).prop_map(Command::Seal),
+        1 => (any::<bool>(), 0u64..4, 0u64..99, node()).prop_map(|(is_data, epoch, index, node)| {
+            Command::RecordBackup(RecordBackup {
+                kind: SetKind::ALL[usize::from(is_data)],
+                manifest: [index as u8; 32],
+                site: node.site,
+                epoch,
+                index,
+                time: NOW,
+            })
+        }),
+        1 => (node(), any::<bool>()).prop_map(|(node, is_behind)| Command::BeginIncarnation(BeginIncarnation {
+            node,
+            keys: [0x4e; 32],
+            data: [0xda; 32],
+            time: NOW,
+            is_behind,
+        })),
+        1 => (0u64..4).prop_map(Command::RotateRoot),
+        // Its own, or those of a stranger who speaks for it.
+        1 => (node_id(), any::<bool>()).prop_map(|(node, is_own)| Command::RegisterKeys(match is_own {
+            true => keys(REALM, node),
+            false => signed_by(NodeId(99), REALM, RegisterKeys { node, ..keys(REALM, NodeId(99)) }),
+        })),
+    ]
+}
+
+/// An epoch from its beginning to its switch, sometimes without an end or with another beginning in between; nodes
+/// come meanwhile, and are given the root that counts until the switch.
+fn whole_epoch() -> impl Strategy<Value = Vec<Step>> {
+    let inside = prop_oneof![
+        6 => chunk().prop_map(Step::Chunk),
+        1 => (begin(), 0usize..4).prop_map(|(command, ripe)| Step::Begin { command, ripe }),
+        1 => (0u32..6).prop_map(|attempt| Step::Is(Command::AbortEpoch { attempt })),
+        1 => node().prop_map(|node| Step::Is(Command::AdmitNode { time: NOW, node })),
+        2 => (node_id(), boot()).prop_map(|(node, boot)| Step::Grant(node, boot)),
+    ];
+    let flaw = proptest::option::weighted(0.1, proptest::sample::select(FLAWS.to_vec()));
+    let share = (any::<bool>(), flaw).prop_map(|(all, flaw)| Step::Share { all, flaw });
+    let late = proptest::option::weighted(0.1, chunk().prop_map(Step::Chunk));
+    let verified = vec(0usize..9, 0..2).prop_map(|more| [0, 1].into_iter().chain(more).map(Step::Verify));
+    let checked = (verified, late).prop_map(|(verified, late)| verified.chain(late).collect::<Vec<_>>());
+    let end = proptest::option::weighted(0.9, switch().prop_map(Step::Switch));
+    (begin(), 0usize..6, vec(inside, 0..3), (share, checked, end)).prop_map(
+        |(command, ripe, inside, (share, checked, end))| {
+            let begin = Step::Begin { command, ripe };
+            let first = [begin].into_iter().chain(inside).chain([share]);
+            first.chain(checked).chain(end).collect()
+        },
+    )
+}
+
+/// Steps of erasures and epochs.
+pub(crate) fn steps() -> impl Strategy<Value = Vec<Step>> {
+    let one = prop_oneof![
+        12 => request(),
+        4 => (0xe0u8..0xe6).prop_map(|id| Command::ExpandErasure(ErasureId([id; 16]))),
+        4 => (0xe0u8..0xe7, 0u64..8, any::<u16>()).prop_map(|(id, behind, time)| Command::CancelErasure(CancelErasure {
+            id: ErasureId([id; 16]),
+            // Nearly all know the newest.
+            newest_tenant: Some(behind / 7),
+            time: TimeMs(u64::from(time)),
+        })),
+        1 => begin().prop_map(Command::BeginEpoch),
+        1 => chunk().prop_map(Command::EpochChunk),
+        1 => share().prop_map(Command::ShareEpoch),
+        1 => verify().prop_map(Command::VerifyEpoch),
+        1 => switch().prop_map(Command::SwitchEpoch),
+        2 => (0u32..6).prop_map(|attempt| Command::AbortEpoch { attempt }),
+        3 => attest().prop_map(Command::AttestDestroyed),
+        3 => evidence(),
+        3 => Just(Command::Sweep),
+    ];
+    let all = |step: fn(NodeId) -> Step| NODES.map(NodeId).map(step).collect::<Vec<_>>();
+    prop_oneof![
+        6 => one.prop_map(|command| vec![Step::Is(command)]),
+        2 => whole_epoch(),
+        2 => (node_id(), boot()).prop_map(|(node, boot)| vec![Step::Grant(node, boot)]),
+        1 => attest().prop_map(|attest| vec![Step::Attest(attest)]),
+        // The end of every lease, or the word of every node but few.
+        1 => Just(all(|node| Step::LeaseOver(over(node)))),
+        1 => proptest::sample::subsequence(NODES.collect::<Vec<_>>(), 4..=7).prop_map(|nodes| {
+            nodes.into_iter().map(|node| Step::Attest(word(NodeId(node)))).collect()
+        }),
+    ]
+}
+
+fn over(node: NodeId) -> LeaseOver {
+    LeaseOver {
+        node,
+        boot: BootId([0; 16]),
+        epoch: 0,
+        waited_ms: 32_300,
+        time: TimeMs(7_000),
+        by: NodeId(1),
+        signature: UNSIGNED,
+    }
+}
+
+fn word(node: NodeId) -> AttestDestroyed {
+    AttestDestroyed {
+        node,
+        boot: BootId([0; 16]),
+        epoch: 0,
+        time: TimeMs(6_000),
+        vault: VaultClass::Test,
+        signature: UNSIGNED,
+    }
+}

@@ -1,0 +1,4 @@
+//! Admission of nodes.
+
+mod approval;
+mod recovery;

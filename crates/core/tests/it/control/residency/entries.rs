@@ -1,0 +1,130 @@
+//! What the log sums up about where nodes and copies of the data stand.
+
+use eunoe_core::control::{self, Command, ControlMachine, Declare, RecordBackup, Rejection, Reply, SetKind};
+use eunoe_core::placement::Site;
+use eunoe_evidence::Object;
+use eunoe_merkle::{leaf_hash, root_of};
+use eunoe_types::{NodeId, TimeMs};
+
+use crate::control::group::{BEGUN, Group};
+use crate::support::run;
+
+const MINUTE: u64 = 60_000;
+
+fn leaf(group: &Group, index: u64) -> String {
+    let leaf = control::event(&group.rows, index)
+        .expect("reads")
+        .expect("is there");
+    String::from_utf8(leaf).expect("ASCII")
+}
+
+/// The types of the entries that the last summary is of, after checking that it is of them.
+fn summed(group: &Group) -> Vec<String> {
+    let places = control::summed_places(&group.rows)
+        .expect("decodes")
+        .expect("is there");
+    let leaves: Vec<String> = places.entries.iter().map(|index| leaf(group, *index)).collect();
+    let summary = leaf(group, places.summary);
+    let summary = Object::parse(summary.as_bytes()).expect("canonical");
+    assert_eq!(summary.number("count"), Ok(leaves.len() as u64));
+    let root = root_of(leaves.iter().map(|leaf| leaf_hash(leaf.as_bytes())));
+    assert_eq!(summary.array("root"), Ok(root));
+    let kind = |leaf: &String| {
+        let leaf = Object::parse(leaf.as_bytes()).expect("canonical");
+        let name = leaf.text("t").expect("a type");
+        name["eunoe/".len()..name.len() - "@v1".len()].to_owned()
+    };
+    leaves.iter().map(kind).collect()
+}
+
+fn sum_up(group: &mut Group, minutes: u64) {
+    let time = TimeMs(BEGUN.0 + minutes * MINUTE);
+    assert_eq!(group.propose(&Command::SumUpPlaces(time)), Reply::Done);
+}
+
+fn declared(node: u64, provider: &str) -> Command<'static> {
+    let country = |code: &str| Site::parse(&format!("{code}/a/a")).expect("a site").country();
+    Command::Declare(Declare {
+        node: NodeId(node),
+        operator: country("de"),
+        provider: country(provider),
+        evidence: [0xe5; 32],
+        time: BEGUN,
+    })
+}
+
+fn backup(manifest: u8, site: &str) -> Command<'static> {
+    Command::RecordBackup(RecordBackup {
+        kind: SetKind::Data,
+        manifest: [manifest; 32],
+        epoch: 0,
+        index: 1,
+        site: site.to_owned(),
+        time: BEGUN,
+    })
+}
+
+#[test]
+fn a_summary_is_of_every_entry_about_a_place_and_of_no_other() {
+    let mut group = Group::with_subjects(2);
+    group.grant_all();
+    for command in [
+        declared(1, "us"),
+        backup(1, "it/mil/mil1"),
+        backup(2, "it/mil/mil1"),
+        backup(3, "fr/par/par1"),
+        Command::RemoveNode(NodeId(3)),
+    ] {
+        assert_eq!(group.propose(&command), Reply::Done);
+    }
+    sum_up(&mut group, 0);
+    let (admitted, keys) = (["node-admitted"; 3], ["node-keys"; 3]);
+    let later = ["node-claims", "sink", "sink", "node-removed"];
+    let all = [&["policy"], &admitted[..], &keys, &later].concat();
+    assert_eq!(summed(&group), all);
+}
+
+#[test]
+fn a_summary_is_of_more_entries_than_documents_of_a_year_make() {
+    let mut group = Group::with_subjects(0);
+    let before = control::place_count(&group.rows).expect("reads");
+    let turns = ["us", "de"].into_iter().cycle().take(5_000);
+    let said: Vec<_> = turns.map(|provider| declared(1, provider).encode()).collect();
+    run(&ControlMachine, &mut group.rows, &said, said.len());
+    sum_up(&mut group, 0);
+    let all = summed(&group).len() as u64;
+    assert_eq!(all, before + 5_000);
+    assert_eq!(control::place_count(&group.rows).expect("reads"), all);
+}
+
+#[test]
+fn it_is_made_anew_when_something_changed_or_it_is_old() {
+    let mut group = Group::with_subjects(0);
+    let count = |group: &Group| control::event_count(&group.rows).expect("reads");
+    sum_up(&mut group, 0);
+    let first = count(&group);
+    sum_up(&mut group, 9);
+    assert_eq!(count(&group), first);
+    sum_up(&mut group, 10);
+    assert_eq!(count(&group), first + 1);
+    assert_eq!(group.propose(&declared(1, "de")), Reply::Done);
+    sum_up(&mut group, 10);
+    assert_eq!(count(&group), first + 3);
+    assert_eq!(summed(&group).last().map(String::as_str), Some("node-claims"));
+    // A clock that was far ahead: nobody believes its summary, and none has to wait until its time has come.
+    sum_up(&mut group, 100_000);
+    sum_up(&mut group, 11);
+    assert_eq!(count(&group), first + 5);
+}
+
+#[test]
+fn what_is_said_of_a_node_is_recorded_when_it_is_new() {
+    let mut group = Group::with_subjects(0);
+    let before = control::event_count(&group.rows).expect("reads");
+    for provider in ["us", "us", "de", "us"] {
+        assert_eq!(group.propose(&declared(1, provider)), Reply::Done);
+    }
+    assert_eq!(control::event_count(&group.rows).expect("reads"), before + 3);
+    let unknown = group.propose(&declared(9, "de"));
+    assert_eq!(unknown, Reply::Rejected(Rejection::NoSuchNode));
+}

@@ -1,0 +1,39 @@
+//! Rows by which nodes show that they have the data.
+
+use eunoe_core::{Row, control};
+use eunoe_types::Kid;
+
+use crate::control::group::{Group, TENANT, row};
+
+fn drawn(group: &Group, draws: &[[u8; 16]]) -> Vec<Row> {
+    control::drawn_rows(&group.rows, draws).expect("reads")
+}
+
+fn held(group: &Group, keys: &[Vec<u8>]) -> Option<Vec<Vec<u8>>> {
+    control::held_rows(&group.rows, keys).expect("reads")
+}
+
+#[test]
+fn what_one_node_draws_another_one_has() {
+    let mut group = Group::with_subjects(0);
+    assert!(drawn(&group, &[[1; 16]]).is_empty());
+    for (number, page) in [(1, 0), (2, 1), (3, 2)] {
+        let rows = vec![row(2, page, 0, b"a sealed record"), row(1, page, 0, b"a name")];
+        group.create(Kid([number; 16]), Some(TENANT), rows);
+    }
+    let draws: Vec<[u8; 16]> = (0..=255).map(|byte| [byte; 16]).collect();
+    let rows = drawn(&group, &draws);
+    assert_eq!(rows.len(), draws.len());
+    let (mut keys, values): (Vec<_>, Vec<_>) = rows.into_iter().unzip();
+    assert!(values.iter().all(|value| value == b"a sealed record"));
+    assert_eq!(held(&group, &keys), Some(values));
+
+    let known = keys.len();
+    keys.sort_unstable();
+    keys.dedup();
+    assert!(known > keys.len() && keys.len() == 3, "all are drawn some time");
+    // Neither what is not there nor what is no row of a key tree.
+    for other in [&b"\x23nothing"[..], b"\x20"] {
+        assert_eq!(held(&group, &[other.to_vec()]), None);
+    }
+}
