@@ -4,6 +4,13 @@ use zeroize::Zeroize;
 
 use crate::SecretKey;
 
+impl SecretKey {
+    /// A key derived from secret `material` (BLAKE3 `derive_key`); `context` is a constant of the program.
+    pub fn derive(context: &'static str, material: &[u8]) -> Self {
+        derive(context, &[material])
+    }
+}
+
 /// BLAKE3 `derive_key` over the parts, one after the other.
 pub(crate) fn derive(context: &'static str, parts: &[&[u8]]) -> SecretKey {
     let mut key = SecretKey::from_bytes(&[0; 32]);

@@ -6,12 +6,11 @@ use bytes::Bytes;
 use eunoe_types::{LogPosition, NodeId};
 use openraft::entry::{RaftEntry, RaftPayload};
 use openraft::impls::{InlineBatch, leader_id_adv};
-use openraft::{EntryPayload, OptionalSend, Raft};
+use openraft::{EntryPayload, OptionalSend};
 
 use crate::Node;
-use crate::group::Responder;
+use crate::admission::Responder;
 use crate::runtime::Runtime;
-use crate::state::StateMachine;
 
 /// A command as openraft carries it: opaque bytes, never printed.
 #[derive(Clone, PartialEq, Eq)]
@@ -75,7 +74,6 @@ pub(crate) type Payload = EntryPayload<Command, u64, Node>;
 pub(crate) type Membership = openraft::Membership<u64, Node>;
 pub(crate) type StoredMembership = openraft::StoredMembership<LeaderId, u64, Node>;
 pub(crate) type SnapshotMeta = openraft::SnapshotMeta<LeaderId, u64, Node>;
-pub(crate) type GroupRaft = Raft<TypeConfig, StateMachine>;
 pub(crate) type Metrics = openraft::RaftMetrics<TypeConfig>;
 
 /// A log entry.

@@ -29,11 +29,6 @@ impl SecretKey {
         Self(*bytes)
     }
 
-    /// A key derived from secret `material` (BLAKE3 `derive_key`); `context` is a constant of the program.
-    pub fn derive(context: &'static str, material: &[u8]) -> Self {
-        crate::hash::derive(context, &[material])
-    }
-
     /// The bytes.
     pub fn expose(&self) -> &[u8; Self::BYTES] {
         &self.0

@@ -18,7 +18,8 @@ use super::canvass::Canvass;
 use super::claim::{Claim, vote_now};
 use crate::codec::{decode_log_id, encode_stored_vote};
 use crate::network::Network;
-use crate::types::{GroupRaft, LogId, Vote, position};
+use crate::state::machine::GroupRaft;
+use crate::types::{LogId, Vote, position};
 use crate::{CallKind, Channel, PeerTransport, ReadError, Rest, Target, watch};
 
 /// Readers of one group that may wait at once.

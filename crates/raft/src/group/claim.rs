@@ -10,7 +10,8 @@ use openraft::async_runtime::watch::WatchReceiver as _;
 
 use super::RoundError;
 use crate::Node;
-use crate::types::{GroupRaft, LogId, StoredMembership, Vote};
+use crate::state::machine::GroupRaft;
+use crate::types::{LogId, StoredMembership, Vote};
 
 /// This node's vote, unless it is stopped. That of the metrics may be older than the call.
 pub(super) async fn vote_now(raft: &GroupRaft) -> Option<Vote> {
@@ -73,12 +74,12 @@ impl Claim {
 }
 
 #[cfg(test)]
-pub(super) mod tests {
+pub(crate) mod tests {
     use super::*;
     use crate::types::Membership;
 
     /// That of node 1 in term 5, with these voters among five members.
-    pub(in crate::group) fn claim(sides: &[&[u64]]) -> Claim {
+    pub(crate) fn claim(sides: &[&[u64]]) -> Claim {
         let sides = sides.iter().map(|voters| voters.iter().copied().collect());
         let members = StoredMembership::new(None, Membership::new_with_defaults(sides.collect(), 1..=5));
         let vote = Vote::new_committed(5, 1);

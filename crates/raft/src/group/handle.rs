@@ -8,13 +8,16 @@ use eunoe_types::{Fault, GroupId, LogPosition, NodeId};
 use openraft::async_runtime::watch::WatchReceiver;
 use tokio::time::Instant;
 
-use super::{Admission, Barrier, GroupStatus, Leadership, Replication};
+use super::{Barrier, GroupStatus, Leadership, Replication};
+use crate::admission::Admission;
 use crate::alive::Gone;
 use crate::log_store::LogMeter;
 use crate::network::Followers;
+use crate::node::TaskSet;
+use crate::state::machine::GroupRaft;
 use crate::state::{GroupState, Snapshots, stored_position};
-use crate::types::{GroupRaft, Metrics, position};
-use crate::{ReadError, node::TaskSet, watch};
+use crate::types::{Metrics, position};
+use crate::{ReadError, watch};
 
 /// What is under way when a group stops, the making of a snapshot above all, gets so long to end.
 const SHUTDOWN_MAX: Duration = Duration::from_secs(60);

@@ -4,7 +4,8 @@ use eunoe_types::{GroupId, NodeId};
 use openraft::async_runtime::watch::WatchReceiver;
 
 use super::{Leadership, Members};
-use crate::types::{GroupRaft, StoredMembership, TypeConfig};
+use crate::state::machine::GroupRaft;
+use crate::types::{StoredMembership, TypeConfig};
 use crate::watch;
 
 /// A group that failed: this node is unfit and must stop.

@@ -1,6 +1,5 @@
 //! A group on this node: what the layers above see of Raft.
 
-mod admission;
 mod barrier;
 mod canvass;
 mod claim;
@@ -12,8 +11,6 @@ mod reach;
 mod renewal;
 mod standing;
 mod status;
-
-pub(crate) use admission::{Admission, Responder};
 pub(crate) use barrier::{Barrier, RoundError};
 pub use handle::GroupHandle;
 pub(crate) use handle::{GroupInner, Heard};

@@ -9,8 +9,9 @@ use openraft::errors::{ClientWriteError, ForwardToLeader};
 use openraft::raft::ClientWriteResult;
 use tokio::sync::oneshot;
 
-use super::{GroupHandle, Responder};
+use super::GroupHandle;
 use crate::ProposeError;
+use crate::admission::Responder;
 use crate::types::{Command, TypeConfig, leader};
 
 type Outcome = oneshot::Receiver<ClientWriteResult<TypeConfig>>;

@@ -9,7 +9,7 @@ use tokio::time::{Instant, sleep};
 use super::Heard;
 use super::claim::vote_now;
 use crate::RaftConfig;
-use crate::types::GroupRaft;
+use crate::state::machine::GroupRaft;
 
 /// Stands for election until there is one or a leader is heard, and no longer than until openraft would by itself.
 pub(crate) async fn stand_early(

@@ -14,8 +14,9 @@ use crate::codec::{
     encode_vote_response,
 };
 use crate::group::RoundError;
+use crate::state::machine::GroupRaft;
 use crate::state::receive;
-use crate::types::{GroupRaft, TypeConfig, Vote};
+use crate::types::{TypeConfig, Vote};
 use crate::{CallKind, GroupHandle, ReadError, ServeError};
 
 /// A stream of answers.

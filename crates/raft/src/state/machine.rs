@@ -11,7 +11,7 @@ use eunoe_core::{Effect, Machine, Txn};
 use eunoe_types::{Fault, GroupId, LogPosition};
 use futures::{FutureExt, Stream, StreamExt};
 use openraft::storage::{ApplyResponder, EntryResponder, RaftStateMachine};
-use openraft::{EntryPayload, OptionalSend};
+use openraft::{EntryPayload, OptionalSend, Raft};
 
 use super::{Builder, GroupState, SnapshotDir, Snapshots, StateObserver};
 use crate::alive::Alive;
@@ -248,3 +248,5 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         Ok(self.snapshots.current().map(SnapshotDir::into_snapshot))
     }
 }
+
+pub(crate) type GroupRaft = Raft<TypeConfig, StateMachine>;

@@ -2,7 +2,7 @@
 
 mod builder;
 mod chunks;
-mod machine;
+pub(crate) mod machine;
 mod observer;
 mod receive;
 mod recent;

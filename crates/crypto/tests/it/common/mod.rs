@@ -95,7 +95,3 @@ pub fn place() -> MessageAad {
 pub fn secret(bytes: &[u8]) -> SecretBytes {
     SecretBytes::from(bytes)
 }
-
-pub fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
-}
