@@ -1,22 +1,21 @@
 //! The command line as clap reads it. What the commands do is elsewhere.
 
-use std::path::PathBuf;
-use std::time::Duration;
-
-use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
-use clap::{Args, Parser, Subcommand, ValueEnum};
+use clap::{Parser, Subcommand};
 use clap_complete::Shell;
-use eunoe_types::Role;
 
-use crate::audit::AuditCommand;
-use crate::cluster::ClusterCommand;
-use crate::dev::DevArgs;
-use crate::erasure::args::{EraseConversation, ErasureCommand, SubjectCommand, TenantCommand};
-use crate::output::Output;
-use crate::residency::ResidencyCommand;
-use crate::retention::RetentionCommand;
-use crate::verify::VerifyCommand;
-use crate::witness::WitnessArgs;
+use crate::commands::audit::AuditCommand;
+use crate::commands::chat::args::{
+    AppendArgs, AttachCommand, ConversationCommand, EditArgs, ReadArgs, RedactArgs, TailArgs,
+};
+use crate::commands::cluster::ClusterCommand;
+use crate::commands::dev::DevArgs;
+use crate::commands::erasure::args::{ErasureCommand, SubjectCommand, TenantCommand};
+use crate::commands::import::ImportArgs;
+use crate::commands::residency::ResidencyCommand;
+use crate::commands::retention::RetentionCommand;
+use crate::commands::verify::VerifyCommand;
+use crate::commands::witness::WitnessArgs;
+use crate::common::options::Global;
 
 /// Command line of Eunoe, the chat store that can prove it forgot.
 ///
@@ -29,48 +28,6 @@ pub(crate) struct Arguments {
     pub(crate) global: Global,
     #[command(subcommand)]
     pub(crate) command: Command,
-}
-
-/// What all commands share.
-#[derive(Args)]
-pub(crate) struct Global {
-    /// How results are printed
-    #[arg(long, global = true, value_enum, default_value = "text")]
-    pub(crate) output: Output,
-    /// File that names endpoints and certificates; `eunoe dev` writes one
-    #[arg(
-        long,
-        global = true,
-        env = "EUNOE_CONTEXT",
-        value_name = "FILE",
-        default_value = ".eunoe/context.toml"
-    )]
-    pub(crate) context: PathBuf,
-    /// The tenant (controller) that calls are made for
-    #[arg(long, global = true)]
-    pub(crate) tenant: Option<String>,
-    /// host:port of a node, in place of the context's; may be repeated
-    #[arg(long, global = true, value_name = "HOST:PORT")]
-    pub(crate) endpoint: Vec<String>,
-    /// Ask only the node with this id
-    #[arg(long, global = true, value_name = "ID", conflicts_with = "endpoint")]
-    pub(crate) node: Option<u64>,
-    /// File with a token of the cluster's issuer that says who calls, in place of the context's. With a token, no
-    /// certificate is shown unless --role names one
-    #[arg(long, global = true, env = "EUNOE_TOKEN_FILE", value_name = "FILE")]
-    pub(crate) token_file: Option<PathBuf>,
-    /// Whose certificate to use
-    #[arg(long, global = true, value_parser = role_parser())]
-    pub(crate) role: Option<Role>,
-    /// What messages are stored or read for
-    #[arg(long, global = true, default_value = "support")]
-    pub(crate) purpose: String,
-}
-
-/// Reads a role; completions and help list them.
-fn role_parser() -> impl TypedValueParser<Value = Role> {
-    let names = Role::ALL.map(|role| PossibleValue::new(role.name()).help(role.about()));
-    PossibleValuesParser::new(names).try_map(|name| Role::from_name(&name).ok_or("no such role"))
 }
 
 /// The commands.
@@ -127,272 +84,6 @@ pub(crate) enum Command {
         /// Which shell
         shell: Shell,
     },
-}
-
-/// How a conversation is named: exactly one of the two.
-#[derive(Args)]
-#[group(required = true, multiple = false)]
-pub(crate) struct Which {
-    /// The tenant's own reference
-    #[arg(long, value_name = "REF")]
-    pub(crate) r#ref: Option<String>,
-    /// The server's id, 32 hex digits
-    #[arg(long)]
-    pub(crate) id: Option<String>,
-}
-
-/// Roles in a conversation.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub(crate) enum Writer {
-    /// The person served
-    Visitor,
-    /// A person who serves
-    Agent,
-    /// A program
-    Bot,
-}
-
-/// Whose keys the messages need.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub(crate) enum ProfileName {
-    /// The visitor's, whoever wrote
-    Support,
-    /// The author's
-    Peer,
-}
-
-/// `eunoe conversation …`
-#[derive(Subcommand)]
-pub(crate) enum ConversationCommand {
-    /// Open a conversation; with --ref, doing it twice changes nothing
-    Create(CreateArgs),
-    /// Show a conversation without its messages
-    Show(Which),
-    /// List the conversations that a data subject takes part in
-    List {
-        /// The tenant's reference for the person
-        #[arg(long)]
-        subject: String,
-        /// At most so many
-        #[arg(long, value_name = "N")]
-        limit: Option<usize>,
-    },
-    /// Close a conversation: it can be read, and takes no messages
-    Close(Which),
-    /// Erase a conversation: its place stays, nothing of it can be read
-    Erase(EraseConversation),
-}
-
-/// `eunoe conversation create`
-#[derive(Args)]
-pub(crate) struct CreateArgs {
-    /// The tenant's own reference, unique in the tenant
-    #[arg(long, value_name = "REF")]
-    pub(crate) r#ref: Option<String>,
-    /// The person served; the first one owns a support conversation
-    #[arg(long, value_name = "SUBJECT", required = true)]
-    pub(crate) visitor: Vec<String>,
-    /// A person who serves; may be repeated
-    #[arg(long, value_name = "SUBJECT")]
-    pub(crate) agent: Vec<String>,
-    /// A program that takes part; may be repeated
-    #[arg(long, value_name = "SUBJECT")]
-    pub(crate) bot: Vec<String>,
-    /// Title
-    #[arg(long, default_value = "")]
-    pub(crate) title: String,
-    /// Whose keys the messages need
-    #[arg(long, value_enum, default_value = "support")]
-    pub(crate) profile: ProfileName,
-    /// How long it is kept: a class of `eunoe retention`
-    #[arg(long, value_name = "CLASS", default_value = "")]
-    pub(crate) retention_class: String,
-}
-
-/// `eunoe append`
-#[derive(Args)]
-pub(crate) struct AppendArgs {
-    #[command(flatten)]
-    pub(crate) which: Which,
-    /// Who writes
-    #[arg(long, value_enum)]
-    pub(crate) from: Writer,
-    /// Reference of the author; without it the first participant of that role
-    #[arg(long, value_name = "SUBJECT")]
-    pub(crate) author: Option<String>,
-    /// The message
-    #[arg(long, allow_hyphen_values = true)]
-    pub(crate) text: String,
-    /// The same id never adds a second message; without it a random one
-    #[arg(long, value_name = "ID", default_value = "")]
-    pub(crate) request_id: String,
-}
-
-/// How a message of a conversation is named: exactly one of the two.
-#[derive(Args)]
-#[group(required = true, multiple = false)]
-pub(crate) struct WhichMessage {
-    /// Its sequence number
-    #[arg(long)]
-    pub(crate) seq: Option<u64>,
-    /// Its id, 32 hex digits
-    #[arg(long, value_name = "ID")]
-    pub(crate) message_id: Option<String>,
-}
-
-/// `eunoe edit`
-#[derive(Args)]
-pub(crate) struct EditArgs {
-    #[command(flatten)]
-    pub(crate) which: Which,
-    #[command(flatten)]
-    pub(crate) message: WhichMessage,
-    /// The new text, in place of all that the message said
-    #[arg(long, allow_hyphen_values = true)]
-    pub(crate) text: String,
-    /// A file to upload and put beside the text, at most 64 MiB. It is kept for as long as the message
-    #[arg(long, value_name = "FILE")]
-    pub(crate) file: Option<PathBuf>,
-    /// The file's media type
-    #[arg(
-        long,
-        value_name = "TYPE",
-        default_value = "application/octet-stream",
-        requires = "file"
-    )]
-    pub(crate) content_type: String,
-    /// The same id never edits twice; without it a random one
-    #[arg(long, value_name = "ID", default_value = "")]
-    pub(crate) request_id: String,
-}
-
-/// Why a message is redacted.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub(crate) enum Reason {
-    /// Its author took it back
-    Withdrawn,
-    /// It held what must not be here: a password, the number of a card
-    Sensitive,
-    /// It broke the rules of the place
-    Abuse,
-    /// Another one
-    Other,
-}
-
-/// `eunoe redact`
-#[derive(Args)]
-pub(crate) struct RedactArgs {
-    #[command(flatten)]
-    pub(crate) which: Which,
-    #[command(flatten)]
-    pub(crate) message: WhichMessage,
-    /// Why; it is kept in the clear
-    #[arg(long, value_enum)]
-    pub(crate) reason: Reason,
-}
-
-/// `eunoe attach …`
-#[derive(Subcommand)]
-pub(crate) enum AttachCommand {
-    /// Upload a file of at most 64 MiB, and add a message with it
-    Put(AttachPut),
-    /// Write an attachment of a message to a file or to standard output
-    Get(AttachGet),
-}
-
-/// `eunoe attach put`
-#[derive(Args)]
-pub(crate) struct AttachPut {
-    #[command(flatten)]
-    pub(crate) which: Which,
-    /// Who writes
-    #[arg(long, value_enum)]
-    pub(crate) from: Writer,
-    /// Reference of the author; without it the first participant of that role
-    #[arg(long, value_name = "SUBJECT")]
-    pub(crate) author: Option<String>,
-    /// The file
-    pub(crate) file: PathBuf,
-    /// What people see as its name; without it the file's own
-    #[arg(long)]
-    pub(crate) name: Option<String>,
-    /// Its media type
-    #[arg(long, value_name = "TYPE", default_value = "application/octet-stream")]
-    pub(crate) content_type: String,
-    /// What the message says beside it
-    #[arg(long, allow_hyphen_values = true)]
-    pub(crate) text: Option<String>,
-    /// The same id goes on with the same upload, and never adds a second message; without it a random one
-    #[arg(long, value_name = "ID", default_value = "")]
-    pub(crate) request_id: String,
-}
-
-/// `eunoe attach get`
-#[derive(Args)]
-pub(crate) struct AttachGet {
-    #[command(flatten)]
-    pub(crate) which: Which,
-    /// The attachment's id, as `eunoe read --output json` shows it
-    pub(crate) attachment: String,
-    /// The file; standard output without it
-    #[arg(short, long = "out", value_name = "FILE")]
-    pub(crate) out: Option<PathBuf>,
-}
-
-/// `eunoe read`
-#[derive(Args)]
-pub(crate) struct ReadArgs {
-    #[command(flatten)]
-    pub(crate) which: Which,
-    /// Newest first
-    #[arg(long)]
-    pub(crate) backward: bool,
-    /// Begin at this sequence number
-    #[arg(long, value_name = "SEQ")]
-    pub(crate) from_seq: Option<u64>,
-    /// At most so many; all without it
-    #[arg(long, value_name = "N")]
-    pub(crate) limit: Option<usize>,
-}
-
-/// `eunoe tail`
-#[derive(Args)]
-pub(crate) struct TailArgs {
-    #[command(flatten)]
-    pub(crate) which: Which,
-    /// Begin at this sequence number; without it, after the present last message
-    #[arg(long, value_name = "SEQ", conflicts_with = "position")]
-    pub(crate) from_seq: Option<u64>,
-    /// Resume after this position from an earlier tail
-    #[arg(long)]
-    pub(crate) position: Option<String>,
-    /// End after so many messages
-    #[arg(long, value_name = "N")]
-    pub(crate) limit: Option<usize>,
-}
-
-/// `eunoe import`
-#[derive(Args)]
-pub(crate) struct ImportArgs {
-    /// JSON lines, plain or gzip: {"id", "turns":[{"from":"visitor"|"agent","text"}], "visitor"?, "agent"?}
-    pub(crate) file: PathBuf,
-    /// Leave malformed lines out, and count them, instead of stopping at the first one
-    #[arg(long)]
-    pub(crate) skip_bad: bool,
-    /// Import the first N conversations of the file only
-    #[arg(long, value_name = "N")]
-    pub(crate) conversations: Option<u64>,
-    /// Seconds without any progress (for example while a leader is elected) after which the import gives up
-    #[arg(long, value_name = "SECONDS", default_value = "60", value_parser = seconds)]
-    pub(crate) patience: Duration,
-}
-
-/// A whole number of seconds, at least 1 and at most a day.
-pub(crate) fn seconds(text: &str) -> Result<Duration, String> {
-    match text.parse() {
-        Ok(seconds @ 1..=86_400) => Ok(Duration::from_secs(seconds)),
-        _ => Err("is not a number of seconds from 1 to 86400".to_owned()),
-    }
 }
 
 #[cfg(test)]

@@ -1,0 +1,90 @@
+//! `eunoe audit convict`: a key that has come to light, although the log calls it destroyed.
+
+use std::path::PathBuf;
+
+use clap::Args;
+use eunoe_evidence::{Conviction, Surfaced, Suspicion};
+use serde_json::json;
+
+use crate::common::evidence::{read_checkpoint, read_log, read_receipt, unproved};
+use crate::common::failure::Failure;
+use crate::common::options::Global;
+use crate::common::{files, output};
+
+/// `eunoe audit convict`
+#[derive(Args)]
+pub(crate) struct ConvictArgs {
+    /// A file with the key or root: 32 bytes, or the hex or base64 of them
+    surfaced: PathBuf,
+    /// The verification policy
+    #[arg(long, value_name = "FILE")]
+    policy: PathBuf,
+    #[command(flatten)]
+    against: Against,
+}
+
+/// What calls it destroyed: exactly one of the two.
+#[derive(Args)]
+#[group(required = true, multiple = false)]
+struct Against {
+    /// A receipt
+    #[arg(long, value_name = "FILE")]
+    receipt: Option<PathBuf>,
+    /// A copy of the log
+    #[arg(long, value_name = "FOLDER")]
+    log: Option<PathBuf>,
+}
+
+/// Looks for the entry that a surfaced key convicts.
+pub(crate) fn convict(global: &Global, args: &ConvictArgs) -> Result<(), Failure> {
+    let surfaced = files::read_secret(&args.surfaced)?;
+    let mut suspicion = Suspicion::new(&surfaced);
+    let look_at = |suspicion: &mut Suspicion, index: u64, entry: &[u8]| {
+        let looked = suspicion.look_at(index, entry);
+        looked.map_err(|error| unproved("entries", &format!("entry {index}: {error}")))
+    };
+    if let Some(path) = &args.against.receipt {
+        let (receipt, _) = read_receipt(path, &args.policy, (None, None))?;
+        for entry in receipt.entries() {
+            look_at(&mut suspicion, entry.proof().index(), entry.leaf())?;
+        }
+    }
+    if let Some(folder) = &args.against.log {
+        let signed = read_checkpoint(folder)?;
+        read_log((folder, &args.policy), &signed, |index, _, entry| {
+            look_at(&mut suspicion, index, entry)
+        })?;
+    }
+    let is_known = suspicion.is_known();
+    match suspicion.finish() {
+        Some(conviction) => tell_conviction(global, &conviction),
+        None if is_known => Err(unproved(
+            "conviction",
+            &"an entry commits to it, and none calls it destroyed",
+        )),
+        None => Err(unproved("conviction", &"no entry commits to it")),
+    }
+}
+
+fn tell_conviction(global: &Global, conviction: &Conviction) -> Result<(), Failure> {
+    let what = match conviction.surfaced {
+        Surfaced::Key => "key",
+        Surfaced::Root => "root",
+    };
+    // An entry that was read is ASCII.
+    let leaf = String::from_utf8_lossy(&conviction.leaf);
+    let json = json!({
+        "convicted": true,
+        "surfaced": what,
+        "epoch": conviction.epoch,
+        "index": conviction.index,
+        "entry": leaf,
+        "destroyed_index": conviction.destroyed_index,
+    });
+    output::result(global.output, &json, || {
+        format!(
+            "convicted: this is the {what} that entry {} commits to, and entry {} calls it destroyed\n{leaf}",
+            conviction.index, conviction.destroyed_index
+        )
+    })
+}

@@ -1,0 +1,167 @@
+//! A copy of the transparency log that grows with each run. Whoever is asked for the log may be hostile: what he shows gets among what is
+//! there only when all of it fits together and goes on from that.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use eunoe_client::Client;
+use eunoe_evidence::merkle::{Hash, leaf_hash, root_at};
+use eunoe_evidence::{
+    Checkpoint, SignedCheckpoint, TileId, TileKind, decode_entries, encode_hashes, tile_hashes, tiles_between,
+};
+use serde_json::json;
+
+use super::monitor::saved_checkpoints;
+use crate::common::evidence::{read_checkpoint, unproved};
+use crate::common::failure::Failure;
+use crate::common::files::{self, Access};
+use crate::common::options::Global;
+use crate::common::output;
+
+/// What a run has fetched and not looked through yet.
+const NEW_FOLDER: &str = ".eunoe-fetch";
+
+/// Copies what is new, if it is no more than `new_max` entries: a node could go on for ever.
+pub(super) async fn fetch(
+    global: &Global,
+    client: &Client,
+    folder: &Path,
+    new_max: u64,
+) -> Result<(), Failure> {
+    let checkpoint = client.audit().checkpoint().await?;
+    let signed = SignedCheckpoint::parse(checkpoint.as_bytes())
+        .map_err(|error| Failure::local(format!("the cluster's checkpoint is none: {error}")))?;
+    let shown = signed.checkpoint();
+    let known = known_log(folder, shown.origin())?;
+    let known = known.as_ref().map(SignedCheckpoint::checkpoint);
+    let before = known.map_or(0, Checkpoint::size);
+    let new = shown.size().saturating_sub(before);
+    if new > new_max {
+        return Err(Failure::usage(format!(
+            "the cluster's log has {new} entries more than {}: --new-max says how many are fetched at most",
+            folder.display()
+        )));
+    }
+
+    // A node that lags behind shows less than is there.
+    let size = shown.size().max(before);
+    let mut copy = Copy::of(client, folder)?;
+    let mut leaves: Vec<Hash> = Vec::new();
+    let (bundles, hashes): (Vec<_>, Vec<_>) =
+        tiles_between(0, size).partition(|tile| tile.kind() == TileKind::Entries);
+    for tile in bundles {
+        let bundle = copy.tile(&tile).await?;
+        let Ok(entries) = decode_entries(&tile, &bundle) else {
+            return copy.refuse(&signed);
+        };
+        leaves.extend(entries.into_iter().map(leaf_hash));
+    }
+    let has_entries_of = |checkpoint: &Checkpoint| {
+        root_at(&leaves[..], checkpoint.size()).is_ok_and(|root| root == *checkpoint.root())
+    };
+    if !(has_entries_of(shown) && known.is_none_or(has_entries_of)) {
+        return copy.refuse(&signed);
+    }
+    for tile in hashes {
+        let content = copy.tile(&tile).await?;
+        if !tile_hashes(&leaves[..], &tile).is_ok_and(|hashes| encode_hashes(&hashes) == content) {
+            return copy.refuse(&signed);
+        }
+    }
+    let fetched = copy.keep()?;
+    if shown.size() >= before {
+        files::write(&folder.join("checkpoint"), &checkpoint, Access::Public)?;
+    }
+    let json = json!({"origin": shown.origin(), "size": size, "fetched": fetched});
+    output::result(global.output, &json, || {
+        format!("{size} entries are there, {fetched} files are new")
+    })
+}
+
+/// The checkpoint of the log in the folder, if there is one. Data that was restored has a log of another name, whose tiles have the same
+/// paths: in one folder they would be mixed.
+fn known_log(folder: &Path, origin: &str) -> Result<Option<SignedCheckpoint>, Failure> {
+    if !folder.join("checkpoint").exists() {
+        return Ok(None);
+    }
+    let known = read_checkpoint(folder)?;
+    let other = known.checkpoint().origin();
+    if other == origin {
+        return Ok(Some(known));
+    }
+    Err(Failure::usage(format!(
+        "{} has the log {other}, and the cluster's is {origin}: fetch it into another folder",
+        folder.display()
+    )))
+}
+
+/// A folder with tiles, and what is fetched for it.
+struct Copy<'a> {
+    client: &'a Client,
+    folder: &'a Path,
+    new: PathBuf,
+    fetched: Vec<TileId>,
+}
+
+impl<'a> Copy<'a> {
+    fn of(client: &'a Client, folder: &'a Path) -> Result<Self, Failure> {
+        let new = folder.join(NEW_FOLDER);
+        // Of a run that was ended.
+        files::remove_folder(&new)?;
+        Ok(Self {
+            client,
+            folder,
+            new,
+            fetched: Vec::new(),
+        })
+    }
+
+    /// A tile that is there, or the cluster's.
+    async fn tile(&mut self, tile: &TileId) -> Result<Vec<u8>, Failure> {
+        let path = tile.to_string();
+        let known = self.folder.join(&path);
+        if known.exists() {
+            return files::read_bytes(&known);
+        }
+        let content = self.client.audit().tile(&path).await?;
+        write(&self.new.join(path), &content)?;
+        self.fetched.push(*tile);
+        Ok(content)
+    }
+
+    /// Puts what was fetched to the rest, and says how many files that are.
+    fn keep(self) -> Result<usize, Failure> {
+        for tile in &self.fetched {
+            let (new, place) = (
+                self.new.join(tile.to_string()),
+                self.folder.join(tile.to_string()),
+            );
+            make_folder_of(&place)?;
+            fs::rename(&new, &place).map_err(|error| Failure::file("write", &place, &error))?;
+        }
+        files::remove_folder(&self.new)?;
+        Ok(self.fetched.len())
+    }
+
+    /// Leaves the log in the folder as it was, and keeps the cluster's checkpoint beside it: together they may show a fork.
+    fn refuse(self, signed: &SignedCheckpoint) -> Result<(), Failure> {
+        files::remove_folder(&self.new)?;
+        let refused = saved_checkpoints::refuse(self.folder, signed)?;
+        let (folder, refused) = (self.folder.display(), refused.display());
+        let problem = format!(
+            "those in {folder} and those that the cluster shows are not what its checkpoint is of: the log was forked, or a file is \
+             damaged. The log there stays as it was, and the checkpoint is in {refused}, for the monitor. Fetch the cluster's log into \
+             another folder too"
+        );
+        Err(unproved("entries", &problem))
+    }
+}
+
+fn write(path: &Path, content: &[u8]) -> Result<(), Failure> {
+    make_folder_of(path)?;
+    files::write_bytes(path, content, Access::Public)
+}
+
+fn make_folder_of(path: &Path) -> Result<(), Failure> {
+    path.parent().map_or(Ok(()), files::make_folder)
+}

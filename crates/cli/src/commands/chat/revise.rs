@@ -1,0 +1,130 @@
+//! `eunoe edit` and `eunoe redact`
+
+use eunoe_client::types::{
+    AttachmentHeader, EditMessageRequest, Message, Participant, RedactMessageRequest, RedactionReason,
+    edit_message_request, redact_message_request,
+};
+use eunoe_client::{Client, input};
+use serde_json::{Map, Value, json};
+
+use super::args::{EditArgs, Reason, RedactArgs, WhichMessage};
+use super::attach::{own_name, upload};
+use super::name_of;
+use super::show::{content_state, redaction_reason};
+use crate::common::context::tenant_client;
+use crate::common::failure::Failure;
+use crate::common::json::insert_time;
+use crate::common::options::Global;
+use crate::common::output;
+
+/// Gives a message another text, in the name of its author.
+pub(crate) async fn edit(global: &Global, arguments: EditArgs) -> Result<(), Failure> {
+    let client = tenant_client(global).await?;
+    let conversation = name_of(arguments.which);
+    let message = find(&client, global, &conversation, &arguments.message).await?;
+    let author = author(&message)?;
+    let mut parts = vec![input::text(arguments.text)];
+    if let Some(path) = &arguments.file {
+        let name = own_name(path)?;
+        let header = AttachmentHeader {
+            conversation_id: client
+                .get_conversation(conversation.clone(), &global.purpose)
+                .await?
+                .id,
+            request_id: arguments.request_id.clone(),
+            author: Some(author.clone()),
+            purpose: global.purpose.clone(),
+            edited_message_id: message.id.clone(),
+            ..Default::default()
+        };
+        let (id, _) = upload(&client, header, path).await?;
+        parts.push(input::attachment(&id, name, arguments.content_type));
+    }
+    let edited = client
+        .edit_message(EditMessageRequest {
+            conversation: Some(conversation),
+            message: Some(edit_message_request::Message::Seq(message.seq)),
+            request_id: arguments.request_id,
+            author: Some(author),
+            parts,
+            purpose: global.purpose.clone(),
+            ..Default::default()
+        })
+        .await?;
+    let mut json = place(edited.seq, &edited.message_id, edited.replayed);
+    json.insert("edit".to_owned(), edited.edit.into());
+    json.insert("state".to_owned(), content_state(edited.state()).into());
+    insert_time(&mut json, "time_ms", edited.time.as_ref());
+    output::result(global.output, &json.into(), || {
+        format!("{}  {}  edit {}", edited.seq, edited.message_id, edited.edit)
+    })
+}
+
+/// Takes a message's content away.
+pub(crate) async fn redact(global: &Global, arguments: RedactArgs) -> Result<(), Failure> {
+    let client = tenant_client(global).await?;
+    let reason = match arguments.reason {
+        Reason::Withdrawn => RedactionReason::Withdrawn,
+        Reason::Sensitive => RedactionReason::Sensitive,
+        Reason::Abuse => RedactionReason::Abuse,
+        Reason::Other => RedactionReason::Other,
+    };
+    let message = match (arguments.message.message_id, arguments.message.seq) {
+        (Some(id), _) => redact_message_request::Message::MessageId(id),
+        (None, seq) => redact_message_request::Message::Seq(seq.unwrap_or_default()),
+    };
+    let redacted = client
+        .redact_message(RedactMessageRequest {
+            conversation: Some(name_of(arguments.which)),
+            message: Some(message),
+            reason: reason.into(),
+            purpose: global.purpose.clone(),
+            ..Default::default()
+        })
+        .await?;
+    let redaction = redacted.redaction.unwrap_or_default();
+    let mut json = place(redacted.seq, &redacted.message_id, redacted.replayed);
+    json.insert("reason".to_owned(), redaction_reason(&redaction).into());
+    insert_time(&mut json, "time_ms", redaction.time.as_ref());
+    output::result(global.output, &json.into(), || {
+        let before = if redacted.replayed { " before" } else { "" };
+        format!(
+            "{}  {}  redacted{before}; its ciphertext stays in logs, files and backups until it is purged",
+            redacted.seq, redacted.message_id
+        )
+    })
+}
+
+fn place(seq: u64, id: &str, replayed: bool) -> Map<String, Value> {
+    let fields = [
+        ("seq", json!(seq)),
+        ("message_id", json!(id)),
+        ("replayed", json!(replayed)),
+    ];
+    fields
+        .map(|(name, value)| (name.to_owned(), value))
+        .into_iter()
+        .collect()
+}
+
+/// The message as it is now.
+pub(super) async fn find(
+    client: &Client,
+    global: &Global,
+    conversation: &eunoe_client::types::ConversationName,
+    which: &WhichMessage,
+) -> Result<Message, Failure> {
+    let (conversation, purpose) = (conversation.clone(), &global.purpose);
+    Ok(match (&which.message_id, which.seq) {
+        (Some(id), _) => client.get_message_by_id(conversation, id, purpose).await?,
+        (None, seq) => {
+            let seq = seq.unwrap_or_default();
+            client.get_message_by_seq(conversation, seq, purpose).await?
+        }
+    })
+}
+
+fn author(message: &Message) -> Result<Participant, Failure> {
+    let author = message.author.clone().filter(|author| !author.subject.is_empty());
+    author.ok_or_else(|| Failure::usage("the message's author was erased: nobody can edit it"))
+}

@@ -1,0 +1,262 @@
+//! `eunoe cluster backup`, `backups`, `backups prune` and `drill restore`: what there is to restore from, and what it is worth.
+
+use std::time::Duration;
+
+use eunoe_client::Cluster;
+use eunoe_client::cluster_types::{BackupKind, BackupSet, DrillResult, Survival};
+use eunoe_client::types::Timestamp;
+use indicatif::{ProgressBar, ProgressStyle};
+use serde_json::{Value, json};
+
+use super::root_json;
+use crate::common::encoding::hex;
+use crate::common::failure::Failure;
+use crate::common::options::Global;
+use crate::common::output::{self, list, printable};
+
+/// Shows how many bytes went by, if a person looks.
+fn progress(what: &'static str) -> ProgressBar {
+    let style = ProgressStyle::with_template("{msg} {bytes} ({bytes_per_sec})");
+    let bar = ProgressBar::no_length().with_message(what);
+    bar.enable_steady_tick(Duration::from_millis(200));
+    match style {
+        Ok(style) => bar.with_style(style),
+        Err(_) => bar,
+    }
+}
+
+/// `eunoe cluster backup`
+pub(crate) async fn create(global: &Global, cluster: &Cluster<'_>) -> Result<(), Failure> {
+    let bar = progress("written:");
+    let made = cluster.create_backup(|bytes| bar.set_position(bytes)).await;
+    bar.finish_and_clear();
+    let made = made?;
+    show(global, &made.sets, made.survival.as_ref())
+}
+
+/// `eunoe cluster backups`
+pub(crate) async fn list_all(global: &Global, cluster: &Cluster<'_>) -> Result<(), Failure> {
+    let found = cluster.backups().await?;
+    show(global, &found.sets, found.survival.as_ref())
+}
+
+/// `eunoe cluster backups prune`
+pub(crate) async fn prune(global: &Global, cluster: &Cluster<'_>, keep: u32) -> Result<(), Failure> {
+    let pruned = cluster.prune_backups(keep, |_| {}).await?;
+    let (sets, survival) = (&pruned.sets, pruned.survival.as_ref());
+    let json = json!({
+        "removed": pruned.removed,
+        "sets": sets.iter().map(set_json).collect::<Vec<_>>(),
+        "survival": survival.map(survival_json),
+    });
+    output::result(global.output, &json, || {
+        format!(
+            "{} sets removed; left are\n{}",
+            pruned.removed,
+            sets_text(sets, survival)
+        )
+    })
+}
+
+/// `eunoe cluster drill restore`
+pub(crate) async fn drill(global: &Global, cluster: &Cluster<'_>) -> Result<(), Failure> {
+    let bar = progress("checked:");
+    let drilled = cluster.drill_restore(|bytes| bar.set_position(bytes)).await;
+    bar.finish_and_clear();
+    let drilled = drilled?;
+    let json = json!({
+        "sets": drilled.sets.iter().map(set_json).collect::<Vec<_>>(),
+        "rows": drilled.rows,
+        "keys_opened": drilled.keys_opened,
+        "conversations": drilled.conversations,
+        "messages": drilled.messages,
+        "erased_conversations": drilled.erased_conversations,
+        "took_ms": drilled.took_ms,
+        "survival": drilled.survival.as_ref().map(survival_json),
+    });
+    output::result(global.output, &json, || drill_text(&drilled))
+}
+
+fn show(global: &Global, sets: &[BackupSet], survival: Option<&Survival>) -> Result<(), Failure> {
+    let json = json!({
+        "sets": sets.iter().map(set_json).collect::<Vec<_>>(),
+        "survival": survival.map(survival_json),
+    });
+    output::result(global.output, &json, || sets_text(sets, survival))
+}
+
+fn sets_text(sets: &[BackupSet], survival: Option<&Survival>) -> String {
+    let mut lines: Vec<String> = sets.iter().map(set_text).collect();
+    lines.extend(survival.iter().flat_map(|survival| survival_text(survival)));
+    lines.join("\n")
+}
+
+fn kind(set: &BackupSet) -> &'static str {
+    match set.kind() {
+        BackupKind::Data => "data",
+        BackupKind::Keys => "keys",
+        BackupKind::Unspecified => "unknown",
+    }
+}
+
+fn set_json(set: &BackupSet) -> Value {
+    if !set.complete {
+        return json!({"name": set.name, "kind": kind(set), "complete": false});
+    }
+    json!({
+        "name": set.name,
+        "kind": kind(set),
+        "complete": true,
+        "manifest_sha256": hex(&set.manifest_sha256),
+        "epoch": set.epoch,
+        "incarnation": set.incarnation,
+        "created_ms": set.created_ms,
+        "node": set.node_id,
+        "bytes": set.bytes,
+    })
+}
+
+fn set_text(set: &BackupSet) -> String {
+    let (kind, name) = (kind(set), printable(&set.name));
+    if !set.complete {
+        return format!("{kind} {name}  UNFINISHED OR DAMAGED: it is never restored");
+    }
+    let seconds = i64::try_from(set.created_ms / 1_000).unwrap_or_default();
+    let saved = Timestamp { seconds, nanos: 0 };
+    format!(
+        "{kind} {name}  saved {saved}, {} bytes, epoch {}, by node {}",
+        set.bytes, set.epoch, set.node_id
+    )
+}
+
+fn survival_json(survival: &Survival) -> Value {
+    json!({
+        "root": survival.root.as_ref().map(root_json),
+        "exported_epoch": survival.exported_epoch,
+        "fatal_sites": survival.fatal_sites,
+    })
+}
+
+/// What the cluster survives, and what ends all data.
+fn survival_text(survival: &Survival) -> Vec<String> {
+    let Some(root) = &survival.root else {
+        return vec!["nothing is known of the root key".to_owned()];
+    };
+    let exported = match survival.exported_epoch {
+        Some(epoch) if epoch == root.epoch => {
+            format!(
+                "the key trees of the current epoch ({epoch}) are in the backup destination: the loss of all disks is survived with enough vaults"
+            )
+        }
+        Some(epoch) => format!(
+            "THE KEY TREES OF THE CURRENT EPOCH ({}) ARE NOT IN THE BACKUP DESTINATION, only those of epoch {epoch}: until they \
+             are, a restore has what was before it",
+            root.epoch
+        ),
+        None => "NO KEY TREES ARE IN THE BACKUP DESTINATION: there is nothing to restore from".to_owned(),
+    };
+    let (present, needed) = (root.present.len(), root.threshold);
+    let vaults = match root.losses_left {
+        None => format!(
+            "ONLY {present} VAULTS ANSWER, AND IT TAKES {needed}: if the others are lost, so is all data, whatever the backups"
+        ),
+        Some(left) => format!(
+            "{left} of the {present} vaults that answer may be lost; the loss of {} ends all data, whatever the backups, because \
+             {needed} together have the root key",
+            left + 1
+        ),
+    };
+    let sites = match survival.fatal_sites.as_slice() {
+        [] => "no single site has so many of them that its loss ends all data".to_owned(),
+        sites => {
+            let sites: Vec<String> = sites.iter().map(|site| printable(site)).collect();
+            format!("THE LOSS OF ONE OF THESE SITES ENDS ALL DATA: {}", list(&sites))
+        }
+    };
+    vec![exported, vaults, sites]
+}
+
+fn drill_text(drilled: &DrillResult) -> String {
+    let mut lines: Vec<String> = drilled.sets.iter().map(set_text).collect();
+    lines.push(format!(
+        "shown in {} s: every byte is as it was saved, {} rows keep every rule, and the root key of now opens the keys of {} of {} \
+         conversations with {} messages; {} were erased since",
+        drilled.took_ms.div_ceil(1_000),
+        drilled.rows,
+        drilled.keys_opened,
+        drilled.conversations,
+        drilled.messages,
+        drilled.erased_conversations
+    ));
+    lines.push(
+        "not shown: that former nodes hand their shares over, that new machines are there, and any message's words".to_owned(),
+    );
+    lines.extend(drilled.survival.iter().flat_map(survival_text));
+    lines.join("\n")
+}
+
+#[cfg(test)]
+mod tests {
+    use eunoe_client::cluster_types::Root;
+
+    use super::*;
+
+    fn survival(exported: Option<u64>, losses_left: Option<u32>, sites: &[&str]) -> String {
+        let root = Root {
+            epoch: 4,
+            holders: vec![1, 2, 3],
+            threshold: 2,
+            present: vec![1, 2, 3],
+            losses_left,
+            sealed: false,
+        };
+        let survival = Survival {
+            root: Some(root),
+            exported_epoch: exported,
+            fatal_sites: sites.iter().map(|site| (*site).to_owned()).collect(),
+        };
+        survival_text(&survival).join("\n")
+    }
+
+    #[test]
+    fn people_read_what_ends_all_data() {
+        let good = survival(Some(4), Some(1), &[]);
+        assert!(
+            good.contains("1 of the 3 vaults that answer may be lost; the loss of 2 ends all data"),
+            "{good}"
+        );
+        assert!(good.contains("the loss of all disks is survived") && good.contains("no single site"));
+        assert!(survival(Some(3), Some(1), &[]).contains("only those of epoch 3"));
+        assert!(survival(None, Some(1), &[]).contains("nothing to restore from"));
+        assert!(survival(Some(4), None, &[]).contains("IT TAKES 2"));
+        assert!(survival(Some(4), Some(0), &["de/fra/fra1"]).ends_with("ENDS ALL DATA: de/fra/fra1"));
+    }
+
+    #[test]
+    fn scripts_find_sets_and_what_they_are_worth() {
+        let set = BackupSet {
+            name: "001-1".to_owned(),
+            kind: BackupKind::Keys.into(),
+            complete: true,
+            manifest_sha256: vec![0xab; 2].into(),
+            epoch: 4,
+            incarnation: 1,
+            created_ms: 1_700_000_000_000,
+            node_id: 1,
+            bytes: 7,
+        };
+        assert_eq!(
+            set_json(&set).to_string(),
+            r#"{"bytes":7,"complete":true,"created_ms":1700000000000,"epoch":4,"incarnation":1,"kind":"keys","manifest_sha256":"abab","name":"001-1","node":1}"#
+        );
+        assert_eq!(
+            set_text(&set),
+            "keys 001-1  saved 2023-11-14T22:13:20Z, 7 bytes, epoch 4, by node 1"
+        );
+        let unfinished = BackupSet {
+            complete: false,
+            ..set
+        };
+        assert!(set_text(&unfinished).contains("UNFINISHED"));
+    }
+}

@@ -1,0 +1,313 @@
+//! `eunoe subject|conversation|tenant erase`: asks, waits as far as was wanted, and prints how far it is.
+
+use std::path::Path;
+
+use clap::ValueEnum as _;
+use eunoe_client::erasure_types::{Erasure, ErasureReason, ErasureState, RequestErasureRequest, Target};
+use eunoe_client::{Client, Erasures, Waited};
+use eunoe_evidence::Ticket;
+use eunoe_types::Role;
+use serde_json::{Map, Value};
+
+use super::args::{EraseConversation, EraseOptions, Reason, Wait};
+use super::show::{erasure_text, status};
+use crate::common::encoding::{hex, random};
+use crate::common::evidence::unproved;
+use crate::common::failure::Failure;
+use crate::common::files::{self, Access};
+use crate::common::json::insert_time;
+use crate::common::options::Global;
+use crate::common::output::{self, Output, list, printable};
+
+/// Erases a person.
+pub(super) async fn subject(
+    global: &Global,
+    client: &Client,
+    subject: String,
+    options: EraseOptions,
+) -> Result<(), Failure> {
+    let reason = options.reason.unwrap_or(Reason::SubjectRequest);
+    let wanted = options.wait.unwrap_or(Wait::Fenced).state();
+    run(global, client, Target::Subject(subject), reason, wanted, &options).await
+}
+
+/// Erases a conversation.
+pub(crate) async fn conversation(
+    global: &Global,
+    client: &Client,
+    arguments: EraseConversation,
+) -> Result<(), Failure> {
+    let EraseConversation { which, options } = arguments;
+    let target = match (which.id, which.r#ref) {
+        (Some(id), _) => Target::ConversationId(id),
+        (None, reference) => Target::ConversationExternalRef(reference.unwrap_or_default()),
+    };
+    let reason = options.reason.unwrap_or(Reason::SubjectRequest);
+    let wanted = options.wait.unwrap_or(Wait::Fenced).state();
+    run(global, client, target, reason, wanted, &options).await
+}
+
+/// Erases the tenant. Who asks first is told how the second person goes on, and waits only if that was wanted.
+pub(super) async fn tenant(global: &Global, client: &Client, options: EraseOptions) -> Result<(), Failure> {
+    let reason = options.reason.unwrap_or(Reason::ContractEnded);
+    let wanted = options.wait.map_or(ErasureState::Requested, Wait::state);
+    run(
+        global,
+        client,
+        Target::WholeTenant(true),
+        reason,
+        wanted,
+        &options,
+    )
+    .await
+}
+
+async fn run(
+    global: &Global,
+    client: &Client,
+    target: Target,
+    reason: Reason,
+    wanted: ErasureState,
+    options: &EraseOptions,
+) -> Result<(), Failure> {
+    let nonce = options.nonce.as_deref().map(nonce).transpose()?;
+    let request = RequestErasureRequest {
+        target: Some(target.clone()),
+        nonce: nonce.map(Vec::from).unwrap_or_default().into(),
+        request_id: options.request_id.clone(),
+        reason: ErasureReason::from(reason).into(),
+        urgent: options.urgent,
+        hold_seconds: options.hold,
+        ..Default::default()
+    };
+    if let Some(path) = options.ticket.as_deref().filter(|path| path.exists()) {
+        let message = format!("{} is there already: no ticket is overwritten", path.display());
+        return Err(Failure::local(message));
+    }
+    let requested = client.erasures().request(request).await?;
+    let kept = keep_ticket(
+        options.ticket.as_deref(),
+        requested.ticket.as_deref(),
+        (client.tenant(), &target, &requested.erasure.id),
+    );
+    let erasures = client
+        .erasures()
+        .with_ticket(requested.ticket.unwrap_or_default());
+    let mut result = Requested {
+        erasure: requested.erasure,
+        request_id: requested.request_id,
+        next: next_person(global, client.tenant(), options),
+    };
+    let done = match kept {
+        Ok(()) if result.erasure.state() < wanted => {
+            result.announce(global.output, wanted);
+            wait(&erasures, &mut result.erasure, wanted, options).await
+        }
+        // Nothing is waited for with a ticket that is missing or wrong.
+        kept => kept,
+    };
+    // Also when that failed: without its id nobody could look after the erasure.
+    result.print(global.output)?;
+    done
+}
+
+/// A requester's own number: that of the file, or a new one, which is there before anybody is asked.
+fn nonce(path: &Path) -> Result<[u8; 32], Failure> {
+    if path.exists() {
+        return files::read_secret(path);
+    }
+    let nonce = random()?;
+    files::write(path, &(hex(&nonce) + "\n"), Access::Private)?;
+    Ok(nonce)
+}
+
+/// Keeps what opens the receipt's commitment, before anything else: it is given only until the key is gone. A wrong one is
+/// kept as well: it shows what the cluster answered.
+fn keep_ticket(
+    file: Option<&Path>,
+    ticket: Option<&str>,
+    asked: (&str, &Target, &str),
+) -> Result<(), Failure> {
+    match (file, ticket) {
+        (None, _) => Ok(()),
+        (Some(path), Some(ticket)) => {
+            files::write(path, ticket, Access::Private)?;
+            check_ticket(ticket, asked)
+        }
+        (Some(_), None) => Err(Failure::local(
+            "the erasure is under way and there is no ticket: its key is gone, or the conversation was named by --id",
+        )),
+    }
+}
+
+/// Checks that a ticket is of this tenant, target and erasure. Somebody else's is as genuine, and opens the receipt of his
+/// erasure. Whether it opens anything is seen with the receipt, which has the realm.
+fn check_ticket(ticket: &str, (tenant, target, erasure): (&str, &Target, &str)) -> Result<(), Failure> {
+    let ticket = Ticket::parse(ticket.as_bytes()).map_err(|error| unproved("ticket", &error))?;
+    let reference = ticket.reference();
+    let is_of_target = match target {
+        Target::Subject(subject) => reference == subject.as_bytes(),
+        // The cluster puts a zero byte before a conversation's name.
+        Target::ConversationExternalRef(name) => reference.strip_prefix(b"\0") == Some(name.as_bytes()),
+        Target::WholeTenant(_) => reference.is_empty(),
+        // Whoever names it by the cluster's id has said no name.
+        Target::ConversationId(_) => true,
+    };
+    let said = [
+        ("erasure", hex(ticket.request()) == erasure),
+        ("tenant", ticket.tenant() == tenant),
+        ("person or conversation", is_of_target),
+    ];
+    match said.into_iter().find(|(_, is_same)| !is_same) {
+        Some((what, _)) => {
+            let problem = format!("it is kept, and is of another {what} than was asked for");
+            Err(unproved("ticket", &problem))
+        }
+        None => Ok(()),
+    }
+}
+
+/// Waits, and brings `erasure` up to date.
+async fn wait(
+    erasures: &Erasures<'_>,
+    erasure: &mut Erasure,
+    wanted: ErasureState,
+    options: &EraseOptions,
+) -> Result<(), Failure> {
+    match erasures.wait_for(&erasure.id, wanted, options.timeout).await? {
+        Waited::Reached(reached) => {
+            *erasure = reached;
+            Ok(())
+        }
+        Waited::Cancelled(cancelled) => {
+            *erasure = cancelled;
+            Err(Failure::local(format!(
+                "the erasure was taken back before it was {}",
+                status(wanted)
+            )))
+        }
+        Waited::TimeOver(last) => {
+            if let Some(last) = last {
+                *erasure = last;
+            }
+            Err(Failure::local(time_over(erasure, wanted)))
+        }
+    }
+}
+
+fn time_over(erasure: &Erasure, wanted: ErasureState) -> String {
+    let missing = match erasure.missing_nodes.as_slice() {
+        [] => String::new(),
+        nodes => format!(", missing nodes {}", list(nodes)),
+    };
+    format!(
+        "the time is over and the erasure is {}, not {}{missing}; `eunoe erasure watch {}` follows it",
+        status(erasure.state()),
+        status(wanted),
+        erasure.id
+    )
+}
+
+/// The command of the second person, but for the request id that comes at its end.
+fn next_person(global: &Global, tenant: &str, options: &EraseOptions) -> String {
+    // Of the two people one is a dpo.
+    let role = match global.role {
+        None | Some(Role::Dpo) => Role::Platform,
+        Some(_) => Role::Dpo,
+    };
+    let mut command = format!("eunoe tenant erase --tenant {tenant} --role {}", role.name());
+    if let Some(reason) = options.reason.and_then(|reason| reason.to_possible_value()) {
+        command.push_str(&format!(" --reason {}", reason.get_name()));
+    }
+    if options.urgent {
+        command.push_str(" --urgent");
+    }
+    if options.hold > 0 {
+        command.push_str(&format!(" --hold {}", options.hold));
+    }
+    command.push_str(" --request-id");
+    command
+}
+
+/// What the command prints.
+struct Requested {
+    erasure: Erasure,
+    request_id: String,
+    next: String,
+}
+
+impl Requested {
+    /// Tells a person what is waited for. Scripts are told only what another person has to know meanwhile.
+    fn announce(&self, output: Output, wanted: ErasureState) {
+        if output == Output::Text || self.waits_for_second() {
+            output::note(&self.text());
+        }
+        if output == Output::Text {
+            output::note(&format!("waiting until it is {}", status(wanted)));
+        }
+    }
+
+    fn print(&self, output: Output) -> Result<(), Failure> {
+        output::result(output, &self.json().into(), || self.text())
+    }
+
+    fn waits_for_second(&self) -> bool {
+        self.erasure.state() == ErasureState::Requested
+    }
+
+    fn json(&self) -> Map<String, Value> {
+        let mut object = Map::new();
+        object.insert("request".to_owned(), self.erasure.id.clone().into());
+        object.insert("status".to_owned(), status(self.erasure.state()).into());
+        insert_time(&mut object, "fenced_at_ms", self.erasure.fence_time.as_ref());
+        if self.waits_for_second() {
+            object.insert("request_id".to_owned(), self.request_id.clone().into());
+        }
+        object
+    }
+
+    fn text(&self) -> String {
+        let line = erasure_text(&self.erasure);
+        if !self.waits_for_second() {
+            return line;
+        }
+        let (next, request_id) = (&self.next, printable(&self.request_id));
+        format!("{line}\na second person has to ask for the same: {next} '{request_id}'")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const ID: &str = "0e0e0e0e0e0e0e0e0e0e0e0e0e0e0e0e";
+
+    fn ticket(tenant: &str, reference: &[u8]) -> String {
+        let ticket = Ticket::new([0x0e; 16], [1; 32], tenant, reference, [2; 16], [3; 32]);
+        ticket.unwrap().to_string()
+    }
+
+    #[test]
+    fn a_ticket_of_somebody_else_is_kept_and_refused() {
+        let folder = tempfile::tempdir().unwrap();
+        let file = folder.path().join("ticket");
+        let person = Target::Subject("visitor/7".to_owned());
+        let conversation = Target::ConversationExternalRef("t-1".to_owned());
+        let tenant = Target::WholeTenant(true);
+        for (target, id, given, code) in [
+            (&person, ID, ticket("acme", b"visitor/7"), None),
+            (&person, ID, ticket("acme", b"visitor/70"), Some(3)),
+            (&person, ID, ticket("other", b"visitor/7"), Some(3)),
+            (&person, "0f", ticket("acme", b"visitor/7"), Some(3)),
+            (&person, ID, "no ticket".to_owned(), Some(3)),
+            (&conversation, ID, ticket("acme", b"\0t-1"), None),
+            (&conversation, ID, ticket("acme", b"t-1"), Some(3)),
+            (&tenant, ID, ticket("acme", b""), None),
+            (&tenant, ID, ticket("acme", b"visitor/7"), Some(3)),
+        ] {
+            let kept = keep_ticket(Some(&file), Some(&given), ("acme", target, id));
+            assert_eq!(kept.err().map(|failure| failure.exit_code()), code, "{given}");
+            assert_eq!(files::read(&file).unwrap(), given);
+        }
+    }
+}

@@ -1,0 +1,87 @@
+//! `eunoe import`: conversations from a file, many at a time, each in its order, none twice.
+
+mod chat;
+#[cfg(feature = "fuzzing")]
+pub(crate) mod fuzzing;
+mod pipeline;
+mod source;
+mod tally;
+
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use clap::Args;
+use eunoe_client::Client;
+use serde_json::json;
+
+use crate::common::failure::Failure;
+use crate::common::options::{Global, seconds};
+use crate::common::{context, output};
+use pipeline::Pipeline;
+use source::Source;
+use tally::Tally;
+
+/// Lines that are read ahead of the cluster.
+const LINES_AHEAD: usize = 256;
+
+/// Imports the file and prints what was added.
+pub(crate) async fn run(global: &Global, arguments: ImportArgs) -> Result<(), Failure> {
+    let started = Instant::now();
+    let mut context = context::for_tenant(global)?;
+    context.timeouts.call = arguments.patience;
+    let source = Source::open(&arguments.file, arguments.skip_bad)?;
+    let client = Client::connect(context).await?;
+    let bar = output::progress_bar(source.size_bytes());
+    let tally = Arc::new(Tally::default());
+
+    let (sender, lines) = tokio::sync::mpsc::channel(LINES_AHEAD);
+    let reading = {
+        let (tally, bar) = (Arc::clone(&tally), bar.clone());
+        let most = arguments.conversations.unwrap_or(u64::MAX);
+        tokio::task::spawn_blocking(move || source.feed(&sender, most, &tally, &bar))
+    };
+    let pipeline = Pipeline::new(client, global.purpose.clone(), Arc::clone(&tally));
+    // What stands in front of a malformed line is imported to the end; then the line is refused.
+    let imported = pipeline.run(lines).await;
+    let read = reading
+        .await
+        .map_err(|error| Failure::io("read the file to its end", &error))?;
+    bar.finish_and_clear();
+    imported.and(read)?;
+    print(global, &tally, started.elapsed().as_secs_f64())
+}
+
+fn print(global: &Global, tally: &Tally, seconds: f64) -> Result<(), Failure> {
+    let counts = tally.counts();
+    let json = json!({
+        "conversations": counts.conversations,
+        "messages": counts.messages,
+        "skipped": counts.skipped,
+        "already_stored": counts.already_stored,
+        // Milliseconds are as exact as the figure is.
+        "seconds": (seconds * 1_000.0).round() / 1_000.0,
+    });
+    output::result(global.output, &json, || {
+        format!(
+            "{} conversations and {} messages added in {seconds:.1} s; {} messages were stored already, {} lines skipped",
+            counts.conversations, counts.messages, counts.already_stored, counts.skipped
+        )
+    })
+}
+
+/// `eunoe import`
+#[derive(Args)]
+pub(crate) struct ImportArgs {
+    /// JSON lines, plain or gzip: {"id", "turns":[{"from":"visitor"|"agent","text"}], "visitor"?, "agent"?}
+    pub(crate) file: PathBuf,
+    /// Leave malformed lines out, and count them, instead of stopping at the first one
+    #[arg(long)]
+    pub(crate) skip_bad: bool,
+    /// Import the first N conversations of the file only
+    #[arg(long, value_name = "N")]
+    pub(crate) conversations: Option<u64>,
+    /// Seconds without any progress (for example while a leader is elected) after which the import gives up
+    #[arg(long, value_name = "SECONDS", default_value = "60", value_parser = seconds)]
+    pub(crate) patience: Duration,
+}

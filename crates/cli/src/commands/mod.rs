@@ -1,0 +1,12 @@
+//! One module for each top-level command.
+
+pub(crate) mod audit;
+pub(crate) mod chat;
+pub(crate) mod cluster;
+pub(crate) mod dev;
+pub(crate) mod erasure;
+pub(crate) mod import;
+pub(crate) mod residency;
+pub(crate) mod retention;
+pub(crate) mod verify;
+pub(crate) mod witness;

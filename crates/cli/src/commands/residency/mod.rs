@@ -1,0 +1,291 @@
+//! `eunoe residency report` and `eunoe verify residency`: where a cluster's nodes and copies of its data stand.
+
+pub(crate) mod controls;
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+
+use clap::Subcommand;
+use eunoe_evidence::{
+    Agreement, Claims, Distance, Document, LAYERS, NodeHistory, Residency, ResidencyReport, SiteRecord,
+    Suspended, Transfer, Verdicts,
+};
+use serde_json::{Value, json};
+
+use crate::common::context::auditor_client;
+use crate::common::cosignatures::time;
+use crate::common::encoding::hex;
+use crate::common::evidence::{read_policy, unproved};
+use crate::common::failure::Failure;
+use crate::common::files::{self, Access};
+use crate::common::options::Global;
+use crate::common::output::{self, list, printable};
+
+/// The commands.
+#[derive(Subcommand)]
+pub(crate) enum ResidencyCommand {
+    /// Get a report of where nodes and copies of the data stand (role auditor); check it with `eunoe verify residency`
+    Report {
+        /// Where to write it, in place of standard output
+        #[arg(short, value_name = "FILE")]
+        o: Option<PathBuf>,
+    },
+}
+
+/// Does what was asked for.
+pub(crate) async fn run(global: &Global, command: ResidencyCommand) -> Result<(), Failure> {
+    let ResidencyCommand::Report { o } = command;
+    let report = auditor_client(global).await?.audit().residency_report().await?;
+    match o {
+        Some(path) => files::write(&path, &report, Access::Public),
+        None => output::bytes(report.as_bytes()),
+    }
+}
+
+/// Checks a report offline, and says what it shows; refuses one that does not show each node to be `within` so many kilometres of
+/// another, if that is asked.
+pub(crate) fn verify(
+    global: &Global,
+    report: &Path,
+    policy: &Path,
+    within: Option<u64>,
+) -> Result<(), Failure> {
+    let policy = read_policy(policy)?;
+    let report = ResidencyReport::parse(&files::read_bytes(report)?);
+    let report = report.map_err(|error| unproved(error.clause(), &error))?;
+    let verified = report.verify(&policy);
+    let (residency, agreement) = verified.map_err(|error| unproved(error.clause(), &error))?;
+    if let Some(km) = within {
+        let shown = residency.require_within(km);
+        shown.map_err(|error| unproved("distance", &error))?;
+    }
+    let json = as_json(report.origin(), &residency, &agreement);
+    output::result(global.output, &json, || {
+        as_text(report.origin(), &residency, &agreement)
+    })
+}
+
+fn as_json(origin: &str, residency: &Residency, agreement: &Agreement) -> Value {
+    let cosigners = agreement.cosigners.iter();
+    let cosigners: Vec<&str> = cosigners.map(|cosigned| &*cosigned.name).collect();
+    let sinks = residency.sinks.iter();
+    let sinks: Vec<Value> = sinks
+        .map(|sink| json!({"kind": sink.kind, "site": sink.site, "since_ms": sink.time_ms}))
+        .collect();
+    let layers = LAYERS.iter();
+    let layers: BTreeMap<&str, Value> = layers
+        .map(|layer| {
+            (
+                layer.id,
+                json!({"shows": layer.shows, "does_not_show": layer.not}),
+            )
+        })
+        .collect();
+    json!({
+        "valid": true,
+        "origin": origin,
+        "complete_until_ms": residency.until_ms,
+        "until_cosigned": !agreement.cosigners.is_empty(),
+        "placement_policy": residency.placement,
+        "nodes": residency.nodes.iter().map(node_json).collect::<Vec<_>>(),
+        "sites": residency.sites.iter().map(site_json).collect::<Vec<_>>(),
+        "distances": residency.distances.iter().map(distance_json).collect::<Vec<_>>(),
+        "distance_limit_km": residency.distance_limit.map(|(km, _)| km),
+        "sinks": sinks,
+        "restored": residency.restored,
+        "transfers": residency.transfers.iter().map(transfer_json).collect::<Vec<_>>(),
+        "reads": residency.reads,
+        "cosigners": cosigners,
+        "layers": layers,
+    })
+}
+
+fn node_json((id, node): (&u64, &NodeHistory)) -> Value {
+    let suspension = |one: &Suspended| {
+        json!({
+            "reason": one.reason,
+            "evidence_sha256": hex(&one.evidence),
+            "from_ms": one.from_ms,
+            "until_ms": one.until.map(|(until, _)| until),
+            "readmitted_on_sha256": one.until.map(|(_, evidence)| hex(&evidence)),
+        })
+    };
+    let claims = |one: &Claims| {
+        json!({
+            "operator": one.operator,
+            "provider": one.provider,
+            "evidence_sha256": hex(&one.evidence),
+            "said_ms": one.time_ms,
+        })
+    };
+    let document = |one: &Document| {
+        json!({
+            "kind": one.kind,
+            "evidence_sha256": hex(&one.evidence),
+            "said_ms": one.time_ms,
+        })
+    };
+    json!({
+        "id": id,
+        "site": node.site,
+        "spki_sha256": hex(&node.spki_sha256),
+        "admitted_ms": node.admitted_ms,
+        "judged_by": node.verdicts.as_ref().map(|verdicts| &verdicts.by),
+        "judges": node.verdicts.as_ref().map(|verdicts| verdicts.of),
+        "removed": node.is_removed,
+        "suspended": node.is_suspended() && !node.is_removed,
+        "suspensions": node.suspensions.iter().map(suspension).collect::<Vec<_>>(),
+        "claims": node.claims.iter().map(claims).collect::<Vec<_>>(),
+        "documents": node.documents.iter().map(document).collect::<Vec<_>>(),
+    })
+}
+
+fn site_json((name, record): (&String, &SiteRecord)) -> Value {
+    json!({
+        "site": name,
+        "coordinates": record.coordinates.to_string(),
+        "evidence_sha256": hex(&record.evidence),
+        "said_ms": record.time_ms,
+    })
+}
+
+fn transfer_json(one: &Transfer) -> Value {
+    json!({
+        "country": one.country,
+        "instrument": one.instrument,
+        "evidence_sha256": hex(&one.evidence),
+        "since_ms": one.time_ms,
+    })
+}
+
+/// On what clients elsewhere may read, and how often clients did.
+fn readers_text(residency: &Residency) -> impl Iterator<Item = String> {
+    let transfers = residency.transfers.iter().map(|one| {
+        let (country, instrument) = (printable(&one.country), printable(&one.instrument));
+        let (since, evidence) = (time(one.time_ms), hex(&one.evidence));
+        format!("clients in {country}  read on {instrument} since {since}, evidence {evidence}")
+    });
+    let reads = residency.reads.iter().map(|(country, count)| match &**country {
+        "none" => format!("{count} reads by clients who named no country: they count as inside"),
+        country => format!("{count} reads by clients in {}", printable(country)),
+    });
+    transfers.chain(reads)
+}
+
+fn distance_json(one: &Distance) -> Value {
+    json!({
+        "by": one.by,
+        "node": one.peer,
+        "round_trip_us": one.round_trip_us,
+        "within_km": one.within_km,
+        "data_round_trip_us": one.data.map(|data| data.round_trip_us),
+        "data_within_km": one.data.map(|data| data.within_km),
+        "sites_apart_km": one.apart_km,
+        "too_near": one.is_too_near(),
+        "said_ms": one.time_ms,
+    })
+}
+
+/// Where sites are, and how far from each other their nodes can be.
+fn measured_text(residency: &Residency) -> impl Iterator<Item = String> {
+    let sites = residency.sites.iter().map(|(name, record)| {
+        let (name, evidence) = (printable(name), hex(&record.evidence));
+        format!("site {name}  at {}, evidence {evidence}", record.coordinates)
+    });
+    let distances = residency.distances.iter().map(|one| {
+        let Distance {
+            by,
+            peer,
+            round_trip_us,
+            within_km,
+            ..
+        } = one;
+        let claim = match one.apart_km {
+            Some(apart) if one.is_too_near() => {
+                format!("; CANNOT BE: their sites are {apart} km apart")
+            }
+            Some(apart) => format!("; their sites are {apart} km apart"),
+            None => String::new(),
+        };
+        let data = match one.data {
+            Some(data) => format!(
+                "its data from within {} km ({} us)",
+                data.within_km, data.round_trip_us
+            ),
+            None => "its data NOT SHOWN".to_owned(),
+        };
+        format!(
+            "node {peer}  answered node {by} from within {within_km} km ({round_trip_us} us), {data}{claim}, as of {}",
+            time(one.time_ms)
+        )
+    });
+    sites.chain(distances)
+}
+
+fn as_text(origin: &str, residency: &Residency, agreement: &Agreement) -> String {
+    let mut lines = vec![format!(
+        "valid: all that the log {origin} says until {} about where nodes and copies stand, under placement policy {}",
+        time(residency.until_ms),
+        printable(&residency.placement)
+    )];
+    if agreement.cosigners.is_empty() {
+        lines.push("nobody cosigned the log: that time is the word of the node that asked".to_owned());
+    }
+    for (id, node) in &residency.nodes {
+        let state = match (node.is_removed, node.is_suspended()) {
+            (true, _) => "removed since",
+            (false, true) => "SUSPENDED",
+            (false, false) => "admitted",
+        };
+        lines.push(format!(
+            "node {id}  {}  admitted {}, {state}",
+            printable(&node.site),
+            time(node.admitted_ms)
+        ));
+        lines.extend(node.verdicts.as_ref().map(|Verdicts { by, of }| {
+            let (count, by) = (by.len(), list(by));
+            format!("  {count} of {of} nodes had checked its certificate: {by}")
+        }));
+        lines.extend(node.suspensions.iter().map(|one| {
+            let until = one
+                .until
+                .map_or_else(|| "now".to_owned(), |(until, _)| time(until));
+            let (from, reason) = (time(one.from_ms), printable(&one.reason));
+            format!(
+                "  suspended {from} to {until}: {reason}, evidence {}",
+                hex(&one.evidence)
+            )
+        }));
+        lines.extend(node.documents.iter().map(|one| {
+            let (kind, since) = (printable(&one.kind), time(one.time_ms));
+            format!(
+                "  a document of its {kind} since {since}, evidence {}",
+                hex(&one.evidence)
+            )
+        }));
+        lines.extend(node.claims.last().map(|one| {
+            let (operator, provider) = (printable(&one.operator), printable(&one.provider));
+            format!(
+                "  operator under the law of {operator}, provider of {provider}, as the operator says; evidence {}",
+                hex(&one.evidence)
+            )
+        }));
+    }
+    lines.extend(measured_text(residency));
+    if residency.distances.is_empty() {
+        lines.push("no distance was measured: that takes two nodes with records of their sites".to_owned());
+    }
+    lines.extend(residency.distance_limit.map(|(km, since)| {
+        let since = time(since);
+        format!("nodes that most others do not show to be within {km} km are suspended since {since}")
+    }));
+    lines.extend(residency.sinks.iter().map(|sink| {
+        let (kind, site) = (printable(&sink.kind), printable(&sink.site));
+        format!("{kind}  {site}  since {}", time(sink.time_ms))
+    }));
+    lines.extend(readers_text(residency));
+    for layer in &LAYERS {
+        lines.push(format!("{} shows {}; not {}", layer.id, layer.shows, layer.not));
+    }
+    lines.join("\n")
+}

@@ -1,0 +1,140 @@
+//! `eunoe retention …`: how long conversations and messages are kept.
+
+use clap::Subcommand;
+use eunoe_client::policy_types::{PutRetentionRequest, Retention};
+use eunoe_types::{Role, limits};
+use serde_json::{Map, Value};
+
+use crate::common::context::{tenant_client, tenant_client_as};
+use crate::common::failure::Failure;
+use crate::common::json::insert_time;
+use crate::common::options::Global;
+use crate::common::output::{self, printable};
+
+/// `eunoe retention …`
+#[derive(Subcommand)]
+pub(crate) enum RetentionCommand {
+    /// Set how long a class keeps what is in it (role dpo). A shorter rule holds after a day, also for what is stored
+    Put {
+        /// The class; "default" is that of conversations which name none
+        class: String,
+        /// Days that messages are kept after the day they were written on
+        #[arg(long, value_name = "DAYS", value_parser = clap::value_parser!(u32).range(1..=i64::from(limits::RETENTION_DAYS_MAX)))]
+        messages: u32,
+        /// Days after which a closed conversation is erased, 0 for at once; without it, it stays without its messages
+        #[arg(long, value_name = "DAYS", value_parser = clap::value_parser!(u32).range(..=i64::from(limits::RETENTION_DAYS_MAX)))]
+        closed: Option<u32>,
+        /// Only if this is the newest version of the rule; 0 if there is none
+        #[arg(long, value_name = "VERSION")]
+        after: Option<u32>,
+    },
+    /// List all classes with their rules
+    List,
+}
+
+/// Does what was asked.
+pub(crate) async fn run(global: &Global, command: RetentionCommand) -> Result<(), Failure> {
+    match command {
+        RetentionCommand::Put {
+            class,
+            messages,
+            closed,
+            after,
+        } => {
+            let client = tenant_client_as(global, Role::Dpo).await?;
+            let request = PutRetentionRequest {
+                retention_class: class,
+                message_days: messages,
+                closed_days: closed,
+                after_version: after,
+                ..Default::default()
+            };
+            print(global, &client.policies().put_retention(request).await?)
+        }
+        RetentionCommand::List => {
+            let client = tenant_client(global).await?;
+            let rules = client.policies().retentions().await?;
+            rules.iter().try_for_each(|rule| print(global, rule))
+        }
+    }
+}
+
+fn print(global: &Global, rule: &Retention) -> Result<(), Failure> {
+    output::result(global.output, &json(rule).into(), || text(rule))
+}
+
+fn json(rule: &Retention) -> Map<String, Value> {
+    let mut object = Map::new();
+    object.insert("class".to_owned(), rule.retention_class.clone().into());
+    object.insert("version".to_owned(), rule.version.into());
+    object.insert("message_days".to_owned(), rule.message_days.into());
+    if let Some(days) = rule.closed_days {
+        object.insert("closed_days".to_owned(), days.into());
+    }
+    insert_time(&mut object, "put_at_ms", rule.put_time.as_ref());
+    insert_time(&mut object, "in_force_at_ms", rule.in_force_time.as_ref());
+    object
+}
+
+fn text(rule: &Retention) -> String {
+    let closed = match rule.closed_days {
+        Some(days) => format!(", closed conversations {days} days"),
+        None => String::new(),
+    };
+    let version = match rule.version {
+        0 => "nobody set a rule".to_owned(),
+        version => format!("version {version}"),
+    };
+    format!(
+        "{}  messages {} days{closed}  ({version})",
+        printable(&rule.retention_class),
+        rule.message_days
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::Parser as _;
+    use eunoe_client::types::Timestamp;
+
+    use super::*;
+    use crate::args::Arguments;
+
+    #[test]
+    fn a_rule_is_one_object_and_one_line() {
+        let at = |seconds| Some(Timestamp { seconds, nanos: 0 });
+        let rule = Retention {
+            retention_class: "sales".to_owned(),
+            version: 2,
+            message_days: 30,
+            closed_days: Some(7),
+            put_time: at(1),
+            in_force_time: at(2),
+        };
+        assert_eq!(
+            Value::from(json(&rule)).to_string(),
+            r#"{"class":"sales","closed_days":7,"in_force_at_ms":2000,"message_days":30,"put_at_ms":1000,"version":2}"#
+        );
+        assert_eq!(
+            text(&rule),
+            "sales  messages 30 days, closed conversations 7 days  (version 2)"
+        );
+    }
+
+    #[test]
+    fn no_rule_keeps_for_ever() {
+        let parse = |line: &str| Arguments::try_parse_from(line.split(' ')).is_ok();
+        assert!(parse("eunoe retention put default --messages 30"));
+        assert!(parse(
+            "eunoe retention put sales --messages 30 --closed 0 --after 2"
+        ));
+        for line in [
+            "eunoe retention put default",
+            "eunoe retention put default --messages 0",
+            "eunoe retention put default --messages 36526",
+            "eunoe retention put default --messages 1 --closed 36526",
+        ] {
+            assert!(!parse(line), "{line}");
+        }
+    }
+}

@@ -1,0 +1,200 @@
+//! `eunoe verify machine`: what the provider of a machine says of where that runs, in answer to a question that nobody knew before.
+//!
+//! Only documents count that hold such a question. Without one, anybody who ever had a document can show it again, from anywhere:
+//! the identity documents of AWS are so, and what Azure attests names no place.
+
+use std::path::PathBuf;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+use clap::Args;
+use jsonwebtoken::jwk::JwkSet;
+use jsonwebtoken::{Algorithm, DecodingKey, Validation, decode, decode_header};
+use serde::Deserialize;
+use serde_json::json;
+
+use crate::common::evidence::unproved;
+use crate::common::failure::Failure;
+use crate::common::files;
+use crate::common::options::Global;
+use crate::common::output::{self, printable};
+
+/// Who signs the identity tokens of Google Cloud's machines.
+const ISSUER: &str = "https://accounts.google.com";
+/// Less can be guessed, or was asked before.
+const NONCE_CHARS_MIN: usize = 16;
+/// A token that is older was not made for this question.
+const AGE_MAX: Duration = Duration::from_secs(600);
+
+/// `eunoe verify machine`
+#[derive(Args)]
+pub(crate) struct MachineArgs {
+    /// The identity token that the machine got from Google Cloud's metadata server (`format=full`), with the nonce as its audience
+    token: PathBuf,
+    /// The provider's public keys, as a JSON Web Key Set: Google has them at www.googleapis.com/oauth2/v3/certs
+    #[arg(long, value_name = "FILE")]
+    keys: PathBuf,
+    /// What you told the machine to ask for: at least 16 random characters, new each time
+    #[arg(long, value_name = "TEXT")]
+    nonce: String,
+    /// The provider's region in which the machine must be, for example europe-west3
+    #[arg(long, value_name = "REGION")]
+    region: String,
+}
+
+#[derive(Deserialize)]
+struct Claims {
+    iat: u64,
+    google: Google,
+}
+
+#[derive(Deserialize)]
+struct Google {
+    compute_engine: Machine,
+}
+
+/// A machine, as its provider names it.
+#[derive(Debug, Deserialize, PartialEq, Eq)]
+struct Machine {
+    zone: String,
+    instance_id: String,
+    project_id: String,
+}
+
+/// Checks a token, and says which machine it is of.
+pub(crate) fn verify(global: &Global, asked: &MachineArgs) -> Result<(), Failure> {
+    let (token, keys) = (files::read(&asked.token)?, files::read(&asked.keys)?);
+    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+    let machine = checked(token.trim(), &keys, (&asked.nonce, &asked.region), now);
+    let machine = machine.map_err(|problem| unproved("machine", &problem))?;
+    let said = json!({
+        "valid": true,
+        "provider": "gcp",
+        "zone": machine.zone,
+        "instance": machine.instance_id,
+        "project": machine.project_id,
+    });
+    output::result(global.output, &said, || {
+        let [zone, instance, project] =
+            [&machine.zone, &machine.instance_id, &machine.project_id].map(|text| printable(text));
+        format!("valid: its provider says that machine {instance} of project {project} runs in {zone}")
+    })
+}
+
+/// The machine that a token is of, if it answers the question and the machine is in the region.
+fn checked(
+    token: &str,
+    keys: &str,
+    (nonce, region): (&str, &str),
+    now: Duration,
+) -> Result<Machine, &'static str> {
+    if nonce.len() < NONCE_CHARS_MIN {
+        return Err("a nonce of less than 16 characters can be guessed");
+    }
+    let header = decode_header(token);
+    let header =
+        header.map_err(|_| "it is no signed token: a document without a question can be shown again")?;
+    if !matches!(header.alg, Algorithm::RS256 | Algorithm::ES256) {
+        return Err("it is not signed as the provider signs");
+    }
+    let keys: JwkSet = serde_json::from_str(keys).map_err(|_| "the keys are no JSON Web Key Set")?;
+    let key = header.kid.as_deref().and_then(|id| keys.find(id));
+    let key = key.and_then(|key| DecodingKey::from_jwk(key).ok());
+    let key = key.ok_or("it is signed by none of these keys")?;
+    let mut validation = Validation::new(header.alg);
+    validation.set_required_spec_claims(&["exp", "iss", "aud"]);
+    validation.set_issuer(&[ISSUER]);
+    validation.set_audience(&[nonce]);
+    let claims = decode::<Claims>(token, &key, &validation);
+    let claims = claims.map_err(|_| {
+        "it is over, of somebody else, for another nonce, without a machine, or was changed after it was signed"
+    })?;
+    let Claims { iat, google } = claims.claims;
+    if now.as_secs().abs_diff(iat) > AGE_MAX.as_secs() {
+        return Err("it was made at another time than now");
+    }
+    let machine = google.compute_engine;
+    let zone = machine.zone.strip_prefix(region);
+    match zone.and_then(|zone| zone.strip_prefix('-')) {
+        Some(letter) if letter.len() == 1 => Ok(machine),
+        Some(_) | None => Err("the machine is in another region"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use jsonwebtoken::jwk::Jwk;
+    use jsonwebtoken::{EncodingKey, Header, encode};
+    use rcgen::KeyPair;
+    use serde_json::Value;
+
+    use super::*;
+
+    const NONCE: &str = "xQ3vN8fKc2LpW7mZ";
+    const REGION: &str = "europe-west3";
+
+    /// A provider that a test made up, and its published keys.
+    fn provider() -> (EncodingKey, String) {
+        let key = EncodingKey::from_ec_der(KeyPair::generate().unwrap().serialized_der());
+        let mut public = Jwk::from_encoding_key(&key, Algorithm::ES256).unwrap();
+        public.common.key_id = Some("k".to_owned());
+        let keys = serde_json::to_string(&JwkSet { keys: vec![public] }).unwrap();
+        (key, keys)
+    }
+
+    fn signed(key: &EncodingKey, claims: &Value) -> String {
+        let mut header = Header::new(Algorithm::ES256);
+        header.kid = Some("k".to_owned());
+        encode(&header, claims, key).unwrap()
+    }
+
+    #[test]
+    fn r2_a_provider_is_believed_about_the_machine_that_was_asked_and_now() {
+        let (key, keys) = provider();
+        let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap();
+        let seconds = now.as_secs();
+        let good = json!({
+            "iss": ISSUER, "aud": NONCE, "iat": seconds, "exp": seconds + 3_600,
+            "google": {"compute_engine": {
+                "zone": "europe-west3-a", "instance_id": "42", "project_id": "eunoe", "instance_name": "one",
+            }},
+        });
+        let check = |token: &str| checked(token, &keys, (NONCE, REGION), now);
+        let machine = check(&signed(&key, &good)).unwrap();
+        assert_eq!((&*machine.zone, &*machine.instance_id), ("europe-west3-a", "42"));
+
+        for (claim, value) in [
+            // For another question, of another issuer, over, or shown again while it is still valid.
+            ("aud", json!("xQ3vN8fKc2LpW7mY")),
+            ("iss", json!("https://accounts.example.com")),
+            ("exp", json!(seconds - 600)),
+            ("iat", json!(seconds - 1_200)),
+            ("google", json!({})),
+        ] {
+            let mut other = good.clone();
+            other[claim] = value;
+            assert!(check(&signed(&key, &other)).is_err(), "{claim}");
+        }
+        for zone in [
+            "us-east4-a",
+            "europe-west30-a",
+            "europe-west3",
+            "europe-west3-a-b",
+        ] {
+            let mut other = good.clone();
+            other["google"]["compute_engine"]["zone"] = json!(zone);
+            let refused = check(&signed(&key, &other));
+            assert_eq!(refused, Err("the machine is in another region"), "{zone}");
+        }
+        let (stranger, _) = provider();
+        assert!(check(&signed(&stranger, &good)).is_err());
+        let short = checked(&signed(&key, &good), &keys, ("short", REGION), now);
+        assert!(short.is_err());
+        // An identity document of AWS, and what Azure attests: neither answers a question about a place.
+        for document in [
+            r#"{"region":"eu-central-1","instanceId":"i-1","pendingTime":"2026-01-01T00:00:00Z"}"#,
+            r#"{"nonce":"1","vmId":"2","sku":"3"}"#,
+        ] {
+            assert!(check(document).is_err());
+        }
+    }
+}

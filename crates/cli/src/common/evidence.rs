@@ -1,0 +1,75 @@
+//! Reads receipts, policies and copies of the transparency log from files.
+
+use std::path::Path;
+
+use eunoe_evidence::{
+    Agreement, AuditedLog, Failed, Kept, LogAudit, Policy, Receipt, SignedCheckpoint, Ticket, Verdict,
+    decode_entries,
+};
+
+use super::failure::Failure;
+use super::files;
+
+/// Reads a receipt and checks it, with the ticket and the nonce if they are given.
+pub(crate) fn read_receipt(
+    receipt: &Path,
+    policy: &Path,
+    (ticket, nonce): (Option<&Ticket>, Option<&Path>),
+) -> Result<(Receipt, Verdict), Failure> {
+    let policy = read_policy(policy)?;
+    let receipt =
+        Receipt::parse(&files::read_bytes(receipt)?).map_err(|error| unproved("receipt", &error))?;
+    let nonce = nonce.map(files::read_secret).transpose()?;
+    let kept = Kept {
+        ticket,
+        nonce: nonce.as_ref(),
+    };
+    let verdict = eunoe_evidence::verify(&receipt, &policy, kept);
+    let verdict = verdict.map_err(|failed: Failed| unproved(failed.clause().name(), &failed))?;
+    Ok((receipt, verdict))
+}
+
+pub(crate) fn read_ticket(path: &Path) -> Result<Ticket, Failure> {
+    Ticket::parse(&files::read_bytes(path)?).map_err(|error| unproved("ticket", &error))
+}
+
+pub(crate) fn read_policy(path: &Path) -> Result<Policy, Failure> {
+    Policy::parse(&files::read_bytes(path)?).map_err(|error| unproved("policy", &error))
+}
+
+/// The checkpoint of a copy of a log, whoever signed it.
+pub(crate) fn read_checkpoint(folder: &Path) -> Result<SignedCheckpoint, Failure> {
+    let bytes = files::read_bytes(&folder.join("checkpoint"))?;
+    SignedCheckpoint::parse(&bytes).map_err(|error| unproved("checkpoint", &error))
+}
+
+/// Reads a copy of a log, and checks its entries against the checkpoint, and that against the policy: a key of the policy signed
+/// it, or one that the entries lead to from there. Each entry is given to `each` with its index and its type, before anything
+/// is known of it.
+pub(crate) fn read_log(
+    (folder, policy): (&Path, &Path),
+    signed: &SignedCheckpoint,
+    mut each: impl FnMut(u64, &str, &[u8]) -> Result<(), Failure>,
+) -> Result<(AuditedLog, Agreement), Failure> {
+    let policy = read_policy(policy)?;
+    let wrong = |error: &dyn std::fmt::Display| unproved("entries", error);
+    let mut audit = LogAudit::new(signed.checkpoint());
+    while let Some(tile) = audit.wanted() {
+        let bundle = files::read_bytes(&folder.join(tile.to_string()))?;
+        let types = audit.add(&bundle).map_err(|error| wrong(&error))?;
+        let entries = decode_entries(&tile, &bundle).map_err(|error| wrong(&error))?;
+        for ((index, entry), kind) in (tile.first()..).zip(entries).zip(&types) {
+            each(index, kind, entry)?;
+        }
+    }
+    let log = audit.finish().map_err(|error| wrong(&error))?;
+    let agreement = policy.verify_log(signed, log.keys());
+    Ok((log, agreement.map_err(|error| unproved("policy", &error))?))
+}
+
+pub(crate) fn unproved(clause: &'static str, error: &dyn std::fmt::Display) -> Failure {
+    Failure::Unproved {
+        clause,
+        problem: error.to_string(),
+    }
+}
