@@ -113,8 +113,8 @@ pub fn breaches(source: &Source) -> Vec<String> {
 const MARKS: &[&str] = &[concat!("TO", "DO"), concat!("FIX", "ME"), concat!("XX", "X")];
 
 /// Where all that leaves a node about itself is made, and the one file in it where attributes are.
-const TELEMETRY: &str = "crates/server/src/telemetry/";
-const ATTRIBUTES: &str = "crates/server/src/telemetry/attribute.rs";
+const TELEMETRY: [&str; 2] = ["crates/node/src/telemetry/", "crates/server/src/telemetry/"];
+const ATTRIBUTES: &str = "crates/node/src/telemetry/attribute.rs";
 /// How attributes of spans and metrics are made: only the allow-list may.
 const ATTRIBUTE_MAKERS: &[&str] = &[
     "KeyValue::",
@@ -131,7 +131,8 @@ fn is_telemetry(path: &str, line: &str) -> bool {
     if !path.ends_with(".rs") {
         return false;
     }
-    let foreign = !path.starts_with(TELEMETRY) && code.contains("opentelemetry");
+    let foreign =
+        !TELEMETRY.iter().any(|directory| path.starts_with(directory)) && code.contains("opentelemetry");
     // The one call that adds an attribute to a span takes what the allow-list has made.
     let unlisted = code.contains(".set_attribute(") && !code.contains("attribute.into_key_value()");
     let made = path != ATTRIBUTES && ATTRIBUTE_MAKERS.iter().any(|maker| code.contains(maker));

@@ -2,11 +2,10 @@
 //! is public.
 
 use std::borrow::Cow;
-use std::fmt;
 use std::io;
 use std::net::SocketAddr;
 use std::pin::Pin;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
@@ -17,9 +16,10 @@ use axum::http::header::CONTENT_TYPE;
 use axum::response::{IntoResponse as _, Response};
 use axum::routing::get;
 use axum::serve::Listener;
+use eunoe_node::health::{Health, HealthState};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Sleep, sleep};
 
 use crate::telemetry;
@@ -32,96 +32,6 @@ const CONNECTION_AGE_MAX: Duration = Duration::from_secs(15);
 const METRICS_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8";
 /// After the end was announced, probes in flight have so long.
 const GRACE: Duration = Duration::from_secs(2);
-
-/// Where the node is in its life.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum HealthState {
-    /// It does not serve yet, for this reason.
-    Starting(&'static str),
-    /// It serves.
-    Serving,
-    /// It takes nothing new and will end.
-    Draining,
-    /// It is unfit, for this reason, for good.
-    Faulted(&'static str),
-}
-
-/// What keeps a node that runs from being of use.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Impairment {
-    /// Something of its own, or of a group. It answers all the same, so that callers learn more than that it is gone.
-    Unready(&'static str),
-    /// Too many voters of the data groups are suspended: the others are no majority, and messages are neither taken nor shown.
-    Suspended {
-        /// So many,
-        suspended: usize,
-        /// of so many.
-        voters: usize,
-    },
-}
-
-impl fmt::Display for Impairment {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Unready(why) => f.write_str(why),
-            Self::Suspended { suspended, voters } => write!(
-                f,
-                "{suspended} of {voters} voters are suspended: no message is taken or shown until enough of them are admitted again"
-            ),
-        }
-    }
-}
-
-/// The node's health, as the probes show it. Clones share it.
-#[derive(Clone, Debug)]
-pub struct Health {
-    state: Arc<watch::Sender<HealthState>>,
-    impaired: Arc<Mutex<Option<Impairment>>>,
-}
-
-impl Default for Health {
-    fn default() -> Self {
-        let begun = HealthState::Starting("the process has begun");
-        Self {
-            state: Arc::new(watch::Sender::new(begun)),
-            impaired: Arc::default(),
-        }
-    }
-}
-
-impl Health {
-    /// Sets the state. After [`HealthState::Faulted`] nothing else counts.
-    pub fn set(&self, state: HealthState) {
-        self.state.send_if_modified(|current| {
-            let changes = *current != state && !matches!(current, HealthState::Faulted(_));
-            if changes {
-                *current = state;
-            }
-            changes
-        });
-    }
-
-    /// The state now.
-    pub fn get(&self) -> HealthState {
-        *self.state.borrow()
-    }
-
-    /// The state, to be waited on.
-    pub fn watch(&self) -> watch::Receiver<HealthState> {
-        self.state.subscribe()
-    }
-
-    /// Says what keeps a node from being of use beside its state, until it is said again; says whether that is something new.
-    pub fn impair(&self, why: Option<Impairment>) -> bool {
-        let mut impaired = self.impaired.lock().unwrap_or_else(PoisonError::into_inner);
-        std::mem::replace(&mut *impaired, why) != why
-    }
-
-    /// What keeps it from being of use.
-    pub fn impaired(&self) -> Option<Impairment> {
-        *self.impaired.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-}
 
 /// Serves `/livez`, `/startupz`, `/readyz` and `/metrics`, and what is public of the node, until `shutdown` ends.
 pub async fn serve(

@@ -1,14 +1,13 @@
 //! What the fuzzers call. Built only with the feature `fuzzing`.
 
+use eunoe_node::config::Config;
 use eunoe_types::fuzzing::{Form, Reader, text};
 
-use crate::config::Config;
-
 /// Tokens that callers keep.
-pub const TOKENS: &[Form] = crate::edge::fuzzing::TOKENS;
+pub const TOKENS: &[Form] = eunoe_node::chat::fuzzing::TOKENS;
 
 /// What is inside of envelopes.
-pub const CONTENTS: &[Form] = crate::edge::fuzzing::CONTENTS;
+pub const CONTENTS: &[Form] = eunoe_node::chat::fuzzing::CONTENTS;
 
 /// Requests of clients, from their bytes to what the edge gets.
 pub const REQUESTS: &[Reader] = crate::grpc::fuzzing::REQUESTS;
@@ -31,10 +30,10 @@ pub const TEXTS: &[Reader] = &[
         })
     }),
     ("traceparent", |bytes| {
-        text(bytes).is_ok_and(crate::telemetry::is_traceparent)
+        text(bytes).is_ok_and(eunoe_node::telemetry::trace::is_traceparent)
     }),
     ("timeout", crate::grpc::fuzzing::is_timeout),
     ("hex", |bytes| {
-        text(bytes).is_ok_and(|text| crate::hex::bytes::<16>(text).is_some())
+        text(bytes).is_ok_and(|text| eunoe_node::hex::bytes::<16>(text).is_some())
     }),
 ];

@@ -3,10 +3,15 @@
 use std::path::{Path, PathBuf};
 
 use clap::{Args, Parser, Subcommand};
-use eunoe_server::config::Config;
+use eunoe_node::backup::space;
+use eunoe_node::config::Config;
+use eunoe_node::error;
+use eunoe_node::residency::policy;
 use eunoe_server::oidc::Issuer;
+use eunoe_server::restore::{self, hand_over};
+use eunoe_server::runtime::{self, fsck};
 use eunoe_server::tls::TlsMaterial;
-use eunoe_server::{node, placement, process, telemetry};
+use eunoe_server::{process, telemetry};
 use eunoe_store::fsck::Condition;
 use mimalloc::MiMalloc;
 
@@ -112,8 +117,8 @@ fn load(path: &Path) -> Result<Config, Box<dyn std::error::Error>> {
 /// only its own log has.
 fn check_config(path: &Path) -> Outcome {
     let config = load(path)?;
-    placement::of_config(&config)?;
-    if let Some(over) = placement::given_up(config.placement, &config).next() {
+    policy::of_config(&config)?;
+    if let Some(over) = policy::given_up(config.placement, &config).next() {
         return Err(over.into());
     }
     TlsMaterial::load(&config)?;
@@ -128,7 +133,7 @@ const SWAP: &str = "swap is on, and messages that were opened and parts of the r
 /// What everything that holds keys begins with.
 fn prepare(path: &Path) -> Result<(Config, tokio::runtime::Runtime), Box<dyn std::error::Error>> {
     let config = load(path)?;
-    placement::of_config(&config)?;
+    policy::of_config(&config)?;
     telemetry::init(&config.log)?;
     if let Err(error) = process::use_small_pages() {
         tracing::warn!(%error, "the kernel does not take back huge pages: this node uses more memory");
@@ -145,12 +150,12 @@ fn prepare(path: &Path) -> Result<(Config, tokio::runtime::Runtime), Box<dyn std
 
 fn restore(asked: &Restore) -> Outcome {
     let (config, runtime) = prepare(&asked.file.config)?;
-    let wanted = node::Wanted {
+    let wanted = restore::Wanted {
         data: asked.data.clone(),
         keys: asked.keys.clone(),
         lost: asked.lost.clone(),
     };
-    let restored = runtime.block_on(node::restore(config, &wanted))?;
+    let restored = runtime.block_on(restore::restore(config, &wanted))?;
     let nodes = |nodes: &[u64]| {
         let ids: Vec<String> = nodes.iter().map(ToString::to_string).collect();
         ids.join(", ")
@@ -194,7 +199,7 @@ fn restore(asked: &Restore) -> Outcome {
 fn hand_over(asked: &HandOver) -> Outcome {
     let founder = load(&asked.to)?;
     let (config, runtime) = prepare(&asked.file.config)?;
-    runtime.block_on(node::hand_over(config, &founder))?;
+    runtime.block_on(hand_over::hand_over(config, &founder))?;
     eprintln!("this node has nothing left of the root key, and never runs again");
     Ok(DONE)
 }
@@ -202,17 +207,17 @@ fn hand_over(asked: &HandOver) -> Outcome {
 fn run(path: &Path) -> Outcome {
     let (config, runtime) = prepare(path)?;
     let data_dir = config.data_dir.clone();
-    let ended = runtime.block_on(node::run(config));
+    let ended = runtime.block_on(runtime::run(config));
     // Nothing that still runs may hold the process: what had to be done in order is done.
     runtime.shutdown_timeout(std::time::Duration::from_secs(2));
     if let Err(error) = ended {
         let causes = causes(&error);
-        let full = node::full_disk(&data_dir, &format!("{error}: {causes}"));
+        let full = space::full_disk(&data_dir, &format!("{error}: {causes}"));
         let full = full.map_or_else(String::new, |full| format!("; {full}"));
         tracing::error!(causes, "the node stops: {error}{full}");
         let is_removed = matches!(
             error,
-            node::NodeError::Removed(_) | node::NodeError::HandedOver(_)
+            error::NodeError::Removed(_) | error::NodeError::HandedOver(_)
         );
         return Ok(if is_removed { REMOVED } else { FAILED });
     }
@@ -231,7 +236,7 @@ fn check_files(path: &Path) -> Outcome {
         process::protect_memory()?;
     }
     let mut damaged = false;
-    for finding in node::check_files(&config)? {
+    for finding in fsck::check_files(&config)? {
         let condition = match finding.condition {
             Condition::Sound => "sound",
             Condition::Repairable => "repairable",

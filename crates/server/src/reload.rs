@@ -4,7 +4,8 @@ use std::fmt::Display;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::telemetry::{Attribute, count, metrics};
+use eunoe_node::telemetry::attribute::Attribute;
+use eunoe_node::telemetry::metrics::{self, count};
 
 /// Files are looked at so often.
 const INTERVAL: Duration = Duration::from_secs(5);

@@ -115,3 +115,6 @@ where
         }
     }
 }
+
+/// After a signal, calls under way have so long.
+pub(crate) const GRACE: Duration = Duration::from_secs(5);

@@ -3,13 +3,13 @@
 
 use std::time::Duration;
 
+use eunoe_node::config::WebConfig;
 use tonic::codegen::http::{HeaderName, Method, header};
 use tonic::transport::Server;
 use tonic_web::GrpcWebLayer;
 use tower::layer::util::{Identity, Stack};
 use tower_http::cors::{AllowOrigin, CorsLayer};
 
-use crate::config::WebConfig;
 use crate::grpc::Gate;
 use crate::serve::client_limits;
 use crate::telemetry::Calls;

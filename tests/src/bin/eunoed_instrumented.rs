@@ -4,14 +4,14 @@
 use std::error::Error;
 use std::path::Path;
 
-use eunoe_server::config::Config;
-use eunoe_server::{node, telemetry};
+use eunoe_node::config::Config;
+use eunoe_server::{runtime, telemetry};
 
 fn main() -> Result<(), Box<dyn Error>> {
     let path = std::env::args().nth(2).ok_or("usage: --config FILE")?;
     let config = Config::load(Path::new(&path))?;
     telemetry::init(&config.log)?;
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
-    runtime.block_on(node::run(config))?;
+    runtime.block_on(runtime::run(config))?;
     Ok(())
 }

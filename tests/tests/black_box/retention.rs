@@ -19,8 +19,8 @@ use crate::erasure::{
     MESSAGES, PURPOSE, TENANT, assert_erased, assert_intact, erase, reason, say, subject, talk, visitor,
     wait_for,
 };
-use crate::forensics::kid;
-use crate::receipts::{Desk, path};
+use crate::security::forensics::kid;
+use crate::transparency::receipts::{Desk, path};
 
 /// Data groups of a cluster of `eunoe dev`.
 const DATA_GROUPS: u32 = 4;

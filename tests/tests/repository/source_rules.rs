@@ -57,7 +57,7 @@ fn an_attribute_outside_of_the_allow_list_is_seen() {
         (grpc, &add, 1),
         (telemetry, &add, 1),
         (telemetry, &make, 1),
-        ("crates/server/src/telemetry/attribute.rs", &make, 0),
+        ("crates/node/src/telemetry/attribute.rs", &make, 0),
         (grpc, &format!("// {name}"), 0),
     ] {
         assert_eq!(breaches_of(path, line), breaches, "{path}: {line}");

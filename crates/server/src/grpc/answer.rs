@@ -6,14 +6,15 @@ use std::pin::pin;
 use std::task::Poll;
 use std::time::Duration;
 
+use eunoe_node::api_error::ApiError;
+use eunoe_node::health::Faults;
 use eunoe_types::{ErrorCode, Outcome, Retry};
 use tokio::time::{Instant, sleep_until};
 use tonic::body::Body;
 use tonic::codegen::http::{HeaderMap, Response};
 use tonic::{Code, Status};
 
-use super::status::{Faults, to_status};
-use crate::edge::ApiError;
+use super::status::to_status;
 
 /// What says how long a caller waits.
 const TIMEOUT: &str = "grpc-timeout";

@@ -3,6 +3,9 @@
 use std::pin::pin;
 use std::time::Duration;
 
+use eunoe_node::api_error::{ApiError, ApiResult};
+use eunoe_node::chat::{Ack, Edge, Sequencer};
+use eunoe_node::health::Faults;
 use eunoe_proto::chat::{
     AppendResult, MessageInput, StreamAppendRequest, StreamAppendResponse, append_result,
 };
@@ -16,9 +19,8 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Status, Streaming};
 
 use super::answer::unreadable;
-use super::status::{Faults, to_rpc_status, to_status};
+use super::status::{to_rpc_status, to_status};
 use super::{auth, convert, input};
-use crate::edge::{Ack, ApiError, ApiResult, Edge, Sequencer};
 use crate::tls::ClientIdentity;
 
 /// Results that wait for a slow caller.

@@ -2,15 +2,15 @@
 
 use std::sync::Arc;
 
+use eunoe_node::api_error::ApiError;
+use eunoe_node::health::Faults;
 use eunoe_proto::audit as proto;
 use eunoe_proto::audit::audit_service_server::AuditService;
 use eunoe_types::ErrorCode;
 use tonic::{Request, Response, Status};
 
 use super::auth;
-use super::status::Faults;
-use crate::audit::{Audit, Unpublished};
-use crate::edge::ApiError;
+use crate::transparency::audit::{Audit, Unpublished};
 
 /// The audit service of one node.
 pub struct Audits {
@@ -119,10 +119,10 @@ impl AuditService for Audits {
 
 #[cfg(test)]
 mod tests {
+    use eunoe_node::groups::SubmitError;
     use eunoe_types::Outcome;
 
     use super::*;
-    use crate::groups::SubmitError;
 
     #[test]
     fn a_key_that_may_be_replaced_is_not_said_to_stay() {

@@ -2,12 +2,14 @@
 
 use std::time::SystemTime;
 
+use eunoe_node::api_error::{ApiError, ApiResult};
+use eunoe_node::chat::Reader;
+use eunoe_node::health::Faults;
 use eunoe_types::{ErrorCode, Role, TenantId};
 use futures::stream::{self, Stream, StreamExt as _};
 use tonic::{Request, Response, Status};
 
-use super::status::Faults;
-use crate::edge::{ApiError, ApiResult, Reader};
+use crate::grpc::status::Respond as _;
 use crate::oidc::TokenError;
 use crate::tls::ClientIdentity;
 

@@ -6,6 +6,9 @@ use std::time::Duration;
 
 use eunoe_backup::{Found, Header};
 use eunoe_core::control::{self, SetKind};
+use eunoe_node::api_error::{ApiError, ApiResult};
+use eunoe_node::backup::{Backups, Drilled, MadeSet};
+use eunoe_node::health::Faults;
 use eunoe_proto::cluster as proto;
 use eunoe_raft::GroupHandle;
 use eunoe_types::Fault;
@@ -13,9 +16,7 @@ use futures::future::BoxFuture;
 use futures::stream::{self, BoxStream, StreamExt as _};
 use tonic::Status;
 
-use super::status::{Faults, to_status};
-use crate::backup::{Backups, Drilled, MadeSet};
-use crate::edge::{ApiError, ApiResult};
+use super::status::to_status;
 
 /// How often a caller hears how far a long call is: a stream that is silent for long is taken for a broken one.
 const TICK: Duration = Duration::from_secs(1);

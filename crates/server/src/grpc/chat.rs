@@ -1,8 +1,14 @@
 //! `eunoe.chat.v1.ChatService`.
 
+use eunoe_node::api_error::{ApiError, ApiResult};
+use eunoe_node::chat::{
+    ConversationName, Edge, MessageRef, PageRequest, PageStart, Position, TailEvent, TailStart,
+};
+use eunoe_node::health::Faults;
+use eunoe_proto::chat as proto;
 use eunoe_proto::chat::chat_service_server::ChatService;
 use eunoe_proto::chat::{
-    self as proto, edit_message_request, get_message_request, list_messages_request, redact_message_request,
+    edit_message_request, get_message_request, list_messages_request, redact_message_request,
     tail_conversation_request,
 };
 use eunoe_types::Seq;
@@ -11,12 +17,9 @@ use futures::stream::BoxStream;
 use tonic::{Request, Response, Status, Streaming};
 
 use super::appending::{self, AppendStream};
-use super::status::{Faults, to_status};
+use super::status::to_status;
 use super::{auth, convert, input, transfers};
-use crate::edge::{
-    ApiError, ApiResult, ConversationName, Edge, MessageRef, PageRequest, PageStart, Position, TailEvent,
-    TailStart,
-};
+use crate::grpc::status::Respond as _;
 
 /// The chat service of one node.
 #[derive(Clone)]

@@ -1,14 +1,13 @@
 //! Answers as the protocol has them.
 
 use eunoe_core::data::{ConversationState, ParticipantKind, Profile, RedactionReason, Standing};
-use eunoe_proto::chat as proto;
-use eunoe_types::TimeMs;
-use prost_types::Timestamp;
-
-use crate::edge::{
+use eunoe_node::chat::{
     Ack, ConversationView, Edited, MessageView, Opened, PartContent, PartView, ParticipantView, Piece,
     Redacted,
 };
+use eunoe_proto::chat as proto;
+use eunoe_types::TimeMs;
+use prost_types::Timestamp;
 
 /// A moment.
 pub(super) fn timestamp(at: TimeMs) -> Timestamp {

@@ -5,22 +5,25 @@ use std::sync::Arc;
 use eunoe_core::control::ErasureState;
 use eunoe_crypto::KeyKind;
 use eunoe_evidence::{Grade, Ticket};
+use eunoe_node::api_error::{ApiError, ApiResult};
+use eunoe_node::chat::{ConversationName, Edge};
+use eunoe_node::erasure::cancel::ErasureCanceller;
+use eunoe_node::erasure::request::{ErasureRequest, ErasureTarget, ErasureView, ErasureViewer};
+use eunoe_node::health::Faults;
+use eunoe_proto::erasure as proto;
 use eunoe_proto::erasure::erasure_service_server::ErasureService;
-use eunoe_proto::erasure::{self as proto, request_erasure_request::Target};
+use eunoe_proto::erasure::request_erasure_request::Target;
 use eunoe_types::{ErasureId, ErrorCode, Role, TenantId, TimeMs, limits};
 use futures::StreamExt as _;
 use futures::stream::BoxStream;
 use tonic::{Request, Response, Status};
 
 use super::audit::api_error;
-use super::status::{Faults, to_status};
+use super::status::to_status;
 use super::{auth, convert, input};
-use crate::audit::Audit;
-use crate::edge::{
-    ApiError, ApiResult, ConversationName, Edge, ErasureCanceller, ErasureRequest, ErasureTarget,
-    ErasureView, ErasureViewer,
-};
+use crate::grpc::status::Respond as _;
 use crate::tls::{ClientIdentity, TenantScope};
+use crate::transparency::audit::Audit;
 
 /// The erasure service of one node.
 #[derive(Clone)]

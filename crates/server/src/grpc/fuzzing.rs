@@ -1,12 +1,13 @@
 //! Requests as fuzzers send them: bytes of a protobuf message, checked as a service checks it.
 
+use super as grpc;
+use eunoe_node::api_error::ApiResult;
 use eunoe_proto::{chat, cluster, erasure as erasures};
 use eunoe_types::Role;
 use eunoe_types::fuzzing::{Bytes, Reader, text};
 use prost::Message;
 
-use super::{answer, auth, chat as chats, cluster as clusters, erasure, input, policy};
-use crate::edge::ApiResult;
+use super::{answer, auth, erasure, input, policy};
 use crate::tls::fuzzing::REALM;
 use crate::tls::{ClientIdentity, TenantScope};
 
@@ -19,7 +20,7 @@ pub(crate) const REQUESTS: &[Reader] = &[
     ("page", |bytes| {
         checked(bytes, |request: chat::ListMessagesRequest| {
             auth::tenant(&caller(Role::Agent), &request.tenant)?;
-            chats::page_request(&request)?;
+            grpc::chat::page_request(&request)?;
             input::purpose("purpose", request.purpose)?;
             input::conversation_name(request.conversation)
         })
@@ -32,19 +33,19 @@ pub(crate) const REQUESTS: &[Reader] = &[
     }),
     ("message name", |bytes| {
         checked(bytes, |request: chat::GetMessageRequest| {
-            chats::message_ref(request.message)
+            grpc::chat::message_ref(request.message)
         })
     }),
     ("edit", |bytes| {
         checked(bytes, |request: chat::EditMessageRequest| {
-            chats::edited_message(request.message)?;
+            grpc::chat::edited_message(request.message)?;
             input::edit(request.request_id, request.author, request.parts)
         })
     }),
     ("upload", |bytes| checked(bytes, input::upload)),
     ("redaction", |bytes| {
         checked(bytes, |request: chat::RedactMessageRequest| {
-            chats::redacted_message(request.message)?;
+            grpc::chat::redacted_message(request.message)?;
             input::redaction(&request.request_id, request.reason)
         })
     }),
@@ -61,7 +62,7 @@ pub(crate) const REQUESTS: &[Reader] = &[
     ("retention", |bytes| checked(bytes, policy::new_retention)),
     ("new node", |bytes| {
         checked(bytes, |request: cluster::AddNodeRequest| {
-            clusters::new_node(request, REALM)
+            grpc::cluster::new_node(request, REALM)
         })
     }),
 ];

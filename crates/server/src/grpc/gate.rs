@@ -6,6 +6,11 @@
 
 use std::task::{Context, Poll};
 
+use eunoe_node::api_error::{ApiError, ApiResult};
+use eunoe_node::health::{Faults, Health, HealthState, Impairment};
+use eunoe_node::residency::transfers::{Readers, Recipient};
+use eunoe_node::telemetry::attribute::Attribute;
+use eunoe_node::telemetry::trace;
 use eunoe_types::{ErrorCode, Retry, Role};
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
@@ -18,12 +23,8 @@ use tower::{Layer, Service};
 use super::answer::{answer, deadline};
 use super::auth::{is_chat, reads_content, works_sealed};
 use super::ending::until;
-use super::status::{Faults, to_status};
-use crate::admin::{Health, HealthState, Impairment};
-use crate::edge::{ApiError, ApiResult};
+use super::status::to_status;
 use crate::oidc::{Issuer, TokenError};
-use crate::readers::{Readers, Recipient};
-use crate::telemetry::{self, Attribute};
 use crate::tls::{ClientConnection, ClientIdentity, Proved, TenantScope};
 
 /// The roles that may call a method, by its path; nothing for a method that does not exist.
@@ -215,7 +216,7 @@ where
             Ok(Caller { identity, recipients }) => {
                 // No service needs the token itself, and what it does not have it cannot log.
                 request.headers_mut().remove(AUTHORIZATION);
-                telemetry::of_present(Attribute::Role(identity.role));
+                trace::of_present(Attribute::Role(identity.role));
                 let refusal = self.gate.readers.refusal(recipients);
                 request.extensions_mut().insert(identity);
                 let (deadline, faults) = (deadline(request.headers()), self.gate.faults.clone());

@@ -2,15 +2,16 @@
 
 use eunoe_core::control;
 use eunoe_core::data::{ParticipantKind, Profile, RedactionReason};
-use eunoe_proto::chat::{self as proto, conversation_name, part};
+use eunoe_node::api_error::{ApiError, ApiResult};
+use eunoe_node::chat::{
+    ConversationName, EditInput, MessageInput, MessageRef, NewConversation, PartContent, PartInput, Person,
+    UploadInput,
+};
+use eunoe_node::hex;
+use eunoe_proto::chat as proto;
+use eunoe_proto::chat::{conversation_name, part};
 use eunoe_types::{AttachmentId, ConversationId, MessageId, Seq, TimeMs, limits};
 use prost_types::Timestamp;
-
-use crate::edge::{
-    ApiError, ApiResult, ConversationName, EditInput, MessageInput, MessageRef, NewConversation, PartContent,
-    PartInput, Person, UploadInput,
-};
-use crate::hex;
 
 /// A text of `min` to `max` bytes.
 pub(super) fn bounded(field: &str, value: &str, min: usize, max: usize) -> ApiResult<()> {

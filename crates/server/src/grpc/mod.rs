@@ -28,4 +28,4 @@ pub use cluster::{Cluster, Operator};
 pub use erasure::Erasures;
 pub use gate::{Gate, Gated, Roles};
 pub use policy::Policies;
-pub use status::{Faults, to_status};
+pub use status::to_status;

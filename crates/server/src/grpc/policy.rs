@@ -1,13 +1,16 @@
 //! `eunoe.policy.v1.PolicyService`.
 
+use eunoe_node::api_error::{ApiError, ApiResult};
+use eunoe_node::chat::Edge;
+use eunoe_node::health::Faults;
+use eunoe_node::retention::rules::{NewRetention, RetentionView};
 use eunoe_proto::policy as proto;
 use eunoe_proto::policy::policy_service_server::PolicyService;
 use eunoe_types::{RetentionPeriods, limits};
 use tonic::{Request, Response, Status};
 
-use super::status::Faults;
 use super::{auth, convert, input};
-use crate::edge::{ApiError, ApiResult, Edge, NewRetention, RetentionView};
+use crate::grpc::status::Respond as _;
 
 /// The policy service of one node.
 #[derive(Clone)]

@@ -4,12 +4,12 @@
 use std::time::Duration;
 
 use eunoe_core::control;
+use eunoe_node::api_error::{ApiError, ApiResult};
 use eunoe_types::{NodeId, Retry};
 use futures::future::join_all;
 use tokio::time::Instant;
 
 use super::cluster::{CHANGE_TIMEOUT, Operator};
-use crate::edge::{ApiError, ApiResult};
 
 /// How long the others may take to share the root without the node that leaves.
 const REFRESH_TIMEOUT: Duration = Duration::from_secs(30);

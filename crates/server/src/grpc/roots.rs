@@ -1,11 +1,10 @@
 //! How safe the root key is, as operators see it.
 
 use eunoe_core::control;
+use eunoe_node::api_error::ApiResult;
 use eunoe_proto::cluster as proto;
 use eunoe_raft::GroupHandle;
 use eunoe_types::Fault;
-
-use crate::edge::ApiResult;
 
 /// What is known of the current root and of its shares, `nodes` being those that were asked just now.
 pub(super) fn status(group: &GroupHandle, nodes: &[proto::Node]) -> ApiResult<Option<proto::Root>> {

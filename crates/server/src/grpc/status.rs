@@ -1,49 +1,35 @@
 //! The one place where errors become gRPC.
 
 use std::collections::HashMap;
-use std::sync::Arc;
 use std::time::Duration;
 
-use eunoe_types::{ErrorCode, Fault, Outcome, Retry};
-use tokio::sync::watch;
+use eunoe_node::api_error::{ApiError, ApiResult};
+use eunoe_node::health::Faults;
+use eunoe_node::telemetry::metrics;
+use eunoe_types::{ErrorCode, Outcome, Retry};
 use tonic::{Code, Response, Status};
-use tonic_types::{ErrorDetails, StatusExt};
-
-use crate::edge::{ApiError, ApiResult};
-use crate::telemetry;
+use tonic_types::ErrorDetails;
+use tonic_types::StatusExt as _;
 
 const DOMAIN: &str = "eunoe";
 /// The header of an answer that names the client address of the node that leads, if that is another one.
 const LEADER: &str = "eunoe-leader";
 
-/// Where faults are reported: the node stops when there is one.
-#[derive(Clone, Default)]
-pub struct Faults {
-    first: Arc<watch::Sender<Option<String>>>,
+/// Turns results into gRPC responses.
+pub(super) trait Respond {
+    /// What a call is answered with; a fault in an error stops the node.
+    fn answer<T>(&self, result: ApiResult<T>) -> Result<Response<T>, Status>;
+
+    /// As [`Self::answer`], with the client address of the node that leads, if that is another one.
+    fn answer_with_leader<T>(&self, result: ApiResult<(T, Option<String>)>) -> Result<Response<T>, Status>;
 }
 
-impl Faults {
-    /// Reports a fault. The first one counts.
-    pub fn raise(&self, fault: &Fault) {
-        tracing::error!(fault = %fault, "this node is unfit and stops");
-        let text = fault.to_string();
-        self.first.send_if_modified(|first| {
-            let is_first = first.is_none();
-            first.get_or_insert(text);
-            is_first
-        });
-    }
-
-    /// What a call is answered with; a fault in an error stops the node.
-    pub(super) fn answer<T>(&self, result: ApiResult<T>) -> Result<Response<T>, Status> {
+impl Respond for Faults {
+    fn answer<T>(&self, result: ApiResult<T>) -> Result<Response<T>, Status> {
         result.map(Response::new).map_err(|error| to_status(&error, self))
     }
 
-    /// As [`Self::answer`], with the client address of the node that leads, if that is another one.
-    pub(super) fn answer_with_leader<T>(
-        &self,
-        result: ApiResult<(T, Option<String>)>,
-    ) -> Result<Response<T>, Status> {
+    fn answer_with_leader<T>(&self, result: ApiResult<(T, Option<String>)>) -> Result<Response<T>, Status> {
         let (answer, leader) = result.map_err(|error| to_status(&error, self))?;
         let mut response = Response::new(answer);
         if let Some(Ok(leader)) = leader.map(|leader| leader.parse()) {
@@ -51,24 +37,11 @@ impl Faults {
         }
         Ok(response)
     }
-
-    /// Ends with the first fault.
-    pub async fn raised(&self) -> String {
-        let mut first = self.first.subscribe();
-        loop {
-            if let Some(fault) = first.borrow_and_update().clone() {
-                return fault;
-            }
-            if first.changed().await.is_err() {
-                std::future::pending::<()>().await;
-            }
-        }
-    }
 }
 
 /// The status of an error; a fault in it stops the node.
 pub fn to_status(error: &ApiError, faults: &Faults) -> Status {
-    telemetry::refused(error.reason);
+    metrics::refused(error.reason);
     if let Some(fault) = &error.fault {
         faults.raise(fault);
     }

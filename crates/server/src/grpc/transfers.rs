@@ -2,13 +2,14 @@
 
 use std::time::Duration;
 
+use eunoe_node::api_error::{ApiError, ApiResult};
+use eunoe_node::chat::Edge;
 use eunoe_proto::chat::{PutAttachmentRequest, PutAttachmentResponse, put_attachment_request};
 use eunoe_types::{ErrorCode, Outcome, Retry, limits};
 use tonic::Streaming;
 
 use super::answer::unreadable;
 use super::{auth, input};
-use crate::edge::{ApiError, ApiResult, Edge};
 use crate::tls::ClientIdentity;
 
 /// How long a caller may be silent: an upload keeps others out.

@@ -3,10 +3,10 @@
 use std::path::PathBuf;
 use std::time::Instant;
 
+use eunoe_node::config::Oidc;
 use eunoe_types::fuzzing::{Reader, text};
 
 use super::{Issuer, keys};
-use crate::config::Oidc;
 use crate::tls::TenantScope;
 
 /// An Ed25519 key of RFC 8037 (appendix A).

@@ -13,19 +13,19 @@ use std::sync::{Arc, Mutex, PoisonError, RwLock};
 use std::time::{Duration, Instant, UNIX_EPOCH};
 
 use eunoe_core::placement::Country;
+use eunoe_node::api_error::ApiError;
+use eunoe_node::config::Oidc;
 use eunoe_types::{ErrorCode, Role, TenantId, limits};
 use jsonwebtoken::errors::{Error, ErrorKind};
 use jsonwebtoken::{Validation, decode, decode_header};
 use serde_json::{Map, Value};
 use sha2::{Digest as _, Sha256};
 
-pub use keys::KeySetError;
-use keys::{Key, KeySet};
-
-use crate::config::Oidc;
-use crate::edge::ApiError;
 use crate::reload::Look;
 use crate::tls::{ClientIdentity, TenantScope};
+use keys::{Key, KeySet};
+
+pub use keys::KeySetError;
 
 const FILE_BYTES_MAX: u64 = 256 << 10;
 /// So long keys are trusted after their file was last seen good: a file that is missing or torn is a fault of the platform, and

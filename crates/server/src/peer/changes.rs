@@ -1,12 +1,13 @@
 //! Changes of a group's members, and what became of them, as messages between nodes.
 
 use bytes::Bytes;
+use eunoe_node::peer::outcome::{ChangeOutcome, GroupChange};
 use eunoe_proto::peer::change_group_request::Change;
 use eunoe_proto::peer::{ChangeGroupResponse, GroupMember};
 use eunoe_raft::{Node, Removal};
 use eunoe_types::NodeId;
 
-use super::{ChangeOutcome, GroupChange, status};
+use super::status;
 
 pub(super) fn wire_change(change: GroupChange) -> Change {
     match change {

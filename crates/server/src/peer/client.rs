@@ -5,10 +5,19 @@ use std::time::Duration;
 use bytes::Bytes;
 use eunoe_core::Row;
 use eunoe_crypto::{Entropy as _, HandOver, SecretBytes, possession};
+use eunoe_node::env::SystemEntropy;
+use eunoe_node::peer::calls::PeerCalls;
+use eunoe_node::peer::handler::HandOverKeys;
+use eunoe_node::peer::outcome::{
+    ChangeOutcome, GivenRoot, GrantError, GrantedLease, GroupChange, PeerState, ProposeOutcome, RootPart,
+    VerdictRefusal,
+};
+use eunoe_node::telemetry::trace;
+use eunoe_proto::peer::propose_response::Outcome;
 use eunoe_proto::peer::{
     AwaitAppliedRequest, ChangeGroupRequest, CosignRequest, DrainRequest, EchoRequest, InstallRootRequest,
     JudgeNodeRequest, OpenHandOverRequest, PingRequest, PingResponse, PossessRequest, ProposeRequest,
-    RelayTypingRequest, ReleaseRootRequest, RenewLeaseRequest, RetireRequest, propose_response::Outcome,
+    RelayTypingRequest, ReleaseRootRequest, RenewLeaseRequest, RetireRequest,
 };
 use eunoe_raft::TransportError;
 use eunoe_types::{BootId, ConversationId, GroupId, NodeId, TimeMs};
@@ -20,12 +29,7 @@ use super::changes::{allows_no_spare, node_id, read_outcome, wire_change};
 use super::hand_overs::UNSIGNED;
 use super::links::{Lane, Link};
 use super::transport::within;
-use super::{
-    ChangeOutcome, GivenRoot, GrantError, GrantedLease, GroupChange, HandOverKeys, PeerCalls, PeerLinks,
-    PeerState, ProposeOutcome, RootPart, VerdictRefusal, status,
-};
-use crate::surroundings::SystemEntropy;
-use crate::telemetry;
+use super::{PeerLinks, status};
 
 /// A typing notice that takes longer is worth nothing.
 const TYPING_TIMEOUT: Duration = Duration::from_secs(1);
@@ -351,7 +355,7 @@ pub(super) fn read_state(from: NodeId, answer: PingResponse) -> Result<PeerState
 fn timed<T>(message: T, timeout: Duration) -> Request<T> {
     let mut request = Request::new(message);
     request.set_timeout(timeout);
-    if let Some((name, value)) = telemetry::header_of_peer() {
+    if let Some((name, value)) = trace::header_of_peer() {
         request.metadata_mut().insert(name, value);
     }
     request

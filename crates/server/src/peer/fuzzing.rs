@@ -7,7 +7,6 @@ use eunoe_types::{ConversationId, NodeId};
 use prost::Message;
 
 use super::{changes, client, server};
-use crate::tls::Candidate;
 use crate::tls::fuzzing::REALM;
 
 /// Messages whose content is checked beyond what protobuf says, and those with bytes for others to read.
@@ -47,7 +46,7 @@ pub(crate) const MESSAGES: &[Reader] = &[
     ("cosign", |bytes| read(bytes, |_: proto::CosignRequest| true)),
     ("judge", |bytes| {
         read(bytes, |request: proto::JudgeNodeRequest| {
-            Candidate::read(&request.certificate, REALM).is_ok()
+            crate::tls::read_candidate(&request.certificate, REALM).is_ok()
         })
     }),
     ("root", |bytes| read(bytes, |_: proto::InstallRootRequest| true)),

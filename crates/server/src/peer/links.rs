@@ -5,13 +5,15 @@ use std::fmt;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use eunoe_node::identity::directory::PeerDirectory;
+use eunoe_node::identity::peer::{PeerEntry, SpkiHash};
 use eunoe_proto::peer::peer_service_client::PeerServiceClient;
 use eunoe_raft::{Channel, TransportError};
 use eunoe_types::NodeId;
 use tonic::transport::{Channel as GrpcChannel, Endpoint};
 
 use super::PEER_MESSAGE_BYTES_MAX;
-use crate::tls::{LastBinding, PeerConnector, PeerDirectory, PeerEntry, SpkiHash, TlsMaterial};
+use crate::tls::{LastBinding, PeerConnector, TlsMaterial};
 
 /// Never looked up: the connector knows the address.
 const ENDPOINT: &str = "http://peer";

@@ -5,7 +5,15 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use eunoe_crypto::{HandOver, SecretBytes, possession};
+use eunoe_node::identity::directory::PeerDirectory;
+use eunoe_node::identity::peer::PeerIdentity;
+use eunoe_node::peer::handler::PeerHandler;
+use eunoe_node::peer::inbound::RaftInbound;
+use eunoe_node::peer::outcome::{ChangeOutcome, GivenRoot, ProposeOutcome, RefusedGrant, RootPart};
+use eunoe_node::telemetry::attribute::Attribute;
+use eunoe_node::telemetry::trace::{self, Stage};
 use eunoe_proto::peer::peer_service_server::{PeerService, PeerServiceServer};
+use eunoe_proto::peer::propose_response::Outcome;
 use eunoe_proto::peer::{
     AwaitAppliedRequest, AwaitAppliedResponse, ChangeGroupRequest, ChangeGroupResponse, CosignRequest,
     CosignResponse, DrainRequest, DrainResponse, EchoRequest, EchoResponse, InstallRootRequest,
@@ -13,7 +21,7 @@ use eunoe_proto::peer::{
     PingRequest, PingResponse, PossessRequest, PossessResponse, ProposeRequest, ProposeResponse,
     RaftAppendRequest, RaftAppendResponse, RaftCallRequest, RaftCallResponse, RaftSnapshotRequest,
     RaftSnapshotResponse, RelayTypingRequest, RelayTypingResponse, ReleaseRootRequest, ReleaseRootResponse,
-    RenewLeaseRequest, RenewLeaseResponse, RetireRequest, RetireResponse, propose_response::Outcome,
+    RenewLeaseRequest, RenewLeaseResponse, RetireRequest, RetireResponse,
 };
 use eunoe_raft::CallKind;
 use eunoe_types::{BootId, ConversationId, GroupId, NodeId};
@@ -26,13 +34,8 @@ use tonic::{Request, Response, Status, Streaming};
 
 use super::changes::read_change;
 use super::hand_overs::{HandOvers, UNSIGNED};
-use super::inbound::RaftInbound;
-use super::{
-    ChangeOutcome, GivenRoot, PEER_MESSAGE_BYTES_MAX, PeerHandler, ProposeOutcome, RefusedGrant, RootPart,
-    status,
-};
-use crate::telemetry::{self, Attribute, Stage};
-use crate::tls::{PeerDirectory, PeerIdentity, Proved};
+use super::{PEER_MESSAGE_BYTES_MAX, status};
+use crate::tls::Proved;
 
 /// Rows of one question, at most.
 const POSSESSION_ROWS_MAX: usize = 64;
@@ -175,13 +178,13 @@ impl<R: RaftInbound, H: PeerHandler> PeerService for PeerServer<R, H> {
 
     async fn propose(&self, request: Request<ProposeRequest>) -> Result<Response<ProposeResponse>, Status> {
         let peer = identity(&request)?;
-        let parent = telemetry::remote(request.metadata());
+        let parent = trace::remote(request.metadata());
         let ProposeRequest { group, command } = request.into_inner();
         let (from, group) = (peer.node, GroupId(group));
         may_take_part(&self.directory, &peer, group)?;
         let proposed = self.handler.propose(from, group, command);
         let labels = [Attribute::Group(group)];
-        let outcome = match telemetry::under(parent, Stage::ProposeForwarded, &labels, proposed).await {
+        let outcome = match trace::under(parent, Stage::ProposeForwarded, &labels, proposed).await {
             ProposeOutcome::Reply(reply) => Outcome::Reply(reply),
             ProposeOutcome::NotLeader(leader) => Outcome::NotLeader(leader.unwrap_or_default().0),
             ProposeOutcome::Unreachable => Outcome::NotLeader(0),

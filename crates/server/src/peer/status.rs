@@ -5,11 +5,11 @@
 
 use std::error::Error;
 
+use eunoe_node::peer::outcome::{ChangeRefusal, RefusedGrant, VerdictRefusal};
 use eunoe_proto::peer::{ChangeRefusal as WireRefusal, VerdictRefusal as WireVerdict};
 use eunoe_raft::{ReadError, ServeError, TransportError};
 use tonic::{Code, Status};
 
-use super::{ChangeRefusal, RefusedGrant, VerdictRefusal};
 use crate::tls::ConnectError;
 
 /// In the metadata of a refusal: the caller was a node of this cluster, and was removed for good.

@@ -6,6 +6,9 @@ use std::task::{Context as TaskContext, Poll, ready};
 use std::time::Instant;
 
 use bytes::Bytes;
+use eunoe_node::telemetry::attribute::{Attribute, Method};
+use eunoe_node::telemetry::metrics::{self, took};
+use eunoe_node::telemetry::trace;
 use futures::future::BoxFuture;
 use opentelemetry::Context;
 use opentelemetry::trace::{FutureExt as _, TraceContextExt as _};
@@ -13,9 +16,6 @@ use tonic::codegen::Body;
 use tonic::codegen::http::{HeaderMap, Request, Response};
 use tonic::{Code, Status};
 use tower::{Layer, Service};
-
-use super::attribute::{Attribute, Method};
-use super::{metrics, took, trace};
 
 /// Wraps the services of the client listener.
 #[derive(Clone, Copy, Debug)]

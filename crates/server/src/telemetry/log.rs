@@ -2,12 +2,11 @@
 
 use std::panic::PanicHookInfo;
 
+use eunoe_node::config::LogConfig;
 use tracing::level_filters::LevelFilter;
 use tracing_subscriber::filter::Targets;
 use tracing_subscriber::layer::SubscriberExt as _;
 use tracing_subscriber::util::SubscriberInitExt as _;
-
-use crate::config::LogConfig;
 
 /// Why there is no log.
 #[derive(Debug, thiserror::Error)]

@@ -3,36 +3,28 @@
 //! Metrics are always counted and shown on the admin listener; spans and metrics leave the node only if a collector
 //! is configured. Only this module names OpenTelemetry, so that all that leaves passes [`attribute::Attribute`].
 
-mod attribute;
 mod calls;
 mod log;
-pub(crate) mod metrics;
 mod otlp;
 mod process;
 mod prometheus;
 mod queue;
-mod trace;
 
 use std::sync::OnceLock;
 use std::time::Duration;
 
+use eunoe_node::config::{Config, TelemetryConfig};
+use eunoe_node::identity::directory::PeerDirectory;
+use eunoe_node::telemetry::{attribute, metrics, trace};
 use opentelemetry::metrics::MeterProvider as _;
 use opentelemetry_sdk::Resource;
 use opentelemetry_sdk::metrics::{PeriodicReader, SdkMeterProvider};
 use opentelemetry_sdk::trace::{Sampler, SdkTracerProvider};
 
-use crate::config::{Config, TelemetryConfig};
-use crate::tls::{PeerDirectory, TlsError, TlsMaterial};
-
-pub use attribute::Attribute;
+use crate::tls::{TlsError, TlsMaterial};
 pub use calls::{CallBody, CallService, Calls};
 pub use log::{LogError, init};
-pub use metrics::{DEFINITIONS, Definition, Kind, Observed, observe};
-pub(crate) use metrics::{count, refused, took, values};
 pub(crate) use prometheus::text;
-#[cfg(feature = "fuzzing")]
-pub(crate) use trace::is_traceparent;
-pub(crate) use trace::{Context, Stage, header_of_peer, of_present, present, remote, under, within};
 
 /// What waits for a collector when the node ends may take so long.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);

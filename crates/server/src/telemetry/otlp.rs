@@ -3,14 +3,15 @@
 use std::time::Duration;
 
 use eunoe_core::placement::Site;
+use eunoe_node::config::Collector;
+use eunoe_node::identity::directory::PeerDirectory;
 use opentelemetry_otlp::{MetricExporter, SpanExporter, WithExportConfig as _, WithTonicConfig as _};
 use tonic::service::Interceptor;
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Request, Status};
 
 use super::TelemetryError;
-use crate::config::Collector;
-use crate::tls::{CollectorConnector, PeerDirectory, TlsMaterial};
+use crate::tls::{CollectorConnector, TlsMaterial};
 
 /// A collector that takes longer loses the batch.
 pub(super) const EXPORT_TIMEOUT: Duration = Duration::from_secs(5);

@@ -1,8 +1,7 @@
 //! What the process takes of its machine.
 
+use eunoe_node::telemetry::metrics::{PROCESS_CPU, PROCESS_FDS, PROCESS_MEMORY, observe};
 use rustix::time::{ClockId, clock_gettime};
-
-use super::metrics::{PROCESS_CPU, PROCESS_FDS, PROCESS_MEMORY, observe};
 
 pub(super) fn observe_all() {
     observe(&PROCESS_CPU, |observed| {

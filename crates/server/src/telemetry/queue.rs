@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use eunoe_node::telemetry::metrics::{self, count};
 use opentelemetry::Context;
 use opentelemetry_otlp::SpanExporter;
 use opentelemetry_sdk::Resource;
@@ -14,7 +15,6 @@ use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
 use super::otlp::EXPORT_TIMEOUT;
-use super::{count, metrics};
 
 /// Spans that wait; more are dropped.
 const WAITING_MAX: usize = 2_048;

@@ -1,55 +1,32 @@
 //! The certificate of a node that is to be admitted: whom it names, and whether handshakes with it would succeed here.
 
+use eunoe_node::identity::candidate::{Candidate, Unvouched};
+use eunoe_node::identity::peer::{IdentityError, PeerIdentity};
 use eunoe_types::Realm;
 use rustls::CertificateError;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;
 use sha2::{Digest as _, Sha256};
 
-use super::{IdentityError, PeerIdentity, TlsMaterial, identity};
+use super::{TlsMaterial, identity};
 
 /// Bytes of a node's certificate in PEM, with those that lead from it to its authority.
 pub const CERTIFICATE_BYTES_MAX: usize = 64 << 10;
 
-/// A node that is to be admitted, as its certificate names it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Candidate {
-    /// Its id, its key and its site.
-    pub identity: PeerIdentity,
-    /// SHA-256 of the certificate.
-    pub sha256: [u8; 32],
+/// Reads whom a certificate names. Nobody has vouched for it then.
+pub fn read_candidate(pem: &str, realm: Realm) -> Result<Candidate, IdentityError> {
+    candidate_of(&chain(pem)?, |certificate| identity::peer(certificate, realm))
 }
 
-/// Why a node would refuse a certificate in a handshake. No text of it is repeated.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Unvouched {
-    /// It names no node of the realm, or lasts too long.
-    #[error(transparent)]
-    Identity(#[from] IdentityError),
-    /// It is over, or has not begun.
-    #[error("the certificate is not valid at this time")]
-    Expired,
-    /// It does not lead to an authority, or is not for nodes.
-    #[error("no authority that this node trusts vouches for the certificate")]
-    NotTrusted,
-}
-
-impl Candidate {
-    /// Reads whom a certificate names. Nobody has vouched for it then.
-    pub fn read(pem: &str, realm: Realm) -> Result<Self, IdentityError> {
-        Self::of(&chain(pem)?, |certificate| identity::peer(certificate, realm))
-    }
-
-    fn of(
-        chain: &[CertificateDer<'_>],
-        named: impl FnOnce(&[u8]) -> Result<PeerIdentity, IdentityError>,
-    ) -> Result<Self, IdentityError> {
-        let certificate = chain.first().ok_or(IdentityError::Malformed)?;
-        Ok(Self {
-            identity: named(certificate)?,
-            sha256: Sha256::digest(certificate).into(),
-        })
-    }
+fn candidate_of(
+    chain: &[CertificateDer<'_>],
+    named: impl FnOnce(&[u8]) -> Result<PeerIdentity, IdentityError>,
+) -> Result<Candidate, IdentityError> {
+    let certificate = chain.first().ok_or(IdentityError::Malformed)?;
+    Ok(Candidate {
+        identity: named(certificate)?,
+        sha256: Sha256::digest(certificate).into(),
+    })
 }
 
 impl TlsMaterial {
@@ -57,7 +34,7 @@ impl TlsMaterial {
     /// with a peer.
     pub fn vouch_for(&self, pem: &str) -> Result<Candidate, Unvouched> {
         let chain = chain(pem)?;
-        let candidate = Candidate::of(&chain, |certificate| self.peer(certificate))?;
+        let candidate = candidate_of(&chain, |certificate| self.peer(certificate))?;
         let checked = self.current().check(&chain, self.provider());
         checked.map(|()| candidate).map_err(|error| {
             let is_expired = matches!(

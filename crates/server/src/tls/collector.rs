@@ -4,6 +4,7 @@
 use std::sync::Arc;
 use std::task::{Context, Poll};
 
+use eunoe_node::config::Collector;
 use futures::future::{BoxFuture, FutureExt as _};
 use hyper_util::rt::TokioIo;
 use rustls::ClientConfig;
@@ -18,7 +19,6 @@ use tower::Service;
 use super::connector::CONNECT_DEADLINE;
 use super::verifier::OwnCertificate;
 use super::{ConnectError, TlsError, TlsMaterial};
-use crate::config::Collector;
 
 /// A connector to the collector, for tonic. It ignores the URI: it knows where to go.
 #[derive(Clone)]

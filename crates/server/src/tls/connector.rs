@@ -5,6 +5,9 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
+use eunoe_node::identity::directory::PeerDirectory;
+use eunoe_node::identity::peer::{PeerEntry, PeerIdentity};
+use eunoe_types::NodeId;
 use futures::future::{BoxFuture, FutureExt as _};
 use hyper_util::rt::TokioIo;
 use rustls::ClientConfig;
@@ -17,11 +20,7 @@ use tonic::transport::Uri;
 use tower::Service;
 
 use super::verifier::{OwnCertificate, PinnedServer};
-use super::{
-    Binding, LastBinding, PeerDirectory, PeerEntry, PeerIdentity, Proved, TlsConnection, TlsError,
-    TlsMaterial, cover,
-};
-use eunoe_types::NodeId;
+use super::{Binding, LastBinding, Proved, TlsConnection, TlsError, TlsMaterial, cover};
 
 /// Name and connection may take so long together.
 pub(super) const CONNECT_DEADLINE: Duration = Duration::from_secs(2);

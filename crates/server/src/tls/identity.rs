@@ -7,13 +7,13 @@ use std::fmt;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use eunoe_core::placement::{Country, Site};
+use eunoe_node::identity::peer::{IdentityError, PeerIdentity, SpkiHash};
+use eunoe_node::identity::requester::Asker;
 use eunoe_types::{NodeId, Realm, Role, TenantId};
 use sha2::{Digest as _, Sha256};
 use tokio_util::sync::CancellationToken;
 use x509_parser::extensions::GeneralName;
 use x509_parser::prelude::{FromDer as _, X509Certificate};
-
-use super::SpkiHash;
 
 /// For which tenants a caller may act.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -96,49 +96,6 @@ impl ClientIdentity {
             by_token: self.by_token,
         }
     }
-}
-
-/// Somebody who asks for an erasure.
-#[derive(Clone, PartialEq, Eq)]
-pub struct Asker {
-    /// Tells people apart.
-    pub name: String,
-    /// Whether a token proved who asks; else a certificate did.
-    pub by_token: bool,
-}
-
-/// A node, as its certificate names it. In the extensions of every request on the peer listener.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct PeerIdentity {
-    /// Its id.
-    pub node: NodeId,
-    /// The key that it showed.
-    pub spki_sha256: SpkiHash,
-    /// Where it says that it stands.
-    pub site: Site,
-}
-
-/// Why a certificate names nobody who may connect. No text of the certificate is repeated.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum IdentityError {
-    /// It does not parse.
-    #[error("the certificate does not parse")]
-    Malformed,
-    /// It has no URI among its names, or several.
-    #[error("the certificate must name exactly one URI")]
-    NotOneUri,
-    /// The URI is not a SPIFFE id of this realm.
-    #[error("the certificate is not of this realm")]
-    Realm,
-    /// A node's site is not well-formed, or not in its one spelling.
-    #[error("the certificate does not name a site, as <country>/<place>/<facility>")]
-    Site,
-    /// The path of the URI does not name what may connect here.
-    #[error("the certificate does not name a known kind of caller")]
-    Path,
-    /// It is a node's, and nobody would have to say soon again where that stands.
-    #[error("the certificate of a node lasts longer than `tls.certificate_days_max` allows")]
-    TooLong,
 }
 
 /// The SHA-256 of a certificate's public key.

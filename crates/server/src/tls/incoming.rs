@@ -6,6 +6,9 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
+use eunoe_node::identity::directory::PeerDirectory;
+use eunoe_node::identity::peer::PeerIdentity;
+use eunoe_node::telemetry::metrics::{self, count};
 use eunoe_types::GroupId;
 use futures::Stream;
 use futures::future::{BoxFuture, FutureExt as _, select};
@@ -21,11 +24,7 @@ use tokio_util::task::AbortOnDropHandle;
 
 use super::addresses::{Addresses, Counted};
 use super::verifier::{Admit, AdmittedClients, OwnCertificate};
-use super::{
-    Binding, ClientConnection, PeerDirectory, PeerIdentity, Proved, TlsConnection, TlsError, TlsMaterial,
-    cover, identity,
-};
-use crate::telemetry::{count, metrics};
+use super::{Binding, ClientConnection, Proved, TlsConnection, TlsError, TlsMaterial, cover, identity};
 
 /// Connections whose handshake is done and that the server has not taken yet.
 const READY_MAX: usize = 64;

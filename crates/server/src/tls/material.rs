@@ -3,12 +3,13 @@
 use std::fmt;
 use std::fs::File;
 use std::io::Read as _;
-use std::path::Path;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::SystemTime;
 
 use eunoe_core::placement::Site;
+use eunoe_node::config::{Config, TlsConfig};
+use eunoe_node::identity::peer::{IdentityError, PeerIdentity};
 use eunoe_types::{NodeId, Realm};
 use rustls::RootCertStore;
 use rustls::crypto::{CryptoProvider, aws_lc_rs};
@@ -20,9 +21,8 @@ use rustls::sign::CertifiedKey;
 use sha2::{Digest as _, Sha256};
 use tokio::sync::watch;
 
+use super::identity;
 use super::verifier::verify_server;
-use super::{IdentityError, PeerIdentity, identity};
-use crate::config::{Config, TlsConfig};
 use crate::reload::Look;
 
 /// Bytes of one PEM file.

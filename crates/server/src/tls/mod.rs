@@ -16,24 +16,20 @@ mod collector;
 mod connection;
 mod connector;
 mod cover;
-mod directory;
 #[cfg(feature = "fuzzing")]
 pub(crate) mod fuzzing;
-mod identity;
+pub mod identity;
 mod incoming;
 mod material;
 mod verifier;
 
 pub use binding::Binding;
 pub(crate) use binding::LastBinding;
-pub use candidate::{CERTIFICATE_BYTES_MAX, Candidate, Unvouched};
+pub use candidate::{CERTIFICATE_BYTES_MAX, read_candidate};
 pub(crate) use collector::CollectorConnector;
 pub use connection::{Proved, TlsConnection};
 pub use connector::ConnectError;
 pub(crate) use connector::PeerConnector;
-pub use directory::{PeerDirectory, PeerEntry, SpkiHash};
-pub use identity::{
-    Asker, ClientConnection, ClientIdentity, IdentityError, PeerIdentity, TenantScope, spki_sha256,
-};
+pub use identity::{ClientConnection, ClientIdentity, TenantScope, spki_sha256};
 pub use incoming::{Acceptor, HandshakeLimits, Incoming, Proof};
 pub use material::{TlsError, TlsMaterial};

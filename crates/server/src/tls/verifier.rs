@@ -4,6 +4,7 @@
 use std::fmt;
 use std::sync::Arc;
 
+use eunoe_node::identity::peer::PeerIdentity;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::{ResolvesClientCert, verify_server_cert_signed_by_trust_anchor};
 use rustls::crypto::{WebPkiSupportedAlgorithms, verify_tls13_signature};
@@ -13,8 +14,8 @@ use rustls::server::{ClientHello, ParsedCertificate, ResolvesServerCert};
 use rustls::sign::CertifiedKey;
 use rustls::{CertificateError, DigitallySignedStruct, DistinguishedName, Error, SignatureScheme};
 
+use super::TlsMaterial;
 use super::material::Loaded;
-use super::{PeerIdentity, TlsMaterial};
 
 /// Reads who a certificate (none, when none was shown) names, or refuses it.
 pub(super) type Admit<I> = Arc<dyn Fn(Option<&[u8]>) -> Option<I> + Send + Sync>;

@@ -1,7 +1,9 @@
 //! The certificate of a node that is to be admitted is looked at as a handshake would.
 
-use eunoe_server::peer::VerdictRefusal;
-use eunoe_server::tls::{CERTIFICATE_BYTES_MAX, IdentityError, Unvouched};
+use eunoe_node::identity::candidate::Unvouched;
+use eunoe_node::identity::peer::IdentityError;
+use eunoe_node::peer::outcome::VerdictRefusal;
+use eunoe_server::tls::CERTIFICATE_BYTES_MAX;
 
 use crate::support::{Authority, Node, REALM};
 

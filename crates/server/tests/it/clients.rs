@@ -6,9 +6,9 @@ use std::time::{Duration, SystemTime};
 
 use axum::Extension;
 use axum::routing::get;
-use eunoe_server::admin::{Health, HealthState};
+use eunoe_node::health::{Health, HealthState};
+use eunoe_node::residency::transfers::Readers;
 use eunoe_server::grpc::Gate;
-use eunoe_server::readers::Readers;
 use eunoe_server::reload::Look;
 use eunoe_server::serve;
 use eunoe_server::tls::{Acceptor, ClientIdentity, HandshakeLimits, TlsError, TlsMaterial};

@@ -2,10 +2,12 @@
 
 use std::io::ErrorKind;
 
+use eunoe_node::config::Config;
+use eunoe_node::identity::peer::IdentityError;
+use eunoe_node::peer::calls::PeerCalls as _;
 use eunoe_raft::TransportError;
-use eunoe_server::config::Config;
-use eunoe_server::peer::{PeerCalls as _, PeerClient, PeerLinks};
-use eunoe_server::tls::{IdentityError, TlsError, TlsMaterial};
+use eunoe_server::peer::{PeerClient, PeerLinks};
+use eunoe_server::tls::{TlsError, TlsMaterial};
 
 use crate::pair::Pair;
 use crate::placement::greeting;

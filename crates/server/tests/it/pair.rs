@@ -8,14 +8,18 @@ use bytes::Bytes;
 use eunoe_core::placement::Policy;
 use eunoe_crypto::SecretBytes;
 use eunoe_evidence::{Attester, Statement};
-use eunoe_raft::{CallKind, Channel, PeerTransport as _, ServeError, Target, TransportError};
-use eunoe_server::peer::{
-    ChangeOutcome, ChangeRefusal, GivenRoot, GrantedLease, GroupChange, GrpcTransport, HandOverKeys,
-    PeerCalls as _, PeerClient, PeerHandler, PeerLinks, PeerServer, PeerState, ProposeOutcome, RaftInbound,
+use eunoe_node::identity::directory::PeerDirectory;
+use eunoe_node::peer::calls::PeerCalls as _;
+use eunoe_node::peer::handler::{HandOverKeys, PeerHandler};
+use eunoe_node::peer::inbound::RaftInbound;
+use eunoe_node::peer::outcome::{
+    ChangeOutcome, ChangeRefusal, GivenRoot, GrantedLease, GroupChange, PeerState, ProposeOutcome,
     RefusedGrant, RootPart, VerdictRefusal,
 };
+use eunoe_raft::{CallKind, Channel, PeerTransport as _, ServeError, Target, TransportError};
+use eunoe_server::peer::{GrpcTransport, PeerClient, PeerLinks, PeerServer};
 use eunoe_server::serve;
-use eunoe_server::tls::{Acceptor, HandshakeLimits, PeerDirectory};
+use eunoe_server::tls::{Acceptor, HandshakeLimits};
 use eunoe_types::{BootId, ConversationId, GroupId, NodeId, TimeMs};
 use eunoe_vault::{Slot, VaultClass};
 use futures::channel::mpsc;

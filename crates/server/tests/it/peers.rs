@@ -5,13 +5,14 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use eunoe_crypto::SecretBytes;
+use eunoe_node::peer::calls::PeerCalls as _;
+use eunoe_node::peer::outcome::{
+    ChangeOutcome, ChangeRefusal, GivenRoot, GrantError, GroupChange, ProposeOutcome, RefusedGrant, RootPart,
+    VerdictRefusal,
+};
 use eunoe_proto::peer::PossessRequest;
 use eunoe_proto::peer::peer_service_client::PeerServiceClient;
 use eunoe_raft::{Channel, PeerTransport as _, Removal, TransportError};
-use eunoe_server::peer::{
-    ChangeOutcome, ChangeRefusal, GivenRoot, GrantError, GroupChange, PeerCalls as _, ProposeOutcome,
-    RefusedGrant, RootPart, VerdictRefusal,
-};
 use eunoe_types::{BootId, ConversationId, GroupId, NodeId};
 use futures::stream::{self, StreamExt as _};
 use rustls::version::TLS13;

@@ -5,9 +5,12 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use eunoe_core::placement::{Policy, Site};
+use eunoe_node::identity::directory::PeerDirectory;
+use eunoe_node::identity::peer::PeerEntry;
+use eunoe_node::peer::calls::PeerCalls as _;
+use eunoe_node::peer::outcome::{ChangeOutcome, GroupChange, VerdictRefusal};
 use eunoe_raft::TransportError;
-use eunoe_server::peer::{ChangeOutcome, GroupChange, PeerCalls as _, VerdictRefusal};
-use eunoe_server::tls::{Acceptor, HandshakeLimits, PeerDirectory, PeerEntry, TlsError, TlsMaterial};
+use eunoe_server::tls::{Acceptor, HandshakeLimits, TlsError, TlsMaterial};
 use eunoe_types::GroupId;
 use futures::stream::StreamExt as _;
 use rustls::pki_types::ServerName;

@@ -6,8 +6,9 @@ use std::path::Path;
 use std::sync::Arc;
 
 use eunoe_core::placement::Site;
-use eunoe_server::config::Config;
-use eunoe_server::tls::{PeerEntry, TlsMaterial, spki_sha256};
+use eunoe_node::config::Config;
+use eunoe_node::identity::peer::PeerEntry;
+use eunoe_server::tls::{TlsMaterial, spki_sha256};
 use eunoe_types::NodeId;
 use hyper_util::rt::TokioIo;
 use rcgen::{

@@ -6,12 +6,14 @@ use std::time::Duration;
 use bytes::Bytes;
 use eunoe_core::Row;
 use eunoe_crypto::SecretBytes;
-use eunoe_raft::{CallKind, PeerTransport, Target, TransportError, until_silent};
-use eunoe_server::node::Core;
-use eunoe_server::peer::{
-    ChangeOutcome, GivenRoot, GrantError, GrantedLease, GroupChange, HandOverKeys, PeerCalls,
-    PeerHandler as _, PeerState, ProposeOutcome, RefusedGrant, RootPart, VerdictRefusal,
+use eunoe_node::node::Core;
+use eunoe_node::peer::calls::PeerCalls;
+use eunoe_node::peer::handler::{HandOverKeys, PeerHandler as _};
+use eunoe_node::peer::outcome::{
+    ChangeOutcome, GivenRoot, GrantError, GrantedLease, GroupChange, PeerState, ProposeOutcome, RefusedGrant,
+    RootPart, VerdictRefusal,
 };
+use eunoe_raft::{CallKind, PeerTransport, Target, TransportError, until_silent};
 use eunoe_types::{BootId, ConversationId, GroupId, NodeId};
 use eunoe_vault::Slot;
 use futures::future::BoxFuture;
@@ -158,7 +160,7 @@ impl PeerTransport for Links {
     }
 }
 
-#[tonic::async_trait]
+#[async_trait::async_trait]
 impl PeerCalls for Links {
     async fn propose(
         &self,

@@ -5,10 +5,11 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use eunoe_core::control::{self, Command, NodeRow, NodeState, Reply};
+use eunoe_node::env;
+use eunoe_node::groups::{Groups, change};
+use eunoe_node::peer::calls::Peers;
+use eunoe_node::peer::outcome::GroupChange;
 use eunoe_raft::{Node as Peer, Removal};
-use eunoe_server::groups::{Groups, change};
-use eunoe_server::peer::{GroupChange, Peers};
-use eunoe_server::surroundings;
 use eunoe_types::NodeId;
 use rand::RngExt as _;
 
@@ -95,7 +96,7 @@ async fn admit(groups: &Groups, peers: &Peers, node: NodeRow) -> Option<()> {
         for judge in judges.ok()?.ok()?.unwrap_or_default() {
             let _verdict_or_not = peers.judge_node(judge, &certificate, WITHIN).await;
         }
-        let (time, node) = (surroundings::now(), node.clone());
+        let (time, node) = (env::now(), node.clone());
         if propose(groups, &Command::AdmitNode { time, node })
             .await
             .is_some()

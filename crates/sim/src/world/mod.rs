@@ -4,42 +4,28 @@
 //! Every node has a runtime of its own, whose clock only goes when the world says so. All are stepped in turn, a
 //! millisecond at a time; what they send arrives between steps. A crash drops a runtime with all of its tasks.
 
-mod asking;
-mod attaching;
-mod broken;
 mod calls;
-mod changing;
-mod clients;
+mod checks;
 mod clock;
 pub mod coverage;
-mod days;
-pub mod directed;
 mod disk;
-mod erasing;
-pub mod failpoints;
-mod keeping;
-mod ledger;
+pub mod faults;
 mod links;
 mod membership;
-mod names;
-mod nemesis;
 mod net;
 mod node;
-mod regrets;
-mod remains;
-mod roots;
 mod run;
 mod settings;
-mod states;
 mod trace;
 mod vault;
+mod workload;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, AtomicU64, Ordering};
 
-use eunoe_server::peer::PeerHandler as _;
+use eunoe_node::peer::handler::PeerHandler as _;
 use eunoe_types::NodeId;
 use rand::rngs::SmallRng;
 use tempfile::TempDir;
@@ -47,13 +33,13 @@ use tokio::runtime::Runtime;
 
 use coverage::{Coverage, Event};
 use disk::{Crash, Disk};
-use ledger::{Ledger, TICK};
-use nemesis::{MS, Plan};
+use faults::nemesis::{MS, Plan};
 use net::{CLIENTS, Host, Micros, Net, Process};
 use node::{Machines, Node};
 use trace::Trace;
+use workload::ledger::{Ledger, TICK};
 
-pub use broken::Broken;
+pub use faults::injected_bugs::Broken;
 pub use run::{Options, Report, run};
 
 /// Nodes that a world begins with.
@@ -93,18 +79,18 @@ struct World {
     broken: Option<Broken>,
     /// Since when nodes cannot reach any other.
     isolated: BTreeMap<(NodeId, usize), Micros>,
-    roots: roots::Roots,
+    roots: checks::roots::Roots,
     roots_noted: Option<eunoe_vault::Slot>,
     /// The last attempt at an epoch that somebody may have come in between.
     regretted: u32,
     /// Steps at which nodes end.
-    failpoints: Option<failpoints::Shared>,
+    failpoints: Option<faults::failpoints::Shared>,
     /// What was seen to be wrong on the way.
     seen: BTreeSet<String>,
     /// The chance of clients that attach files, if there are any.
     attaching: Option<SmallRng>,
     /// Days that pass, if they do.
-    days: Option<days::Days>,
+    days: Option<faults::days::Days>,
 }
 
 impl Drop for World {

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use eunoe_server::node::Core;
+use eunoe_node::node::Core;
 use rand::rngs::SmallRng;
 use rand::{RngExt as _, SeedableRng as _};
 
@@ -30,12 +30,12 @@ pub(super) struct Process {
     /// The node in it; none where the clients are.
     pub(super) core: Option<Core>,
     /// What serves clients, once it does.
-    pub(super) edge: Arc<Mutex<Option<eunoe_server::edge::Edge>>>,
+    pub(super) edge: Arc<Mutex<Option<eunoe_node::chat::Edge>>>,
 }
 
 impl Process {
     /// What serves clients here, once it does.
-    pub(super) fn edge(&self) -> Option<eunoe_server::edge::Edge> {
+    pub(super) fn edge(&self) -> Option<eunoe_node::chat::Edge> {
         self.edge.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 }

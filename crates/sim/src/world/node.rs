@@ -5,10 +5,11 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use eunoe_core::Machine;
-use eunoe_server::config::Config;
-use eunoe_server::node::{Core, CoreParts, SigningParts};
-use eunoe_server::peer::Peers;
-use eunoe_server::tls::PeerDirectory;
+use eunoe_node::config::Config;
+use eunoe_node::custody::attester::SigningParts;
+use eunoe_node::identity::directory::PeerDirectory;
+use eunoe_node::node::{Core, CoreParts};
+use eunoe_node::peer::calls::Peers;
 use eunoe_types::NodeId;
 use tokio::runtime::Runtime;
 use tokio_util::sync::CancellationToken;
@@ -103,7 +104,7 @@ impl Node {
             Box::new(move || {
                 claimed.store(true, Ordering::Relaxed);
                 Ok(())
-            }) as eunoe_server::node::Claim
+            }) as eunoe_node::node::Claim
         });
         let config = self.config.clone();
         let parts = CoreParts {
@@ -183,7 +184,7 @@ impl Node {
 }
 
 impl Life {
-    fn run(&self, edge: Arc<Mutex<Option<eunoe_server::edge::Edge>>>) {
+    fn run(&self, edge: Arc<Mutex<Option<eunoe_node::chat::Edge>>>) {
         let (core, unfit) = (self.core.clone(), Arc::clone(&self.unfit));
         self.runtime.spawn(async move {
             let started = async {

@@ -11,19 +11,21 @@ use rand::rngs::SmallRng;
 use rand::{RngExt as _, SeedableRng as _};
 use tokio::task::JoinHandle;
 
-use super::asking::Asker;
-use super::broken::{Broken, Unstable};
-use super::clients::{Habit, look_around};
+use super::checks::states;
 use super::coverage::Coverage;
-use super::days::Days;
-use super::ledger::Ledger;
-use super::nemesis::{MS, Plan};
+use super::faults::days::Days;
+use super::faults::failpoints;
+use super::faults::injected_bugs::{Broken, Unstable};
+use super::faults::nemesis::{MS, Plan};
 use super::net::{FAIR, Micros, Net};
 use super::node::Machines;
 use super::trace::Trace;
-use super::{Shape, World, clock, failpoints, settings, states};
+use super::workload::clients::{Habit, look_around};
+use super::workload::ledger::Ledger;
+use super::workload::request::Asker;
+use super::{Shape, World, clock, settings};
 use crate::history::{Client, History, Node as Asked, Outcome, Reply, Step};
-use crate::oracle;
+use crate::oracle::{self, liveness};
 
 /// A realm begins in this time, or it is not live.
 pub(super) const BEGIN_MAX: Micros = 60_000 * MS;
@@ -146,7 +148,7 @@ impl World {
             unfit: Vec::new(),
             broken: options.broken,
             isolated: BTreeMap::new(),
-            roots: super::roots::Roots::default(),
+            roots: super::checks::roots::Roots::default(),
             roots_noted: None,
             regretted: 0,
             #[cfg(feature = "failpoints")]
@@ -310,9 +312,9 @@ impl World {
                 .map(ToString::to_string),
         );
         violations.extend(
-            oracle::liveness::all_agree(&history, quiet)
+            liveness::all_agree(&history, quiet)
                 .iter()
-                .chain(&oracle::liveness::files_agree(&history, quiet))
+                .chain(&liveness::files_agree(&history, quiet))
                 .map(ToString::to_string),
         );
         for call in history.calls().iter().filter(|call| call.begun >= quiet) {

@@ -5,12 +5,13 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use eunoe_core::placement::{Policy, Site};
-use eunoe_raft::RaftConfig;
-use eunoe_server::config::{
+use eunoe_node::config::{
     AuditConfig, Config, Erasure, Limits, Listen, LogConfig, Member, TelemetryConfig, TlsConfig, VaultConfig,
     WebConfig,
 };
-use eunoe_server::tls::{Candidate, IdentityError, PeerIdentity, Unvouched};
+use eunoe_node::identity::candidate::{Candidate, Unvouched};
+use eunoe_node::identity::peer::{IdentityError, PeerIdentity};
+use eunoe_raft::RaftConfig;
 use eunoe_types::{NodeId, Realm};
 use tokio::runtime::Runtime;
 use tracing::level_filters::LevelFilter;

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use eunoe_sim::world::coverage::Coverage;
-use eunoe_sim::world::directed::half_removed;
+use eunoe_sim::world::faults::directed::half_removed;
 use eunoe_sim::world::{Broken, Options, run};
 
 /// Seeds that found something once, with what they found. The state of the code decides what a seed does, so that these
@@ -205,7 +205,7 @@ fn broken(broken: Broken) {
 mod failpoints {
     use std::collections::BTreeMap;
 
-    use eunoe_sim::world::failpoints::places;
+    use eunoe_sim::world::faults::failpoints::places;
 
     use super::*;
 

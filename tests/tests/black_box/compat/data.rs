@@ -8,9 +8,9 @@ use tempfile::TempDir;
 
 use super::{Cli, released};
 use crate::erasure::SHORT_LEASE;
+use crate::operations::upgrade::run_from_now_on;
 use crate::restore::to_directory;
 use crate::restore::world::{HandsOver, NewNode};
-use crate::upgrade::run_from_now_on;
 
 /// A stopped cluster of the release, with one conversation kept, one erased, and a backup from before the erasure.
 struct ReleasedData {

@@ -8,8 +8,8 @@ use eunoe_tests::forensics::copy_dir;
 use eunoe_tests::wait::until_true;
 
 use super::TENANT;
-use crate::partition::{assert_does_not_answer, shows_nothing};
-use crate::steps::list;
+use crate::faults::partition::{assert_does_not_answer, shows_nothing};
+use crate::faults::steps::list;
 
 /// Longer than a key lease of [`super::SHORT_LEASE`].
 const WATCHED: Duration = Duration::from_secs(7);

@@ -9,8 +9,8 @@ use eunoe_tests::wait::until_true;
 
 use super::shares::until_shared_among;
 use super::{SHORT_LEASE, TENANT, assert_erased, assert_intact, erase, in_full, start, subject, talk};
-use crate::partition::{impatient, shows_nothing_from_the_first};
-use crate::steps::list;
+use crate::faults::partition::{impatient, shows_nothing_from_the_first};
+use crate::faults::steps::list;
 
 const NODE: u64 = 3;
 /// What the process writes for people.

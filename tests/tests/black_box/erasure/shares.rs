@@ -9,14 +9,13 @@ use eunoe_client::erasure_types::ErasureGrade;
 use eunoe_tests::cluster::Cluster;
 use eunoe_tests::wait::until_true;
 
-use crate::attack::removed::opens_nobody;
-use crate::audit::verify;
-use crate::receipts::{log_key, path, until_another_log_key};
-
 use super::{
     PATIENT, SHORT_LEASE, TENANT, assert_erased, assert_intact, by_all, erase, in_full, say, start, subject,
     talk, until_destroyed,
 };
+use crate::security::attack::removed::opens_nobody;
+use crate::transparency::log::verify;
+use crate::transparency::receipts::{log_key, path, until_another_log_key};
 
 /// What the first node says of the root.
 async fn root(cluster: &Cluster) -> eunoe_client::cluster_types::Root {
@@ -153,8 +152,12 @@ async fn a_sealed_cluster_reads_and_writes_nothing_until_it_is_unsealed() {
                 && of_it.is_some_and(|node| node.unsealed == Some(false))
         })
         .await;
-        let refused = crate::partition::impatient(&cluster, node).await;
-        assert!(crate::partition::shows_nothing(&refused, &anna).await.is_err());
+        let refused = crate::faults::partition::impatient(&cluster, node).await;
+        assert!(
+            crate::faults::partition::shows_nothing(&refused, &anna)
+                .await
+                .is_err()
+        );
     }
     cluster.cli(&["cluster", "unseal", "--role", "operator"]).await;
     for node in cluster.nodes() {
@@ -193,8 +196,10 @@ async fn a_sealed_cluster_that_was_restarted_answers_operators_alone_and_is_unse
             why.contains("eunoe cluster unseal")
         })
         .await;
-        let reader = crate::partition::impatient(&cluster, *node).await;
-        let refused = crate::partition::shows_nothing(&reader, &anna).await.unwrap_err();
+        let reader = crate::faults::partition::impatient(&cluster, *node).await;
+        let refused = crate::faults::partition::shows_nothing(&reader, &anna)
+            .await
+            .unwrap_err();
         assert_eq!(refused.reason, "NODE_SEALED", "{refused}");
         let refused = say(&reader, &anna, "anna", "anybody here?").await.unwrap_err();
         assert_eq!(

@@ -5,10 +5,10 @@ use std::path::PathBuf;
 
 use eunoe_tests::wait::until_true;
 
+use super::World;
 use super::world::{Gate, HandsOver, NewNode};
-use super::{TENANT, World};
-use crate::erasure::{assert_intact, talk};
-use crate::steps::list;
+use crate::erasure::{TENANT, assert_intact, talk};
+use crate::faults::steps::list;
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make test-all"]

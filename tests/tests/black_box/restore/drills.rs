@@ -97,10 +97,10 @@ async fn a_drill_that_cannot_work_harms_nobody() {
     .await;
     world.cluster.restart(&[2, 3]).await;
     assert!(world.cluster.process(1).is_alive(), "{}", world.cluster.log(1));
-    let client = world.cluster.client_of(1, super::TENANT).await;
+    let client = world.cluster.client_of(1, crate::erasure::TENANT).await;
     until_true("the node has keys again", async || {
         client
-            .get_conversation(eunoe_client::input::by_id(&anna), super::PURPOSE)
+            .get_conversation(eunoe_client::input::by_id(&anna), crate::erasure::PURPOSE)
             .await
             .is_ok()
     })

@@ -7,9 +7,9 @@ use eunoe_tests::cluster::{Cluster, Setup};
 use eunoe_tests::wait::until_true;
 
 use super::world::{HandsOver, NewNode};
-use super::{TENANT, World, to_directory};
-use crate::erasure::{assert_erased, erase, in_full, subject, talk};
-use crate::receipts::{offline, path};
+use super::{World, to_directory};
+use crate::erasure::{TENANT, assert_erased, erase, in_full, subject, talk};
+use crate::transparency::receipts::{offline, path};
 
 /// What an auditor is given: a receipt, and the policy that it is made for.
 struct Given {

@@ -24,8 +24,8 @@ use crate::erasure::{
     MESSAGES, PURPOSE, SHORT_LEASE, TENANT, assert_erased, assert_intact, erase, in_full, reason, say, shown,
     subject, talk, wait_for,
 };
-use crate::receipts::offline;
-use crate::steps::list;
+use crate::faults::steps::list;
+use crate::transparency::receipts::offline;
 use world::{HandsOver, NewNode};
 
 fn operator<'a>(arguments: &[&'a str]) -> Vec<&'a str> {

@@ -5,9 +5,9 @@ use std::fs;
 use eunoe_tests::wait::until_true;
 use futures::future::join_all;
 
+use super::World;
 use super::world::{HandsOver, NewNode};
-use super::{TENANT, World};
-use crate::erasure::{assert_intact, talk};
+use crate::erasure::{TENANT, assert_intact, talk};
 
 /// The same without them: `a_lost_site_with_too_many_vaults_is_told_before_and_ends_all_data`.
 #[tokio::test(flavor = "multi_thread")]

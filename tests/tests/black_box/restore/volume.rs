@@ -5,9 +5,9 @@ use std::time::Instant;
 use eunoe_client::types::{MessageInput, part};
 use eunoe_client::{Client, MessageQuery, input};
 
+use super::World;
 use super::world::{HandsOver, NewNode};
-use super::{PURPOSE, TENANT, World};
-use crate::erasure::visitor;
+use crate::erasure::{PURPOSE, TENANT, visitor};
 
 const CONVERSATIONS: u64 = 50;
 /// Messages of one call.

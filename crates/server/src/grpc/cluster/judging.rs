@@ -3,13 +3,13 @@
 use std::time::Duration;
 
 use eunoe_core::control::{self, Command};
+use eunoe_node::api_error::{ApiError, ApiResult};
+use eunoe_node::peer::outcome::VerdictRefusal;
 use eunoe_types::{ErrorCode, NodeId};
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 
 use super::{CHANGE_TIMEOUT, Cluster, NOT_JUDGED};
-use crate::edge::{ApiError, ApiResult};
-use crate::peer::VerdictRefusal;
 
 /// How long a node may take to look at a certificate, and to have its verdict recorded.
 const VERDICT_TIMEOUT: Duration = Duration::from_secs(10);

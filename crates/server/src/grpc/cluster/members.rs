@@ -5,20 +5,20 @@ use std::time::Duration;
 
 use eunoe_core::control::{self, Command, Decommission, EvidenceKind, NodeRow, NodeState};
 use eunoe_core::placement::Site;
+use eunoe_node::api_error::{ApiError, ApiResult};
+use eunoe_node::env;
+use eunoe_node::groups::{ChangeError, change};
+use eunoe_node::peer::outcome::{ChangeRefusal, GroupChange};
+use eunoe_node::residency::policy::allowed;
 use eunoe_proto::cluster as proto;
 use eunoe_raft::{GroupHandle, Node, Removal};
 use eunoe_types::{ErrorCode, GroupId, NodeId, Outcome, Realm, Retry};
 use futures::future::join_all;
 
-use super::super::removal;
 use super::suspending::digest;
 use super::{CHANGE_TIMEOUT, Cluster, PLACEMENT};
-use crate::edge::{ApiError, ApiResult};
-use crate::groups::{ChangeError, change};
-use crate::peer::{ChangeRefusal, GroupChange};
-use crate::placement::allowed;
-use crate::surroundings;
-use crate::tls::{CERTIFICATE_BYTES_MAX, Candidate};
+use crate::grpc::removal;
+use crate::tls::CERTIFICATE_BYTES_MAX;
 
 const PROMOTE_TIMEOUT: Duration = Duration::from_secs(150);
 /// How a change stands that some groups made.
@@ -85,7 +85,7 @@ impl Cluster {
         let (recovery, certificate) = (request.recovery, request.certificate.clone());
         let row = new_node(request, self.operator.realm)?;
         self.judge(&row)?;
-        let time = surroundings::now();
+        let time = env::now();
         let node = row.clone();
         let admit = match recovery {
             true => Command::AdmitRecovery { time, node },
@@ -207,7 +207,7 @@ impl Cluster {
             evidence,
             kind,
             recorded_by: request.recorded_by,
-            time: surroundings::now(),
+            time: env::now(),
         };
         self.propose(&Command::Decommission(said)).await?;
         Ok(proto::DecommissionNodeResponse {
@@ -270,7 +270,7 @@ fn refused_by(group: GroupId, refusal: ChangeRefusal) -> ApiError {
 }
 
 /// The node that a request describes, as its certificate names it.
-pub(in super::super) fn new_node(request: proto::AddNodeRequest, realm: Realm) -> ApiResult<NodeRow> {
+pub(in crate::grpc) fn new_node(request: proto::AddNodeRequest, realm: Realm) -> ApiResult<NodeRow> {
     for (field, value) in [
         ("client_address", &request.client_address),
         ("peer_address", &request.peer_address),
@@ -283,7 +283,7 @@ pub(in super::super) fn new_node(request: proto::AddNodeRequest, realm: Realm) -
         let rule = format!("must have at most {CERTIFICATE_BYTES_MAX} bytes");
         return Err(ApiError::invalid("certificate", rule));
     }
-    let candidate = Candidate::read(&request.certificate, realm);
+    let candidate = crate::tls::read_candidate(&request.certificate, realm);
     let named = candidate.map_err(|error| ApiError::invalid("certificate", error.to_string()))?;
     Ok(NodeRow {
         id: named.identity.node,

@@ -3,14 +3,14 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use eunoe_node::api_error::{ApiError, ApiResult};
 use eunoe_proto::cluster as proto;
 use futures::future::FutureExt as _;
 use futures::stream::BoxStream;
 use tonic::Status;
 
-use super::super::{backups, roots};
 use super::Cluster;
-use crate::edge::{ApiError, ApiResult};
+use crate::grpc::{backups, roots};
 
 /// Sets of a kind that an operator may keep: as many as are listed.
 const KEEP_MAX: usize = 1_000;

@@ -1,14 +1,14 @@
 //! The calls as tonic makes them: whoever is let in calls what [`Cluster`] does.
 
 use eunoe_core::control::Command;
+use eunoe_node::api_error::ApiResult;
 use eunoe_proto::cluster as proto;
 use eunoe_proto::cluster::cluster_service_server::ClusterService;
 use tonic::{Request, Response, Status};
 
-use super::super::auth;
 use super::Cluster;
 use super::saving::Told;
-use crate::edge::ApiResult;
+use crate::grpc::auth;
 
 impl Cluster {
     async fn answer<Q, A>(

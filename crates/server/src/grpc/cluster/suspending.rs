@@ -6,13 +6,13 @@ use eunoe_core::control::{
 };
 use eunoe_core::placement::{Country, Site};
 use eunoe_evidence::Coordinates;
+use eunoe_node::api_error::{ApiError, ApiResult};
+use eunoe_node::env;
 use eunoe_proto::cluster as proto;
 use eunoe_types::NodeId;
 
 use super::super::convert::timestamp;
 use super::Cluster;
-use crate::edge::{ApiError, ApiResult};
-use crate::surroundings;
 
 const REASONS: [(proto::SuspensionReason, SuspensionReason); 5] = [
     (proto::SuspensionReason::Moved, SuspensionReason::Moved),
@@ -41,7 +41,7 @@ impl Cluster {
             node: NodeId(request.node_id),
             reason: *reason,
             evidence: digest(&request.evidence_sha256)?,
-            time: surroundings::now(),
+            time: env::now(),
         };
         self.propose(&Command::Suspend(said)).await?;
         Ok(proto::SuspendNodeResponse {
@@ -56,7 +56,7 @@ impl Cluster {
         let said = Readmit {
             node: NodeId(request.node_id),
             evidence: digest(&request.evidence_sha256)?,
-            time: surroundings::now(),
+            time: env::now(),
         };
         self.propose(&Command::Readmit(said)).await?;
         Ok(proto::ReadmitNodeResponse {
@@ -73,7 +73,7 @@ impl Cluster {
             operator: country("operator_country", &request.operator_country)?,
             provider: country("provider_country", &request.provider_country)?,
             evidence: digest(&request.evidence_sha256)?,
-            time: surroundings::now(),
+            time: env::now(),
         };
         self.propose(&Command::Declare(said)).await?;
         Ok(proto::DeclareNodeResponse {})
@@ -95,7 +95,7 @@ impl Cluster {
             node: NodeId(request.node_id),
             kind,
             evidence: digest(&request.evidence_sha256)?,
-            time: surroundings::now(),
+            time: env::now(),
         };
         self.propose(&Command::Vouch(said)).await?;
         Ok(proto::RecordDocumentResponse {})
@@ -112,7 +112,7 @@ impl Cluster {
             site: site.to_string(),
             coordinates: coordinates.map_err(|error| ApiError::invalid("coordinates", error.to_string()))?,
             evidence: digest(&request.evidence_sha256)?,
-            time: surroundings::now(),
+            time: env::now(),
         };
         self.propose(&Command::RecordSite(new)).await?;
         let nodes = self.control().with_view(control::nodes)??.into_iter();
@@ -132,7 +132,7 @@ impl Cluster {
         }
         let new = LimitDistance {
             km: request.distance_km.into(),
-            time: surroundings::now(),
+            time: env::now(),
         };
         self.propose(&Command::LimitDistance(new)).await?;
         Ok(proto::LimitDistanceResponse {})
@@ -157,7 +157,7 @@ impl Cluster {
             country: country("country", &request.country)?,
             instrument,
             evidence: digest(&request.evidence_sha256)?,
-            time: surroundings::now(),
+            time: env::now(),
         };
         self.propose(&Command::Outside(Outside::Transfer(new))).await?;
         Ok(proto::RecordTransferResponse {})

@@ -1,0 +1,33 @@
+//! Opens the configured backup destination of a node.
+
+use std::sync::Arc;
+
+use super::key_export::DRILL_DIR;
+use crate::backup::{BackupParts, Backups, has_fetched, remove_fetched};
+use crate::error::NodeError;
+use crate::node::Core;
+
+/// Opens the destination, if the configuration has one.
+pub fn open(core: &Core) -> Result<Option<Arc<Backups>>, NodeError> {
+    let shared = &core.shared;
+    let scratch = shared.config.data_dir.join(DRILL_DIR);
+    // The node ended in a drill, maybe with a destination that it does not have any more.
+    if has_fetched(&scratch) {
+        remove_fetched(&scratch)?;
+    }
+    let Some(config) = &shared.config.backup else {
+        return Ok(None);
+    };
+    let backups = Backups::new(BackupParts {
+        node: shared.config.node_id,
+        realm: shared.config.realm,
+        groups: shared.groups()?,
+        raft: core.raft.clone(),
+        keyring: Arc::clone(&shared.keyring),
+        site: config.site,
+        place: config.place()?,
+        scratch,
+        free_bytes: super::space::free_bytes,
+    });
+    Ok(Some(Arc::new(backups?)))
+}

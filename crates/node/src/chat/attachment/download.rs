@@ -1,0 +1,104 @@
+//! Downloads of attachments: chunk by chunk, each opened when the caller takes it.
+
+use eunoe_types::{AttachmentId, ConversationId, TenantId};
+use futures::stream::{self, BoxStream};
+
+use super::send::{CHUNK_BYTES, Found, gone, stored};
+use crate::api_error::{ApiError, ApiResult};
+use crate::chat::tail::guard::ErasureGuard;
+use crate::chat::{ConversationName, Edge, Reader};
+
+/// A piece of an attachment.
+pub struct Piece {
+    /// Bytes of the whole attachment.
+    pub size: u64,
+    /// Where the piece begins.
+    pub offset: u64,
+    /// The content.
+    pub bytes: bytes::Bytes,
+}
+
+struct Download {
+    edge: Edge,
+    conversation: ConversationId,
+    id: AttachmentId,
+    stored: Found,
+    size: u64,
+    at: u64,
+    begun: bool,
+}
+
+impl Edge {
+    /// Reads an attachment that a message has, from `offset` on.
+    pub async fn download(
+        &self,
+        tenant: &TenantId,
+        reader: &Reader,
+        name: &ConversationName,
+        id: AttachmentId,
+        purpose: &str,
+        offset: u64,
+    ) -> ApiResult<BoxStream<'static, ApiResult<Piece>>> {
+        let place = self.inner.transfers.take(tenant, reader)?;
+        let known = self.readable(tenant, reader, name, purpose).await?;
+        let conversation = known.id;
+        // Before anything is opened.
+        let guard = ErasureGuard::new(self.clone(), known)?;
+        let group = self.inner.groups.of(&conversation);
+        let stored = group.with_view(|view| stored(view, &conversation, &id))??;
+        let stored = stored.filter(|stored| stored.row.message.is_some());
+        let stored = stored.ok_or_else(|| {
+            ApiError::not_found(
+                "attachment_id",
+                "no message of this conversation has such an attachment",
+            )
+        })?;
+        let size = self.size(&conversation, &id, &stored)?;
+        if offset > size {
+            return Err(ApiError::invalid("offset", "must not be beyond the end"));
+        }
+        let download = Download {
+            edge: self.clone(),
+            conversation,
+            id,
+            stored,
+            size,
+            at: offset,
+            begun: false,
+        };
+        let pieces = stream::try_unfold(download, move |mut download| {
+            let _until_the_stream_ends = &place;
+            async move {
+                let piece = download.next().await?;
+                Ok::<_, ApiError>(piece.map(|piece| (piece, download)))
+            }
+        });
+        Ok(guard.watch_over(pieces))
+    }
+}
+
+impl Download {
+    /// The next piece; at least one, so that the size is told.
+    async fn next(&mut self) -> ApiResult<Option<Piece>> {
+        if self.begun && self.at >= self.size {
+            return Ok(None);
+        }
+        self.begun = true;
+        let offset = self.at;
+        let mut bytes = bytes::Bytes::new();
+        if offset < self.size {
+            // Rules that are in effect now count for what is opened now.
+            self.edge.inner.keys.barrier().await?;
+            let number = u32::try_from(offset / CHUNK_BYTES).map_err(|_| gone())?;
+            let content = self
+                .edge
+                .open_chunk(&self.conversation, &self.id, number, &self.stored)?;
+            let skipped = usize::try_from(offset % CHUNK_BYTES).unwrap_or(usize::MAX);
+            let content = content.expose().get(skipped..).unwrap_or_default();
+            bytes = bytes::Bytes::copy_from_slice(content);
+        }
+        self.at += bytes.len() as u64;
+        let size = self.size;
+        Ok(Some(Piece { size, offset, bytes }))
+    }
+}

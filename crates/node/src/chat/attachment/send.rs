@@ -1,0 +1,171 @@
+//! Attachments as they are stored: which chunks one has, under whose keys, and which message takes it.
+
+use eunoe_core::StateView;
+use eunoe_core::data::{self, AttachmentRow, Taken};
+use eunoe_crypto::{ChunkAad, KeyKind, KeyRefs, SecretBytes, open};
+use eunoe_custody::Tenant;
+use eunoe_types::{AttachmentId, ConversationId, Day, Fault, Kid, Seq, limits};
+
+use crate::api_error::{ApiError, ApiResult};
+use crate::chat::Edge;
+use crate::chat::cache::Known;
+use crate::chat::content::{PartContent, PartInput};
+use crate::chat::decrypt::unopened;
+
+/// Bytes of every chunk but the last one.
+pub(super) const CHUNK_BYTES: u64 = limits::CHUNK_BYTES_MAX as u64;
+
+/// The keys that all chunks of an attachment are sealed under, by name.
+pub(crate) struct ChunkKeys {
+    pub(crate) refs: KeyRefs,
+    /// The day of their retention bucket.
+    pub(crate) day: Day,
+    /// Number of the set in the conversation, once it has one.
+    pub(crate) number: Option<u32>,
+}
+
+/// An attachment as this node knows it.
+pub(crate) struct Found {
+    pub(crate) row: AttachmentRow,
+    pub(crate) keys: ChunkKeys,
+}
+
+impl ChunkKeys {
+    /// Those whose erasure takes the attachment with it, in order.
+    pub(crate) fn owners(&self) -> Vec<Kid> {
+        let subjects = self
+            .refs
+            .as_slice()
+            .iter()
+            .filter(|key| key.kind == KeyKind::Subject);
+        let mut owners: Vec<Kid> = subjects.map(|key| key.kid).collect();
+        owners.sort_unstable();
+        owners
+    }
+}
+
+/// An attachment, whole or not.
+pub(super) fn stored(
+    view: &dyn StateView,
+    conversation: &ConversationId,
+    id: &AttachmentId,
+) -> Result<Option<Found>, Fault> {
+    let Some(row) = data::attachment(view, conversation, id)? else {
+        return Ok(None);
+    };
+    let set = data::key_set(view, conversation, row.key_set)?;
+    let set = set.ok_or_else(|| Fault::broken("an attachment's key set is missing"))?;
+    let keys = ChunkKeys {
+        refs: set.refs,
+        day: set.day,
+        number: Some(row.key_set),
+    };
+    Ok(Some(Found { row, keys }))
+}
+
+impl Edge {
+    /// The attachments that parts name, each once. Their sizes are put into the parts. Whether the message may have them
+    /// is for the group to say. An edited message, which is named with its bucket, gets none that would outlive it.
+    pub(crate) async fn taken(
+        &self,
+        tenant: &Tenant,
+        known: &Known,
+        owner: Kid,
+        edited: Option<(Seq, Kid)>,
+        parts: &mut [PartInput],
+    ) -> ApiResult<Vec<Taken>> {
+        let mut all: Vec<Taken> = Vec::new();
+        for (at, part) in parts.iter_mut().enumerate() {
+            let PartContent::Attachment { id, size, .. } = &mut part.content else {
+                continue;
+            };
+            let Some(stored) = self.whole(&known.id, id).await? else {
+                // A repeated request may name what is gone since: it is answered as the first time.
+                all.push(Taken { id: *id, chunks: 0 });
+                continue;
+            };
+            // First: of what is erased, nobody can say whose it was.
+            *size = self.size(&known.id, id, &stored)?;
+            if stored.keys.owners() != self.owners(tenant, owner, &part.about).await? {
+                let rule = "must be as it was when the attachment was uploaded, and so must the author be";
+                return Err(ApiError::invalid(format!("parts[{at}].about"), rule));
+            }
+            if let Some((seq, bucket)) = edited
+                && stored.row.message != Some(seq)
+                && !stored.keys.refs.contains(bucket)
+            {
+                let rule =
+                    "must name an attachment that was uploaded for this message, with its edited_message_id";
+                return Err(ApiError::invalid(format!("parts[{at}].attachment"), rule));
+            }
+            let chunks = stored.row.chunks;
+            if all.iter().all(|known| known.id != *id) {
+                all.push(Taken { id: *id, chunks });
+            }
+        }
+        Ok(all)
+    }
+
+    /// An attachment with all its chunks; it may have been uploaded through another node a moment ago.
+    async fn whole(&self, conversation: &ConversationId, id: &AttachmentId) -> ApiResult<Option<Found>> {
+        let group = self.inner.groups.of(conversation);
+        let look = || group.with_view(|view| stored(view, conversation, id));
+        let mut found = look()??.filter(|stored| stored.row.complete);
+        if found.is_none() {
+            self.barriers(conversation).await?;
+            found = look()??.filter(|stored| stored.row.complete);
+        }
+        Ok(found)
+    }
+
+    /// Bytes of an attachment: all chunks but the last one are full.
+    pub(crate) fn size(
+        &self,
+        conversation: &ConversationId,
+        id: &AttachmentId,
+        stored: &Found,
+    ) -> ApiResult<u64> {
+        let last = stored.row.chunks.saturating_sub(1);
+        let content = self.open_chunk(conversation, id, last, stored)?;
+        Ok(u64::from(last) * CHUNK_BYTES + content.len() as u64)
+    }
+
+    /// The content of a chunk.
+    pub(crate) fn open_chunk(
+        &self,
+        conversation: &ConversationId,
+        id: &AttachmentId,
+        number: u32,
+        stored: &Found,
+    ) -> ApiResult<SecretBytes> {
+        let group = self.inner.groups.of(conversation);
+        let chunk = group.with_view(|view| data::chunk(view, conversation, id, number))??;
+        let chunk = chunk.ok_or_else(gone)?;
+        if chunk.envelope.is_empty() {
+            // A key of it is dead and it was removed, which this node may learn before it learns of the key.
+            return Err(ApiError::erased());
+        }
+        let key = self
+            .inner
+            .keys
+            .content_key(&stored.keys.refs)?
+            .ok_or_else(ApiError::erased)?;
+        let place = ChunkAad {
+            realm: self.inner.keys.unsealed()?.realm(),
+            conversation: *conversation,
+            attachment: *id,
+            number,
+            last: stored.row.is_last(number),
+            day: stored.keys.day,
+        };
+        Ok(open(&key, &place, &chunk.envelope).map_err(unopened)?)
+    }
+}
+
+/// The message lost it while it was read.
+pub(super) fn gone() -> ApiError {
+    ApiError::precondition(
+        "ATTACHMENT_GONE",
+        "the attachment's message was edited or redacted",
+    )
+}

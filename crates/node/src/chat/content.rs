@@ -1,0 +1,307 @@
+//! The forms of what is sealed: parts of messages, a conversation's title, a participant's reference.
+//!
+//! These bytes exist in memory only, and in envelopes. Their versions are stored forms all the same.
+
+use eunoe_crypto::{ContentKey, Context, Entropy, KeyRefs, SealError, SecretBytes, seal};
+use eunoe_types::{AttachmentId, DecodeError, Decoder, Encoder, limits};
+use zeroize::Zeroizing;
+
+const FORMAT: u8 = 1;
+
+/// Rows of a conversation that are sealed beside its messages (the number enters their associated data).
+pub(super) const ROW_CONVERSATION: u8 = 1;
+/// See [`ROW_CONVERSATION`].
+pub(super) const ROW_PARTICIPANT: u8 = 2;
+
+/// Content of a part.
+#[derive(Clone, PartialEq, Eq)]
+pub enum PartContent {
+    /// Text.
+    Text(String),
+    /// Bytes with a media type.
+    Data {
+        /// The media type.
+        content_type: String,
+        /// The bytes.
+        value: bytes::Bytes,
+    },
+    /// A message of the same conversation, by its id.
+    Quote(eunoe_types::MessageId),
+    /// An attachment of the same conversation.
+    Attachment {
+        /// Its id.
+        id: AttachmentId,
+        /// Its name, as people see it.
+        name: String,
+        /// Its media type.
+        content_type: String,
+        /// Its bytes; 0 in a request, which need not know.
+        size: u64,
+    },
+}
+
+impl PartContent {
+    /// Whether both say the same. The size of an attachment need not be said.
+    pub(crate) fn is_same(&self, other: &Self) -> bool {
+        match (self, other) {
+            (
+                Self::Attachment {
+                    id,
+                    name,
+                    content_type,
+                    size: _,
+                },
+                Self::Attachment {
+                    id: other_id,
+                    name: other_name,
+                    content_type: other_type,
+                    size: _,
+                },
+            ) => (id, name, content_type) == (other_id, other_name, other_type),
+            _ => self == other,
+        }
+    }
+}
+
+/// A part of a message.
+#[derive(Clone, PartialEq, Eq)]
+pub struct PartInput {
+    /// What it says.
+    pub content: PartContent,
+    /// Further subjects that it is about.
+    pub about: Vec<String>,
+}
+
+impl PartInput {
+    /// Bytes that its form has at most, with its place before it.
+    fn room(&self) -> usize {
+        let content = match &self.content {
+            PartContent::Text(text) => text.len(),
+            PartContent::Data { content_type, value } => content_type.len() + value.len(),
+            PartContent::Quote(_) => 0,
+            PartContent::Attachment {
+                name, content_type, ..
+            } => name.len() + content_type.len(),
+        };
+        let about: usize = self.about.iter().map(|subject| subject.len() + 8).sum();
+        content + about + 64
+    }
+
+    /// The part's own form: what envelopes hold.
+    fn encode(&self, e: &mut Encoder) {
+        match &self.content {
+            PartContent::Text(text) => e.u8(1).text(text),
+            PartContent::Data { content_type, value } => e.u8(2).text(content_type).bytes(value),
+            PartContent::Quote(id) => e.u8(3).fixed(id.as_bytes()),
+            PartContent::Attachment {
+                id,
+                name,
+                content_type,
+                size,
+            } => e
+                .u8(4)
+                .fixed(id.as_bytes())
+                .text(name)
+                .text(content_type)
+                .varint(*size),
+        };
+        e.varint(self.about.len() as u64);
+        self.about.iter().for_each(|subject| {
+            e.text(subject);
+        });
+    }
+
+    fn decode(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
+        let content = match d.u8()? {
+            1 => PartContent::Text(d.text()?.to_owned()),
+            2 => PartContent::Data {
+                content_type: d.text()?.to_owned(),
+                value: bytes::Bytes::copy_from_slice(d.bytes()?),
+            },
+            3 => PartContent::Quote(eunoe_types::MessageId(d.array()?)),
+            4 => PartContent::Attachment {
+                id: AttachmentId(d.array()?),
+                name: d.text()?.to_owned(),
+                content_type: d.text()?.to_owned(),
+                size: d.varint()?,
+            },
+            unknown => return Err(DecodeError::UnknownTag(unknown)),
+        };
+        let about = d.list(limits::ABOUT_MAX, |d| d.text().map(str::to_owned))?;
+        Ok(Self { content, about })
+    }
+}
+
+/// The content of a section: parts with their places in the message.
+pub(super) fn encode_section(parts: &[(u8, &PartInput)]) -> SecretBytes {
+    // A buffer that grows leaves what was said in memory that nobody wipes.
+    let room: usize = parts.iter().map(|(_, part)| part.room()).sum();
+    let mut e = Encoder::with_capacity(8 + room);
+    e.u8(FORMAT).varint(parts.len() as u64);
+    parts.iter().for_each(|(place, part)| part.encode(e.u8(*place)));
+    SecretBytes::new(e.finish())
+}
+
+/// Reads the content of a section.
+pub(super) fn decode_section(content: &SecretBytes) -> Result<Vec<(u8, PartInput)>, DecodeError> {
+    let mut d = opened(content)?;
+    let parts = d.list(limits::PARTS_MAX, |d| Ok((d.u8()?, PartInput::decode(d)?)))?;
+    d.finish()?;
+    Ok(parts)
+}
+
+/// Title and external reference.
+#[derive(Default)]
+pub struct Naming {
+    /// May be empty.
+    pub title: String,
+    /// May be empty.
+    pub external_ref: String,
+}
+
+impl Naming {
+    /// The form to be sealed.
+    pub fn encode(&self) -> Zeroizing<Vec<u8>> {
+        let mut e = Encoder::with_capacity(8 + self.title.len() + self.external_ref.len());
+        e.u8(FORMAT).text(&self.title).text(&self.external_ref);
+        Zeroizing::new(e.finish())
+    }
+
+    /// Reads what was sealed.
+    pub fn decode(content: &SecretBytes) -> Result<Self, DecodeError> {
+        let mut d = opened(content)?;
+        let naming = Self {
+            title: d.text()?.to_owned(),
+            external_ref: d.text()?.to_owned(),
+        };
+        d.finish()?;
+        Ok(naming)
+    }
+}
+
+/// A participant's reference, to be sealed.
+pub(super) fn encode_reference(subject: &str) -> Zeroizing<Vec<u8>> {
+    let mut e = Encoder::with_capacity(4 + subject.len());
+    e.u8(FORMAT).text(subject);
+    Zeroizing::new(e.finish())
+}
+
+/// Reads a participant's reference.
+pub(super) fn decode_reference(content: &SecretBytes) -> Result<String, DecodeError> {
+    let mut d = opened(content)?;
+    let subject = d.text()?.to_owned();
+    d.finish()?;
+    Ok(subject)
+}
+
+fn opened(content: &SecretBytes) -> Result<Decoder<'_>, DecodeError> {
+    let mut d = Decoder::new(content.expose());
+    match d.u8()? {
+        FORMAT => Ok(d),
+        unknown => Err(DecodeError::UnknownTag(unknown)),
+    }
+}
+
+/// A sealed row that names its own keys.
+pub(super) fn seal_row(
+    key: &ContentKey,
+    place: &impl Context,
+    content: &[u8],
+    entropy: &mut dyn Entropy,
+) -> Result<Vec<u8>, SealError> {
+    let mut e = Encoder::with_capacity(256);
+    key.refs().encode(&mut e);
+    e.bytes(&seal(key, place, content, entropy)?);
+    Ok(e.finish())
+}
+
+/// Keys and envelope of a sealed row.
+pub(super) fn split_row(sealed: &[u8]) -> Result<(KeyRefs, &[u8]), DecodeError> {
+    let mut d = Decoder::new(sealed);
+    let refs = KeyRefs::decode(&mut d)?;
+    let envelope = d.bytes()?;
+    d.finish()?;
+    Ok((refs, envelope))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn hex(bytes: &[u8]) -> String {
+        bytes.iter().map(|byte| format!("{byte:02x}")).collect()
+    }
+
+    /// Golden bytes: what is sealed today must be readable for as long as its keys live.
+    #[test]
+    fn sealed_contents_keep_their_forms() {
+        let text = PartInput {
+            content: PartContent::Text("hé".into()),
+            about: vec!["bob".into()],
+        };
+        let data = PartInput {
+            content: PartContent::Data {
+                content_type: "a/b".into(),
+                value: vec![9, 8].into(),
+            },
+            about: Vec::new(),
+        };
+        let quote = PartInput {
+            content: PartContent::Quote(eunoe_types::MessageId([7; 16])),
+            about: Vec::new(),
+        };
+        let attachment = PartInput {
+            content: PartContent::Attachment {
+                id: AttachmentId([6; 16]),
+                name: "é".into(),
+                content_type: "a/b".into(),
+                size: 300,
+            },
+            about: Vec::new(),
+        };
+        let section = encode_section(&[(0, &text), (1, &data), (2, &quote), (3, &attachment)]);
+        assert_eq!(
+            hex(section.expose()),
+            "0104\
+             00010368c3a90103626f62\
+             010203612f6202090800\
+             02030707070707070707070707070707070700\
+             03040606060606060606060606060606060602c3a903612f62ac0200"
+        );
+        let parts = decode_section(&section).expect("it was encoded");
+        assert_eq!(parts.len(), 4);
+        assert!(matches!(&parts[0].1.content, PartContent::Text(text) if text == "hé"));
+        let naming = Naming {
+            title: "t".into(),
+            external_ref: "r-1".into(),
+        };
+        assert_eq!(hex(&naming.encode()), "01017403722d31");
+        assert_eq!(hex(&encode_reference("v/1")), "0103762f31");
+    }
+
+    #[test]
+    fn the_longest_parts_fit_into_their_room() {
+        let long = "x".repeat(limits::MESSAGE_BYTES_MAX);
+        let contents = [
+            PartContent::Text(long.clone()),
+            PartContent::Data {
+                content_type: long.clone(),
+                value: long.clone().into(),
+            },
+            PartContent::Quote(eunoe_types::MessageId([7; 16])),
+            PartContent::Attachment {
+                id: AttachmentId([6; 16]),
+                name: long.clone(),
+                content_type: long.clone(),
+                size: u64::MAX,
+            },
+        ];
+        for content in contents {
+            let about = vec![long.clone(); limits::ABOUT_MAX];
+            let part = PartInput { content, about };
+            let mut e = Encoder::new();
+            part.encode(e.u8(0));
+            assert!(e.as_slice().len() <= part.room());
+        }
+    }
+}

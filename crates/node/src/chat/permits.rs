@@ -1,0 +1,163 @@
+//! How many long calls of a kind a node has at once, all together and of one caller: tails, and transfers of attachments.
+
+use std::collections::HashMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use eunoe_types::TenantId;
+
+use super::Reader;
+use crate::api_error::{ApiError, ApiResult};
+use crate::config::permits::PlaceLimits;
+
+/// How long until a caller should try again: such calls end when they like.
+const RETRY_AFTER_MS: u64 = 5_000;
+
+/// A tenant, and the person; none for whoever may read all of it.
+type Caller = (TenantId, Option<String>);
+
+/// A kind of calls, and the errors that say that there are too many.
+#[derive(Clone, Copy)]
+pub(super) enum Kind {
+    Tails,
+    Transfers,
+}
+
+impl Kind {
+    fn too_many_of_caller(self) -> ApiError {
+        let (reason, message) = match self {
+            Self::Tails => ("CALLER_TAILS", "the caller has too many tails on this node"),
+            Self::Transfers => (
+                "CALLER_TRANSFERS",
+                "the caller moves too many attachments through this node at once",
+            ),
+        };
+        ApiError::exhausted(reason, message, RETRY_AFTER_MS)
+    }
+
+    fn too_many(self) -> ApiError {
+        let (reason, message) = match self {
+            Self::Tails => ("NODE_TAILS", "this node has too many tails; ask another one"),
+            Self::Transfers => (
+                "NODE_TRANSFERS",
+                "this node moves too many attachments at once; ask another one",
+            ),
+        };
+        ApiError::exhausted(reason, message, RETRY_AFTER_MS)
+    }
+}
+
+/// The calls of one kind on a node.
+pub(super) struct Places {
+    kind: Kind,
+    limits: PlaceLimits,
+    taken: Mutex<Taken>,
+}
+
+#[derive(Default)]
+struct Taken {
+    all: usize,
+    by_caller: HashMap<Caller, usize>,
+}
+
+/// A call's place, given back when it is dropped.
+pub(super) struct Place {
+    places: Arc<Places>,
+    caller: Caller,
+}
+
+impl Places {
+    pub(crate) fn new(kind: Kind, limits: PlaceLimits) -> Self {
+        Self {
+            kind,
+            limits,
+            taken: Mutex::default(),
+        }
+    }
+
+    /// A place for a call, or why there is none.
+    pub(crate) fn take(self: &Arc<Self>, tenant: &TenantId, reader: &Reader) -> ApiResult<Place> {
+        let (person, own_max) = match reader {
+            Reader::Tenant => (None, self.limits.per_tenant),
+            Reader::Participant(person) | Reader::Visitor(person) => {
+                (Some(person.clone()), self.limits.per_person)
+            }
+        };
+        let caller = (tenant.clone(), person);
+        let mut taken = self.lock();
+        if taken.by_caller.get(&caller).is_some_and(|own| *own >= own_max) {
+            return Err(self.kind.too_many_of_caller());
+        }
+        if taken.all >= self.limits.all {
+            return Err(self.kind.too_many());
+        }
+        taken.all += 1;
+        *taken.by_caller.entry(caller.clone()).or_default() += 1;
+        Ok(Place {
+            places: Arc::clone(self),
+            caller,
+        })
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Taken> {
+        self.taken.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Drop for Place {
+    fn drop(&mut self) {
+        let mut taken = self.places.lock();
+        taken.all -= 1;
+        if let Some(own) = taken.by_caller.get_mut(&self.caller) {
+            *own -= 1;
+            if *own == 0 {
+                taken.by_caller.remove(&self.caller);
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use eunoe_types::{ErrorCode, Retry};
+
+    use super::*;
+
+    fn reason(result: ApiResult<Place>) -> Option<&'static str> {
+        let error = result.err()?;
+        assert_eq!(error.code, ErrorCode::ResourceExhausted);
+        assert_eq!(error.retry, Retry::AfterMs(RETRY_AFTER_MS));
+        Some(error.reason)
+    }
+
+    #[test]
+    fn a_person_a_tenant_and_a_node_have_their_limits() {
+        let places = Arc::new(Places::new(
+            Kind::Tails,
+            PlaceLimits {
+                all: 5,
+                per_tenant: 3,
+                per_person: 2,
+            },
+        ));
+        let (acme, other) = (TenantId::new("acme").unwrap(), TenantId::new("other").unwrap());
+        let anna = Reader::Visitor("anna".into());
+        let mut kept = vec![
+            places.take(&acme, &anna).unwrap(),
+            // In another role it is the same person.
+            places.take(&acme, &Reader::Participant("anna".into())).unwrap(),
+        ];
+        assert_eq!(reason(places.take(&acme, &anna)), Some("CALLER_TAILS"));
+        // The same name is another person with another tenant.
+        kept.push(places.take(&other, &anna).unwrap());
+        kept.push(places.take(&acme, &Reader::Tenant).unwrap());
+        kept.push(places.take(&acme, &Reader::Tenant).unwrap());
+        assert_eq!(reason(places.take(&other, &Reader::Tenant)), Some("NODE_TAILS"));
+        kept.remove(0);
+        kept.push(places.take(&acme, &Reader::Tenant).unwrap());
+        kept.remove(1);
+        assert_eq!(reason(places.take(&acme, &Reader::Tenant)), Some("CALLER_TAILS"));
+        kept.clear();
+        assert_eq!(places.lock().all, 0);
+        assert!(places.lock().by_caller.is_empty());
+    }
+}

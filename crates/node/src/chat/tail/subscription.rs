@@ -1,0 +1,348 @@
+//! Tails: what comes after a position, each message once and in order, from this node's applied state. A tail that
+//! ends is resumed from its last position, on any node.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use eunoe_core::StateView;
+use eunoe_core::data::{self, ConversationState, MessageRow, Standing};
+use eunoe_types::{ConversationId, Fault, Seq, TenantId, TimeMs};
+use futures::stream::{BoxStream, StreamExt as _};
+use tokio::sync::broadcast;
+
+use super::guard::ErasureGuard;
+use super::hub::Listener;
+use super::outbox::{Gone, Outbox, outbox};
+use crate::api_error::{ApiError, ApiResult};
+use crate::chat::decrypt::{ParticipantView, SealedPage};
+use crate::chat::permits::Place;
+use crate::chat::read::{Size, page_of, read_page};
+use crate::chat::{ConversationName, Edge, MessageView, Position, Reader, TypingNotice};
+
+/// What is read and opened at a time: a tail that waits for its caller keeps the rest of it.
+const RUN: Size = Size {
+    rows: 128,
+    bytes: 128 * 1024,
+};
+/// Bytes of a message's frame in memory, beside its content.
+const FRAME_BYTES: usize = 256;
+/// Silence after which a sign of life is sent.
+const HEARTBEAT: Duration = Duration::from_secs(10);
+
+/// Where a tail begins.
+pub enum TailStart {
+    /// After the present last message.
+    Now,
+    /// After this message.
+    After(Seq),
+    /// After this position.
+    Position(String),
+}
+
+/// What a tail tells.
+pub enum TailEvent {
+    /// The next message.
+    Message(Box<MessageView>),
+    /// A message that was told before, or before the tail began, has another content: this one.
+    Edited(Box<MessageView>),
+    /// Such a message has no content any more.
+    Redacted(Box<MessageView>),
+    /// No message comes any more.
+    Closed(TimeMs),
+    /// Something of the conversation was erased since the position that the tail began at.
+    Erased,
+    /// Somebody types.
+    Typing(ParticipantView, bool),
+    /// Nothing happened for a while, or yet.
+    Heartbeat,
+}
+
+/// An event and the position after it.
+pub(super) type TailItem = ApiResult<(TailEvent, Position)>;
+
+struct Tail {
+    edge: Edge,
+    id: ConversationId,
+    listener: Listener,
+    /// The last message that was sent.
+    last: Seq,
+    /// The last change of a message that was sent, or that needs not to be: the message comes later, as it is then.
+    revision: u64,
+    /// Something was erased between the position that the tail began at and the tail.
+    missed_erasure: bool,
+    guard: ErasureGuard,
+    out: Arc<Outbox<TailItem>>,
+    /// Also held by the stream, which may outlast the tail with what waits in it.
+    _place: Arc<Place>,
+}
+
+/// Changed messages with the numbers of their changes, and the last change that was looked at.
+#[derive(Default)]
+struct Revised {
+    page: SealedPage,
+    revisions: Vec<u64>,
+    last: Option<u64>,
+}
+
+/// Why a tail ended without an error: the caller went, or nothing comes any more.
+struct Ended;
+
+impl Edge {
+    /// Follows a conversation.
+    pub async fn tail(
+        &self,
+        tenant: &TenantId,
+        reader: &Reader,
+        name: &ConversationName,
+        purpose: &str,
+        start: TailStart,
+    ) -> ApiResult<BoxStream<'static, TailItem>> {
+        let place = Arc::new(self.inner.tails.take(tenant, reader)?);
+        let known = self.readable(tenant, reader, name, purpose).await?;
+        let id = known.id;
+        let listener = self.inner.hub.listen(id);
+        let head = self
+            .inner
+            .groups
+            .of(&id)
+            .with_view(|view| data::head(view, &id))??;
+        let revisions = head.as_ref().map_or(0, |head| head.revisions);
+        let head = head.map_or(Seq(0), |head| head.last_seq);
+        let mut position = None;
+        let last = match start {
+            TailStart::Now => head,
+            TailStart::After(seq) if seq > head => {
+                return Err(ApiError::invalid(
+                    "after_seq",
+                    "must not be beyond the last message",
+                ));
+            }
+            TailStart::After(seq) => seq,
+            TailStart::Position(token) => {
+                let resumed = self.resume(&token, head, revisions)?;
+                position = Some(resumed);
+                resumed.seq
+            }
+        };
+        let (out, events) = outbox();
+        let guard = ErasureGuard::new(self.clone(), known)?;
+        let missed = match position {
+            Some(at) => guard.erased_after(at.control_index)?,
+            None => false,
+        };
+        let tail = Tail {
+            edge: self.clone(),
+            id,
+            listener,
+            last,
+            revision: position.map_or(revisions, |at| at.revision),
+            missed_erasure: missed,
+            guard: guard.clone(),
+            out: Arc::new(out),
+            _place: Arc::clone(&place),
+        };
+        tokio::spawn(tail.run());
+        let held = events.map(move |event| {
+            let _until_the_stream_ends = &place;
+            event
+        });
+        Ok(guard.watch_over(held))
+    }
+
+    fn resume(&self, token: &str, head: Seq, revisions: u64) -> ApiResult<Position> {
+        let position = Position::decode(token, "position")?;
+        self.check_incarnation(position.incarnation)?;
+        if position.seq > head || position.revision > revisions {
+            return Err(ApiError::invalid("position", "must belong to this conversation"));
+        }
+        Ok(position)
+    }
+}
+
+impl Tail {
+    async fn run(mut self) {
+        let stopping = self.edge.inner.stopping.clone();
+        let out = Arc::clone(&self.out);
+        let ended = tokio::select! {
+            biased;
+            ended = self.follow() => ended,
+            () = stopping.cancelled() => Err(ApiError::stopping()),
+        };
+        if let Err(error) = ended {
+            // A caller that is gone needs no reason.
+            let _gone = out.send(Err(error), 0).await;
+        }
+    }
+
+    async fn follow(&mut self) -> ApiResult<()> {
+        // At once, so that a caller who loses the connection knows where it was.
+        let first = match self.missed_erasure {
+            true => TailEvent::Erased,
+            false => TailEvent::Heartbeat,
+        };
+        if let Some(Ended) = self.send(first).await? {
+            return Ok(());
+        }
+        loop {
+            self.listener.changed.mark_unchanged();
+            if let Some(Ended) = self.send_new().await? {
+                return Ok(());
+            }
+            if let Some(Ended) = self.wait().await? {
+                return Ok(());
+            }
+        }
+    }
+
+    /// Sends what became of earlier messages, a page of it.
+    async fn send_revised(&mut self) -> ApiResult<Option<Ended>> {
+        let (id, after, told) = (self.id, self.revision, self.last);
+        let group = self.edge.inner.groups.of(&id);
+        let revised = group.with_view(|view| revised(view, &id, after, told))??;
+        let last = revised
+            .last
+            .ok_or_else(|| Fault::broken("a change of a message is not listed"))?;
+        if !revised.revisions.is_empty() {
+            // Before anything is opened: rules that are in effect now count for it.
+            self.edge.inner.keys.barrier().await?;
+        }
+        let sizes: Vec<usize> = revised.page.messages.iter().map(|(_, row)| size(row)).collect();
+        let opened = self.edge.open_page(&id, revised.page)?.into_iter();
+        for ((message, revision), bytes) in opened.zip(revised.revisions).zip(sizes) {
+            self.revision = revision;
+            let event = match message.standing {
+                Standing::Redacted { .. } => TailEvent::Redacted(Box::new(message)),
+                Standing::Original | Standing::Edited { .. } => TailEvent::Edited(Box::new(message)),
+            };
+            if let Some(ended) = self.send_sized(event, bytes).await? {
+                return Ok(Some(ended));
+            }
+        }
+        self.revision = last;
+        Ok(None)
+    }
+
+    /// Sends everything that is there, page by page: what became of earlier messages first.
+    async fn send_new(&mut self) -> ApiResult<Option<Ended>> {
+        loop {
+            let (id, from, revision) = (self.id, Seq(self.last.0 + 1), self.revision);
+            let news = self.edge.inner.groups.of(&id).with_view(|view| {
+                let Some(head) = data::head(view, &id)? else {
+                    return Ok::<_, Fault>(Some((SealedPage::default(), None)));
+                };
+                // What was changed goes before what is new, and before the end.
+                if head.revisions > revision {
+                    return Ok(None);
+                }
+                let page = match head.last_seq >= from {
+                    true => read_page(view, &id, (from, head.last_seq), false, RUN)?,
+                    false => SealedPage::default(),
+                };
+                Ok(Some((page, closed_since(head.state))))
+            })??;
+            let Some((page, closed)) = news else {
+                match self.send_revised().await? {
+                    Some(ended) => return Ok(Some(ended)),
+                    None => continue,
+                }
+            };
+            if page.messages.is_empty() {
+                return match closed {
+                    Some(time) => {
+                        self.send(TailEvent::Closed(time)).await?;
+                        Ok(Some(Ended))
+                    }
+                    None => Ok(None),
+                };
+            }
+            // Before anything is opened: rules that are in effect now count for it.
+            self.edge.inner.keys.barrier().await?;
+            let sizes: Vec<usize> = page.messages.iter().map(|(_, row)| size(row)).collect();
+            for (message, bytes) in self.edge.open_page(&id, page)?.into_iter().zip(sizes) {
+                self.last = message.seq;
+                let event = TailEvent::Message(Box::new(message));
+                if let Some(ended) = self.send_sized(event, bytes).await? {
+                    return Ok(Some(ended));
+                }
+            }
+        }
+    }
+
+    async fn wait(&mut self) -> ApiResult<Option<Ended>> {
+        loop {
+            let event = tokio::select! {
+                biased;
+                reset = self.guard.reset() => return Err(reset),
+                changed = self.listener.changed.changed() => return Ok(changed.err().map(|_| Ended)),
+                () = self.out.closed() => return Ok(Some(Ended)),
+                typing = self.listener.typing.recv() => match typing {
+                    Ok(notice) => self.typing(notice).await?,
+                    Err(broadcast::error::RecvError::Lagged(_)) => None,
+                    Err(broadcast::error::RecvError::Closed) => return Ok(Some(Ended)),
+                },
+                () = tokio::time::sleep(HEARTBEAT) => Some(TailEvent::Heartbeat),
+            };
+            if let Some(event) = event
+                && let Some(ended) = self.send(event).await?
+            {
+                return Ok(Some(ended));
+            }
+        }
+    }
+
+    async fn typing(&self, notice: TypingNotice) -> ApiResult<Option<TailEvent>> {
+        let group = self.edge.inner.groups.of(&self.id);
+        let row = group.with_view(|view| data::participant(view, &self.id, notice.participant))??;
+        // Somebody whom this node does not know yet: the notice is lost, as notices may be.
+        let Some(row) = row else { return Ok(None) };
+        self.edge.inner.keys.barrier().await?;
+        Ok(Some(TailEvent::Typing(
+            self.edge.open_participant(&self.id, &row)?,
+            notice.active,
+        )))
+    }
+
+    async fn send(&self, event: TailEvent) -> ApiResult<Option<Ended>> {
+        self.send_sized(event, 0).await
+    }
+
+    async fn send_sized(&self, event: TailEvent, bytes: usize) -> ApiResult<Option<Ended>> {
+        let position = self.edge.position(self.last, self.revision)?;
+        let sent = self.out.send(Ok((event, position)), bytes).await;
+        Ok(sent.err().map(|Gone| Ended))
+    }
+}
+
+/// Messages up to `told` whose last change came after `after`, as many as are read at a time.
+fn revised(view: &dyn StateView, id: &ConversationId, after: u64, told: Seq) -> Result<Revised, Fault> {
+    let (mut revised, mut messages, mut bytes) = (Revised::default(), Vec::new(), 0);
+    for (revision, seq) in data::revised(view, id, after, RUN.rows)? {
+        if bytes > RUN.bytes {
+            break;
+        }
+        revised.last = Some(revision);
+        if seq > told {
+            continue;
+        }
+        let row = data::message(view, id, seq)?;
+        let row = row.ok_or_else(|| Fault::broken("a changed message is missing"))?;
+        bytes += size(&row);
+        revised.revisions.push(revision);
+        messages.push((seq, row));
+    }
+    revised.page = page_of(view, id, messages)?;
+    Ok(revised)
+}
+
+/// Bytes that a message takes when it is opened, at most: its content is not longer than its envelopes.
+fn size(row: &MessageRow) -> usize {
+    let sections = row.sections.iter().map(|section| section.envelope.len());
+    FRAME_BYTES + sections.sum::<usize>()
+}
+
+fn closed_since(state: ConversationState) -> Option<TimeMs> {
+    match state {
+        ConversationState::Open => None,
+        ConversationState::Closed(time) => Some(time),
+    }
+}

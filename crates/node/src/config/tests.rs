@@ -1,0 +1,411 @@
+use super::*;
+
+const GOOD: &str = r#"
+node_id = 2
+realm = "000102030405060708090a0b0c0d0e0f"
+site = "de/fra/fra1"
+data_dir = "/var/lib/eunoe"
+data_groups = 4
+development = true
+
+[listen]
+client = "127.0.0.1:7001"
+peer = "127.0.0.1:7002"
+admin = "127.0.0.1:7003"
+
+[tls]
+ca = "/etc/eunoe/ca.pem"
+cert = "/etc/eunoe/node.pem"
+key = "/etc/eunoe/node.key"
+
+[[members]]
+node_id = 2
+client = "127.0.0.1:7001"
+peer = "127.0.0.1:7002"
+spki_sha256 = "2222222222222222222222222222222222222222222222222222222222222222"
+site = "de/fra/fra1"
+
+[[members]]
+node_id = 1
+client = "one.example:7001"
+peer = "[::1]:7002"
+spki_sha256 = "1111111111111111111111111111111111111111111111111111111111111111"
+site = "fr/par/par1"
+"#;
+
+/// The error of the good file with one text replaced.
+fn error(from: &str, to: &str) -> String {
+    let text = GOOD.replacen(from, to, 1);
+    assert_ne!(text, GOOD, "{from}");
+    Config::parse(&text).unwrap_err().to_string()
+}
+
+#[test]
+fn a_good_file_is_read_whole() {
+    let config = Config::parse(GOOD).unwrap();
+    assert_eq!((config.node_id, config.data_groups), (NodeId(2), 4));
+    assert_eq!(config.realm.to_string(), "000102030405060708090a0b0c0d0e0f");
+    assert!(config.development && !config.join);
+    assert_eq!(config.placement, Policy::Eu27);
+    assert_eq!(config.site.as_str(), "de/fra/fra1");
+    assert_eq!(
+        config
+            .members
+            .iter()
+            .map(|member| member.node_id.0)
+            .collect::<Vec<_>>(),
+        [1, 2]
+    );
+    assert_eq!(config.member(NodeId(2)).unwrap().spki_sha256, [0x22; 32]);
+    assert_eq!(config.limits, Limits::default());
+    assert_eq!(config.tls.certificate_days_max, 31);
+    assert_eq!(config.log.level, tracing::level_filters::LevelFilter::INFO);
+    let peers: Vec<_> = config.peer_entries().collect();
+    assert_eq!(
+        peers[0].1,
+        PeerEntry {
+            address: "[::1]:7002".to_owned(),
+            spki_sha256: [0x11; 32],
+            site: Site::parse("fr/par/par1").unwrap(),
+            suspended: false,
+        }
+    );
+}
+
+#[test]
+fn settings_that_are_given_replace_the_defaults() {
+    let text = format!(
+        "{GOOD}\n[placement]\npolicy = \"EEA\"\n[log]\nlevel = \"debug\"\n[limits]\nsnapshot_log_bytes = 1048576\ntails_per_person = 3\n\
+         client_connections_per_address = 5\nblock_cache_bytes = 1073741824\nmemtable_bytes = 536870912\ncached_conversations = 300\n"
+    );
+    let config = Config::parse(&text).unwrap();
+    assert_eq!(config.log.level, tracing::level_filters::LevelFilter::DEBUG);
+    assert_eq!(config.placement, Policy::Eea);
+    assert_eq!(
+        config.limits,
+        Limits {
+            snapshot_log_bytes: 1 << 20,
+            block_cache_bytes: 1 << 30,
+            memtable_bytes: 1 << 29,
+            cached_conversations: 300,
+            client_connections_per_address: 5,
+            tails: PlaceLimits {
+                per_person: 3,
+                ..Limits::default().tails
+            },
+            ..Limits::default()
+        }
+    );
+}
+
+/// What is changed in the sound configuration, to what, and what is said of it.
+const BROKEN_FIELDS: &[(&str, &str, &str)] = &[
+    ("node_id = 2", "node_id = 0", "node_id must not be 0"),
+    ("node_id = 2", "node_id = 9", "members must include this node"),
+    ("0e0f", "0e0", "realm must be 32 hex digits"),
+    ("0e0f", "0e0g", "realm must be 32 hex digits"),
+    (
+        "data_groups = 4",
+        "data_groups = 65",
+        "data_groups must be 1 to 64",
+    ),
+    (
+        "data_groups = 4",
+        "data_groups = 4\nrecovery = true",
+        "recovery goes with `join = true`: a recovery holder founds no cluster",
+    ),
+    (
+        "data_dir = \"/var/lib/eunoe\"",
+        "data_dir = \"\"",
+        "data_dir must not be empty",
+    ),
+    (
+        "127.0.0.1:7003",
+        "127.0.0.1:7002",
+        "listen.admin must differ from the others",
+    ),
+    (
+        "site = \"de/fra/fra1\"",
+        "site = \"eu-central-2\"",
+        "site must be <country>/<place>/<facility>, for example de/fra/fra1",
+    ),
+    (
+        "site = \"de/fra/fra1\"",
+        "site = \"de/fra/fra3\"",
+        "site must be this node's site in `members`",
+    ),
+    (
+        "fr/par/par1",
+        "eu/par/par1",
+        "members[1].site must begin with the code of a country (ISO 3166-1, lower case): the name of a region is none",
+    ),
+    (
+        "[tls]",
+        "[limits]\ntails = 0\n[tls]",
+        "limits.tails is out of range",
+    ),
+    (
+        "[tls]",
+        "[placement]\npolicy = \"EU28\"\n[tls]",
+        "placement.policy must be EU27, EEA or EEA+ADEQUATE(<number of a registered adequacy decision>)",
+    ),
+    ("2222\"", "22\"", "members[0].spki_sha256 must be 64 hex digits"),
+    (
+        "one.example:7001",
+        "one.example",
+        "members[1].client must be host:port",
+    ),
+    (
+        "[::1]:7002",
+        "127.0.0.1:7002",
+        "members[1].peer is an address named twice",
+    ),
+    ("node_id = 1", "node_id = 2", "members[1].node_id is named twice"),
+    (
+        "[tls]",
+        "[log]\nlevel = \"loud\"\n[tls]",
+        "log.level must be error, warn, info, debug or trace",
+    ),
+    (
+        "[tls]",
+        "[limits]\nproposals_in_flight = 0\n[tls]",
+        "limits.proposals_in_flight is out of range",
+    ),
+    (
+        "[tls]",
+        "[tls]\ncertificate_days_max = 0",
+        "tls.certificate_days_max must be 1 to 1000000",
+    ),
+    (
+        "[tls]",
+        "[tls]\ncertificate_days_max = 1000001",
+        "tls.certificate_days_max must be 1 to 1000000",
+    ),
+];
+
+#[test]
+fn an_error_names_the_field() {
+    for (from, to, expected) in BROKEN_FIELDS {
+        assert_eq!(error(from, to), *expected);
+    }
+}
+
+#[test]
+fn unknown_missing_and_mistyped_fields_are_refused_with_their_line() {
+    assert!(
+        error("development = true", "developement = true")
+            .starts_with("line 7: unknown field `developement`")
+    );
+    assert!(error("admin = ", "admni = ").contains("unknown field `admni`"));
+    assert!(error("admin = \"127.0.0.1:7003\"", "").contains("missing field `admin`"));
+    assert!(error("data_groups = 4", "data_groups = \"four\"").starts_with("line 6: invalid type"));
+    assert!(matches!(
+        Config::parse("node_id = "),
+        Err(ConfigError::Syntax { line: 1, .. })
+    ));
+}
+
+#[test]
+fn keys_of_two_members_differ() {
+    let text = GOOD.replace('1', "2").replace("node_id = 2", "node_id = 7");
+    assert!(Config::parse(&text).is_err());
+    assert_eq!(
+        error(&"1".repeat(64), &"2".repeat(64)),
+        "members[1].spki_sha256 is a key named twice"
+    );
+}
+
+#[test]
+fn more_members_than_voters_are_for_joining_only() {
+    let mut text = GOOD.to_owned();
+    for id in 3..=8 {
+        text += &format!(
+            "[[members]]\nnode_id = {id}\nclient = \"n{id}:1\"\npeer = \"n{id}:2\"\nspki_sha256 = \"{}\"\nsite = \"de/a/a\"\n",
+            id.to_string().repeat(64)
+        );
+    }
+    assert!(
+        Config::parse(&text)
+            .unwrap_err()
+            .to_string()
+            .starts_with("members must be")
+    );
+    assert!(Config::parse(&text.replace("development = true", "join = true")).is_ok());
+}
+
+#[test]
+fn a_file_that_is_not_there_is_named() {
+    let error = Config::load(Path::new("/nowhere/eunoe.toml")).unwrap_err();
+    assert_eq!(error.to_string(), "/nowhere/eunoe.toml cannot be read");
+}
+
+#[test]
+fn a_backup_goes_to_a_directory_or_to_a_bucket() {
+    let with = |table: &str| Config::parse(&GOOD.replacen("[tls]", &format!("{table}\n[tls]"), 1));
+    let site = "[backup]\nsite = \"fr/par/par9\"\n";
+    let bucket = "[backup.s3]\nbucket = \"eunoe\"\nregion = \"eu-west-3\"\n";
+    let directory = with(&format!("{site}directory = \"/mnt/backup\""))
+        .unwrap()
+        .backup
+        .unwrap();
+    assert_eq!(directory.target, BackupTarget::Directory("/mnt/backup".into()));
+    let s3 = with(&format!("{site}{bucket}")).unwrap().backup.unwrap();
+    assert!(matches!(
+        s3.target,
+        BackupTarget::S3(S3Config { access_key: None, .. })
+    ));
+    for (table, expected) in [
+        (site.to_owned(), "backup must have either directory or s3"),
+        (
+            format!("{site}directory = \"/a\"\n{bucket}"),
+            "backup must have either directory or s3",
+        ),
+        (
+            format!("{site}directory = \"backup\""),
+            "backup.directory must be absolute",
+        ),
+        (
+            "[backup]\nsite = \"eu-west-3\"\ndirectory = \"/a\"".to_owned(),
+            "backup.site must be <country>/<place>/<facility>, for example de/fra/fra1",
+        ),
+        (
+            format!("{site}{bucket}endpoint = \"s3.example.eu\""),
+            "backup.s3.endpoint must be an http or https URL",
+        ),
+        (
+            format!("{site}{bucket}access_key_id = \"id\""),
+            "backup.s3 must have both access_key_id and secret_key_file, or neither",
+        ),
+    ] {
+        assert_eq!(with(&table).unwrap_err().to_string(), expected, "{table}");
+    }
+}
+
+#[test]
+fn the_secret_of_a_bucket_is_read_from_its_file_and_never_shown() {
+    let place = tempfile::tempdir().unwrap();
+    let file = place.path().join("secret");
+    let config = BackupConfig {
+        site: Site::parse("fr/par/par9").unwrap(),
+        target: BackupTarget::S3(S3Config {
+            bucket: "eunoe".to_owned(),
+            prefix: String::new(),
+            region: "eu-west-3".to_owned(),
+            endpoint: None,
+            access_key: Some(("id".to_owned(), file.clone())),
+        }),
+    };
+    assert!(
+        config
+            .place()
+            .unwrap_err()
+            .to_string()
+            .ends_with("secret cannot be read")
+    );
+    std::fs::write(&file, "two words").unwrap();
+    let refused = config.place().unwrap_err().to_string();
+    assert_eq!(
+        refused,
+        "backup.s3.secret_key_file must name a file with one secret"
+    );
+    std::fs::write(&file, "hidden\n").unwrap();
+    let shown = format!("{:?}", config.place().unwrap());
+    assert!(shown.contains("eunoe") && !shown.contains("hidden"), "{shown}");
+}
+
+#[test]
+fn nothing_is_sent_to_where_the_policy_allows_no_node() {
+    let vault = "kind = \"transit\"\naddress = \"https://bao\"\nca_file = \"/ca\"\ntoken_file = \"/t\"";
+    for (table, field) in [
+        ("[backup]\ndirectory = \"/backups\"".to_owned(), "backup.site"),
+        (format!("[vault]\n{vault}"), "vault.site"),
+        (
+            "[telemetry]\notlp_endpoint = \"https://otel.example\"".to_owned(),
+            "telemetry.otlp_site",
+        ),
+    ] {
+        let (_, name) = field.split_once('.').unwrap();
+        let judged = |site: &str| {
+            let config = Config::parse(&format!("{GOOD}\n{table}\n{name} = \"{site}\"\n")).unwrap();
+            crate::residency::policy::of_config(&config).map_err(|refusal| refusal.to_string())
+        };
+        assert_eq!(judged("fr/par/par1"), Ok(()));
+        let refused = judged("us/iad/iad1").unwrap_err();
+        let begin = format!("{field}: site us/iad/iad1");
+        let is_named = refused.starts_with(&begin) && refused.contains("COUNTRY_OUTSIDE");
+        assert!(is_named, "{refused}");
+    }
+}
+
+/// The law of the Union held in the United Kingdom until a day that has passed, as it may for any place that is in use.
+#[test]
+fn a_date_ends_what_is_sent_somewhere_and_not_the_node() {
+    let vault = "kind = \"transit\"\naddress = \"https://bao\"\nca_file = \"/ca\"\ntoken_file = \"/t\"";
+    for (table, field, goes_on) in [
+        (
+            "[backup]\ndirectory = \"/backups\"".to_owned(),
+            "backup.site",
+            true,
+        ),
+        (
+            "[telemetry]\notlp_endpoint = \"https://otel.example\"".to_owned(),
+            "telemetry.otlp_site",
+            true,
+        ),
+        (format!("[vault]\n{vault}"), "vault.site", false),
+    ] {
+        let (_, name) = field.split_once('.').unwrap();
+        let config = Config::parse(&format!("{GOOD}\n{table}\n{name} = \"gb/lon/lon1\"\n")).unwrap();
+        let policy = config.placement;
+        assert_eq!(
+            crate::residency::policy::of_config(&config).is_ok(),
+            goes_on,
+            "{field}"
+        );
+        assert_eq!(
+            crate::residency::policy::given_up(policy, &config).count(),
+            usize::from(goes_on)
+        );
+        let left: Vec<_> = crate::residency::policy::seconds_left(policy, &config).collect();
+        assert_eq!(left, [(field, 0)]);
+    }
+}
+
+#[test]
+fn pages_are_named_by_their_origins_as_browsers_write_them() {
+    let parse = |origin: &str| {
+        let issuer = "[identity.oidc]\nissuer = \"i\"\naudience = \"a\"\njwks_file = \"/k\"\n";
+        Config::parse(&GOOD.replace(
+            "[tls]",
+            &format!("[web]\norigins = [\"{origin}\"]\n{issuer}[tls]"),
+        ))
+    };
+    for origin in [
+        "https://chat.example",
+        "https://chat.example:8443",
+        "http://localhost:3000",
+    ] {
+        assert_eq!(parse(origin).unwrap().web.origins, [origin]);
+    }
+    for wrong in [
+        "*",
+        "chat.example",
+        "https://chat.example/",
+        "https://Chat.example",
+        "https://chat.example:443",
+        "ftp://a",
+    ] {
+        assert!(
+            parse(wrong)
+                .unwrap_err()
+                .to_string()
+                .starts_with("web.origins[0] must be an origin"),
+            "{wrong}"
+        );
+    }
+    assert!(!Config::parse(GOOD).unwrap().web.is_open());
+    assert_eq!(
+        error("[tls]", "[web]\norigins = [\"https://chat.example\"]\n[tls]"),
+        "web.origins needs identity.oidc: who calls from a browser shows a token"
+    );
+}

@@ -1,0 +1,136 @@
+//! Gathers keys to create into commands of the control group.
+
+use std::sync::Arc;
+
+use eunoe_core::control::{self, Command, KeyOutcome, Rejection, Reply};
+use eunoe_custody::PreparedKey;
+use eunoe_types::Kid;
+use tokio::sync::{mpsc, oneshot};
+use tokio_util::task::TaskTracker;
+
+use super::BARRIER_TIMEOUT;
+use crate::api_error::{ApiError, ApiResult};
+use crate::env;
+use crate::groups::{Groups, SubmitError};
+
+/// Keys that may wait.
+const QUEUE: usize = 4_096;
+/// Keys of one command: some 300 KiB.
+const COMMAND_KEYS: usize = 512;
+
+struct Pending {
+    key: PreparedKey,
+    outcome: oneshot::Sender<Result<KeyOutcome, SubmitError>>,
+}
+
+/// The way to a task that creates keys.
+pub(super) struct Creator {
+    queue: mpsc::Sender<Pending>,
+}
+
+impl Creator {
+    /// Starts the task. It ends when the creator is dropped.
+    pub(super) fn start(groups: Arc<Groups>, tasks: &TaskTracker) -> Self {
+        let (queue, waiting) = mpsc::channel(QUEUE);
+        tasks.spawn(run(groups, waiting, tasks.clone()));
+        Self { queue }
+    }
+
+    /// Creates a key, or learns that something is in its place. One that is created is there on this node, too.
+    ///
+    /// An attempt that was repeated may answer `Exists` for the very key that it created: look it up again.
+    pub(super) async fn create(&self, key: PreparedKey) -> ApiResult<KeyOutcome> {
+        let (outcome, created) = oneshot::channel();
+        self.queue
+            .try_send(Pending { key, outcome })
+            .map_err(|error| match error {
+                mpsc::error::TrySendError::Full(_) => {
+                    ApiError::exhausted("OVERLOADED", "too many keys wait to be created", 50)
+                }
+                mpsc::error::TrySendError::Closed(_) => SubmitError::Stopped.into(),
+            })?;
+        match created.await {
+            Ok(Ok(outcome)) => Ok(outcome),
+            // A key that was created without anybody's knowledge is found by the next attempt: no effect that
+            // the caller could see.
+            Ok(Err(SubmitError::Unknown)) => Err(ApiError::unavailable(
+                "KEY_NOT_CREATED",
+                "a key was not created in time; try again",
+            )),
+            Ok(Err(error)) => Err(error.into()),
+            Err(_) => Err(SubmitError::Stopped.into()),
+        }
+    }
+}
+
+async fn run(groups: Arc<Groups>, mut waiting: mpsc::Receiver<Pending>, tasks: TaskTracker) {
+    let mut batch: Vec<Pending> = Vec::new();
+    while waiting.recv_many(&mut batch, COMMAND_KEYS).await > 0 {
+        let keys = batch.iter().map(|pending| pending.key.as_new_key()).collect();
+        let command = Command::CreateKeys {
+            time: env::now(),
+            keys,
+        }
+        .encode();
+        let outcomes = match groups.propose_control(command.into()).await {
+            Ok(reply) => outcomes(&reply, batch.len()),
+            Err(error) => Err(error),
+        };
+        // A follower applies it a little after the leader has answered, and the next command need not wait for that.
+        tasks.spawn(answer(Arc::clone(&groups), std::mem::take(&mut batch), outcomes));
+    }
+}
+
+/// Tells callers what became of the keys of one command, once it is applied on this node if it created any.
+async fn answer(
+    groups: Arc<Groups>,
+    batch: Vec<Pending>,
+    mut outcomes: Result<Vec<KeyOutcome>, SubmitError>,
+) {
+    let mut keys = batch.iter().zip(outcomes.iter().flatten());
+    let created = keys.find(|(_, outcome)| **outcome == KeyOutcome::Created);
+    if let Some(kid) = created.map(|(pending, _)| pending.key.kid)
+        && !wait_created(&groups, &kid).await
+    {
+        outcomes = Err(SubmitError::Unknown);
+    }
+    for (index, pending) in batch.into_iter().enumerate() {
+        let outcome = outcomes
+            .as_ref()
+            .map(|outcomes| outcomes[index])
+            .map_err(|error| *error);
+        // A caller that is gone needs no answer.
+        let _gone = pending.outcome.send(outcome);
+    }
+}
+
+/// Waits until this node has applied the command that created a key, and with it all others of that command, and has learned of
+/// the fences before it: who makes a key for somebody must meet an erasure of him that was answered. False if that takes too long.
+async fn wait_created(groups: &Groups, kid: &Kid) -> bool {
+    let control = groups.control();
+    let mut applied = control.watch_applied();
+    let waiting = async {
+        loop {
+            applied.mark_unchanged();
+            match control.with_view(|view| control::key_state(view, kid)) {
+                Ok(Ok(Some(_))) => return control.wait_announced(BARRIER_TIMEOUT).await.is_ok(),
+                Ok(Ok(None)) => {}
+                // Whoever looks for the key next learns of the fault.
+                Ok(Err(_)) | Err(_) => return false,
+            }
+            if applied.changed().await.is_err() {
+                return false;
+            }
+        }
+    };
+    let waited = tokio::time::timeout(BARRIER_TIMEOUT, waiting).await;
+    waited.unwrap_or(false)
+}
+
+fn outcomes(reply: &[u8], expected: usize) -> Result<Vec<KeyOutcome>, SubmitError> {
+    match Reply::decode(reply) {
+        Ok(Reply::Keys(outcomes)) if outcomes.len() == expected => Ok(outcomes),
+        Ok(Reply::Rejected(Rejection::NoGenesis)) => Err(SubmitError::NoLeader),
+        Ok(_) | Err(_) => Err(SubmitError::Unknown),
+    }
+}

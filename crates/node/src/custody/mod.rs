@@ -1,0 +1,13 @@
+//! Custody of keys: unsealing, leases, vault shares and attestations.
+
+pub mod attester;
+pub mod custodian;
+pub(crate) mod granted_leases;
+pub(crate) mod key_registration;
+pub mod keys;
+pub(crate) mod lease;
+pub(crate) mod lease_expiry;
+pub mod seal_check;
+pub mod share_cleanup;
+pub(crate) mod unseal;
+pub mod vaults;

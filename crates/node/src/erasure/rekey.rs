@@ -1,0 +1,490 @@
+//! Drives erasures from FENCED to REKEYED: whoever leads the control group fences what is left below fenced keys, makes
+//! the next epoch when it is due, and has old rows deleted. Each step is a command that apply checks; a leader that
+//! dies leaves an attempt that its successor gives up (erasure.md R16).
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use eunoe_core::StateView;
+use eunoe_core::control::{
+    self, AttestDestroyed, BeginEpoch, Command, EpochRow, MadeRoot, NodeRow, NodeState, Process, Rejection,
+    Reply, ShareEpoch, SwitchEpoch,
+};
+use eunoe_crypto::DealtRoot;
+use eunoe_custody::{EpochPlan, KeyringError, PreparedEpoch, dealing, made_root, share_among};
+use eunoe_raft::Members;
+use eunoe_types::{Fault, Kid, NodeId, limits};
+use eunoe_vault::Slot;
+use futures::future::{join, join_all};
+use tokio::time::{Instant, timeout};
+
+use super::backlog::Waiting;
+use super::reshare;
+use super::retry::Retries;
+use super::schedule::due;
+use crate::backup::key_export::Exports;
+use crate::context::Shared;
+use crate::custody::attester::Registered;
+use crate::custody::lease_expiry;
+use crate::env::{self, SystemEntropy};
+use crate::error::NodeError;
+use crate::failpoint::{self, Failpoint};
+use crate::groups::{COMMAND_TIMEOUT, news};
+use crate::peer::outcome::GivenRoot;
+use crate::transparency::log_key;
+
+/// How often a leader looks for work although nothing seems to have changed.
+const INTERVAL: Duration = Duration::from_millis(500);
+/// Keys are made often and erased rarely: not every entry is worth a look.
+const LOOK_PAUSE: Duration = Duration::from_millis(50);
+/// Commands that stage an attempt and are under way at once: some of what others write waits behind them.
+const CHUNKS_AT_ONCE: usize = 4;
+/// Commands that delete what epochs replaced, before the next epoch: as many as the largest one leaves work for.
+const SWEEPS_AT_ONCE: u32 = 64;
+/// How long holders may take to look at an attempt.
+const VERIFY_TIMEOUT: Duration = Duration::from_secs(30);
+/// The pause after an attempt that came to nothing.
+const RETRY_PAUSE: Duration = Duration::from_secs(1);
+
+/// Why an attempt at an epoch came to nothing. Nothing is lost by that: the next one begins anew.
+#[derive(Debug, thiserror::Error)]
+enum Failed {
+    #[error("this node holds no keys")]
+    Sealed,
+    #[error("the control group took a step not in time")]
+    NotTaken,
+    #[error("the control group refused a step: {0:?}")]
+    Refused(Rejection),
+    #[error("{0} nodes can keep shares of a new root, which is too few")]
+    TooFewHolders(usize),
+    #[error("{0} vaults took their shares of the new root, which is too few")]
+    TooFewShares(usize),
+    #[error("the attempt was not found right by enough nodes in time")]
+    NotVerified,
+    #[error(transparent)]
+    Unfit(#[from] NodeError),
+}
+
+impl From<Fault> for Failed {
+    fn from(fault: Fault) -> Self {
+        Self::Unfit(fault.into())
+    }
+}
+
+impl From<KeyringError> for Failed {
+    fn from(error: KeyringError) -> Self {
+        match error {
+            KeyringError::Sealed
+            | KeyringError::LeaseOver
+            | KeyringError::StaleRoot
+            | KeyringError::Behind => Self::Sealed,
+            KeyringError::WrongRoot
+            | KeyringError::NameTaken
+            | KeyringError::DayOver
+            | KeyringError::Key(_)
+            | KeyringError::Seal(_)
+            | KeyringError::Fault(_) => Self::Unfit(error.into()),
+        }
+    }
+}
+
+/// Does what is due whenever this node leads the control group. Ends with the node.
+pub(crate) async fn drive(shared: Arc<Shared>) -> Result<(), NodeError> {
+    let control = shared.groups()?.control().clone();
+    let mut changed = shared.custodian.watch();
+    let period = Duration::from_secs(shared.config.erasure.epoch_period_s.into());
+    let (mut waiting, mut retries) = (Waiting::new(period), Retries::new(period));
+    let (mut refresh, mut exports) = (reshare::Refresh::default(), Exports::default());
+    loop {
+        changed.mark_unchanged();
+        if control.leadership().is_leader && control.with_view(control::epoch)??.is_some() {
+            match step(&shared, &mut waiting, &mut refresh, &mut exports, &mut retries).await {
+                Ok(true) => continue,
+                Ok(false) => {}
+                Err(Failed::Unfit(error)) => return Err(error),
+                Err(failed) => {
+                    tracing::warn!(%failed, "an epoch was not finished; it is tried again");
+                    tokio::time::sleep(RETRY_PAUSE).await;
+                }
+            }
+        }
+        news(&mut changed, INTERVAL).await;
+        tokio::time::sleep(LOOK_PAUSE).await;
+    }
+}
+
+/// Does one thing that is due; says whether there was one.
+async fn step(
+    shared: &Arc<Shared>,
+    waiting: &mut Waiting,
+    refresh: &mut reshare::Refresh,
+    exports: &mut Exports,
+    retries: &mut Retries,
+) -> Result<bool, Failed> {
+    let control = shared.groups()?.control().clone();
+    if let Some(id) = control.with_view(control::expanding)?? {
+        propose(shared, Command::ExpandErasure(id).encode()).await?;
+        return Ok(true);
+    }
+    // What ends earlier erasures comes first: epochs may follow each other without a pause, or come to nothing again and again.
+    if let Some(said) = control.with_view(|view| lease_expiry::to_say(view, shared))?? {
+        propose(shared, Command::LeaseOver(said).encode()).await?;
+        return Ok(true);
+    }
+    if let Some(said) = control.with_view(|view| to_repeat(view, shared))?? {
+        propose(shared, Command::AttestDestroyed(said).encode()).await?;
+        return Ok(true);
+    }
+    let mut sweeps = 0;
+    while sweeps < SWEEPS_AT_ONCE && control.with_view(control::sweep_is_due)?? {
+        propose(shared, Command::Sweep.encode()).await?;
+        sweeps += 1;
+    }
+    let keys = control.with_view(|view| due(view, waiting, (env::now(), Instant::now())))??;
+    let waits = keys.is_some() && exports.are_awaited(shared)?;
+    if let Some(keys) = keys
+        && !waits
+        && retries.are_due(shared).await?
+    {
+        return make_or_give_up(shared, keys, retries).await.map(|()| true);
+    }
+    let epoch = control.with_view(control::epoch)??;
+    if epoch.is_some_and(|epoch| epoch.pending.is_some()) {
+        // A leader before this one began it, and nothing is due that would replace it.
+        give_up(shared).await;
+        return Ok(true);
+    }
+    // Any epoch would make an export that is under way useless.
+    if waits {
+        return Ok(sweeps > 0);
+    }
+    let is_wanted = control.with_view(control::rotation_is_due)?? && shared.keyring.unsealed().is_ok();
+    if (is_wanted || reshare::is_due(shared, refresh).await?) && retries.are_due(shared).await? {
+        return make_or_give_up(shared, Vec::new(), retries).await.map(|()| true);
+    }
+    Ok(sweeps > 0)
+}
+
+/// What this node said of its vault, to be said again: an attestation moves only so many erasures on, and nobody else may
+/// have anything new to say.
+fn to_repeat(view: &dyn StateView, shared: &Shared) -> Result<Option<AttestDestroyed>, Fault> {
+    if !control::destruction_is_due(view)? || shared.signer.standing(view)? != Registered::Own {
+        return Ok(None);
+    }
+    let node = shared.config.node_id;
+    Ok(control::holder(view, node)?.map(|holder| shared.signer.word(holder.boot, holder.oldest())))
+}
+
+async fn propose(shared: &Arc<Shared>, command: impl Into<Bytes>) -> Result<(), Failed> {
+    let reply = shared.groups()?.propose_control(command.into()).await;
+    done(&reply.map_err(|_| Failed::NotTaken)?)
+}
+
+/// Stages what was prepared. Its commands have an order and only this node proposes them, so that they need not wait for each other.
+async fn stage(shared: &Arc<Shared>, chunks: Vec<Vec<u8>>) -> Result<(), Failed> {
+    let control = shared.groups()?.control().clone();
+    let chunks: Vec<Bytes> = chunks.into_iter().map(Bytes::from).collect();
+    for some in chunks.chunks(CHUNKS_AT_ONCE) {
+        let replies = timeout(COMMAND_TIMEOUT, control.propose_many(some.to_vec())).await;
+        let replies = replies.map_err(|_| Failed::NotTaken)?;
+        // A node that has much to do may refuse one. Those behind it come too early then.
+        let taken: Vec<Bytes> = replies.into_iter().map_while(Result::ok).collect();
+        taken.iter().try_for_each(|reply| done(reply))?;
+        for chunk in &some[taken.len()..] {
+            propose(shared, chunk.clone()).await?;
+        }
+        failpoint::reached(Failpoint::ChunkProposed);
+    }
+    Ok(())
+}
+
+fn done(reply: &[u8]) -> Result<(), Failed> {
+    match Reply::decode(reply).map_err(Fault::from)? {
+        Reply::Done => Ok(()),
+        Reply::Rejected(rejection) => Err(Failed::Refused(rejection)),
+        Reply::Keys(_) | Reply::Erasure { .. } => Err(Failed::NotTaken),
+    }
+}
+
+/// Thaws the pages of an attempt that will not be finished.
+async fn give_up(shared: &Arc<Shared>) {
+    let Ok(groups) = shared.groups() else { return };
+    let epoch = groups.control().with_view(control::epoch);
+    if let Ok(Ok(Some(epoch))) = epoch
+        && epoch.pending.is_some()
+    {
+        let command = Command::AbortEpoch {
+            attempt: epoch.last_attempt,
+        };
+        if let Err(failed) = propose(shared, command.encode()).await {
+            tracing::warn!(%failed, "an attempt at an epoch was not given up");
+        }
+    }
+}
+
+/// Who gets the new root, and how it is shared among those of them that vote and among recovery holders.
+struct Recipients {
+    processes: Vec<Process>,
+    sharing: control::Sharing,
+}
+
+/// All admitted nodes that answer, have bound their ids to their disks, and have not said that they hold none for good.
+///
+/// Whoever is named here counts as a holder, and does not begin on an empty disk: a node that has not started may still
+/// have to.
+async fn recipients(shared: &Arc<Shared>) -> Result<Recipients, Failed> {
+    let control = shared.groups()?.control().clone();
+    let (own, members) = (shared.config.node_id, control.leadership().members);
+    let wanted = control.with_view(|view| wanted_holders(view, &members))??;
+    // One that is out of the group would not learn that there is an attempt.
+    let given = control.with_view(may_be_given)??.into_iter();
+    let given: Vec<NodeId> = given.filter(|id| members.nodes.contains_key(id)).collect();
+    let others: BTreeSet<NodeId> = given.iter().chain(&wanted.recovery).copied().collect();
+    let others = others.into_iter().filter(|id| *id != own);
+    let states = join_all(others.map(|id| shared.peers.ping(id))).await;
+    let mut started = vec![shared.process()];
+    let answers = states.into_iter().flatten().filter(|state| state.started);
+    started.extend(answers.map(|state| state.process()));
+    let holders = started.iter().map(|process| process.node);
+    let holders = holders.filter(|id| wanted.voters.contains(id) || wanted.recovery.contains(id));
+    let sharing = share_among(holders, wanted.voters.len() + wanted.suspended);
+    started.retain(|process| given.contains(&process.node));
+    if sharing.holders.len() < usize::from(sharing.threshold) {
+        return Err(Failed::TooFewHolders(sharing.holders.len()));
+    }
+    Ok(Recipients {
+        processes: started,
+        sharing,
+    })
+}
+
+/// The nodes that should keep shares of the root.
+pub(super) struct WantedHolders {
+    pub(crate) voters: Vec<NodeId>,
+    /// Voters that are suspended, and keep none: with each of them it must not take fewer shares.
+    pub(crate) suspended: usize,
+    pub(crate) recovery: Vec<NodeId>,
+}
+
+/// All that may: voters, and recovery holders that are members, if two voters are there to look at what is made.
+pub(super) fn wanted_holders(view: &dyn StateView, members: &Members) -> Result<WantedHolders, Fault> {
+    let (sharers, recovery) = (may_keep_share(view)?, control::recovery_holders(view)?);
+    let barred = control::suspended(view)?;
+    let suspended = members.voters.iter().filter(|id| barred.contains(id)).count();
+    let voters = members.voters.iter().copied();
+    let voters: Vec<NodeId> = voters.filter(|id| sharers.contains(id)).collect();
+    let may_join = |id: &NodeId| voters.len() > 1 && sharers.contains(id) && members.nodes.contains_key(id);
+    let recovery = recovery.into_iter().filter(may_join);
+    Ok(WantedHolders {
+        recovery: recovery
+            .take(limits::ROOT_HOLDERS_MAX.saturating_sub(voters.len()))
+            .collect(),
+        suspended,
+        voters,
+    })
+}
+
+/// Nodes that a root may be given to.
+pub(crate) fn may_be_given(view: &dyn StateView) -> Result<Vec<NodeId>, Fault> {
+    let recovery = control::recovery_holders(view)?;
+    let given = recipients_in(view)?.map(|node| node.id);
+    Ok(given.filter(|id| !recovery.contains(id)).collect())
+}
+
+/// Nodes that a share of a root that is made now may be given to.
+fn may_keep_share(view: &dyn StateView) -> Result<Vec<NodeId>, Fault> {
+    let staying = recipients_in(view)?.filter(|node| node.state != NodeState::Leaving);
+    Ok(staying.map(|node| node.id).collect())
+}
+
+fn recipients_in(view: &dyn StateView) -> Result<impl Iterator<Item = NodeRow>, Fault> {
+    let holders = control::holders(view)?;
+    let is_retired = move |id: NodeId| holders.iter().any(|(holder, row)| *holder == id && row.retired);
+    let (nodes, suspended) = (control::nodes(view)?.into_iter(), control::suspended(view)?);
+    let is_barred = move |id: NodeId| suspended.contains(&id) || is_retired(id);
+    Ok(nodes.filter(move |node| node.state.is_admitted() && !is_barred(node.id)))
+}
+
+async fn make_or_give_up(shared: &Arc<Shared>, keys: Vec<Kid>, retries: &mut Retries) -> Result<(), Failed> {
+    let made = make_epoch(shared, keys).await;
+    match &made {
+        Ok(()) => retries.succeeded(),
+        Err(Failed::TooFewShares(_)) => retries.failed(Instant::now()),
+        // Other reasons pass by themselves.
+        Err(_) => {}
+    }
+    if made.is_err() {
+        give_up(shared).await;
+    }
+    made
+}
+
+/// Makes the next epoch, without these keys. None of them: nothing is left out, the root and its holders change, and so do some
+/// pages' keys if all are to.
+async fn make_epoch(shared: &Arc<Shared>, keys: Vec<Kid>) -> Result<(), Failed> {
+    let control = shared.groups()?.control().clone();
+    let count = keys.len();
+    let before: EpochRow = control
+        .with_view(control::epoch)??
+        .ok_or_else(|| Fault::broken("a fenced key is older than the first epoch"))?;
+    let (epoch, attempt) = (before.epoch + 1, before.last_attempt + 1);
+    let plan = plan(shared, keys).await?;
+    let recipients = recipients(shared).await?;
+    let begin = BeginEpoch {
+        epoch,
+        attempt,
+        keys: plan.keys.clone(),
+        pages: plan.pages.clone(),
+        recipients: recipients.processes.clone(),
+        sharing: recipients.sharing.clone(),
+    };
+    propose(shared, Command::BeginEpoch(begin).encode()).await?;
+    failpoint::reached(Failpoint::EpochBegun);
+    // If the attempt comes to nothing, its root leads to all that is alive now.
+    let held = shared.keyring.expect_root(before.epoch)?;
+    let sharing = dealing(&recipients.sharing)?;
+    let PreparedEpoch {
+        dealt,
+        chunks,
+        digest,
+        log_key,
+    } = prepare(shared, plan, attempt, sharing).await?;
+    let log_key = match log_key {
+        Some(next) => {
+            let keys = shared.keyring.unsealed().map_err(|_| Failed::Sealed)?;
+            Some(log_key::named(keys.realm(), (keys.log_key(), &next), epoch))
+        }
+        None => None,
+    };
+    stage(shared, chunks).await?;
+    let made = install(shared, Slot { epoch, attempt }, dealt, &recipients).await?;
+    drop(held);
+    let share = ShareEpoch {
+        attempt,
+        made,
+        log_key,
+    };
+    propose(shared, Command::ShareEpoch(share).encode()).await?;
+    failpoint::reached(Failpoint::SharesProposed);
+    await_verified(shared, attempt).await?;
+    let switch = SwitchEpoch {
+        attempt,
+        digest,
+        time: env::now(),
+    };
+    let handed_in = async { failpoint::reached(Failpoint::SwitchProposed) };
+    // In this order: the first is begun before the second.
+    let (switched, ()) = join(propose(shared, Command::SwitchEpoch(switch).encode()), handed_in).await;
+    switched?;
+    tracing::info!(epoch, attempt, keys = count, "an epoch begins");
+    Ok(())
+}
+
+async fn plan(shared: &Arc<Shared>, keys: Vec<Kid>) -> Result<EpochPlan, Failed> {
+    let unsealed = shared.keyring.unsealed().map_err(|_| Failed::Sealed)?;
+    let control = shared.groups()?.control().clone();
+    let planned = shared
+        .blocking(move || control.with_view(|view| unsealed.plan_epoch(view, keys)))
+        .await??;
+    planned.map_err(Failed::from)
+}
+
+async fn prepare(
+    shared: &Arc<Shared>,
+    plan: EpochPlan,
+    attempt: u32,
+    sharing: eunoe_crypto::Sharing,
+) -> Result<PreparedEpoch, Failed> {
+    let unsealed = shared.keyring.unsealed().map_err(|_| Failed::Sealed)?;
+    let (control, arena) = (shared.groups()?.control().clone(), shared.keyring.arena().clone());
+    let make = move || {
+        control.with_view(|view| {
+            unsealed.prepare_epoch(view, &plan, attempt, sharing, &arena, &mut SystemEntropy)
+        })
+    };
+    let prepared = shared.behind(make).await??;
+    prepared.map_err(Failed::from)
+}
+
+/// Brings the new root to the memories of all who were named to get it, and its shares to the vaults of its holders. Says
+/// what is public of it, with those whose vaults keep their shares.
+async fn install(
+    shared: &Arc<Shared>,
+    slot: Slot,
+    dealt: DealtRoot,
+    recipients: &Recipients,
+) -> Result<MadeRoot, Failed> {
+    let (own, sharing) = (shared.config.node_id, &recipients.sharing);
+    let share_of = |node: NodeId| {
+        let position = sharing.holders.binary_search(&node).ok()?;
+        dealt.share(position).map(|share| share.encode())
+    };
+    let mut kept = Vec::new();
+    if let Some(share) = share_of(own) {
+        let vault = Arc::clone(&shared.vault);
+        failpoint::reached(Failpoint::ShareArrived);
+        match shared.blocking(move || vault.put(slot, &share)).await? {
+            Ok(()) => {
+                failpoint::reached(Failpoint::ShareKept);
+                kept.push(own);
+            }
+            Err(error) if error.is_passing() => {
+                tracing::warn!(%error, "the vault does not take its share of a new root");
+            }
+            Err(error) => return Err(NodeError::from(error).into()),
+        }
+    }
+    // A recovery holder keeps a share of what it is never given.
+    let is_given = |node: &NodeId| recipients.processes.iter().any(|process| process.node == *node);
+    let given = recipients.processes.iter().map(|process| process.node);
+    let others: BTreeSet<NodeId> = given.chain(sharing.holders.iter().copied()).collect();
+    let others = others.into_iter().filter(|id| *id != own);
+    let installs = others.map(async |id| {
+        let given = GivenRoot {
+            slot,
+            root: is_given(&id).then(|| dealt.root().encode()),
+            share: share_of(id),
+        };
+        let is_holder = given.share.is_some();
+        let installed = shared.peers.install_root(id, given, &**shared).await;
+        (installed.is_ok() && is_holder).then_some(id)
+    });
+    kept.extend(join_all(installs).await.into_iter().flatten());
+    if kept.len() < usize::from(sharing.threshold) {
+        return Err(Failed::TooFewShares(kept.len()));
+    }
+    let made = made_root(&dealt, kept);
+    let held = shared.keyring.expect_root(slot.epoch.saturating_sub(1))?;
+    shared.keyring.keep_next(dealt.into_root(), held)?;
+    Ok(made)
+}
+
+/// Waits until enough nodes have looked at the attempt.
+async fn await_verified(shared: &Arc<Shared>, attempt: u32) -> Result<(), Failed> {
+    let control = shared.groups()?.control().clone();
+    let mut changed = shared.custodian.watch();
+    let deadline = Instant::now() + VERIFY_TIMEOUT;
+    loop {
+        changed.mark_unchanged();
+        let verified = control.with_view(|view| {
+            let epoch = control::epoch(view)?.filter(|epoch| epoch.last_attempt == attempt);
+            let root = epoch
+                .map(|epoch| control::pending_root(view, &epoch))
+                .transpose()?;
+            Ok::<_, Fault>(root.flatten().map(|root| root.is_verified()))
+        })??;
+        match verified {
+            // A verifier gave it up.
+            None => return Err(Failed::NotVerified),
+            Some(true) => return Ok(()),
+            Some(false) => {}
+        }
+        let left = deadline.saturating_duration_since(Instant::now());
+        if left.is_zero() {
+            return Err(Failed::NotVerified);
+        }
+        news(&mut changed, left).await;
+    }
+}

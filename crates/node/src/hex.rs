@@ -1,0 +1,32 @@
+//! Ids and keys as hex digits, in files and requests.
+
+/// `N` bytes from exactly `2 N` hex digits.
+pub fn bytes<const N: usize>(text: &str) -> Option<[u8; N]> {
+    if text.len() != 2 * N {
+        return None;
+    }
+    let mut bytes = [0; N];
+    for (byte, pair) in bytes.iter_mut().zip(text.as_bytes().chunks_exact(2)) {
+        *byte = (value(pair[0])? << 4) | value(pair[1])?;
+    }
+    Some(bytes)
+}
+
+fn value(digit: u8) -> Option<u8> {
+    char::from(digit)
+        .to_digit(16)
+        .and_then(|value| u8::try_from(value).ok())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn exactly_the_digits_are_read() {
+        assert_eq!(bytes("0aF0"), Some([0x0a, 0xf0]));
+        for bad in ["", "0a", "0aF", "0aF00", "0aF0 ", "+aF0", "0agg", "éa", "0aé"] {
+            assert_eq!(bytes::<2>(bad), None, "{bad}");
+        }
+    }
+}

@@ -1,0 +1,314 @@
+//! Which nodes are admitted, where they are and which key each must show.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use eunoe_core::placement::{Policy, Site};
+use eunoe_types::{GroupId, NodeId};
+use futures::future::{BoxFuture, FutureExt as _};
+use tokio::sync::watch;
+use tokio::time::timeout;
+
+use super::peer::{PeerEntry, PeerIdentity};
+use crate::residency::policy::allowed;
+
+/// How often it is looked whether a day has ended what allowed a site: that changes nothing here.
+const LOOK_PAUSE: Duration = Duration::from_secs(60);
+
+/// What is waited for.
+type Condition = Box<dyn Fn(&Admitted) -> bool + Send>;
+
+/// What the directory says.
+#[derive(Debug)]
+struct Admitted {
+    policy: Policy,
+    nodes: BTreeMap<NodeId, PeerEntry>,
+    removed: BTreeMap<NodeId, PeerEntry>,
+}
+
+impl Admitted {
+    /// The entry of `node`, if it is admitted and stands where the policy allows it today.
+    fn get(&self, node: NodeId) -> Option<&PeerEntry> {
+        let entry = self.nodes.get(&node)?;
+        allowed(self.policy, &entry.site).ok().map(|()| entry)
+    }
+
+    fn admits(&self, peer: &PeerIdentity) -> bool {
+        self.get(peer.node).is_some_and(|entry| entry.is(peer))
+    }
+
+    fn admits_to(&self, peer: &PeerIdentity, group: GroupId) -> bool {
+        self.get(peer.node)
+            .is_some_and(|entry| entry.is(peer) && entry.may_hear(group))
+    }
+}
+
+/// The admitted nodes. Clones share them.
+///
+/// It starts with the configured members and policy, and follows the control group: a node that is not in it is neither
+/// answered nor called, and a connection that was open when it went serves no further request.
+#[derive(Clone, Debug)]
+pub struct PeerDirectory(Arc<watch::Sender<Admitted>>);
+
+impl PeerDirectory {
+    /// A directory of these nodes, of which those count that `policy` allows.
+    pub fn new(policy: Policy, entries: impl IntoIterator<Item = (NodeId, PeerEntry)>) -> Self {
+        Self(Arc::new(watch::Sender::new(Admitted {
+            policy,
+            nodes: entries.into_iter().collect(),
+            removed: BTreeMap::new(),
+        })))
+    }
+
+    /// Makes `policy` the one that sites are judged by; nodes outside are refused from now on.
+    pub fn allow(&self, policy: Policy) {
+        self.0.send_if_modified(|current| {
+            let changed = current.policy != policy;
+            current.policy = policy;
+            changed
+        });
+    }
+
+    /// The policy that sites are judged by.
+    pub fn policy(&self) -> Policy {
+        self.0.borrow().policy
+    }
+
+    /// Whether the policy allows a site today.
+    pub fn allows(&self, site: &Site) -> bool {
+        allowed(self.policy(), site).is_ok()
+    }
+
+    /// Makes these the admitted nodes; all others are refused from now on.
+    pub fn replace(&self, entries: impl IntoIterator<Item = (NodeId, PeerEntry)>) {
+        let entries: BTreeMap<_, _> = entries.into_iter().collect();
+        self.0.send_if_modified(|current| {
+            let changed = current.nodes != entries;
+            current.nodes = entries;
+            changed
+        });
+    }
+
+    /// Makes these the nodes that were removed for good, and are told so.
+    pub fn replace_removed(&self, entries: impl IntoIterator<Item = (NodeId, PeerEntry)>) {
+        let entries: BTreeMap<_, _> = entries.into_iter().collect();
+        self.0.send_if_modified(|current| {
+            let changed = current.removed != entries;
+            current.removed = entries;
+            changed
+        });
+    }
+
+    /// Whether `peer` was removed for good, and shows the key and the site that it had.
+    pub fn was_removed(&self, peer: &PeerIdentity) -> bool {
+        let known = self.0.borrow();
+        let entry = known.removed.get(&peer.node);
+        entry.is_some_and(|entry| entry.is(peer) && allowed(known.policy, &entry.site).is_ok())
+    }
+
+    /// The entry of `node`, if it is admitted and the policy allows its site.
+    pub fn get(&self, node: NodeId) -> Option<PeerEntry> {
+        self.0.borrow().get(node).cloned()
+    }
+
+    /// The admitted nodes.
+    pub fn nodes(&self) -> Vec<NodeId> {
+        self.0.borrow().nodes.keys().copied().collect()
+    }
+
+    /// Whether `peer` is admitted with this key and at this site, and the policy allows the site.
+    pub fn admits(&self, peer: &PeerIdentity) -> bool {
+        let admitted = self.0.borrow();
+        if let Err(refusal) = allowed(admitted.policy, &peer.site) {
+            tracing::warn!(node = %peer.node, %refusal, "a node is refused for where it stands");
+            return false;
+        }
+        let moved = admitted
+            .nodes
+            .get(&peer.node)
+            .filter(|entry| entry.site != peer.site);
+        if let Some(PeerEntry { site, .. }) = moved {
+            tracing::warn!(node = %peer.node, shows = %peer.site, admitted = %site, "a node shows another site");
+        }
+        admitted.admits(peer)
+    }
+
+    /// Whether `peer` is admitted, and may take part in `group`.
+    pub fn admits_to(&self, peer: &PeerIdentity, group: GroupId) -> bool {
+        self.0.borrow().admits_to(peer, group)
+    }
+
+    /// Ends when `peer` may no longer take part in `group`.
+    pub fn refused(&self, peer: PeerIdentity, group: GroupId) -> BoxFuture<'static, ()> {
+        self.until(Box::new(move |admitted| !admitted.admits_to(&peer, group)))
+    }
+
+    /// Ends when the entry of `node` is not `entry`, or does not count any more.
+    pub fn changed(&self, node: NodeId, entry: PeerEntry) -> BoxFuture<'static, ()> {
+        self.until(Box::new(move |admitted| admitted.get(node) != Some(&entry)))
+    }
+
+    fn until(&self, holds: Condition) -> BoxFuture<'static, ()> {
+        let directory = self.clone();
+        let mut entries = self.0.subscribe();
+        async move {
+            while !holds(&entries.borrow_and_update()) {
+                // `directory` keeps the sender alive: this does not fail.
+                if let Ok(Err(_)) = timeout(LOOK_PAUSE, entries.changed()).await {
+                    break;
+                }
+            }
+            drop(directory);
+        }
+        .boxed()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::cell::Cell;
+    use std::rc::Rc;
+
+    use eunoe_types::TimeMs;
+
+    use super::*;
+    use crate::env::{Surroundings, simulate};
+
+    fn entry_at(port: u16, key: u8, site: &str) -> PeerEntry {
+        PeerEntry {
+            address: format!("127.0.0.1:{port}"),
+            spki_sha256: [key; 32],
+            site: Site::parse(site).unwrap(),
+            suspended: false,
+        }
+    }
+
+    fn entry(port: u16, key: u8) -> PeerEntry {
+        entry_at(port, key, "de/fra/fra1")
+    }
+
+    fn peer_at(node: u64, key: u8, site: &str) -> PeerIdentity {
+        PeerIdentity {
+            node: NodeId(node),
+            spki_sha256: [key; 32],
+            site: Site::parse(site).unwrap(),
+        }
+    }
+
+    fn peer(node: u64, key: u8) -> PeerIdentity {
+        peer_at(node, key, "de/fra/fra1")
+    }
+
+    #[test]
+    fn a_node_is_admitted_with_its_own_key_and_site_only() {
+        let nodes = [(NodeId(1), entry(1, 1)), (NodeId(2), entry(2, 2))];
+        let directory = PeerDirectory::new(Policy::Eu27, nodes);
+        assert!(directory.admits(&peer(1, 1)));
+        assert!(!directory.admits(&peer(1, 2)));
+        assert!(!directory.admits(&peer(3, 1)));
+        assert!(!directory.admits(&peer_at(1, 1, "de/fra/fra2")));
+        assert!(!directory.admits(&peer_at(1, 1, "ch/zrh/zrh1")));
+        assert_eq!(directory.get(NodeId(2)), Some(entry(2, 2)));
+        assert_eq!(directory.nodes(), [NodeId(1), NodeId(2)]);
+    }
+
+    #[test]
+    fn a_removed_node_is_known_by_its_key_and_not_admitted() {
+        let directory = PeerDirectory::new(Policy::Eu27, [(NodeId(1), entry(1, 1))]);
+        assert!(!directory.was_removed(&peer(1, 1)));
+        directory.replace([]);
+        directory.replace_removed([(NodeId(1), entry(1, 1))]);
+        assert!(directory.was_removed(&peer(1, 1)) && !directory.admits(&peer(1, 1)));
+        assert!(!directory.was_removed(&peer(1, 2)) && !directory.was_removed(&peer(2, 1)));
+    }
+
+    #[tokio::test]
+    async fn a_node_outside_the_policy_is_not_called_and_not_admitted() {
+        let norway = entry_at(1, 1, "no/osl/osl1");
+        let directory = PeerDirectory::new(Policy::Eea, [(NodeId(1), norway.clone())]);
+        let known = peer_at(1, 1, "no/osl/osl1");
+        assert!(directory.admits(&known));
+        assert_eq!(directory.get(NodeId(1)), Some(norway.clone()));
+        let (refused, changed) = (
+            directory.refused(known, GroupId::CONTROL),
+            directory.changed(NodeId(1), norway),
+        );
+        let waiting = tokio::spawn(futures::future::join(refused, changed));
+        tokio::task::yield_now().await;
+        assert!(!waiting.is_finished());
+        directory.allow(Policy::Eu27);
+        waiting.await.unwrap();
+        assert!(!directory.admits(&known));
+        assert_eq!(directory.get(NodeId(1)), None);
+    }
+
+    /// A world on some day.
+    struct Today(Cell<u64>);
+
+    impl Surroundings for Today {
+        fn time_of_day(&self) -> TimeMs {
+            TimeMs(self.0.get() * 24 * 3_600_000)
+        }
+
+        fn boot_ms(&self) -> u64 {
+            0
+        }
+
+        fn fill(&self, out: &mut [u8]) {
+            out.fill(0);
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_decision_that_ends_closes_what_is_open() {
+        // Its last day, 2031-12-27.
+        let world = Rc::new(Today(Cell::new(22_640)));
+        simulate(Some(world.clone()));
+        let policy = Policy::from_name("EEA+ADEQUATE(2021/1772)").unwrap();
+        let directory = PeerDirectory::new(policy, [(NodeId(1), entry_at(1, 1, "gb/lon/lon1"))]);
+        let open = directory.refused(peer_at(1, 1, "gb/lon/lon1"), GroupId(1));
+        let open = tokio::spawn(open);
+        tokio::time::sleep(3 * LOOK_PAUSE).await;
+        assert!(!open.is_finished());
+        world.0.set(22_641);
+        let closed = timeout(2 * LOOK_PAUSE, open).await;
+        simulate(None);
+        closed.expect("nothing else changes").unwrap();
+    }
+
+    #[tokio::test]
+    async fn a_suspended_node_takes_part_in_the_control_group_alone() {
+        let directory = PeerDirectory::new(Policy::Eu27, [(NodeId(1), entry(1, 1))]);
+        let (control, data) = (GroupId::CONTROL, GroupId(1));
+        assert!(directory.admits_to(&peer(1, 1), data));
+        let cut = tokio::spawn(directory.refused(peer(1, 1), data));
+        let heard = directory.refused(peer(1, 1), control);
+        let suspended = PeerEntry {
+            suspended: true,
+            ..entry(1, 1)
+        };
+        directory.replace([(NodeId(1), suspended)]);
+        cut.await.unwrap();
+        assert!(heard.now_or_never().is_none());
+        assert!(directory.admits(&peer(1, 1)) && directory.admits_to(&peer(1, 1), control));
+        assert!(!directory.admits_to(&peer(1, 1), data));
+    }
+
+    #[tokio::test]
+    async fn clones_see_a_replacement_and_waiters_end() {
+        let nodes = [(NodeId(1), entry(1, 1)), (NodeId(2), entry(2, 2))];
+        let directory = PeerDirectory::new(Policy::Eu27, nodes);
+        let clone = directory.clone();
+        let removed = tokio::spawn(async move { clone.refused(peer(2, 2), GroupId::CONTROL).await });
+        let clone = directory.clone();
+        let moved = tokio::spawn(async move { clone.changed(NodeId(1), entry(1, 1)).await });
+        tokio::task::yield_now().await;
+        assert!(!removed.is_finished() && !moved.is_finished());
+        directory.replace([(NodeId(1), entry(9, 1))]);
+        removed.await.unwrap();
+        moved.await.unwrap();
+        assert!(!directory.admits(&peer(2, 2)));
+        assert!(directory.admits(&peer(1, 1)));
+    }
+}

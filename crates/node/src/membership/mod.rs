@@ -1,0 +1,7 @@
+//! Membership: bootstrap, admission, draining, removal and the cluster version.
+
+pub mod admission;
+pub(crate) mod bootstrap;
+pub mod drain;
+pub(crate) mod retire;
+pub(crate) mod version;

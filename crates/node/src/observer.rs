@@ -1,0 +1,104 @@
+//! Updates the keyring and notifies subscribers when a group applies entries or installs a snapshot.
+
+use std::sync::{Arc, OnceLock, Weak};
+
+use eunoe_core::{Effect, control};
+use eunoe_custody::Reconciled;
+use eunoe_raft::{StateObserver, watch};
+use eunoe_types::GroupId;
+
+use crate::context::Shared;
+
+/// Hears what is applied on this node.
+#[derive(Default)]
+pub(crate) struct Custodian {
+    shared: OnceLock<Weak<Shared>>,
+    /// Counts changes of the control group's state.
+    changed: watch::Sender<u64>,
+}
+
+impl Custodian {
+    /// Names the node; what is applied before is nothing that a key could have been used for.
+    pub(crate) fn serve(&self, shared: &Arc<Shared>) {
+        // Called once, when the node is put together.
+        let _first = self.shared.set(Arc::downgrade(shared));
+    }
+
+    fn node(&self) -> Option<Arc<Shared>> {
+        self.shared.get().and_then(Weak::upgrade)
+    }
+
+    /// Says that keys may be used again.
+    pub(crate) fn lease_renewed(&self) {
+        self.changed.send_modify(|count| *count += 1);
+    }
+
+    /// Changes of the control group's state, or of whether keys may be used.
+    pub(crate) fn watch(&self) -> watch::Receiver<u64> {
+        self.changed.subscribe()
+    }
+
+    fn reconcile(&self, shared: &Shared) {
+        if let Some(control) = shared.group(GroupId::CONTROL) {
+            let _turn = shared.keyring.turn();
+            let reconciled = control.with_view(|view| {
+                if shared.keyring.holds_any_root()
+                    && control::suspension(view, shared.config.node_id)?.is_some()
+                {
+                    shared.keyring.seal();
+                    return Ok(Reconciled::Sealed);
+                }
+                shared.keyring.reconcile(view)
+            });
+            match reconciled {
+                Ok(Ok(Reconciled::Unchanged)) => {}
+                // Whoever has a stream open looks for himself, before he is told of a position behind a fence.
+                Ok(Ok(Reconciled::Unlearned)) => shared.hub.keys_changed(),
+                Ok(Ok(change)) => {
+                    tracing::info!(?change, "keys follow the control group");
+                    shared.hub.keys_changed();
+                }
+                Ok(Err(error)) => {
+                    // Without a right view of what is fenced no key may be used.
+                    shared.keyring.seal();
+                    shared.fail(error.into());
+                }
+                Err(fault) => {
+                    shared.keyring.seal();
+                    shared.fail(fault.into());
+                }
+            }
+        }
+        self.changed.send_modify(|count| *count += 1);
+    }
+}
+
+impl StateObserver for Custodian {
+    fn applied(&self, group: GroupId, effects: &[Effect]) {
+        let Some(shared) = self.node() else { return };
+        if group.is_control() && effects.contains(&Effect::ControlChanged) {
+            self.reconcile(&shared);
+        }
+        shared.hub.applied(group, effects);
+    }
+
+    fn replacing(&self, group: GroupId) {
+        let Some(shared) = self.node() else { return };
+        // The files are there before they are announced.
+        shared.note_installed();
+        if group.is_control() {
+            // What it fenced is not known before it is there: nothing may be opened until then.
+            shared.keyring.seal();
+            shared.hub.keys_changed();
+        }
+    }
+
+    fn replaced(&self, group: GroupId) {
+        let Some(shared) = self.node() else { return };
+        if group.is_control() {
+            self.reconcile(&shared);
+        }
+        shared.note_installed();
+        shared.hub.replaced(group);
+    }
+}

@@ -1,0 +1,180 @@
+//! What this node does for its peers.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use eunoe_core::{CLUSTER_VERSION, control, data};
+use eunoe_crypto::SecretBytes;
+use eunoe_evidence::SignedCheckpoint;
+use eunoe_raft::{GroupHandle, ProposeError};
+use eunoe_types::{BootId, ConversationId, Fault, GroupId, NodeId};
+use eunoe_vault::Slot;
+
+use crate::chat::TypingNotice;
+use crate::context::Shared;
+use crate::custody::{lease, unseal};
+use crate::env;
+use crate::groups::{change_here, may_propose};
+use crate::membership::{admission, bootstrap, drain, retire};
+use crate::peer::handler::{HandOverKeys, PeerHandler};
+use crate::peer::outcome::{
+    ChangeOutcome, GivenRoot, GrantedLease, GroupChange, PeerState, ProposeOutcome, RefusedGrant, RootPart,
+    VerdictRefusal,
+};
+use crate::transparency::cosign;
+
+/// How long a peer may wait for an entry to be applied here.
+const AWAIT_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Answers peers.
+pub(crate) struct Handler {
+    pub(crate) shared: Arc<Shared>,
+}
+
+impl HandOverKeys for Handler {
+    fn sign_keys(&self, giver: NodeId, keys: &[u8]) -> [u8; 64] {
+        self.shared.sign_keys(giver, keys)
+    }
+
+    fn are_signed(&self, taker: NodeId, keys: &[u8], signature: &[u8]) -> bool {
+        self.shared.are_signed(taker, keys, signature)
+    }
+}
+
+#[async_trait::async_trait]
+impl PeerHandler for Handler {
+    async fn propose(&self, from: NodeId, group: GroupId, command: Bytes) -> ProposeOutcome {
+        let Some(group) = self.shared.group(group) else {
+            return ProposeOutcome::NotLeader(None);
+        };
+        if group.id().is_control() {
+            let in_doubt = is_in_doubt(&group, from);
+            if !may_propose(from, in_doubt, &command) {
+                tracing::error!(node = %from, in_doubt, "a node proposed what it may not say");
+                return ProposeOutcome::NotLeader(None);
+            }
+        } else if data::decode_command(&command).is_err() {
+            tracing::error!(node = %from, "a node proposed what is no command: it would end every node that applies it");
+            return ProposeOutcome::NotLeader(None);
+        }
+        match group.propose(command).await {
+            Ok(reply) => ProposeOutcome::Reply(reply),
+            Err(ProposeError::NotLeader { leader }) => ProposeOutcome::NotLeader(leader.map(|(id, _)| id)),
+            Err(ProposeError::Overloaded) => ProposeOutcome::Overloaded,
+            Err(ProposeError::Stopped | ProposeError::TooLarge { .. }) => ProposeOutcome::NotLeader(None),
+            Err(ProposeError::Unknown) => ProposeOutcome::Unknown,
+        }
+    }
+
+    async fn change_group(&self, _from: NodeId, group: GroupId, change: GroupChange) -> ChangeOutcome {
+        match self.shared.group(group) {
+            Some(group) => change_here(&group, change).await,
+            None => ChangeOutcome::NotLeader(None),
+        }
+    }
+
+    async fn cosign(&self, checkpoint: &str) -> Option<String> {
+        let signed = SignedCheckpoint::parse(checkpoint.as_bytes()).ok()?;
+        let line = cosign::own(&self.shared, signed.checkpoint()).await;
+        line.map(|line| line.to_string())
+    }
+
+    async fn release_root(
+        &self,
+        from: NodeId,
+        part: RootPart,
+        slot: Slot,
+        boot_id: BootId,
+    ) -> Result<SecretBytes, RefusedGrant> {
+        unseal::release(&self.shared, from, part, (slot, boot_id)).await
+    }
+
+    async fn install_root(&self, from: NodeId, given: GivenRoot) -> Result<(), RefusedGrant> {
+        unseal::install(&self.shared, from, given).await
+    }
+
+    async fn renew_lease(&self, from: NodeId) -> Result<GrantedLease, RefusedGrant> {
+        lease::grant(&self.shared, from).await
+    }
+
+    async fn await_applied(&self, control_index: u64) -> bool {
+        match self.shared.group(GroupId::CONTROL) {
+            Some(control) => control.wait_applied(control_index, AWAIT_TIMEOUT).await.is_ok(),
+            None => false,
+        }
+    }
+
+    async fn relay_typing(&self, conversation: ConversationId, participant: u32, active: bool) {
+        self.shared
+            .hub
+            .typing(&conversation, TypingNotice { participant, active });
+    }
+
+    async fn drain(&self) -> Vec<GroupId> {
+        drain::drain(&self.shared).await
+    }
+
+    async fn retire(&self, from: NodeId) -> bool {
+        retire::retire(&self.shared, from).await
+    }
+
+    async fn held(&self, rows: &[Bytes]) -> Option<Vec<Vec<u8>>> {
+        let control = self.shared.group(GroupId::CONTROL)?;
+        control
+            .with_view(|view| control::held_rows(view, rows))
+            .ok()?
+            .ok()?
+    }
+
+    async fn judge_node(&self, certificate: &str) -> Result<(), VerdictRefusal> {
+        admission::judge(&self.shared, certificate).await
+    }
+
+    fn state(&self, asker: NodeId) -> PeerState {
+        state(&self.shared, asker)
+    }
+}
+
+/// Whether the control group suspended a node, or may have: a state that cannot be read says nothing for anybody.
+fn is_in_doubt(group: &GroupHandle, node: NodeId) -> bool {
+    let found = group.with_view(|view| control::suspension(view, node));
+    !matches!(found, Ok(Ok(None)))
+}
+
+/// Whether a node has started before: it votes, or was named to get a root, or has said what it signs with. Unknown while the
+/// groups do not run.
+fn knows(shared: &Shared, node: NodeId) -> Option<bool> {
+    let control = shared.group(GroupId::CONTROL)?;
+    if control.leadership().members.is_voter(node) {
+        return Some(true);
+    }
+    let has_started = control.with_view(|view| {
+        let is_holder = control::holder(view, node)?.is_some();
+        Ok::<_, Fault>(is_holder || control::keys_of(view, node)?.is_some())
+    });
+    has_started.ok()?.ok()
+}
+
+/// How this node is, for `asker`.
+pub fn state(shared: &Shared, asker: NodeId) -> PeerState {
+    let groups = shared.groups().ok();
+    let handles = groups.iter().flat_map(|groups| groups.all().cloned());
+    PeerState {
+        node: shared.config.node_id,
+        unsealed: shared.keyring.unsealed().is_ok(),
+        begun: bootstrap::begun(handles),
+        genesis: shared.has_genesis(),
+        draining: shared.is_draining(),
+        knows_asker: knows(shared, asker).unwrap_or_default(),
+        started: groups.is_some(),
+        boot: shared.boot,
+        lease_left_ms: shared.keyring.lease().left_ms(),
+        share_kept: shared.keeps_share(),
+        vault_silent: shared.vault_is_silent(),
+        vault: shared.vault.descriptor().class,
+        time: env::now(),
+        lease_ms: shared.config.erasure.lease_ms(),
+        version: CLUSTER_VERSION,
+    }
+}

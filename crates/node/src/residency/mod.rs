@@ -1,0 +1,7 @@
+//! Residency: the placement policy, latency probes and transfers to third countries.
+
+pub mod egress;
+pub(crate) mod latency;
+pub(crate) mod placement;
+pub mod policy;
+pub mod transfers;

@@ -1,0 +1,63 @@
+//! Forgets attachments that no message took: uploads that broke off, and those whose message never came.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use eunoe_core::data::{self, DropUpload, Operation};
+use eunoe_types::{ConversationId, TimeMs};
+use tokio::time::Instant;
+
+use crate::context::Shared;
+use crate::env;
+use crate::error::NodeError;
+use crate::groups::Groups;
+
+/// Time between two looks, unless what is to be forgotten is younger.
+const PAUSE_MAX: Duration = Duration::from_secs(60);
+/// Uploads that are looked at together.
+const PAGE: usize = 256;
+/// How long one that is to go waits for room.
+const ROOM_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Looks again and again, in groups that this node leads.
+pub(crate) async fn forget_uploads(shared: Arc<Shared>) -> Result<(), NodeError> {
+    let kept = Duration::from_secs(u64::from(shared.config.limits.uploads_kept_s));
+    loop {
+        tokio::time::sleep(kept.min(PAUSE_MAX)).await;
+        let groups = shared.groups()?;
+        let kept = u64::try_from(kept.as_millis()).unwrap_or(u64::MAX);
+        look(&groups, TimeMs(env::now().0.saturating_sub(kept))).await?;
+    }
+}
+
+/// Forgets what had its last chunk at `before` or earlier.
+async fn look(groups: &Groups, before: TimeMs) -> Result<(), NodeError> {
+    for group in groups.data() {
+        let mut last = None;
+        while group.leadership().is_leader {
+            let page = group.with_view(|view| data::uploads(view, last.as_ref(), PAGE))??;
+            let Some((newest, _)) = page.last() else { break };
+            last = Some(*newest);
+            for ((conversation, attachment), time) in page {
+                if time <= before {
+                    let upload = DropUpload {
+                        conversation,
+                        attachment,
+                        before,
+                    };
+                    forget(groups, &conversation, upload).await;
+                }
+            }
+        }
+    }
+    Ok(())
+}
+
+/// One that does not go now is looked at again.
+async fn forget(groups: &Groups, conversation: &ConversationId, upload: DropUpload) {
+    let operation = data::encode_operation(&Operation::DropUpload(upload));
+    let deadline = Instant::now() + ROOM_TIMEOUT;
+    if let Ok(submitted) = groups.submit_bulk(conversation, operation, deadline).await {
+        let _gone_or_later = submitted.await;
+    }
+}

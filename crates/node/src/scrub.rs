@@ -1,0 +1,89 @@
+//! Looks at what this node has applied, slowly and for ever: whether every rule holds that holds in every state. What is
+//! broken is counted and logged by the rule's name; nothing is repaired, and no id is told. A node whose transparency log is damaged
+//! signs no checkpoint of it.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use eunoe_core::invariant::{Invariant, Pass, Progress};
+use eunoe_raft::GroupHandle;
+use eunoe_types::{Fault, GroupId};
+use tokio::time::Instant;
+
+use crate::context::Shared;
+use crate::error::NodeError;
+use crate::telemetry::attribute::Attribute;
+use crate::telemetry::metrics::{self, count};
+
+/// Time between two looks, each at one group: the groups take turns.
+const PAUSE: Duration = Duration::from_millis(100);
+/// Rows of one look: with the pause, at most 250 a second of all groups together, and half a millisecond of work at a time.
+const ROWS: usize = 25;
+/// Between two passes over a group.
+const REST: Duration = Duration::from_secs(60);
+
+/// The walk over one group.
+struct Scrub {
+    group: GroupHandle,
+    pass: Pass,
+    /// Rules that this pass has found broken.
+    told: BTreeSet<Invariant>,
+    /// It leaves its turns out until then.
+    rests_until: Instant,
+}
+
+/// Walks over all groups until the node ends.
+pub(crate) async fn scrub(shared: Arc<Shared>) -> Result<(), NodeError> {
+    let mut scrubs: Vec<Scrub> = shared.groups()?.all().cloned().map(Scrub::new).collect();
+    loop {
+        for scrub in &mut scrubs {
+            tokio::time::sleep(PAUSE).await;
+            scrub.look(&shared)?;
+        }
+    }
+}
+
+impl Scrub {
+    fn new(group: GroupHandle) -> Self {
+        Self {
+            pass: Pass::new(group.id()),
+            group,
+            told: BTreeSet::new(),
+            rests_until: Instant::now(),
+        }
+    }
+
+    fn look(&mut self, shared: &Shared) -> Result<(), Fault> {
+        if Instant::now() < self.rests_until {
+            return Ok(());
+        }
+        let pass = &mut self.pass;
+        let progress = self.group.with_view(|view| pass.step(view, ROWS))??;
+        self.tell(&progress);
+        let is_damaged = self.told.contains(&Invariant::TransparencyLog);
+        // Damage counts from the moment when it is found, until a whole pass finds none.
+        if self.group.id().is_control() && (is_damaged || progress.is_over) {
+            shared.set_log_is_damaged(is_damaged);
+        }
+        if progress.is_over {
+            count(&metrics::SCRUB_PASSES, 1, &[Attribute::Group(self.group.id())]);
+            *self = Self {
+                rests_until: Instant::now() + REST,
+                ..Self::new(self.group.clone())
+            };
+        }
+        Ok(())
+    }
+
+    fn tell(&mut self, progress: &Progress) {
+        let group: GroupId = self.group.id();
+        for invariant in &progress.broken {
+            let labels = [Attribute::Group(group), Attribute::Invariant(*invariant)];
+            count(&metrics::INVARIANT_VIOLATIONS, 1, &labels);
+            if self.told.insert(*invariant) {
+                tracing::error!(%group, %invariant, "stored rows break a rule: the state of this node is damaged or a bug made it");
+            }
+        }
+    }
+}

@@ -1,0 +1,90 @@
+//! Signatures of the nodes under a checkpoint: each signs if its own tree is the one that is said (erasure.md §6.2).
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use eunoe_core::StateView;
+use eunoe_core::control::{self, NodeKeys};
+use eunoe_evidence::{Checkpoint, SignatureLine, SignedCheckpoint};
+use eunoe_types::{Fault, GroupId};
+use futures::future::join_all;
+
+use crate::context::Shared;
+use crate::custody::attester;
+use crate::telemetry::attribute::Attribute;
+use crate::telemetry::metrics;
+
+/// A node that says nothing for so long does not cosign.
+const PATIENCE: Duration = Duration::from_secs(1);
+/// Nodes at most that sign one checkpoint. With the witnesses, a note and a policy have room for them.
+const COSIGNERS_MAX: usize = 32;
+
+/// Adds the signatures of all nodes that give one now. Those that do not are counted by their names.
+pub async fn gather(shared: &Arc<Shared>, signed: &mut SignedCheckpoint) -> Result<(), Fault> {
+    let signers = signers(shared)?;
+    let text = signed.to_string();
+    let asked = signers.iter().map(|keys| ask(shared, keys, &text, signed));
+    let lines = join_all(asked).await;
+    for (keys, line) in signers.iter().zip(lines) {
+        let key = attester::cosigner(shared.config.realm, keys)?;
+        let added = match line {
+            Some(line) => signed.add_verified(&[line], &key).unwrap_or(false),
+            None => false,
+        };
+        if !added {
+            metrics::count(&metrics::COSIGNATURES_MISSED, 1, &[Attribute::Node(keys.node)]);
+            tracing::warn!(node = %keys.node, "a node did not sign a checkpoint of the transparency log");
+        }
+    }
+    Ok(())
+}
+
+/// What the nodes sign with that are asked.
+pub fn signers(shared: &Shared) -> Result<Vec<NodeKeys>, Fault> {
+    match shared.group(GroupId::CONTROL) {
+        Some(control) => control.with_view(signers_in)?,
+        None => Ok(Vec::new()),
+    }
+}
+
+/// The same in a state: the first of the admitted nodes.
+pub fn signers_in(view: &dyn StateView) -> Result<Vec<NodeKeys>, Fault> {
+    let mut signers = control::signers(view)?;
+    signers.truncate(COSIGNERS_MAX);
+    Ok(signers)
+}
+
+/// This node's own signature, if it gives one.
+pub(crate) async fn own(shared: &Arc<Shared>, checkpoint: &Checkpoint) -> Option<SignatureLine> {
+    // The hashes that are kept of many entries together may give the right tree all the same.
+    if shared.log_is_damaged() {
+        return None;
+    }
+    let control = shared.group(GroupId::CONTROL)?;
+    let (own, checkpoint) = (Arc::clone(shared), checkpoint.clone());
+    let cosigned = shared.blocking(move || own.signer.cosign(&control, &checkpoint));
+    match cosigned.await {
+        Ok(Ok(line)) => line,
+        Ok(Err(fault)) => {
+            shared.fail(fault.into());
+            None
+        }
+        Err(error) => {
+            shared.fail(error);
+            None
+        }
+    }
+}
+
+async fn ask(
+    shared: &Arc<Shared>,
+    keys: &NodeKeys,
+    text: &str,
+    signed: &SignedCheckpoint,
+) -> Option<SignatureLine> {
+    if keys.node == shared.config.node_id {
+        return own(shared, signed.checkpoint()).await;
+    }
+    let asked = shared.peers.cosign(keys.node, text.to_owned(), PATIENCE).await;
+    SignatureLine::parse(&asked.ok()??).ok()
+}

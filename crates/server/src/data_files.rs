@@ -1,0 +1,132 @@
+//! The small files of a data directory: its identity, the signing seed, the last cosigned checkpoint and the
+//! removal marker.
+
+use std::fs;
+use std::io::{self, Write as _};
+use std::os::unix::fs::OpenOptionsExt as _;
+use std::path::{Path, PathBuf};
+
+use eunoe_crypto::{SecretBytes, SecretKey};
+use eunoe_node::config::Config;
+use eunoe_node::custody::attester::SigningParts;
+use eunoe_node::env::SystemEntropy;
+use eunoe_node::error::NodeError;
+use eunoe_node::transparency::cosigned::{LastCosigned, NEVER_COSIGNED};
+use eunoe_types::Fault;
+
+/// The file with what the node signs with.
+pub(crate) const SIGNING_FILE: &str = "signing.key";
+/// The file that says that the node was removed from its cluster.
+pub(crate) const REMOVED_FILE: &str = "removed";
+/// The file with the last checkpoint of the transparency log that the node cosigned.
+const COSIGNED_FILE: &str = "cosigned";
+/// The file that says whose data this is.
+pub(crate) const IDENTITY_FILE: &str = "node";
+
+/// Whose data it is, in a line.
+pub(crate) fn identity_line(config: &Config) -> String {
+    format!(
+        "eunoe node 1: node {} of realm {} with {} data groups\n",
+        config.node_id, config.realm, config.data_groups
+    )
+}
+
+/// Whether the data directory is this node's; false if it is nobody's.
+pub(crate) fn is_of(config: &Config) -> Result<bool, NodeError> {
+    match fs::read_to_string(config.data_dir.join(IDENTITY_FILE)) {
+        Ok(found) if found == identity_line(config) => Ok(true),
+        Ok(_) => Err(NodeError::ForeignData(config.data_dir.clone())),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(false),
+        Err(error) => Err(Fault::io("read the node's identity", error).into()),
+    }
+}
+
+/// Refuses a data directory that is not this node's.
+pub(crate) fn check_identity(config: &Config) -> Result<(), NodeError> {
+    match is_of(config)? {
+        true => Ok(()),
+        false => Err(NodeError::ForeignData(config.data_dir.clone())),
+    }
+}
+
+/// Notes that a node runs here: from now on its id is bound to its data directory.
+pub(crate) fn claim(config: &Config) -> Result<(), Fault> {
+    let path = config.data_dir.join(IDENTITY_FILE);
+    let written = write_durably(&path, identity_line(config).as_bytes());
+    written.map_err(|error| Fault::io("write the node's identity", error))
+}
+
+/// Notes that the node was removed for good: it does not start again on this directory.
+pub(crate) fn note_removed(data_dir: &Path) -> Result<(), Fault> {
+    let said = b"This node was removed from its cluster for good.\n";
+    let written = write_durably(&data_dir.join(REMOVED_FILE), said);
+    written.map_err(|error| Fault::io("note that the node was removed", error))
+}
+
+/// Writes a file that is there whole after a crash, or not at all. Nobody else may read it.
+pub(crate) fn write_durably(path: &Path, content: &[u8]) -> io::Result<()> {
+    let temporary = path.with_extension("tmp");
+    let mut options = fs::OpenOptions::new();
+    let mut file = options
+        .write(true)
+        .create(true)
+        .truncate(true)
+        .mode(0o600)
+        .open(&temporary)?;
+    file.write_all(content)?;
+    file.sync_all()?;
+    fs::rename(&temporary, path)?;
+    let parent = path.parent().unwrap_or(Path::new("."));
+    fs::File::open(parent)?.sync_all()
+}
+
+/// The last checkpoint that a node cosigned, in a file.
+struct CosignedFile(PathBuf);
+
+impl LastCosigned for CosignedFile {
+    fn read(&self) -> Result<Vec<u8>, Fault> {
+        match fs::read(&self.0) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
+            read => read.map_err(|error| Fault::io("read what the node cosigned last", error)),
+        }
+    }
+
+    fn replace(&self, checkpoint: &[u8]) -> Result<(), Fault> {
+        let written = write_durably(&self.0, checkpoint);
+        written.map_err(|error| Fault::io("write what the node cosigned last", error))
+    }
+}
+
+/// What a node signs with, and what it cosigned last.
+pub(crate) fn signing(data_dir: &Path) -> Result<SigningParts, NodeError> {
+    let cosigned = CosignedFile(data_dir.join(COSIGNED_FILE));
+    let seed = seed(&data_dir.join(SIGNING_FILE), &cosigned)?;
+    Ok(SigningParts::new(seed.expose(), Box::new(cosigned)))
+}
+
+/// What a node's signing keys are made of, made when it starts for the first time. A file that is not whole is a fault: with
+/// other keys the node would be somebody else to auditors.
+fn seed(path: &Path, cosigned: &CosignedFile) -> Result<SecretBytes, NodeError> {
+    let material = match fs::read(path) {
+        Ok(bytes) => SecretBytes::new(bytes),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => {
+            let new = SecretKey::generate(&mut SystemEntropy).map_err(|_| NodeError::Entropy)?;
+            // Before the keys: with them alone the node would have forgotten what it signed.
+            cosigned.replace(NEVER_COSIGNED)?;
+            let written = write_durably(path, new.expose());
+            written.map_err(|error| Fault::io("write the node's signing keys", error))?;
+            SecretBytes::from(&new.expose()[..])
+        }
+        Err(error) => return Err(Fault::io("read the node's signing keys", error).into()),
+    };
+    if material.len() != SecretKey::BYTES {
+        return Err(Fault::broken("the file of the node's signing keys is not whole").into());
+    }
+    Ok(material)
+}
+
+pub(crate) fn create_dir(path: &Path) -> Result<(), Fault> {
+    use std::os::unix::fs::DirBuilderExt as _;
+    let created = fs::DirBuilder::new().recursive(true).mode(0o700).create(path);
+    created.map_err(|error| Fault::io("create the data directory", error))
+}

@@ -1,0 +1,396 @@
+//! `eunoe.cluster.v1.ClusterService`: the cluster as its operators see and change it.
+
+mod groups;
+mod judging;
+mod members;
+mod saving;
+mod service;
+mod suspending;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use eunoe_core::control::{self, Command, NodeRow, NodeState, Rejection, Reply};
+use eunoe_core::placement::SiteError;
+use eunoe_node::api_error::{ApiError, ApiResult};
+use eunoe_node::backup::Backups;
+use eunoe_node::env;
+use eunoe_node::groups::{Groups, SubmitError};
+use eunoe_node::health::Faults;
+use eunoe_node::peer::calls::Peers;
+use eunoe_node::peer::outcome::{GroupChange, PeerState, VerdictRefusal};
+use eunoe_proto::cluster as proto;
+use eunoe_raft::{GroupHandle, TransportError};
+use eunoe_store::{LogEngine as _, SegmentLog};
+use eunoe_types::{ErrorCode, Fault, GroupId, NodeId, Realm, limits};
+use futures::future::{BoxFuture, join_all};
+
+use super::roots;
+
+/// The reason of a refusal for where a node stands.
+const PLACEMENT: &str = "PLACEMENT";
+/// The reason of a refusal because too few nodes speak for a new one.
+const NOT_JUDGED: &str = "NOT_JUDGED";
+
+#[cfg(feature = "fuzzing")]
+pub(super) use members::new_node;
+
+pub(super) const CHANGE_TIMEOUT: Duration = Duration::from_secs(15);
+const PROBE_TIMEOUT: Duration = Duration::from_millis(1_500);
+
+/// What the service works on.
+pub struct Operator {
+    /// The groups.
+    pub groups: Arc<Groups>,
+    /// The other nodes.
+    pub peers: Peers,
+    /// Identity of the data.
+    pub realm: Realm,
+    /// How this node is.
+    pub own: Box<dyn Fn() -> PeerState + Send + Sync>,
+    /// Refuses if the root could not be put together from the vaults now.
+    pub try_vaults: Box<dyn Fn() -> BoxFuture<'static, ApiResult<()>> + Send + Sync>,
+    /// This node's verdict on the certificate of a new one, in PEM.
+    pub judge: Box<dyn Fn(String) -> BoxFuture<'static, Result<(), VerdictRefusal>> + Send + Sync>,
+    /// The log of all groups, for its counters.
+    pub log: SegmentLog,
+    /// Where faults go.
+    pub faults: Faults,
+    /// Backups, if there is a destination for them.
+    pub backups: Option<Arc<Backups>>,
+}
+
+/// The cluster service of one node. Clones are the same service.
+#[derive(Clone)]
+pub struct Cluster {
+    operator: Arc<Operator>,
+}
+
+impl Cluster {
+    /// Serves `operator`.
+    pub fn new(operator: Operator) -> Self {
+        Self {
+            operator: Arc::new(operator),
+        }
+    }
+
+    fn groups(&self) -> &Groups {
+        &self.operator.groups
+    }
+
+    fn control(&self) -> &GroupHandle {
+        self.groups().control()
+    }
+
+    async fn status(&self) -> ApiResult<proto::GetStatusResponse> {
+        let (epoch, version, policy, dead) = self.control().with_view(|view| {
+            let policy = control::placement_policy(view)?;
+            let dead = control::oldest_dead_ms(view, 0, env::now())?;
+            Ok::<_, Fault>((
+                control::epoch(view)?,
+                control::cluster_version(view)?,
+                policy,
+                dead,
+            ))
+        })??;
+        let log = self.operator.log.stats();
+        let nodes = self.nodes().await?;
+        let root = roots::status(self.control(), &nodes)?;
+        let groups = self.groups().all().map(|handle| groups::group(handle, &nodes));
+        let groups: Vec<_> = groups.collect::<Result<_, _>>()?;
+        Ok(proto::GetStatusResponse {
+            node_id: self.control().node_id().0,
+            nodes,
+            groups,
+            cluster_version: version.unwrap_or_default(),
+            program_version: env!("CARGO_PKG_VERSION").into(),
+            epoch: epoch.map_or(0, |epoch| epoch.epoch),
+            realm: self.operator.realm.to_string(),
+            limits: api_limits(),
+            log_disk_bytes: self.operator.log.disk_bytes(),
+            log_syncs: log.syncs,
+            log_records: log.records,
+            placement_policy: policy.map(|policy| policy.to_string()).unwrap_or_default(),
+            root,
+            oldest_dead_seconds: dead / 1_000,
+        })
+    }
+
+    async fn nodes(&self) -> ApiResult<Vec<proto::Node>> {
+        let read = |view: &dyn eunoe_core::StateView| {
+            Ok::<_, Fault>((control::nodes(view)?, control::recovery_holders(view)?))
+        };
+        let (rows, recovery) = self.control().with_view(read)??;
+        let states = rows.iter().map(|row| self.probe(row));
+        let states = join_all(states).await;
+        let nodes = rows.into_iter().zip(states);
+        let told = nodes.map(|(row, state)| {
+            Ok(proto::Node {
+                recovery: recovery.contains(&row.id),
+                ..self.node(row, state.as_ref())?
+            })
+        });
+        told.collect()
+    }
+
+    async fn probe(&self, row: &NodeRow) -> Option<PeerState> {
+        if !row.state.is_admitted() {
+            return None;
+        }
+        if row.id == self.control().node_id() {
+            return Some((self.operator.own)());
+        }
+        tokio::time::timeout(PROBE_TIMEOUT, self.operator.peers.ping(row.id))
+            .await
+            .ok()?
+            .ok()
+    }
+
+    fn node(&self, row: NodeRow, state: Option<&PeerState>) -> ApiResult<proto::Node> {
+        // One that is gone is known as the leader until there is another.
+        let leads = |group: &&GroupHandle| state.is_some() && group.leadership().leader == Some(row.id);
+        let node_state = match row.state {
+            NodeState::Removed => proto::NodeState::Removed,
+            NodeState::Leaving => proto::NodeState::Leaving,
+            NodeState::Admitted if self.control().leadership().members.is_voter(row.id) => {
+                proto::NodeState::Voter
+            }
+            NodeState::Admitted => proto::NodeState::Learner,
+        };
+        Ok(proto::Node {
+            id: row.id.0,
+            suspension: self.suspension(row.id)?,
+            leader_of: self
+                .groups()
+                .all()
+                .filter(leads)
+                .map(|group| group.id().0)
+                .collect(),
+            client_address: row.client_address,
+            peer_address: row.peer_address,
+            spki_sha256: row.spki_sha256.iter().map(|byte| format!("{byte:02x}")).collect(),
+            site: row.site,
+            state: node_state.into(),
+            reachable: state.is_some(),
+            unsealed: state.map(|state| state.unsealed),
+            lease_left_ms: state.map(|state| state.lease_left_ms),
+            share_kept: state.and_then(|state| state.share_kept),
+            vault_class: state.map_or_else(String::new, |state| state.vault.to_string()),
+            recovery: false,
+        })
+    }
+
+    /// A node by its id, removed or not.
+    async fn find(&self, id: u64) -> ApiResult<proto::Node> {
+        let read = |view: &dyn eunoe_core::StateView| {
+            let recovery = control::recovery_holders(view)?.contains(&NodeId(id));
+            Ok::<_, Fault>((control::node(view, NodeId(id))?, recovery))
+        };
+        let (row, recovery) = self.control().with_view(read)??;
+        let row = row.ok_or_else(|| ApiError::not_found("node_id", "no such node"))?;
+        let state = self.probe(&row).await;
+        Ok(proto::Node {
+            recovery,
+            ..self.node(row, state.as_ref())?
+        })
+    }
+
+    async fn propose(&self, command: &Command<'_>) -> ApiResult<()> {
+        let reply = self.groups().propose_control(command.encode().into()).await?;
+        match Reply::decode(&reply).map_err(Fault::from)? {
+            Reply::Done | Reply::Keys(_) | Reply::Erasure { .. } => {}
+            Reply::Rejected(rejection) => return Err(refused(rejection)),
+        }
+        // So that the answer is about the state after it.
+        let confirmed = self.control().read_barrier(CHANGE_TIMEOUT).await;
+        confirmed
+            .map(drop)
+            .map_err(|error| ApiError::from(error).after_the_effect())
+    }
+
+    /// Refuses what this node would have others do if it is suspended: they do nothing for it. What it leads it changes itself.
+    fn may_order(&self, group: &GroupHandle) -> ApiResult<()> {
+        if group.leadership().is_leader || self.suspension(group.node_id())?.is_none() {
+            return Ok(());
+        }
+        Err(SubmitError::OtherNode.into())
+    }
+
+    /// Puts the seal on, if it can be taken off again.
+    async fn seal(&self) -> ApiResult<proto::SealResponse> {
+        self.may_order(self.control())?;
+        // One that is on already stays, whatever became of the vaults since.
+        self.control().read_barrier(CHANGE_TIMEOUT).await?;
+        if !self.control().with_view(control::is_sealed)?? {
+            (self.operator.try_vaults)().await?;
+        }
+        self.propose(&Command::Seal(true)).await?;
+        Ok(proto::SealResponse {})
+    }
+
+    async fn rotate(&self, request: proto::RotateRootRequest) -> ApiResult<proto::RotateRootResponse> {
+        let replaced = request.epoch;
+        let replaced =
+            replaced.ok_or_else(|| ApiError::invalid("epoch", "must name the epoch to be replaced"))?;
+        self.propose(&Command::RotateRoot(replaced)).await?;
+        let (now, pages_left) = self
+            .control()
+            .with_view(|view| Ok::<_, Fault>((control::epoch(view)?, control::pages_to_replace(view)?)))??;
+        let now = now.map_or(0, |now| now.epoch);
+        Ok(proto::RotateRootResponse {
+            epoch: now.max(replaced + 1),
+            current: now > replaced,
+            pages_left,
+        })
+    }
+
+    async fn drain(&self, request: proto::DrainNodeRequest) -> ApiResult<proto::DrainNodeResponse> {
+        self.admitted(request.node_id).await?;
+        self.may_order(self.control())?;
+        let drained = self.operator.peers.drain(NodeId(request.node_id)).await;
+        let left = drained.map_err(|error| match error {
+            TransportError::Unreachable | TransportError::Refused | TransportError::Removed => {
+                ApiError::unavailable(
+                    "NODE_UNREACHABLE",
+                    "the node cannot be reached, or does not do it",
+                )
+            }
+            TransportError::Broken | TransportError::Timeout => {
+                ApiError::unknown("the node was asked and did not answer; it may drain all the same")
+            }
+        })?;
+        Ok(proto::DrainNodeResponse {
+            leader_of: left.into_iter().map(|group| group.0).collect(),
+        })
+    }
+
+    async fn transfer(
+        &self,
+        request: proto::TransferLeaderRequest,
+    ) -> ApiResult<proto::TransferLeaderResponse> {
+        let group = self.groups().get(GroupId(request.group));
+        let group = group.ok_or_else(|| ApiError::not_found("group", "no such group"))?;
+        let to = NodeId(request.to_node_id);
+        if !group.leadership().members.is_voter(to) {
+            return Err(ApiError::invalid("to_node_id", "must be a voter of the group"));
+        }
+        if self.suspension(to)?.is_some() {
+            return Err(ApiError::precondition(
+                "NODE_SUSPENDED",
+                "the node is suspended, and leads nothing until it is admitted again",
+            ));
+        }
+        self.change(group, &GroupChange::TransferLeader(to), CHANGE_TIMEOUT)
+            .await?;
+        Ok(proto::TransferLeaderResponse {
+            leader: group.leadership().leader.map(|leader| leader.0),
+        })
+    }
+
+    fn shards(&self) -> Vec<proto::ShardRange> {
+        let group_of = |shard: u8| eunoe_types::VirtualShard(shard).group(self.groups().data_groups());
+        let mut ranges: Vec<proto::ShardRange> = Vec::new();
+        for shard in 0..=u8::MAX {
+            let group = group_of(shard).0;
+            match ranges.last_mut().filter(|range| range.group == group) {
+                Some(range) => range.last = shard.into(),
+                None => ranges.push(proto::ShardRange {
+                    first: shard.into(),
+                    last: shard.into(),
+                    group,
+                }),
+            }
+        }
+        ranges
+    }
+}
+
+fn refused(rejection: Rejection) -> ApiError {
+    match rejection {
+        Rejection::NodeIdUsed => ApiError {
+            field: Some("certificate".into()),
+            ..ApiError::new(
+                ErrorCode::AlreadyExists,
+                "NODE_ID_USED",
+                "node ids are never used again",
+            )
+        },
+        Rejection::NoSuchNode => ApiError::not_found("node_id", "no such node"),
+        Rejection::NodeAdmitted => {
+            ApiError::precondition("NODE_ADMITTED", "the node is admitted; remove it first")
+        }
+        Rejection::AnotherLeaves => ApiError::precondition(
+            "REMOVAL_UNDER_WAY",
+            "another node is being removed: finish that first by asking again, or add that node again as it is to keep it",
+        ),
+        Rejection::SiteOutside => ApiError {
+            field: Some("site".into()),
+            ..ApiError::precondition(PLACEMENT, "the placement policy does not allow the site")
+        },
+        Rejection::NodeFar => ApiError::precondition(
+            "TOO_FAR",
+            "most other nodes say that its data is too far away; they look again within a minute",
+        ),
+        Rejection::NotJudged => ApiError::precondition(
+            NOT_JUDGED,
+            "too few nodes have found the certificate right in the last day; ask again",
+        ),
+        Rejection::WrongVersion => ApiError::precondition(
+            "UPGRADE_UNDER_WAY",
+            "not all nodes run a release that can do this yet",
+        ),
+        Rejection::WrongEpoch => ApiError::invalid("epoch", "must not be later than the current one"),
+        Rejection::Sealed => ApiError::precondition("SEALED", "the cluster is sealed; unseal it first"),
+        Rejection::SiteMalformed => ApiError::invalid("site", SiteError::Shape.rule()),
+        Rejection::GenesisDone
+        | Rejection::KeyNotErased
+        | Rejection::TooFewClocks
+        | Rejection::OtherVersion
+        | Rejection::TooManyRules
+        | Rejection::OtherKeys
+        | Rejection::NotSigned
+        | Rejection::BadLease
+        | Rejection::LeaseNotOver
+        | Rejection::NoGenesis
+        | Rejection::PagesMissing
+        | Rejection::RequestIdReused
+        | Rejection::NoSuchKey
+        | Rejection::KeyErased
+        | Rejection::NothingToExpand
+        | Rejection::WrongAttempt
+        | Rejection::WrongChunk
+        | Rejection::WrongDigest
+        | Rejection::KeyNotFenced
+        | Rejection::TooFewHolders
+        | Rejection::BadSharing
+        | Rejection::NotVerified
+        | Rejection::NoSuchErasure
+        | Rejection::TenantMade
+        | Rejection::AskedAgain
+        | Rejection::TooLate => ApiError::precondition("REFUSED", "the cluster's state forbids it"),
+    }
+}
+
+fn api_limits() -> Vec<proto::Limit> {
+    let limits = [
+        ("message_bytes_max", limits::MESSAGE_BYTES_MAX),
+        ("attachment_bytes_max", limits::ATTACHMENT_BYTES_MAX),
+        ("chunk_bytes_max", limits::CHUNK_BYTES_MAX),
+        ("parts_max", limits::PARTS_MAX),
+        ("about_max", limits::ABOUT_MAX),
+        ("batch_messages_max", limits::BATCH_MESSAGES_MAX),
+        ("batch_bytes_max", limits::BATCH_BYTES_MAX),
+        ("reference_bytes_max", limits::REFERENCE_BYTES_MAX),
+        ("title_bytes_max", limits::TITLE_BYTES_MAX),
+        ("participants_max", limits::PARTICIPANTS_MAX),
+        ("purposes_max", limits::PURPOSES_MAX),
+        ("page_messages_max", limits::PAGE_MAX),
+        ("page_bytes_max", limits::PAGE_BYTES_MAX),
+        ("stream_in_flight_max", limits::STREAM_IN_FLIGHT_MAX),
+    ];
+    let limit = |(name, value): (&str, usize)| proto::Limit {
+        name: name.into(),
+        value: value as u64,
+    };
+    limits.into_iter().map(limit).collect()
+}

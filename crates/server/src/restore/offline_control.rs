@@ -1,0 +1,313 @@
+//! The control group before there is one: its own machine applies what it would apply in a cluster, entry by entry, to the
+//! restored state. Nothing is written that a command would not write.
+
+use std::sync::Arc;
+
+use eunoe_core::control::{
+    self, BeginEpoch, BeginIncarnation, Command, ControlMachine, NodeRow, NodeState, Process, Rejection,
+    Reply, RootRow, ShareEpoch, Sharing, SwitchEpoch, VerifyEpoch,
+};
+use eunoe_core::{Machine as _, StateView, Txn};
+use eunoe_crypto::{KeyArena, RootKey};
+use eunoe_custody::{Gathering, Keyring, KeyringLimits, VerifyError, dealing, made_root, share_among};
+use eunoe_node::config::Config;
+use eunoe_node::custody::attester::{Signer, UNSIGNED};
+use eunoe_node::custody::custodian;
+use eunoe_node::env::{self, BootClock, SystemEntropy};
+use eunoe_node::error::NodeError;
+use eunoe_node::transparency::log_key;
+use eunoe_raft::Node;
+use eunoe_store::{RocksState, StateEngine as _};
+use eunoe_types::{BootId, Fault, LogPosition, NodeId, limits};
+use eunoe_vault::Slot;
+
+use super::{RestoreError, Vault};
+
+/// The lease of a process that nobody else is there to grant one: it ends with its work.
+const LEASE_MS: u64 = 600_000;
+
+/// The control group of one node that does not run yet.
+pub(super) struct Alone {
+    engine: RocksState,
+    index: u64,
+    node: (NodeId, Node),
+}
+
+impl Alone {
+    /// A state whose last entry is at `index`, to go on with `node` alone.
+    pub(super) fn new(engine: RocksState, index: u64, node: (NodeId, Node)) -> Self {
+        Self { engine, index, node }
+    }
+
+    /// The state of a node that was laid out before.
+    pub(super) fn reopen(engine: RocksState, config: &Config) -> Result<Self, RestoreError> {
+        let applied = engine.applied()?.unwrap_or_default();
+        let applied = eunoe_raft::applied_position(&applied).map_err(Fault::from)?;
+        let own = config.member(config.node_id).ok_or(RestoreError::NotAlone)?;
+        let node = Node {
+            address: own.peer.clone(),
+            spki_sha256: own.spki_sha256,
+        };
+        let applied = applied.ok_or_else(|| Fault::broken("the state of the control group is not there"))?;
+        Ok(Self::new(engine, applied.index, (own.node_id, node)))
+    }
+
+    /// Who votes in the control group, before and after a change that was under way. Before anything is changed here that is who did
+    /// when the state was saved.
+    pub(super) fn voters(&self) -> Result<Vec<Vec<NodeId>>, Fault> {
+        let applied = self.engine.applied()?.unwrap_or_default();
+        Ok(eunoe_raft::applied_voters(&applied)?)
+    }
+
+    pub(super) fn view(&self) -> impl StateView + '_ {
+        self.engine.view()
+    }
+
+    fn propose(&mut self, command: &[u8]) -> Result<(), RestoreError> {
+        self.index += 1;
+        let at = LogPosition {
+            term: 0,
+            index: self.index,
+        };
+        let (changes, reply) = {
+            let view = self.engine.view();
+            let mut txn = Txn::new(&view);
+            let applied = ControlMachine.apply(&mut txn, at, command)?;
+            (txn.into_changes(), applied.reply)
+        };
+        let (id, node) = self.node.clone();
+        let position = eunoe_raft::begun_anew(self.index, id, node).map_err(Fault::from)?;
+        self.engine.commit(changes, &position)?;
+        match Reply::decode(&reply).map_err(Fault::from)? {
+            Reply::Rejected(rejection) => Err(RestoreError::Refused(rejection)),
+            Reply::Done | Reply::Keys(_) | Reply::Erasure { .. } => Ok(()),
+        }
+    }
+
+    /// Ends the time of the former nodes, and admits the first one of now. The manifests are those of the key trees and of the
+    /// data; `is_behind` if former nodes have shares of roots that came after those key trees.
+    pub(super) fn begin_incarnation(
+        &mut self,
+        config: &Config,
+        (keys, data): ([u8; 32], [u8; 32]),
+        is_behind: bool,
+    ) -> Result<(), RestoreError> {
+        let own = config.member(config.node_id).ok_or(RestoreError::NotAlone)?;
+        let begin = BeginIncarnation {
+            node: NodeRow {
+                id: own.node_id,
+                client_address: own.client.clone(),
+                peer_address: own.peer.clone(),
+                spki_sha256: own.spki_sha256,
+                site: own.site.to_string(),
+                state: NodeState::Admitted,
+            },
+            keys,
+            data,
+            time: env::now(),
+            is_behind,
+        };
+        self.propose(&Command::BeginIncarnation(begin).encode())?;
+        self.purge_again()
+    }
+
+    /// The data may be older than what was removed from it: no file of this life is free of anything yet.
+    fn purge_again(&mut self) -> Result<(), RestoreError> {
+        let mut after = None;
+        loop {
+            let (purged, last) =
+                control::purged_erasures(&self.view(), after.as_ref(), limits::EPOCH_ERASURES_MAX)?;
+            if !purged.is_empty() {
+                self.propose(&Command::PurgeAgain(purged).encode())?;
+            }
+            match last {
+                Some(last) => after = Some(last),
+                None => return Ok(()),
+            }
+        }
+    }
+
+    /// Begins an epoch under a root that only this node has a share of. What the former root led to is opened for that, and
+    /// looked at under the new one.
+    pub(super) fn rekey(
+        &mut self,
+        root: &RootKey,
+        arena: &KeyArena,
+        vault: &Vault,
+        (signer, boot): (&Signer, BootId),
+    ) -> Result<(), RestoreError> {
+        let own = self.node.0;
+        self.propose(&Command::RegisterKeys(signer.registration()).encode())?;
+        let epoch = control::epoch(&self.view())?.ok_or(RestoreError::Damaged("it has no epoch"))?;
+        // This process has the root of the former life.
+        let grant = Command::GrantRoot {
+            process: self.process(boot),
+            epoch: epoch.epoch,
+        };
+        self.propose(&grant.encode())?;
+        let keyring = Keyring::new(arena.clone(), KeyringLimits::default(), Arc::new(BootClock));
+        keyring.lease().renew(keyring.lease().now_ms(), LEASE_MS);
+        keyring.unseal(&self.view(), root).map_err(NodeError::from)?;
+        let keys = keyring.unsealed().map_err(NodeError::from)?;
+
+        let sharing = share_among([own], 1);
+        let last = Slot {
+            epoch: epoch.epoch + 1,
+            attempt: epoch.last_attempt,
+        };
+        let slot = self.begin_epoch(last, (vault, &sharing), boot)?;
+        let plan = keys
+            .plan_epoch(&self.view(), Vec::new())
+            .map_err(NodeError::from)?;
+        let dealt = dealing(&sharing).map_err(NodeError::from)?;
+        let prepared = keys.prepare_epoch(
+            &self.view(),
+            &plan,
+            slot.attempt,
+            dealt,
+            arena,
+            &mut SystemEntropy,
+        );
+        let prepared = prepared.map_err(NodeError::from)?;
+        for chunk in &prepared.chunks {
+            self.propose(chunk)?;
+        }
+        let share = prepared.dealt.share(0);
+        let share = share.ok_or_else(|| Fault::broken("a root of one holder has no share"))?;
+        vault.put(slot, &share.encode()).map_err(NodeError::from)?;
+        let made = made_root(&prepared.dealt, vec![own]);
+        let root_commit = made.root_commit;
+        // The former nodes had the log's key: the epoch brings another one.
+        let next = prepared.log_key.as_ref();
+        let share = ShareEpoch {
+            attempt: slot.attempt,
+            made,
+            log_key: next.map(|next| log_key::named(keys.realm(), (keys.log_key(), next), slot.epoch)),
+        };
+        self.propose(&Command::ShareEpoch(share).encode())?;
+        self.look(&keys, arena, vault, slot)?;
+        let verified = signer.sign(VerifyEpoch {
+            attempt: slot.attempt,
+            node: own,
+            digest: prepared.digest,
+            root_commit,
+            signature: UNSIGNED,
+        });
+        self.propose(&Command::VerifyEpoch(verified).encode())?;
+        let switch = SwitchEpoch {
+            attempt: slot.attempt,
+            digest: prepared.digest,
+            time: env::now(),
+        };
+        self.propose(&Command::SwitchEpoch(switch).encode())
+    }
+
+    /// The process that restores, as the log names it for roots.
+    fn process(&self, boot: BootId) -> Process {
+        Process {
+            node: self.node.0,
+            boot,
+            lease_ms: LEASE_MS,
+        }
+    }
+
+    /// Begins the next attempt at an epoch for which the vault has nothing.
+    fn begin_epoch(
+        &mut self,
+        last: Slot,
+        (vault, sharing): (&Vault, &Sharing),
+        boot: BootId,
+    ) -> Result<Slot, RestoreError> {
+        // What a vault that deletes later still has of a broken restore counts as an attempt that was given up.
+        let listed = vault.list().map_err(NodeError::from)?;
+        let mut slot = last;
+        loop {
+            slot.attempt += 1;
+            let begin = BeginEpoch {
+                epoch: slot.epoch,
+                attempt: slot.attempt,
+                keys: Vec::new(),
+                pages: Vec::new(),
+                recipients: vec![self.process(boot)],
+                sharing: sharing.clone(),
+            };
+            self.propose(&Command::BeginEpoch(begin).encode())?;
+            if !listed.contains(&slot) {
+                return Ok(slot);
+            }
+        }
+    }
+
+    /// Finds under the root that the vault gives back what the former one leads to.
+    fn look(
+        &self,
+        keys: &eunoe_custody::Unsealed,
+        arena: &KeyArena,
+        vault: &Vault,
+        slot: Slot,
+    ) -> Result<(), RestoreError> {
+        let view = self.view();
+        let epoch = control::epoch(&view)?.ok_or(RestoreError::Damaged("it has no epoch"))?;
+        let row = control::pending_root(&view, &epoch)?;
+        let row = row.ok_or_else(|| Fault::broken("an attempt has no root"))?;
+        let rebuilt = self.rebuild(&row, arena, vault, slot)?;
+        let found = keys.verify_epoch(&view, &epoch, &rebuilt).and_then(|next| {
+            log_key::check(&view, keys.realm(), (keys.log_key(), next.as_ref()), slot.epoch)
+        });
+        found.map_err(|error| match error {
+            VerifyError::Wrong(what) => RestoreError::Damaged(what),
+            VerifyError::Keyring(error) => NodeError::from(error).into(),
+        })
+    }
+
+    /// Puts a root together from this node's vault alone.
+    fn rebuild(
+        &self,
+        row: &RootRow,
+        arena: &KeyArena,
+        vault: &Vault,
+        slot: Slot,
+    ) -> Result<RootKey, RestoreError> {
+        let gathering = Gathering::new(row).map_err(NodeError::from)?;
+        let mut gathering = gathering.ok_or_else(|| Fault::broken("a root was not made"))?;
+        let share = vault.get(slot).map_err(NodeError::from)?;
+        gathering
+            .add(self.node.0, &share)
+            .map_err(|_| Fault::broken("the vault gives back another share"))?;
+        let rebuilt = gathering.root(arena).map_err(NodeError::from)?;
+        Ok(rebuilt.ok_or_else(|| Fault::broken("a root of one holder takes more shares"))?)
+    }
+
+    /// Shows that this node's vault opens the key trees of now, with nobody's help.
+    pub(super) fn check_root(&self, arena: &KeyArena, vault: &Vault) -> Result<(), RestoreError> {
+        let view = self.view();
+        let epoch = control::epoch(&view)?.ok_or(RestoreError::Damaged("it has no epoch"))?;
+        let row = control::root(&view)?.ok_or(RestoreError::Damaged("it has no root"))?;
+        let root = self.rebuild(&row, arena, vault, custodian::slot_of(&epoch)?)?;
+        let keyring = Keyring::new(arena.clone(), KeyringLimits::default(), Arc::new(BootClock));
+        keyring.lease().renew(keyring.lease().now_ms(), LEASE_MS);
+        Ok(keyring.unseal(&view, &root).map_err(NodeError::from)?)
+    }
+
+    /// Writes into the log what a former node said of itself.
+    pub(super) fn take_word(&mut self, from: NodeId, word: &[u8]) -> Result<(), RestoreError> {
+        match Command::decode(word) {
+            Ok(Command::AttestDestroyed(said)) if said.node == from => match self.propose(word) {
+                Err(RestoreError::Refused(Rejection::NotSigned)) => {
+                    tracing::error!(node = %from, "the node signed its word with another key than the log has for it");
+                    Ok(())
+                }
+                taken => taken,
+            },
+            Ok(_) | Err(_) => {
+                tracing::error!(node = %from, "the node said something else than that it holds nothing");
+                Ok(())
+            }
+        }
+    }
+
+    /// Makes all of it durable.
+    pub(super) fn flush(&self) -> Result<(), Fault> {
+        self.engine.flush()
+    }
+}

@@ -1,0 +1,146 @@
+//! The former nodes, as whoever restores meets them: silent, running, or ready to hand over.
+
+use eunoe_core::placement::Site;
+use eunoe_core::{StateView, control};
+use eunoe_crypto::{HandOver, SecretBytes};
+use eunoe_node::config::Config;
+use eunoe_node::error::NodeError;
+use eunoe_node::identity::directory::PeerDirectory;
+use eunoe_node::identity::peer::PeerEntry;
+use eunoe_proto::peer::holder_service_client::HolderServiceClient;
+use eunoe_proto::peer::{ForgetSharesRequest, GiveShareRequest, ListSharesRequest, ShareName};
+use eunoe_types::{Fault, NodeId};
+use eunoe_vault::Slot;
+use futures::future::join_all;
+use tonic::transport::{Channel, Endpoint, Uri};
+use tonic::{Request, Status};
+use tower::Service as _;
+
+use super::RestoreError;
+use crate::tls::{PeerConnector, TlsMaterial};
+
+/// Never looked up: the connector knows the address.
+const ENDPOINT: &str = "http://peer";
+/// A vault may be a server that is far away.
+const TIMEOUT: std::time::Duration = std::time::Duration::from_secs(30);
+
+/// A former node that may be called.
+pub(super) struct Former {
+    pub(super) node: NodeId,
+    client: HolderServiceClient<Channel>,
+}
+
+/// How a former node is.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Standing {
+    /// Nobody with its key answers at its address.
+    Silent,
+    /// It runs as a node.
+    Runs,
+    /// It waits to hand over, and has these shares.
+    Offers(Vec<Slot>),
+}
+
+impl Standing {
+    /// The shares that it offers; none if it does not answer.
+    pub(super) fn offer(&self) -> Option<Vec<Slot>> {
+        match self {
+            Self::Offers(shares) => Some(shares.clone()),
+            Self::Silent | Self::Runs => None,
+        }
+    }
+
+    /// Whether it offers this share.
+    pub(super) fn has(&self, slot: Slot) -> bool {
+        matches!(self, Self::Offers(shares) if shares.contains(&slot))
+    }
+}
+
+/// Asks the nodes of the control group's state that `is_asked` says.
+pub(super) async fn ask(
+    view: &dyn StateView,
+    config: &Config,
+    material: &TlsMaterial,
+    is_asked: &dyn Fn(&control::NodeRow) -> bool,
+) -> Result<Vec<(Former, Standing)>, RestoreError> {
+    let asked = control::nodes(view)?.into_iter().filter(|node| is_asked(node));
+    let entry = |node: control::NodeRow| {
+        let site = Site::parse(&node.site).map_err(|_| Fault::broken("a former node has no site"))?;
+        let entry = PeerEntry {
+            address: node.peer_address,
+            spki_sha256: node.spki_sha256,
+            site,
+            suspended: false,
+        };
+        Ok::<_, Fault>((node.id, entry))
+    };
+    let entries = asked.map(entry).collect::<Result<Vec<_>, Fault>>()?;
+    let policy = control::placement_policy(view)?.unwrap_or(config.placement);
+    let directory = PeerDirectory::new(policy, entries.iter().cloned());
+    let asked = entries.into_iter().map(async |(node, entry)| {
+        let connector = PeerConnector::new(material, directory.clone(), node, &entry);
+        let connector = connector.map_err(NodeError::from)?;
+        Ok::<_, RestoreError>(look(node, connector).await)
+    });
+    join_all(asked).await.into_iter().collect()
+}
+
+async fn look(node: NodeId, mut connector: PeerConnector) -> (Former, Standing) {
+    // Whoever shows the node's key is the node, whether it lets this one in or not.
+    let answers = connector.call(Uri::from_static(ENDPOINT)).await.is_ok();
+    let channel = Endpoint::from_static(ENDPOINT).connect_with_connector_lazy(connector);
+    let former = Former {
+        node,
+        client: HolderServiceClient::new(channel),
+    };
+    if !answers {
+        return (former, Standing::Silent);
+    }
+    let standing = match former
+        .client
+        .clone()
+        .list_shares(timed(ListSharesRequest {}))
+        .await
+    {
+        Ok(shares) => Standing::Offers(shares.into_inner().shares.iter().map(slot).collect()),
+        Err(_) => Standing::Runs,
+    };
+    (former, standing)
+}
+
+fn slot(share: &ShareName) -> Slot {
+    Slot {
+        epoch: share.epoch,
+        attempt: share.attempt,
+    }
+}
+
+fn timed<T>(message: T) -> Request<T> {
+    let mut request = Request::new(message);
+    request.set_timeout(TIMEOUT);
+    request
+}
+
+impl Former {
+    /// Has it give away its share of a root.
+    pub(super) async fn give_share(&self, slot: Slot) -> Result<SecretBytes, Status> {
+        let hand_over = HandOver::begin().map_err(|_| Status::internal("no randomness"))?;
+        let request = GiveShareRequest {
+            share: Some(ShareName {
+                epoch: slot.epoch,
+                attempt: slot.attempt,
+            }),
+            public_key: bytes::Bytes::copy_from_slice(&hand_over.public()),
+        };
+        let given = self.client.clone().give_share(timed(request)).await?.into_inner();
+        let share = hand_over.open(&given.share);
+        share.map_err(|_| Status::data_loss("the share is sealed to another key"))
+    }
+
+    /// Has it destroy every share; says its word for that. It ends once that is `recorded`.
+    pub(super) async fn forget_shares(&self, recorded: bool) -> Result<bytes::Bytes, Status> {
+        let request = timed(ForgetSharesRequest { recorded });
+        let said = self.client.clone().forget_shares(request).await?;
+        Ok(said.into_inner().word)
+    }
+}

@@ -1,0 +1,94 @@
+//! What a restore that broke leaves behind, and what the next one makes of it.
+
+#[path = "../../../node/src/config/fixture.rs"]
+mod fixture;
+
+use std::fs::File;
+
+use eunoe_crypto::SecretBytes;
+use eunoe_node::custody::vaults;
+use eunoe_node::error::NodeError;
+use eunoe_vault::Slot;
+
+use super::*;
+use crate::restore::check;
+use fixture::config;
+
+const SLOT: Slot = Slot { epoch: 8, attempt: 1 };
+
+fn restored() -> Restored {
+    Restored {
+        incarnation: 2,
+        data: "000001700000000-1".to_owned(),
+        keys: "000001700000001-1".to_owned(),
+        keys_saved_ms: 1_700_000_001,
+        passed_over: Vec::new(),
+        spoke: Vec::new(),
+        silent: vec![1, 2],
+        in_the_way: Vec::new(),
+    }
+}
+
+fn refuses_to_start(config: &Config) -> bool {
+    match check(&config.data_dir) {
+        Ok(()) => false,
+        Err(error) => matches!(error, NodeError::RestoreUnfinished(_)),
+    }
+}
+
+#[test]
+fn the_root_of_a_broken_attempt_is_destroyed_and_not_only_unlinked() {
+    let place = tempfile::tempdir().expect("a directory");
+    let config = config(&place.path().join("node"), "");
+    let (target, stage) = Target::open(&config).expect("opened");
+    assert_eq!(stage, None);
+    target.begin(&config).expect("begun");
+    let vault = vaults::open(&config, true).expect("made");
+    vault.put(SLOT, &SecretBytes::new(vec![7; 32])).expect("kept");
+    // What whoever reads the disk has, whatever its name is.
+    let mut medium = File::open(config.data_dir.join("vault")).expect("opened");
+    drop((vault, target));
+    assert!(refuses_to_start(&config));
+
+    let (target, stage) = Target::open(&config).expect("opened again");
+    assert_eq!(stage, Some(Stage::Laying));
+    target.begin(&config).expect("begun again");
+    assert!(!config.data_dir.join("vault").exists());
+    let copy = config.data_dir.join("vault");
+    io::copy(&mut medium, &mut File::create(&copy).expect("made")).expect("copied");
+    use std::os::unix::fs::PermissionsExt as _;
+    fs::set_permissions(&copy, fs::Permissions::from_mode(0o600)).expect("set");
+    let left = vaults::open(&config, false)
+        .expect("opened")
+        .list()
+        .expect("listed");
+    assert_eq!(left, []);
+    target.clear(&config).expect("cleared");
+    assert_eq!(fs::read_dir(&config.data_dir).expect("listed").count(), 0);
+}
+
+#[test]
+fn a_node_starts_only_when_the_restore_into_its_directory_is_complete() {
+    let place = tempfile::tempdir().expect("a directory");
+    let config = config(&place.path().join("node"), "");
+    let (target, _) = Target::open(&config).expect("opened");
+    assert!(matches!(Target::open(&config), Err(RestoreError::UnderWay(_))));
+    target.begin(&config).expect("begun");
+    assert!(refuses_to_start(&config));
+    target.keep(&config, &restored()).expect("kept");
+    assert!(refuses_to_start(&config));
+    drop(target);
+    let (target, stage) = Target::open(&config).expect("opened");
+    assert_eq!(stage, Some(Stage::Dismissing(restored())));
+    target.finish(&restored()).expect("finished");
+    assert!(!refuses_to_start(&config));
+}
+
+#[test]
+fn a_directory_that_is_somebodys_is_not_touched() {
+    let place = tempfile::tempdir().expect("a directory");
+    let config = config(place.path(), "");
+    fs::write(place.path().join("somebody's"), "file").expect("written");
+    assert!(matches!(Target::open(&config), Err(RestoreError::NotEmpty(_))));
+    assert!(place.path().join("somebody's").exists());
+}

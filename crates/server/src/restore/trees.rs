@@ -1,0 +1,310 @@
+//! Which key trees a realm is restored with: the newest that the shares of former nodes open. Those that were saved last need
+//! not be: a vault keeps the share of the last root whose trees the control group knew to be saved (R20), and the set of an
+//! epoch after it may have been written by a leader that could not say so any more.
+
+use std::collections::BTreeSet;
+
+use eunoe_core::control::{self, RootRow, Sharing};
+use eunoe_node::custody::custodian;
+use eunoe_raft::Node;
+use eunoe_store::{RocksStates, StateFactory as _};
+use eunoe_types::{GroupId, NodeId};
+use eunoe_vault::Slot;
+
+use super::offline_control::Alone;
+use super::old_cluster::{self, Former, Standing};
+use super::sets::Set;
+use super::{RestoreError, Work, what};
+
+/// Key trees, and who opens them.
+pub(super) struct Trees {
+    pub(super) set: Set,
+    /// The control group's state that has them.
+    pub(super) alone: Alone,
+    /// Their root,
+    pub(super) root: RootRow,
+    /// where vaults keep their shares of it,
+    pub(super) slot: Slot,
+    /// and the nodes that offer theirs.
+    pub(super) holders: Vec<Former>,
+    /// Those that offer nothing but shares of other roots, each with one of them.
+    pub(super) others: Vec<(Former, Slot)>,
+    /// Whether somebody has a share of a root that these key trees do not know.
+    pub(super) is_behind: bool,
+    /// Who voted in the former cluster, before and after a change that was under way.
+    pub(super) voters: Vec<Vec<NodeId>>,
+    /// Names of newer ones that nobody opens.
+    pub(super) passed_over: Vec<String>,
+}
+
+/// A former node, and the shares that it offers; none from one that does not answer.
+type Offer = (NodeId, Option<Vec<Slot>>);
+
+/// What the shares at hand are for a root.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Worth {
+    /// They are the root.
+    Enough,
+    /// They are, if former nodes that do not answer have the others.
+    MoreMayCome,
+    /// They never will be.
+    Nothing,
+}
+
+/// Goes through key trees, the newest first, for those that enough former nodes have shares of.
+pub(super) async fn choose(
+    work: &Work<'_>,
+    states: &RocksStates,
+    node: &Node,
+    sets: Vec<Set>,
+) -> Result<Trees, RestoreError> {
+    let (mut refusal, mut passed_over) = (None, Vec::new());
+    let mut offered: Option<BTreeSet<u64>> = None;
+    for set in sets {
+        let header = set.0.header;
+        if offered
+            .as_ref()
+            .is_some_and(|epochs| !epochs.contains(&header.epoch))
+        {
+            continue;
+        }
+        let alone = lay(work, states, node, &set).await?;
+        let root = control::root(&alone.view())?.ok_or(RestoreError::Damaged("it has no root"))?;
+        let epoch = control::epoch(&alone.view())?.ok_or(RestoreError::Damaged("it has no epoch"))?;
+        let slot = custodian::slot_of(&epoch)?;
+        let is_admitted = |node: &control::NodeRow| node.state.is_admitted();
+        let asked = old_cluster::ask(&alone.view(), work.config, work.material, &is_admitted).await?;
+        if let Some((former, _)) = asked.iter().find(|(_, standing)| *standing == Standing::Runs) {
+            return Err(RestoreError::StillRuns(former.node));
+        }
+        let offers: Vec<Offer> = asked
+            .iter()
+            .map(|(former, is)| (former.node, is.offer()))
+            .collect();
+        match worth(&root.sharing, slot, &offers) {
+            Worth::Enough => {
+                let voters = alone.voters()?;
+                check_majority(&voters, &ready(&offers), &work.wanted.lost)?;
+                let known = control::roots(&alone.view())?;
+                let known = known.iter().map(|(epoch, attempt, _)| (*epoch, *attempt));
+                let (holders, others) = part(asked, &root.sharing, slot);
+                return Ok(Trees {
+                    holders,
+                    others,
+                    is_behind: is_behind(&known.collect(), slot, &offers),
+                    voters,
+                    set,
+                    alone,
+                    root,
+                    slot,
+                    passed_over,
+                });
+            }
+            Worth::MoreMayCome => return Err(too_few(&root.sharing, slot, &offers)),
+            Worth::Nothing => {
+                tracing::warn!(
+                    name = header.name(),
+                    epoch = header.epoch,
+                    "no former node has a share that opens these key trees; older ones are looked at"
+                );
+                passed_over.push(header.name());
+                refusal.get_or_insert_with(|| too_few(&root.sharing, slot, &offers));
+            }
+        }
+        let epochs = offers.iter().filter_map(|(_, offer)| offer.as_ref());
+        offered.get_or_insert_with(|| epochs.flatten().map(|slot| slot.epoch).collect());
+    }
+    Err(refusal.unwrap_or(RestoreError::NoSet(what(control::SetKind::Keys))))
+}
+
+/// The control group's state of a set, in the place of the one before.
+async fn lay(work: &Work<'_>, states: &RocksStates, node: &Node, set: &Set) -> Result<Alone, RestoreError> {
+    let fetched = work.fetch(set).await?;
+    let from = fetched
+        .get(&GroupId::CONTROL)
+        .ok_or(RestoreError::Damaged("it has no control group"))?;
+    let control = states.open(GroupId::CONTROL)?;
+    let control = states.replace(GroupId::CONTROL, control, &from.state_dir())?;
+    let index = set.0.parts[0].index;
+    Ok(Alone::new(control, index, (work.config.node_id, node.clone())))
+}
+
+fn worth(sharing: &Sharing, slot: Slot, offers: &[Offer]) -> Worth {
+    let holders = offers.iter().filter(|(node, _)| sharing.holders.contains(node));
+    let (mut have, mut may_have) = (0, 0);
+    for (_, offer) in holders {
+        match offer {
+            Some(shares) => have += usize::from(shares.contains(&slot)),
+            None => may_have += 1,
+        }
+    }
+    let needed = usize::from(sharing.threshold);
+    match (have >= needed, have + may_have >= needed) {
+        (true, _) => Worth::Enough,
+        (false, true) => Worth::MoreMayCome,
+        (false, false) => Worth::Nothing,
+    }
+}
+
+/// Whether somebody offers a share of a root that came after these key trees: one that is not among the `known`.
+fn is_behind(known: &BTreeSet<(u64, u64)>, slot: Slot, offers: &[Offer]) -> bool {
+    let mut offered = offers.iter().filter_map(|(_, offer)| offer.as_ref()).flatten();
+    offered.any(|share| share.epoch > slot.epoch && !known.contains(&(share.epoch, share.attempt.into())))
+}
+
+/// The nodes that offer their share of the root, and those that offer others.
+fn part(asked: Vec<(Former, Standing)>, sharing: &Sharing, slot: Slot) -> (Vec<Former>, Vec<(Former, Slot)>) {
+    let (mut holders, mut others) = (Vec::new(), Vec::new());
+    for (former, is) in asked {
+        if sharing.holders.contains(&former.node) && is.has(slot) {
+            holders.push(former);
+        } else if let Some(share) = is.offer().and_then(|shares| shares.first().copied()) {
+            others.push((former, share));
+        }
+    }
+    (holders, others)
+}
+
+/// Who has a share to give.
+fn ready(offers: &[Offer]) -> Vec<NodeId> {
+    let has_any = |offer: &&Offer| offer.1.as_ref().is_some_and(|shares| !shares.is_empty());
+    offers.iter().filter(has_any).map(|(node, _)| *node).collect()
+}
+
+/// Refuses to begin a new life while the former cluster may go on: while most of its voters, holders of the root or not, neither
+/// give a share, after which a node never runs again, nor are lost by the word of whoever restores. With recovery holders the root
+/// is at hand without them: whoever is erased by them would live on here. A change of voters that was under way may have come to its
+/// end or not, so that neither side may have most of its nodes left.
+pub(super) fn check_majority(
+    sides: &[Vec<NodeId>],
+    given: &[NodeId],
+    lost: &[u64],
+) -> Result<(), RestoreError> {
+    let may_run = |node: &&NodeId| !given.contains(node) && !lost.contains(&node.0);
+    for voters in sides {
+        let left: Vec<NodeId> = voters.iter().filter(may_run).copied().collect();
+        if 2 * left.len() > voters.len() {
+            return Err(RestoreError::MayGoOn(left));
+        }
+    }
+    Ok(())
+}
+
+/// Why the shares at hand do not open key trees.
+fn too_few(sharing: &Sharing, slot: Slot, offers: &[Offer]) -> RestoreError {
+    let offered = offers.iter().filter_map(|(_, offer)| offer.as_ref()).flatten();
+    let newest = offered.map(|share| share.epoch).max().unwrap_or_default();
+    if newest > slot.epoch && worth(sharing, slot, offers) == Worth::Nothing {
+        return RestoreError::OldKeys {
+            exported: slot.epoch,
+            current: newest,
+        };
+    }
+    let holders = offers.iter().filter(|(node, _)| sharing.holders.contains(node));
+    let those = |is: fn(&Option<Vec<Slot>>, Slot) -> bool| {
+        let those = holders.clone().filter(move |(_, offer)| is(offer, slot));
+        those.map(|(node, _)| *node).collect()
+    };
+    RestoreError::TooFewShares {
+        needed: sharing.threshold.into(),
+        present: those(|offer, slot| offer.as_ref().is_some_and(|shares| shares.contains(&slot))),
+        silent: those(|offer, _| offer.is_none()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn sharing() -> Sharing {
+        Sharing {
+            holders: vec![NodeId(1), NodeId(2), NodeId(3)],
+            threshold: 2,
+        }
+    }
+
+    fn slot(epoch: u64) -> Slot {
+        Slot { epoch, attempt: 1 }
+    }
+
+    fn judge(epoch: u64, offers: [Option<&[u64]>; 3]) -> Worth {
+        let shares = |epochs: &[u64]| epochs.iter().map(|epoch| slot(*epoch)).collect();
+        let offers = (1..).zip(offers);
+        let offers: Vec<Offer> = offers
+            .map(|(node, offer)| (NodeId(node), offer.map(shares)))
+            .collect();
+        worth(&sharing(), slot(epoch), &offers)
+    }
+
+    /// The trees of epoch 5 were written and never recorded, so that vaults kept the share of 4 and destroyed that of 5 when
+    /// epoch 6 began.
+    #[test]
+    fn the_trees_that_vaults_kept_a_share_for_are_taken_though_newer_ones_were_written() {
+        let kept: Option<&[u64]> = Some(&[4, 6]);
+        assert_eq!(judge(5, [kept, kept, None]), Worth::Nothing);
+        assert_eq!(judge(4, [kept, kept, None]), Worth::Enough);
+    }
+
+    #[test]
+    fn nothing_newer_is_given_up_while_a_node_that_does_not_answer_may_open_it() {
+        let (newer, older): (Option<&[u64]>, Option<&[u64]>) = (Some(&[4, 5]), Some(&[4]));
+        assert_eq!(judge(5, [newer, older, None]), Worth::MoreMayCome);
+        assert_eq!(judge(5, [newer, older, older]), Worth::Nothing);
+        assert_eq!(judge(5, [newer, newer, None]), Worth::Enough);
+        assert_eq!(judge(5, [None, None, None]), Worth::MoreMayCome);
+    }
+
+    /// Epoch 5 came after the trees of 4 were saved; of attempt 1 at it they know.
+    #[test]
+    fn a_share_of_a_root_that_the_trees_do_not_know_shows_that_they_are_behind() {
+        let known = BTreeSet::from([(4, 1), (5, 1)]);
+        let judge = |shares: &[(u64, u32)]| {
+            let shares = shares.iter().map(|(epoch, attempt)| Slot {
+                epoch: *epoch,
+                attempt: *attempt,
+            });
+            let offers: [Offer; 2] = [(NodeId(1), None), (NodeId(2), Some(shares.collect()))];
+            is_behind(&known, slot(4), &offers)
+        };
+        assert!(!judge(&[]) && !judge(&[(3, 9), (4, 1), (5, 1)]));
+        assert!(judge(&[(4, 1), (5, 2)]) && judge(&[(6, 1)]));
+    }
+
+    /// Node 3 was down when the root was shared, so that 1 and 2 alone have it with recovery holders 6 and 7.
+    #[test]
+    fn voters_without_a_share_can_go_on_as_well() {
+        let (voters, share) = ([[1, 2, 3].map(NodeId).to_vec()], || Some(vec![slot(4)]));
+        let offers: [Offer; 5] = [
+            (NodeId(1), share()),
+            (NodeId(2), None),
+            (NodeId(3), Some(Vec::new())),
+            (NodeId(6), share()),
+            (NodeId(7), share()),
+        ];
+        let given = ready(&offers);
+        assert_eq!(given, [1, 6, 7].map(NodeId));
+        let refused = check_majority(&voters, &given, &[]);
+        assert!(
+            matches!(&refused, Err(RestoreError::MayGoOn(left)) if *left == [2, 3].map(NodeId)),
+            "{refused:?}"
+        );
+        assert!(check_majority(&voters, &given, &[3]).is_ok());
+        assert!(check_majority(&voters, &[1, 2].map(NodeId), &[]).is_ok());
+    }
+
+    /// Of all four two are half. They are most of those before, and of those after.
+    #[test]
+    fn neither_side_of_a_change_of_voters_can_go_on() {
+        let sides = [[1, 2, 3], [1, 2, 4]].map(|side| side.map(NodeId).to_vec());
+        assert!(check_majority(&sides, &[3, 4].map(NodeId), &[]).is_err());
+        assert!(check_majority(&sides, &[1, 3].map(NodeId), &[]).is_err());
+        assert!(check_majority(&sides, &[1, 2].map(NodeId), &[]).is_ok());
+    }
+
+    #[test]
+    fn a_share_of_another_attempt_is_none() {
+        let other = Slot { epoch: 5, attempt: 2 };
+        let offers = [1, 2, 3].map(|node| (NodeId(node), Some(vec![other])));
+        assert_eq!(worth(&sharing(), slot(5), &offers), Worth::Nothing);
+    }
+}

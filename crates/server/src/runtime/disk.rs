@@ -1,0 +1,71 @@
+//! What a node keeps on its disk, opened once and for one process, and only if it is this node's.
+
+use std::sync::Arc;
+
+use eunoe_node::config::Config;
+use eunoe_node::custody::attester::SigningParts;
+use eunoe_node::custody::vaults;
+use eunoe_node::data_dir::{LOG_DIR, STATE_DIR};
+use eunoe_node::error::NodeError;
+use eunoe_raft::behind;
+use eunoe_store::{RocksOptions, RocksStates, SegmentLog, SegmentLogOptions, has_log};
+use eunoe_types::Fault;
+use eunoe_vault::ErasableVault;
+
+use crate::data_files::{REMOVED_FILE, create_dir, is_of, signing};
+use crate::restore::hand_over::{self};
+use crate::restore::{self};
+
+/// The engines of a node.
+pub(super) struct Disk {
+    /// The log of all groups.
+    pub log: SegmentLog,
+    /// The state of each group.
+    pub states: Arc<RocksStates>,
+    /// Where the root key outlives the process.
+    pub vault: Arc<dyn ErasableVault>,
+    /// What the node signs with, and what it remembers of that.
+    pub signing: SigningParts,
+    /// Whether this node never ran here before.
+    pub is_new: bool,
+}
+
+impl Disk {
+    /// Opens everything. A data directory of another node, realm or number of groups is refused.
+    pub(super) fn open(config: &Config) -> Result<Self, NodeError> {
+        let root = &config.data_dir;
+        create_dir(root)?;
+        hand_over::check(root)?;
+        restore::check(root)?;
+        if root.join(REMOVED_FILE).exists() {
+            return Err(NodeError::Removed(config.node_id));
+        }
+        let is_new = !is_of(config)?;
+        let log_dir = root.join(LOG_DIR);
+        // It would have forgotten what it acknowledged and whom it voted for, or would found another cluster of the same name.
+        if !is_new && !has_log(&log_dir)? {
+            return Err(NodeError::LostLog(log_dir));
+        }
+        let vault = vaults::open(config, is_new)?;
+        let log = SegmentLog::open(&log_dir, &SegmentLogOptions::default())?;
+        let options = RocksOptions {
+            groups: config.data_groups + 1,
+            cache_bytes: config.limits.block_cache_bytes,
+            memtables_bytes: config.limits.memtable_bytes,
+            memtable_bytes: config.limits.memtable_bytes / 4,
+            ..RocksOptions::default()
+        };
+        let shared = options.clone();
+        // Compactions have time, and there is no end of them while much is written.
+        behind(move || shared.begin_compactors())
+            .map_err(|panicked| Fault::broken(panicked.to_string()))??;
+        let states = Arc::new(RocksStates::new(&root.join(STATE_DIR), &options)?);
+        Ok(Self {
+            log,
+            states,
+            vault,
+            signing: signing(root)?,
+            is_new,
+        })
+    }
+}

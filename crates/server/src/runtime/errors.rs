@@ -1,0 +1,32 @@
+//! Converts the errors of the I/O layer into [`NodeError`].
+
+use eunoe_node::error::NodeError;
+
+use crate::oidc::IssuerError;
+use crate::serve::ServerFailed;
+use crate::telemetry::TelemetryError;
+use crate::tls::TlsError;
+
+impl From<TlsError> for NodeError {
+    fn from(error: TlsError) -> Self {
+        Self::Setup(error.into())
+    }
+}
+
+impl From<IssuerError> for NodeError {
+    fn from(error: IssuerError) -> Self {
+        Self::Setup(error.into())
+    }
+}
+
+impl From<TelemetryError> for NodeError {
+    fn from(error: TelemetryError) -> Self {
+        Self::Setup(error.into())
+    }
+}
+
+impl From<ServerFailed> for NodeError {
+    fn from(error: ServerFailed) -> Self {
+        Self::Serve(error.into())
+    }
+}

@@ -1,0 +1,229 @@
+//! The listeners of a node: peers, clients, probes.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::SystemTime;
+
+use eunoe_node::backup::{Backups, key_export, setup};
+use eunoe_node::context::Shared;
+use eunoe_node::error::NodeError;
+use eunoe_node::health::HealthState;
+use eunoe_node::node::Core;
+use eunoe_node::readiness;
+use eunoe_node::residency::egress;
+use eunoe_node::telemetry::metrics::{self, observe};
+use eunoe_proto::DESCRIPTORS;
+use eunoe_proto::audit::audit_service_server::AuditServiceServer;
+use eunoe_proto::chat::chat_service_server::ChatServiceServer;
+use eunoe_proto::cluster::cluster_service_server::ClusterServiceServer;
+use eunoe_proto::erasure::erasure_service_server::ErasureServiceServer;
+use eunoe_proto::policy::policy_service_server::PolicyServiceServer;
+use eunoe_store::SegmentLog;
+use futures::future::{BoxFuture, FutureExt};
+use tokio::net::TcpListener;
+use tokio_util::sync::CancellationToken;
+use tonic::server::NamedService as _;
+use tonic::service::Routes;
+use tonic_health::ServingStatus;
+use tonic_health::server::HealthReporter;
+
+use super::network::Doors;
+use crate::grpc::{self, Audits, Chat, Cluster, Erasures, Gate, Policies};
+use crate::peer::PeerServer;
+use crate::serve::{GRACE, REQUEST_BYTES_MAX, client_server, peer_server, serve};
+use crate::tls::{Acceptor, HandshakeLimits};
+use crate::transparency::audit::Audit;
+use crate::transparency::log::{self, PublicLog};
+use crate::transparency::publisher;
+use crate::web::web_server;
+use crate::{admin, reload};
+
+type Service = BoxFuture<'static, Result<(), NodeError>>;
+
+async fn listen(address: SocketAddr) -> Result<TcpListener, NodeError> {
+    TcpListener::bind(address)
+        .await
+        .map_err(|source| NodeError::Listen { address, source })
+}
+
+/// The probes. They answer from the first moment on; the log does once there is one.
+pub(super) async fn admin(
+    shared: &Arc<Shared>,
+    log: &Arc<PublicLog>,
+    stop: &CancellationToken,
+) -> Result<Service, NodeError> {
+    let address = shared.config.listen.admin;
+    let listener = listen(address).await?;
+    let (health, stop) = (shared.health.clone(), stop.clone().cancelled_owned());
+    let public = log::routes(Arc::clone(log));
+    let served = async move {
+        let served = admin::serve(listener, health, public, stop).await;
+        served.map_err(|source| NodeError::Listen { address, source })
+    };
+    Ok(served.boxed())
+}
+
+/// Follows the files that platforms replace while the node runs, and shows how long the certificate is good.
+fn follow_files(shared: &Shared, doors: &Doors) {
+    let material = doors.material.clone();
+    let shown = material.clone();
+    observe(&metrics::CERTIFICATE_LEFT, move |observed| {
+        observed.set(shown.seconds_left(SystemTime::now()), &[]);
+    });
+    let certificates = reload::follow("certificates", move || material.reload());
+    shared.spawn(certificates.map(Ok));
+    if let Some(issuer) = doors.issuer.clone() {
+        let keys = reload::follow("issuer_keys", move || issuer.reload());
+        shared.spawn(keys.map(Ok));
+    }
+}
+
+/// The service for other nodes. It answers before the groups run: the members of a new cluster find each other.
+pub(super) async fn peers(
+    core: &Core,
+    doors: &Doors,
+    stop: &CancellationToken,
+) -> Result<Service, NodeError> {
+    let (shared, directory) = (&core.shared, &doors.directory);
+    follow_files(shared, doors);
+    let listener = listen(shared.config.listen.peer).await?;
+    let acceptor = Acceptor::peers(&doors.material, directory.clone(), HandshakeLimits::default())?;
+    let (id, raft) = (shared.config.node_id, core.raft.clone());
+    let service = PeerServer::new(id, raft, core.handler(), directory.clone());
+    let router = peer_server().add_service(service);
+    let stop = stop.clone().cancelled_owned();
+    Ok(async move { Ok(serve(listener, acceptor, router, GRACE, stop).await?) }.boxed())
+}
+
+/// A recovery holder has no service for clients: it keeps its share, until it is asked to end.
+pub(super) async fn none(core: &Core) -> Result<(), NodeError> {
+    let shared = &core.shared;
+    shared.spawn(readiness::watch(Arc::clone(shared)));
+    core.unseal().await?;
+    shared.spawn(egress::tell(Arc::clone(shared)));
+    shared.health.set(HealthState::Serving);
+    tracing::info!("the node keeps a share of the root, and nothing else");
+    let mut health = shared.health.watch();
+    let asked = health.wait_for(|state| matches!(state, HealthState::Draining));
+    asked.await.map(drop).map_err(|_| NodeError::Panicked)
+}
+
+/// The service for clients. Operators are served at once, because a sealed cluster waits for one of them; everybody else once
+/// the node has the root. Ends when it was stopped and calls under way are done.
+pub(super) async fn clients(
+    core: &Core,
+    doors: &Doors,
+    (log, public): (&SegmentLog, &Arc<PublicLog>),
+    stop: &CancellationToken,
+) -> Result<(), NodeError> {
+    let shared = &core.shared;
+    let backups = setup::open(core)?;
+    shared.spawn(readiness::watch(Arc::clone(shared)));
+    let answers = answer_clients(core, doors, (log, public, backups.clone()), stop).await?;
+    let content = async {
+        let Some(unsealed) = stop.run_until_cancelled(core.unseal()).await else {
+            return Ok(());
+        };
+        unsealed?;
+        if let Some(backups) = backups {
+            shared.spawn(key_export::export(Arc::clone(shared), backups));
+        }
+        shared.spawn(publisher::publish(Arc::clone(public)));
+        shared.spawn(egress::tell(Arc::clone(shared)));
+        shared.health.set(HealthState::Serving);
+        tracing::info!("the node serves");
+        Ok(())
+    };
+    tokio::try_join!(answers, content).map(drop)
+}
+
+/// The client listener and what answers there.
+async fn answer_clients(
+    core: &Core,
+    doors: &Doors,
+    (log, public, backups): (&SegmentLog, &Arc<PublicLog>, Option<Arc<Backups>>),
+    stop: &CancellationToken,
+) -> Result<Service, NodeError> {
+    let shared = &core.shared;
+    let edge = core.edge(stop.clone())?;
+    let audit: Arc<dyn Audit> = Arc::<PublicLog>::clone(public);
+    let exports = shared.config.backup.is_some();
+    let erasures = Erasures::new(edge.clone(), Arc::clone(&audit), shared.faults.clone(), exports);
+    let erasures = ErasureServiceServer::new(erasures).max_decoding_message_size(REQUEST_BYTES_MAX);
+    let policies = PolicyServiceServer::new(Policies::new(edge.clone(), shared.faults.clone()))
+        .max_decoding_message_size(REQUEST_BYTES_MAX);
+    let chat = ChatServiceServer::new(Chat::new(edge, shared.faults.clone()))
+        .max_decoding_message_size(REQUEST_BYTES_MAX)
+        .max_encoding_message_size(2 * REQUEST_BYTES_MAX);
+    let cluster = ClusterServiceServer::new(Cluster::new(super::operator(shared, log, backups)?))
+        .max_decoding_message_size(REQUEST_BYTES_MAX);
+    let audit = AuditServiceServer::new(Audits::new(audit, shared.faults.clone()))
+        .max_decoding_message_size(REQUEST_BYTES_MAX);
+    let reflection = tonic_reflection::server::Builder::configure()
+        .register_encoded_file_descriptor_set(DESCRIPTORS)
+        .register_encoded_file_descriptor_set(tonic_health::pb::FILE_DESCRIPTOR_SET)
+        .build_v1()
+        .map_err(|_| NodeError::Panicked)?;
+    let (reporter, health) = tonic_health::server::health_reporter();
+    shared.spawn(tell_health(Arc::clone(shared), reporter));
+
+    let limits = &shared.config.limits;
+    let handshakes = HandshakeLimits {
+        connections_max: limits.client_connections,
+        connections_per_address: limits.client_connections_per_address,
+        ..HandshakeLimits::default()
+    };
+    let acceptor = Acceptor::clients(&doors.material, doors.issuer.is_some(), handshakes)?;
+    let listener = listen(shared.config.listen.client).await?;
+    let gate = Gate::new(
+        doors.issuer.clone(),
+        grpc::roles,
+        shared.health.clone(),
+        shared.readers.clone(),
+    );
+    let services = Routes::new(health)
+        .add_service(reflection)
+        .add_service(chat)
+        .add_service(erasures)
+        .add_service(audit)
+        .add_service(policies)
+        .add_service(cluster);
+    let stop = stop.clone().cancelled_owned();
+    let (streams, web) = (limits.streams_per_connection, &shared.config.web);
+    if web.is_open() {
+        let router = web_server(web, streams, gate).add_routes(services);
+        let served = serve(listener, acceptor.with_http1(), router, GRACE, stop);
+        return Ok(async move { Ok(served.await?) }.boxed());
+    }
+    let router = client_server(streams, gate).add_routes(services);
+    Ok(async move { Ok(serve(listener, acceptor, router, GRACE, stop).await?) }.boxed())
+}
+
+/// Tells of each service whether it is of use, for as long as the node runs. That a node drains is told before calls are
+/// refused, so that clients go elsewhere in time.
+async fn tell_health(shared: Arc<Shared>, reporter: HealthReporter) -> Result<(), NodeError> {
+    const CONTENT: [&str; 5] = [
+        // The node as a whole.
+        "",
+        ChatServiceServer::<Chat>::NAME,
+        ErasureServiceServer::<Erasures>::NAME,
+        AuditServiceServer::<Audits>::NAME,
+        PolicyServiceServer::<Policies>::NAME,
+    ];
+    reporter.set_serving::<ClusterServiceServer<Cluster>>().await;
+    let mut health = shared.health.watch();
+    loop {
+        let status = match *health.borrow_and_update() {
+            HealthState::Serving => ServingStatus::Serving,
+            HealthState::Starting(_) | HealthState::Draining | HealthState::Faulted(_) => {
+                ServingStatus::NotServing
+            }
+        };
+        for service in CONTENT {
+            reporter.set_service_status(service, status).await;
+        }
+        if health.changed().await.is_err() {
+            return Ok(());
+        }
+    }
+}

@@ -1,0 +1,9 @@
+//! Publishes the transparency log, and builds receipts and residency reports from it.
+
+pub(crate) mod audit;
+pub(crate) mod log;
+mod policy;
+pub(crate) mod publisher;
+mod receipts;
+mod residency_report;
+mod witnesses;

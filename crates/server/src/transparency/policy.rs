@@ -1,0 +1,48 @@
+//! What a verifier may trust, as this cluster says it (C2SP tlog-policy).
+
+use eunoe_core::control::{GenesisRow, NodeKeys};
+use eunoe_evidence::{OWN_WORDS_LINE, SignatureType, VerifierKey};
+use eunoe_node::config::AuditConfig;
+use eunoe_node::custody::attester::{cosigner, origin};
+use eunoe_types::Fault;
+
+/// The log's key, and who must have signed a checkpoint: more than half of the nodes, and as many witnesses as are
+/// configured.
+pub(super) fn policy(
+    genesis: &GenesisRow,
+    log_key: &[u8; 32],
+    signers: &[NodeKeys],
+    audit: &AuditConfig,
+) -> Result<String, Fault> {
+    let key = VerifierKey::new(origin(genesis)?, SignatureType::Ed25519, log_key);
+    let key = key.map_err(|_| Fault::broken("the log's public key is none"))?;
+    let mut policy = String::new();
+    if audit.own_words_only {
+        policy += &format!("{OWN_WORDS_LINE}\n");
+    }
+    policy += &format!("log {key}\n");
+    if signers.is_empty() {
+        return Ok(policy + "quorum none\n");
+    }
+    let mut names = String::new();
+    for keys in signers {
+        let key = cosigner(genesis.realm, keys)?;
+        policy += &format!("witness node-{} {key}\n", keys.node);
+        names += &format!(" node-{}", keys.node);
+    }
+    let majority = signers.len() / 2 + 1;
+    policy += &format!("group nodes {majority}{names}\n");
+    if audit.witnesses.is_empty() {
+        return Ok(policy + "quorum nodes\n");
+    }
+    let mut names = String::new();
+    for (number, witness) in (1..).zip(&audit.witnesses) {
+        policy += &format!("witness witness-{number} {} {}\n", witness.key, witness.address);
+        names += &format!(" witness-{number}");
+    }
+    if audit.quorum == 0 {
+        return Ok(policy + "quorum nodes\n");
+    }
+    policy += &format!("group witnesses {}{names}\n", audit.quorum);
+    Ok(policy + "group everybody all nodes witnesses\nquorum everybody\n")
+}

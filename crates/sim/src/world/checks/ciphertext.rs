@@ -1,0 +1,157 @@
+//! Envelopes that there were, and a search for those that dead keys sealed: in the engines of a node and in its snapshots,
+//! byte by byte, whatever the forms are in which something may be left.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+
+use eunoe_core::{ScanRange, StateView, data};
+use eunoe_store::{LogEngine as _, StateFactory as _};
+use eunoe_types::{ConversationId, Fault, Kid, Seq};
+
+use crate::world::node::Node;
+
+/// The last bytes of an envelope, which no other has.
+type Tag = [u8; 16];
+
+/// Envelopes by their last bytes, with the keys that all must live for them.
+#[derive(Default)]
+pub(crate) struct Envelopes(BTreeMap<Tag, Vec<Kid>>);
+
+/// What nobody may have any more.
+pub(crate) struct Sought {
+    tags: BTreeSet<Tag>,
+    /// Which first two bytes there are: nearly all places are passed over by them.
+    begins: Vec<bool>,
+}
+
+impl Envelopes {
+    /// Adds what a data group has in messages and in their files.
+    pub(crate) fn note(&mut self, view: &dyn StateView) -> Result<(), Fault> {
+        for (id, last) in data::conversation_heads(view, None, usize::MAX)? {
+            let all = (Seq(1), last);
+            for (_, message) in data::messages(view, &id, all, false, usize::MAX, usize::MAX)? {
+                for section in &message.sections {
+                    self.add(view, &id, section.key_set, &section.envelope)?;
+                }
+                for file in &message.attachments {
+                    let chunks = data::attachment(view, &id, file)?.map_or(0, |row| row.chunks);
+                    for number in 0..chunks {
+                        if let Some(chunk) = data::chunk(view, &id, file, number)? {
+                            self.add(view, &id, chunk.key_set, &chunk.envelope)?;
+                        }
+                    }
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn add(
+        &mut self,
+        view: &dyn StateView,
+        id: &ConversationId,
+        key_set: u32,
+        envelope: &[u8],
+    ) -> Result<(), Fault> {
+        // An empty one was removed already.
+        if let Some(tag) = envelope
+            .last_chunk::<16>()
+            .filter(|tag| !self.0.contains_key(*tag))
+            && let Some(set) = data::key_set(view, id, key_set)?
+        {
+            let keys = set.refs.as_slice().iter().map(|key| key.kid);
+            self.0.insert(*tag, keys.collect());
+        }
+        Ok(())
+    }
+
+    /// Those that need one of these keys.
+    pub(crate) fn of(&self, dead: &BTreeSet<Kid>) -> Sought {
+        let all = self.0.iter();
+        let of_dead = all.filter(|(_, keys)| keys.iter().any(|key| dead.contains(key)));
+        Sought::new(of_dead.map(|(tag, _)| *tag).collect())
+    }
+}
+
+fn begin(bytes: [u8; 2]) -> usize {
+    u16::from_be_bytes(bytes).into()
+}
+
+impl Sought {
+    fn new(tags: BTreeSet<Tag>) -> Self {
+        let mut begins = vec![false; 1 << 16];
+        for [first, second, ..] in &tags {
+            begins[begin([*first, *second])] = true;
+        }
+        Self { tags, begins }
+    }
+
+    /// Whether there is nothing to look for.
+    pub(crate) fn is_empty(&self) -> bool {
+        self.tags.is_empty()
+    }
+
+    fn is_in(&self, bytes: &[u8]) -> bool {
+        let mut places = bytes.windows(size_of::<Tag>());
+        places.any(|place| self.begins[begin([place[0], place[1]])] && self.tags.contains(place))
+    }
+
+    /// Says where a node has any of it.
+    pub(crate) fn find_on(&self, node: &Node) -> Option<String> {
+        let found = |place: &str| Some(format!("node {} has what a dead key sealed in {place}", node.id));
+        for group in node.core()?.raft().groups() {
+            let all = ScanRange {
+                from: &[1],
+                to: &[u8::MAX],
+                backward: false,
+                rows_max: usize::MAX,
+                bytes_max: usize::MAX,
+            };
+            let Ok(Ok(rows)) = group.with_view(|view| view.scan(&all)) else {
+                return found("a state that cannot be read");
+            };
+            if rows.iter().any(|(_, value)| self.is_in(value)) {
+                return found("its state");
+            }
+            let Ok(records) = node.disk.log.read(group.id(), 0, u64::MAX, usize::MAX) else {
+                return found("a log that cannot be read");
+            };
+            if records.iter().any(|record| self.is_in(&record.data)) {
+                return found("its log");
+            }
+            if self.is_below(&node.disk.states.snapshot_dir(group.id())) {
+                return found("a snapshot");
+            }
+        }
+        None
+    }
+
+    fn is_below(&self, path: &Path) -> bool {
+        if let Ok(entries) = std::fs::read_dir(path) {
+            return entries.flatten().any(|entry| self.is_below(&entry.path()));
+        }
+        // One that is gone by now has nothing.
+        std::fs::read(path).is_ok_and(|bytes| self.is_in(&bytes))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_envelope_is_found_wherever_it_is() {
+        let tag: Tag = std::array::from_fn(|at| at as u8);
+        let sought = Sought::new(BTreeSet::from([tag]));
+        for before in 0..3 {
+            let bytes = [&vec![0; before][..], &tag, &[7]].concat();
+            assert!(sought.is_in(&bytes), "behind {before} bytes");
+            assert!(!sought.is_in(&bytes[..before + 15]), "a part of it is none");
+        }
+        let directory = tempfile::tempdir().unwrap();
+        std::fs::create_dir(directory.path().join("one")).unwrap();
+        assert!(!sought.is_below(directory.path()));
+        std::fs::write(directory.path().join("one").join("rows"), tag).unwrap();
+        assert!(sought.is_below(directory.path()));
+    }
+}

@@ -1,0 +1,5 @@
+//! Checks of keys, files and state from outside the nodes.
+
+pub(crate) mod ciphertext;
+pub(crate) mod roots;
+pub(crate) mod states;

@@ -1,0 +1,219 @@
+//! Days that pass: first by the clock of one node, which must end nothing, then by all of them, and then what is over by the
+//! rules of retention must end. With the days the time comes to free files of what dead keys sealed.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use eunoe_core::{StateView, control};
+use eunoe_node::chat::PageStart;
+use eunoe_types::{Fault, GroupId, Kid};
+use rand::RngExt as _;
+use rand::rngs::SmallRng;
+
+use super::nemesis::MS;
+use crate::history::{Client, Node, Operation, Outcome, Refusal, Reply};
+use crate::world::checks::ciphertext::Envelopes;
+use crate::world::coverage::Event;
+use crate::world::net::{Host, Micros};
+use crate::world::run::{CLIENTS, RECOVER_MAX};
+use crate::world::workload::clients::Habit;
+use crate::world::workload::ledger::Known;
+use crate::world::{Shape, World};
+
+/// How far clocks go ahead: by more than what the rules keep, and than what nodes gather before they free their files.
+const DAYS_MS: i64 = 15 * 86_400_000;
+/// How long one clock is ahead alone.
+const ALONE: std::ops::Range<Micros> = 500 * MS..8_000 * MS;
+/// Between two looks at what there is and what is gone of it.
+const LOOK: Micros = 1_000 * MS;
+
+/// How far days have passed.
+#[derive(Clone, Copy)]
+enum Stage {
+    /// Nothing is written yet that could end.
+    Before,
+    /// One node's clock is ahead, until all are.
+    OneAhead(Host, Micros),
+    /// All clocks have passed the end.
+    Passed,
+}
+
+/// What a world knows in which days pass.
+pub(crate) struct Days {
+    random: SmallRng,
+    stage: Stage,
+    is_written: Arc<AtomicBool>,
+    envelopes: Envelopes,
+}
+
+impl Days {
+    /// With a chance of its own.
+    pub(crate) fn new(random: SmallRng) -> Self {
+        Self {
+            random,
+            stage: Stage::Before,
+            is_written: Arc::default(),
+            envelopes: Envelopes::default(),
+        }
+    }
+}
+
+impl World {
+    /// Somebody sets rules and writes what they will end.
+    pub(crate) fn begin_to_keep(&mut self, stop: &Arc<AtomicBool>) {
+        let (asker, nodes) = (self.asker(CLIENTS + 4), self.asked());
+        let Some(days) = &mut self.days else { return };
+        let habit = Habit::new(asker, days.random.random(), nodes, Arc::clone(stop));
+        self.clients.spawn(habit.keep(Arc::clone(&days.is_written)));
+    }
+
+    /// Lets days pass when their time has come. All have passed once nothing goes wrong any more.
+    pub(crate) fn turn_days(&mut self) {
+        let Some(mut days) = self.days.take() else { return };
+        if self.plan.is_on() && self.now.is_multiple_of(LOOK) {
+            self.look_at_remains(&mut days.envelopes);
+        }
+        days.stage = match days.stage {
+            Stage::Before if self.plan.is_on() && days.is_written.load(Ordering::Relaxed) => {
+                let host = self.nodes[days.random.random_range(0..self.nodes.len())].host();
+                self.clocks.jump(host, DAYS_MS);
+                self.coverage.count(Event::OneClockAhead);
+                Stage::OneAhead(host, self.now + days.random.random_range(ALONE))
+            }
+            Stage::OneAhead(host, until) if self.now >= until || !self.plan.is_on() => {
+                let brief: Vec<_> = self.ledger.book().brief.keys().copied().collect();
+                for chat in brief {
+                    let operation = Operation::Expire(chat);
+                    self.ledger.begin(Client(CLIENTS + 4), Node(0), operation);
+                }
+                self.clocks.jump(host, -DAYS_MS);
+                self.clocks.pass(DAYS_MS);
+                self.trace.note(self.now, format_args!("days pass"));
+                Stage::Passed
+            }
+            Stage::Before | Stage::OneAhead(..) | Stage::Passed => days.stage,
+        };
+        self.days = Some(days);
+    }
+
+    /// What is there on one of the nodes while things go wrong, and whether a node's files are free of anything already.
+    fn look_at_remains(&self, envelopes: &mut Envelopes) {
+        let all = self.nodes.iter().filter_map(crate::world::node::Node::core);
+        let groups = all.map(|core| core.raft().groups()).next().unwrap_or_default();
+        for group in groups.iter().filter(|group| !group.id().is_control()) {
+            // One that cannot be read is looked at later.
+            let _read_or_not = group.with_view(|view| envelopes.note(view));
+        }
+        let is_any_free = self.control(|view| {
+            for node in control::admitted(view)? {
+                if control::files(view, node)?.clean > 0 {
+                    return Ok(true);
+                }
+            }
+            Ok(false)
+        });
+        if is_any_free == Some(true) {
+            self.coverage.count(Event::FilesFreed);
+        }
+    }
+
+    /// What a node that can be asked knows of the control group.
+    fn control<T>(&self, read: impl Fn(&dyn StateView) -> Result<T, Fault>) -> Option<T> {
+        self.members().find_map(|node| {
+            let group = node.core()?.raft().group(GroupId::CONTROL)?;
+            group.with_view(&read).ok()?.ok()
+        })
+    }
+
+    /// After all faults: waits until nobody reads what is over, and until no file has anything that dead keys sealed. Says what
+    /// did not come to that.
+    pub(crate) fn await_end_of_days(&mut self) -> Vec<String> {
+        let Some(days) = self.days.take() else {
+            return Vec::new();
+        };
+        let mut wrong = Vec::new();
+        if let Stage::Passed = days.stage {
+            match self.await_expiry() {
+                true => self.coverage.count(Event::Expired),
+                false => wrong.push("something is over by the rules of retention and can be read".to_owned()),
+            }
+        }
+        // Days that pass now would end what was written too late for it to be awaited.
+        if matches!(days.stage, Stage::Before) && !self.ledger.book().brief.is_empty() {
+            return wrong;
+        }
+        // A node that was not removed to the end, or not added to it, says nothing of its files.
+        let shape = self.shape.load(Ordering::Relaxed);
+        if shape != Shape::Shrinking as u8 && shape != Shape::Growing as u8 {
+            wrong.extend(self.await_purge(&days.envelopes));
+        }
+        wrong
+    }
+
+    fn await_expiry(&mut self) -> bool {
+        let end = self.now + RECOVER_MAX;
+        while self.now < end {
+            let chats: Vec<Known> = self.ledger.book().brief.values().cloned().collect();
+            let (asker, node) = (self.asker(CLIENTS + 4), self.asked()[0]);
+            let is_over = Arc::new(AtomicBool::new(false));
+            let told = Arc::clone(&is_over);
+            let looking = self.clients.spawn(async move {
+                let mut all = true;
+                for chat in &chats {
+                    let read = asker.read(node, chat, PageStart::End, false).await;
+                    all &= match &read {
+                        Outcome::Ok(Reply::Page(page)) => {
+                            page.rows.iter().all(|row| !row.shown.is_readable())
+                        }
+                        Outcome::Refused(refusal) => *refusal == Refusal::Erased,
+                        Outcome::Ok(_) | Outcome::Pending | Outcome::Unknown => false,
+                    };
+                }
+                told.store(all, Ordering::Relaxed);
+            });
+            self.pass_while(end - self.now, &looking);
+            if is_over.load(Ordering::Relaxed) {
+                return true;
+            }
+            self.pass(LOOK);
+        }
+        false
+    }
+
+    fn await_purge(&mut self, envelopes: &Envelopes) -> Option<String> {
+        let dead = self.control(control::dead_count)?;
+        // Twice: clocks of nodes differ by days.
+        self.clocks.pass(2 * DAYS_MS);
+        let end = self.now + RECOVER_MAX;
+        while self.control(|view| control::is_purged(view, dead)) != Some(true) {
+            if self.now >= end {
+                let files = self.control(|view| {
+                    let nodes = control::admitted(view)?.into_iter();
+                    nodes
+                        .map(|node| Ok((node.0, control::files(view, node)?)))
+                        .collect::<Result<Vec<_>, Fault>>()
+                });
+                return Some(format!(
+                    "not all files are free of what {dead} dead keys sealed: {files:?}"
+                ));
+            }
+            self.pass(LOOK / 5);
+        }
+        let most = usize::try_from(dead).unwrap_or(usize::MAX);
+        let keys = self.control(|view| control::dead_keys(view, 0, most))?;
+        let keys: BTreeSet<Kid> = keys.into_iter().collect();
+        let sought = envelopes.of(&keys);
+        if !sought.is_empty() {
+            self.coverage.count(Event::Purged);
+        }
+        self.members().find_map(|node| sought.find_on(node))
+    }
+
+    fn pass(&mut self, time: Micros) {
+        let end = self.now + time;
+        while self.now < end {
+            self.step();
+        }
+    }
+}

@@ -1,0 +1,90 @@
+//! Worlds that are led to a state which seeds come to rarely.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use eunoe_types::{GroupId, NodeId};
+use rand::RngExt as _;
+
+use super::nemesis::MS;
+use crate::history::{Erase, Request, Target};
+use crate::world::net::Micros;
+use crate::world::run::{BEGIN_MAX, Options, alone};
+use crate::world::workload::clients::Habit;
+use crate::world::{FOUNDERS, Shape, World, membership};
+
+/// Each step of a world takes so long at most.
+const STEP_MAX: Micros = 60_000 * MS;
+
+/// A node has left the control group, and its removal went no further: it runs, is admitted, and never says that it holds
+/// no root. An erasure comes to its end without it.
+///
+/// # Errors
+///
+/// What did not happen.
+pub fn half_removed(seed: u64) -> Result<(), String> {
+    let options = Options {
+        wide: false,
+        ..Options::default()
+    };
+    alone(seed, move || World::new(seed, options).half_removed())
+}
+
+impl World {
+    fn half_removed(mut self) -> Result<(), String> {
+        let leaving = NodeId(FOUNDERS + 1);
+        self.found();
+        self.reach("the realm begins", BEGIN_MAX, World::all_serve)?;
+        membership::add(&mut self);
+        self.reach("a node is added", STEP_MAX, |world| {
+            world.shape.load(Ordering::Relaxed) == Shape::Grown as u8 && world.all_serve()
+        })?;
+        let habit = Habit::new(
+            self.asker(0),
+            self.random.random(),
+            self.asked(),
+            Arc::new(AtomicBool::new(false)),
+        );
+        let beginning = self.clients.spawn(habit.begin());
+        if !self.pass_while(STEP_MAX, &beginning) {
+            return Err("no conversations".to_owned());
+        }
+        membership::begin_to_remove(&mut self, leaving);
+        self.reach("it leaves the control group", STEP_MAX, |world| {
+            world.nodes.iter().any(|node| {
+                let group = node.core().and_then(|core| core.raft().group(GroupId::CONTROL));
+                let now = group.map(|group| group.leadership());
+                now.is_some_and(|now| now.is_leader && !now.members.nodes.contains_key(&NodeId(FOUNDERS + 1)))
+            })
+        })?;
+        self.erase_a_conversation();
+        if self.ledger.book().erased.is_empty() {
+            return Err("nothing was erased".to_owned());
+        }
+        self.await_erasures().map_or(Ok(()), Err)
+    }
+
+    fn reach(&mut self, what: &str, most: Micros, holds: fn(&World) -> bool) -> Result<(), String> {
+        match self.pass_until(most, holds) {
+            true => Ok(()),
+            false => Err(format!("never happened: {what}")),
+        }
+    }
+
+    fn erase_a_conversation(&mut self) {
+        let (asker, node) = (self.asker(0), self.asked()[0]);
+        let chat = self.ledger.book().chats.values().next().cloned();
+        let chat = chat.expect("there are conversations");
+        let erase = Erase {
+            target: Target::Chat(chat.create.chat),
+            request: Some(Request(u32::MAX)),
+        };
+        let tenant = chat.create.tenant;
+        let erasing = self.clients.spawn(async move {
+            let _written_down = asker
+                .erase(node, (tenant, erase), Some(chat.id), "dpo", (true, 0))
+                .await;
+        });
+        self.pass_while(STEP_MAX, &erasing);
+    }
+}

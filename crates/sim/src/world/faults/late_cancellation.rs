@@ -1,0 +1,75 @@
+//! Somebody takes an erasure back in the last moment: the root of the epoch that destroys it is made, and the switch to it
+//! is on its way. Either of the two may be first.
+
+use std::time::Duration;
+
+use eunoe_core::StateView;
+use eunoe_core::control::{self, KeyState};
+use eunoe_types::{ErasureId, Fault, GroupId};
+use rand::RngExt as _;
+
+use crate::history::Node;
+use crate::world::World;
+use crate::world::coverage::Event;
+use crate::world::run::CLIENTS;
+
+/// One attempt in so many is come in between.
+const ONE_IN: u32 = 2;
+/// Between the making of a root and the switch to it, in µs, when nothing is in the way.
+const MOMENT: std::ops::Range<u64> = 0..8_000;
+
+/// The attempt at an epoch whose root is made, and an erasure that it destroys.
+fn about_to_go(view: &dyn StateView) -> Result<Option<(u32, ErasureId)>, Fault> {
+    let Some(epoch) = control::epoch(view)?.filter(|epoch| epoch.pending.is_some()) else {
+        return Ok(None);
+    };
+    let is_made = control::pending_root(view, &epoch)?.is_some_and(|root| root.made.is_some());
+    let keys = control::pending_epoch(view)?
+        .map(|list| list.keys)
+        .unwrap_or_default();
+    let Some(kid) = keys.first().filter(|_| is_made) else {
+        return Ok(None);
+    };
+    let state = control::key_state(view, kid)?.map(|key| key.state);
+    Ok(match state {
+        Some(KeyState::Fenced { erasure, .. }) => Some((epoch.last_attempt, erasure)),
+        Some(KeyState::Active | KeyState::Erased { .. }) | None => None,
+    })
+}
+
+impl World {
+    /// Lets somebody come in between, sometimes.
+    pub(crate) fn regret(&mut self) {
+        if !self.plan.is_on() {
+            return;
+        }
+        let leading = self.nodes.iter().find_map(|node| {
+            let group = node.core()?.raft().group(GroupId::CONTROL)?;
+            let leads = group.watch_leadership().borrow().is_leader;
+            leads.then_some((node.id, group))
+        });
+        let Some((node, group)) = leading else { return };
+        let Ok(Ok(Some((attempt, erasure)))) = group.with_view(about_to_go) else {
+            return;
+        };
+        if attempt <= self.regretted {
+            return;
+        }
+        self.regretted = attempt;
+        let known = self.ledger.book().known_erasure(&erasure);
+        let Some(number) = known.filter(|_| self.random.random_ratio(1, ONE_IN)) else {
+            return;
+        };
+        self.coverage.count(Event::LastMoment);
+        let after = Duration::from_micros(self.random.random_range(MOMENT));
+        let (asker, node) = (
+            self.asker(CLIENTS + 2),
+            Node(u32::try_from(node.0).unwrap_or(u32::MAX)),
+        );
+        self.clients.spawn(async move {
+            tokio::time::sleep(after).await;
+            // Once: whoever comes too late has to live with it.
+            let _written_down = asker.take_back(node, number).await;
+        });
+    }
+}

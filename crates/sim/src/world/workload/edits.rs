@@ -1,0 +1,71 @@
+//! Calls that change a message in its place.
+
+use eunoe_core::data::RedactionReason;
+use eunoe_node::chat::{ConversationName, EditInput, MessageRef};
+
+use super::ledger::Known;
+use super::names;
+use super::request::Asker;
+use crate::history::{Edit, Edited, Node, Operation, Outcome, Reply, Seq};
+use crate::world::calls::boxed;
+use crate::world::coverage::Event;
+
+impl Asker {
+    /// Gives a message another content.
+    pub(crate) async fn edit(&self, node: Node, chat: &Known, edit: Edit) -> Outcome {
+        let call = self
+            .ledger
+            .begin(self.client, node, Operation::Edit(edit.clone()));
+        let input = EditInput {
+            request_id: Some(names::request(edit.request)),
+            author: names::person(edit.author),
+            parts: vec![names::part(edit.text, &edit.about)],
+        };
+        let (tenant, name) = (names::tenant(chat.create.tenant), ConversationName::Id(chat.id));
+        let message = MessageRef::Seq(eunoe_types::Seq(edit.seq));
+        let answer = self
+            .ask(node, move |edge| {
+                boxed(async move { edge.edit(&tenant, &name, &message, names::PURPOSE, &input).await })
+            })
+            .await;
+        let outcome = match &answer {
+            Ok(Some(Ok(edited))) => {
+                self.net.count(Event::Edited);
+                Outcome::Ok(Reply::Edited(Edited {
+                    number: edited.number,
+                    replayed: edited.replayed,
+                }))
+            }
+            other => self.outcome(other),
+        };
+        self.ledger.end(call, outcome.clone());
+        outcome
+    }
+
+    /// Takes a message's content away.
+    pub(crate) async fn redact(&self, node: Node, chat: &Known, seq: Seq) -> Outcome {
+        let call = self
+            .ledger
+            .begin(self.client, node, Operation::Redact(chat.create.chat, seq));
+        let (tenant, name) = (names::tenant(chat.create.tenant), ConversationName::Id(chat.id));
+        let message = MessageRef::Seq(eunoe_types::Seq(seq));
+        let answer = self
+            .ask(node, move |edge| {
+                boxed(async move {
+                    let reason = RedactionReason::Withdrawn;
+                    edge.redact(&tenant, &name, &message, names::PURPOSE, reason)
+                        .await
+                })
+            })
+            .await;
+        let outcome = match &answer {
+            Ok(Some(Ok(_))) => {
+                self.net.count(Event::Redacted);
+                Outcome::Ok(Reply::Redacted)
+            }
+            other => self.outcome(other),
+        };
+        self.ledger.end(call, outcome.clone());
+        outcome
+    }
+}

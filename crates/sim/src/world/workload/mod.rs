@@ -1,0 +1,10 @@
+//! What clients and operators do, and what they record in the history.
+
+mod attachments;
+pub(crate) mod clients;
+mod edits;
+mod erasures;
+pub(crate) mod ledger;
+mod names;
+pub(crate) mod request;
+mod retention;

@@ -1,0 +1,144 @@
+//! What the numbers of a history are called by the servers, and back.
+
+use eunoe_core::control::DEFAULT_CLASS;
+use eunoe_core::data::{ParticipantKind, Profile as Owner, Standing};
+use eunoe_node::chat::{
+    MessageView, NewConversation, Opened, PartContent, PartInput, ParticipantView, Person as Named,
+};
+use eunoe_node::identity::requester::Asker;
+use eunoe_types::{AttachmentId, TenantId, limits};
+use rand::rngs::SmallRng;
+use rand::{Rng as _, SeedableRng as _};
+
+use crate::history::{Create, Person, Profile, Request, Row, Shown, Tenant, Text};
+
+/// What everything is stored and read for.
+pub(super) const PURPOSE: &str = "support";
+/// The tenant whose conversations are over some days after their messages, or after they were closed.
+pub(super) const BRIEF: Tenant = Tenant(100);
+/// The retention class of its conversations of one person, whose days end.
+pub(super) const OF_DAYS: &str = "days";
+/// The retention class of its conversations of peers, which end when they were closed.
+pub(super) const OF_CLOSED: &str = "closed";
+
+/// Bytes of a file: one in four does not fit into one chunk.
+const FILE_BYTES: usize = 2_000;
+
+/// A tenant's id.
+pub(super) fn tenant(tenant: Tenant) -> TenantId {
+    TenantId::new(&format!("t{}", tenant.0)).expect("a tenant's name")
+}
+
+/// A person's reference.
+pub(super) fn reference(person: Person) -> String {
+    format!("person-{}", person.0)
+}
+
+/// A person as a caller names it.
+pub(super) fn person(person: Person) -> Named {
+    Named {
+        subject: reference(person),
+        kind: ParticipantKind::Visitor,
+    }
+}
+
+/// Somebody who asks for erasures and takes them back.
+pub(super) fn official(name: &str) -> Asker {
+    Asker {
+        name: name.to_owned(),
+        by_token: false,
+    }
+}
+
+fn number(text: &str, prefix: &str) -> u32 {
+    let number = text.strip_prefix(prefix).and_then(|digits| digits.parse().ok());
+    number.expect("a server shows what it was given")
+}
+
+/// A request id.
+pub(super) fn request(request: Request) -> String {
+    format!("request-{}", request.0)
+}
+
+/// A message's content.
+pub(super) fn part(text: Text, about: &[Person]) -> PartInput {
+    PartInput {
+        content: PartContent::Text(format!("text-{}", text.0)),
+        about: about.iter().map(|person| reference(*person)).collect(),
+    }
+}
+
+/// The file of a message, from its text: no byte of another's is taken for it.
+pub(super) fn file(text: Text) -> Vec<u8> {
+    let is_large = text.0.is_multiple_of(4);
+    let mut bytes = vec![0; FILE_BYTES + if is_large { limits::CHUNK_BYTES_MAX } else { 0 }];
+    SmallRng::seed_from_u64(text.0.into()).fill_bytes(&mut bytes);
+    bytes
+}
+
+/// A file as a part of its message.
+pub(super) fn attached(id: AttachmentId, about: &[Person]) -> PartInput {
+    PartInput {
+        content: PartContent::Attachment {
+            id,
+            name: "file".into(),
+            content_type: "application/octet-stream".into(),
+            size: 0,
+        },
+        about: about.iter().map(|person| reference(*person)).collect(),
+    }
+}
+
+fn retention_class(create: &Create) -> &'static str {
+    match (create.tenant == BRIEF, create.profile) {
+        (false, _) => DEFAULT_CLASS,
+        (true, Profile::Support(_)) => OF_DAYS,
+        (true, Profile::Peer) => OF_CLOSED,
+    }
+}
+
+/// A conversation to create, under a name of its own.
+pub(super) fn conversation(create: &Create) -> NewConversation {
+    let (profile, participants) = match create.profile {
+        Profile::Support(principal) => (Owner::Support, vec![person(principal)]),
+        Profile::Peer => (Owner::Peer, Vec::new()),
+    };
+    NewConversation {
+        profile,
+        external_ref: format!("chat-{}", create.chat.0),
+        request_id: String::new(),
+        title: String::new(),
+        participants,
+        purposes: vec![PURPOSE.into()],
+        retention_class: retention_class(create).into(),
+    }
+}
+
+fn author(author: &ParticipantView) -> Option<Person> {
+    match &author.subject {
+        Opened::Ok(subject) => Some(Person(number(subject, "person-"))),
+        Opened::Erased => None,
+    }
+}
+
+/// A message as it was shown.
+pub(super) fn row(message: &MessageView) -> Row {
+    let content = message.parts.first().map(|part| part.content.clone());
+    let shown = match (message.standing, content) {
+        (Standing::Redacted { .. }, None) => Shown::Redacted,
+        (Standing::Original, Some(Opened::Ok(PartContent::Text(text)))) => {
+            Shown::Text(Text(number(&text, "text-")))
+        }
+        (Standing::Edited { number: edit, .. }, Some(Opened::Ok(PartContent::Text(text)))) => {
+            Shown::Edited(edit, Text(number(&text, "text-")))
+        }
+        (_, Some(Opened::Ok(_))) => panic!("a server shows what it was given"),
+        (_, Some(Opened::Erased) | None) => Shown::Erased,
+    };
+    Row {
+        seq: message.seq.0,
+        time: message.time.0,
+        author: author(&message.author),
+        shown,
+    }
+}

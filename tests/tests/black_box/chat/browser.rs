@@ -1,0 +1,223 @@
+//! gRPC-Web as a browser speaks it that knows no HTTP/2: who calls shows a token, and which pages may call says the configuration.
+
+use std::collections::BTreeMap;
+use std::fs;
+
+use bytes::{Buf as _, BufMut as _, Bytes, BytesMut};
+use eunoe_client::input;
+use eunoe_client::types::ParticipantKind;
+use eunoe_proto::chat::{
+    AppendMessageRequest, AppendMessageResponse, CreateConversationResponse, ListMessagesRequest,
+    ListMessagesResponse,
+};
+use eunoe_tests::cluster::{Cluster, Setup};
+use eunoe_tests::wait::until;
+use eunoe_types::VirtualShard;
+use http_body_util::BodyExt as _;
+use prost::Message;
+use tonic::body::Body;
+use tonic::codegen::http::{HeaderMap, Request, Response};
+
+use crate::erasure::{PURPOSE, TENANT, visitor};
+use crate::security::bad_calls::caller::{Address, Caller};
+
+const PAGE: &str = "https://chat.example";
+const CHAT: &str = "https://localhost/eunoe.chat.v1.ChatService";
+/// A node whose configuration says nothing of pages.
+const CLOSED: u64 = 3;
+/// The flag of the last frame, which has what HTTP/2 has as trailers.
+const TRAILERS: u8 = 0x80;
+
+/// A page that talks to a node.
+struct Page<'a> {
+    origin: &'static str,
+    token: &'a str,
+    node: Address,
+}
+
+/// What came back: headers, the one message, and the text of the last frame.
+struct Answer {
+    headers: HeaderMap,
+    message: Bytes,
+    trailers: String,
+}
+
+fn framed(message: &[u8]) -> BytesMut {
+    let mut frame = BytesMut::new();
+    frame.put_u8(0);
+    frame.put_u32(u32::try_from(message.len()).unwrap());
+    frame.put(message);
+    frame
+}
+
+impl Page<'_> {
+    async fn send(
+        &self,
+        request: Request<Body>,
+    ) -> Response<impl tonic::codegen::Body<Data = Bytes, Error = impl std::fmt::Debug>> {
+        let connection = Caller::default().connect_http1(&self.node);
+        connection.request(request).await.unwrap()
+    }
+
+    /// What a browser asks before it sends anything that not every page may send.
+    async fn preflight(&self) -> HeaderMap {
+        let request = Request::options(format!("{CHAT}/AppendMessage"))
+            .header("origin", self.origin)
+            .header("access-control-request-method", "POST")
+            .header(
+                "access-control-request-headers",
+                "authorization,content-type,x-grpc-web",
+            )
+            .body(Body::empty());
+        let answer = self.send(request.unwrap()).await;
+        assert!(answer.status().is_success());
+        answer.headers().clone()
+    }
+
+    async fn call(&self, method: &str, message: &impl Message) -> Answer {
+        let body = framed(&message.encode_to_vec()).freeze();
+        let mut request = Request::post(format!("{CHAT}/{method}"))
+            .header("origin", self.origin)
+            .header("content-type", "application/grpc-web+proto")
+            .header("x-grpc-web", "1");
+        if !self.token.is_empty() {
+            request = request.header("authorization", format!("Bearer {}", self.token));
+        }
+        let request = request.body(Body::new(http_body_util::Full::new(body)));
+        let answer = self.send(request.unwrap()).await;
+        let headers = answer.headers().clone();
+        let mut body = answer.into_body().collect().await.unwrap().to_bytes();
+        let (mut message, mut trailers) = (Bytes::new(), String::new());
+        while body.has_remaining() {
+            let (flag, length) = (body.get_u8(), body.get_u32());
+            let frame = body.split_to(length as usize);
+            match flag {
+                TRAILERS => trailers = String::from_utf8(frame.to_vec()).unwrap(),
+                _ => message = frame,
+            }
+        }
+        Answer {
+            headers,
+            message,
+            trailers,
+        }
+    }
+
+    async fn ok<A: Message + Default>(&self, method: &str, message: &impl Message) -> (A, HeaderMap) {
+        let answer = self.call(method, message).await;
+        assert!(
+            answer.trailers.contains("grpc-status:0"),
+            "{method}: {}",
+            answer.trailers
+        );
+        assert_eq!(answer.headers["access-control-allow-origin"], PAGE);
+        (A::decode(answer.message).unwrap(), answer.headers)
+    }
+}
+
+async fn start() -> Cluster {
+    let web = format!("[web]\norigins = [\"{PAGE}\"]\n");
+    Cluster::start_with(Setup {
+        tables_of: BTreeMap::from([(1, web.clone()), (2, web)]),
+        ..Setup::default()
+    })
+    .await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_page_writes_and_reads_over_http_1_and_others_cannot() {
+    let cluster = start().await;
+    let printed = cluster
+        .dev(&["token", "--tenant", TENANT, "--role", "platform"])
+        .await;
+    let token = printed["token"].as_str().unwrap();
+    let ca = fs::read(cluster.dir().join("tls/ca.pem")).unwrap();
+    let page_of = |node: u64| Page {
+        origin: PAGE,
+        token,
+        node: Address {
+            endpoint: cluster.context("platform", TENANT, Some(node)).endpoints[0].clone(),
+            ca: ca.clone(),
+        },
+    };
+    let page = page_of(1);
+    let allowed = page.preflight().await;
+    assert_eq!(allowed["access-control-allow-origin"], PAGE);
+    let mut new = input::support(
+        "talk",
+        input::participant(ParticipantKind::Visitor, "visitor/anna"),
+        PURPOSE,
+    );
+    (new.tenant, new.request_id) = (TENANT.to_owned(), "new".to_owned());
+    let (created, _) = page
+        .ok::<CreateConversationResponse>("CreateConversation", &new)
+        .await;
+    let id = created.conversation.unwrap().id;
+    let list = ListMessagesRequest {
+        tenant: TENANT.to_owned(),
+        conversation: Some(input::by_id(&id)),
+        purpose: PURPOSE.to_owned(),
+        ..ListMessagesRequest::default()
+    };
+    names_the_leader(&cluster, &[page_of(1), page_of(2)], &id, &list).await;
+    let (listed, _) = page.ok::<ListMessagesResponse>("ListMessages", &list).await;
+    assert_eq!(listed.messages.len(), 2);
+
+    // Nobody without a token, and no answer that another page's browser would show.
+    let nobody = Page {
+        token: "",
+        ..page_of(1)
+    }
+    .call("ListMessages", &list)
+    .await;
+    assert_eq!(
+        (&nobody.headers["grpc-status"], nobody.message.len()),
+        (&"16".parse().unwrap(), 0)
+    );
+    let stranger = Page {
+        origin: "https://evil.example",
+        ..page_of(1)
+    };
+    assert!(
+        !stranger
+            .preflight()
+            .await
+            .contains_key("access-control-allow-origin")
+    );
+    // Closed unless it is opened: such a node does not even speak HTTP/1.1.
+    let closed = page_of(CLOSED);
+    let request = Request::post(CHAT).body(Body::empty()).unwrap();
+    let refused = Caller::default()
+        .connect_http1(&closed.node)
+        .request(request)
+        .await;
+    assert!(refused.is_err(), "a node serves browsers unasked");
+}
+
+/// Each node says who leads the conversation's group, unless it does: to whoever writes, and to whoever asks for `list`.
+async fn names_the_leader(cluster: &Cluster, pages: &[Page<'_>], id: &str, list: &ListMessagesRequest) {
+    let shard = VirtualShard(u8::from_str_radix(&id[..2], 16).unwrap());
+    let leader = until("the group has a leader", async || {
+        let status = cluster.status_of(1).await;
+        let group = shard.group(u32::try_from(status.groups.len()).unwrap() - 1).0;
+        let leader = status.groups.iter().find(|found| found.id == group)?.leader?;
+        let node = status.nodes.into_iter().find(|node| node.id == leader)?;
+        Some(node.client_address)
+    })
+    .await;
+    for (number, page) in pages.iter().enumerate() {
+        let mut message = input::text_message(id, visitor("anna"), PURPOSE, "Guten Tag!");
+        message.request_id = format!("message-{number}");
+        let request = AppendMessageRequest {
+            tenant: TENANT.to_owned(),
+            message: Some(message),
+        };
+        let (_, appended) = page.ok::<AppendMessageResponse>("AppendMessage", &request).await;
+        let (_, listed) = page.ok::<ListMessagesResponse>("ListMessages", list).await;
+        let leads = page.node.endpoint.trim_start_matches("https://") == leader;
+        for headers in [appended, listed] {
+            let named = headers.get("eunoe-leader").map(|value| value.to_str().unwrap());
+            assert_eq!(named, (!leads).then_some(leader.as_str()));
+        }
+    }
+}

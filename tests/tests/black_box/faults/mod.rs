@@ -1,0 +1,7 @@
+//! Crashes, partitions and failing disks.
+
+mod disks;
+mod kill_loop;
+pub(crate) mod partition;
+mod soak;
+pub(crate) mod steps;

@@ -1,0 +1,271 @@
+//! How what is planned is done to real processes, and undone. Every event is over when the cluster is whole again.
+
+use std::fmt::Display;
+use std::fs;
+use std::path::Path;
+use std::time::{Duration, Instant};
+
+use eunoe_tests::wait::{PATIENCE, until, until_true};
+use rcgen::{CertificateParams, ExtendedKeyUsagePurpose, Issuer, KeyPair, KeyUsagePurpose, SanType};
+use rustix::process::Signal;
+
+use super::plan::{Event, Step};
+use super::{DISK, LASTING, Soak};
+use crate::load::Progress;
+use crate::membership::catch_up::{applied, came_by_snapshot, is_purged_behind};
+
+/// Free space at first: some tables, not a segment of the log.
+const FREE_BYTES: u64 = 1 << 20;
+/// Between two packets that are timed.
+const PACKET_PAUSE: Duration = Duration::from_millis(50);
+/// Between two attempts at what may be refused for a while.
+const ATTEMPT_PAUSE: Duration = Duration::from_millis(200);
+/// Entries that a group may still apply between the look at a node and its end, by far.
+const APPLIED_MEANWHILE: u64 = 1_000;
+
+impl Soak {
+    /// Does what is planned under this load, and notes it.
+    pub(super) async fn carry_out(&mut self, step: &Step, load: &Progress) {
+        let ((victim, other), from) = (self.whom(step), Instant::now());
+        let loss = match step.with_loss {
+            true => ", and packets to the other are lost",
+            false => "",
+        };
+        eprintln!(
+            "{:?} of node {victim} (and {other}), {} s{loss}",
+            step.event, step.seconds
+        );
+        if step.with_loss {
+            self.cluster.machines().lose_some(other);
+        }
+        self.do_to(step, (victim, other), load).await;
+        if step.with_loss {
+            self.cluster.machines().mend(other);
+            self.report.findings.two_at_once += 1;
+            self.report.note(Event::Loss, other, from);
+        }
+        self.report.note(step.event, victim, from);
+    }
+
+    async fn do_to(&mut self, step: &Step, (victim, other): (u64, u64), load: &Progress) {
+        match step.event {
+            Event::CutOneWay => {
+                self.cluster.machines().cut_one_way(other, victim);
+                self.mend_after(step, victim).await;
+            }
+            Event::Loss => {
+                self.cluster.machines().lose_some(victim);
+                self.mend_after(step, victim).await;
+            }
+            Event::Delay => self.hold_up(step, victim).await,
+            Event::Unplugged => {
+                self.cluster.machines().unplug(victim);
+                self.mend_after(step, victim).await;
+            }
+            Event::Pause => self.pause(step, victim).await,
+            Event::Kill => {
+                self.cluster.kill(victim).await;
+                last(step).await;
+                self.cluster.restart(&[victim]).await;
+            }
+            Event::FullDisk => self.fill_disk(load).await,
+            Event::Certificate => {
+                tokio::join!(self.pause(step, other), self.renew_certificate(victim));
+            }
+            Event::Members => self.replace_node(victim).await,
+            Event::Backup => {
+                self.operate(&["backup"]).await;
+                self.operate(&["backups", "prune", "--keep", "1"]).await;
+            }
+            Event::Snapshot => self.miss_much(victim, load).await,
+        }
+    }
+
+    /// Whom a step meets, and somebody else.
+    fn whom(&self, step: &Step) -> (u64, u64) {
+        let nodes = self.cluster.nodes();
+        let at = |place: usize| nodes[place % nodes.len()];
+        let (victim, other) = (at(step.victim), at(step.victim + step.other));
+        match step.event {
+            Event::FullDisk => (DISK, LASTING),
+            Event::Members => {
+                let stays = |node: &u64| [DISK, LASTING].contains(node);
+                let leaving = nodes.iter().copied().find(|node| !stays(node));
+                (leaving.unwrap(), LASTING)
+            }
+            Event::Kill | Event::Snapshot if victim == LASTING => (other, victim),
+            Event::CutOneWay
+            | Event::Loss
+            | Event::Delay
+            | Event::Unplugged
+            | Event::Pause
+            | Event::Kill
+            | Event::Certificate
+            | Event::Backup
+            | Event::Snapshot => (victim, other),
+        }
+    }
+
+    /// Returns when every node says that each of them has a share of a root that was made after this call; says its epoch. One that
+    /// was under way before may leave out a node that was away, and that node may not know yet what it missed.
+    pub(super) async fn until_shared_anew(&self) -> u64 {
+        let (nodes, mut before) = (self.cluster.nodes(), 0);
+        for node in &nodes {
+            before = before.max(self.cluster.status_of(*node).await.epoch);
+        }
+        until("every node has a share of a new root", async || {
+            let mut newest = 0;
+            for node in &nodes {
+                let root = self.cluster.status_of(*node).await.root?;
+                if root.epoch <= before || root.holders != nodes || root.present != nodes {
+                    return None;
+                }
+                newest = root.epoch;
+            }
+            Some(newest)
+        })
+        .await
+    }
+
+    /// A node stands still.
+    async fn pause(&self, step: &Step, node: u64) {
+        let process = self.cluster.process(node);
+        process.signal(Signal::STOP);
+        last(step).await;
+        process.signal(Signal::CONT);
+    }
+
+    /// It is measured how late packets are.
+    async fn hold_up(&mut self, step: &Step, node: u64) {
+        let (machines, findings) = (self.cluster.machines(), &mut self.report.findings);
+        findings.usual_trips.push(machines.round_trip(node).await);
+        machines.hold_up(node).await;
+        let end = Instant::now() + Duration::from_secs(step.seconds);
+        while Instant::now() < end {
+            findings.late_trips.push(machines.round_trip(node).await);
+            tokio::time::sleep(PACKET_PAUSE).await;
+        }
+        machines.mend(node);
+    }
+
+    async fn mend_after(&self, step: &Step, node: u64) {
+        last(step).await;
+        self.cluster.machines().mend(node);
+    }
+
+    /// The node stops by itself, and goes on when there is space.
+    async fn fill_disk(&mut self, load: &Progress) {
+        self.disk.leave_free(FREE_BYTES);
+        let process = self.cluster.process(DISK).clone();
+        load.bring_about("a node whose disk is full stops", async || process.is_gone())
+            .await;
+        self.disk.make_space();
+        self.cluster.restart(&[DISK]).await;
+    }
+
+    /// A node is away until the others have no longer what it needs next, and comes back by a snapshot.
+    async fn miss_much(&mut self, node: u64, load: &Progress) {
+        let mut before = applied(&self.cluster, node).await;
+        for (_, applied) in &mut before {
+            *applied += APPLIED_MEANWHILE;
+        }
+        self.cluster.kill(node).await;
+        load.bring_about("the log is purged behind a node that is away", async || {
+            is_purged_behind(&self.cluster, &before).await
+        })
+        .await;
+        self.cluster.restart(&[node]).await;
+        until_true("a node comes back by a snapshot", async || {
+            came_by_snapshot(&self.cluster, node, &before).await > 0
+        })
+        .await;
+    }
+
+    /// The node takes a new certificate for the key that it has, without being started again.
+    async fn renew_certificate(&self, node: u64) {
+        let taken = || {
+            self.cluster
+                .log(node)
+                .matches("changed files are in use now")
+                .count()
+        };
+        let before = taken();
+        let realm = self.cluster.status_of(node).await.realm;
+        let uri = format!("spiffe://{realm}/site/de/dev/dev-{node}/node/{node}");
+        renew(&self.cluster.dir().join("tls"), &format!("node-{node}"), &uri);
+        until_true("a renewed certificate is in use", async || taken() > before).await;
+    }
+
+    /// A new node comes, and this one goes, which keeps its share until the others have shared the root without it.
+    async fn replace_node(&mut self, leaving: u64) {
+        self.cluster.add_node().await;
+        self.operate(&["remove", &leaving.to_string()]).await;
+        let process = self.cluster.process(leaving).clone();
+        until_true("a removed node ends", async || process.is_gone()).await;
+        self.cluster.forget(leaving);
+    }
+
+    /// Gives an operator's command until it is done: what is under way may refuse it for a while.
+    async fn operate(&self, arguments: &[&str]) {
+        let command = [&["cluster"][..], arguments, &["--role", "operator"]].concat();
+        until_done(&command.join(" "), async || {
+            let output = self.cluster.eunoe(&command).output().await.unwrap();
+            match output.status.success() {
+                true => Ok(()),
+                false => Err(String::from_utf8_lossy(&output.stderr).into_owned()),
+            }
+        })
+        .await;
+    }
+
+    /// Saves everything, and has a node rehearse a restore of that; says how many messages it found.
+    pub(super) async fn rehearse_restore(&self) -> u64 {
+        self.operate(&["backup"]).await;
+        let operator = self.cluster.operator_of(LASTING).await;
+        let drilled = until_done("a drill", async || operator.cluster().drill_restore(|_| {}).await).await;
+        drilled.messages
+    }
+}
+
+/// Tries until it succeeds.
+async fn until_done<T, E: Display>(what: &str, mut attempt: impl AsyncFnMut() -> Result<T, E>) -> T {
+    let begun = Instant::now();
+    loop {
+        match attempt().await {
+            Ok(done) => return done,
+            Err(error) => assert!(
+                begun.elapsed() < PATIENCE,
+                "not within {} s: {what}: {error}",
+                PATIENCE.as_secs()
+            ),
+        }
+        tokio::time::sleep(ATTEMPT_PAUSE).await;
+    }
+}
+
+/// Lets what is wrong last.
+async fn last(step: &Step) {
+    tokio::time::sleep(Duration::from_secs(step.seconds)).await;
+}
+
+/// Puts a new certificate of the cluster's authority in the place of a node's.
+fn renew(tls: &Path, name: &str, uri: &str) {
+    let read = |file: &str| fs::read_to_string(tls.join(file)).unwrap();
+    let authority = KeyPair::from_pem(&read("ca.key")).unwrap();
+    let authority = Issuer::from_ca_cert_pem(&read("ca.pem"), authority).unwrap();
+    let mut params = CertificateParams::new(["localhost".to_owned()]).unwrap();
+    params
+        .subject_alt_names
+        .push(SanType::URI(uri.try_into().unwrap()));
+    params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
+    params.extended_key_usages = vec![
+        ExtendedKeyUsagePurpose::ServerAuth,
+        ExtendedKeyUsagePurpose::ClientAuth,
+    ];
+    let key = KeyPair::from_pem(&read(&format!("{name}.key"))).unwrap();
+    let renewed = params.signed_by(&key, &authority).unwrap().pem();
+    // Whole or not at all: the node looks all the time.
+    let new = tls.join(format!("{name}.new"));
+    fs::write(&new, renewed).unwrap();
+    fs::rename(&new, tls.join(format!("{name}.pem"))).unwrap();
+}

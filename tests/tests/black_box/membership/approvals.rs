@@ -1,0 +1,77 @@
+//! A node comes in by the verdicts of most others, and the log has them.
+
+use std::fs;
+
+use eunoe_tests::cluster::Cluster;
+use eunoe_tests::wait::until_true;
+use rcgen::{CertificateParams, Issuer, KeyPair};
+use serde_json::{Value, json};
+
+use crate::residency::report::{authority, issue, report};
+
+/// The certificate of a new node, which this authority signed.
+async fn certified(cluster: &Cluster, authority: &Issuer<'_, KeyPair>, id: u64) -> String {
+    let realm = cluster.status_of(1).await.realm;
+    let uri = format!("spiffe://{realm}/site/fr/par/par1/node/{id}");
+    let path = cluster.dir().join(format!("new-{id}.pem"));
+    fs::write(&path, issue(authority, &uri).cert).unwrap();
+    path.to_str().unwrap().to_owned()
+}
+
+/// What has an operator add a node, which never runs.
+fn add(certificate: &str) -> Vec<&str> {
+    let order = "cluster add --role operator --client 127.0.0.1:1 --peer 127.0.0.1:2 --certificate";
+    order.split(' ').chain([certificate]).collect()
+}
+
+fn assert_not_judged(refused: &Value, why: &str) {
+    let message = refused["message"].as_str().unwrap();
+    assert!(
+        refused["reason"] == "NOT_JUDGED" && message.contains(why),
+        "{refused}"
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_comes_in_if_most_others_find_its_certificate_right() {
+    let mut cluster = Cluster::start().await;
+    cluster.until_newest_rules(1).await;
+    let stranger = Issuer::new(CertificateParams::default(), KeyPair::generate().unwrap());
+    let forged = certified(&cluster, &stranger, 4).await;
+    let refused = cluster.cli_refused(&add(&forged)).await;
+    assert_not_judged(&refused, "0 of 3 nodes speak for the certificate");
+    assert_not_judged(&refused, "does not lead to an authority");
+
+    let own = authority(&cluster);
+    let [fourth, fifth] = [
+        certified(&cluster, &own, 4).await,
+        certified(&cluster, &own, 5).await,
+    ];
+    cluster.kill(3).await;
+    cluster.cli(&add(&fourth)).await;
+    // Of four nodes two are silent then.
+    let refused = cluster.cli_refused(&add(&fifth)).await;
+    assert_not_judged(&refused, "2 of 4 nodes speak for the certificate, and it takes 3");
+    let known = cluster.status_of(1).await.nodes.into_iter();
+    assert_eq!(known.map(|node| node.id).collect::<Vec<_>>(), [1, 2, 3, 4]);
+    cluster.restart(&[3]).await;
+    until_true("it comes in once three answer", async || {
+        let added = cluster.eunoe(&add(&fifth)).output().await;
+        added.unwrap().status.success()
+    })
+    .await;
+
+    let said = report(&cluster).await;
+    let judged: Vec<_> = [0, 3, 4]
+        .map(|at| &said["nodes"][at])
+        .map(|node| json!([node["id"], node["judged_by"], node["judges"]]))
+        .into();
+    assert_eq!(
+        judged,
+        [
+            json!([1, null, null]),
+            json!([4, [1, 2], 3]),
+            json!([5, [1, 2, 3], 4])
+        ]
+    );
+}

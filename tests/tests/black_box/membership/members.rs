@@ -1,0 +1,180 @@
+//! Nodes that come and go as operators want it: what would leave a cluster without a majority is refused, what was interrupted
+//! goes on, and who was removed learns of it.
+
+use eunoe_client::input;
+use eunoe_tests::cluster::{Cluster, Setup};
+use eunoe_tests::wait::{PATIENCE, until, until_true};
+use rustix::process::Signal;
+use serde_json::Value;
+
+use crate::erasure::{PATIENT, SHORT_LEASE, TENANT, assert_intact, say, start, talk};
+use crate::faults::partition::leader;
+
+/// The exit code of a node that was removed.
+const REMOVED: i32 = 4;
+
+fn removal<'a>(node: &'a str, more: &[&'a str]) -> Vec<&'a str> {
+    [&["cluster", "remove", node, "--role", "operator"], more].concat()
+}
+
+async fn refused(cluster: &Cluster, node: &str, more: &[&str]) -> String {
+    let error = cluster.cli_refused(&removal(node, more)).await;
+    error["reason"].as_str().expect("a reason").to_owned()
+}
+
+/// The voters of all groups, which are the same.
+async fn voters(cluster: &Cluster, asked: u64) -> Vec<u64> {
+    let groups = cluster.status_of(asked).await.groups;
+    assert!(
+        groups
+            .iter()
+            .all(|group| group.voters == groups[0].voters && group.joint.is_empty())
+    );
+    groups[0].voters.clone()
+}
+
+fn state(answer: &[Value]) -> &str {
+    answer[0]["state"].as_str().expect("a state")
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_removal_that_the_others_could_not_do_without_is_refused_and_a_removed_node_learns_of_it() {
+    let mut cluster = start(SHORT_LEASE).await;
+    let client = cluster.client(TENANT).await;
+    let id = talk(&client, "anna").await;
+    assert_eq!(refused(&cluster, "2", &[]).await, "NO_SPARE");
+    cluster.kill(3).await;
+    // Of 1 and 3 no majority would answer, whoever allows what.
+    assert_eq!(refused(&cluster, "2", &["--allow-no-spare"]).await, "NO_MAJORITY");
+    assert_eq!(refused(&cluster, "3", &[]).await, "NODE_SILENT");
+    assert_eq!(
+        refused(&cluster, "1", &["--lost", "--allow-no-spare"]).await,
+        "NODE_ANSWERS"
+    );
+    assert_eq!(
+        voters(&cluster, 1).await,
+        [1, 2, 3],
+        "a refusal changed something"
+    );
+    for _ in 0..2 {
+        assert_eq!(state(&cluster.cli(&removal("3", &["--lost"])).await), "REMOVED");
+    }
+    assert_eq!(voters(&cluster, 1).await, [1, 2]);
+
+    // The first time it asks the others, the second time it knows.
+    for _ in 0..2 {
+        let (mut child, _) = cluster.start_here(3).await;
+        let ended = tokio::time::timeout(PATIENCE, child.wait()).await;
+        assert_eq!(ended.expect("a removed node ends").unwrap().code(), Some(REMOVED));
+        assert!(
+            cluster
+                .log(3)
+                .contains("node 3 was removed from its cluster for good")
+        );
+    }
+    cluster.forget(3);
+    cluster.stop().await;
+    cluster.start_again().await;
+    assert_eq!(cluster.nodes(), [1, 2], "a removed node was started again");
+    assert_intact(&client, &id).await;
+
+    // Of two that answer one may go; then it is the last.
+    assert_eq!(state(&cluster.cli(&removal("2", &[])).await), "REMOVED");
+    assert_eq!(refused(&cluster, "1", &["--allow-no-spare"]).await, "LAST_VOTER");
+    assert_intact(&cluster.client_of(1, TENANT).await, &id).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "for make test-all"]
+async fn a_removal_that_stopped_halfway_keeps_others_from_leaving_until_it_is_finished() {
+    let cluster = Cluster::start_with(Setup {
+        nodes: 4,
+        arguments: PATIENT,
+        ..Setup::default()
+    })
+    .await;
+    let client = cluster.client(TENANT).await;
+    let id = talk(&client, "anna").await;
+    // Of all nodes the one that leads the control group: another one takes over meanwhile.
+    let leaving = until("the control group has a leader", async || {
+        leader(&cluster, 1).await
+    })
+    .await;
+    let asked = if leaving == 1 { 2 } else { 1 };
+    let name = leaving.to_string();
+    let mut first = cluster.eunoe(&removal(&name, &[])).spawn().expect("eunoe starts");
+    until_true("the node is about to leave", async || {
+        let nodes = cluster.status_of(asked).await.nodes;
+        let node = nodes.iter().find(|node| node.id == leaving);
+        node.is_some_and(|node| node.state().as_str_name() == "NODE_STATE_LEAVING")
+    })
+    .await;
+    let process = cluster.process(leaving);
+    process.signal(Signal::STOP);
+    first.kill().await.expect("eunoe is killed");
+
+    let other = cluster
+        .nodes()
+        .into_iter()
+        .find(|node| ![leaving, asked].contains(node));
+    let other = other.expect("there are four").to_string();
+    let reason = refused(&cluster, &other, &["--allow-no-spare"]).await;
+    assert_eq!(reason, "REMOVAL_UNDER_WAY");
+    say(&client, &id, "anna", "still here").await.unwrap();
+
+    process.signal(Signal::CONT);
+    let removed = until("the removal is finished", async || {
+        let output = cluster
+            .eunoe(&removal(&name, &[]))
+            .output()
+            .await
+            .expect("eunoe runs");
+        output.status.success().then_some(output.stdout)
+    })
+    .await;
+    assert!(String::from_utf8_lossy(&removed).contains("\"REMOVED\""));
+    let left: Vec<u64> = cluster
+        .nodes()
+        .into_iter()
+        .filter(|node| *node != leaving)
+        .collect();
+    assert_eq!(voters(&cluster, asked).await, left);
+    let page = client
+        .get_conversation(input::by_id(&id), crate::erasure::PURPOSE)
+        .await
+        .unwrap();
+    assert_eq!(page.head_seq, crate::erasure::MESSAGES + 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "for make test-all"]
+async fn the_root_is_replaced_on_demand_and_once() {
+    let cluster = start(PATIENT).await;
+    let client = cluster.client(TENANT).await;
+    let id = talk(&client, "anna").await;
+    let before = cluster.status_of(1).await.epoch;
+    let rotate = ["cluster", "rotate-root", "--role", "operator"];
+    let rotated = cluster.cli(&rotate).await;
+    assert_eq!(
+        (&rotated[0]["replaced"], &rotated[0]["current"]),
+        (&before.into(), &true.into())
+    );
+    // One epoch for the root, and some for the pages below it.
+    assert_eq!(rotated[0]["pages_left"], 0);
+    let epoch = rotated[0]["epoch"].as_u64().unwrap();
+    assert!(epoch > before + 1);
+    let named = before.to_string();
+    for _ in 0..2 {
+        let again = cluster.cli(&[&rotate[..], &["--epoch", &named]].concat()).await;
+        assert_eq!(again[0]["epoch"], epoch, "it was replaced twice");
+    }
+    // Of the old root no vault keeps a share.
+    for node in cluster.nodes() {
+        until_true("a vault keeps the new share only", async || {
+            let slots = crate::faults::steps::list(&cluster.node_dir(node).join("vault"));
+            slots.iter().all(|slot| slot.epoch == epoch) && slots.len() == 1
+        })
+        .await;
+        assert_intact(&cluster.client_of(node, TENANT).await, &id).await;
+    }
+}

@@ -1,0 +1,6 @@
+//! Nodes that join, catch up and leave.
+
+mod approvals;
+pub(crate) mod catch_up;
+mod members;
+mod quorum;

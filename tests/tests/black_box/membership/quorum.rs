@@ -1,0 +1,113 @@
+//! Most voters are gone under load, and come back as docs/operations/members.md says under "The quorum is lost".
+
+use std::fs;
+
+use eunoe_client::types::MessageInput;
+use eunoe_client::{ClientError, Outcome, input};
+use eunoe_proto::chat::chat_service_client::ChatServiceClient;
+use eunoe_proto::chat::{AppendMessageRequest, ListMessagesRequest};
+use eunoe_tests::cluster::Cluster;
+use eunoe_tests::wait::PATIENCE;
+use tonic::codegen::http::Uri;
+use tonic::{Response, Status};
+
+use crate::erasure::{MESSAGES, PATIENT, PURPOSE, TENANT, shown, start, talk, until_shared_among, visitor};
+use crate::faults::partition::{impatient, until_it_holds_no_keys};
+use crate::load::{Load, Progress};
+use crate::security::bad_calls::caller::{Address, Caller, Http, Identity};
+
+/// The node of three that is left.
+const LEFT: u64 = 1;
+/// Acknowledged messages that show that the cluster works.
+const ADVANCE: u64 = 1_000;
+
+/// Calls to one node without the SDK, which asks again until its time is over.
+fn calls_to(cluster: &Cluster, node: u64) -> ChatServiceClient<Http> {
+    let tls = cluster.dir().join("tls");
+    let platform = Caller {
+        identity: Some(Identity::of_cluster(&tls, "platform")),
+        ..Caller::default()
+    };
+    let to = Address {
+        endpoint: cluster.context("platform", TENANT, Some(node)).endpoints[0].clone(),
+        ca: fs::read(tls.join("ca.pem")).unwrap(),
+    };
+    ChatServiceClient::with_origin(platform.connect(&to), Uri::from_static("https://localhost"))
+}
+
+/// What a call is refused with.
+async fn refusal<T>(call: impl Future<Output = Result<Response<T>, Status>>) -> ClientError {
+    let answered = tokio::time::timeout(PATIENCE, call).await;
+    let refused = answered.expect("a node answers").err();
+    refused.expect("a node alone reads and writes nothing").into()
+}
+
+/// The node that is left reads nothing, acknowledges nothing, and says why, first with its keys and then without them.
+/// Returns how it refused the message while it had them.
+async fn refuses(cluster: &Cluster, progress: &Progress, message: &MessageInput) -> ClientError {
+    let mut node = calls_to(cluster, LEFT);
+    let id = &message.conversation_id;
+    let read = ListMessagesRequest {
+        tenant: TENANT.to_owned(),
+        conversation: Some(input::by_id(id)),
+        purpose: PURPOSE.to_owned(),
+        ..ListMessagesRequest::default()
+    };
+    let write = AppendMessageRequest {
+        tenant: TENANT.to_owned(),
+        message: Some(message.clone()),
+    };
+    let unread = refusal(node.list_messages(read.clone())).await;
+    assert_eq!(unread.reason, "NO_QUORUM", "{unread}");
+    // What a majority had before the others were gone is acknowledged by now.
+    let acks = progress.acks();
+    let unwritten = refusal(node.append_message(write.clone())).await;
+    let is_named = matches!(&*unwritten.reason, "NO_LEADER" | "OUTCOME_UNKNOWN");
+    assert!(is_named, "{unwritten}");
+
+    until_it_holds_no_keys(cluster, LEFT, &impatient(cluster, LEFT).await, id).await;
+    let sealed = [
+        refusal(node.list_messages(read)).await,
+        refusal(node.append_message(write)).await,
+    ];
+    for refused in sealed {
+        assert_eq!(refused.reason, "NODE_SEALED", "{refused}");
+    }
+    assert_eq!(progress.acks(), acks, "a node alone acknowledged something");
+    unwritten
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "for make test-all"]
+async fn a_node_alone_acknowledges_nothing_and_with_the_others_back_nothing_acknowledged_is_missing() {
+    let mut cluster = start(PATIENT).await;
+    until_shared_among(&cluster, &[1, 2, 3]).await;
+    let client = cluster.client(TENANT).await;
+    let anna = talk(&client, "anna").await;
+    let message = MessageInput {
+        request_id: "anybody".to_owned(),
+        ..input::text_message(&anna, visitor("anna"), PURPOSE, "Is anybody there?")
+    };
+    let load = Load::begin(&client).await;
+    let progress = load.progress();
+    progress.advance(ADVANCE).await;
+    for node in [2, 3] {
+        cluster.kill(node).await;
+    }
+    let refused = refuses(&cluster, &progress, &message).await;
+
+    // On their own disks, in any order; two of three are enough.
+    for node in [3, 2] {
+        cluster.restart(&[node]).await;
+        progress.advance(ADVANCE).await;
+    }
+    load.end_and_check(&cluster).await;
+    // Whoever was refused asks again, and has said it once.
+    let ack = client.append(message).await.unwrap();
+    assert!(
+        refused.outcome == Outcome::Unknown || !ack.replayed,
+        "a message is stored that was refused without effect"
+    );
+    assert_eq!(ack.seq, MESSAGES + 1);
+    assert_eq!(shown(&client, &anna).await.0.len() as u64, MESSAGES + 1);
+}

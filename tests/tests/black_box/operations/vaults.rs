@@ -1,0 +1,204 @@
+//! Nodes whose vaults are of different kinds: a file, a token, a server. They share a root, destroy, and start cold.
+//! And nodes that lost their vaults, replaced as the page about vaults says.
+
+#[expect(dead_code, reason = "the suite of the vaults themselves uses all of it")]
+#[path = "../../../../crates/vault/tests/it/openbao.rs"]
+mod openbao;
+#[path = "../../../../crates/vault/tests/it/own_process.rs"]
+mod own_process;
+#[expect(dead_code, reason = "the suite of the vaults themselves uses all of it")]
+#[path = "../../../../crates/vault/tests/it/softhsm.rs"]
+mod softhsm;
+
+use std::collections::BTreeMap;
+use std::fs;
+
+use eunoe_client::cluster_types::NodeState;
+use eunoe_tests::cluster::{Cluster, Setup};
+use eunoe_tests::wait::{PATIENCE, until_true};
+
+use crate::erasure::{
+    PATIENT, TENANT, assert_erased, assert_intact, erase, in_full, shown, start, subject, talk,
+    until_shared_among,
+};
+use crate::load::Load;
+use openbao::OpenBao;
+use softhsm::Token;
+
+/// The node with a token.
+const TOKEN: u64 = 2;
+/// The one with a server, whose policy is for this node.
+const SERVER: u64 = 1;
+/// Messages a second, so that new nodes have little to catch up with.
+const PACE: u64 = 200;
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "for make test-all"]
+async fn a_cluster_with_vaults_of_all_kinds_destroys_starts_cold_and_survives_the_loss_of_one() {
+    let place = tempfile::tempdir().unwrap();
+    let (token, mut server) = (Token::new(place.path().to_owned()), OpenBao::start());
+    let mut cluster = Cluster::start_with(Setup {
+        arguments: PATIENT,
+        tables_of: BTreeMap::from([(TOKEN, of_token(&token)), (SERVER, of_server(&server))]),
+        environment: vec![("SOFTHSM2_CONF", token.settings())],
+        ..Setup::default()
+    })
+    .await;
+    let classes = async |cluster: &Cluster| {
+        let nodes = cluster.status_of(3).await.nodes.into_iter();
+        nodes.map(|node| (node.id, node.vault_class)).collect::<Vec<_>>()
+    };
+    let said = classes(&cluster).await;
+    assert_eq!(said[..2], [(1, "delegated".to_owned()), (2, "test".to_owned())]);
+
+    let client = cluster.client(TENANT).await;
+    let (anna, bert) = (talk(&client, "anna").await, talk(&client, "bert").await);
+    let erasure = erase(&client, subject("anna", true)).await;
+    in_full(&client, &erasure.id).await;
+    assert_eq!(
+        server.keys().len(),
+        1,
+        "the server has the key of the current share alone"
+    );
+
+    let nodes = cluster.nodes();
+    cluster.kill_all().await;
+    cluster.restart(&nodes).await;
+    for node in nodes {
+        let of_node = cluster.client_of(node, TENANT).await;
+        assert_erased(&of_node, &anna).await;
+        assert_intact(&of_node, &bert).await;
+    }
+
+    // The shares of the two others are enough, for a node that starts as well.
+    server.kill();
+    cluster.kill(TOKEN).await;
+    // One vault alone could not unseal the cluster, so it is not sealed.
+    let refused = cluster
+        .cli_refused(&["cluster", "seal", "--role", "operator"])
+        .await;
+    assert_eq!(
+        (&refused["reason"], &refused["outcome"]),
+        (&"TOO_FEW_SHARES".into(), &"no_effect".into())
+    );
+    let said = refused["message"].as_str().expect("a message");
+    assert!(said.contains("vaults of nodes 1, 2 do not"), "{said}");
+    cluster.restart(&[TOKEN]).await;
+    let of_node = cluster.client_of(TOKEN, TENANT).await;
+    assert_eq!(shown(&of_node, &anna).await.0, Vec::<String>::new());
+    assert_intact(&of_node, &bert).await;
+}
+
+fn of_token(token: &Token) -> String {
+    let options = token.options();
+    format!(
+        "[vault]\nkind = \"pkcs11\"\nmodule = \"{}\"\ntoken_label = \"{}\"\npin_file = \"{}\"\n",
+        options.module.display(),
+        options.token,
+        options.pin_file.display()
+    )
+}
+
+fn of_server(server: &OpenBao) -> String {
+    format!(
+        "[vault]\nkind = \"transit\"\naddress = \"{}\"\ntoken_file = \"{}\"\n",
+        server.address,
+        server.token_file().display()
+    )
+}
+
+/// How many more vaults may be lost, by the command that the page begins with; none if too few give their shares.
+async fn losses_left(cluster: &Cluster) -> Option<u64> {
+    let status = cluster.cli(&["cluster", "status", "--role", "operator"]).await;
+    status[0]["root"]["losses_left"].as_u64()
+}
+
+/// A node that lost its vault ends when it is started, and makes no empty one in silence.
+async fn assert_does_not_start(cluster: &Cluster, node: u64) {
+    let (mut child, _process) = cluster.start_here(node).await;
+    let ended = tokio::time::timeout(PATIENCE, child.wait()).await;
+    assert!(!ended.expect("it ends").unwrap().success());
+    let log = cluster.log(node);
+    assert!(log.contains("there is no vault at"), "{log}");
+}
+
+/// A node that lost its vault cannot say that it destroyed its share: it is not removed as one that works, and stays as it was.
+async fn assert_does_not_leave(cluster: &Cluster, id: &str) {
+    let removal = ["cluster", "remove", id, "--role", "operator"];
+    let refused = cluster.cli_refused(&removal).await;
+    assert_eq!(
+        (&refused["reason"], &refused["outcome"]),
+        (&"VAULT_SILENT".into(), &"no_effect".into()),
+        "{refused}"
+    );
+    let nodes = cluster.status_of(cluster.alive()[0]).await.nodes;
+    let node = nodes.iter().find(|node| node.id.to_string() == id);
+    assert!(node.is_some_and(|node| node.state() == NodeState::Voter));
+}
+
+/// Deletes vaults of nodes that run, and does what docs/operations/vaults.md says under "A vault is lost", while people
+/// write. So many more may be lost then, as the page's first step shows it.
+async fn lose_and_replace(lost: &[u64], left: Option<u64>) {
+    let mut cluster = start(PATIENT).await;
+    until_shared_among(&cluster, &[1, 2, 3]).await;
+    let load = Load::begin(&cluster.client(TENANT).await).await;
+    let progress = load.progress();
+    progress.hold_to(PACE);
+    for node in lost {
+        fs::remove_file(cluster.data_dir(*node).join("vault")).unwrap();
+    }
+    until_true("the lost vaults are counted", async || {
+        losses_left(&cluster).await == left
+    })
+    .await;
+    progress.advance(PACE).await;
+
+    for _ in lost {
+        cluster.add_node().await;
+    }
+    for node in lost {
+        until_true("enough vaults give their shares", async || {
+            losses_left(&cluster).await.is_some()
+        })
+        .await;
+        let id = node.to_string();
+        assert_does_not_leave(&cluster, &id).await;
+        cluster.terminate(*node).await;
+        assert_does_not_start(&cluster, *node).await;
+        let removal = ["cluster", "remove", &id, "--lost", "--role", "operator"];
+        let removed = cluster.cli(&removal).await;
+        assert_eq!(removed[0]["state"], "REMOVED", "{removed:?}");
+        cluster.forget(*node);
+    }
+    until_true("a vault may be lost again", async || {
+        losses_left(&cluster).await > Some(0)
+    })
+    .await;
+    progress.advance(PACE).await;
+    let kept = load.end_and_check(&cluster).await;
+
+    // Now nodes may restart. With no root in any memory it takes the vaults to read all that again.
+    let nodes = cluster.nodes();
+    cluster.kill_all().await;
+    cluster.restart(&nodes).await;
+    for node in nodes {
+        let of_node = cluster.client_of(node, TENANT).await;
+        assert!(kept.is_there(&of_node).await, "node {node} has other messages");
+    }
+    let client = cluster.client(TENANT).await;
+    let anna = talk(&client, "anna").await;
+    assert_intact(&client, &anna).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "for make test-all"]
+async fn a_node_whose_vault_is_lost_is_replaced_as_the_page_says_and_nothing_is_missing() {
+    lose_and_replace(&[3], Some(0)).await;
+}
+
+/// The one vault that is left opens nothing: until the new nodes have shares, the root is in memories alone.
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "for make test-all"]
+async fn two_lost_vaults_of_three_are_made_up_for_as_the_page_says_and_nothing_is_missing() {
+    lose_and_replace(&[2, 3], None).await;
+}

@@ -1,0 +1,182 @@
+//! How soon nodes answer each other shows who cannot be where he claims, and who is not shown to be near.
+
+use std::fs;
+use std::time::Duration;
+
+use eunoe_client::cluster_types::SuspensionReason;
+use eunoe_tests::cluster::{Cluster, Setup};
+use eunoe_tests::wait::until_true;
+use serde_json::Value;
+
+use super::suspension::{order, until_dark};
+use crate::erasure::{SHORT_LEASE, TENANT, assert_intact, talk, until_shared_among};
+
+/// The last one claims to be 9,000 km from the others: light needs 60 ms for the way there and back.
+const SITES: &[&str] = &["de/fra/fra1", "de/fra/fra2", "re/run/run1"];
+const FRANKFURT: &str = "50.110,8.682";
+const NEARBY: &str = "50.120,8.740";
+const REUNION: &str = "-20.882,55.450";
+/// An answer within 20 ms comes from no farther away.
+const WITHIN: [&str; 2] = ["--within", "3000"];
+
+/// Says which nodes stand there.
+async fn record(cluster: &Cluster, site: &str, at: &str) -> Value {
+    let evidence = cluster.dir().join("site-record.txt");
+    fs::write(&evidence, "signed by two people").unwrap();
+    let evidence = evidence.to_str().unwrap();
+    let order = ["cluster", "site", site, "--role", "operator", "--at", at];
+    let recorded = cluster
+        .cli(&[&order[..], &["--evidence", evidence]].concat())
+        .await;
+    recorded[0]["nodes"].clone()
+}
+
+/// Gets a report, and the arguments that check it.
+pub(crate) async fn report(cluster: &Cluster) -> [String; 5] {
+    let [policy, report] = ["policy", "places.eunoe-residency"].map(|name| cluster.dir().join(name));
+    let [policy, file] = [&policy, &report].map(|path| path.to_str().unwrap());
+    // A policy names the nodes that spoke until then, which a cluster that begins has more of every moment.
+    until_true("a report is made for the policy of now", async || {
+        cluster.cli(&["audit", "policy", "-o", policy]).await;
+        cluster.cli(&["residency", "report", "-o", file]).await;
+        let known = fs::read(policy).unwrap();
+        cluster.cli(&["audit", "policy", "-o", policy]).await;
+        known == fs::read(policy).unwrap()
+    })
+    .await;
+    ["verify", "residency", file, "--policy", policy].map(str::to_owned)
+}
+
+/// What the report says of distances.
+async fn distances(cluster: &Cluster) -> Vec<Value> {
+    let verify = report(cluster).await;
+    let verify = verify.each_ref().map(String::as_str);
+    let said = cluster.cli(&verify).await.remove(0);
+    said["distances"].as_array().unwrap().clone()
+}
+
+/// Why the report does not show that all nodes are near each other.
+async fn refusal(cluster: &Cluster) -> String {
+    let verify = report(cluster).await;
+    let verify = verify.each_ref().map(String::as_str);
+    let refused = cluster.cli_refused(&[&verify[..], &WITHIN].concat()).await;
+    refused["message"].as_str().unwrap().to_owned()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "for make test-all"]
+async fn r1_and_r3_an_answer_convicts_a_false_claim_and_a_node_that_moves_away_is_not_shown_to_be_near() {
+    let cluster = Cluster::start_with(Setup {
+        sites: SITES,
+        cuttable: true,
+        ..Setup::default()
+    })
+    .await;
+    assert_eq!(distances(&cluster).await, Vec::<Value>::new());
+    let nothing = refusal(&cluster).await;
+    assert!(nothing.contains("node 1 is within 3000 km"), "{nothing}");
+
+    for ((site, at), node) in SITES.iter().zip([FRANKFURT, NEARBY, REUNION]).zip(1..) {
+        assert_eq!(record(&cluster, site, at).await, serde_json::json!([node]));
+    }
+    let nobody = record(&cluster, "de/fra/frq1", FRANKFURT).await;
+    assert_eq!(nobody, serde_json::json!([]));
+    until_true("node 3 is found out by both others", async || {
+        let known = distances(&cluster).await;
+        let of_it = known.iter().filter(|one| one["node"] == 3);
+        of_it.filter(|one| one["too_near"] == true).count() == 2
+    })
+    .await;
+    let convicted = refusal(&cluster).await;
+    assert!(convicted.contains("sooner than light"), "{convicted}");
+
+    // It was the record that was wrong.
+    record(&cluster, SITES[2], NEARBY).await;
+    until_true("all are near each other", async || {
+        let known = distances(&cluster).await;
+        let is_near = |one: &Value| {
+            let data_km = one["data_within_km"].as_u64();
+            one["too_near"] == false
+                && one["within_km"].as_u64() < Some(3_000)
+                && data_km.is_some_and(|km| km < 3_000)
+        };
+        known.len() == 6 && known.iter().all(is_near)
+    })
+    .await;
+    let verify = report(&cluster).await;
+    let verify = verify.each_ref().map(String::as_str);
+    cluster.cli(&[&verify[..], &WITHIN].concat()).await;
+
+    cluster.move_away(2, Duration::from_millis(30));
+    // Nodes measure again when a record changes, and every ten minutes.
+    record(&cluster, SITES[2], FRANKFURT).await;
+    until_true("node 2 is far from both others", async || {
+        let known = distances(&cluster).await;
+        let mut of_it = known.iter().filter(|one| one["node"] == 2);
+        of_it.all(|one| one["within_km"].as_u64() > Some(8_000))
+    })
+    .await;
+    let moved = refusal(&cluster).await;
+    assert!(moved.contains("node 2 is within 3000 km"), "{moved}");
+
+    // That is for an operator to judge. Without the node the others are near each other.
+    order(&cluster, &["suspend", "--reason", "no-evidence"], 2).await;
+    until_dark(&cluster, 1, 2, true).await;
+    until_shared_among(&cluster, &[1, 3]).await;
+    let verify = report(&cluster).await;
+    let verify = verify.each_ref().map(String::as_str);
+    cluster.cli(&[&verify[..], &WITHIN].concat()).await;
+}
+
+/// Where an operator wants it, a node that moves away is found out and put out of service without anybody's doing.
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "for make test-all"]
+async fn r3_a_node_that_moves_away_is_suspended_after_three_looks_and_back_when_it_is() {
+    let cluster = Cluster::start_with(Setup {
+        sites: &["de/fra/fra1", "de/fra/fra2", "de/fra/fra3"],
+        arguments: SHORT_LEASE,
+        cuttable: true,
+        ..Setup::default()
+    })
+    .await;
+    for (site, at) in [
+        ("de/fra/fra1", FRANKFURT),
+        ("de/fra/fra2", NEARBY),
+        ("de/fra/fra3", NEARBY),
+    ] {
+        record(&cluster, site, at).await;
+    }
+    let limit = ["cluster", "within", WITHIN[1], "--role", "operator"];
+    until_true("all nodes know the version that has it", async || {
+        cluster.status_of(1).await.cluster_version > 1
+    })
+    .await;
+    cluster.cli(&limit).await;
+    until_true("all are near each other", async || {
+        distances(&cluster).await.len() == 6
+    })
+    .await;
+    let client = cluster.client(TENANT).await;
+    let anna = talk(&client, "anna").await;
+
+    cluster.move_away(2, Duration::from_millis(30));
+    until_dark(&cluster, 1, 2, true).await;
+    until_shared_among(&cluster, &[1, 3]).await;
+    let status = cluster.status_of(1).await;
+    let moved = status.nodes.iter().find(|node| node.id == 2).unwrap();
+    assert!(moved.suspension.as_ref().unwrap().reason() == SuspensionReason::Far);
+    assert_intact(&cluster.client_of(3, TENANT).await, &anna).await;
+    let admit = ["cluster", "admit", "2", "--role", "operator", "--evidence"];
+    let evidence = cluster.dir().join("site-record.txt");
+    let admit = [&admit[..], &[evidence.to_str().unwrap()]].concat();
+    let refused = cluster.cli_refused(&admit).await;
+    assert_eq!(refused["reason"], "TOO_FAR", "{refused}");
+
+    cluster.move_away(2, Duration::ZERO);
+    until_true("it is admitted where it is near again", async || {
+        cluster.eunoe(&admit).status().await.unwrap().success()
+    })
+    .await;
+    until_shared_among(&cluster, &[1, 2, 3]).await;
+    assert_intact(&cluster.client_of(2, TENANT).await, &anna).await;
+}

@@ -1,0 +1,6 @@
+//! Placement, distance limits, suspension and the residency report.
+
+mod distance;
+mod placement;
+pub(crate) mod report;
+mod suspension;

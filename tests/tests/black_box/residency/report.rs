@@ -1,0 +1,219 @@
+//! Who has a connection to whom, who reads from where, and what the log says of it.
+
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
+use std::convert::Infallible;
+use std::fs;
+use std::net::SocketAddr;
+use std::time::{Duration, Instant};
+
+use eunoe_client::{Client, Context, Pem};
+use eunoe_proto::peer::PingRequest;
+use eunoe_proto::peer::peer_service_client::PeerServiceClient;
+use eunoe_tests::cluster::{Cluster, Setup, connect};
+use eunoe_tests::wait::until_true;
+use rcgen::{CertificateParams, Issuer, KeyPair, SanType};
+use serde_json::Value;
+use tonic::Code;
+use tonic::codegen::http::Uri;
+
+use super::distance;
+use crate::erasure::{SHORT_LEASE, TENANT, assert_intact, say, start, talk};
+use crate::security::bad_calls::caller::{Address, Caller, Identity};
+
+/// A handshake may take five seconds, and a node that was removed is given five more to hear that. This program may look late.
+const STRANGER_MAX: Duration = Duration::from_secs(15);
+/// Between two looks at the connections.
+const LOOK_PAUSE: Duration = Duration::from_millis(250);
+
+/// What a report says that somebody can check who asks nobody.
+pub(crate) async fn report(cluster: &Cluster) -> Value {
+    let verify = distance::report(cluster).await;
+    cluster
+        .cli(&verify.each_ref().map(String::as_str))
+        .await
+        .remove(0)
+}
+
+/// Each node of those that are admitted by the log, with each other one.
+async fn admitted(cluster: &Cluster) -> BTreeSet<(Option<u64>, u64)> {
+    let said = report(cluster).await;
+    let nodes = said["nodes"].as_array().unwrap().iter();
+    let nodes = nodes.filter(|node| node["removed"] == false);
+    let nodes: Vec<u64> = nodes.map(|node| node["id"].as_u64().unwrap()).collect();
+    let pairs = nodes
+        .iter()
+        .flat_map(|one| nodes.iter().map(move |other| (Some(*one), *other)));
+    pairs.filter(|(one, other)| *one != Some(*other)).collect()
+}
+
+/// Waits until exactly those nodes are connected that the log admitted.
+async fn until_connected_as_admitted(cluster: &Cluster, pairs: usize) {
+    until_true("the system's connections are those of the log", async || {
+        for node in cluster.alive() {
+            // It asks all others how they are.
+            cluster.status_of(node).await;
+        }
+        let admitted = admitted(cluster).await;
+        admitted.len() == pairs && cluster.connected_peers() == admitted
+    })
+    .await;
+}
+
+/// Fails as soon as somebody stays connected to a node who is none of those that the log admits.
+async fn watch(cluster: &Cluster, admitted: &RefCell<BTreeSet<u64>>) -> Infallible {
+    let mut strangers: BTreeMap<SocketAddr, Instant> = BTreeMap::new();
+    loop {
+        let mut open = cluster.peer_connections();
+        let known = admitted.borrow().clone();
+        open.retain(|_, (caller, _)| caller.is_none_or(|caller| !known.contains(&caller)));
+        strangers.retain(|from, _| open.contains_key(from));
+        for (from, (caller, node)) in open {
+            let since = strangers.entry(from).or_insert_with(Instant::now);
+            assert!(
+                since.elapsed() < STRANGER_MAX,
+                "{caller:?} stays connected to node {node}"
+            );
+        }
+        tokio::time::sleep(LOOK_PAUSE).await;
+    }
+}
+
+/// Where a node listens for its peers.
+fn door(cluster: &Cluster, node: u64) -> Address {
+    Address {
+        endpoint: format!("https://{}", cluster.peer_listener(node)),
+        ca: fs::read(cluster.dir().join("tls/ca.pem")).unwrap(),
+    }
+}
+
+fn with(identity: Identity) -> Caller {
+    Caller {
+        identity: Some(identity),
+        ..Caller::default()
+    }
+}
+
+/// The certificate of a node opens the others' doors; one that says the same and is of another authority opens none.
+async fn a_forger_is_refused(cluster: &Cluster) {
+    let status = cluster.status_of(1).await;
+    let own = with(Identity::of_cluster(&cluster.dir().join("tls"), "node-1"));
+    own.handshake(&door(cluster, 2)).await.unwrap();
+    let authority = Issuer::new(CertificateParams::default(), KeyPair::generate().unwrap());
+    for node in &status.nodes {
+        let uri = format!("spiffe://{}/site/{}/node/{}", status.realm, node.site, node.id);
+        let forger = with(issue(&authority, &uri));
+        for other in cluster.nodes() {
+            assert!(forger.handshake(&door(cluster, other)).await.is_err(), "{uri}");
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "for make test-all"]
+async fn r7_nodes_are_connected_to_exactly_those_that_the_log_admitted() {
+    let cluster = start(SHORT_LEASE).await;
+    let nodes = RefCell::new(BTreeSet::from([1, 2, 3]));
+    let life = async {
+        until_connected_as_admitted(&cluster, 6).await;
+        a_forger_is_refused(&cluster).await;
+        let removal = ["cluster", "remove", "3", "--role", "operator", "--allow-no-spare"];
+        cluster.cli(&removal).await;
+        nodes.borrow_mut().remove(&3);
+        until_true("a removed node ends", async || !cluster.process(3).is_alive()).await;
+        // Whoever has its certificate is told that it was removed, and would stay.
+        let removed = with(Identity::of_cluster(&cluster.dir().join("tls"), "node-3"));
+        let removed = removed.connect(&door(&cluster, 1));
+        let mut calls = PeerServiceClient::with_origin(removed, Uri::from_static("https://localhost"));
+        let refused = calls.ping(PingRequest {}).await.err().unwrap();
+        assert_eq!(refused.code(), Code::PermissionDenied, "{refused}");
+        until_connected_as_admitted(&cluster, 2).await;
+        drop(calls);
+    };
+    tokio::select! {
+        () = life => {}
+        never = watch(&cluster, &nodes) => match never {}
+    }
+}
+
+/// The cluster's authority.
+pub(crate) fn authority(cluster: &Cluster) -> Issuer<'static, KeyPair> {
+    let read = |name: &str| fs::read_to_string(cluster.dir().join("tls").join(name)).unwrap();
+    let key = KeyPair::from_pem(&read("ca.key")).unwrap();
+    Issuer::from_ca_cert_pem(&read("ca.pem"), key).unwrap()
+}
+
+/// A certificate with this name, and its key.
+pub(crate) fn issue(authority: &Issuer<'_, KeyPair>, uri: &str) -> Identity {
+    let mut params = CertificateParams::default();
+    params.subject_alt_names = vec![SanType::URI(uri.try_into().unwrap())];
+    let key = KeyPair::generate().unwrap();
+    let cert = params.signed_by(&key, authority).unwrap();
+    let [cert, key] = [cert.pem(), key.serialize_pem()].map(String::into_bytes);
+    Identity { cert, key }
+}
+
+/// A platform whose certificate says in which country it is.
+async fn front_end(cluster: &Cluster, country: &str) -> Client {
+    let realm = cluster.status_of(1).await.realm;
+    let uri = format!("spiffe://{realm}/tenant/*/role/platform/country/{country}");
+    let Identity { cert, key } = issue(&authority(cluster), &uri);
+    let any = cluster.context("platform", TENANT, None);
+    connect(Context::new(
+        any.endpoints,
+        any.ca,
+        Pem::Bytes(cert),
+        Pem::Bytes(key),
+        TENANT,
+    ))
+    .await
+}
+
+/// Says on what clients in the United States may read.
+async fn record(cluster: &Cluster, instrument: &str) {
+    let evidence = cluster.dir().join("clauses.txt");
+    fs::write(&evidence, "signed by both").unwrap();
+    let order = [
+        "cluster", "readers", "us", "--role", "operator", "--on", instrument,
+    ];
+    let evidence = ["--evidence", evidence.to_str().unwrap()];
+    cluster.cli(&[&order[..], &evidence].concat()).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "for make test-all"]
+async fn r6_clients_elsewhere_read_on_an_instrument_alone_and_the_log_has_it_and_where_telemetry_goes() {
+    let cluster = Cluster::start_with(Setup {
+        nodes: 1,
+        // Nobody listens there.
+        tables: "\n[telemetry]\notlp_endpoint = \"http://127.0.0.1:9\"\notlp_site = \"nl/ams/ams1\"\n"
+            .to_owned(),
+        ..Setup::default()
+    })
+    .await;
+    let anna = talk(&cluster.client(TENANT).await, "anna").await;
+    assert_intact(&front_end(&cluster, "ch").await, &anna).await;
+    let abroad = front_end(&cluster, "us").await;
+    let refused = say(&abroad, &anna, "anna", "Hello?").await.unwrap_err();
+    assert_eq!(refused.reason, "TRANSFER");
+
+    record(&cluster, "scc").await;
+    until_true("clauses let clients in", async || {
+        say(&abroad, &anna, "anna", "Hello!").await.is_ok()
+    })
+    .await;
+    record(&cluster, "none").await;
+    until_true("without them clients are refused", async || {
+        say(&abroad, &anna, "anna", "Hello?").await.is_err()
+    })
+    .await;
+
+    until_true("the log says where telemetry goes", async || {
+        let said = report(&cluster).await;
+        let transfers = said["transfers"].as_array().unwrap().iter();
+        let instruments: Vec<_> = transfers.map(|one| one["instrument"].clone()).collect();
+        let sink = &said["sinks"][0];
+        instruments == ["scc", "none"] && sink["kind"] == "telemetry" && sink["site"] == "nl/ams/ams1"
+    })
+    .await;
+}

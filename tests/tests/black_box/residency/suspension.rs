@@ -1,0 +1,163 @@
+//! A node of which it is in doubt where it stands is given nothing, and is back as soon as it is admitted again.
+
+use std::fs;
+use std::time::{Duration, Instant};
+
+use eunoe_client::{Client, ClientError};
+use eunoe_tests::cluster::{Cluster, connect};
+use eunoe_tests::wait::{until, until_true};
+use serde_json::Value;
+
+use crate::erasure::{SHORT_LEASE, TENANT, assert_intact, say, start, talk, until_shared_among};
+use crate::faults::partition::{impatient, leader};
+
+/// That of [`SHORT_LEASE`].
+const LEASE: Duration = Duration::from_secs(5);
+
+/// Gives an order about a node, with a file that shows why.
+pub(crate) async fn order(cluster: &Cluster, order: &[&str], node: u64) -> Value {
+    let evidence = cluster.dir().join("survey.txt");
+    fs::write(&evidence, "the rack is empty").unwrap();
+    let node = node.to_string();
+    let given = ["cluster", order[0], &node, "--role", "operator", "--evidence"];
+    let arguments = [&given[..], &[evidence.to_str().unwrap()], &order[1..]].concat();
+    cluster.cli(&arguments).await.remove(0)
+}
+
+/// Entries of data groups that a node has applied.
+async fn applied(cluster: &Cluster, node: u64) -> u64 {
+    let groups = cluster.status_of(node).await.groups;
+    let data = groups.iter().filter(|group| group.id > 0);
+    data.map(|group| group.applied).sum()
+}
+
+/// Waits until a node has no keys, as another one sees it; and leads nothing, if the others can have leaders without it.
+pub(crate) async fn until_dark(cluster: &Cluster, asked: u64, node: u64, replaced: bool) {
+    until_true("a suspended node has no keys and no lead", async || {
+        let status = cluster.status_of(asked).await;
+        let found = status.nodes.into_iter().find(|known| known.id == node);
+        found.is_some_and(|found| found.unsealed == Some(false) && (!replaced || found.leader_of.is_empty()))
+    })
+    .await;
+}
+
+/// A node that was just suspended says itself that it has no keys, before its lease can be over.
+async fn assert_dark_within_lease(operator: &Client, node: u64) {
+    let suspended = Instant::now();
+    until_true("a suspended node says that it has no keys", async || {
+        let status = operator.cluster().status().await.unwrap();
+        let own = status.nodes.into_iter().find(|known| known.id == node);
+        own.is_some_and(|own| own.unsealed == Some(false))
+    })
+    .await;
+    let took = suspended.elapsed();
+    assert!(took <= LEASE, "{took:?}");
+}
+
+/// What a suspended node answers an operator who has it admit itself again.
+async fn readmit_by_itself(cluster: &Cluster, node: u64) -> ClientError {
+    let mut context = cluster.context("operator", TENANT, Some(node));
+    context.timeouts.call = Duration::from_secs(4);
+    let operator = connect(context).await;
+    operator
+        .cluster()
+        .readmit_node(node, [1; 32])
+        .await
+        .err()
+        .unwrap()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn r5_a_suspended_leader_gets_no_data_no_keys_and_no_lead_and_with_two_the_cluster_stops() {
+    let cluster = start(SHORT_LEASE).await;
+    let client = cluster.client(TENANT).await;
+    let anna = talk(&client, "anna").await;
+    // Of all nodes the one that gives the others their leases.
+    let moved = until("the control group has a leader", async || {
+        leader(&cluster, 1).await
+    })
+    .await;
+    let left: Vec<u64> = (1..=3).filter(|node| *node != moved).collect();
+
+    let of_moved = cluster.operator_of(moved).await;
+    let suspended = order(&cluster, &["suspend", "--reason", "moved"], moved).await;
+    assert_eq!(suspended["suspended"], "MOVED", "{suspended}");
+    assert_dark_within_lease(&of_moved, moved).await;
+    until_dark(&cluster, left[0], moved, true).await;
+    until_shared_among(&cluster, &left).await;
+    until_true("its probe says why", async || {
+        let (ready, why) = cluster.readiness(moved).await;
+        !ready && why.contains("suspended")
+    })
+    .await;
+    let through_it = impatient(&cluster, moved).await;
+    let refused = say(&through_it, &anna, "anna", "who is there?")
+        .await
+        .unwrap_err();
+    assert_eq!(refused.reason, "NODE_SEALED");
+    let refused = readmit_by_itself(&cluster, moved).await;
+    assert_eq!(refused.reason, "ASK_ANOTHER_NODE", "{refused}");
+
+    // The others go on, and it hears nothing of that.
+    let (heard, before) = (applied(&cluster, moved).await, applied(&cluster, left[0]).await);
+    let of_another = cluster.client_of(left[0], TENANT).await;
+    let (bert, carl) = (talk(&of_another, "bert").await, talk(&of_another, "carl").await);
+    assert!(applied(&cluster, left[0]).await > before);
+    assert_eq!(applied(&cluster, moved).await, heard, "it was sent messages");
+
+    // Of two nodes outside none is asked for its vote: the cluster stops, says why, and can be told to go on.
+    order(&cluster, &["suspend", "--reason", "no-evidence"], left[1]).await;
+    until_dark(&cluster, left[0], left[1], false).await;
+    let alone = impatient(&cluster, left[0]).await;
+    // What was on its way when the others learned of it may still arrive.
+    let why = until("a node alone takes no message, and says why", async || {
+        let refused = say(&alone, &carl, "carl", "anybody?").await.err()?;
+        (refused.reason == "VOTERS_SUSPENDED").then(|| refused.to_string())
+    })
+    .await;
+    assert!(why.contains("2 of 3 voters are suspended"), "{why}");
+    for node in [moved, left[1]] {
+        let admitted = order(&cluster, &["admit"], node).await;
+        assert!(admitted.get("suspended").is_none(), "{admitted}");
+    }
+    until_shared_among(&cluster, &[1, 2, 3]).await;
+    for node in 1..=3 {
+        let client = cluster.client_of(node, TENANT).await;
+        assert_intact(&client, &anna).await;
+        // What was written while one of them was away.
+        assert_intact(&client, &bert).await;
+    }
+    the_report_says_so(&cluster, moved).await;
+}
+
+/// An auditor who has two files and asks nobody learns who was in doubt, and why; of a report with one other bit, nothing.
+async fn the_report_says_so(cluster: &Cluster, moved: u64) {
+    let recorded = order(cluster, &["document", "--of", "hardware"], moved).await;
+    assert_eq!(recorded["recorded"], true);
+    let [policy, report] = ["policy", "places.eunoe-residency"].map(|name| cluster.dir().join(name));
+    let [policy, file] = [&policy, &report].map(|path| path.to_str().unwrap());
+    cluster.cli(&["audit", "policy", "-o", policy]).await;
+    cluster.cli(&["residency", "report", "-o", file]).await;
+    let verify = ["verify", "residency", file, "--policy", policy];
+    let said = cluster.cli(&verify).await.remove(0);
+    assert_eq!(
+        (&said["valid"], &said["placement_policy"]),
+        (&true.into(), &"EU27".into())
+    );
+    let nodes = said["nodes"].as_array().unwrap();
+    assert_eq!(nodes.len(), 3);
+    let node = nodes.iter().find(|node| node["id"] == moved).unwrap();
+    let suspension = &node["suspensions"][0];
+    assert_eq!(
+        (&node["suspended"], &suspension["reason"]),
+        (&false.into(), &"moved".into())
+    );
+    assert_eq!(node["documents"][0]["kind"], "hardware");
+    assert!(suspension["from_ms"].as_u64() <= suspension["until_ms"].as_u64());
+
+    let mut bytes = fs::read(&report).unwrap();
+    // In its first entry.
+    bytes[40] ^= 1;
+    fs::write(&report, bytes).unwrap();
+    cluster.cli_refused(&verify).await;
+}

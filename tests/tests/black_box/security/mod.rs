@@ -1,0 +1,7 @@
+//! What files, memory and hostile calls must not reveal or change.
+
+pub(crate) mod attack;
+pub(crate) mod bad_calls;
+mod canaries;
+pub(crate) mod forensics;
+mod identity;

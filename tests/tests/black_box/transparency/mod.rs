@@ -1,0 +1,4 @@
+//! The transparency log and erasure receipts.
+
+pub(crate) mod log;
+pub(crate) mod receipts;

@@ -1,0 +1,123 @@
+//! Receipts of a cluster whose log somebody else has to sign.
+
+use std::path::Path;
+use std::process::Stdio;
+
+use eunoe_client::ErrorCode;
+use eunoe_tests::cluster::{Cluster, Setup, programs};
+use eunoe_tests::wait::until_true;
+use tokio::io::{AsyncBufReadExt as _, BufReader};
+use tokio::process::{Child, Command};
+
+use super::{Desk, destroyed, log_key, path, until_another_log_key};
+use crate::erasure::{PATIENT, TENANT, erase, reason, subject, talk};
+use crate::faults::partition::impatient;
+
+/// Somebody else who remembers what the log was, as a real process.
+struct Witness {
+    key: String,
+    address: String,
+    process: Child,
+}
+
+impl Witness {
+    /// Starts it with the keys of the log that it witnesses.
+    async fn start(folder: &Path, address: &str, log: &[&str]) -> Self {
+        let mut command = Command::new(programs::eunoe());
+        command
+            .args(["--output", "json", "witness", "--name", "witness.example/w1"])
+            .args(["--dir", path(folder), "--listen", address])
+            .args(log.iter().flat_map(|key| ["--log", key]))
+            .stdout(Stdio::piped())
+            .kill_on_drop(true);
+        let mut process = command.spawn().unwrap();
+        let mut lines = BufReader::new(process.stdout.take().unwrap()).lines();
+        let ready = lines.next_line().await.unwrap().unwrap();
+        let ready: serde_json::Value = serde_json::from_str(&ready).unwrap();
+        Self {
+            key: ready["key"].as_str().unwrap().to_owned(),
+            address: ready["listen"].as_str().unwrap().to_owned(),
+            process,
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "for make test-all"]
+async fn a_receipt_is_given_once_a_witness_that_must_sign_has_signed() {
+    // The nodes have to know its key, and it theirs: it is started once to make it, with a log that nobody asks for.
+    const OTHER_LOG: &str = "PeterNeumann+c74f20a3+ARpc2QcUPDhMQegwxbzhKqiBfsVkmqq/LDE4izWy10TW";
+    let folder = tempfile::tempdir().unwrap();
+    let folder = folder.path().join("witness");
+    let mut witness = Witness::start(&folder, "127.0.0.1:0", &[OTHER_LOG]).await;
+    witness.process.kill().await.unwrap();
+    let (key, address) = (&witness.key, &witness.address);
+    let cluster = Cluster::start_with(Setup {
+        arguments: PATIENT,
+        tables: format!("[[audit.witnesses]]\nkey = \"{key}\"\nurl = \"http://{address}\"\n"),
+        ..Setup::default()
+    })
+    .await;
+    let client = cluster.client(TENANT).await;
+    for person in ["anna", "bert"] {
+        talk(&client, person).await;
+    }
+    let desk = Desk::of(&cluster).await;
+    let log = log_key(&desk.policy);
+    let mut witness = Witness::start(&folder, address, &[&log]).await;
+
+    let client = cluster.client_of(1, TENANT).await;
+    let erasure = erase(&client, subject("anna", true)).await;
+    destroyed(&client, &erasure).await;
+    let receipt = desk.file("receipt");
+    cluster
+        .cli(&["erasure", "receipt", &erasure.id, "-o", path(&receipt)])
+        .await;
+    let (code, said) = desk.verify(&cluster, &receipt, None).await;
+    assert_eq!(code, Some(0), "{said}");
+    assert!(said.contains("witness-1"), "{said}");
+
+    // A log whose key changed is another one to the witness until it is told: till then there is no receipt that the policy
+    // would take.
+    cluster.cli(&["audit", "replace-key"]).await;
+    let next = desk.file("next-policy");
+    until_another_log_key(&cluster, &log, &next).await;
+    let erasure = erase(&client, subject("bert", true)).await;
+    destroyed(&client, &erasure).await;
+    let impatient = impatient(&cluster, 1).await;
+    let refused = impatient.erasures().receipt(&erasure.id).await.unwrap_err();
+    assert_eq!(
+        (refused.code, reason(&refused)),
+        (ErrorCode::Unavailable, "NOT_COSIGNED")
+    );
+    witness.process.kill().await.unwrap();
+    let _witness = Witness::start(&folder, address, &[&log, &log_key(&next)]).await;
+    let later = desk.file("later");
+    until_true("the witness signs the log with its next key", async || {
+        let (code, _) = online(&cluster, &["erasure", "receipt", &erasure.id, "-o", path(&later)]).await;
+        code == Some(0)
+    })
+    .await;
+    cluster.stop().await;
+    // Each receipt holds for the policy of its time.
+    let next = Desk {
+        place: tempfile::tempdir().unwrap(),
+        policy: next,
+    };
+    for (desk, receipt, code) in [
+        (&desk, &receipt, 0),
+        (&next, &later, 0),
+        (&desk, &later, 3),
+        (&next, &receipt, 3),
+    ] {
+        let (ended, said) = desk.verify(&cluster, receipt, None).await;
+        assert_eq!(ended, Some(code), "{said}");
+    }
+}
+
+/// What a command says that may be refused, with its exit code.
+async fn online(cluster: &Cluster, arguments: &[&str]) -> (Option<i32>, String) {
+    let output = cluster.eunoe(arguments).output().await.unwrap();
+    let said = [output.stdout, output.stderr].concat();
+    (output.status.code(), String::from_utf8(said).unwrap())
+}
