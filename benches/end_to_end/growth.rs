@@ -16,7 +16,7 @@ use futures::stream::{self, StreamExt as _, TryStreamExt as _};
 use serde_json::{Map, Value, json};
 use tokio::sync::mpsc;
 
-use crate::{destruction, fencing};
+use crate::{destruction, fences};
 use eunoe_benches::cases::{Case, PURPOSE};
 use eunoe_benches::cluster::{Cluster, NODES};
 use eunoe_benches::measure::{ms, percentile};
@@ -256,7 +256,7 @@ async fn look(
     let append = median(Case::Unary(1), ids).await?;
     let page = median(Case::Page(64), &read).await?;
     let memory_mb = memory_mb(cluster).await?;
-    let fence = percentile(&fencing::fence(&client, &name(0)).await?, 50);
+    let fence = percentile(&fences::fence(&client, &name(0)).await?, 50);
     tokio::time::sleep(PATIENCE).await;
     let mut state_bytes = 0;
     for node in 1..=NODES {

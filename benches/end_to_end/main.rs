@@ -12,7 +12,7 @@
 mod destruction;
 mod disk;
 mod expiry;
-mod fencing;
+mod fences;
 mod growth;
 mod uploads;
 
@@ -57,7 +57,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
         record.add("calls", calls(&cluster, &client, &conversations, length).await?)?;
     }
     if is_asked("fences") {
-        record.add("fences", fencing::run(&client, &conversations).await?)?;
+        record.add("fences", fences::run(&client, &conversations).await?)?;
     }
     if is_asked("uploads") {
         let figures = uploads::run(&cluster, &client, &conversations, length).await?;

@@ -3,16 +3,16 @@
 //! its limit.
 #![allow(missing_docs)] // The macros of the harness make public items without any.
 
-mod given;
+mod inputs;
 
 use eunoe_core::data::{DataMachine, Operation, encode_operation};
 use eunoe_core::{Changes, Machine as _, Txn};
 use eunoe_crypto::{SecretBytes, open, seal};
 use eunoe_types::LogPosition;
-use given::{Command, Message, Rows};
 use gungraun::{
     Callgrind, EventKind, LibraryBenchmarkConfig, library_benchmark, library_benchmark_group, main,
 };
+use inputs::{Command, Message, Rows};
 
 /// No benchmark may take more instructions than this.
 fn at_most(instructions: u64) -> LibraryBenchmarkConfig {
@@ -24,33 +24,33 @@ fn at_most(instructions: u64) -> LibraryBenchmarkConfig {
 }
 
 #[library_benchmark(config = at_most(17_500))]
-#[bench::of_512_bytes(given::message())]
+#[bench::of_512_bytes(inputs::message())]
 fn seals(message: Message) -> (Message, Vec<u8>) {
     let envelope = seal(
         &message.key,
         &message.place,
         &message.content,
-        &mut given::Counting,
+        &mut inputs::Counting,
     );
     (message, envelope.expect("a key and randomness"))
 }
 
 #[library_benchmark(config = at_most(12_000))]
-#[bench::of_512_bytes(given::sealed())]
+#[bench::of_512_bytes(inputs::sealed())]
 fn opens((message, envelope): (Message, Vec<u8>)) -> (Message, SecretBytes) {
     let content = open(&message.key, &message.place, &envelope);
     (message, content.expect("an envelope of this key and place"))
 }
 
 #[library_benchmark(config = at_most(1_500))]
-#[bench::of_512_bytes(given::first())]
+#[bench::of_512_bytes(inputs::first())]
 fn encodes(operation: Operation<'static>) -> (Operation<'static>, Vec<u8>) {
     let encoded = encode_operation(&operation);
     (operation, encoded)
 }
 
 #[library_benchmark(config = at_most(616_000))]
-#[bench::of_64_messages(given::command())]
+#[bench::of_64_messages(inputs::command())]
 fn applies((rows, command): (Rows, Command)) -> (Rows, Changes) {
     let mut txn = Txn::new(&rows);
     let at = LogPosition { term: 1, index: 2 };

@@ -3,10 +3,10 @@
 pub mod chats;
 pub mod cluster;
 pub mod collector;
+pub mod dependency_rules;
 pub mod disk;
 pub mod exposition;
 pub mod forensics;
-pub mod law;
 pub mod packages;
 pub mod random;
 pub mod scan;

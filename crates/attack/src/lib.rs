@@ -9,6 +9,7 @@
 #![forbid(unsafe_code)]
 
 pub mod args;
+mod ciphertexts;
 mod closure;
 mod contents;
 mod entries;
@@ -18,9 +19,9 @@ mod files;
 mod memory;
 mod report;
 mod roots;
-mod sealed;
 mod states;
 
+pub use ciphertexts::Sealed;
 pub use closure::Opened;
 pub use contents::{Contents, Section};
 pub use error::AttackError;
@@ -28,7 +29,6 @@ pub use evidence::{Counts, Evidence};
 pub use memory::{Dump, MemoryKeys, Stage, Tried};
 pub use report::{Report, Root, Tally, Text, Unread};
 pub use roots::{FoundRoot, Roots};
-pub use sealed::Sealed;
 
 #[cfg(test)]
 mod tests;

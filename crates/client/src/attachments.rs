@@ -13,7 +13,7 @@ use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 
 use crate::client::chat;
-use crate::resumed::Resumed;
+use crate::resumable_stream::Resumed;
 use crate::retry::{Attempts, Repeat};
 use crate::{Client, ClientError, request_id};
 

@@ -7,7 +7,7 @@ use eunoe_proto::cluster::{
 
 use crate::chat::present;
 use crate::cluster::{Cluster, stub};
-use crate::resumed::Resumed;
+use crate::resumable_stream::Resumed;
 use crate::retry::Repeat;
 use crate::{Client, ClientError};
 

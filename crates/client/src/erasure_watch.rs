@@ -5,7 +5,7 @@ use futures::stream::{self, Stream};
 
 use crate::chat::present;
 use crate::erasure::stub;
-use crate::resumed::Resumed;
+use crate::resumable_stream::Resumed;
 use crate::{Client, ClientError};
 
 /// See [`crate::Erasures::watch`].

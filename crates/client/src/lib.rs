@@ -44,7 +44,7 @@ pub mod input;
 mod pages;
 mod policy;
 mod request_id;
-mod resumed;
+mod resumable_stream;
 mod retry;
 mod stream;
 mod tail;

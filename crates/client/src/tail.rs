@@ -9,7 +9,7 @@ use futures::stream::{self, Stream};
 use prost_types::Timestamp;
 
 use crate::client::chat;
-use crate::resumed::Resumed;
+use crate::resumable_stream::Resumed;
 use crate::{Client, ClientError};
 
 /// Where a tail begins.

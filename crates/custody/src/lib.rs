@@ -6,9 +6,9 @@
 #![forbid(unsafe_code)]
 
 mod create;
-mod dead;
 mod epoch;
 mod error;
+mod fenced;
 mod genesis;
 mod held;
 mod in_flight;

@@ -15,7 +15,7 @@ use eunoe_custody::{EpochPlan, KeyringError, Reconciled, dealing};
 use eunoe_types::ConversationId;
 use support::epoch::{Staged, copy, epoch, prepared, sharing};
 use support::people::tenant;
-use support::small::Small;
+use support::small_realm::Small;
 use support::{REALM, arena, tenant_id};
 
 /// Needles are kept under a mask, so that a search does not find itself.

@@ -4,7 +4,7 @@
 mod attester;
 mod audit;
 mod checkpoint;
-mod convict;
+mod disproof;
 mod distance;
 mod encoding;
 #[cfg(feature = "fuzzing")]
@@ -30,7 +30,7 @@ pub use checkpoint::{
     Checkpoint, CheckpointError, ConsistencyError, ORIGIN_BYTES_MAX, SignedCheckpoint, prove_consistency,
     verify_consistency,
 };
-pub use convict::{Conviction, Surfaced, Suspicion, surfaced_bytes};
+pub use disproof::{Conviction, Surfaced, Suspicion, surfaced_bytes};
 pub use distance::{Coordinates, CoordinatesError, reach_km};
 pub use encoding::SIZE_MAX;
 /// Trees, leaf hashes and bare proofs.

@@ -9,7 +9,6 @@
 #![forbid(unsafe_code)]
 
 mod admission;
-mod alive;
 mod blocking;
 mod codec;
 mod config;
@@ -17,19 +16,20 @@ mod error;
 #[cfg(feature = "fuzzing")]
 pub mod fuzzing;
 mod group;
+mod linger;
 mod log_store;
 mod network;
 mod node;
 mod peer;
 #[cfg(test)]
 mod peers_test;
-mod rest;
 mod runtime;
 mod state;
 #[cfg(test)]
 mod suite_test;
 mod transport;
 mod types;
+mod usage;
 pub mod watch;
 
 pub use blocking::{Blocking, Panicked, behind};
@@ -39,9 +39,9 @@ pub use error::{MembershipError, ProposeError, ReadError, ServeError, StartError
 pub use group::{
     GroupFailure, GroupHandle, GroupStatus, Leadership, Members, Removal, RenewalError, Replication,
 };
+pub use linger::Rest;
 pub use node::{KeptSnapshot, NodeParts, RaftNode};
 pub use peer::Node;
-pub use rest::Rest;
 pub use runtime::seed_elections;
 pub use state::StateObserver;
 pub use transport::{CallKind, Channel, PeerTransport, Target, TransportError, until_silent};

@@ -13,10 +13,10 @@ use openraft::{OptionalSend, StorageError};
 use tempfile::TempDir;
 
 use crate::Blocking;
-use crate::alive::alive;
 use crate::log_store::LogStore;
 use crate::state::{GroupState, Slot, Snapshots, StateMachine};
 use crate::types::TypeConfig;
+use crate::usage::alive;
 
 const GROUP: GroupId = GroupId(1);
 

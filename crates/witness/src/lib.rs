@@ -3,10 +3,10 @@
 //! and its connections are here.
 #![forbid(unsafe_code)]
 
-mod ask;
-mod keeper;
-mod serve;
+mod client;
+mod server;
+mod store;
 
-pub use ask::{AskError, ClientError, Cosignature, WitnessClient, WitnessUrl, WitnessUrlError};
-pub use keeper::{Fork, Keeper, KeeperError, LOG_KEYS_MAX, ORIGINS_MAX, Outcome};
-pub use serve::{ServeError, serve};
+pub use client::{AskError, ClientError, Cosignature, WitnessClient, WitnessUrl, WitnessUrlError};
+pub use server::{ServeError, serve};
+pub use store::{Fork, Keeper, KeeperError, LOG_KEYS_MAX, ORIGINS_MAX, Outcome};

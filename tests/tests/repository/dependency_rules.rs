@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use eunoe_tests::law::{ARROWS, breaches};
+use eunoe_tests::dependency_rules::{ARROWS, breaches};
 use eunoe_tests::packages::{Dependency, Metadata, Package, of_this_workspace, tree};
 
 #[test]

@@ -3,7 +3,7 @@
 
 mod credentials;
 mod erasures;
-mod silence;
 mod streams;
 mod support;
 mod unary;
+mod unresponsive_nodes;

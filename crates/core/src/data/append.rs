@@ -8,8 +8,8 @@ use super::command::{Append, KeySetRef, ParticipantRef, Section};
 use super::last_head::LastHead;
 use super::purge;
 use super::reply::{Appended, Rejection, Reply};
+use super::revision_state::Standing;
 use super::row::{ConversationState, HeadRow, KeySetRow, MessageIdRow, MessageRow};
-use super::standing::Standing;
 use crate::Txn;
 
 /// How many of the newest key sets are compared with an inline one before it gets a number of its own. Sets repeat

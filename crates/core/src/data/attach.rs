@@ -6,7 +6,7 @@ use super::append::{key_set_numbers, names_dead_key};
 use super::apply::Answer;
 use super::attachment::{AttachmentRow, ChunkRow, UploadRow};
 use super::command::{KeySetRef, Section};
-use super::later_use::LaterUse;
+use super::key_set_use::LaterUse;
 use super::query::{self, head};
 use super::reply::{Rejection, Reply, Stored};
 use super::row::{ConversationState, HeadRow};

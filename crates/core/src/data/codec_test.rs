@@ -16,11 +16,11 @@ use super::command::{
 };
 use super::purge_row::{Place, PurgeRow};
 use super::revise::{Edit, Redact};
+use super::revision_state::{EditRow, RedactionReason, RevisionRow, Standing};
 use super::row::{
     ConversationRow, ConversationState, HeadRow, KeySetRow, MessageIdRow, MessageRow, ParticipantKind,
     ParticipantRow, Profile, StoredSection, SubjectRow, UsableKeySets,
 };
-use super::standing::{EditRow, RedactionReason, RevisionRow, Standing};
 
 fn kid() -> impl Strategy<Value = Kid> {
     any::<[u8; 16]>().prop_map(Kid)

@@ -6,8 +6,8 @@ use super::attachment::{AttachmentRow, ChunkRow, UploadRow};
 use super::command::decode_command;
 use super::purge_row::PurgeRow;
 use super::reply::encode_replies;
+use super::revision_state::{EditRow, RevisionRow};
 use super::row::{MessageIdRow, SubjectRow};
-use super::standing::{EditRow, RevisionRow};
 use super::{
     ConversationRow, HeadRow, KeySetRow, MessageRow, ParticipantRow, decode_replies, encode_command,
     encode_operation,

@@ -3,13 +3,13 @@
 use eunoe_types::{AttachmentId, ConversationId, Fault, Kid, MessageId, Seq};
 
 use super::attachment::{AttachmentRow, ChunkRow, UploadRow};
-use super::later_use::LaterUse;
+use super::key_set_use::LaterUse;
 use super::purge_row::{ClosedConversation, PurgeRow, dead_key};
+use super::revision_state::{EditRow, RevisionRow, Standing};
 use super::row::{
     ConversationRow, ConversationState, HeadRow, KeySetRow, MessageIdRow, MessageRow, ParticipantRow,
     SubjectRow,
 };
-use super::standing::{EditRow, RevisionRow, Standing};
 use crate::invariant::Invariant as Rule;
 use crate::invariant::checks::{Pass, Unchecked, beside, is_there, part};
 use crate::{StateView, table};

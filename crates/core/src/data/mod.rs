@@ -13,15 +13,15 @@ mod command;
 #[cfg(feature = "fuzzing")]
 pub(crate) mod fuzzing;
 mod invariant;
+mod key_set_use;
 mod last_head;
-mod later_use;
 mod purge;
 mod purge_row;
 mod query;
 mod reply;
 mod revise;
+mod revision_state;
 mod row;
-mod standing;
 
 pub use apply::DataMachine;
 pub use attach::{DropUpload, StoreChunk, Taken};
@@ -39,8 +39,8 @@ pub use query::{
 };
 pub use reply::{Appended, Edited, Redacted, Rejection, Reply, Stored, decode_replies};
 pub use revise::{Edit, Redact};
+pub use revision_state::{EditRow, RedactionReason, Standing};
 pub use row::{
     ConversationRow, ConversationState, HeadRow, KeySetRow, MessageRow, ParticipantKind, ParticipantRow,
     Profile, StoredSection, UsableKeySets,
 };
-pub use standing::{EditRow, RedactionReason, Standing};

@@ -12,7 +12,7 @@ use eunoe_types::{AttachmentId, ConversationId, Fault, Kid, Seq, limits};
 use super::apply::Answer;
 use super::attachment::{AttachmentRow, ChunkRow};
 use super::command::Purge;
-use super::later_use::LaterUse;
+use super::key_set_use::LaterUse;
 use super::purge_row::{ClosedConversation, Place, PurgeRow, dead_key};
 use super::query::head;
 use super::reply::{Rejection, Reply};

@@ -4,8 +4,8 @@ use eunoe_types::{AttachmentId, ConversationId, Fault, Kid, MessageId, Retention
 
 use super::attachment::{AttachmentRow, ChunkRow, UploadRow};
 use super::purge_row::{ClosedConversation, PurgeRow};
+use super::revision_state::{EditRow, RevisionRow};
 use super::row::{ConversationRow, HeadRow, KeySetRow, MessageIdRow, MessageRow, ParticipantRow, SubjectRow};
-use super::standing::{EditRow, RevisionRow};
 use crate::state_view::decoded;
 use crate::{ScanRange, StateView, table};
 

@@ -2,7 +2,7 @@
 
 use eunoe_types::{DecodeError, Decoder, Encoder, Seq, TimeMs, limits};
 
-use super::standing::RedactionReason;
+use super::revision_state::RedactionReason;
 use crate::FORMAT;
 
 /// The answer to one operation.

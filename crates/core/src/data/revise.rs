@@ -6,11 +6,11 @@ use super::append::{key_set_numbers, names_dead_key};
 use super::apply::Answer;
 use super::attach::{self, Taken};
 use super::command::Section;
-use super::later_use::LaterUse;
+use super::key_set_use::LaterUse;
 use super::query::{head, message};
 use super::reply::{Edited, Redacted, Rejection, Reply};
+use super::revision_state::{EditRow, RedactionReason, RevisionRow, Standing};
 use super::row::{ConversationState, HeadRow, MessageIdRow, MessageRow, StoredSection};
-use super::standing::{EditRow, RedactionReason, RevisionRow, Standing};
 use crate::Txn;
 
 /// A message's new content.

@@ -5,7 +5,7 @@ use eunoe_types::{
     RetentionClass, Seq, TimeMs, limits,
 };
 
-use super::standing::Standing;
+use super::revision_state::Standing;
 use crate::{FORMAT, known_format, table};
 
 /// Whose keys the parts of a conversation need (erasure.md R7).

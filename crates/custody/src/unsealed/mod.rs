@@ -15,8 +15,8 @@ use eunoe_crypto::{
 use eunoe_types::{ConversationId, Fault, Kid, Realm, TenantId};
 use quick_cache::sync::Cache;
 
-use crate::dead::{DeadKeys, Learned};
 use crate::error::unopened;
+use crate::fenced::{DeadKeys, Learned};
 use crate::held::HeldKeys;
 use crate::pages::{Pages, page_name};
 use crate::{HeldKey, KeyringError, KeyringLimits};

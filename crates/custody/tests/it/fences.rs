@@ -4,7 +4,7 @@ use std::collections::HashSet;
 
 use crate::support::epoch::epoch;
 use crate::support::people::{Message, new_bucket, new_conversation, new_subject, new_tenant, tenant};
-use crate::support::small::Small;
+use crate::support::small_realm::Small;
 use crate::support::{Cluster, NOW, keyring, tenant_id};
 use eunoe_core::control::{Command, KeyOutcome};
 use eunoe_custody::{KeyringError, Reconciled, Unsealed};

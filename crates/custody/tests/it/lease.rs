@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use crate::support::epoch::{copy, epoch, keep_next, prepared};
-use crate::support::small::Small;
+use crate::support::small_realm::Small;
 use crate::support::{
     Clock, Cluster, NOW, Seeded, keyring, keyring_under, other_root, sealed_keyring, tenant_id,
 };

@@ -2,7 +2,7 @@
 
 use crate::support::epoch::epoch;
 use crate::support::people::{Message, new_conversation, new_subject, tenant};
-use crate::support::small::Small;
+use crate::support::small_realm::Small;
 use crate::support::{NOW, keyring, tenant_id};
 use eunoe_core::control::KeyOutcome;
 use eunoe_custody::Reconciled;

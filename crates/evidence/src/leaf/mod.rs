@@ -1,24 +1,24 @@
 //! The log's entries about keys, roots and holders, each with exactly the fields of its type.
 
+mod approval;
 mod attestation;
-mod judged;
 mod lease;
 mod next_log_key;
 mod read;
 mod round_trips;
-mod signed;
+mod signature;
 
+pub(crate) use approval::Judged;
+pub use approval::VERDICT_MS;
 pub(crate) use attestation::Attestation;
-pub(crate) use judged::Judged;
-pub use judged::VERDICT_MS;
 pub(crate) use lease::Leased;
 pub use lease::dark_after_ms;
 pub(crate) use next_log_key::NextLogKey;
 pub(crate) use read::role_of;
 use read::{process, wrong};
 pub(crate) use round_trips::{Answered, RoundTrips};
-pub(crate) use signed::Signed;
-pub use signed::{AttestationError, Statement, attested_message};
+pub(crate) use signature::Signed;
+pub use signature::{AttestationError, Statement, attested_message};
 
 /// A run of a node's process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -7,9 +7,9 @@
 
 mod alarm;
 mod commitments;
+mod destruction;
 mod keys;
-mod seen;
-mod standing;
+mod known_trees;
 
 use std::collections::BTreeSet;
 
@@ -22,13 +22,13 @@ use crate::log_keys::LogKeys;
 use crate::node_keys::NodeKeys;
 
 pub use alarm::{Alarm, Problem};
+pub use destruction::{MONITOR_EPOCHS_MAX, MONITOR_NODES_MAX, MONITOR_PROCESSES_MAX, MONITOR_ROOTS_MAX};
 pub use keys::{MONITOR_ERASED_MAX, MONITOR_KEYS_MAX};
-pub use seen::MONITOR_TREES_MAX;
-pub use standing::{MONITOR_EPOCHS_MAX, MONITOR_NODES_MAX, MONITOR_PROCESSES_MAX, MONITOR_ROOTS_MAX};
+pub use known_trees::MONITOR_TREES_MAX;
 
+use destruction::Standing;
 use keys::Keys;
-use seen::Seen;
-use standing::Standing;
+use known_trees::Seen;
 
 /// Why a log cannot be watched on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]

@@ -6,7 +6,7 @@
 
 mod assumptions;
 mod derive;
-mod failed;
+mod failure;
 mod format;
 mod ticket;
 mod verdict;
@@ -17,7 +17,7 @@ use crate::leaf::{Kind, VaultClass};
 use crate::proof::{Proof, ProofError};
 
 pub use assumptions::{ASSUMPTIONS, Assumption};
-pub use failed::{Clause, Failed};
+pub use failure::{Clause, Failed};
 pub use ticket::{TICKET_BYTES_MAX, Ticket, TicketError, subject_commitment};
 pub use verdict::{Kept, Verdict, nonce_commitment, verify};
 

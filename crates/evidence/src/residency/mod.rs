@@ -5,9 +5,9 @@
 //! be left out, changed or added; what a report says follows from its entries. The same summary has the root of a tree of what nodes
 //! measured last, which changes too often to be among them.
 
+mod approvals;
 mod history;
-mod measured;
-mod verdicts;
+mod measurements;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -20,11 +20,11 @@ use crate::leaf::{AttestationError, role_of};
 use crate::policy::{Agreement, Policy, Refused};
 use crate::proof::{Proof, ProofError};
 
+pub use approvals::Verdicts;
 pub use history::{
     Claims, Contradiction, Document, NodeHistory, Residency, Sink, SiteRecord, Suspended, Transfer,
 };
-pub use measured::{DataDistance, Distance, NotShown};
-pub use verdicts::Verdicts;
+pub use measurements::{DataDistance, Distance, NotShown};
 
 /// Bytes of a report at most: enough for as many entries as it may have, whatever they are.
 pub const RESIDENCY_BYTES_MAX: usize = 24 * 1024 * 1024;
@@ -286,7 +286,7 @@ impl ResidencyReport {
         let mut residency = Residency::of(&self.entries, summary.number("time")?)?;
         residency.reads = read_reads(&summary)?;
         let realm = decode_realm(&self.origin).ok_or(ResidencyError::Field("origin"))?;
-        residency.distances = measured::distances(&realm, &residency, &self.entries, &self.measured)?;
+        residency.distances = measurements::distances(&realm, &residency, &self.entries, &self.measured)?;
         Ok(residency)
     }
 }

@@ -2,9 +2,9 @@
 //! state and knows the time is elsewhere.
 
 mod answer;
-mod decide;
+mod decision;
 mod request;
 
 pub use answer::{AnswerError, SIZE_CONTENT_TYPE, WitnessAnswer};
-pub use decide::{Refusal, TreeHead, Witness, Witnessed};
+pub use decision::{Refusal, TreeHead, Witness, Witnessed};
 pub use request::{ADD_CHECKPOINT_BYTES_MAX, AddCheckpoint, AddCheckpointError};

@@ -2,8 +2,8 @@
 
 use eunoe_evidence::{AttestationError, NotShown, Residency, ResidencyError, ResidencyReport};
 
+use crate::log_fixture::{answered, answered_by, attest_key, base64, measured_by, node_keys, policy};
 use crate::residency::{admitted, assembled_with, log_with, root, suspended};
-use crate::story::{answered, answered_by, attest_key, base64, measured_by, node_keys, policy};
 
 fn site(name: &str, coordinates: &str) -> String {
     let evidence = base64(&[8; 32]);

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use eunoe_evidence::{Attester, Kept, Receipt, Statement, verify};
 
-use crate::story::{REALM, Story, policy};
+use crate::log_fixture::{REALM, Story, policy};
 
 const GUIDE: &str = include_str!("../../../../docs/audit/receipts.md");
 

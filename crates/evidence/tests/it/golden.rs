@@ -3,7 +3,7 @@
 
 use eunoe_evidence::{AddCheckpoint, Kept, Object, Policy, Proof, Receipt, SignedCheckpoint, Ticket, verify};
 
-use crate::story::{self, Story};
+use crate::log_fixture::{self, Story};
 use crate::world::{
     INDEX, checkpoint, leaf, log_key, policy, policy_text, proof, request, signed, signed_by,
 };
@@ -27,8 +27,8 @@ fn formats_are_written_as_ever() {
             Story::at_threshold().receipt("threshold"),
             include_str!("golden/threshold.eunoe-receipt"),
         ),
-        (story::policy_text(), include_str!("golden/receipt-policy")),
-        (story::ticket_text(), include_str!("golden/erasure-ticket")),
+        (log_fixture::policy_text(), include_str!("golden/receipt-policy")),
+        (log_fixture::ticket_text(), include_str!("golden/erasure-ticket")),
         (
             String::from_utf8(leaf(INDEX)).unwrap(),
             include_str!("golden/leaf-257.json"),
@@ -73,7 +73,7 @@ fn the_golden_receipt_holds() {
     let ticket = Ticket::parse(include_bytes!("golden/erasure-ticket")).unwrap();
     let kept = Kept {
         ticket: Some(&ticket),
-        nonce: Some(&story::NONCE),
+        nonce: Some(&log_fixture::NONCE),
     };
     let verdict = verify(&receipt, &policy, kept).unwrap();
     assert!(verdict.is_opened && verdict.is_claimed);

@@ -4,7 +4,7 @@ use eunoe_evidence::{
     AuditedLog, LogAudit, LogError, LogKeyError, Monitor, Problem, Refused, SignedCheckpoint, encode_entries,
 };
 
-use crate::story::{ORIGIN, Story, log_key, log_key_of, next_log_key, policy};
+use crate::log_fixture::{ORIGIN, Story, log_key, log_key_of, next_log_key, policy};
 
 const COSIGNERS: [&str; 3] = ["n1", "n3", "w"];
 
@@ -61,7 +61,7 @@ fn the_keys_lead_in_one_direction_and_the_quorum_counts_as_ever() {
         Err(Refused::Quorum { .. })
     ));
     // Who trusts a later key only does not trust what was signed before it.
-    let later = crate::story::policy_text().replace(
+    let later = crate::log_fixture::policy_text().replace(
         &log_key().verifier().to_string(),
         &log_key_of(22).verifier().to_string(),
     );

@@ -1,6 +1,7 @@
 //! The formats, their strictness, and what other people's programs say of the same bytes.
 #![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
 
+mod approvals;
 mod bit_flips;
 mod distances;
 mod figures;
@@ -8,6 +9,7 @@ mod foreign;
 mod golden;
 mod json;
 mod limits;
+mod log_fixture;
 mod log_keys;
 mod monitors;
 mod notes;
@@ -15,8 +17,6 @@ mod policies;
 mod proofs;
 mod receipts;
 mod residency;
-mod story;
 mod tiles;
-mod verdicts;
 mod witness;
 mod world;

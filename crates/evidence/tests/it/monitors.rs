@@ -5,7 +5,7 @@ use eunoe_evidence::{
     AttestationError, Checkpoint, Monitor, MonitorError, Problem, Surfaced, Suspicion, surfaced_bytes,
 };
 
-use crate::story::{
+use crate::log_fixture::{
     KEY, NEW_ROOT, OLD_ROOT, ORIGIN, Story, aborted, attest_key, attested, attested_by, base64, clean,
     commit, created, decommissioned, destroyed, erased, expired, expired_after, expired_by, granted,
     key_commit, node_keys, node_keys_by, purged, restored, rolled_back, root_commit, switched, unsaid,

@@ -5,7 +5,7 @@ use eunoe_evidence::{
     Contradiction, Proof, RESIDENCY_ENTRIES_MAX, Residency, ResidencyError, ResidencyReport,
 };
 
-use crate::story::{Story, base64, policy};
+use crate::log_fixture::{Story, base64, policy};
 use crate::world::TIME_S;
 
 const REMOVED: &str = r#"{"node":2,"t":"eunoe/node-removed@v1"}"#;

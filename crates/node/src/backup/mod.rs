@@ -5,7 +5,7 @@
 
 mod drill;
 pub mod key_export;
-mod pruning;
+mod prune;
 pub mod setup;
 pub mod space;
 

@@ -1,10 +1,10 @@
 //! The node's Raft groups as the edge uses them: commands reach the leader wherever it is, operations of data
 //! groups share log entries.
 
-mod changing;
-mod lane;
+mod batcher;
+mod membership;
+mod proposal;
 mod proposer;
-mod proposing;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,8 +18,8 @@ use tokio::time::Instant;
 use tokio_util::task::TaskTracker;
 
 use crate::peer::calls::Peers;
-pub use changing::{ChangeError, change, change_here, hand_over};
-use lane::Lane;
+use batcher::Lane;
+pub use membership::{ChangeError, change, change_here, hand_over};
 pub use proposer::may_propose;
 
 /// How long what callers hand in looks for a leader before it gives up: not as long as an attempt of the SDK lasts, so that they are
@@ -166,13 +166,13 @@ impl Groups {
     /// Proposes a command to a data group's leader, beside what callers hand in. It may be tried more than once: only for
     /// commands that are safe to repeat.
     pub async fn propose_data(&self, group: &GroupHandle, command: Bytes) -> Result<Bytes, SubmitError> {
-        proposing::propose(group, &self.peers, command, Instant::now() + COMMAND_TIMEOUT).await
+        proposal::propose(group, &self.peers, command, Instant::now() + COMMAND_TIMEOUT).await
     }
 
     /// Proposes a command to the control group's leader. It may be tried more than once: only for commands that
     /// are safe to repeat.
     pub async fn propose_control(&self, command: Bytes) -> Result<Bytes, SubmitError> {
-        proposing::propose(
+        proposal::propose(
             &self.control,
             &self.peers,
             command,

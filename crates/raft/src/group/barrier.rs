@@ -14,8 +14,8 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::time::Instant;
 
 use super::GroupHandle;
-use super::canvass::Canvass;
-use super::claim::{Claim, vote_now};
+use super::read_index::{Claim, vote_now};
+use super::read_quorum::Canvass;
 use crate::codec::{decode_log_id, encode_stored_vote};
 use crate::network::Network;
 use crate::state::machine::GroupRaft;

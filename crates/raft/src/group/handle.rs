@@ -10,13 +10,13 @@ use tokio::time::Instant;
 
 use super::{Barrier, GroupStatus, Leadership, Replication};
 use crate::admission::Admission;
-use crate::alive::Gone;
 use crate::log_store::LogMeter;
 use crate::network::Followers;
 use crate::node::TaskSet;
 use crate::state::machine::GroupRaft;
 use crate::state::{GroupState, Snapshots, stored_position};
 use crate::types::{Metrics, position};
+use crate::usage::Gone;
 use crate::{ReadError, watch};
 
 /// What is under way when a group stops, the making of a snapshot above all, gets so long to end.

@@ -10,7 +10,7 @@ use openraft::ChangeMembers;
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::errors::{ChangeMembershipError, ClientWriteError, InitializeError, RaftError};
 
-use super::claim::vote_now;
+use super::read_index::vote_now;
 use super::{GroupHandle, Removal};
 use crate::types::{LeaderId, Metrics, TypeConfig, leader};
 use crate::{MembershipError, Node};

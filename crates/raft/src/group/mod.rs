@@ -1,22 +1,22 @@
 //! A group on this node: what the layers above see of Raft.
 
 mod barrier;
-mod canvass;
-mod claim;
+mod campaign;
+mod compaction;
 mod handle;
 mod leadership;
 mod membership;
 mod propose;
-mod reach;
-mod renewal;
-mod standing;
+mod quorum_check;
+mod read_index;
+mod read_quorum;
 mod status;
 pub(crate) use barrier::{Barrier, RoundError};
+pub(crate) use campaign::stand_early;
+pub use compaction::RenewalError;
 pub use handle::GroupHandle;
 pub(crate) use handle::{GroupInner, Heard};
 pub use leadership::GroupFailure;
 pub(crate) use leadership::watch_leadership;
-pub use reach::Removal;
-pub use renewal::RenewalError;
-pub(crate) use standing::stand_early;
+pub use quorum_check::Removal;
 pub use status::{GroupStatus, Leadership, Members, Replication};

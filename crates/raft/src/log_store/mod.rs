@@ -3,8 +3,8 @@
 //! Any failure of the engine comes back as an `io::Error`, which ends the group (openraft calls it fatal): the
 //! engine is fail-stop, and the node must stop and say why.
 
-mod holds;
 mod meter;
+mod pins;
 mod reader;
 
 use std::io;
@@ -17,12 +17,12 @@ use openraft::entry::RaftEntry;
 use openraft::storage::{IOFlushed, LogState, RaftLogStorage};
 use tokio::sync::oneshot;
 
-pub(crate) use holds::Holds;
 pub(crate) use meter::LogMeter;
+pub(crate) use pins::Holds;
 
-use crate::alive::Alive;
 use crate::codec::{decode_entry, decode_log_id, encode_entry, encode_log_id, encode_stored_vote};
 use crate::types::{Entry, LogId, TypeConfig, Vote};
+use crate::usage::Alive;
 
 /// The log of one group.
 pub(crate) struct LogStore<L> {

@@ -5,7 +5,7 @@
 mod append_stream;
 mod followers;
 mod pacing;
-mod reverted;
+mod reversion;
 mod rpc;
 
 use std::sync::Arc;
@@ -18,7 +18,7 @@ use crate::log_store::Holds;
 use crate::types::TypeConfig;
 use crate::{Blocking, Channel, Node, PeerTransport, Target};
 pub(crate) use followers::Followers;
-pub(crate) use reverted::Acknowledged;
+pub(crate) use reversion::Acknowledged;
 
 /// Makes the clients of one group.
 #[derive(Clone)]

@@ -1,9 +1,9 @@
 //! All groups of a node over one log.
 
-mod keeping;
+mod compaction;
 mod maintenance;
+mod pinned_snapshot;
 mod recovery;
-mod renewal;
 mod serve;
 mod start;
 mod tasks;
@@ -20,8 +20,8 @@ use futures::future::join_all;
 use crate::group::GroupFailure;
 use crate::state::StateObserver;
 use crate::{Blocking, GroupHandle, PeerTransport, RaftConfig, StartError, watch};
-pub use keeping::KeptSnapshot;
-use renewal::LogFiles;
+use compaction::LogFiles;
+pub use pinned_snapshot::KeptSnapshot;
 use start::Starter;
 pub(crate) use tasks::TaskSet;
 

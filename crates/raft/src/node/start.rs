@@ -11,13 +11,13 @@ use openraft::errors::Fatal;
 
 use super::{NodeParts, TaskSet, recovery};
 use crate::admission::Admission;
-use crate::alive::{Gone, alive};
 use crate::group::{Barrier, GroupFailure, GroupInner, Heard, stand_early, watch_leadership};
 use crate::log_store::{LogMeter, LogStore};
 use crate::network::{Followers, Network};
 use crate::state::machine::GroupRaft;
 use crate::state::{GroupState, Slot, Snapshots, StateMachine};
 use crate::types::TypeConfig;
+use crate::usage::{Gone, alive};
 use crate::{GroupHandle, Leadership, Panicked, StartError, watch};
 
 type Failures = watch::Sender<Option<GroupFailure>>;

@@ -3,7 +3,7 @@
 //! openraft draws its election timeouts and the phases of its ticks. Whoever runs nodes on one thread can seed
 //! these draws, so that the same seed gives the same elections. What waits for a watched value wakes in order (`watch`).
 
-mod watched;
+mod watch_adapter;
 
 use std::cell::RefCell;
 use std::future::Future;
@@ -13,7 +13,7 @@ use openraft::impls::TokioRuntime;
 use openraft::{AsyncRuntime, OptionalSend};
 use rand::SeedableRng;
 use rand::rngs::SmallRng;
-use watched::Watched;
+use watch_adapter::Watched;
 
 thread_local! {
     /// Where the draws of this thread come from, once it was seeded.

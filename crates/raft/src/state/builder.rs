@@ -8,8 +8,8 @@ use openraft::RaftSnapshotBuilder;
 
 use super::machine::{blocking, stored_position};
 use super::{GroupState, SnapshotDir, Snapshots};
-use crate::alive::Alive;
 use crate::types::TypeConfig;
+use crate::usage::Alive;
 
 /// Makes one snapshot of a group's state, beside the applying of entries.
 #[derive(Clone)]

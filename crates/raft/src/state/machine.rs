@@ -14,9 +14,9 @@ use openraft::storage::{ApplyResponder, EntryResponder, RaftStateMachine};
 use openraft::{EntryPayload, OptionalSend, Raft};
 
 use super::{Builder, GroupState, SnapshotDir, Snapshots, StateObserver};
-use crate::alive::Alive;
 use crate::codec::{decode_applied, encode_applied};
 use crate::types::{Entry, LogId, Reply, SnapshotMeta, StoredMembership, TypeConfig, position};
+use crate::usage::Alive;
 use crate::{Blocking, watch};
 
 /// Entries of one batch.

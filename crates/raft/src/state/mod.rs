@@ -5,7 +5,7 @@ mod chunks;
 pub(crate) mod machine;
 mod observer;
 mod receive;
-mod recent;
+mod row_cache;
 mod slot;
 mod snapshot_dir;
 mod snapshots;

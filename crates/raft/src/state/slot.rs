@@ -10,7 +10,7 @@ use eunoe_core::{Changes, StateView};
 use eunoe_store::{StateEngine, StateFactory};
 use eunoe_types::{Fault, GroupId};
 
-use super::recent::RecentRows;
+use super::row_cache::RecentRows;
 
 /// How long a state that is always read is tried to be had alone.
 const PATIENCE: Duration = Duration::from_secs(60);

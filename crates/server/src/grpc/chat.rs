@@ -16,7 +16,7 @@ use futures::StreamExt;
 use futures::stream::BoxStream;
 use tonic::{Request, Response, Status, Streaming};
 
-use super::appending::{self, AppendStream};
+use super::append::{self, AppendStream};
 use super::status::to_status;
 use super::{auth, convert, input, transfers};
 use crate::grpc::status::Respond as _;
@@ -137,7 +137,7 @@ impl Chat {
         let caller = auth::caller(&request)?;
         let request = request.into_inner();
         let tenant = auth::tenant(&caller, &request.tenant)?;
-        let (results, leader) = appending::batch(&self.edge, &tenant, request.messages, &self.faults).await?;
+        let (results, leader) = append::batch(&self.edge, &tenant, request.messages, &self.faults).await?;
         Ok((proto::AppendMessagesResponse { results }, leader))
     }
 

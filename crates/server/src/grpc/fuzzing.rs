@@ -7,7 +7,7 @@ use eunoe_types::Role;
 use eunoe_types::fuzzing::{Bytes, Reader, text};
 use prost::Message;
 
-use super::{answer, auth, erasure, input, policy};
+use super::{auth, erasure, input, policy, response};
 use crate::tls::fuzzing::REALM;
 use crate::tls::{ClientIdentity, TenantScope};
 
@@ -69,7 +69,7 @@ pub(crate) const REQUESTS: &[Reader] = &[
 
 /// Whether a header's text is a time that a caller waits.
 pub(crate) fn is_timeout(bytes: &Bytes) -> bool {
-    text(bytes).is_ok_and(|text| answer::timeout(text).is_some())
+    text(bytes).is_ok_and(|text| response::timeout(text).is_some())
 }
 
 /// Whether the bytes are a request that passes; a refusal must name a field.

@@ -20,9 +20,9 @@ use tonic::codegen::http::header::AUTHORIZATION;
 use tonic::codegen::http::{HeaderMap, Request, Response};
 use tower::{Layer, Service};
 
-use super::answer::{answer, deadline};
+use super::abort::until;
 use super::auth::{is_chat, reads_content, works_sealed};
-use super::ending::until;
+use super::response::{answer, deadline};
 use super::status::to_status;
 use crate::oidc::{Issuer, TokenError};
 use crate::tls::{ClientConnection, ClientIdentity, Proved, TenantScope};

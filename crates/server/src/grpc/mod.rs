@@ -1,15 +1,14 @@
 //! The public services: requests are checked and converted here, and answers converted back. No rule of the store
 //! is in this module.
 
-mod answer;
-mod appending;
+mod abort;
+mod append;
 mod audit;
 mod auth;
 mod backups;
 mod chat;
 mod cluster;
 mod convert;
-mod ending;
 mod erasure;
 #[cfg(feature = "fuzzing")]
 pub(crate) mod fuzzing;
@@ -17,6 +16,7 @@ mod gate;
 mod input;
 mod policy;
 mod removal;
+mod response;
 mod roots;
 mod status;
 mod transfers;

@@ -8,7 +8,7 @@ use eunoe_proto::chat::{PutAttachmentRequest, PutAttachmentResponse, put_attachm
 use eunoe_types::{ErrorCode, Outcome, Retry, limits};
 use tonic::Streaming;
 
-use super::answer::unreadable;
+use super::response::unreadable;
 use super::{auth, input};
 use crate::tls::ClientIdentity;
 

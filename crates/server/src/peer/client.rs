@@ -26,8 +26,8 @@ use tokio::time::Instant;
 use tonic::{Code, Request, Status};
 
 use super::changes::{allows_no_spare, node_id, read_outcome, wire_change};
-use super::hand_overs::UNSIGNED;
 use super::links::{Lane, Link};
+use super::share_transfers::UNSIGNED;
 use super::transport::within;
 use super::{PeerLinks, status};
 

@@ -6,9 +6,9 @@ mod changes;
 mod client;
 #[cfg(feature = "fuzzing")]
 pub(crate) mod fuzzing;
-mod hand_overs;
 mod links;
 mod server;
+mod share_transfers;
 mod status;
 mod transport;
 pub use client::PeerClient;

@@ -33,7 +33,7 @@ use tonic::service::interceptor::InterceptedService;
 use tonic::{Request, Response, Status, Streaming};
 
 use super::changes::read_change;
-use super::hand_overs::{HandOvers, UNSIGNED};
+use super::share_transfers::{HandOvers, UNSIGNED};
 use super::{PEER_MESSAGE_BYTES_MAX, status};
 use crate::tls::Proved;
 

@@ -11,12 +11,12 @@
 //! has all that it needs, read back from its disk, every former node has its share, and a repetition begins anew, with nothing
 //! left of the attempt before. From then on former nodes destroy theirs, and a repetition goes on with that.
 
+mod backup_sets;
 mod error;
 pub mod hand_over;
 mod offline_control;
 mod old_cluster;
 mod retirement;
-mod sets;
 mod stage;
 mod target;
 mod trees;
@@ -40,9 +40,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::data_files;
 use crate::tls::TlsMaterial;
+use backup_sets::Sets;
 pub use error::RestoreError;
 use old_cluster::Former;
-use sets::Sets;
 use stage::Stage;
 pub(crate) use stage::check;
 use target::Target;
@@ -179,7 +179,7 @@ async fn lay(work: &Work<'_>, sets: Sets) -> Result<Restored, RestoreError> {
         passed_over,
     } = trees;
     let genesis = control::genesis(&alone.view())?.ok_or(RestoreError::Damaged("it has no realm"))?;
-    let data = sets::newest_of(sets.data, &keys.0.header, &genesis)?;
+    let data = backup_sets::newest_of(sets.data, &keys.0.header, &genesis)?;
     let fetched = work.fetch(&data).await?;
     for part in &data.0.parts {
         let from = fetched
@@ -227,7 +227,7 @@ async fn lay(work: &Work<'_>, sets: Sets) -> Result<Restored, RestoreError> {
 
 impl Work<'_> {
     /// Fetches a set, and checks every byte of it.
-    async fn fetch(&self, (set, _): &sets::Set) -> Result<BTreeMap<GroupId, Snapshot>, RestoreError> {
+    async fn fetch(&self, (set, _): &backup_sets::Set) -> Result<BTreeMap<GroupId, Snapshot>, RestoreError> {
         let name = set.header.name();
         tracing::info!(
             set = set.header.kind.name(),

@@ -11,9 +11,9 @@ use eunoe_store::{RocksStates, StateFactory as _};
 use eunoe_types::{GroupId, NodeId};
 use eunoe_vault::Slot;
 
+use super::backup_sets::Set;
 use super::offline_control::Alone;
 use super::old_cluster::{self, Former, Standing};
-use super::sets::Set;
 use super::{RestoreError, Work, what};
 
 /// Key trees, and who opens them.

@@ -20,7 +20,7 @@ use tonic::transport::Uri;
 use tower::Service;
 
 use super::verifier::{OwnCertificate, PinnedServer};
-use super::{Binding, LastBinding, Proved, TlsConnection, TlsError, TlsMaterial, cover};
+use super::{Binding, LastBinding, Proved, TlsConnection, TlsError, TlsMaterial, validity};
 
 /// Name and connection may take so long together.
 pub(super) const CONNECT_DEADLINE: Duration = Duration::from_secs(2);
@@ -111,7 +111,7 @@ impl PeerConnector {
             Binding::of(stream.get_ref().1).map_err(|error| ConnectError::Tls(io::Error::other(error)))?;
         self.binding.set(binding.clone());
         let identity = self.peer;
-        let close = cover::server_uncovered(self.material, chain.collect()).boxed();
+        let close = validity::server_uncovered(self.material, chain.collect()).boxed();
         let proved = Proved { identity, binding };
         Ok(TokioIo::new(TlsConnection::new(stream, proved, close, None)))
     }

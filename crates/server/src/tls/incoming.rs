@@ -24,7 +24,7 @@ use tokio_util::task::AbortOnDropHandle;
 
 use super::addresses::{Addresses, Counted};
 use super::verifier::{Admit, AdmittedClients, OwnCertificate};
-use super::{Binding, ClientConnection, Proved, TlsConnection, TlsError, TlsMaterial, cover, identity};
+use super::{Binding, ClientConnection, Proved, TlsConnection, TlsError, TlsMaterial, identity, validity};
 
 /// Connections whose handshake is done and that the server has not taken yet.
 const READY_MAX: usize = 64;
@@ -267,7 +267,7 @@ impl<I: Proof> Acceptor<I> {
             let _counted = counted;
             match awaited {
                 Some(proof) => unproved(proof).await,
-                None => cover::client_uncovered(material, chain).await,
+                None => validity::client_uncovered(material, chain).await,
             }
         };
         let ended = select(Box::pin(ended), unwanted);

@@ -15,12 +15,12 @@ mod candidate;
 mod collector;
 mod connection;
 mod connector;
-mod cover;
 #[cfg(feature = "fuzzing")]
 pub(crate) mod fuzzing;
 pub mod identity;
 mod incoming;
 mod material;
+mod validity;
 mod verifier;
 
 pub use binding::Binding;

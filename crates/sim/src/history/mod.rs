@@ -4,16 +4,16 @@
 //! A [`Tick`] is of one clock that the whole world shares. A call comes before another only if it ended on an earlier tick
 //! than the other began on; on the same tick they count as concurrent.
 
-mod answer;
+mod display;
 mod operation;
-mod show;
+mod outcome;
 
 use std::fmt;
 
-pub use answer::{
+pub use operation::{Append, Create, Edit, Erase, Operation, Profile, TailStart, Target};
+pub use outcome::{
     Appended, Edited, Erasure, Outcome, Page, Refusal, Reply, Row, Shown, Step, TailEnd, TailEvent, TailLog,
 };
-pub use operation::{Append, Create, Edit, Erase, Operation, Profile, TailStart, Target};
 
 /// A moment of the world's clock.
 pub type Tick = u64;

@@ -5,15 +5,15 @@
 
 mod attempts;
 mod changes;
+mod collect;
+mod erasure_states;
 mod facts;
 mod fences;
-mod gather;
-mod ladder;
 pub mod liveness;
 mod order;
 mod pages;
-mod reach;
 mod refusals;
+mod scope;
 pub mod search;
 mod tails;
 mod unseen;
@@ -35,10 +35,10 @@ pub fn check(history: &History) -> Vec<Violation> {
 pub fn check_deaf(history: &History, deaf_max: Tick) -> Vec<Violation> {
     let attempts = Attempts::of(history, deaf_max);
     let mut found = Vec::new();
-    for (_, facts) in gather::by_chat(history, &mut found) {
+    for (_, facts) in collect::by_chat(history, &mut found) {
         check_chat(&facts, &attempts, &mut found);
     }
-    ladder::check(history, &mut found);
+    erasure_states::check(history, &mut found);
     found
 }
 
@@ -59,7 +59,7 @@ fn check_chat(facts: &Facts<'_>, attempts: &Attempts<'_>, found: &mut Vec<Violat
 pub fn check_one(history: &History, chat: Chat) -> Vec<Violation> {
     let attempts = Attempts::of(history, 0);
     let mut found = Vec::new();
-    if let Some(facts) = gather::by_chat(history, &mut found).remove(&chat) {
+    if let Some(facts) = collect::by_chat(history, &mut found).remove(&chat) {
         check_chat(&facts, &attempts, &mut found);
     }
     found

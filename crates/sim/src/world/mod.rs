@@ -90,7 +90,7 @@ struct World {
     /// The chance of clients that attach files, if there are any.
     attaching: Option<SmallRng>,
     /// Days that pass, if they do.
-    days: Option<faults::days::Days>,
+    days: Option<faults::day_jumps::Days>,
 }
 
 impl Drop for World {

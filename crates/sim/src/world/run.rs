@@ -13,7 +13,7 @@ use tokio::task::JoinHandle;
 
 use super::checks::states;
 use super::coverage::Coverage;
-use super::faults::days::Days;
+use super::faults::day_jumps::Days;
 use super::faults::failpoints;
 use super::faults::injected_bugs::{Broken, Unstable};
 use super::faults::nemesis::{MS, Plan};

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use eunoe_sim::world::coverage::Coverage;
-use eunoe_sim::world::faults::directed::half_removed;
+use eunoe_sim::world::faults::scenarios::half_removed;
 use eunoe_sim::world::{Broken, Options, run};
 
 /// Seeds that found something once, with what they found. The state of the code decides what a seed does, so that these

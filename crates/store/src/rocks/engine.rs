@@ -12,7 +12,7 @@ use rocksdb::{
 };
 
 use super::fault;
-use super::fronts::Fronts;
+use super::seek_bounds::Fronts;
 use crate::rows::{self, APPLIED_KEY, Room};
 use crate::{StateEngine, disk};
 

@@ -9,8 +9,8 @@
 
 mod engine;
 mod factory;
-mod fronts;
 mod options;
+mod seek_bounds;
 mod swap;
 
 pub(crate) use engine::check as fsck_database;

@@ -8,19 +8,19 @@
 //! that the oldest segments go as soon as no group holds a record in them, whatever else they said. The records
 //! of a group that lags are carried forward (`carry`), so that it cannot keep all that was written after them.
 
-mod called;
-mod carry;
+mod compaction;
+mod durable_log;
 pub(crate) mod file;
 mod frame;
 #[cfg(feature = "fuzzing")]
 pub(crate) mod fuzzing;
 mod housekeeper;
-mod reading;
+mod pending_log;
+mod reader;
 pub(crate) mod recovery;
 mod shared;
 mod stats;
 mod writer;
-mod written;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -34,8 +34,8 @@ use eunoe_types::{Fault, GroupId};
 
 use crate::disk::{self, DirLock};
 use crate::{Completion, GroupLog, LogEngine, LogRecord};
-use called::Called;
 use housekeeper::{Housekeeper, Job};
+use pending_log::Called;
 use shared::{Bounds, Change, Group, OpenSegment, Shared, State};
 pub use stats::LogStats;
 use writer::Writer;
@@ -334,7 +334,7 @@ impl LogEngine for SegmentLog {
     }
 
     fn read(&self, group: GroupId, from: u64, to: u64, bytes_max: usize) -> Result<Vec<LogRecord>, Fault> {
-        reading::read(&self.handle.shared, group, from, to, bytes_max)
+        reader::read(&self.handle.shared, group, from, to, bytes_max)
     }
 
     fn live_bytes(&self, group: GroupId) -> u64 {

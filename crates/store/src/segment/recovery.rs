@@ -9,9 +9,9 @@ use std::path::Path;
 
 use eunoe_types::{Fault, GroupId};
 
+use super::durable_log::{Checkpoint, Written};
 use super::file;
 use super::frame::{self, BATCH_HEAD_BYTES, Damage, FRAME_HEAD_BYTES, Frame, HEADER_BYTES, Kind, Location};
-use super::written::{Checkpoint, Written};
 use crate::disk;
 
 /// What the segments read so far hold.

@@ -9,10 +9,10 @@ use std::time::Instant;
 use bytes::Bytes;
 use eunoe_types::GroupId;
 
-use super::called::Called;
+use super::durable_log::Written;
 use super::frame::{BATCH_HEAD_BYTES, FRAME_HEAD_BYTES};
+use super::pending_log::Called;
 use super::stats::LogStats;
-use super::written::Written;
 use crate::{Completion, LogRecord};
 
 /// What a call changes.

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::sync::mpsc::{Receiver, SyncSender};
 use std::thread::JoinHandle;
 
-use super::carry::{self, Carried};
+use super::compaction::{self, Carried};
 use super::file::Prepared;
 use super::frame::{self, BatchEncoder, Kind, Location};
 use super::housekeeper::Job;
@@ -106,7 +106,7 @@ impl Writer {
             self.prepare_next()?;
             self.take_prepared()
         })?;
-        let carried = carry::choose(&self.shared, next.bytes)?;
+        let carried = compaction::choose(&self.shared, next.bytes)?;
         first_bytes(next.segment, self.sequence, &self.shared.lock(), &mut self.buffer);
         self.sequence += 1;
         let carried_to = self.encode_carried(&carried, next.segment);
@@ -121,7 +121,7 @@ impl Writer {
         self.offset = 0;
         let mut state = self.shared.lock();
         state.segments.insert(self.segment, self.open.clone());
-        carry::publish(&mut state, &carried, &carried_to).map_err(io::Error::other)?;
+        compaction::publish(&mut state, &carried, &carried_to).map_err(io::Error::other)?;
         drop(state);
         self.prepare_next()?;
         Ok(locations)

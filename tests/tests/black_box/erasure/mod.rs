@@ -1,15 +1,15 @@
 //! What FENCED, REKEYED and DESTROYED mean, asked of every node.
 
-mod alone;
+mod bulk;
 mod cancel;
-mod crowds;
 mod fences;
-mod ladder;
+mod isolated_copy;
 mod members;
 mod races;
-mod reach;
 mod replay;
+mod scope;
 mod shares;
+mod states;
 
 use eunoe_client::erasure_types::{
     Erasure, ErasureGrade, ErasureReason, ErasureState, RequestErasureRequest, Target,

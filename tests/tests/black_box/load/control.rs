@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use eunoe_client::input;
 use eunoe_client::types::{Ack, Message};
 
-use super::amiss::{Amiss, Places};
+use super::anomalies::{Amiss, Places};
 use super::{Followed, Sent, acknowledged, text_of};
 use crate::erasure::MESSAGES;
 

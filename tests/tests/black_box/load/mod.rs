@@ -1,6 +1,6 @@
 //! Writers and subscribers that remember what they were told, and the comparison of all that with what is stored.
 
-mod amiss;
+mod anomalies;
 mod control;
 mod writer;
 
@@ -9,8 +9,8 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-pub(crate) use amiss::Amiss;
-use amiss::{Place, Places};
+pub(crate) use anomalies::Amiss;
+use anomalies::{Place, Places};
 use eunoe_client::types::{Message, Part, Participant, ParticipantKind, part};
 use eunoe_client::{Client, MessageQuery, Tail, TailEvent, TailStart, input};
 use eunoe_tests::cluster::Cluster;

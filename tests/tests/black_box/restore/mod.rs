@@ -1,8 +1,8 @@
 //! Backups and what comes back of them: data as it was, keys as they are now, one life of a realm at a time.
 
-mod broken;
 mod drills;
-mod lives;
+mod incarnations;
+mod interrupted;
 mod pruning;
 mod recovery;
 mod volume;

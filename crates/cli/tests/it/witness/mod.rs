@@ -1,7 +1,7 @@
 //! `eunoe witness` as a real process: what it cosigns, what it never cosigns, and what it remembers.
 
-mod cosigns;
+mod cosignatures;
 mod https;
-mod refuses;
-mod remembers;
+mod persistence;
+mod refusals;
 mod world;

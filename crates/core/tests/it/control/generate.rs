@@ -12,7 +12,7 @@ use proptest::sample::{select, subsequence};
 
 use super::erasure::requests::{self, Step, resolved};
 use super::group::{among, made, process};
-use crate::support::signing::UNSIGNED;
+use crate::support::signatures::UNSIGNED;
 
 /// Ids of nodes that histories are about; some of them are never admitted.
 pub(crate) const NODES: std::ops::Range<u64> = 1..8;

@@ -9,7 +9,7 @@ use eunoe_core::control::{
 use eunoe_core::placement::Policy;
 use eunoe_types::{BootId, ErasureId, Kid, NodeId, Realm, RequesterMac, TimeMs, VaultClass};
 
-use crate::support::signing::{self, UNSIGNED, signed};
+use crate::support::signatures::{self, UNSIGNED, signed};
 use crate::support::{Rows, run_from};
 
 pub(crate) const REALM: Realm = Realm([1; 16]);
@@ -124,7 +124,7 @@ impl Group {
 
     /// A node says what it signs with.
     pub(crate) fn register(&mut self, node: u64) {
-        let keys = signing::keys(REALM, NodeId(node));
+        let keys = signatures::keys(REALM, NodeId(node));
         assert_eq!(self.propose(&Command::RegisterKeys(keys)), Reply::Done);
     }
 

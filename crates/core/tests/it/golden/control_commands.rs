@@ -9,7 +9,7 @@ use eunoe_core::control::{
 use eunoe_core::placement::Policy;
 use eunoe_types::{BootId, ErasureId, Kid, NodeId, Realm, RequesterMac, TimeMs, VaultClass};
 
-use crate::support::signing::{UNSIGNED, keys, signed};
+use crate::support::signatures::{UNSIGNED, keys, signed};
 use crate::support::table::{assert_golden, unhex};
 use crate::support::{Rows, run};
 

@@ -6,7 +6,7 @@ use eunoe_types::{
 };
 
 use super::control_commands::{assert_commands, rows_after};
-use crate::support::signing::{UNSIGNED, keys, signed};
+use crate::support::signatures::{UNSIGNED, keys, signed};
 use crate::support::table::{assert_golden, rows_of};
 
 const COMMANDS: &[(&str, &str)] = &[

@@ -1,6 +1,6 @@
 //! A group's state in a map, and what it takes to feed it commands.
 
-pub(crate) mod signing;
+pub(crate) mod signatures;
 pub(crate) mod table;
 
 use std::collections::BTreeMap;

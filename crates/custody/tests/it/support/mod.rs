@@ -4,7 +4,7 @@
 pub mod attacker;
 pub mod epoch;
 pub mod people;
-pub mod small;
+pub mod small_realm;
 pub mod tamper;
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -8,7 +8,7 @@ use tlog_tiles::{
     record_hash, tree_hash,
 };
 
-use crate::story::{self, Story};
+use crate::log_fixture::{self, Story};
 use crate::tiles::Files;
 use crate::world::{
     INDEX, OLD_SIZE, SIZE, TIME_S, checkpoint, consistency, cosigner, leaf, leaf_hashes, log_key, proof,
@@ -72,10 +72,10 @@ fn they_verify_our_proofs() {
 #[test]
 fn p1_they_verify_each_entry_of_a_receipt() {
     let receipt = Story::at_threshold().receipt("threshold");
-    let verifier = StandardVerifier::new(&story::log_key().verifier().to_string()).unwrap();
+    let verifier = StandardVerifier::new(&log_fixture::log_key().verifier().to_string()).unwrap();
     let known = VerifierList::new(vec![Box::new(verifier)]);
     let mut verified = 0;
-    for (entry, proof) in story::unpacked(&receipt) {
+    for (entry, proof) in log_fixture::unpacked(&receipt) {
         let (head, note) = proof.split_once("\n\n").unwrap();
         let note = Note::from_bytes(note.as_bytes()).unwrap();
         assert_eq!(note.verify(&known).unwrap().0.len(), 1);

@@ -7,7 +7,7 @@ use std::process::{Command, Output};
 use eunoe_evidence::merkle::verify_inclusion;
 use eunoe_evidence::{Proof, SignedCheckpoint, VerifierKey};
 
-use crate::story::{self, Story};
+use crate::log_fixture::{self, Story};
 use crate::tiles::Files;
 use crate::world::{
     COSIGNERS, INDEX, OLD_SIZE, SIZE, checkpoint, cosigner, leaf, leaf_hashes, log_key, proof, request,
@@ -84,9 +84,12 @@ fn p1_go_verifies_each_entry_of_a_receipt() {
         return;
     };
     let vkeys = COSIGNERS.map(|short| cosigner(short).verifier().to_string());
-    let entries = story::unpacked(&Story::at_threshold().receipt("threshold"));
+    let entries = log_fixture::unpacked(&Story::at_threshold().receipt("threshold"));
     let write = |name: &str, content: &[u8]| fs::write(folder.join(name), content).unwrap();
-    write("log.vkey", story::log_key().verifier().to_string().as_bytes());
+    write(
+        "log.vkey",
+        log_fixture::log_key().verifier().to_string().as_bytes(),
+    );
     write("cosigners", vkeys.join("\n").as_bytes());
     let said = || Command::new(&program).arg(&folder).arg("proof").output().unwrap();
     for (leaf, proof) in &entries {

@@ -6,10 +6,10 @@ use std::process::{Child, Command, Stdio};
 
 use eunoe_evidence::{Clause, Kept, Receipt, verify};
 
-use crate::receipts::destruction::forgeries;
-use crate::story::{
+use crate::log_fixture::{
     NONCE, ORIGIN, Story, attest_key, attested, base64, boot, policy, policy_text, signed, ticket_text,
 };
+use crate::receipts::destruction::forgeries;
 
 /// Begins to run `scripts/by-hand.sh`.
 fn by_hand(name: &str, receipt: &str) -> Child {

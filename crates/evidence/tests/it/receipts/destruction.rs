@@ -3,7 +3,7 @@
 use eunoe_evidence::{Clause, Failed, Grade, Kept, OWN_WORDS_LINE, Policy, Receipt, Verdict, verify};
 
 use super::{refused, verdict};
-use crate::story::{
+use crate::log_fixture::{
     ORIGIN, REQUEST, Story, attest_key, attested, attested_by, commit, decommissioned, destroyed, erased,
     expired, expired_after, node_keys, policy_text, root_commit, switched, unsaid,
 };
@@ -67,7 +67,7 @@ fn p3_without_the_key_s_life_nothing_is_proved() {
     assert_eq!(refused(&story().put("erased", erased(&commit(), 1))), Clause::P1);
     let late = story()
         .without("created")
-        .and(crate::story::created(&commit(), 0));
+        .and(crate::log_fixture::created(&commit(), 0));
     assert_eq!(refused(&late), Clause::P1);
     assert_eq!(refused(&story().and(erased(&commit(), 0))), Clause::P1);
     // The next epoch began before the key was left out.

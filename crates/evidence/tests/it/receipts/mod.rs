@@ -1,16 +1,16 @@
 //! A receipt proves one erasure, to one policy, and nothing if any of it is changed or too little is said in it.
 
 pub(crate) mod destruction;
-mod form;
-mod lives;
+mod encoding;
+mod facts;
+mod incarnations;
 mod proofs;
 mod purge;
 mod requester;
-mod says;
 
 use eunoe_evidence::{AssembleError, Clause, Failed, Kept, Receipt, Ticket, Verdict, verify};
 
-use crate::story::{ORIGIN, REQUEST, Story, policy};
+use crate::log_fixture::{ORIGIN, REQUEST, Story, policy};
 
 fn with(ticket: &Ticket) -> Kept<'_> {
     Kept {

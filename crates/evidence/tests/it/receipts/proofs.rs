@@ -2,7 +2,7 @@
 
 use eunoe_evidence::{Clause, Kept, Policy, Receipt, verify};
 
-use crate::story::{Story, expired, log_key, policy, policy_text, receipt};
+use crate::log_fixture::{Story, expired, log_key, policy, policy_text, receipt};
 use crate::world::{TIME_S, cosigner};
 
 #[test]

@@ -3,7 +3,7 @@
 use eunoe_evidence::{Clause, Failed, Kept, Receipt, verify};
 
 use super::assembled;
-use crate::story::{Story, attest_key, clean, clean_by, policy, purged, receipt_of};
+use crate::log_fixture::{Story, attest_key, clean, clean_by, policy, purged, receipt_of};
 
 fn is_purged(story: &Story) -> bool {
     let receipt = assembled(story).unwrap();

@@ -3,7 +3,9 @@
 use eunoe_evidence::{Clause, Failed, Kept, Receipt, Ticket, TicketError, verify};
 
 use super::{assembled, with};
-use crate::story::{NONCE, REFERENCE, REQUEST, Story, TENANT, base64, commit, policy, sha256, ticket_text};
+use crate::log_fixture::{
+    NONCE, REFERENCE, REQUEST, Story, TENANT, base64, commit, policy, sha256, ticket_text,
+};
 
 #[test]
 fn the_nonce_says_who_asked() {
@@ -35,8 +37,8 @@ fn p7_the_ticket_opens_the_commitment() {
     for (from, to) in [
         (TENANT.to_owned(), "acne".to_owned()),
         (base64(REFERENCE), base64(b"visitor 4712")),
-        (base64(&crate::story::KID), base64(&[0; 16])),
-        (base64(&crate::story::BLIND), base64(&[0; 32])),
+        (base64(&crate::log_fixture::KID), base64(&[0; 16])),
+        (base64(&crate::log_fixture::BLIND), base64(&[0; 32])),
         (base64(&REQUEST), base64(&[0; 16])),
         (base64(&commit()), base64(&sha256(&[b"another"]))),
     ] {

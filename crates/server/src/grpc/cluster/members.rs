@@ -15,7 +15,7 @@ use eunoe_raft::{GroupHandle, Node, Removal};
 use eunoe_types::{ErrorCode, GroupId, NodeId, Outcome, Realm, Retry};
 use futures::future::join_all;
 
-use super::suspending::digest;
+use super::residency::digest;
 use super::{CHANGE_TIMEOUT, Cluster, PLACEMENT};
 use crate::grpc::removal;
 use crate::tls::CERTIFICATE_BYTES_MAX;

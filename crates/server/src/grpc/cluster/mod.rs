@@ -1,11 +1,11 @@
 //! `eunoe.cluster.v1.ClusterService`: the cluster as its operators see and change it.
 
+mod approval;
+mod backup;
 mod groups;
-mod judging;
 mod members;
-mod saving;
+mod residency;
 mod service;
-mod suspending;
 
 use std::sync::Arc;
 use std::time::Duration;

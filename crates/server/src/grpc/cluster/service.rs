@@ -7,7 +7,7 @@ use eunoe_proto::cluster::cluster_service_server::ClusterService;
 use tonic::{Request, Response, Status};
 
 use super::Cluster;
-use super::saving::Told;
+use super::backup::Told;
 use crate::grpc::auth;
 
 impl Cluster {

@@ -1,8 +1,8 @@
 //! What goes wrong, and when.
 
-pub(crate) mod days;
-pub mod directed;
+pub(crate) mod day_jumps;
 pub mod failpoints;
 pub(crate) mod injected_bugs;
 mod late_cancellation;
 pub(crate) mod nemesis;
+pub mod scenarios;

@@ -3,7 +3,7 @@
 use eunoe_sim::history::{Edit, Edited, Operation, Outcome, Page, Reply, Request, Shown, Text};
 use eunoe_sim::oracle::Kind;
 
-use super::build::{ANNA, CHAT, Log, Span, ack, row};
+use super::builder::{ANNA, CHAT, Log, Span, ack, row};
 
 fn edit(log: Log, span: Span, text: u32, number: u32) -> Log {
     let reply = Reply::Edited(Edited {

@@ -3,7 +3,7 @@
 use eunoe_sim::history::{Erasure, Outcome, Page, Refusal, Step, TailEvent, TailStart, Target};
 use eunoe_sim::oracle::Kind;
 
-use super::build::{ANNA, BERT, CHAT, Log, TENANT, ack, erasure, row, rows, text};
+use super::builder::{ANNA, BERT, CHAT, Log, TENANT, ack, erasure, row, rows, text};
 
 const ANNA_OF_TENANT: Target = Target::Person(TENANT, ANNA);
 

@@ -3,7 +3,7 @@
 use eunoe_sim::history::{Operation, Outcome, Page, Refusal, Reply, Shown, Step, Target};
 use eunoe_sim::oracle::{Kind, liveness};
 
-use super::build::{CHAT, Log, Span, ack, row, text};
+use super::builder::{CHAT, Log, Span, ack, row, text};
 
 fn called(mut log: Log, span: Span, operation: Operation, outcome: Outcome) -> Log {
     log.call(span, operation, outcome);

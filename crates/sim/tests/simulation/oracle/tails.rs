@@ -3,7 +3,7 @@
 use eunoe_sim::history::{Chat, Outcome, Profile, Reply, Step, TailEnd, TailEvent, TailStart, Target, Tick};
 use eunoe_sim::oracle::Kind;
 
-use super::build::{ANNA, BERT, CHAT, Log, TENANT, ack, erasure, row, text};
+use super::builder::{ANNA, BERT, CHAT, Log, TENANT, ack, erasure, row, text};
 
 /// Three messages by tick 7.
 fn three() -> Log {
@@ -113,7 +113,10 @@ fn a_tail_is_reset_by_an_erasure_only_and_told_of_what_it_missed() {
 
     let told = [
         (41, TailEvent::Erased),
-        (42, TailEvent::Message(row(3, super::build::rows(&[0])[0].shown))),
+        (
+            42,
+            TailEvent::Message(row(3, super::builder::rows(&[0])[0].shown)),
+        ),
     ];
     let resumed = |given, events: &[_]| {
         let start = TailStart::Position { seq: 2, given };
@@ -133,7 +136,10 @@ fn a_tail_is_reset_by_an_erasure_only_and_told_of_what_it_missed() {
 fn a_tail_is_told_of_what_its_conversation_had_and_not_of_who_came_later_under_a_name() {
     let anna = Target::Person(TENANT, ANNA);
     let again = || erasure(2, Step::Fenced);
-    let read = [(41, TailEvent::Message(row(3, super::build::rows(&[0])[0].shown)))];
+    let read = [(
+        41,
+        TailEvent::Message(row(3, super::builder::rows(&[0])[0].shown)),
+    )];
     let resumed = |log: Log, given| {
         let start = TailStart::Position { seq: 2, given };
         log.tail(40, start, &read, None)

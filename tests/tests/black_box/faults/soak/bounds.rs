@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use eunoe_tests::cluster::Usage;
 
 use super::LASTING;
-use super::watch::History;
+use super::sampler::History;
 
 pub(super) const MIB: u64 = 1 << 20;
 /// What may come after the first third: caches, which are full late and have limits of 256 MiB for blocks, 128 for memtables and

@@ -8,8 +8,8 @@ mod logs;
 mod plan;
 mod plot;
 mod report;
+mod sampler;
 mod table;
-mod watch;
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};

@@ -11,8 +11,8 @@ use eunoe_tests::cluster::{Cluster, programs};
 
 use super::bounds::Level;
 use super::plan::{EVENTS, Event};
+use super::sampler::{History, Watch};
 use super::table::Nodes;
-use super::watch::{History, Watch};
 use super::{logs, plot};
 use crate::load::{Amiss, Progress};
 

@@ -5,7 +5,7 @@ use std::fmt::{self, Display, Formatter};
 use eunoe_tests::cluster::Usage;
 
 use super::bounds::MIB;
-use super::watch::History;
+use super::sampler::History;
 
 /// Characters of a curve.
 const CURVE_POINTS: usize = 40;

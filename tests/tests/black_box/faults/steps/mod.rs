@@ -4,7 +4,7 @@
 mod cold;
 mod crashes;
 mod cuts;
-mod late;
+mod late_append;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;

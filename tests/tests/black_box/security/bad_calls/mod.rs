@@ -13,7 +13,7 @@ mod reads;
 mod revisions;
 mod special;
 mod state;
-mod stolen;
+mod stolen_keys;
 mod table;
 mod transfers;
 mod world;

@@ -7,7 +7,7 @@ use eunoe_core::control::{
 use eunoe_types::{NodeId, Realm, TimeMs};
 
 use crate::control::group::{BOOT, Group, REALM, ROOT, erasure_id, kid, request, word};
-use crate::support::signing::{UNSIGNED, keys, signed, signed_by};
+use crate::support::signatures::{UNSIGNED, keys, signed, signed_by};
 
 /// A word that its node signs counts, and nobody else's signature makes it one.
 fn assert_own<W: Word + Copy>(group: &mut Group, word: W, command: fn(W) -> Command<'static>) {

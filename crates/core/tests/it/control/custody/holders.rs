@@ -8,7 +8,7 @@ use eunoe_evidence::Grade;
 use eunoe_types::{Kid, NodeId, TimeMs, limits};
 
 use crate::control::group::{BOOT, Group, REALM, TENANT, erasure_id, kid, request};
-use crate::support::signing::{UNSIGNED, signed};
+use crate::support::signatures::{UNSIGNED, signed};
 
 pub(super) fn is_destroyed(group: &Group, subject: u32) -> bool {
     let state = group.erasure(erasure_id(subject)).state;

@@ -1,8 +1,8 @@
 //! Erasure requests, re-keys, cancellation and purges.
 
 mod cancel;
+mod exposure_model;
 mod properties;
 mod purge;
-mod reach;
 pub(crate) mod requests;
 mod states;

@@ -9,7 +9,7 @@ use eunoe_core::control::{
 use eunoe_types::{ErasureId, Kid, NodeId, TimeMs};
 use proptest::prelude::*;
 
-use super::reach::Reach;
+use super::exposure_model::Reach;
 use crate::control::generate::history;
 use crate::support::{Rows, run_from};
 

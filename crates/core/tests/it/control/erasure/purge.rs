@@ -5,7 +5,7 @@ use eunoe_types::{NodeId, TimeMs};
 
 use crate::control::custody::holders::events;
 use crate::control::group::{Group, REALM, erasure_id, kid, node, request};
-use crate::support::signing::{UNSIGNED, signed};
+use crate::support::signatures::{UNSIGNED, signed};
 
 const NOW: TimeMs = TimeMs(77);
 

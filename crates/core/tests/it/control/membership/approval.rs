@@ -6,7 +6,7 @@ use eunoe_types::{NodeId, TimeMs};
 
 use crate::control::group::{BEGUN, Group, REALM, node};
 use crate::control::residency::suspension::{readmit, suspend};
-use crate::support::signing::{UNSIGNED, signed, signed_by};
+use crate::support::signatures::{UNSIGNED, signed, signed_by};
 
 const DAY: u64 = 24 * 3_600_000;
 const NOT_JUDGED: Reply = Reply::Rejected(Rejection::NotJudged);

@@ -12,7 +12,7 @@ use eunoe_merkle::{leaf_hash, root_of};
 use eunoe_types::{NodeId, Realm};
 
 use crate::control::group::{BEGUN, Group, REALM};
-use crate::support::signing::{UNSIGNED, signed, signed_by};
+use crate::support::signatures::{UNSIGNED, signed, signed_by};
 
 fn answered(node: u64, answers: &[(u64, u64)]) -> RoundTrips {
     RoundTrips {

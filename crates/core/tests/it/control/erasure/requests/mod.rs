@@ -1,6 +1,6 @@
 //! Erasures and epochs in histories: some as a driver would propose them to the state that they meet, some hostile.
 
-mod fitted;
+mod resolve;
 
 use eunoe_core::control::{
     self, AttestDestroyed, BeginEpoch, BeginIncarnation, CancelErasure, Command, Decommission, EpochChunk,
@@ -13,9 +13,9 @@ use proptest::prelude::*;
 
 use crate::control::generate::{FLAWS, Flaw, NODES, NOW, REALM, node, page_name, sealed};
 use crate::control::group::process;
-use crate::support::signing::{UNSIGNED, keys, signed_by};
+use crate::support::signatures::{UNSIGNED, keys, signed_by};
 
-pub(crate) use fitted::resolved;
+pub(crate) use resolve::resolved;
 
 /// One step of a history.
 #[derive(Clone, Debug)]

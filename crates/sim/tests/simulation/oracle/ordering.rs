@@ -3,7 +3,7 @@
 use eunoe_sim::history::{Outcome, Page, Refusal};
 use eunoe_sim::oracle::{Kind, liveness};
 
-use super::build::{ANNA, BERT, Log, ack, replayed, row, rows, text};
+use super::builder::{ANNA, BERT, Log, ack, replayed, row, rows, text};
 
 #[test]
 fn an_acknowledged_message_is_not_lost() {

@@ -13,7 +13,7 @@ use futures::{FutureExt as _, StreamExt as _};
 use openraft::raft::AppendEntriesRequest;
 use tokio::time::{Instant, sleep_until};
 
-use super::claim::Claim;
+use super::read_index::Claim;
 use crate::codec::{decode_append_result, encode_append};
 use crate::network::Acknowledged;
 use crate::{CallKind, Channel, Node, PeerTransport, Target};
@@ -138,5 +138,5 @@ impl Canvass {
 }
 
 #[cfg(test)]
-#[path = "canvass_test.rs"]
+#[path = "read_quorum_test.rs"]
 mod tests;

@@ -7,7 +7,7 @@ use eunoe_sim::history::{
 };
 use proptest::prelude::*;
 
-use super::build::{ANNA, CHAT, erasure, row};
+use super::builder::{ANNA, CHAT, erasure, row};
 
 #[derive(Clone, Debug)]
 pub(crate) enum Act {

@@ -6,7 +6,7 @@ use openraft::raft::StreamAppendError;
 
 use super::*;
 use crate::codec::encode_append_result;
-use crate::group::claim::tests::claim;
+use crate::group::read_index::tests::claim;
 use crate::peers_test::Peers;
 use crate::types::Vote;
 

@@ -1,6 +1,6 @@
 //! A witness over plain HTTP: `POST /add-checkpoint` as tlog-witness has it, and `GET /key`.
 
-mod bounded;
+mod listener;
 
 use std::io;
 use std::sync::Arc;
@@ -20,8 +20,8 @@ use tokio::net::TcpListener;
 use tokio::sync::{Mutex, watch};
 use tokio::time::sleep;
 
-use crate::keeper::{Fork, Keeper, KeeperError, Outcome};
-use bounded::Bounded;
+use crate::store::{Fork, Keeper, KeeperError, Outcome};
+use listener::Bounded;
 
 const TEXT: &str = "text/plain; charset=utf-8";
 /// After the end was announced, requests in flight have so long.

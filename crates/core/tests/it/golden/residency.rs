@@ -12,7 +12,7 @@ use eunoe_evidence::Coordinates;
 use eunoe_types::{ErasureId, NodeId, Realm, TimeMs};
 
 use super::control_commands::{assert_commands, leaf_before_end, rows_after};
-use crate::support::signing::{UNSIGNED, keys, signed};
+use crate::support::signatures::{UNSIGNED, keys, signed};
 use crate::support::table::{assert_golden, rows_of};
 
 const REALM: Realm = Realm([0xa0; 16]);

@@ -99,5 +99,5 @@ fn is_abandoned(found: &[(SetKind, Found)], kind: SetKind, name: &str, now: Time
 }
 
 #[cfg(test)]
-#[path = "pruning_test.rs"]
+#[path = "prune_test.rs"]
 mod tests;

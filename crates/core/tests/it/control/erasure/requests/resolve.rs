@@ -9,7 +9,7 @@ use eunoe_types::{Kid, NodeId};
 use super::{Step, next_log_key, root_commit};
 use crate::control::generate::{Flaw, REALM};
 use crate::control::group::{among, made, process};
-use crate::support::signing::{UNSIGNED, keys, signed};
+use crate::support::signatures::{UNSIGNED, keys, signed};
 use crate::support::{Rows, run_from};
 
 /// The commands of a history whose steps fit the state that they meet. Who speaks registers his keys before, and signs.

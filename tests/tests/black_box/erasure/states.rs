@@ -5,7 +5,7 @@ use eunoe_client::input;
 use eunoe_tests::cluster::connect;
 use eunoe_tests::wait::until_true;
 
-use super::alone::stays_sealed;
+use super::isolated_copy::stays_sealed;
 use super::{
     MESSAGES, PATIENT, PURPOSE, SHORT_LEASE, TENANT, assert_erased, assert_intact, erase, reason, say, start,
     state, subject, talk, until_destroyed, visitor, wait_for,

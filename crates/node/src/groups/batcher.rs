@@ -10,7 +10,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 use tokio::time::Instant;
 use tokio_util::task::TaskTracker;
 
-use super::{PROPOSE_TIMEOUT, PROPOSE_TIMEOUT_MIN, SubmitError, Submitted, proposing};
+use super::{PROPOSE_TIMEOUT, PROPOSE_TIMEOUT_MIN, SubmitError, Submitted, proposal};
 use crate::peer::calls::Peers;
 use crate::telemetry::attribute::Attribute;
 use crate::telemetry::metrics;
@@ -164,7 +164,7 @@ async fn send(group: &GroupHandle, peers: &Peers, batch: Vec<Pending>) {
     let span = batch.iter().find_map(|pending| pending.span.clone());
     metrics::values(&metrics::BATCH, batch.len() as f64, &[]);
     let (begun, labels) = (Instant::now(), [Attribute::Group(group.id())]);
-    let proposed = proposing::propose(group, peers, command.into(), deadline);
+    let proposed = proposal::propose(group, peers, command.into(), deadline);
     let answer = trace::under(span, Stage::Propose, &labels, proposed).await;
     metrics::took(&metrics::PROPOSE, begun.elapsed(), &[]);
     let replies = answer.and_then(|bytes| match data::decode_replies(&bytes) {

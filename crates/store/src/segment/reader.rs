@@ -3,10 +3,10 @@
 use bytes::Bytes;
 use eunoe_types::{Fault, GroupId};
 
+use super::durable_log::Written;
 use super::file;
 use super::frame::Location;
 use super::shared::{Group, OpenSegment, Shared, State};
-use super::written::Written;
 use crate::LogRecord;
 
 /// Where a record is read from.

@@ -3,7 +3,7 @@
 use eunoe_sim::history::{Outcome, Refusal, Step, TailEnd, TailEvent, TailStart, Target};
 use eunoe_sim::oracle::Kind;
 
-use super::build::{ANNA, BERT, CHAT, Log, TENANT, ack, back, erasure, row, text};
+use super::builder::{ANNA, BERT, CHAT, Log, TENANT, ack, back, erasure, row, text};
 
 const ANNA_OF_TENANT: Target = Target::Person(TENANT, ANNA);
 

@@ -5,7 +5,7 @@ use eunoe_evidence::{
 };
 
 use super::{assembled, verdict};
-use crate::story::{
+use crate::log_fixture::{
     REQUEST, Story, attest_key, attested, attested_by, base64, commit, decommissioned, destroyed, expired,
     policy,
 };
@@ -92,12 +92,19 @@ fn every_kind_of_key_has_receipts() {
 #[test]
 fn a_node_signs_what_is_checked() {
     let leaf = attested(1, 1);
-    let message = attested_message(&crate::story::REALM, &Object::parse(leaf.as_bytes()).unwrap()).unwrap();
+    let message = attested_message(
+        &crate::log_fixture::REALM,
+        &Object::parse(leaf.as_bytes()).unwrap(),
+    )
+    .unwrap();
     assert!(message.starts_with(b"eunoe/holder-attest/v1\0\x07"));
     assert!(!String::from_utf8(message).unwrap().contains("sig"));
     let other = destroyed(1, 1);
     assert_eq!(
-        attested_message(&crate::story::REALM, &Object::parse(other.as_bytes()).unwrap()),
+        attested_message(
+            &crate::log_fixture::REALM,
+            &Object::parse(other.as_bytes()).unwrap()
+        ),
         None
     );
 }

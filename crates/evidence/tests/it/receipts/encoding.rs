@@ -4,7 +4,7 @@ use eunoe_evidence::{AssembleError, Failed, Policy, Receipt, ReceiptError, Ticke
 use proptest::prelude::*;
 
 use super::with;
-use crate::story::{ORIGIN, REQUEST, Story, base64, commit, policy, policy_text, receipt, ticket_text};
+use crate::log_fixture::{ORIGIN, REQUEST, Story, base64, commit, policy, policy_text, receipt, ticket_text};
 
 /// What an auditor does with three files.
 fn check(receipt: &[u8], policy: &[u8], ticket: &[u8]) -> Option<Result<Verdict, Failed>> {

@@ -6,7 +6,7 @@ use std::collections::VecDeque;
 
 use bytes::Bytes;
 
-use super::written::Written;
+use super::durable_log::Written;
 use crate::span::Span;
 use crate::{GroupLog, LogRecord};
 

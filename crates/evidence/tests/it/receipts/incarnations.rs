@@ -5,7 +5,7 @@ use eunoe_evidence::{
     SignedCheckpoint, verify,
 };
 
-use crate::story::{
+use crate::log_fixture::{
     ORIGIN, REQUEST, Story, attest_key, attested_by, clean, log_key, node_keys, policy_text, purged, restored,
 };
 use crate::world::{TIME_S, cosigner, name};

@@ -7,9 +7,9 @@ use proptest::prelude::*;
 use proptest::strategy::ValueTree as _;
 use proptest::test_runner::TestRunner;
 
-use super::build::{CHAT, Log, ack, back, erasure, replayed};
-use super::generate::{history, plan, plan_with_returns};
-use super::mutate::{Change, apply, change};
+use super::builder::{CHAT, Log, ack, back, erasure, replayed};
+use super::generator::{history, plan, plan_with_returns};
+use super::mutations::{Change, apply, change};
 
 const STATES_MAX: usize = 200_000;
 
@@ -132,7 +132,7 @@ fn closing_and_fences_are_seen_by_both() {
         right()
             .erase((12, 13), Target::Chat(CHAT), Step::Fenced)
             .append((14, 15), 4, ack(4)),
-        right().body((12, 13), super::build::ANNA, 1, 9, ack(4)),
+        right().body((12, 13), super::builder::ANNA, 1, 9, ack(4)),
     ];
     for log in wrong {
         assert!(!walk(&log.0), "right to the walk:\n{}", log.0);

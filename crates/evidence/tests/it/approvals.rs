@@ -2,9 +2,9 @@
 
 use eunoe_evidence::{AttestationError, Contradiction, Problem, ResidencyError, VERDICT_MS, Verdicts};
 
+use crate::log_fixture::{Story, attest_key, base64, node_keys, restored, signed};
 use crate::monitors::watched;
 use crate::residency::{admitted, report, shown, suspended};
-use crate::story::{Story, attest_key, base64, node_keys, restored, signed};
 
 const SITE: &str = "fr/par/par1";
 /// When node 4 is admitted.

@@ -7,7 +7,7 @@ use eunoe_types::{GroupId, NodeId};
 use tokio::time::{Instant, sleep};
 
 use super::Heard;
-use super::claim::vote_now;
+use super::read_index::vote_now;
 use crate::RaftConfig;
 use crate::state::machine::GroupRaft;
 

@@ -18,7 +18,7 @@ use tokio::time::Instant;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Status, Streaming};
 
-use super::answer::unreadable;
+use super::response::unreadable;
 use super::status::{to_rpc_status, to_status};
 use super::{auth, convert, input};
 use crate::tls::ClientIdentity;
