@@ -1,4 +1,4 @@
-//! Compiles `proto/` with a compiler written in Rust, so that no protoc has to be installed.
+//! Compiles `proto/` with a pure-Rust compiler, so that the build does not need `protoc`.
 
 use std::path::PathBuf;
 use std::{env, fs};
@@ -24,7 +24,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         .bytes(".")
         .codec_path("crate::codec::SizedCodec")
         .extern_path(".google.rpc.Status", "::tonic_types::Status")
-        // Content must not reach a log through a derived Debug; see lib.rs for what replaces it.
+        // Skip the derived `Debug`, which could leak content into log output. See lib.rs.
         .skip_debug(["."])
         .compile_fds(descriptors)?;
     Ok(())

@@ -1,4 +1,4 @@
-//! The command line as clap reads it. What the commands do is elsewhere.
+//! The clap definitions of the command line. The commands are implemented in other modules.
 
 use clap::{Parser, Subcommand};
 use clap_complete::Shell;
@@ -17,9 +17,9 @@ use crate::commands::verify::VerifyCommand;
 use crate::commands::witness::WitnessArgs;
 use crate::common::options::Global;
 
-/// Command line of Eunoe, the chat store that can prove it forgot.
+/// Command-line client for Eunoe, the chat store that can prove it forgot.
 ///
-/// Exit codes: 0 done, 1 failed, 2 used wrongly, 3 what was to be verified is not valid, 4 it is valid only for whoever believes an
+/// Exit codes: 0 success, 1 failure, 2 usage error, 3 verification failed, 4 valid only if you trust an
 /// operator's evidence.
 #[derive(Parser)]
 #[command(name = "eunoe", version, max_term_width = 100)]
@@ -33,55 +33,56 @@ pub(crate) struct Arguments {
 /// The commands.
 #[derive(Subcommand)]
 pub(crate) enum Command {
-    /// Run a whole local cluster for development
+    /// Run a local cluster for development
     Dev(DevArgs),
     /// Create, show, list, close or erase conversations
     #[command(subcommand)]
     Conversation(ConversationCommand),
-    /// Add a message to a conversation
+    /// Append a message to a conversation
     Append(AppendArgs),
     /// Read the messages of a conversation
     Read(ReadArgs),
-    /// Give a message another content, in the name of its author
+    /// Replace the content of a message on behalf of its author
     Edit(EditArgs),
-    /// Take a message's content away for good; its place stays. To destroy the content, erase
+    /// Permanently remove the content of a message, keeping its position. To destroy the content, erase it
+    /// instead
     Redact(RedactArgs),
-    /// Send a file with a message, and get it back
+    /// Upload and download attachments
     #[command(subcommand)]
     Attach(AttachCommand),
     /// Follow a conversation
     Tail(TailArgs),
-    /// Import conversations from a file; importing it again adds nothing
+    /// Import conversations from a file. Importing the same file again adds nothing
     Import(ImportArgs),
-    /// Erase people
+    /// Erase data subjects
     #[command(subcommand)]
     Subject(SubjectCommand),
     /// Erase whole tenants
     #[command(subcommand)]
     Tenant(TenantCommand),
-    /// Show how far erasures are
+    /// Track and manage erasures
     #[command(subcommand)]
     Erasure(ErasureCommand),
-    /// Set and show how long conversations and messages are kept
+    /// Set and show retention rules
     #[command(subcommand)]
     Retention(RetentionCommand),
-    /// Show and change the cluster's members (role operator)
+    /// Inspect and administer the cluster (role operator)
     #[command(subcommand)]
     Cluster(ClusterCommand),
-    /// Get the transparency log and the verification policy (role auditor), and watch what was got
+    /// Fetch the transparency log and the verification policy (role auditor), and monitor the log
     #[command(subcommand)]
     Audit(AuditCommand),
-    /// Get a report of where nodes and copies of the data stand
+    /// Report where nodes and copies of the data are located
     #[command(subcommand)]
     Residency(ResidencyCommand),
-    /// Check evidence offline
+    /// Verify evidence offline
     #[command(subcommand)]
     Verify(VerifyCommand),
-    /// Run a witness of transparency logs, which cosigns what it saw to grow and never to fork
+    /// Run a witness, which cosigns transparency logs after checking that they are append-only
     Witness(WitnessArgs),
     /// Print a completion script for a shell
     Completions {
-        /// Which shell
+        /// Shell to generate the script for
         shell: Shell,
     },
 }

@@ -1,4 +1,4 @@
-//! What the fuzzers call. Built only with the feature `fuzzing`.
+//! Fuzzing entry points. Built only with the `fuzzing` feature.
 
 use eunoe_types::fuzzing::{Reader, text};
 
@@ -6,7 +6,7 @@ use crate::commands::dev;
 use crate::commands::import::fuzzing;
 use crate::common::context::ContextFile;
 
-/// Files that the program reads.
+/// Parsers for the program's inputs.
 pub const READERS: &[Reader] = &[
     ("import", |file| fuzzing::is_good(file)),
     ("context", |bytes| {

@@ -1,6 +1,7 @@
-//! `eunoe`: conversations, imports, erasures, the cluster's members, evidence, a witness and a local cluster for development.
+//! The `eunoe` command-line client: conversations, imports, erasures, cluster administration, evidence
+//! verification, a witness and a local development cluster.
 //!
-//! The library is the whole program; it exists so that fuzzers can reach what reads files.
+//! This library contains the whole program, so that fuzzers can reach its file parsers.
 #![forbid(unsafe_code)]
 
 mod args;
@@ -16,7 +17,7 @@ use clap::{CommandFactory as _, Parser as _};
 use args::{Arguments, Command};
 use common::failure::Failure;
 
-/// Does what the arguments of the process say.
+/// Runs the command given by the process arguments.
 pub fn main() -> ExitCode {
     let arguments = Arguments::parse();
     let output = arguments.global.output;
@@ -63,7 +64,7 @@ async fn dispatch(arguments: Arguments) -> Result<(), Failure> {
         Command::Verify(command) => commands::verify::run(global, command),
         Command::Witness(arguments) => Box::pin(commands::witness::run(global, arguments)).await,
         Command::Dev(command) => Box::pin(commands::dev::run(global, command)).await,
-        // Answered before the runtime was started.
+        // Already handled before the runtime was started.
         Command::Completions { .. } => Ok(()),
     }
 }

@@ -1,4 +1,4 @@
-//! `eunoe`.
+//! The `eunoe` binary.
 #![forbid(unsafe_code)]
 
 fn main() -> std::process::ExitCode {

@@ -1,4 +1,5 @@
-//! Attachments: uploads that begin again under the same request id, downloads that go on where they ended.
+//! Attachment transfers. Uploads are retried under the same request id, and downloads resume from the last
+//! offset.
 
 use std::io::SeekFrom;
 
@@ -17,10 +18,10 @@ use crate::resumable_stream::Resumed;
 use crate::retry::{Attempts, Repeat};
 use crate::{Client, ClientError, request_id};
 
-/// Chunks that wait for the connection: one is read while another is on its way.
+/// Number of chunks queued for the connection. One chunk is read while another is in flight.
 const CHUNKS_WAITING: usize = 1;
 
-/// See [`Client::get_attachment`].
+/// An attachment download. See [`Client::get_attachment`].
 pub struct Download {
     stream: Resumed<GetAttachmentResponse>,
     request: GetAttachmentRequest,
@@ -28,11 +29,13 @@ pub struct Download {
 }
 
 impl Client {
-    /// Uploads all of `content`, at most 64 MiB, and gives the id that a part of a message names it by. Tenant and size of
-    /// the header are set here, and an empty request id becomes a random one. `progress` is told how many bytes were
-    /// handed to the connection; less than before when an attempt on another node begins.
+    /// Uploads all of `content` (at most 64 MiB) and returns the id by which a message part references it.
     ///
-    /// A content that changes meanwhile is refused, not mixed.
+    /// Sets the header's tenant and size, and generates a random request id if it is empty. `progress`
+    /// receives the number of bytes written to the connection. That number decreases when the upload is
+    /// retried on another node.
+    ///
+    /// If the content changes during the upload, the upload is rejected, so two versions are never mixed.
     pub async fn put_attachment(
         &self,
         mut header: AttachmentHeader,
@@ -59,7 +62,7 @@ impl Client {
                 }
             };
             if sent > furthest {
-                // It went on: a failure after this is the first one.
+                // The upload made progress, so reset the retry budget.
                 furthest = sent;
                 attempts = Attempts::within(self.timeouts().call);
             }
@@ -70,7 +73,7 @@ impl Client {
         }
     }
 
-    /// One attempt; a failure says which node it is better not to ask next.
+    /// Makes one upload attempt. An error includes the node to avoid on the next attempt.
     async fn upload(
         &self,
         attempts: &Attempts,
@@ -88,7 +91,7 @@ impl Client {
         let sending = async {
             let sent = send(header, content, out, progress, limit).await;
             match sent {
-                // The answer comes when the last chunk is durable.
+                // The response arrives once the last chunk is durable.
                 Ok(()) => tokio::time::sleep(limit).await,
                 Err(error) => return error,
             }
@@ -105,7 +108,7 @@ impl Client {
         Err((Some(leased.node), error))
     }
 
-    /// An attachment of a message, from `offset` on.
+    /// Downloads a message's attachment, starting at `offset`.
     pub fn get_attachment(
         &self,
         conversation: ConversationName,
@@ -129,12 +132,12 @@ impl Client {
 }
 
 impl Download {
-    /// Bytes of the whole attachment, once a piece has come.
+    /// Returns the size of the whole attachment in bytes, once the first chunk has arrived.
     pub fn size(&self) -> Option<u64> {
         self.size
     }
 
-    /// The next piece; nothing after the last one.
+    /// Returns the next chunk, or `None` after the last one.
     pub async fn next(&mut self) -> Result<Option<bytes::Bytes>, ClientError> {
         while self.size.is_none_or(|size| self.request.offset < size) {
             let rpc = |connection, request| async move { chat(connection).get_attachment(request).await };
@@ -148,7 +151,7 @@ impl Download {
                     }
                     return Ok(Some(piece.chunk));
                 }
-                Ok(_) => ClientError::interrupted("the node left out a piece"),
+                Ok(_) => ClientError::interrupted("the node skipped a chunk"),
                 Err(error) => error,
             };
             self.stream.recover(error).await?;
@@ -156,7 +159,7 @@ impl Download {
         Ok(None)
     }
 
-    /// The pieces as a stream. Ends after the first error.
+    /// Converts the download into a stream of chunks, which ends after the first error.
     pub fn into_stream(self) -> impl Stream<Item = Result<bytes::Bytes, ClientError>> + Send {
         stream::try_unfold(self, |mut download| async move {
             Ok(download.next().await?.map(|piece| (piece, download)))
@@ -164,7 +167,7 @@ impl Download {
     }
 }
 
-/// Hands header and content to the connection, chunk by chunk.
+/// Writes the header and then the content to the connection, chunk by chunk.
 async fn send(
     header: &AttachmentHeader,
     content: &mut (impl AsyncRead + Unpin + Send),
@@ -177,7 +180,7 @@ async fn send(
         let request = PutAttachmentRequest { content: Some(next) };
         match tokio::time::timeout(limit, out.send(request)).await {
             Ok(Ok(())) => {}
-            // The call has ended, and its answer says why.
+            // The call has ended, and its response carries the reason.
             Ok(Err(_)) => return std::future::pending().await,
             Err(_) => return Err(ClientError::attempt_timed_out()),
         }

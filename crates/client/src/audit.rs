@@ -1,4 +1,4 @@
-//! The calls of `AuditService`.
+//! Client for `AuditService`.
 
 use eunoe_proto::audit::audit_service_client::AuditServiceClient;
 use eunoe_proto::audit::{
@@ -9,12 +9,12 @@ use crate::channels::Connection;
 use crate::retry::Repeat;
 use crate::{Client, ClientError};
 
-/// What auditors may ask for; see [`Client::audit`].
+/// The audit API. See [`Client::audit`].
 pub struct Audit<'a> {
     client: &'a Client,
 }
 
-/// More than the largest residency report has.
+/// Response size limit, larger than the largest residency report.
 const REPORT_BYTES_MAX: usize = 25 * 1024 * 1024;
 
 fn stub(channel: Connection) -> AuditServiceClient<Connection> {
@@ -26,19 +26,20 @@ impl<'a> Audit<'a> {
         Self { client }
     }
 
-    /// A signed checkpoint of the transparency log (C2SP tlog-checkpoint), as the answering node has it. Nothing of it was
-    /// checked.
+    /// Returns the responding node's signed checkpoint of the transparency log (C2SP tlog-checkpoint). The
+    /// client does not verify it.
     pub async fn checkpoint(&self) -> Result<String, ClientError> {
         let rpc = |channel, request| async move { stub(channel).get_checkpoint(request).await };
         let answer = self.client.call(Repeat::Safe, GetCheckpointRequest {}, rpc);
         Ok(answer.await?.checkpoint)
     }
 
-    /// A tile of hashes or a bundle of entries by its path (C2SP tlog-tiles). Nothing of it was checked.
+    /// Returns the tile of hashes or bundle of entries at `path` (C2SP tlog-tiles). The client does not
+    /// verify it.
     ///
     /// # Errors
     ///
-    /// `NOT_FOUND` if the answering node's log does not have it yet.
+    /// `NOT_FOUND` if the responding node's transparency log does not contain it yet.
     pub async fn tile(&self, path: &str) -> Result<Vec<u8>, ClientError> {
         let request = GetTileRequest {
             path: path.to_owned(),
@@ -47,21 +48,24 @@ impl<'a> Audit<'a> {
         Ok(self.client.call(Repeat::Safe, request, rpc).await?.content.into())
     }
 
-    /// What a verifier may trust, as the cluster says it (C2SP tlog-policy): to be compared with what another channel says.
+    /// Returns the verification policy as the cluster reports it (C2SP tlog-policy). Compare it with a copy
+    /// obtained through another channel before you trust it.
     pub async fn policy(&self) -> Result<String, ClientError> {
         let rpc = |channel, request| async move { stub(channel).get_policy(request).await };
         let answer = self.client.call(Repeat::Safe, GetPolicyRequest {}, rpc);
         Ok(answer.await?.policy)
     }
 
-    /// Where nodes and copies of the data stood and stand, as the log says it. Nothing of it was checked.
+    /// Returns the residency report: the past and present locations of nodes and copies of the data, as
+    /// recorded in the transparency log. The client does not verify it.
     pub async fn residency_report(&self) -> Result<String, ClientError> {
         let rpc = |channel, request| async move { stub(channel).get_residency_report(request).await };
         let answer = self.client.call(Repeat::Safe, GetResidencyReportRequest {}, rpc);
         Ok(answer.await?.report)
     }
 
-    /// Has the log signed by another key from the next epoch on. Takes the role operator.
+    /// Rotates the key that signs the transparency log, starting with the next epoch. Requires the operator
+    /// role.
     pub async fn replace_log_key(&self) -> Result<(), ClientError> {
         let rpc = |channel, request| async move { stub(channel).replace_log_key(request).await };
         let answer = self.client.call(Repeat::Safe, ReplaceLogKeyRequest {}, rpc);

@@ -1,4 +1,4 @@
-//! The calls of `ClusterService` about backups. Those that take long tell how far they are.
+//! The backup calls of `ClusterService`. Long-running calls report their progress.
 
 use eunoe_proto::cluster::{
     CreateBackupRequest, CreateBackupResponse, DrillRestoreRequest, DrillRestoreResponse, DrillResult,
@@ -12,8 +12,10 @@ use crate::retry::Repeat;
 use crate::{Client, ClientError};
 
 impl Cluster<'_> {
-    /// Writes a backup of the data and one of the key trees to the cluster's destination; `progress` hears the bytes written so
-    /// far. It is not repeated by itself: a call that broke may have left a set that is complete.
+    /// Writes one backup set of the data and one of the key trees to the cluster's backup destination.
+    /// `progress` receives the number of bytes written so far.
+    ///
+    /// The call is not retried automatically, because a failed call may have left a complete backup set.
     pub async fn create_backup(
         &self,
         mut progress: impl FnMut(u64),
@@ -29,14 +31,14 @@ impl Cluster<'_> {
         }
     }
 
-    /// The sets in the backup destination, the newest first, and what the cluster survives.
+    /// Returns the backup sets in the backup destination, newest first, and the cluster's fault tolerance.
     pub async fn backups(&self) -> Result<ListBackupsResponse, ClientError> {
         let rpc = |channel, request| async move { stub(channel).list_backups(request).await };
         self.client.call(Repeat::Safe, ListBackupsRequest {}, rpc).await
     }
 
-    /// Removes sets that no restore would take, and all but the `keep` newest of the others; `progress` hears how many are gone. It
-    /// may be repeated whatever came of it.
+    /// Deletes the backup sets that no restore can use, and all but the `keep` newest of the others.
+    /// `progress` receives the number deleted so far. It is safe to retry after any outcome.
     pub async fn prune_backups(
         &self,
         keep: u32,
@@ -53,8 +55,8 @@ impl Cluster<'_> {
         }
     }
 
-    /// Rehearses a restore of the newest sets on one node, without touching the cluster; `progress` hears the bytes checked so
-    /// far.
+    /// Rehearses a restore of the newest backup sets on one node, without affecting the cluster. `progress`
+    /// receives the number of bytes checked so far.
     pub async fn drill_restore(&self, mut progress: impl FnMut(u64)) -> Result<DrillResult, ClientError> {
         let mut told = Resumed::new(Client::clone(self.client));
         loop {

@@ -1,4 +1,5 @@
-//! AppendMessages for any number of messages: split by the limits, repeated where safe, order kept.
+//! `AppendMessages` for any number of messages. Splits them to fit the API limits, retries where that is
+//! safe, and preserves their order.
 
 use std::collections::{HashSet, VecDeque};
 
@@ -11,12 +12,14 @@ use crate::hints::Place;
 use crate::retry::{Attempts, Repeat};
 use crate::{Client, ClientError, request_id};
 
-/// Tag and length in front of each message, and the tenant's field, at most.
+/// Upper bound on the tag and length that precede each message and the tenant field.
 const FRAMING_BYTES: usize = 16;
 
 impl Client {
-    /// Adds messages, in any number of calls. The results are in the order of `messages`. One that is refused
-    /// refuses the later ones of its conversation (`EARLIER_REFUSED`), so that repeating them cannot reorder.
+    /// Appends messages, using as many calls as necessary. The results are in the order of `messages`.
+    ///
+    /// If a message is rejected, the later messages of its conversation fail with `EARLIER_REFUSED`, so that
+    /// retrying them cannot reorder the conversation.
     pub async fn append_many(&self, mut messages: Vec<MessageInput>) -> Vec<Result<Ack, ClientError>> {
         messages
             .iter_mut()
@@ -32,7 +35,7 @@ impl Client {
                 Ok(_) => {
                     return batch.fail_rest(
                         &chunk,
-                        &ClientError::contract("one result for each message is missing"),
+                        &ClientError::contract("the response does not contain one result per message"),
                     );
                 }
                 Err(error) => return batch.fail_rest(&chunk, &error),
@@ -49,14 +52,14 @@ impl Client {
         batch.into_results()
     }
 
-    /// The results, and what attempts did whose answer was lost.
+    /// Appends one chunk. Returns its results and the outcome of earlier attempts whose response was lost.
     async fn append_chunk(
         &self,
         messages: &[MessageInput],
         chunk: &[usize],
     ) -> Result<(Vec<AppendResult>, Outcome), ClientError> {
         let messages: Vec<_> = chunk.iter().map(|&index| messages[index].clone()).collect();
-        // The whole call goes to one node, which can lead the first message's group at least.
+        // The whole call goes to one node, so prefer the leader of the first message's group.
         let place = messages.first().map(|first| Place::of(&first.conversation_id));
         let request = AppendMessagesRequest {
             tenant: self.tenant().to_owned(),
@@ -65,7 +68,7 @@ impl Client {
         let rpc = |channel, request| async move { chat(channel).append_messages(request).await };
         let answered = self.call_with_doubt(place, Repeat::Safe, request, rpc).await?;
         let (results, earlier) = (answered.0.results, answered.1);
-        // A node that stored nothing names nobody, and need not lead.
+        // A node that stored nothing sends no leader hint, even if it is not the leader.
         let is_error = |first: &AppendResult| !matches!(first.result, Some(append_result::Result::Ack(_)));
         if let Some(place) = place.filter(|_| results.first().is_none_or(is_error)) {
             self.channels().forget_leader(place);
@@ -74,12 +77,12 @@ impl Client {
     }
 }
 
-/// Which messages are stored, refused or still to be sent.
+/// Tracks which messages are stored, rejected or still to be sent.
 struct Batch<'a> {
     messages: &'a [MessageInput],
     waiting: VecDeque<usize>,
     results: Vec<Option<Result<Ack, ClientError>>>,
-    /// Whether an attempt with an unknown outcome went before.
+    /// For each message, whether an earlier attempt had an unknown outcome.
     doubtful: Vec<bool>,
     refused: HashSet<&'a str>,
     progress: bool,
@@ -98,7 +101,7 @@ impl<'a> Batch<'a> {
         }
     }
 
-    /// The next messages that fit one call; nothing when all have a result.
+    /// Returns the next messages that fit in one call, or `None` when every message has a result.
     fn next_chunk(&mut self) -> Option<Vec<usize>> {
         let (mut chunk, mut bytes) = (Vec::new(), FRAMING_BYTES + limits::TENANT_BYTES_MAX);
         while let Some(&index) = self.waiting.front() {
@@ -110,7 +113,7 @@ impl<'a> Batch<'a> {
             }
             bytes += message.encoded_len() + FRAMING_BYTES;
             let full = chunk.len() == limits::BATCH_MESSAGES_MAX || bytes > limits::BATCH_BYTES_MAX;
-            // A message that is too large by itself goes alone: the server's refusal names its field.
+            // An oversized message is sent alone, so that the server's error names its field.
             if full && !chunk.is_empty() {
                 break;
             }
@@ -120,14 +123,16 @@ impl<'a> Batch<'a> {
         (!chunk.is_empty()).then_some(chunk)
     }
 
-    /// Notes what attempts at a chunk did before the one that was answered: they may have stored what that one refuses.
+    /// Records the outcome of earlier attempts at a chunk. They may have stored messages that the final
+    /// attempt rejects.
     fn doubt(&mut self, chunk: &[usize], earlier: Outcome) {
         if earlier != Outcome::NoEffect {
             chunk.iter().for_each(|&index| self.doubtful[index] = true);
         }
     }
 
-    /// Takes the results of a chunk; returns the error to pause for when some have to be sent again.
+    /// Records the results of a chunk. If some messages must be resent, returns the error that determines the
+    /// backoff.
     fn settle(&mut self, chunk: &[usize], results: Vec<AppendResult>) -> Option<ClientError> {
         let (mut again, mut again_conversations) = (VecDeque::new(), HashSet::new());
         let mut cause = None;
@@ -165,7 +170,8 @@ impl<'a> Batch<'a> {
         self.results[index] = Some(Err(error));
     }
 
-    /// Ends the whole: `sent` have the error's outcome, the others have had no effect unless they are doubtful.
+    /// Fails all remaining messages. Those in `sent` get the error's outcome. The others had no effect,
+    /// unless an earlier attempt had an unknown outcome.
     fn fail_rest(mut self, sent: &[usize], error: &ClientError) -> Vec<Result<Ack, ClientError>> {
         for &index in sent {
             self.refuse(index, error.clone());
@@ -183,12 +189,12 @@ impl<'a> Batch<'a> {
     fn into_results(self) -> Vec<Result<Ack, ClientError>> {
         self.results
             .into_iter()
-            .map(|result| result.expect("every message was sent or refused"))
+            .map(|result| result.expect("every message was sent or rejected"))
             .collect()
     }
 }
 
-/// Reads one result of a batch or stream.
+/// Converts one result of a batch or stream.
 pub(crate) fn acked(result: AppendResult) -> Result<Ack, ClientError> {
     match result.result {
         Some(append_result::Result::Ack(ack)) => Ok(ack),

@@ -1,5 +1,5 @@
-//! Whether the caller's own certificate is why a connection failed. In TLS 1.3 a client is done before the node has
-//! looked at his certificate, so that a refusal looks like a node that went away.
+//! Diagnoses connection failures caused by the client's own certificate. In TLS 1.3 the client completes the
+//! handshake before the node has validated its certificate, so a rejection looks like a lost connection.
 
 use prost_types::Timestamp;
 use rustls::client::verify_server_cert_signed_by_trust_anchor;
@@ -9,20 +9,20 @@ use rustls::{AlertDescription, CertificateError, RootCertStore};
 
 use crate::ClientError;
 
-/// Why a certificate is not valid at some time.
+/// The reason why a certificate is outside its validity period.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Lapse {
-    /// It was valid until then.
+    /// The certificate expired at this time.
     Ended(UnixTime),
-    /// It will be valid from then on.
+    /// The certificate becomes valid at this time.
     NotBegun(UnixTime),
 }
 
 impl Lapse {
-    /// Nothing for a certificate that is valid at that time, and for one that cannot be read.
+    /// Returns `None` if the certificate is valid at `time` or cannot be parsed.
     pub(crate) fn of(certificate: &CertificateDer<'_>, time: UnixTime) -> Option<Self> {
         let parsed = ParsedCertificate::try_from(certificate).ok()?;
-        // Nobody vouches for it here, which is an error, too: the dates are looked at first.
+        // Verification always fails with an empty trust store, but the validity period is checked first.
         let nobody = RootCertStore::empty();
         let judged = verify_server_cert_signed_by_trust_anchor(&parsed, &nobody, &[], time, &[]);
         let Err(rustls::Error::InvalidCertificate(problem)) = judged else {
@@ -46,7 +46,7 @@ impl Lapse {
 
     fn describe(self, certificate: &str) -> String {
         match self {
-            Self::Ended(at) => format!("{certificate} ended on {}", date(at)),
+            Self::Ended(at) => format!("{certificate} expired on {}", date(at)),
             Self::NotBegun(at) => format!("{certificate} is not valid before {}", date(at)),
         }
     }
@@ -59,17 +59,17 @@ fn date(time: UnixTime) -> Timestamp {
     }
 }
 
-/// Whether a node refused the caller's certificate because of its dates. TLS has one word for "not any more" and "not
-/// yet".
+/// Returns whether a node rejected the client's certificate because of its validity period. TLS uses the same
+/// alert for "expired" and "not yet valid".
 pub(crate) fn is_refused(error: &(dyn std::error::Error + 'static)) -> bool {
-    // HTTP/2 passes on the words of an error, and not its type.
+    // The HTTP/2 layer preserves an error's message but not its type.
     let said = rustls::Error::AlertReceived(AlertDescription::CertificateExpired).to_string();
     std::iter::successors(Some(error), |cause| cause.source()).any(|cause| cause.to_string().contains(&said))
 }
 
-/// The failure of a connection, with what the caller's `certificate` (its name for people) has to do with it: what is
-/// wrong with it by this machine's clock, and whether the node refused it. Another attempt is no use only if both agree,
-/// because either clock may be wrong.
+/// Adds a certificate diagnosis to a connection failure. `certificate` is the certificate's display name,
+/// `validity_error` is its problem according to the local clock, and `is_refused` is whether the node
+/// rejected it. Either clock may be wrong, so retries stop only if both agree.
 pub(crate) fn explain(
     failure: ClientError,
     certificate: &str,
@@ -81,8 +81,8 @@ pub(crate) fn explain(
         (Some(lapse), false) => failure.because(lapse.reason(), &lapse.describe(certificate)),
         (Some(lapse), true) => ClientError::bad_certificate(lapse.reason(), lapse.describe(certificate)),
         (None, true) => ClientError::doubted_certificate(format!(
-            "a node says that {certificate} is not valid now, and by this machine's clock it is: compare the clocks, \
-             and look at the certificates that vouch for it"
+            "a node rejects {certificate} as not currently valid, but it is valid by this machine's clock: \
+             compare the clocks, and check the certificates in its chain"
         )),
     }
 }
@@ -130,7 +130,7 @@ mod tests {
     fn only_a_certificate_that_both_clocks_refuse_ends_the_attempts() {
         let ended = Some(Lapse::Ended(at(0)));
         let explained = |lapse, is_refused| {
-            let lost = ClientError::interrupted("the node went away");
+            let lost = ClientError::interrupted("the node disconnected");
             explain(lost, "the client certificate own.pem", lapse, is_refused)
         };
         let both = explained(ended, true);
@@ -140,15 +140,15 @@ mod tests {
         );
         assert_eq!(
             both.to_string(),
-            "CERTIFICATE_EXPIRED: the client certificate own.pem ended on 1970-01-01T00:00:00Z"
+            "CERTIFICATE_EXPIRED: the client certificate own.pem expired on 1970-01-01T00:00:00Z"
         );
-        // The node may have gone away for another reason, with the call.
+        // The node may have disconnected for another reason, after receiving the call.
         let here = explained(ended, false);
         assert_eq!(
             (here.reason.as_ref(), here.retry, here.outcome),
             ("CERTIFICATE_EXPIRED", Retry::SameRequestId, Outcome::Unknown)
         );
-        assert!(here.message().ends_with("; the node went away"), "{here}");
+        assert!(here.message().ends_with("; the node disconnected"), "{here}");
         // Another node's clock may be right.
         let there = explained(None, true);
         assert_eq!(there.retry, Retry::OtherNode);

@@ -1,5 +1,5 @@
-//! One connection per node, used in turn; a node that failed is left out for a moment, and one that is being connected to until it
-//! is known whether it can be reached.
+//! The connection pool: one connection per node, used round-robin. A node is deprioritised briefly after a
+//! failure, and while a connection attempt to it is pending.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
@@ -23,19 +23,20 @@ use crate::{ClientError, Context};
 const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(10);
 const KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(5);
 const LEFT_OUT: Duration = Duration::from_secs(1);
-/// For so long after that, a node is not asked first where others say that it leads: they may reach it where this client does not.
+/// For this long after a node's penalty ends, leader hints that point to it are ignored. Other nodes may be
+/// able to reach it when this client cannot.
 const NOT_FIRST_MS: u64 = 10_000;
-/// The header of an answer that names who leads, if that is another node.
+/// The response header that names the leader, if that is another node.
 const LEADER: &str = "eunoe-leader";
 const STREAM_WINDOW_BYTES: u32 = 4 * 1024 * 1024;
 const CONNECTION_WINDOW_BYTES: u32 = 16 * 1024 * 1024;
-/// A node writes each frame by itself: a page comes in few.
+/// A node writes each frame separately, so large frames let a page arrive in few writes.
 const FRAME_BYTES_MAX: u32 = 256 * 1024;
 
-/// A connection that sends the caller's token along, if there is one.
+/// A connection that attaches the caller's bearer token, if there is one.
 pub(crate) type Connection = InterceptedService<Channel, Bearer>;
 
-/// The nodes that a client talks to.
+/// The connections to the nodes of a cluster.
 pub(crate) struct Channels {
     credentials: Arc<Credentials>,
     nodes: Vec<Node>,
@@ -48,16 +49,16 @@ struct Node {
     endpoint: Endpoint,
     tls: Dialer,
     connected: watch::Sender<Option<Connected>>,
-    /// Held by whoever connects.
+    /// Held by the task that is connecting.
     connecting: Mutex<()>,
-    /// Why that failed the last time it did.
+    /// The error of the last failed connection attempt.
     failed: watch::Sender<Option<ClientError>>,
     connections: AtomicU64,
     started: Instant,
     left_out_until_ms: AtomicU64,
 }
 
-/// The present connection to a node.
+/// The current connection to a node.
 #[derive(Clone)]
 struct Connected {
     number: u64,
@@ -65,7 +66,7 @@ struct Connected {
     channel: Channel,
 }
 
-/// A connection on loan, with what is needed to report that it failed.
+/// A connection checked out of the pool, with the data needed to report its failure.
 #[derive(Clone)]
 pub(crate) struct Leased {
     pub(crate) channel: Connection,
@@ -77,7 +78,7 @@ pub(crate) struct Leased {
 impl Channels {
     pub(crate) fn new(context: &Context) -> Result<Self, ClientError> {
         if context.endpoints.is_empty() {
-            return Err(ClientError::bad_context("the context names no endpoint"));
+            return Err(ClientError::bad_context("the context has no endpoints"));
         }
         let credentials = Credentials::new(context)?;
         let nodes = context
@@ -93,7 +94,8 @@ impl Channels {
         })
     }
 
-    /// A connection to the next node that can be reached: the one that leads `place` first, if it is known, and `avoid` last.
+    /// Returns a connection to the next reachable node. Tries the known leader for `hint_key` first and
+    /// `avoid` last.
     pub(crate) async fn lease(
         &self,
         avoid: Option<usize>,
@@ -105,7 +107,7 @@ impl Channels {
         let mut order: Vec<usize> = (0..count).map(|step| (first + step) % count).collect();
         let leader = place.and_then(|place| self.hints.get(place));
         let leader = leader.filter(|&node| self.nodes[node].may_be_first());
-        // Each key is made once: what is left out changes meanwhile.
+        // Compute each sort key once, because penalties can change during the sort.
         order.sort_by_cached_key(|&node| {
             (
                 Some(node) == avoid,
@@ -138,7 +140,8 @@ impl Channels {
         self.credentials.explain(failure, is_refused).await
     }
 
-    /// Learns from an answer who leads `place`: the node that gave it, unless it names another one.
+    /// Updates the leader hint for `hint_key` from a response. The responding node is the leader unless it
+    /// names another.
     pub(crate) fn learn(&self, place: Place, leased: &Leased, answer: &MetadataMap) {
         let node = match answer.get(LEADER).map(|address| address.to_str()) {
             None => Some(leased.node),
@@ -147,19 +150,19 @@ impl Channels {
         self.hints.set(place, node);
     }
 
-    /// Learns that the node with this address leads `place`, and says which it is.
+    /// Records the node at `address` as the leader for `hint_key`, and returns its index.
     pub(crate) fn learn_leader(&self, place: Place, address: &str) -> Option<usize> {
         let node = self.position(address);
         self.hints.set(place, node);
         node
     }
 
-    /// Forgets who leads `place`.
+    /// Clears the leader hint for `hint_key`.
     pub(crate) fn forget_leader(&self, place: Place) {
         self.hints.set(place, None);
     }
 
-    /// Connects to a node, if need be, and says whether it may be asked first.
+    /// Connects to a node if necessary, and returns whether a leader hint for it may be followed.
     pub(crate) async fn reach(&self, node: usize) -> bool {
         if self.nodes[node].may_be_first() && self.nodes[node].connection().await.is_err() {
             self.leave_out(node);
@@ -167,12 +170,13 @@ impl Channels {
         self.nodes[node].may_be_first()
     }
 
-    /// Only the caller's own endpoints are asked, whatever an answer says.
+    /// Finds `address` among the configured endpoints. The client never contacts any other address, whatever
+    /// a response contains.
     fn position(&self, address: &str) -> Option<usize> {
         self.nodes.iter().position(|node| node.address == address)
     }
 
-    /// Drops a connection that broke, unless somebody has replaced it already.
+    /// Drops a broken connection, unless another task has already replaced it.
     pub(crate) fn broken(&self, leased: &Leased) {
         self.nodes[leased.node].connected.send_if_modified(|connected| {
             connected
@@ -182,13 +186,13 @@ impl Channels {
         self.leave_out(leased.node);
     }
 
-    /// Reads the token again after one was refused, and says whether there is another one by now.
+    /// Reloads the token after a rejection, and returns whether it has changed.
     pub(crate) async fn token_renewed(&self, leased: &Leased) -> bool {
         self.credentials.refresh(NOW).await;
         self.credentials.bearer() != leased.bearer
     }
 
-    /// Asks the others first, for a moment.
+    /// Briefly prefers the other nodes.
     pub(crate) fn leave_out(&self, node: usize) {
         self.nodes[node].leave_out(LEFT_OUT);
     }
@@ -203,8 +207,9 @@ impl Node {
         let bad = || ClientError::bad_context(format!("'{text}' is not host:port"));
         let uri: Uri = format!("http://{address}").parse().map_err(|_| bad())?;
         let port = uri.port_u16().ok_or_else(bad)?;
-        let name = ServerName::try_from(context.server_name.clone())
-            .map_err(|_| ClientError::bad_context("the server name is neither a host name nor an address"))?;
+        let name = ServerName::try_from(context.server_name.clone()).map_err(|_| {
+            ClientError::bad_context("the server name is neither a host name nor an IP address")
+        })?;
         let origin = format!("https://{}:{port}", context.server_name)
             .parse()
             .map_err(|_| bad())?;
@@ -235,7 +240,7 @@ impl Node {
         })
     }
 
-    /// Whether it is asked first where it is said to lead.
+    /// Returns whether a leader hint for this node may be followed.
     fn may_be_first(&self) -> bool {
         match self.left_out_until_ms.load(Ordering::Relaxed) {
             0 => true,
@@ -252,16 +257,16 @@ impl Node {
         self.left_out_until_ms.store(as_ms(until), Ordering::Relaxed);
     }
 
-    /// The present connection, unless the caller's files changed since.
+    /// Returns the current connection, unless the credential files have changed since it was opened.
     fn present(&self) -> Option<Connected> {
         let generation = self.tls.credentials.generation();
         let connected = self.connected.borrow().clone();
         connected.filter(|present| present.generation == generation)
     }
 
-    /// The present connection, or a new one if there is none or the caller's files changed (calls under way end on
-    /// the old one). Connecting here, not lazily inside the channel, is what makes a
-    /// failure to connect known to have had no effect.
+    /// Returns the current connection, or opens a new one if there is none or the credential files have
+    /// changed. Calls in flight finish on the old connection. Connecting here, and not lazily inside the
+    /// channel, guarantees that a call that failed to connect had no effect.
     async fn connection(&self) -> Result<Connected, ClientError> {
         if let Some(present) = self.present() {
             return Ok(present);
@@ -271,7 +276,8 @@ impl Node {
         if let Some(present) = self.present() {
             return Ok(present);
         }
-        // It failed while this caller waited: he would wait as long again, and those behind him longer.
+        // Another attempt failed while this caller waited for the lock. Trying again would double its wait,
+        // and the callers queued behind it would wait even longer.
         if failed.has_changed().unwrap_or(false)
             && let Some(error) = failed.borrow().clone()
         {
@@ -285,8 +291,9 @@ impl Node {
     }
 
     async fn connect(&self) -> Result<Connected, ClientError> {
-        // A node that was connected until now can most likely be reached. Of any other that is not known yet, and it may take all
-        // the time there is: others are asked first, also if the caller gives up before.
+        // A node that was connected until now is probably reachable. For any other node the attempt may last
+        // the whole connect timeout, so prefer the other nodes for that long, even if this caller gives up
+        // earlier.
         if self.connected.send_replace(None).is_none() {
             let most = self.endpoint.get_connect_timeout().unwrap_or_default();
             self.leave_out(most.saturating_add(LEFT_OUT));
@@ -335,7 +342,8 @@ impl Dialer {
     async fn dial(self) -> std::io::Result<TokioIo<TlsStream<TcpStream>>> {
         let tcp = TcpStream::connect(&self.address).await?;
         tcp.set_nodelay(true)?;
-        // Asked for here, because a channel dials again by itself when an idle connection was closed.
+        // Fetch the configuration on every dial, because the channel reconnects by itself after an idle
+        // connection is closed.
         let connector = TlsConnector::from(self.credentials.config());
         Ok(TokioIo::new(connector.connect(self.name, tcp).await?))
     }

@@ -13,17 +13,17 @@ use crate::hints::Place;
 use crate::retry::Repeat;
 use crate::{Client, ClientError, request_id};
 
-/// What [`Client::create_conversation`] returns.
+/// The result of [`Client::create_conversation`].
 #[derive(Clone)]
 pub struct Created {
-    /// As stored.
+    /// The stored conversation.
     pub conversation: Conversation,
-    /// False when it existed already.
+    /// False if the conversation already existed.
     pub created: bool,
 }
 
 impl Client {
-    /// Opens a conversation; the tenant is the client's, and an empty request id becomes a random one.
+    /// Creates a conversation for the client's tenant. Generates a random request id if it is empty.
     pub async fn create_conversation(
         &self,
         mut request: CreateConversationRequest,
@@ -61,7 +61,7 @@ impl Client {
         present(reply.conversation)
     }
 
-    /// Ends a conversation; doing it twice changes nothing.
+    /// Closes a conversation. Idempotent.
     pub async fn close_conversation(
         &self,
         conversation: ConversationName,
@@ -82,7 +82,7 @@ impl Client {
         present(reply.conversation)
     }
 
-    /// Adds one message; an empty request id becomes a random one.
+    /// Appends one message. Generates a random request id if it is empty.
     pub async fn append(&self, mut message: MessageInput) -> Result<Ack, ClientError> {
         request_id::ensure(&mut message.request_id);
         let place = Place::of(&message.conversation_id);
@@ -136,7 +136,8 @@ impl Client {
         present(reply.message)
     }
 
-    /// Gives a message another content, in the name of its author; an empty request id becomes a random one.
+    /// Replaces the content of a message on behalf of its author. Generates a random request id if it is
+    /// empty.
     pub async fn edit_message(
         &self,
         mut request: EditMessageRequest,
@@ -149,8 +150,10 @@ impl Client {
         .await
     }
 
-    /// Takes a message's content away for good; doing it twice changes nothing. It is no erasure: the ciphertext stays in
-    /// logs, files and backups until it is purged, and its keys live.
+    /// Permanently removes the content of a message. Idempotent.
+    ///
+    /// Redaction is not erasure: the ciphertext remains in Raft logs, files and backups until it is purged,
+    /// and its keys are not destroyed.
     pub async fn redact_message(
         &self,
         mut request: RedactMessageRequest,
@@ -163,7 +166,7 @@ impl Client {
         .await
     }
 
-    /// Tells the tails of a conversation that somebody types, or stopped.
+    /// Notifies a conversation's tails that a participant started or stopped typing.
     pub async fn typing(
         &self,
         conversation_id: &str,
@@ -184,7 +187,7 @@ impl Client {
     }
 }
 
-/// A field that the server always sets.
+/// Unwraps a field that the server always sets.
 pub(crate) fn present<T>(field: Option<T>) -> Result<T, ClientError> {
-    field.ok_or_else(|| ClientError::contract("the answer lacks what was asked for"))
+    field.ok_or_else(|| ClientError::contract("the response lacks a required field"))
 }

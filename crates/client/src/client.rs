@@ -1,4 +1,5 @@
-//! The handle: makes a call on one node after another until it is answered, refused or out of time.
+//! The client handle. It tries a call on one node after another until the call succeeds, is rejected or times
+//! out.
 
 use std::future::Future;
 use std::sync::Arc;
@@ -14,10 +15,10 @@ use crate::hints::Place;
 use crate::retry::{Attempts, Repeat};
 use crate::{Audit, ClientError, Cluster, Context, Erasures, Policies, Timeouts, certificate};
 
-/// A page ends at 4 MiB of sealed content; names, times and framing come on top of it.
+/// A page holds at most 4 MiB of encrypted content, plus names, timestamps and framing.
 const RESPONSE_BYTES_MAX: usize = 16 * 1024 * 1024;
 
-/// A client of one cluster in one role. Cheap to clone; clones share their connections.
+/// A client for one cluster, acting in one role. It is cheap to clone, and clones share their connections.
 #[derive(Clone)]
 pub struct Client {
     inner: Arc<Inner>,
@@ -32,13 +33,13 @@ struct Inner {
 
 pub(crate) type ChatClient = ChatServiceClient<Connection>;
 
-/// The generated client with the limits that all calls share.
+/// Returns the generated client, configured with the limits that all calls share.
 pub(crate) fn chat(channel: Connection) -> ChatClient {
     ChatServiceClient::new(channel).max_decoding_message_size(RESPONSE_BYTES_MAX)
 }
 
 impl Client {
-    /// Reads certificates, key and token, and connects to the first node that can be reached.
+    /// Loads the certificates, key and token, and connects to the first reachable node.
     pub async fn connect(context: Context) -> Result<Self, ClientError> {
         let channels = Channels::new(&context)?;
         let (tenant, timeouts) = (context.tenant, context.timeouts);
@@ -62,18 +63,20 @@ impl Client {
         }
     }
 
-    /// The tenant that calls are made for.
+    /// Returns the tenant on whose behalf calls are made.
     pub fn tenant(&self) -> &str {
         &self.inner.tenant
     }
 
-    /// The same client, whose calls belong to the caller's trace: `traceparent` is W3C's header of version 00
-    /// (`00-<32 hex digits>-<16 hex digits>-<2 hex digits>`) and is sent as it is. What it names ends up with whoever
-    /// collects the cluster's traces, so that its ids must be random.
+    /// Returns a clone of this client whose calls belong to the caller's trace.
+    ///
+    /// `traceparent` is a W3C Trace Context header of version 00
+    /// (`00-<32 hex digits>-<16 hex digits>-<2 hex digits>`) and is sent unchanged. Its ids reach the
+    /// cluster's trace collector, so they must be random.
     ///
     /// # Errors
     ///
-    /// `BAD_CONTEXT` if it is not such a header.
+    /// `BAD_CONTEXT` if `traceparent` is not such a header.
     pub fn in_trace(&self, traceparent: &str) -> Result<Self, ClientError> {
         let lengths = traceparent.split('-').map(str::len);
         let is_hex = |byte: u8| matches!(byte, b'0'..=b'9' | b'a'..=b'f' | b'-');
@@ -91,7 +94,7 @@ impl Client {
         })
     }
 
-    /// A request that says which trace it belongs to, if it belongs to one.
+    /// Wraps a message in a request, adding the `traceparent` header if one is set.
     pub(crate) fn request<Message>(&self, message: Message) -> tonic::Request<Message> {
         let mut request = tonic::Request::new(message);
         if let Some(traceparent) = &self.traceparent {
@@ -100,22 +103,22 @@ impl Client {
         request
     }
 
-    /// The calls for auditors.
+    /// Returns the audit API.
     pub fn audit(&self) -> Audit<'_> {
         Audit::new(self)
     }
 
-    /// The calls for operators.
+    /// Returns the cluster administration API.
     pub fn cluster(&self) -> Cluster<'_> {
         Cluster::new(self)
     }
 
-    /// The calls that erase.
+    /// Returns the erasure API.
     pub fn erasures(&self) -> Erasures<'_> {
         Erasures::new(self)
     }
 
-    /// The calls about what the controller decided.
+    /// Returns the API for the data controller's policies.
     pub fn policies(&self) -> Policies<'_> {
         Policies::new(self)
     }
@@ -128,8 +131,8 @@ impl Client {
         &self.inner.channels
     }
 
-    /// Makes a unary call, again and elsewhere where that is safe. `request` is cloned for every attempt, so
-    /// the request id in it stays the same.
+    /// Makes a unary call, retrying on other nodes where that is safe. `request` is cloned for every attempt,
+    /// so its request id stays the same.
     pub(crate) async fn call<Request, Reply, Rpc, Answer>(
         &self,
         repeat: Repeat,
@@ -144,7 +147,7 @@ impl Client {
         self.call_at(None, repeat, request, rpc).await
     }
 
-    /// As [`Self::call`], of something that a node leads: that one is asked first, if it is known.
+    /// Like [`Self::call`], but tries the known leader for `hint_key` first.
     pub(crate) async fn call_at<Request, Reply, Rpc, Answer>(
         &self,
         place: Option<Place>,
@@ -161,8 +164,8 @@ impl Client {
         answered.map(|(reply, _)| reply)
     }
 
-    /// As [`Self::call_at`]. With the reply comes what attempts before it did, for one that refuses parts of the request: those may have
-    /// been taken earlier.
+    /// Like [`Self::call_at`], but also returns the outcome of earlier attempts. If the reply rejects parts
+    /// of the request, an earlier attempt may still have applied them.
     pub(crate) async fn call_with_doubt<Request, Reply, Rpc, Answer>(
         &self,
         place: Option<Place>,
@@ -199,7 +202,7 @@ impl Client {
         }
     }
 
-    /// One attempt; a failure says which node it is better not to ask next.
+    /// Makes one attempt. An error includes the node to avoid on the next attempt.
     async fn attempt<Request, Reply, Rpc, Answer>(
         &self,
         attempts: &Attempts,
@@ -227,8 +230,8 @@ impl Client {
             }
             Ok(Err(status)) if !is_timeout(&status) => self.judge(&leased, status).await,
             Ok(Err(_)) | Err(_) => {
-                // A node that stands still or is cut off breaks no connection. If it was the caller who had no more time, nothing is
-                // known against it.
+                // A stalled or partitioned node does not break the connection, so penalise it here. If the
+                // caller's deadline cut the attempt short, the node is not at fault.
                 if time == self.timeouts().attempt {
                     self.channels().leave_out(leased.node);
                 }
@@ -238,7 +241,7 @@ impl Client {
         Err((Some(leased.node), error))
     }
 
-    /// A connection, within the time that is left.
+    /// Obtains a connection within the remaining time.
     pub(crate) async fn lease(
         &self,
         attempts: &Attempts,
@@ -247,7 +250,7 @@ impl Client {
         self.lease_at(attempts, avoid, None).await
     }
 
-    /// As [`Self::lease`]; the node that leads `place` first, if it is known.
+    /// Like [`Self::checkout`], but tries the known leader for `hint_key` first.
     pub(crate) async fn lease_at(
         &self,
         attempts: &Attempts,
@@ -260,11 +263,12 @@ impl Client {
             .unwrap_or_else(|_| Err(ClientError::connect_timed_out()))
     }
 
-    /// Reads a failed call's status, and drops the connection if it is the one that failed. A node that refers to others, because
-    /// it has no keys for example, is left out for a moment. A refused token is worth
-    /// another attempt only if it has been renewed since: this is how streams outlive the token that opened them.
+    /// Converts a failed call's status to an error, and drops the connection if the transport failed. A node
+    /// that redirects the client to other nodes, for example because it has no keys, is penalised briefly. A
+    /// rejected token is retried only if it has since been renewed, which lets a stream outlive the token
+    /// that opened it.
     pub(crate) async fn judge(&self, leased: &Leased, status: Status) -> ClientError {
-        // What a node answered has no source.
+        // A status returned by a node has no source. A transport error has one.
         let is_refused = std::error::Error::source(&status).map(certificate::is_refused);
         let mut error = ClientError::from(status);
         if let Some(is_refused) = is_refused
@@ -283,7 +287,8 @@ impl Client {
     }
 }
 
-/// Whether the time of an attempt was over: the channel has a timer for the same moment, and either may be seen first.
+/// Returns whether the attempt timed out. The channel runs its own timer for the same deadline, and either
+/// timer may fire first.
 fn is_timeout(status: &Status) -> bool {
     let failure: &(dyn std::error::Error + 'static) = status;
     std::iter::successors(Some(failure), |cause| cause.source()).any(|cause| cause.is::<TimeoutExpired>())

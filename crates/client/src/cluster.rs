@@ -1,4 +1,4 @@
-//! The calls of `ClusterService`. They carry no request id: what is repeated changes nothing that is so already.
+//! Client for `ClusterService`. Its calls have no request id, because a retry does not repeat completed work.
 
 use eunoe_proto::cluster::cluster_service_client::ClusterServiceClient;
 use eunoe_proto::cluster::{
@@ -14,7 +14,7 @@ use crate::chat::present;
 use crate::retry::Repeat;
 use crate::{Client, ClientError};
 
-/// What operators may do; see [`Client::cluster`].
+/// The cluster administration API. See [`Client::cluster`].
 pub struct Cluster<'a> {
     pub(crate) client: &'a Client,
 }
@@ -28,13 +28,13 @@ impl<'a> Cluster<'a> {
         Self { client }
     }
 
-    /// The cluster as the answering node sees it.
+    /// Returns the cluster's status as the responding node sees it.
     pub async fn status(&self) -> Result<GetStatusResponse, ClientError> {
         let rpc = |channel, request| async move { stub(channel).get_status(request).await };
         self.client.call(Repeat::Safe, GetStatusRequest {}, rpc).await
     }
 
-    /// All nodes, removed ones included.
+    /// Returns all nodes, including removed ones.
     pub async fn nodes(&self) -> Result<Vec<Node>, ClientError> {
         let rpc = |channel, request| async move { stub(channel).list_nodes(request).await };
         Ok(self
@@ -44,7 +44,7 @@ impl<'a> Cluster<'a> {
             .nodes)
     }
 
-    /// Which data group holds which virtual shards.
+    /// Returns the mapping of virtual shards to data groups.
     pub async fn shards(&self) -> Result<Vec<ShardRange>, ClientError> {
         let rpc = |channel, request| async move { stub(channel).list_shards(request).await };
         Ok(self
@@ -54,13 +54,13 @@ impl<'a> Cluster<'a> {
             .ranges)
     }
 
-    /// Admits a new node as a learner of every group. Repeating it changes nothing.
+    /// Admits a new node as a learner of every group. Idempotent.
     pub async fn add_node(&self, node: AddNodeRequest) -> Result<Node, ClientError> {
         let rpc = |channel, request| async move { stub(channel).add_node(request).await };
         present(self.client.call(Repeat::Safe, node, rpc).await?.node)
     }
 
-    /// Makes a caught-up learner a voter. Repeating it changes nothing.
+    /// Makes a caught-up learner a voter. Idempotent.
     pub async fn promote_node(&self, node_id: u64) -> Result<Node, ClientError> {
         let rpc = |channel, request| async move { stub(channel).promote_node(request).await };
         present(
@@ -71,18 +71,20 @@ impl<'a> Cluster<'a> {
         )
     }
 
-    /// Takes a node out of every group for good, after it destroyed its keys and said so, or as lost without its word.
-    /// Repeating it goes on where it stopped, and changes nothing of a node that is removed.
+    /// Permanently removes a node from every group, after it has destroyed its keys and attested to that. A
+    /// lost node is removed without its attestation. Repeating the call resumes an interrupted removal, and
+    /// has no effect on a removed node.
     ///
     /// # Errors
     ///
-    /// FAILED_PRECONDITION, with the reasons that the protocol lists, if the node or the others cannot do without one another.
+    /// `FAILED_PRECONDITION` if the node cannot be removed safely. The protocol's `RemoveNode` lists the
+    /// reasons.
     pub async fn remove_node(&self, request: RemoveNodeRequest) -> Result<Node, ClientError> {
         let rpc = |channel, request| async move { stub(channel).remove_node(request).await };
         present(self.client.call(Repeat::Safe, request, rpc).await?.node)
     }
 
-    /// Moves all leaderships off a node; returns the groups that it still leads.
+    /// Moves all leaderships off a node, and returns the groups that it still leads.
     pub async fn drain_node(&self, node_id: u64) -> Result<Vec<u32>, ClientError> {
         let rpc = |channel, request| async move { stub(channel).drain_node(request).await };
         Ok(self
@@ -92,7 +94,7 @@ impl<'a> Cluster<'a> {
             .leader_of)
     }
 
-    /// Moves the leadership of one group; returns who leads now.
+    /// Transfers the leadership of one group, and returns the current leader.
     pub async fn transfer_leader(&self, group: u32, to_node_id: u64) -> Result<Option<u64>, ClientError> {
         let rpc = |channel, request| async move { stub(channel).transfer_leader(request).await };
         let request = TransferLeaderRequest { group, to_node_id };
@@ -103,15 +105,15 @@ impl<'a> Cluster<'a> {
             .leader)
     }
 
-    /// Records evidence, by its SHA-256, that the vault and the memory of a removed node are gone for good. Repeating it
-    /// changes nothing.
+    /// Records the SHA-256 of evidence that a removed node's vault and memory are permanently gone.
+    /// Idempotent.
     pub async fn decommission_node(&self, request: DecommissionNodeRequest) -> Result<Node, ClientError> {
         let rpc = |channel, request| async move { stub(channel).decommission_node(request).await };
         present(self.client.call(Repeat::Safe, request, rpc).await?.node)
     }
 
-    /// Gives a node nothing any more, because it is in doubt where it stands; `evidence` is the SHA-256 of what shows it.
-    /// Repeating it changes nothing.
+    /// Suspends a node whose location is in doubt, so that it gets no data, keys or leadership. `evidence` is
+    /// the SHA-256 of the evidence. Idempotent.
     pub async fn suspend_node(
         &self,
         node_id: u64,
@@ -127,8 +129,8 @@ impl<'a> Cluster<'a> {
         present(self.client.call(Repeat::Safe, request, rpc).await?.node)
     }
 
-    /// Ends the suspension of a node; `evidence` is the SHA-256 of what shows that it stands where it says. Repeating it
-    /// changes nothing.
+    /// Lifts a node's suspension. `evidence` is the SHA-256 of the evidence that the node is at its declared
+    /// site. Idempotent.
     pub async fn readmit_node(&self, node_id: u64, evidence: [u8; 32]) -> Result<Node, ClientError> {
         let rpc = |channel, request| async move { stub(channel).readmit_node(request).await };
         let request = ReadmitNodeRequest {
@@ -138,13 +140,13 @@ impl<'a> Cluster<'a> {
         present(self.client.call(Repeat::Safe, request, rpc).await?.node)
     }
 
-    /// Records whose law a node is under. Repeating it changes nothing.
+    /// Records the jurisdictions that a node is subject to. Idempotent.
     pub async fn declare_node(&self, request: DeclareNodeRequest) -> Result<(), ClientError> {
         let rpc = |channel, request| async move { stub(channel).declare_node(request).await };
         self.client.call(Repeat::Safe, request, rpc).await.map(drop)
     }
 
-    /// Records that there is a document of somebody else about where a node is. Repeating it changes nothing.
+    /// Records the hash of a third-party document about a node's location. Idempotent.
     pub async fn record_document(
         &self,
         node_id: u64,
@@ -160,27 +162,28 @@ impl<'a> Cluster<'a> {
         self.client.call(Repeat::Safe, request, rpc).await.map(drop)
     }
 
-    /// Records where on the ground a site is, and returns the admitted nodes that stand there. Repeating it changes nothing.
+    /// Records the coordinates of a site, and returns the admitted nodes located there. Idempotent.
     pub async fn record_site(&self, request: RecordSiteRequest) -> Result<Vec<u64>, ClientError> {
         let rpc = |channel, request| async move { stub(channel).record_site(request).await };
         Ok(self.client.call(Repeat::Safe, request, rpc).await?.nodes)
     }
 
-    /// Has nodes suspended that may be farther than so many kilometres from most others; 0 ends that. Repeating it changes nothing.
+    /// Sets the distance limit. Nodes that may be more than `distance_km` from a majority of the others are
+    /// suspended. 0 removes the limit. Idempotent.
     pub async fn limit_distance(&self, distance_km: u32) -> Result<(), ClientError> {
         let request = LimitDistanceRequest { distance_km };
         let rpc = |channel, request| async move { stub(channel).limit_distance(request).await };
         self.client.call(Repeat::Safe, request, rpc).await.map(drop)
     }
 
-    /// Records on what clients of a country may read that neither the law of the EEA nor an adequacy decision covers. Repeating it
-    /// changes nothing.
+    /// Records the transfer instrument under which clients may read from a country that is covered neither by
+    /// EEA law nor by an adequacy decision. Idempotent.
     pub async fn record_transfer(&self, request: RecordTransferRequest) -> Result<(), ClientError> {
         let rpc = |channel, request| async move { stub(channel).record_transfer(request).await };
         self.client.call(Repeat::Safe, request, rpc).await.map(drop)
     }
 
-    /// Makes every node forget the root key. Repeating it changes nothing.
+    /// Seals the cluster: every node drops the root key from memory. Idempotent.
     pub async fn seal(&self) -> Result<(), ClientError> {
         let rpc = |channel, request| async move { stub(channel).seal(request).await };
         self.client
@@ -189,14 +192,14 @@ impl<'a> Cluster<'a> {
             .map(drop)
     }
 
-    /// Has the root key of an epoch replaced by a new one. Repeating it changes nothing.
+    /// Replaces the root key of `epoch` with a new one. Idempotent.
     pub async fn rotate_root(&self, epoch: u64) -> Result<RotateRootResponse, ClientError> {
         let rpc = |channel, request| async move { stub(channel).rotate_root(request).await };
         let request = RotateRootRequest { epoch: Some(epoch) };
         self.client.call(Repeat::Safe, request, rpc).await
     }
 
-    /// Lets nodes put the root key together again. Repeating it changes nothing.
+    /// Unseals the cluster: nodes may reconstruct the root key. Idempotent.
     pub async fn unseal(&self) -> Result<(), ClientError> {
         let rpc = |channel, request| async move { stub(channel).unseal(request).await };
         self.client

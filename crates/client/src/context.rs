@@ -1,4 +1,5 @@
-//! Where a cluster is and who the caller is. Key material given here never shows itself.
+//! Connection settings: the cluster's endpoints and the caller's identity. Key material never appears in
+//! `Debug` output or errors.
 
 use std::fmt;
 use std::io::Read as _;
@@ -7,20 +8,20 @@ use std::time::Duration;
 
 use crate::ClientError;
 
-/// The most that a node takes.
+/// The largest token that a node accepts.
 const TOKEN_BYTES_MAX: usize = 12_288;
 
-/// PEM text, by path or as bytes.
+/// PEM data, given as a path or as bytes.
 #[derive(Clone)]
 pub enum Pem {
-    /// Read when connecting, and again while the client is used.
+    /// A file, which is read when connecting and reloaded while the client is in use.
     Path(PathBuf),
-    /// The text itself.
+    /// The PEM text itself.
     Bytes(Vec<u8>),
 }
 
 impl Pem {
-    /// The text. `what` names it in the error.
+    /// Returns the PEM text. `what` describes it in the error message.
     pub(crate) fn read(&self, what: &str) -> Result<Vec<u8>, ClientError> {
         match self {
             Pem::Bytes(bytes) => Ok(bytes.clone()),
@@ -30,7 +31,7 @@ impl Pem {
         }
     }
 
-    /// `what`, with the name of its file if it has one.
+    /// Returns `what`, followed by the file path if there is one.
     pub(crate) fn name(&self, what: &str) -> String {
         match self {
             Pem::Path(path) => format!("{what} {}", path.display()),
@@ -48,26 +49,27 @@ impl fmt::Debug for Pem {
     }
 }
 
-/// A certificate chain of the caller and its private key.
+/// The caller's certificate chain and private key.
 #[derive(Clone, Debug)]
 pub struct ClientCertificate {
-    /// The chain, the caller's own certificate first.
+    /// The chain, starting with the caller's own certificate.
     pub cert: Pem,
     /// The private key.
     pub key: Pem,
 }
 
-/// A signed JWT of the cluster's issuer that says who calls.
+/// A JWT that identifies the caller, signed by the cluster's token issuer.
 #[derive(Clone)]
 pub enum Token {
-    /// A file with the token alone, at most 12288 bytes. Read when connecting, and again while the client is used.
+    /// A file that contains only the token, at most 12288 bytes. It is read when connecting and reloaded
+    /// while the client is in use.
     Path(PathBuf),
-    /// The text itself.
+    /// The token itself.
     Text(String),
 }
 
 impl Token {
-    /// The text without white space around it.
+    /// Returns the token without surrounding whitespace.
     pub(crate) fn read(&self) -> Result<String, ClientError> {
         let text = match self {
             Token::Text(text) => text.clone(),
@@ -103,16 +105,17 @@ impl fmt::Debug for Token {
     }
 }
 
-/// How long to wait for what.
+/// The client's timeouts.
 #[derive(Clone, Copy, Debug)]
 pub struct Timeouts {
-    /// TCP and TLS to one node.
+    /// Timeout for the TCP and TLS handshakes with one node.
     pub connect: Duration,
-    /// One attempt of a call; sent to the server as its deadline.
+    /// Timeout for one attempt of a call. It is sent to the server as the deadline.
     pub attempt: Duration,
-    /// A call with all its attempts and pauses; for streams, the time without any progress.
+    /// Timeout for a whole call, including all retries and backoff. For streams, the longest time without
+    /// progress.
     pub call: Duration,
-    /// Silence on a tail (heartbeats count) after which it is resumed elsewhere.
+    /// Idle timeout of a tail, after which it resumes on another node. Heartbeats reset it.
     pub tail_silence: Duration,
 }
 
@@ -127,27 +130,29 @@ impl Default for Timeouts {
     }
 }
 
-/// What [`crate::Client::connect`] needs.
+/// The settings for [`crate::Client::connect`].
 #[derive(Clone, Debug)]
 pub struct Context {
-    /// `host:port` of the nodes' client services (an `https://` in front is accepted).
+    /// The `host:port` addresses of the nodes' client services. An `https://` prefix is accepted.
     pub endpoints: Vec<String>,
-    /// Certificates that vouch for the nodes.
+    /// The CA certificates used to verify the nodes.
     pub ca: Pem,
-    /// The caller's certificate. It can be left out when there is a token, and must cover the token otherwise.
+    /// The caller's certificate. It is optional if there is a token. If both are set, the certificate's
+    /// identity must cover the token's.
     pub certificate: Option<ClientCertificate>,
     /// The caller's token, sent with every call.
     pub token: Option<Token>,
-    /// The controller that calls are made for.
+    /// The tenant (data controller) on whose behalf calls are made.
     pub tenant: String,
-    /// The name that every node's certificate must hold.
+    /// The name that every node's certificate must contain.
     pub server_name: String,
-    /// Time limits.
+    /// The timeouts.
     pub timeouts: Timeouts,
 }
 
 impl Context {
-    /// A caller with a certificate, the server name `localhost` and the default time limits.
+    /// Creates a context that authenticates with a certificate. It uses the server name `localhost` and the
+    /// default timeouts.
     pub fn new(
         endpoints: impl IntoIterator<Item = impl Into<String>>,
         ca: Pem,
@@ -166,7 +171,7 @@ impl Context {
             timeouts: Timeouts::default(),
         }
     }
-    /// A caller with a token and no certificate; otherwise as [`Context::new`].
+    /// Like [`Context::new`], but authenticates with a token instead of a certificate.
     pub fn with_token(
         endpoints: impl IntoIterator<Item = impl Into<String>>,
         ca: Pem,

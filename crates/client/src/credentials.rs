@@ -1,5 +1,5 @@
-//! Who the caller is and whom it trusts. Files are read again while they are used, and what cannot be used of
-//! them changes nothing.
+//! The caller's credentials and trusted CAs. Files are reloaded while in use. If a reloaded file is unusable,
+//! the previous value stays in effect.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,13 +15,13 @@ use tonic::{Request, Status};
 use crate::context::{ClientCertificate, Token};
 use crate::{ClientError, Context, Pem, certificate, tls};
 
-/// How old what was read may be when a call is made.
+/// Maximum age of the loaded credentials when a call is made.
 pub(crate) const CALL_AGE: Duration = Duration::from_secs(5);
 
-/// How old it may be when a connection is made, or a token has been refused.
+/// Maximum age when connecting or after a token was rejected, which forces a reload.
 pub(crate) const NOW: Duration = Duration::ZERO;
 
-/// What all connections and calls of a client share.
+/// The credentials that all connections and calls of a client share.
 pub(crate) struct Credentials {
     sources: Arc<Sources>,
     present: watch::Sender<Present>,
@@ -50,7 +50,7 @@ impl Sources {
         let Some(token) = &self.token else {
             return Ok(Bearer(None));
         };
-        let unusable = |_| ClientError::bad_context("the token is no header value");
+        let unusable = |_| ClientError::bad_context("the token is not a valid header value");
         let mut value =
             AsciiMetadataValue::try_from(format!("Bearer {}", token.read()?)).map_err(unusable)?;
         value.set_sensitive(true);
@@ -59,7 +59,7 @@ impl Sources {
 }
 
 impl Credentials {
-    /// Reads everything; anything that cannot be used is an error.
+    /// Loads all credentials, and fails if any of them is unusable.
     pub(crate) fn new(context: &Context) -> Result<Arc<Self>, ClientError> {
         if context.certificate.is_none() && context.token.is_none() {
             return Err(ClientError::bad_context(
@@ -85,8 +85,9 @@ impl Credentials {
         }))
     }
 
-    /// Reads the files again if that was done longer than `age` ago. A certificate without its key, as between two
-    /// writes, is as unusable as a broken one: the old ones stay until the files fit.
+    /// Reloads the files if they were last read more than `age` ago. A certificate that does not match its
+    /// key, for example between two writes, is treated like a corrupt one: the previous pair stays in effect
+    /// until the files match.
     pub(crate) async fn refresh(&self, age: Duration) {
         let mut read_at = self.read_at.lock().await;
         if read_at.elapsed() < age {
@@ -94,7 +95,7 @@ impl Credentials {
         }
         let sources = Arc::clone(&self.sources);
         let read = tokio::task::spawn_blocking(move || (sources.tls(), sources.bearer()));
-        // It fails only when the runtime ends.
+        // The task fails only when the runtime is shutting down.
         let Ok((files, bearer)) = read.await else {
             return;
         };
@@ -114,14 +115,14 @@ impl Credentials {
         });
     }
 
-    /// The failure of a connection, with what the caller's certificate has to do with it; `is_refused` if a node refused it
-    /// because of its dates.
+    /// Adds a diagnosis of the caller's certificate to a connection failure. `is_refused` is whether a node
+    /// rejected the certificate because of its validity period.
     pub(crate) async fn explain(&self, failure: ClientError, is_refused: bool) -> ClientError {
         let Some(own) = &self.sources.certificate else {
             return failure;
         };
         if is_refused {
-            // There may be another one by now.
+            // The certificate may have been renewed in the meantime.
             self.refresh(NOW).await;
         }
         let lapse = self.present.borrow().files.lapse(UnixTime::now());
@@ -133,23 +134,24 @@ impl Credentials {
         )
     }
 
-    /// For the next handshake.
+    /// Returns the TLS configuration for the next handshake.
     pub(crate) fn config(&self) -> Arc<ClientConfig> {
         Arc::clone(&self.present.borrow().config)
     }
 
-    /// Another number whenever the next handshake differs from the ones before.
+    /// Returns a counter that increases whenever the TLS configuration changes.
     pub(crate) fn generation(&self) -> u64 {
         self.present.borrow().generation
     }
 
-    /// For the next call.
+    /// Returns the bearer token for the next call.
     pub(crate) fn bearer(&self) -> Bearer {
         self.present.borrow().bearer.clone()
     }
 }
 
-/// Adds the token to every call. Its value is sensitive: it shows in no `Debug`, and HTTP/2 does not index it.
+/// Adds the token to every call. The value is marked sensitive, so `Debug` hides it and HTTP/2 does not index
+/// it.
 #[derive(Clone, PartialEq)]
 pub(crate) struct Bearer(Option<AsciiMetadataValue>);
 

@@ -1,4 +1,4 @@
-//! The calls of `ErasureService`: asking for an erasure, looking at it, waiting until it has come so far.
+//! Client for `ErasureService`: requests erasures, reads them and waits for them to reach a state.
 
 use std::time::Duration;
 
@@ -15,34 +15,35 @@ use crate::erasure_watch::ErasureWatch;
 use crate::retry::Repeat;
 use crate::{Client, ClientError, request_id};
 
-/// What may be erased and seen of it; see [`Client::erasures`].
+/// The erasure API. See [`Client::erasures`].
 pub struct Erasures<'a> {
     client: &'a Client,
     ticket: String,
 }
 
-/// What [`Erasures::request`] returns.
+/// The result of [`Erasures::request`].
 #[derive(Clone)]
 pub struct RequestedErasure {
-    /// As it was when the call was answered: at least FENCED, for a tenant at least REQUESTED.
+    /// The erasure at the time of the response: at least FENCED, or at least REQUESTED for a tenant.
     pub erasure: Erasure,
-    /// False when it was there before.
+    /// False if the erasure already existed.
     pub created: bool,
-    /// What opens the receipt's commitment. Personal data: it is the caller's to keep, or nobody can show later whom the
-    /// receipt is of. None for a conversation that was named by the server's id, and once its key is REKEYED.
+    /// The ticket that opens the receipt's commitment. It is personal data. The caller must keep it, because
+    /// nothing else can prove whom the receipt is about. `None` for a conversation identified by its
+    /// server-assigned id, and once the key is REKEYED.
     pub ticket: Option<String>,
-    /// The id that the request was made with. A second person repeats the request for a tenant with it.
+    /// The request id that was used. To erase a tenant, a second person repeats the request with this id.
     pub request_id: String,
 }
 
-/// What [`Erasures::wait_for`] returns.
+/// The result of [`Erasures::wait_for`].
 #[derive(Clone)]
 pub enum Waited {
-    /// The erasure, as far as was asked for or farther.
+    /// The erasure reached the requested state or a later one.
     Reached(Erasure),
-    /// It was taken back before it came so far: CANCELLING or CANCELLED.
+    /// The erasure was cancelled before it reached the requested state. It is CANCELLING or CANCELLED.
     Cancelled(Erasure),
-    /// The time was over; how far the erasure was then, if any node said so.
+    /// The wait timed out. Contains the last known state, if any node reported one.
     TimeOver(Option<Erasure>),
 }
 
@@ -58,14 +59,15 @@ impl<'a> Erasures<'a> {
         }
     }
 
-    /// The same, showing the ticket of an erasure. Who asked for the own one needs it to look at that once it is REKEYED.
+    /// Presents `ticket` with subsequent calls. A subject needs the ticket to read its own erasure once that
+    /// is REKEYED.
     pub fn with_ticket(mut self, ticket: impl Into<String>) -> Self {
         self.ticket = ticket.into();
         self
     }
 
-    /// Asks for an erasure; the tenant is the client's, and an empty request id becomes a random one, so that an
-    /// attempt whose outcome is unknown is repeated and gives the same erasure.
+    /// Requests an erasure for the client's tenant. Generates a random request id if it is empty, so that an
+    /// attempt with an unknown outcome can be retried and returns the same erasure.
     pub async fn request(&self, mut request: RequestErasureRequest) -> Result<RequestedErasure, ClientError> {
         request.tenant = self.client.tenant().to_owned();
         request_id::ensure(&mut request.request_id);
@@ -80,7 +82,7 @@ impl<'a> Erasures<'a> {
         })
     }
 
-    /// Takes an erasure back that is REQUESTED or FENCED; returns it as CANCELLING or CANCELLED. Again is no error.
+    /// Cancels an erasure that is REQUESTED or FENCED, and returns it as CANCELLING or CANCELLED. Idempotent.
     pub async fn cancel(&self, erasure_id: &str) -> Result<Erasure, ClientError> {
         let request = CancelErasureRequest {
             tenant: self.client.tenant().to_owned(),
@@ -101,7 +103,7 @@ impl<'a> Erasures<'a> {
         present(self.client.call(Repeat::Safe, request, rpc).await?.erasure)
     }
 
-    /// Returns a receipt of an erasure that is DESTROYED, as it is to be kept.
+    /// Returns the receipt for a DESTROYED erasure. Store it unchanged.
     pub async fn receipt(&self, erasure_id: &str) -> Result<String, ClientError> {
         let request = GetReceiptRequest {
             tenant: self.client.tenant().to_owned(),
@@ -112,8 +114,8 @@ impl<'a> Erasures<'a> {
         Ok(self.client.call(Repeat::Safe, request, rpc).await?.receipt)
     }
 
-    /// The pages of the tenant's erasures, newest first; `page_size` is at most 1,000, and 0 leaves it to the
-    /// server. Nothing is asked for before the first page is taken.
+    /// Lists the tenant's erasures in pages, newest first. `page_size` is at most 1,000, and 0 selects the
+    /// server's default. No request is sent until the first page is read.
     pub fn list(&self, page_size: i32) -> ErasurePages {
         let request = ListErasuresRequest {
             tenant: self.client.tenant().to_owned(),
@@ -126,13 +128,15 @@ impl<'a> Erasures<'a> {
         }
     }
 
-    /// Follows one erasure; nothing is asked for before the first step is taken.
+    /// Watches one erasure. No request is sent until the first update is read.
     pub fn watch(&self, erasure_id: &str) -> ErasureWatch {
         ErasureWatch::new(self.client.clone(), erasure_id, &self.ticket)
     }
 
-    /// Waits until an erasure has come to `state` or farther, at most `within`. That the time is over is an
-    /// answer and no error: the erasure goes on without the caller. So is that it was taken back.
+    /// Waits up to `within` for an erasure to reach `state` or a later one.
+    ///
+    /// A timeout or a cancellation is returned as a [`Waited`] variant, not as an error. After a timeout the
+    /// erasure continues in the cluster.
     pub async fn wait_for(
         &self,
         erasure_id: &str,
@@ -157,22 +161,25 @@ impl<'a> Erasures<'a> {
         });
         match reached.await {
             Ok(Ok(Some(waited))) => Ok(waited),
-            // A watch ends only at the end of the ladder.
-            Ok(Ok(None)) => Err(ClientError::contract("the erasure ended before its last state")),
+            // A watch ends only after a final state.
+            Ok(Ok(None)) => Err(ClientError::contract(
+                "the watch ended before the erasure reached its final state",
+            )),
             Ok(Err(error)) => Err(error),
             Err(_) => Ok(Waited::TimeOver(last)),
         }
     }
 }
 
-/// Pages of erasures; see [`Erasures::list`].
+/// Pages of erasures. See [`Erasures::list`].
 pub struct ErasurePages {
     client: Client,
     request: Option<ListErasuresRequest>,
 }
 
 impl ErasurePages {
-    /// The next page; nothing after the last. After an error the same page is asked for again.
+    /// Returns the next page, or `None` after the last one. After an error, the next call requests the same
+    /// page again.
     pub async fn next_page(&mut self) -> Result<Option<Vec<Erasure>>, ClientError> {
         let Some(request) = &mut self.request else {
             return Ok(None);
@@ -187,7 +194,7 @@ impl ErasurePages {
         Ok(Some(page.erasures))
     }
 
-    /// The erasures of all pages. Ends after the first error.
+    /// Converts the pages into a stream of erasures, which ends after the first error.
     pub fn into_stream(self) -> impl Stream<Item = Result<Erasure, ClientError>> + Send {
         stream::try_unfold(self, |mut pages| async move {
             Ok::<_, ClientError>(pages.next_page().await?.map(|page| (page, pages)))

@@ -1,4 +1,4 @@
-//! A watch that outlives its node: asks again elsewhere, and tells each step once.
+//! An erasure watch that survives node failures. It reconnects to another node and reports each change once.
 
 use eunoe_proto::erasure::{Erasure, ErasureState, WatchErasureRequest, WatchErasureResponse};
 use futures::stream::{self, Stream};
@@ -8,7 +8,7 @@ use crate::erasure::stub;
 use crate::resumable_stream::Resumed;
 use crate::{Client, ClientError};
 
-/// See [`crate::Erasures::watch`].
+/// A stream of updates to one erasure. See [`crate::Erasures::watch`].
 pub struct ErasureWatch {
     stream: Resumed<WatchErasureResponse>,
     request: WatchErasureRequest,
@@ -31,8 +31,11 @@ impl ErasureWatch {
         }
     }
 
-    /// The erasure as it is, then after each step; nothing after it was DESTROYED and no node is missing, was
-    /// CANCELLED, or an error was returned. Steps between two connections may be told as one. Dropping the future loses nothing.
+    /// Returns the erasure's current state on the first call, and each change on later calls. Returns `None`
+    /// after an error, and after the erasure is CANCELLED or is DESTROYED with no missing nodes. Changes that
+    /// happen while reconnecting may be merged into one.
+    ///
+    /// This method is cancel-safe.
     pub async fn next(&mut self) -> Option<Result<Erasure, ClientError>> {
         while !self.ended {
             match self.step().await {
@@ -53,17 +56,17 @@ impl ErasureWatch {
         None
     }
 
-    /// The steps as a stream.
+    /// Converts the watch into a stream of updates.
     pub fn into_stream(self) -> impl Stream<Item = Result<Erasure, ClientError>> + Send {
         stream::unfold(self, |mut watch| async move {
             watch.next().await.map(|step| (step, watch))
         })
     }
 
-    /// Takes one response; nothing when it was no step for the caller.
+    /// Reads one response. Returns `None` if it contains nothing new.
     async fn step(&mut self) -> Result<Option<Erasure>, ClientError> {
-        // A watch has no heartbeat, and steps are minutes apart: a node that fell silent is not known to be at
-        // fault, but another one is asked all the same.
+        // A watch has no heartbeat and changes are minutes apart, so an idle stream does not prove that the
+        // node failed. The watch still moves to another node after the idle timeout.
         let rpc = |connection, request| async move { stub(connection).watch_erasure(request).await };
         let response = self.stream.receive(&self.request, rpc).await?;
         self.accept(response)
@@ -72,7 +75,7 @@ impl ErasureWatch {
     fn accept(&mut self, response: WatchErasureResponse) -> Result<Option<Erasure>, ClientError> {
         let erasure = present(response.erasure)?;
         self.stream.goes_on();
-        // A new connection begins with the present state, and its node may be behind the one before.
+        // A new stream starts with the current state, and its node may lag behind the previous one.
         let known = self
             .last
             .as_ref()
@@ -81,14 +84,14 @@ impl ErasureWatch {
     }
 }
 
-/// Where an erasure is on the ladder; taken back is later than all that it can be taken back from.
+/// Orders erasures by progress. The cancelled states rank after every state that can be cancelled.
 fn rank(erasure: &Erasure) -> (ErasureState, bool) {
     (erasure.state(), is_final(erasure))
 }
 
 fn is_final(erasure: &Erasure) -> bool {
     match erasure.state() {
-        // Whatever its grade: nobody is left who could make it a better one.
+        // Final at any grade, because no node remains whose attestation could improve it.
         ErasureState::Destroyed => erasure.missing_nodes.is_empty(),
         ErasureState::Cancelled => true,
         ErasureState::Unspecified

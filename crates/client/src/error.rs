@@ -1,4 +1,4 @@
-//! The one error of the SDK, read from `google.rpc` details. It carries no content.
+//! The SDK's error type, decoded from `google.rpc` error details. It never contains message content.
 
 use std::borrow::Cow;
 use std::fmt;
@@ -8,24 +8,24 @@ use eunoe_types::{ErrorCode, Outcome, Retry};
 use tonic::{Code, Status};
 use tonic_types::{ErrorDetails, RpcStatusExt as _, StatusExt as _};
 
-/// Domain of the server's own `ErrorInfo`; a status without it comes from the transport or from a proxy.
+/// The domain of the server's `ErrorInfo`. A status without it comes from the transport or a proxy.
 const DOMAIN: &str = "eunoe";
 
-/// Why a call failed, and what can be done about it.
+/// Describes why a call failed, and whether to retry it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ClientError {
-    /// The class.
+    /// The error class.
     pub code: ErrorCode,
     /// Stable reason, for example `CONVERSATION_CLOSED`.
     pub reason: Cow<'static, str>,
-    /// The field of the request that was refused, if one was.
+    /// The request field that was rejected, if any.
     pub field: Option<String>,
-    /// What to do.
+    /// Whether and how to retry.
     pub retry: Retry,
     /// Whether the call may have taken effect.
     pub outcome: Outcome,
     message: Cow<'static, str>,
-    /// Whether a node of the cluster gave the reason.
+    /// Whether the reason came from a node of the cluster.
     is_of_node: bool,
 }
 
@@ -37,8 +37,8 @@ impl fmt::Display for ClientError {
         }
         write!(f, ": {}", self.message)?;
         match self.outcome {
-            Outcome::Unknown => f.write_str("; whether it took effect is unknown"),
-            // What was done is in the message.
+            Outcome::Unknown => f.write_str("; it may or may not have taken effect"),
+            // For a partial outcome, the message already lists the completed work.
             Outcome::NoEffect | Outcome::Partial => Ok(()),
         }
     }
@@ -60,12 +60,12 @@ impl ClientError {
         }
     }
 
-    /// Certificates, keys or addresses of the context cannot be used.
+    /// The context's certificates, keys or addresses are unusable.
     pub(crate) fn bad_context(message: impl Into<Cow<'static, str>>) -> Self {
         Self::local(ErrorCode::InvalidArgument, "BAD_CONTEXT", message)
     }
 
-    /// What the caller gave to be sent cannot be read.
+    /// The content that the caller supplied cannot be read.
     pub(crate) fn unreadable(message: &'static str) -> Self {
         Self::local(ErrorCode::InvalidArgument, "UNREADABLE_CONTENT", message)
     }
@@ -79,7 +79,7 @@ impl ClientError {
         }
     }
 
-    /// The time was over before a node was reached.
+    /// The deadline passed before a node was reached.
     pub(crate) fn connect_timed_out() -> Self {
         Self {
             code: ErrorCode::DeadlineExceeded,
@@ -87,12 +87,14 @@ impl ClientError {
         }
     }
 
-    /// A node refused the caller's certificate, and so does this machine's clock. The node has read nothing of the request.
+    /// A node rejected the caller's certificate, and the local clock agrees. The node read none of the
+    /// request.
     pub(crate) fn bad_certificate(reason: &'static str, message: String) -> Self {
         Self::local(ErrorCode::Unauthenticated, reason, message)
     }
 
-    /// A node refused the caller's certificate because of its dates, and nothing is wrong with them here.
+    /// A node rejected the caller's certificate because of its validity period, but it is valid by the local
+    /// clock.
     pub(crate) fn doubted_certificate(message: String) -> Self {
         Self {
             retry: Retry::OtherNode,
@@ -100,7 +102,7 @@ impl ClientError {
         }
     }
 
-    /// The connection or the node went away while it had the request.
+    /// The connection or the node failed while the request was in flight.
     pub(crate) fn interrupted(message: &'static str) -> Self {
         let error = Self::local(ErrorCode::Unavailable, "INTERRUPTED", message);
         Self {
@@ -110,12 +112,12 @@ impl ClientError {
         }
     }
 
-    /// The time for one attempt is over.
+    /// One attempt timed out.
     pub(crate) fn attempt_timed_out() -> Self {
         let error = Self::local(
             ErrorCode::DeadlineExceeded,
             "DEADLINE_EXCEEDED",
-            "no answer within the deadline",
+            "no response within the deadline",
         );
         Self {
             retry: Retry::SameRequestId,
@@ -124,16 +126,17 @@ impl ClientError {
         }
     }
 
-    /// No node reads a request of this size.
+    /// The request is larger than any node accepts.
     pub(crate) fn too_large() -> Self {
-        let message = "a message must not exceed 256 KiB, and a request 4 MiB";
+        let message = "a message must not exceed 256 KiB, and a request must not exceed 4 MiB";
         Self::local(ErrorCode::ResourceExhausted, "REQUEST_TOO_LARGE", message)
     }
 
-    /// An earlier message of the conversation was refused; `sent` says whether this one may be stored all the same.
+    /// An earlier message of the conversation was rejected. `sent` is whether this message may nevertheless
+    /// be stored.
     pub(crate) fn earlier_refused(sent: bool) -> Self {
-        let message =
-            "an earlier message of its conversation was refused, so this one was held back to keep the order";
+        let message = "an earlier message of this conversation was rejected, so this one was withheld to preserve \
+             the order";
         let outcome = if sent { Outcome::Unknown } else { Outcome::NoEffect };
         Self {
             outcome,
@@ -141,16 +144,16 @@ impl ClientError {
         }
     }
 
-    /// The stream has given up on its messages; this one was not sent.
+    /// The stream has stopped retrying, and this message was not sent.
     pub(crate) fn stream_given_up() -> Self {
         Self::local(
             ErrorCode::Unavailable,
             "STREAM_GIVEN_UP",
-            "the stream failed for too long; begin a new one",
+            "the stream kept failing until the timeout; start a new one",
         )
     }
 
-    /// The server's answer breaks its own contract.
+    /// The server's response violates the protocol.
     pub(crate) fn contract(message: &'static str) -> Self {
         Self {
             outcome: Outcome::Unknown,
@@ -158,17 +161,17 @@ impl ClientError {
         }
     }
 
-    /// What happened, in one sentence without content.
+    /// Returns a one-sentence description of the failure. It contains no message content.
     pub fn message(&self) -> &str {
         &self.message
     }
 
-    /// Whether trying again (with the same request id) can help.
+    /// Returns whether a retry with the same request id can succeed.
     pub fn is_retryable(&self) -> bool {
         self.retry != Retry::Never
     }
 
-    /// The same failure, for a reason that it did not name itself.
+    /// Replaces the reason with a diagnosed cause, and prepends `why` to the message.
     pub(crate) fn because(self, reason: &'static str, why: &str) -> Self {
         let message = format!("{why}; {}", self.message);
         Self {
@@ -178,17 +181,17 @@ impl ClientError {
         }
     }
 
-    /// The same error with another outcome, for example because an attempt before it may have taken effect.
+    /// Replaces the outcome, for example because an earlier attempt may have taken effect.
     pub(crate) fn with_outcome(self, outcome: Outcome) -> Self {
         Self { outcome, ..self }
     }
 
-    /// Whether a node said why, and not only that the time was over.
+    /// Returns whether a node gave a reason other than a timeout.
     pub(crate) fn says_why(&self) -> bool {
         self.is_of_node && self.code != ErrorCode::DeadlineExceeded
     }
 
-    /// Reads the result of one message of a batch or stream.
+    /// Converts the error for one message of a batch or stream.
     pub(crate) fn from_rpc(status: &tonic_types::pb::Status) -> Self {
         Self::from_parts(
             Code::from_i32(status.code),
@@ -219,7 +222,7 @@ impl ClientError {
         }
     }
 
-    /// A status that no node of the cluster wrote. Its text is dropped: nobody vouches for what it says.
+    /// Converts a status that did not come from a node of the cluster. Its text is untrusted and is dropped.
     fn foreign(code: Code, details: &ErrorDetails) -> Self {
         let class = class_of(code);
         let lost = matches!(
@@ -275,7 +278,7 @@ fn retry_of(code: ErrorCode, outcome: Outcome, delay: Option<Duration>) -> Retry
         return Retry::AfterMs(u64::try_from(delay.as_millis()).unwrap_or(u64::MAX));
     }
     match (code, outcome) {
-        // The state forbids it, whatever was done before.
+        // The cluster's state forbids the call, whatever the outcome so far.
         (ErrorCode::FailedPrecondition, _) => Retry::Never,
         (ErrorCode::Unavailable, Outcome::NoEffect) => Retry::OtherNode,
         (ErrorCode::Unavailable | ErrorCode::DeadlineExceeded, _) | (_, Outcome::Unknown) => {
@@ -344,7 +347,7 @@ mod tests {
             .collect();
         let mut details = ErrorDetails::with_error_info("SOME_REASON", DOMAIN, metadata);
         details.set_retry_info(delay);
-        Status::with_error_details(code, "said by the server", details).into()
+        Status::with_error_details(code, "message from the server", details).into()
     }
 
     #[test]

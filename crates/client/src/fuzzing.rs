@@ -1,4 +1,4 @@
-//! What the fuzzers call. Built only with the feature `fuzzing`.
+//! Fuzzing entry points. Built only with the `fuzzing` feature.
 
 use eunoe_types::fuzzing::{Reader, text};
 use prost::Message as _;
@@ -8,7 +8,7 @@ use tonic_types::pb;
 use crate::context::{ClientCertificate, Pem, Token};
 use crate::{ClientError, Outcome, tls};
 
-/// Files of a caller, and errors of a server.
+/// Parsers for the caller's credential files and for server errors.
 pub const READERS: &[Reader] = &[
     ("token file", |bytes| {
         text(bytes).is_ok_and(|text| Token::Text(text.to_owned()).read().is_ok())
@@ -28,7 +28,7 @@ pub const READERS: &[Reader] = &[
     ("status", |bytes| {
         let (code, details) = bytes.split_first().unwrap_or((&0, &[]));
         let code = Code::from_i32(i32::from(*code));
-        let status = Status::with_details(code, "said by the server", details.to_vec().into());
+        let status = Status::with_details(code, "message from the server", details.to_vec().into());
         is_named(&ClientError::from(status))
     }),
     ("status of a message", |bytes| {
@@ -36,8 +36,8 @@ pub const READERS: &[Reader] = &[
     }),
 ];
 
-/// Whether an error is one that a node of the cluster wrote and that had no effect.
+/// Checks that the error has a message, and returns whether its outcome is "no effect".
 fn is_named(error: &ClientError) -> bool {
-    assert!(!error.to_string().is_empty(), "an error without words");
+    assert!(!error.to_string().is_empty(), "the error has no message");
     error.outcome == Outcome::NoEffect
 }

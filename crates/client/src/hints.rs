@@ -1,23 +1,23 @@
-//! Which node leads what a message goes to, as far as answers said so: asked first, it has nobody else to ask. A hint that is
-//! wrong costs a hop, and nothing else.
+//! Leader hints: the last reported leader for each shard. Calling the leader first avoids forwarding. A stale
+//! hint costs only one extra hop.
 
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 /// The first two hex digits of a conversation's id are its shard.
 const SHARDS: usize = 256;
-/// For whatever does not look like an id.
+/// Extra slots for strings that are not valid conversation ids.
 const OTHERS: usize = 64;
 
-/// A node for each shard, or none. Nodes are positions in the list of endpoints.
+/// An optional leader for each shard, stored as an index into the endpoint list.
 pub(crate) struct Hints([AtomicUsize; SHARDS + OTHERS]);
 
-/// Where the hint of a conversation is.
+/// The slot that holds a conversation's leader hint.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Place(usize);
 
 impl Place {
-    /// The place of a conversation with this id.
+    /// Returns the key for a conversation id.
     pub(crate) fn of(conversation_id: &str) -> Self {
         let shard = conversation_id
             .get(..2)
@@ -40,12 +40,12 @@ impl Default for Hints {
 }
 
 impl Hints {
-    /// The node to ask first.
+    /// Returns the node to try first.
     pub(crate) fn get(&self, place: Place) -> Option<usize> {
         self.0[place.0].load(Ordering::Relaxed).checked_sub(1)
     }
 
-    /// Takes what an answer said.
+    /// Sets or clears a hint.
     pub(crate) fn set(&self, place: Place, node: Option<usize>) {
         self.0[place.0].store(node.map_or(0, |node| node + 1), Ordering::Relaxed);
     }

@@ -1,11 +1,11 @@
-//! Small constructors for the messages that callers build most.
+//! Constructors for the most common request messages.
 
 use eunoe_proto::chat::{
     Attachment, ConversationName, CreateConversationRequest, MessageInput, Part, Participant,
     ParticipantKind, Profile, conversation_name, part,
 };
 
-/// A participant by role and reference.
+/// Creates a participant from a role and a subject reference.
 pub fn participant(kind: ParticipantKind, subject: impl Into<String>) -> Participant {
     Participant {
         subject: subject.into(),
@@ -14,7 +14,7 @@ pub fn participant(kind: ParticipantKind, subject: impl Into<String>) -> Partici
     }
 }
 
-/// A part that is text.
+/// Creates a text part.
 pub fn text(text: impl Into<String>) -> Part {
     Part {
         content: Some(part::Content::Text(text.into())),
@@ -22,7 +22,7 @@ pub fn text(text: impl Into<String>) -> Part {
     }
 }
 
-/// A part that is an attachment, by the id that its upload gave.
+/// Creates an attachment part from the id that the upload returned.
 pub fn attachment(id: impl Into<String>, name: impl Into<String>, content_type: impl Into<String>) -> Part {
     Part {
         content: Some(part::Content::Attachment(Attachment {
@@ -35,7 +35,7 @@ pub fn attachment(id: impl Into<String>, name: impl Into<String>, content_type: 
     }
 }
 
-/// A message of one text part, without a request id.
+/// Creates a message with one text part and no request id.
 pub fn text_message(
     conversation_id: impl Into<String>,
     author: Participant,
@@ -51,7 +51,7 @@ pub fn text_message(
     }
 }
 
-/// A SUPPORT conversation with one participant, the principal.
+/// Creates a request for a SUPPORT conversation whose only participant is the principal.
 pub fn support(
     external_ref: impl Into<String>,
     principal: Participant,
@@ -66,14 +66,14 @@ pub fn support(
     }
 }
 
-/// A conversation by the server's id.
+/// Identifies a conversation by its server-assigned id.
 pub fn by_id(id: impl Into<String>) -> ConversationName {
     ConversationName {
         name: Some(conversation_name::Name::Id(id.into())),
     }
 }
 
-/// A conversation by the tenant's own reference.
+/// Identifies a conversation by the tenant's own reference.
 pub fn by_ref(external_ref: impl Into<String>) -> ConversationName {
     ConversationName {
         name: Some(conversation_name::Name::ExternalRef(external_ref.into())),

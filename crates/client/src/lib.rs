@@ -1,8 +1,10 @@
-//! Rust SDK of Eunoe: connects to a cluster over TLS as a certificate or a token names it, tries again only where that is safe, and keeps order.
+//! The Rust SDK for Eunoe. It connects to a cluster over TLS, authenticates with a certificate or a token,
+//! retries only where that is safe, and preserves message order.
 //!
-//! Every mutating call carries a request id (a random one where the caller gave none), so an attempt whose
-//! outcome is unknown is repeated with the same id and takes effect at most once. Content never appears in a
-//! `Debug`, an error or a log: the generated messages have no `Debug` at all.
+//! Every mutating call carries a request id, which the SDK generates if the caller gives none. An attempt
+//! with an unknown outcome is retried with the same id, so the call takes effect at most once. Message
+//! content never appears in `Debug` output, errors or logs, because the generated message types do not
+//! implement `Debug`.
 //!
 //! ```no_run
 //! # async fn demo() -> Result<(), eunoe_client::ClientError> {
@@ -65,7 +67,7 @@ pub use policy::Policies;
 pub use stream::{PendingAck, StreamAppender, StreamOptions};
 pub use tail::{Tail, TailEvent, TailStart};
 
-/// The generated messages of `eunoe.chat.v1` that the API takes and returns.
+/// The generated `eunoe.chat.v1` types that the API uses.
 pub mod types {
     pub use eunoe_proto::chat::{
         Ack, Attachment, AttachmentHeader, ContentState, Conversation, ConversationName, ConversationState,
@@ -77,7 +79,7 @@ pub mod types {
     pub use prost_types::Timestamp;
 }
 
-/// The generated messages of `eunoe.erasure.v1` that the API takes and returns.
+/// The generated `eunoe.erasure.v1` types that the API uses.
 pub mod erasure_types {
     pub use eunoe_proto::erasure::request_erasure_request::Target;
     pub use eunoe_proto::erasure::{
@@ -85,12 +87,12 @@ pub mod erasure_types {
     };
 }
 
-/// The generated messages of `eunoe.policy.v1`.
+/// The generated `eunoe.policy.v1` types that the API uses.
 pub mod policy_types {
     pub use eunoe_proto::policy::{PutRetentionRequest, Retention};
 }
 
-/// The generated messages of `eunoe.cluster.v1`.
+/// The generated `eunoe.cluster.v1` types that the API uses.
 pub mod cluster_types {
     pub use eunoe_proto::cluster::{
         AddNodeRequest, BackupKind, BackupSet, CreateBackupResponse, DeclareNodeRequest,

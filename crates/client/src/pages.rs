@@ -1,4 +1,4 @@
-//! Pages of messages and of conversations, one by one or as a stream of what is on them.
+//! Pagination of messages and conversations, page by page or as a stream of items.
 
 use eunoe_proto::chat::conversation_name::Name;
 use eunoe_proto::chat::list_messages_request::Start;
@@ -17,32 +17,33 @@ use crate::{Client, ClientError};
 /// Where the first page starts.
 #[derive(Clone, Default)]
 pub enum MessageStart {
-    /// At the first message; backward at the last.
+    /// At the first message, or at the last one when reading backward.
     #[default]
     End,
-    /// At this message, included.
+    /// At this sequence number, inclusive.
     Seq(u64),
-    /// At the first message at or after this time; backward at the last one at or before it.
+    /// At the first message at or after this time. When reading backward, at the last message at or before
+    /// it.
     Time(Timestamp),
 }
 
-/// Which messages to read.
+/// Selects the messages to read.
 #[derive(Clone)]
 pub struct MessageQuery {
-    /// Of which conversation.
+    /// The conversation to read.
     pub conversation: ConversationName,
-    /// What they are read for.
+    /// The purpose of the read.
     pub purpose: String,
-    /// Direction.
+    /// The direction to read in.
     pub order: Order,
     /// Where to start.
     pub start: MessageStart,
-    /// At most 1,000; 0 leaves it to the server.
+    /// Messages per page, at most 1,000. 0 selects the server's default.
     pub page_size: i32,
 }
 
 impl MessageQuery {
-    /// All messages, oldest first.
+    /// Creates a query for all messages, oldest first.
     pub fn all(conversation: ConversationName, purpose: impl Into<String>) -> Self {
         let (order, start) = (Order::Forward, MessageStart::End);
         Self {
@@ -56,7 +57,7 @@ impl MessageQuery {
 }
 
 impl Client {
-    /// The pages of a query; nothing is asked for before the first one is taken.
+    /// Lists the messages that match `query`, in pages. No request is sent until the first page is read.
     pub fn list_messages(&self, query: MessageQuery) -> MessagePages {
         let start = match query.start {
             MessageStart::End => None,
@@ -78,7 +79,7 @@ impl Client {
         }
     }
 
-    /// The conversations that a data subject takes part in.
+    /// Lists the conversations that a data subject takes part in.
     pub fn list_conversations(&self, subject: &str, purpose: &str, page_size: i32) -> ConversationPages {
         let request = ListConversationsRequest {
             tenant: self.tenant().to_owned(),
@@ -94,14 +95,15 @@ impl Client {
     }
 }
 
-/// Pages of messages; see [`Client::list_messages`].
+/// Pages of messages. See [`Client::list_messages`].
 pub struct MessagePages {
     client: Client,
     request: Option<ListMessagesRequest>,
 }
 
 impl MessagePages {
-    /// The next page; nothing after the last. After an error the same page is asked for again.
+    /// Returns the next page, or `None` after the last one. After an error, the next call requests the same
+    /// page again.
     pub async fn next_page(&mut self) -> Result<Option<ListMessagesResponse>, ClientError> {
         let Some(request) = &mut self.request else {
             return Ok(None);
@@ -117,7 +119,7 @@ impl MessagePages {
         Ok(Some(page))
     }
 
-    /// The messages of all pages. Ends after the first error.
+    /// Converts the pages into a stream of messages, which ends after the first error.
     pub fn into_stream(self) -> impl Stream<Item = Result<Message, ClientError>> + Send {
         stream::try_unfold(self, |mut pages| async move {
             Ok::<_, ClientError>(pages.next_page().await?.map(|page| (page.messages, pages)))
@@ -127,7 +129,8 @@ impl MessagePages {
     }
 }
 
-/// Any node gives a page, but first asks the one that leads how far its group is. That one is asked at once, if it is known.
+/// Returns the hint key for a request. Any node can serve a page, but a follower must first get a read index
+/// from the leader, so calling the leader directly is faster.
 fn place_of(request: &ListMessagesRequest) -> Option<Place> {
     match request.conversation.as_ref()?.name.as_ref()? {
         Name::Id(id) => Some(Place::of(id)),
@@ -135,14 +138,15 @@ fn place_of(request: &ListMessagesRequest) -> Option<Place> {
     }
 }
 
-/// Pages of conversations; see [`Client::list_conversations`].
+/// Pages of conversations. See [`Client::list_conversations`].
 pub struct ConversationPages {
     client: Client,
     request: Option<ListConversationsRequest>,
 }
 
 impl ConversationPages {
-    /// The next page; nothing after the last. After an error the same page is asked for again.
+    /// Returns the next page, or `None` after the last one. After an error, the next call requests the same
+    /// page again.
     pub async fn next_page(&mut self) -> Result<Option<ListConversationsResponse>, ClientError> {
         let Some(request) = &mut self.request else {
             return Ok(None);
@@ -157,7 +161,7 @@ impl ConversationPages {
         Ok(Some(page))
     }
 
-    /// The conversations of all pages. Ends after the first error.
+    /// Converts the pages into a stream of conversations, which ends after the first error.
     pub fn into_stream(self) -> impl Stream<Item = Result<Conversation, ClientError>> + Send {
         stream::try_unfold(self, |mut pages| async move {
             Ok::<_, ClientError>(pages.next_page().await?.map(|page| (page.conversations, pages)))

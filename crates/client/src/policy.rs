@@ -1,4 +1,4 @@
-//! The calls of `PolicyService`: how long things are kept.
+//! Client for `PolicyService`, which manages retention rules.
 
 use eunoe_proto::policy::policy_service_client::PolicyServiceClient;
 use eunoe_proto::policy::{ListRetentionsRequest, PutRetentionRequest, Retention};
@@ -8,7 +8,7 @@ use crate::chat::present;
 use crate::retry::Repeat;
 use crate::{Client, ClientError};
 
-/// What a controller decided; see [`Client::policies`].
+/// The API for the data controller's policies. See [`Client::policies`].
 pub struct Policies<'a> {
     client: &'a Client,
 }
@@ -22,14 +22,14 @@ impl<'a> Policies<'a> {
         Self { client }
     }
 
-    /// Sets how long a retention class keeps what is in it; the tenant is the client's. The same rule again changes nothing.
+    /// Sets the rule of a retention class for the client's tenant. Setting the same rule again has no effect.
     pub async fn put_retention(&self, mut request: PutRetentionRequest) -> Result<Retention, ClientError> {
         request.tenant = self.client.tenant().to_owned();
         let rpc = |channel, request| async move { stub(channel).put_retention(request).await };
         present(self.client.call(Repeat::Safe, request, rpc).await?.retention)
     }
 
-    /// The rules of all classes of the tenant, that of "default" first.
+    /// Returns the rules of all the tenant's retention classes, starting with "default".
     pub async fn retentions(&self) -> Result<Vec<Retention>, ClientError> {
         let request = ListRetentionsRequest {
             tenant: self.client.tenant().to_owned(),

@@ -1,6 +1,6 @@
-//! Request ids for callers that gave none: without one an attempt could not be repeated safely.
+//! Generates request ids for callers that supply none. Without an id, an attempt could not be retried safely.
 
-/// Gives `id` a random value if it is empty.
+/// Sets `id` to a random value if it is empty.
 pub(crate) fn ensure(id: &mut String) {
     if id.is_empty() {
         let mut random = [0u8; 16];

@@ -1,5 +1,5 @@
-//! A server's stream that outlives its node: opened again elsewhere when it breaks. What a response means, and where
-//! to go on, is its owner's affair.
+//! A server stream that is reopened on another node when it fails. Its owner interprets the responses and
+//! decides where to resume.
 
 use tonic::{Response, Status, Streaming};
 
@@ -24,7 +24,7 @@ impl<Item> Resumed<Item> {
         }
     }
 
-    /// The next response; the stream is opened with `request` if it is not. Dropping the future loses nothing.
+    /// Returns the next response, first opening the stream with `request` if necessary. Cancel-safe.
     pub(crate) async fn receive<Request, Rpc, Answer>(
         &mut self,
         request: &Request,
@@ -47,16 +47,16 @@ impl<Item> Resumed<Item> {
             Ok(Ok(Some(item))) => Ok(item),
             Ok(Ok(None)) => Err(ClientError::interrupted("the node ended the stream")),
             Ok(Err(status)) => Err(self.client.judge(leased, status).await),
-            Err(_) => Err(ClientError::interrupted("the node fell silent")),
+            Err(_) => Err(ClientError::interrupted("the node stopped responding")),
         }
     }
 
-    /// The stream goes on: a failure after this is the first one.
+    /// Records progress, which resets the retry budget.
     pub(crate) fn goes_on(&mut self) {
         self.attempts = None;
     }
 
-    /// Lets go of the stream after `error`, and waits until another attempt is due; gives the error back if none is.
+    /// Drops the stream after `error` and waits for the backoff. Returns an error if there will be no retry.
     pub(crate) async fn recover(&mut self, error: ClientError) -> Result<(), ClientError> {
         self.avoid = self.open.take().map(|(leased, _)| leased.node).or(self.avoid);
         let limit = self.client.timeouts().call;
@@ -84,7 +84,7 @@ where
 {
     let limit = client.timeouts().attempt;
     let leased = client.lease(&Attempts::within(limit), avoid).await?;
-    // No deadline is sent: the stream has none; silence is what ends it.
+    // Send no deadline. The stream is unbounded, and only the idle timeout ends it.
     let opening = rpc(leased.channel.clone(), client.request(request.clone()));
     match tokio::time::timeout(limit, opening).await {
         Ok(Ok(response)) => Ok((leased, response.into_inner())),

@@ -1,4 +1,4 @@
-//! How long to pause before another attempt, and when to give up.
+//! Retry policy: the backoff between attempts, and when to give up.
 
 use std::time::Duration;
 
@@ -11,16 +11,16 @@ use crate::ClientError;
 const PAUSE_MIN: Duration = Duration::from_millis(20);
 const PAUSE_MAX: Duration = Duration::from_secs(1);
 
-/// Whether the server takes the same call twice for one.
+/// Whether a call is idempotent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Repeat {
     /// A read, or a call whose request id makes it idempotent.
     Safe,
-    /// Only an attempt that is known to have had no effect may be repeated.
+    /// The call may be retried only after an attempt that is known to have had no effect.
     OnlyWithoutEffect,
 }
 
-/// The attempts of one call, or of one stretch of a stream without progress.
+/// The retry budget of one call, or of a stream since it last made progress.
 pub(crate) struct Attempts {
     backoff: ExponentialBackoff,
     until: Instant,
@@ -43,12 +43,12 @@ impl Attempts {
         }
     }
 
-    /// The time that is left for the next attempt.
+    /// Returns the time left for the next attempt, capped at `limit`.
     pub(crate) fn attempt_time(&self, most: Duration) -> Duration {
         self.until.saturating_duration_since(Instant::now()).min(most)
     }
 
-    /// The pause after `error`; nothing when another attempt is no use, not safe or too late.
+    /// Returns the backoff after `error`, or `None` if a retry would be useless, unsafe or too late.
     pub(crate) fn pause_after(&mut self, error: &ClientError, repeat: Repeat) -> Option<Duration> {
         if error.says_why() {
             self.refused = Some(error.clone());
@@ -59,19 +59,20 @@ impl Attempts {
         }
         let pause = self.backoff.next()?;
         let pause = match error.retry {
-            // The server's wish is the least; the jitter above it keeps callers from coming back together.
+            // Wait at least as long as the server asked. The added jitter stops clients from retrying in
+            // lockstep.
             Retry::AfterMs(ms) => Duration::from_millis(ms) + pause.min(PAUSE_MIN * 2),
             Retry::Never | Retry::SameRequestId | Retry::OtherNode => pause,
         };
         (Instant::now() + pause < self.until).then_some(pause)
     }
 
-    /// What the caller is told when no attempt follows `last`. That one often had too little time to be told why: then it is the reason
-    /// that a node gave before.
+    /// Returns the error to report when `last` is the final attempt. That attempt often times out before a
+    /// node can give a reason, in which case the most recent reason from a node is reported.
     pub(crate) fn conclude(&mut self, last: ClientError) -> ClientError {
         match self.refused.take() {
             Some(mut refused) if last.code == ErrorCode::DeadlineExceeded => {
-                // Whether it had an effect only its own failure can say.
+                // Only the last attempt's own error determines whether it took effect.
                 (refused.retry, refused.outcome) = (last.retry, last.outcome);
                 refused
             }
@@ -106,13 +107,13 @@ mod tests {
     fn said(code: Code, reason: &str, outcome: &str) -> ClientError {
         let outcome = HashMap::from([("outcome".to_owned(), outcome.to_owned())]);
         let details = ErrorDetails::with_error_info(reason, "eunoe", outcome);
-        Status::with_error_details(code, "said by a node", details).into()
+        Status::with_error_details(code, "message from a node", details).into()
     }
 
     #[test]
     fn a_call_that_runs_out_of_time_ends_with_what_a_node_said_last_and_the_outcome_stays() {
         let no_quorum = said(Code::Unavailable, "NO_QUORUM", "no_effect");
-        // The first one is what a node says when the caller's time is over.
+        // The first case is a node's response when the caller's deadline has passed.
         for (last, outcome) in [
             (
                 said(Code::DeadlineExceeded, "DEADLINE_EXCEEDED", "unknown"),
@@ -122,7 +123,7 @@ mod tests {
             (ClientError::connect_timed_out(), Outcome::NoEffect),
         ] {
             let mut attempts = Attempts::within(Duration::from_secs(60));
-            assert_eq!(attempts.conclude(last.clone()), last, "nobody said why");
+            assert_eq!(attempts.conclude(last.clone()), last, "no node gave a reason");
             for error in [&no_quorum, &ClientError::interrupted("lost"), &last] {
                 assert!(attempts.pause_after(error, Repeat::Safe).is_some());
             }
@@ -130,7 +131,7 @@ mod tests {
             assert_eq!((&*told.reason, told.code), ("NO_QUORUM", ErrorCode::Unavailable));
             assert_eq!(told.outcome, outcome);
         }
-        // What says more than that stays as it is.
+        // An error that is more specific than a timeout is returned unchanged.
         let closed = said(Code::FailedPrecondition, "CLOSED", "no_effect");
         let mut attempts = Attempts::within(Duration::from_secs(60));
         assert!(attempts.pause_after(&no_quorum, Repeat::Safe).is_some());

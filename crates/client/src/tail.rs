@@ -1,4 +1,5 @@
-//! A tail that outlives its node: resumes from the last position on another one, without gap or repeat.
+//! A tail that survives node failures. It resumes from the last position on another node, without gaps or
+//! duplicates.
 
 use eunoe_proto::chat::tail_conversation_request::Start;
 use eunoe_proto::chat::tail_conversation_response::Event;
@@ -12,36 +13,37 @@ use crate::client::chat;
 use crate::resumable_stream::Resumed;
 use crate::{Client, ClientError};
 
-/// Where a tail begins.
+/// Where a tail starts.
 #[derive(Clone)]
 pub enum TailStart {
-    /// After the present last message.
+    /// After the current last message.
     Now,
-    /// After the message with this sequence number (0: from the first).
+    /// After the message with this sequence number. 0 starts at the first message.
     AfterSeq(u64),
     /// After a position from an ack, a page or a tail.
     Position(String),
 }
 
-/// What a tail tells.
+/// An event from a tail.
 #[derive(Clone)]
 pub enum TailEvent {
     /// The next message.
     Message(Box<Message>),
-    /// An earlier message was edited: what it says now.
+    /// An earlier message was edited, and this is its current content.
     Edited(Box<Message>),
-    /// An earlier message was redacted: what is left of it. What the caller keeps of its content must go.
+    /// An earlier message was redacted, and this is what remains of it. The caller must delete its own copies
+    /// of the content.
     Redacted(Box<Message>),
     /// The conversation was closed, and the tail ends.
     Closed(Option<Timestamp>),
-    /// Somebody types, or stopped.
+    /// A participant started or stopped typing.
     Typing(TypingNotice),
-    /// Something of the conversation was erased: what the caller keeps of it must go as well. Told again after a
-    /// reconnection when the node cannot know that it was told before.
+    /// Part of the conversation was erased. The caller must delete its own copies of that content too. The
+    /// event may be repeated after a reconnection, if the new node cannot know that it was already delivered.
     Erased,
 }
 
-/// See [`Client::tail`].
+/// A live stream of a conversation's events. See [`Client::tail`].
 pub struct Tail {
     stream: Resumed<TailConversationResponse>,
     request: TailConversationRequest,
@@ -58,8 +60,8 @@ impl Client {
         start: TailStart,
     ) -> Result<Tail, ClientError> {
         let (start, last_seq) = match start {
-            // "Now" is made a number here: left to the server, a connection lost before the first event would
-            // move it.
+            // Resolve "now" to a sequence number here. If the server resolved it, reconnecting before the
+            // first event would move the start.
             TailStart::Now => {
                 let head = self
                     .get_conversation(conversation.clone(), purpose)
@@ -86,8 +88,9 @@ impl Client {
 }
 
 impl Tail {
-    /// The next event; nothing after the conversation was closed or an error was returned. Dropping the future
-    /// loses nothing.
+    /// Returns the next event, or `None` after the conversation was closed or an error was returned.
+    ///
+    /// This method is cancel-safe.
     pub async fn next(&mut self) -> Option<Result<TailEvent, ClientError>> {
         while !self.ended {
             match self.step().await {
@@ -107,14 +110,15 @@ impl Tail {
         None
     }
 
-    /// The events as a stream.
+    /// Converts the tail into a stream of events.
     pub fn into_stream(self) -> impl Stream<Item = Result<TailEvent, ClientError>> + Send {
         stream::unfold(self, |mut tail| async move {
             tail.next().await.map(|event| (event, tail))
         })
     }
 
-    /// Resume point after the last event, once there was one or the tail began with one.
+    /// Returns the resume position after the last event. `None` until an event arrives, unless the tail
+    /// started from a position.
     pub fn position(&self) -> Option<&str> {
         match &self.request.start {
             Some(Start::Position(position)) => Some(position),
@@ -122,7 +126,7 @@ impl Tail {
         }
     }
 
-    /// Takes one response; nothing when it was no event for the caller.
+    /// Reads one response. Returns `None` if it contains no event for the caller.
     async fn step(&mut self) -> Result<Option<TailEvent>, ClientError> {
         let rpc = |connection, request| async move { chat(connection).tail_conversation(request).await };
         let response = self.stream.receive(&self.request, rpc).await?;
@@ -136,7 +140,7 @@ impl Tail {
                     return Ok(None);
                 }
                 if self.last_seq.is_some_and(|last| message.seq > last + 1) {
-                    return Err(ClientError::interrupted("the node left out a message"));
+                    return Err(ClientError::interrupted("the node skipped a message"));
                 }
                 self.last_seq = Some(message.seq);
                 Some(TailEvent::Message(Box::new(message)))

@@ -1,4 +1,4 @@
-//! TLS 1.3 with the caller's certificate. Which key exchange comes first (X25519MLKEM768) is set by a feature of rustls.
+//! TLS 1.3 client configuration. A rustls feature makes X25519MLKEM768 the preferred key exchange.
 
 use std::sync::Arc;
 
@@ -12,7 +12,7 @@ use crate::ClientError;
 use crate::certificate::Lapse;
 use crate::context::{ClientCertificate, Pem};
 
-/// PEM texts as they were read, to tell whether they changed.
+/// The PEM data as it was read, kept to detect changes.
 #[derive(PartialEq)]
 pub(crate) struct Files {
     ca: Vec<u8>,
@@ -35,7 +35,7 @@ impl Files {
         })
     }
 
-    /// Why the caller's own certificate is not valid at a time, if it is not.
+    /// Returns why the caller's certificate is invalid at `time`, or `None` if it is valid.
     pub(crate) fn lapse(&self, time: UnixTime) -> Option<Lapse> {
         let (chain, _) = self.certificate.as_ref()?;
         let own = CertificateDer::from_pem_slice(chain).ok()?;
@@ -75,7 +75,9 @@ fn certificates(pem: &[u8], what: &str) -> Result<Vec<CertificateDer<'static>>, 
         .collect::<Result<_, _>>()
         .map_err(|_| ClientError::bad_context(format!("{what} is not PEM")))?;
     if found.is_empty() {
-        return Err(ClientError::bad_context(format!("{what} holds no certificate")));
+        return Err(ClientError::bad_context(format!(
+            "{what} contains no certificate"
+        )));
     }
     Ok(found)
 }

@@ -1,7 +1,7 @@
-//! Protobuf as tonic speaks it, with buffers of the size that a message has.
+//! A protobuf codec for tonic that sizes its buffers to the message.
 //!
-//! tonic takes 8 KiB for each request and each answer, most of which have a few hundred bytes, and doubles that again and again for a
-//! page, copying what is there each time.
+//! tonic's default codec allocates 8 KiB per request and response, although most are a few hundred bytes. For
+//! a page of messages it doubles the buffer repeatedly, copying the contents each time.
 
 use std::marker::PhantomData;
 
@@ -10,16 +10,16 @@ use tonic::Status;
 use tonic::codec::{BufferSettings, Codec, EncodeBuf, Encoder};
 use tonic_prost::ProstDecoder;
 
-/// What a buffer begins with.
+/// Initial buffer size.
 const FIRST_BYTES: usize = 1 << 10;
-/// Messages of a stream that are ready go out together, until they have so many bytes.
+/// Stream messages that are ready are sent together, up to this many bytes.
 const TOGETHER_BYTES: usize = 32 << 10;
 
 fn buffers() -> BufferSettings {
     BufferSettings::new(FIRST_BYTES, TOGETHER_BYTES)
 }
 
-/// Writes `T` and reads `U`.
+/// Encodes `T` and decodes `U`.
 #[derive(Default)]
 pub(crate) struct SizedCodec<T, U>(PhantomData<(T, U)>);
 
@@ -44,7 +44,7 @@ impl<T: Message, U> Encoder for SizedCodec<T, U> {
 
     fn encode(&mut self, item: T, buffer: &mut EncodeBuf<'_>) -> Result<(), Status> {
         buffer.reserve(item.encoded_len());
-        // `encode` would measure it a second time.
+        // `encode` would compute the length a second time.
         item.encode_raw(buffer);
         Ok(())
     }

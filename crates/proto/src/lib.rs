@@ -1,5 +1,5 @@
-//! Generated gRPC code and its codec. No message implements a `Debug` that shows its fields: a request
-//! that is logged by accident shows its type and no content.
+//! Generated gRPC code and its codec. No message has a `Debug` implementation that prints its fields, so a
+//! request that is logged by accident reveals its type but no content.
 #![allow(clippy::all, missing_docs, unreachable_pub)]
 
 mod codec;

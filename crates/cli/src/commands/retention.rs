@@ -1,4 +1,4 @@
-//! `eunoe retention …`: how long conversations and messages are kept.
+//! `eunoe retention …`: manages the retention periods of conversations and messages.
 
 use clap::Subcommand;
 use eunoe_client::policy_types::{PutRetentionRequest, Retention};
@@ -14,17 +14,19 @@ use crate::common::output::{self, printable};
 /// `eunoe retention …`
 #[derive(Subcommand)]
 pub(crate) enum RetentionCommand {
-    /// Set how long a class keeps what is in it (role dpo). A shorter rule holds after a day, also for what is stored
+    /// Set the retention rule of a class (role dpo). A shorter rule takes effect after one day and also
+    /// applies to data that is already stored
     Put {
-        /// The class; "default" is that of conversations which name none
+        /// Retention class; "default" applies to conversations that specify none
         class: String,
-        /// Days that messages are kept after the day they were written on
+        /// Days to keep messages after the day on which they were written
         #[arg(long, value_name = "DAYS", value_parser = clap::value_parser!(u32).range(1..=i64::from(limits::RETENTION_DAYS_MAX)))]
         messages: u32,
-        /// Days after which a closed conversation is erased, 0 for at once; without it, it stays without its messages
+        /// Days after which a closed conversation is erased, 0 for immediately; if omitted, the conversation
+        /// remains and only its messages expire
         #[arg(long, value_name = "DAYS", value_parser = clap::value_parser!(u32).range(..=i64::from(limits::RETENTION_DAYS_MAX)))]
         closed: Option<u32>,
-        /// Only if this is the newest version of the rule; 0 if there is none
+        /// Apply only if this is the latest version of the rule; 0 if there is no rule yet
         #[arg(long, value_name = "VERSION")]
         after: Option<u32>,
     },
@@ -32,7 +34,7 @@ pub(crate) enum RetentionCommand {
     List,
 }
 
-/// Does what was asked.
+/// Runs the subcommand.
 pub(crate) async fn run(global: &Global, command: RetentionCommand) -> Result<(), Failure> {
     match command {
         RetentionCommand::Put {
@@ -82,7 +84,7 @@ fn text(rule: &Retention) -> String {
         None => String::new(),
     };
     let version = match rule.version {
-        0 => "nobody set a rule".to_owned(),
+        0 => "no rule set".to_owned(),
         version => format!("version {version}"),
     };
     format!(

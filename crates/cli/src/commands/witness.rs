@@ -1,5 +1,5 @@
-//! `eunoe witness`: a witness that anyone can run. It needs no cluster and trusts none: it cosigns what continues what it
-//! cosigned before, and keeps what shows that a log forked.
+//! `eunoe witness`: a witness that anyone can run. It neither needs nor trusts a cluster. It cosigns
+//! checkpoints that are consistent with those it cosigned before, and keeps the evidence if a log forks.
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -18,24 +18,25 @@ use crate::common::output;
 /// `eunoe witness`
 #[derive(Args)]
 pub(crate) struct WitnessArgs {
-    /// Folder with the witness's key and what it cosigned last; made if it is not there. Never put it back from a copy
+    /// Directory for the witness's key and its last cosigned checkpoints; created if missing. Never restore
+    /// it from a copy
     #[arg(long, value_name = "DIR")]
     dir: PathBuf,
-    /// Name of the witness in its key, such as a domain and a path; for good
+    /// Name in the witness's key, such as a domain and a path; cannot be changed later
     #[arg(long, value_parser = KeyName::new)]
     name: KeyName,
-    /// Address and port of its plain HTTP
+    /// Address and port to serve plain HTTP on
     #[arg(long, value_name = "ADDRESS:PORT", default_value = "127.0.0.1:7480")]
     listen: SocketAddr,
-    /// Verifier key of a log that it witnesses; may be repeated for other logs. When a log's key changes, give the new one in place
-    /// of the old one: of two keys of one log the last one counts
+    /// Verifier key of a log to witness; repeat for more logs. When a log's key changes, replace the old key
+    /// with the new one. If two keys are given for one log, the last is used
     #[arg(long, value_name = "VKEY", required = true)]
     log: Vec<VerifierKey>,
 }
 
-/// Serves until it is told to end.
+/// Serves until SIGTERM or SIGINT.
 pub(crate) async fn run(global: &Global, arguments: WitnessArgs) -> Result<(), Failure> {
-    let listen = |kind| signal(kind).map_err(|error| Failure::io("listen to signals", &error));
+    let listen = |kind| signal(kind).map_err(|error| Failure::io("install signal handlers", &error));
     let (mut terminate, mut interrupt) = (listen(SignalKind::terminate())?, listen(SignalKind::interrupt())?);
     let shutdown = async move {
         tokio::select! {
@@ -44,24 +45,24 @@ pub(crate) async fn run(global: &Global, arguments: WitnessArgs) -> Result<(), F
         }
     };
     let keeper = Keeper::open(&arguments.dir, arguments.name, arguments.log)
-        .map_err(|error| Failure::io("be a witness", &error))?;
+        .map_err(|error| Failure::io("start the witness", &error))?;
     let cannot_listen = |error| Failure::io(&format!("listen on {}", arguments.listen), &error);
     let listener = TcpListener::bind(arguments.listen).await.map_err(cannot_listen)?;
     let address = listener.local_addr().map_err(cannot_listen)?;
     let key = keeper.verifier().to_string();
     output::result(global.output, &json!({"key": key, "listen": address}), || {
-        format!("{key}\nlistens on http://{address}")
+        format!("{key}\nlistening on http://{address}")
     })?;
     serve(listener, keeper, tell, shutdown)
         .await
-        .map_err(|error| Failure::io("be a witness any longer", &error))
+        .map_err(|error| Failure::io("continue running the witness", &error))
 }
 
-/// Both trees as the log signed them: they convict it, and nobody else may have them.
+/// Prints both signed checkpoints. They prove the fork, and there may be no other copy of them.
 fn tell(fork: &Fork) {
     let log = fork.cosigned.checkpoint();
     output::note(&format!(
-        "{} FORKED: it signed two trees of {} leaves. Keep both.\nThis was cosigned:\n{}and this was shown:\n{}",
+        "{} FORKED: it signed two trees of {} leaves. Keep both.\nCosigned earlier:\n{}Submitted now:\n{}",
         log.origin(),
         log.size(),
         fork.cosigned,

@@ -1,4 +1,5 @@
-//! The context file: where a cluster is, and a certificate for each role or a token. Paths are relative to the file.
+//! The context file, which lists a cluster's endpoints and either a certificate per role or a token. Paths
+//! are relative to the file.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -12,24 +13,25 @@ use super::failure::Failure;
 use super::files;
 use super::options::Global;
 
-/// What the file holds.
+/// The contents of a context file.
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct ContextFile {
     /// `host:port` of the nodes' client services.
     pub(crate) endpoints: Vec<String>,
-    /// Certificates that vouch for the nodes.
+    /// The CA certificates used to verify the nodes.
     pub(crate) ca: PathBuf,
     /// The name in the nodes' certificates.
     #[serde(default = "localhost")]
     pub(crate) server_name: String,
-    /// A token of the cluster's issuer. With it, certificates are shown only when a role is asked for.
+    /// A token from the cluster's issuer. If it is set, a certificate is presented only when `--role` is
+    /// given.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) token_file: Option<PathBuf>,
-    /// By role.
+    /// Client certificates by role name.
     #[serde(default)]
     pub(crate) roles: BTreeMap<String, Identity>,
-    /// Which node is at which endpoint, for `--node`.
+    /// The endpoint of each node, for `--node`.
     #[serde(default)]
     pub(crate) nodes: Vec<NodeEndpoint>,
 }
@@ -42,7 +44,7 @@ pub(crate) struct Identity {
     pub(crate) key: PathBuf,
 }
 
-/// Where a node is.
+/// A node's id and endpoint.
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct NodeEndpoint {
@@ -64,13 +66,13 @@ impl ContextFile {
             .map_err(|error| Failure::usage(format!("{}: {}", path.display(), error.message())))
     }
 
-    /// Writes the file, as a whole.
+    /// Writes the file atomically.
     pub(crate) fn write(&self, path: &Path) -> Result<(), Failure> {
         let text = toml::to_string(self).map_err(|error| Failure::io("write the context", &error))?;
         files::write(path, &text, files::Access::Public)
     }
 
-    /// The SDK's context for the caller that the arguments name.
+    /// Builds the SDK context for the caller that the arguments select.
     fn for_caller(&self, global: &Global, default_role: Role) -> Result<Context, Failure> {
         let folder = global.context.parent().unwrap_or_else(|| Path::new(""));
         let (endpoints, ca) = (self.endpoints(global)?, Pem::Path(folder.join(&self.ca)));
@@ -109,12 +111,12 @@ impl ContextFile {
             return Ok(given.clone());
         };
         let known = self.nodes.iter().find(|node| node.id == wanted);
-        let known = known.ok_or_else(|| Failure::usage(format!("the context knows no node {wanted}")))?;
+        let known = known.ok_or_else(|| Failure::usage(format!("the context has no node {wanted}")))?;
         Ok(vec![known.endpoint.clone()])
     }
 }
 
-/// What the SDK needs to act for the tenant, which must be named.
+/// Builds the SDK context for the tenant. `--tenant` is required.
 pub(crate) fn for_tenant(global: &Global) -> Result<Context, Failure> {
     for_tenant_as(global, Role::Platform)
 }
@@ -130,17 +132,18 @@ fn for_tenant_as(global: &Global, default_role: Role) -> Result<Context, Failure
     Ok(context)
 }
 
-/// Connects for a tenant's conversations.
+/// Connects on behalf of the tenant.
 pub(crate) async fn tenant_client(global: &Global) -> Result<Client, Failure> {
     Ok(Client::connect(for_tenant(global)?).await?)
 }
 
-/// Connects for a tenant, unless `--role` says otherwise in this role.
+/// Connects on behalf of the tenant, as `default_role` unless `--role` overrides it.
 pub(crate) async fn tenant_client_as(global: &Global, default_role: Role) -> Result<Client, Failure> {
     Ok(Client::connect(for_tenant_as(global, default_role)?).await?)
 }
 
-/// Connects for the tenant if one is named, else for whatever the certificate allows.
+/// Connects on behalf of the tenant if one is given, and otherwise with whatever access the certificate
+/// grants.
 pub(crate) async fn any_tenant_client(global: &Global) -> Result<Client, Failure> {
     match &global.tenant {
         Some(_) => tenant_client(global).await,
@@ -148,7 +151,7 @@ pub(crate) async fn any_tenant_client(global: &Global) -> Result<Client, Failure
     }
 }
 
-/// Connects for the cluster's own affairs; `patience` is for calls that take longer than others.
+/// Connects as an operator. `timeout` overrides the default for long-running calls.
 pub(crate) async fn operator_client(global: &Global, patience: Option<Duration>) -> Result<Client, Failure> {
     let mut context = load(global, Role::Operator)?;
     if let Some(patience) = patience {
@@ -158,7 +161,7 @@ pub(crate) async fn operator_client(global: &Global, patience: Option<Duration>)
     Ok(Client::connect(context).await?)
 }
 
-/// Connects for who checks what the cluster did.
+/// Connects as an auditor.
 pub(crate) async fn auditor_client(global: &Global) -> Result<Client, Failure> {
     Ok(Client::connect(load(global, Role::Auditor)?).await?)
 }

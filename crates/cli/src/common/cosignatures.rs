@@ -1,4 +1,5 @@
-//! Who saw a log, and when, by the signatures under its checkpoint: nothing else in a log has a date that others vouch for.
+//! Who cosigned a log's checkpoint, and when. Cosignatures are the only timestamps in a log that other
+//! parties confirm.
 
 use std::collections::BTreeMap;
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -10,62 +11,63 @@ use eunoe_evidence::Agreement;
 use super::evidence::unproved;
 use super::failure::Failure;
 
-/// How far clocks that are right may be apart.
+/// Maximum tolerated clock skew.
 const CLOCKS_APART_S: u64 = 300;
 
-/// How old a log may be.
+/// The maximum age of a log.
 #[derive(Args)]
 pub(crate) struct MaxAge {
-    /// Refuse a log that nobody cosigned in the last so many seconds: an old copy hides what followed
+    /// Reject a log that was not cosigned within this many seconds, because an old copy hides later entries
     #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(1..))]
     max_age: Option<u64>,
 }
 
 impl MaxAge {
-    /// Checks who signed against this machine's clock.
+    /// Checks the cosignature timestamps against the local clock.
     pub(crate) fn check(&self, agreement: &Agreement) -> Result<(), Failure> {
         let Some(most_s) = self.max_age else { return Ok(()) };
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
         let signed = agreement.cosigners.iter().map(|cosigned| cosigned.time_s);
-        // A date that has not come yet would make the log young for ever.
+        // A timestamp in the future would make the log appear fresh indefinitely.
         let past = signed.filter(|time_s| *time_s <= now.as_secs().saturating_add(CLOCKS_APART_S));
         let newest_s = past.max().ok_or_else(|| {
-            let problem = "nobody cosigned it at a time that has come, and nothing else has a date";
+            let problem =
+                "the checkpoint has no cosignature, or only ones dated in the future, so its age is unknown";
             unproved("age", &problem)
         })?;
         let age_s = now.as_secs().saturating_sub(newest_s);
         match age_s > most_s {
             true => Err(unproved(
                 "age",
-                &format!("cosigned last {age_s} seconds ago, at {}", of(newest_s)),
+                &format!("last cosigned {age_s} seconds ago, at {}", of(newest_s)),
             )),
             false => Ok(()),
         }
     }
 }
 
-/// The policy's names of those who saw it.
+/// Returns the cosigners' names in the policy.
 pub(crate) fn names(agreement: &Agreement) -> Vec<&str> {
     let cosigners = agreement.cosigners.iter();
     cosigners.map(|cosigned| &*cosigned.name).collect()
 }
 
-/// When each of them signed, by its own clock, in milliseconds since 1970.
+/// Returns each cosigner's timestamp, by its own clock, in milliseconds since the Unix epoch.
 pub(crate) fn times_ms(agreement: &Agreement) -> BTreeMap<&str, u64> {
     let cosigners = agreement.cosigners.iter();
     let times = cosigners.map(|cosigned| (&*cosigned.name, cosigned.time_s.saturating_mul(1_000)));
     times.collect()
 }
 
-/// The same for people.
+/// Formats the cosigners and their timestamps for text output.
 pub(crate) fn told(agreement: &Agreement) -> String {
     let cosigners = agreement.cosigners.iter();
     let seen: Vec<String> = cosigners
         .map(|cosigned| format!("{} at {}", cosigned.name, of(cosigned.time_s)))
         .collect();
     match seen.is_empty() {
-        true => "nobody vouches for having seen the same log".to_owned(),
-        false => format!("the log was seen by {}", seen.join(", ")),
+        true => "no cosigner confirms having seen the same log".to_owned(),
+        false => format!("the log was cosigned by {}", seen.join(", ")),
     }
 }
 
@@ -73,7 +75,7 @@ fn of(time_s: u64) -> String {
     time(time_s.saturating_mul(1_000))
 }
 
-/// A time in milliseconds since 1970, for people.
+/// Formats milliseconds since the Unix epoch as a readable time.
 pub(crate) fn time(ms: u64) -> String {
     let seconds = i64::try_from(ms / 1_000).unwrap_or(i64::MAX);
     Timestamp { seconds, nanos: 0 }.to_string()

@@ -1,10 +1,10 @@
-//! Hex and randomness.
+//! Hex encoding and random bytes.
 
 use std::fmt::Write as _;
 
 use super::failure::Failure;
 
-/// Lower-case hex.
+/// Encodes bytes as lower-case hex.
 pub(crate) fn hex(bytes: &[u8]) -> String {
     let mut text = String::with_capacity(bytes.len() * 2);
     for byte in bytes {
@@ -14,7 +14,7 @@ pub(crate) fn hex(bytes: &[u8]) -> String {
     text
 }
 
-/// Bytes from the system's source of randomness.
+/// Returns bytes from the operating system's random number generator.
 pub(crate) fn random<const N: usize>() -> Result<[u8; N], Failure> {
     let mut bytes = [0; N];
     getrandom::fill(&mut bytes).map_err(|error| Failure::io("get random bytes", &error))?;

@@ -10,7 +10,7 @@ use eunoe_evidence::{
 use super::failure::Failure;
 use super::files;
 
-/// Reads a receipt and checks it, with the ticket and the nonce if they are given.
+/// Reads and verifies a receipt, using the ticket and the nonce if they are given.
 pub(crate) fn read_receipt(
     receipt: &Path,
     policy: &Path,
@@ -37,15 +37,15 @@ pub(crate) fn read_policy(path: &Path) -> Result<Policy, Failure> {
     Policy::parse(&files::read_bytes(path)?).map_err(|error| unproved("policy", &error))
 }
 
-/// The checkpoint of a copy of a log, whoever signed it.
+/// Reads the checkpoint of a log copy without verifying its signatures.
 pub(crate) fn read_checkpoint(folder: &Path) -> Result<SignedCheckpoint, Failure> {
     let bytes = files::read_bytes(&folder.join("checkpoint"))?;
     SignedCheckpoint::parse(&bytes).map_err(|error| unproved("checkpoint", &error))
 }
 
-/// Reads a copy of a log, and checks its entries against the checkpoint, and that against the policy: a key of the policy signed
-/// it, or one that the entries lead to from there. Each entry is given to `each` with its index and its type, before anything
-/// is known of it.
+/// Reads a log copy and verifies its entries against the checkpoint, and the checkpoint against the policy.
+/// The signer must be a key of the policy, or a successor of that key according to the entries. Calls `each`
+/// with the index, type and bytes of every entry before the entry is verified.
 pub(crate) fn read_log(
     (folder, policy): (&Path, &Path),
     signed: &SignedCheckpoint,

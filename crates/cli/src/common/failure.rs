@@ -1,5 +1,5 @@
-//! Why a command failed, as one line and an exit code: 1 failed, 2 used wrongly, 3 what was to be verified is not valid, 4 it is
-//! only for whoever believes an operator.
+//! Command failures, each reported as one line and an exit code: 1 failure, 2 usage error, 3 verification
+//! failed, 4 valid only on an operator's evidence.
 
 use std::fmt::Display;
 use std::io::Write as _;
@@ -10,42 +10,42 @@ use serde_json::{Value, json};
 
 use super::output::Output;
 
-/// Why a command failed. Holds no content of messages.
+/// The reason why a command failed. It never contains message content.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Failure {
-    /// The arguments or the context cannot be used.
+    /// The arguments or the context are invalid.
     #[error("{0}")]
     Usage(String),
-    /// Something local failed: a file, a process, a port.
+    /// A local operation on a file, process or port failed.
     #[error("{0}")]
     Local(String),
-    /// A line of a file to import was refused.
+    /// A line of an import file was rejected.
     #[error("line {line}: {field}: {problem}")]
     Line {
-        /// Number of the line, from 1.
+        /// The line number, starting at 1.
         line: u64,
-        /// The field, with the turn that it is in.
+        /// The field, including the turn that contains it.
         field: String,
-        /// What is wrong with it.
+        /// What is wrong with the field.
         problem: String,
     },
-    /// What was to be verified is not valid.
+    /// Verification failed.
     #[error("not valid: {clause}: {problem}")]
     Unproved {
-        /// Which check failed.
+        /// The check that failed.
         clause: &'static str,
-        /// How.
+        /// Why it failed.
         problem: String,
     },
-    /// A receipt holds for whoever believes an operator. Its verdict was told.
-    #[error("it takes an operator's evidence for nodes that did not speak")]
+    /// A receipt is valid only if the operator's evidence is trusted. The verdict has already been printed.
+    #[error("the receipt relies on an operator's evidence for nodes that gave no attestation")]
     OnEvidence,
-    /// The cluster refused or could not be reached. `place` says where, if that helps.
+    /// The cluster rejected the call or was unreachable. `prefix` adds context where that helps.
     #[error("{place}{}", describe(.error))]
     Client {
-        /// For example `line 7: `, or nothing.
+        /// For example `line 7: `. May be empty.
         place: String,
-        /// What the SDK says.
+        /// The SDK's error.
         error: ClientError,
     },
 }
@@ -68,17 +68,17 @@ impl Failure {
         Self::Local(message.into())
     }
 
-    /// `what` is verb and object.
+    /// Creates a "cannot {what}" failure. `what` is a verb and its object.
     pub(crate) fn io(what: &str, error: &dyn Display) -> Self {
         Self::Local(format!("cannot {what}: {error}"))
     }
 
-    /// `verb` is what could not be done with the file.
+    /// Creates a failure for a file operation, which `verb` names.
     pub(crate) fn file(verb: &str, path: &Path, error: &dyn Display) -> Self {
         Self::Local(format!("cannot {verb} {}: {error}", path.display()))
     }
 
-    /// For the process.
+    /// Returns the process exit code.
     pub(crate) fn exit_code(&self) -> u8 {
         match self {
             Self::Usage(_) => 2,
@@ -88,13 +88,13 @@ impl Failure {
         }
     }
 
-    /// Says it on standard error, in one line.
+    /// Prints the failure as one line on standard error.
     pub(crate) fn report(&self, output: Output) {
         let line = match output {
             Output::Text => format!("eunoe: {self}"),
             Output::Json => self.to_json().to_string(),
         };
-        // Nobody is left to tell that standard error is closed.
+        // If standard error is closed, there is nowhere to report that.
         let _ = writeln!(std::io::stderr().lock(), "{line}");
     }
 
@@ -128,9 +128,9 @@ fn describe(error: &ClientError) -> String {
         .map(|field| format!(" ({field})"))
         .unwrap_or_default();
     let outcome = match error.outcome {
-        // The message says what was done.
+        // For a partial outcome, the message already lists the completed work.
         Outcome::NoEffect | Outcome::Partial => "",
-        Outcome::Unknown => "; whether it took effect is unknown",
+        Outcome::Unknown => "; it may or may not have taken effect",
     };
     format!(
         "{} {}{field}: {}{outcome}",
@@ -148,7 +148,7 @@ fn outcome_name(outcome: Outcome) -> &'static str {
     }
 }
 
-/// The name that gRPC gives to the class.
+/// Returns the gRPC name of the error class.
 fn code_name(code: ErrorCode) -> &'static str {
     match code {
         ErrorCode::InvalidArgument => "INVALID_ARGUMENT",

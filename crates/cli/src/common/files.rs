@@ -1,4 +1,4 @@
-//! Files that are either the old or the new version, never half of one.
+//! File helpers. Writes are atomic: a file has either its old or its new content.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::Write as _;
@@ -12,18 +12,18 @@ use super::failure::Failure;
 /// Who may read a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Access {
-    /// Whoever may enter the folder.
+    /// Any user with access to the directory.
     Public,
-    /// Its owner: a private key.
+    /// Only the owner, as for a private key.
     Private,
 }
 
-/// Replaces a text file.
+/// Atomically replaces a text file.
 pub(crate) fn write(path: &Path, content: &str, access: Access) -> Result<(), Failure> {
     write_bytes(path, content.as_bytes(), access)
 }
 
-/// Replaces a file.
+/// Atomically replaces a file.
 pub(crate) fn write_bytes(path: &Path, content: &[u8], access: Access) -> Result<(), Failure> {
     let temporary = path.with_extension(format!("{}.tmp", std::process::id()));
     let mode = match access {
@@ -49,11 +49,13 @@ pub(crate) fn read_bytes(path: &Path) -> Result<Vec<u8>, Failure> {
     fs::read(path).map_err(|error| Failure::file("read", path, &error))
 }
 
-/// Reads 32 bytes, as they are or as hexadecimal or base64.
+/// Reads a 32-byte secret that is stored raw, as hex or as base64.
 pub(crate) fn read_secret(path: &Path) -> Result<[u8; 32], Failure> {
     eunoe_evidence::surfaced_bytes(&read_bytes(path)?).ok_or_else(|| {
         let path = path.display();
-        Failure::usage(format!("{path} is not 32 bytes, nor the hex or base64 of them"))
+        Failure::usage(format!(
+            "{path} does not contain 32 bytes in raw, hex or base64 form"
+        ))
     })
 }
 
@@ -62,19 +64,20 @@ pub(crate) fn read(path: &Path) -> Result<String, Failure> {
     fs::read_to_string(path).map_err(|error| Failure::file("read", path, &error))
 }
 
-/// Reads a certificate that is to be shown to others.
+/// Reads a certificate that will be sent to other machines. Fails if the file contains a private key.
 pub(crate) fn read_certificate(path: &Path) -> Result<String, Failure> {
     let text = read(path)?;
     if text.contains("PRIVATE KEY") {
         let path = path.display();
         return Err(Failure::usage(format!(
-            "{path} has a private key, which leaves its node for nobody: give a file with the certificate alone"
+            "{path} contains a private key, which must never leave its node: give a file with only the \
+             certificate"
         )));
     }
     Ok(text)
 }
 
-/// Removes a file if it is there.
+/// Removes a file if it exists.
 pub(crate) fn remove(path: &Path) -> Result<(), Failure> {
     match fs::remove_file(path) {
         Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
@@ -84,7 +87,7 @@ pub(crate) fn remove(path: &Path) -> Result<(), Failure> {
     }
 }
 
-/// Removes a folder with all that is in it, if it is there.
+/// Removes a directory and its contents if it exists.
 pub(crate) fn remove_folder(path: &Path) -> Result<(), Failure> {
     match fs::remove_dir_all(path) {
         Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
@@ -94,12 +97,12 @@ pub(crate) fn remove_folder(path: &Path) -> Result<(), Failure> {
     }
 }
 
-/// Makes a folder and those above it.
+/// Creates a directory and any missing parents.
 pub(crate) fn make_folder(path: &Path) -> Result<(), Failure> {
     fs::create_dir_all(path).map_err(|error| Failure::file("make", path, &error))
 }
 
-/// SHA-256 of a file.
+/// Returns the SHA-256 of a file.
 pub(crate) fn digest_of(path: &Path) -> Result<[u8; 32], Failure> {
     let content = fs::read(path).map_err(|error| Failure::local(format!("{}: {error}", path.display())))?;
     Ok(Sha256::digest(content).into())

@@ -9,13 +9,13 @@ use eunoe_types::Role;
 
 use super::output::Output;
 
-/// What all commands share.
+/// Options that all commands share.
 #[derive(Args)]
 pub(crate) struct Global {
-    /// How results are printed
+    /// Output format
     #[arg(long, global = true, value_enum, default_value = "text")]
     pub(crate) output: Output,
-    /// File that names endpoints and certificates; `eunoe dev` writes one
+    /// Context file with endpoints and certificates; `eunoe dev` writes one
     #[arg(
         long,
         global = true,
@@ -24,49 +24,49 @@ pub(crate) struct Global {
         default_value = ".eunoe/context.toml"
     )]
     pub(crate) context: PathBuf,
-    /// The tenant (controller) that calls are made for
+    /// Tenant (data controller) to act for
     #[arg(long, global = true)]
     pub(crate) tenant: Option<String>,
-    /// host:port of a node, in place of the context's; may be repeated
+    /// Node address to use instead of the context's endpoints; may be repeated
     #[arg(long, global = true, value_name = "HOST:PORT")]
     pub(crate) endpoint: Vec<String>,
-    /// Ask only the node with this id
+    /// Connect only to the node with this id
     #[arg(long, global = true, value_name = "ID", conflicts_with = "endpoint")]
     pub(crate) node: Option<u64>,
-    /// File with a token of the cluster's issuer that says who calls, in place of the context's. With a token, no
-    /// certificate is shown unless --role names one
+    /// File with a token from the cluster's issuer, used instead of the context's token. With a token, no
+    /// certificate is presented unless --role selects one
     #[arg(long, global = true, env = "EUNOE_TOKEN_FILE", value_name = "FILE")]
     pub(crate) token_file: Option<PathBuf>,
-    /// Whose certificate to use
+    /// Role whose certificate to use
     #[arg(long, global = true, value_parser = role_parser())]
     pub(crate) role: Option<Role>,
-    /// What messages are stored or read for
+    /// Purpose for which messages are stored or read
     #[arg(long, global = true, default_value = "support")]
     pub(crate) purpose: String,
 }
 
-/// Reads a role; completions and help list them.
+/// Parses a role. Help and shell completions list the possible values.
 fn role_parser() -> impl TypedValueParser<Value = Role> {
     let names = Role::ALL.map(|role| PossibleValue::new(role.name()).help(role.about()));
     PossibleValuesParser::new(names).try_map(|name| Role::from_name(&name).ok_or("no such role"))
 }
 
-/// How a conversation is named: exactly one of the two.
+/// Identifies a conversation by exactly one of its two names.
 #[derive(Args)]
 #[group(required = true, multiple = false)]
 pub(crate) struct Which {
-    /// The tenant's own reference
+    /// The tenant's own reference for the conversation
     #[arg(long, value_name = "REF")]
     pub(crate) r#ref: Option<String>,
-    /// The server's id, 32 hex digits
+    /// The conversation's server-assigned id, 32 hex digits
     #[arg(long)]
     pub(crate) id: Option<String>,
 }
 
-/// A whole number of seconds, at least 1 and at most a day.
+/// Parses a whole number of seconds, from 1 second to 1 day.
 pub(crate) fn seconds(text: &str) -> Result<Duration, String> {
     match text.parse() {
         Ok(seconds @ 1..=86_400) => Ok(Duration::from_secs(seconds)),
-        _ => Err("is not a number of seconds from 1 to 86400".to_owned()),
+        _ => Err("expected a number of seconds from 1 to 86400".to_owned()),
     }
 }

@@ -1,4 +1,5 @@
-//! Where results go: standard output, as text or as one JSON object a line. No colours, so NO_COLOR holds by itself.
+//! Prints results to standard output, as text or as one JSON object per line. Output is never coloured, so
+//! NO_COLOR needs no handling.
 
 use std::io::{self, Write};
 
@@ -7,16 +8,16 @@ use serde_json::Value;
 
 use super::failure::Failure;
 
-/// How results are printed.
+/// The output format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 pub(crate) enum Output {
-    /// For people; may change between versions.
+    /// Human-readable text, which may change between versions.
     Text,
-    /// For scripts: one object, or one a line for lists.
+    /// JSON for scripts: one object, or one object per line for lists.
     Json,
 }
 
-/// Prints one result: `json` as a line, or what `text` makes of it.
+/// Prints one result: `json` on one line, or the string that `text` returns.
 pub(crate) fn result(output: Output, json: &Value, text: impl FnOnce() -> String) -> Result<(), Failure> {
     let line = match output {
         Output::Json => json.to_string(),
@@ -25,7 +26,7 @@ pub(crate) fn result(output: Output, json: &Value, text: impl FnOnce() -> String
     bytes(format!("{line}\n").as_bytes())
 }
 
-/// Prints bytes as they are.
+/// Prints bytes unchanged.
 pub(crate) fn bytes(bytes: &[u8]) -> Result<(), Failure> {
     let mut out = io::stdout().lock();
     out.write_all(bytes)
@@ -33,23 +34,23 @@ pub(crate) fn bytes(bytes: &[u8]) -> Result<(), Failure> {
         .map_err(|error| Failure::io("write to standard output", &error))
 }
 
-/// Tells a person about progress, on standard error.
+/// Prints a progress note to standard error.
 pub(crate) fn note(line: &str) {
-    // A note that nobody can read is no reason to fail.
+    // Failing to print a note must not fail the command.
     let _ = writeln!(io::stderr().lock(), "{line}");
 }
 
-/// How many bytes are done; shows itself on a terminal only.
+/// Creates a progress bar that counts bytes. It is visible only on a terminal.
 pub(crate) fn progress_bar(size_bytes: u64) -> ProgressBar {
     let bar = ProgressBar::new(size_bytes);
-    let style = ProgressStyle::with_template("{wide_bar} {bytes} of {total_bytes}, {elapsed} (left {eta})");
+    let style = ProgressStyle::with_template("{wide_bar} {bytes} of {total_bytes}, {elapsed} ({eta} left)");
     match style {
         Ok(style) => bar.with_style(style),
         Err(_) => bar,
     }
 }
 
-/// Numbers, as a person writes them one after another.
+/// Joins values with spaces.
 pub(crate) fn list(numbers: &[impl ToString]) -> String {
     numbers
         .iter()
@@ -58,8 +59,8 @@ pub(crate) fn list(numbers: &[impl ToString]) -> String {
         .join(" ")
 }
 
-/// Text that somebody else wrote, fit for a terminal: control characters (which could move the cursor or
-/// retitle the window) are escaped.
+/// Makes untrusted text safe for a terminal by escaping control characters, which could move the cursor or
+/// change the window title.
 pub(crate) fn printable(text: &str) -> String {
     let mut safe = String::with_capacity(text.len());
     for c in text.chars() {

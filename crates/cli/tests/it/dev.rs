@@ -1,4 +1,4 @@
-//! `eunoe dev` with real processes that only pretend to be nodes: what is started, found again, reported, stopped.
+//! Tests `eunoe dev` with real processes as fake nodes: starting, rediscovering, reporting and stopping them.
 
 use std::fs;
 use std::io::{Read as _, Write as _};
@@ -14,10 +14,10 @@ use tempfile::TempDir;
 /// Longer than any step takes on a busy machine; only a failing test waits for it.
 const PATIENCE: Duration = Duration::from_secs(60);
 
-/// The pretended node; the script below runs it in place of `eunoed`. Answers every probe with 200, unless its
-/// data folder holds a file `broken`.
+/// The fake node, which the script below runs in place of `eunoed`. Answers every probe with 200, unless its
+/// data directory contains a file named `broken`.
 #[test]
-#[ignore = "it is a process that other tests start, and never ends"]
+#[ignore = "runs as a child process of other tests and never exits"]
 fn fake_node() {
     let Ok(path) = std::env::var("FAKE_NODE_CONFIG") else {
         return;
@@ -37,7 +37,7 @@ fn fake_node() {
     }
 }
 
-/// A folder for a cluster of pretended nodes, stopped when the test ends.
+/// A directory for a cluster of fake nodes, which is stopped when the test ends.
 struct Dev {
     folder: TempDir,
     program: PathBuf,
@@ -89,7 +89,7 @@ impl Dev {
     }
 
     fn pids(&self) -> Vec<u64> {
-        let ready = self.ready().expect("the nodes serve");
+        let ready = self.ready().expect("the nodes are ready");
         let pids = ready["pids"].as_array().unwrap();
         pids.iter().map(|pid| pid.as_u64().unwrap()).collect()
     }
@@ -163,10 +163,10 @@ fn in_the_foreground_a_lost_node_is_reported_and_sigterm_stops_all() {
         .stderr(Stdio::piped())
         .spawn()
         .unwrap();
-    until("the nodes serve", || dev.ready().is_some());
+    until("the nodes are ready", || dev.ready().is_some());
     let before = dev.pids();
     signal("-KILL", before[1]);
-    until("the node has ended", || !is_alive(before[1]));
+    until("the node has exited", || !is_alive(before[1]));
 
     let started = dev.succeed(&["start-node", "2"]);
     let now = dev.pids();
@@ -174,18 +174,18 @@ fn in_the_foreground_a_lost_node_is_reported_and_sigterm_stops_all() {
     assert_ne!(now[1], before[1]);
     let again = dev.run(&["start-node", "2"]);
     assert_eq!(again.status.code(), Some(1));
-    assert!(String::from_utf8_lossy(&again.stderr).contains("node 2 runs already"));
+    assert!(String::from_utf8_lossy(&again.stderr).contains("node 2 is already running"));
 
     signal("-TERM", u64::from(child.id()));
     let (success, errors) = wait_for(child);
     assert!(success, "{errors}");
     assert!(
-        errors.contains(&format!("node 2 (pid {}) ended: signal: 9", before[1])),
+        errors.contains(&format!("node 2 (pid {}) exited: signal: 9", before[1])),
         "{errors}"
     );
     assert!(
         !now.iter().any(|pid| is_alive(*pid)),
-        "also the node that somebody else started is stopped"
+        "a node started by another process must also be stopped"
     );
     assert_eq!(dev.ready(), None);
 }
@@ -199,10 +199,10 @@ fn stop_reaches_a_cluster_in_the_foreground() {
         .stderr(Stdio::piped())
         .spawn()
         .unwrap();
-    until("the node serves", || dev.ready().is_some());
+    until("the node is ready", || dev.ready().is_some());
     let second = dev.run(&["--detach"]);
     assert_eq!(second.status.code(), Some(1));
-    assert!(String::from_utf8_lossy(&second.stderr).contains("runs in"));
+    assert!(String::from_utf8_lossy(&second.stderr).contains("is already running in"));
     dev.succeed(&["stop"]);
     let (success, errors) = wait_for(child);
     assert!(success, "{errors}");

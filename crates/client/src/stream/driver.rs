@@ -1,4 +1,5 @@
-//! The task behind a [`super::StreamAppender`]: keeps one stream open while there is something to answer.
+//! The background task of a [`super::StreamAppender`]. It keeps one stream open while messages are
+//! unacknowledged.
 
 use std::time::Duration;
 
@@ -16,7 +17,8 @@ use crate::client::chat;
 use crate::retry::{Attempts, Repeat};
 use crate::{Client, ClientError};
 
-/// A stream goes to the node that leads not more often than this: one with conversations of many groups is right nowhere.
+/// Minimum interval between moves to the leader. A stream with conversations in many groups has no single
+/// best node.
 const MOVES_APART: Duration = Duration::from_secs(10);
 
 pub(super) struct Driver {
@@ -26,18 +28,19 @@ pub(super) struct Driver {
     queue: Queue,
     attempts: Option<Attempts>,
     avoid: Option<usize>,
-    /// When the present connection last answered, or got its first message.
+    /// When the current connection last responded, or was sent its first message.
     heard: Instant,
-    /// When a stream was last told to go to the node that leads.
+    /// When a leader hint last triggered a move.
     moved: Option<Instant>,
 }
 
-/// The stream that is open.
+/// The open stream.
 struct Connection {
     leased: Leased,
     outgoing: Option<mpsc::Sender<StreamAppendRequest>>,
     responses: Streaming<StreamAppendResponse>,
-    /// Connects to the node that leads, which is another one; says whether it can be reached.
+    /// A pending connection to the leader, if that is another node. Resolves to whether the leader is
+    /// reachable.
     reaching: Option<BoxFuture<'static, bool>>,
 }
 
@@ -79,7 +82,7 @@ impl Driver {
         }
     }
 
-    /// Opens a stream and serves it until nothing is left to answer (`Ok`) or it breaks.
+    /// Opens a stream and serves it until no message is outstanding (`Ok`) or the stream fails.
     async fn serve_connection(&mut self) -> Result<(), ClientError> {
         let opened = self.open().await.inspect_err(|error| {
             if error.outcome == Outcome::Unknown {
@@ -98,7 +101,7 @@ impl Driver {
         served
     }
 
-    /// Nothing when no message is left to send.
+    /// Opens a stream and resends the queue. Returns `None` if no message is left to send.
     async fn open(&mut self) -> Result<Option<Connection>, ClientError> {
         let limit = self.client.timeouts().attempt;
         let attempts = Attempts::within(limit);
@@ -106,7 +109,7 @@ impl Driver {
             .client
             .lease_at(&attempts, self.avoid, self.queue.place())
             .await?;
-        // As many as can be unanswered: sending never has to wait.
+        // The channel holds a whole window, so sending never waits.
         let (outgoing, requests) = mpsc::channel(self.window);
         let mut resent = self.queue.resend();
         let Some(first) = resent.first_mut() else {
@@ -159,7 +162,8 @@ impl Driver {
                     Ok(None) => return Err(ClientError::interrupted("the node ended the stream")),
                     Err(status) => {
                         let error = self.client.judge(&connection.leased, status).await;
-                        // Nobody waits: the next message opens a new stream.
+                        // If no message is outstanding, ignore the error. The next message opens a new
+                        // stream.
                         return if self.queue.is_empty() { Ok(()) } else { Err(error) };
                     }
                 },
@@ -170,7 +174,8 @@ impl Driver {
                 is_reached = reached(&mut connection.reaching), if connection.reaching.is_some() => {
                     connection.reaching = None;
                     if is_reached {
-                        // What was sent is still answered here; the next message opens a stream there.
+                        // Messages already sent are acknowledged on this stream. The next one opens a stream
+                        // to the leader.
                         connection.outgoing = None;
                     }
                 }
@@ -182,12 +187,12 @@ impl Driver {
         }
     }
 
-    /// The node to go to, if another one leads and it is time.
+    /// Handles one response. Returns the node to move to, if another node is the leader and a move is due.
     fn answer(&mut self, response: StreamAppendResponse) -> Result<Option<usize>, ClientError> {
         let place = self.queue.place();
         let result = response
             .result
-            .ok_or_else(|| ClientError::interrupted("an answer has no result"))?;
+            .ok_or_else(|| ClientError::interrupted("a response has no result"))?;
         self.queue.settle(result)?;
         self.heard = Instant::now();
         (self.attempts, self.avoid) = (None, None);

@@ -1,4 +1,5 @@
-//! StreamAppend: messages go out without waiting for the acks of those before them, and never change order.
+//! `StreamAppend`: pipelined appends. Messages are sent without waiting for earlier acks, and are never
+//! reordered.
 
 mod driver;
 mod queue;
@@ -18,12 +19,13 @@ use crate::{Client, ClientError, request_id};
 use driver::Driver;
 use queue::Entry;
 
-/// How much may be unacknowledged.
+/// Limits on unacknowledged messages.
 #[derive(Clone, Copy, Debug)]
 pub struct StreamOptions {
-    /// Messages, 1 to 1,024.
+    /// Maximum number of unacknowledged messages, 1 to 1,024.
     pub window: usize,
-    /// Bytes; a single larger message waits until it is alone.
+    /// Maximum total size of unacknowledged messages in bytes. A larger message waits until no other is in
+    /// flight.
     pub window_bytes: usize,
 }
 
@@ -36,10 +38,10 @@ impl Default for StreamOptions {
     }
 }
 
-/// Sends messages in order over one stream; see [`Client::stream_append`].
+/// Sends messages in order over one stream. See [`Client::stream_append`].
 ///
-/// When the connection breaks, everything that is not acknowledged is sent again in order, with the same request
-/// ids. A message that is refused refuses the later ones of its conversation for the life of the appender.
+/// If the connection fails, all unacknowledged messages are resent in order with the same request ids. Once a
+/// message is rejected, this appender rejects all later messages of the same conversation.
 pub struct StreamAppender {
     entries: Option<mpsc::Sender<Entry>>,
     window: Arc<Semaphore>,
@@ -48,19 +50,20 @@ pub struct StreamAppender {
     driver: JoinHandle<()>,
 }
 
-/// The ack to come. Dropping it does not take the message back.
+/// A future that resolves to a message's ack. Dropping it does not cancel the append.
 pub struct PendingAck {
     answer: oneshot::Receiver<Result<Ack, ClientError>>,
 }
 
-/// The room that an unacknowledged message takes.
+/// The share of the window that an unacknowledged message occupies.
 pub(crate) struct Room {
     _message: OwnedSemaphorePermit,
     _bytes: OwnedSemaphorePermit,
 }
 
 impl Client {
-    /// Begins a stream; it connects with the first message. Must be called within a Tokio runtime.
+    /// Creates a stream appender, which connects when the first message is sent. Must be called within a
+    /// Tokio runtime.
     pub fn stream_append(&self, options: StreamOptions) -> StreamAppender {
         let window = options.window.clamp(1, limits::STREAM_IN_FLIGHT_MAX);
         let bytes_max = options.window_bytes.clamp(1, u32::MAX as usize);
@@ -77,11 +80,12 @@ impl Client {
 }
 
 impl StreamAppender {
-    /// Queues a message once the window has room for it. An empty request id becomes a random one.
+    /// Waits for capacity in the window, then queues the message. Generates a random request id if it is
+    /// empty.
     pub async fn send(&mut self, mut message: MessageInput) -> Result<PendingAck, ClientError> {
         request_id::ensure(&mut message.request_id);
         let size = u32::try_from(message.encoded_len().clamp(1, self.bytes_max)).unwrap_or(u32::MAX);
-        let closed = "nobody closes the window while the appender lives";
+        let closed = "the window is never closed while the appender exists";
         let room = Room {
             _message: Arc::clone(&self.window).acquire_owned().await.expect(closed),
             _bytes: Arc::clone(&self.bytes)
@@ -102,10 +106,10 @@ impl StreamAppender {
         Ok(PendingAck { answer: pending })
     }
 
-    /// Waits until every message has its answer, and ends the stream.
+    /// Waits until every message has a result, then closes the stream.
     pub async fn finish(mut self) {
         self.entries = None;
-        // A driver that panicked has dropped its answers, which is what callers see.
+        // If the driver panicked, it dropped its reply channels, and callers see that as an error.
         let _ = (&mut self.driver).await;
     }
 }

@@ -1,4 +1,4 @@
-//! What a stream has sent or will send and that has no answer yet, in order. No I/O.
+//! The ordered queue of a stream's unacknowledged messages, both sent and unsent. It performs no I/O.
 
 use std::collections::{HashSet, VecDeque};
 
@@ -12,13 +12,14 @@ use crate::ClientError;
 use crate::batch::acked;
 use crate::hints::Place;
 
-/// A message and who waits for its ack.
+/// A message and the channel for its result.
 pub(crate) struct Entry {
     message: MessageInput,
     answer: oneshot::Sender<Result<Ack, ClientError>>,
-    /// It is on its way over the present connection.
+    /// Whether the message is in flight on the current connection.
     sent: bool,
-    /// An earlier connection took it and did not say what came of it: it may be stored, whatever a later one says.
+    /// Whether the message was sent on an earlier connection without a result. It may then be stored,
+    /// whatever a later connection reports.
     doubtful: bool,
     _room: Room,
 }
@@ -43,7 +44,7 @@ impl Entry {
             Err(error) if self.doubtful => Err(error.with_outcome(Outcome::Unknown)),
             known => known,
         };
-        // Whoever waited may have lost interest.
+        // The caller may have dropped the receiver.
         let _ = self.answer.send(result);
     }
 
@@ -57,12 +58,12 @@ impl Entry {
     }
 }
 
-/// The unanswered messages of a stream.
+/// The unacknowledged messages of a stream.
 #[derive(Default)]
 pub(super) struct Queue {
     entries: VecDeque<Entry>,
     refused: HashSet<String>,
-    /// Conversations that take nothing more. What was sent of them before may still be stored.
+    /// Conversations that accept no new messages. Their earlier messages may still be stored.
     ended: HashSet<String>,
 }
 
@@ -71,14 +72,14 @@ impl Queue {
         self.entries.is_empty()
     }
 
-    /// Where the oldest message goes.
+    /// Returns the hint key of the oldest message.
     pub(super) fn place(&self) -> Option<Place> {
         let oldest = self.entries.front()?;
         Some(Place::of(&oldest.message.conversation_id))
     }
 
-    /// Takes a new message, or refuses it because an earlier one of its conversation was refused, or because no node would read it and
-    /// each would end the stream.
+    /// Queues a message and returns true, or rejects it. A message is rejected if an earlier one of its
+    /// conversation was, or if it is so large that every node would end the stream.
     pub(super) fn admit(&mut self, entry: Entry) -> bool {
         let conversation = &entry.message.conversation_id;
         if self.refused.contains(conversation) || self.ended.contains(conversation) {
@@ -94,12 +95,12 @@ impl Queue {
         true
     }
 
-    /// The requests for a new connection: all that is unanswered, in order.
+    /// Returns the requests for a new connection: all unacknowledged messages, in order.
     pub(super) fn resend(&mut self) -> Vec<StreamAppendRequest> {
         let (held_back, entries) = std::mem::take(&mut self.entries)
             .into_iter()
             .partition::<VecDeque<_>, _>(|entry| self.refused.contains(&entry.message.conversation_id));
-        // The new connection knows nothing of the refusal and would store them.
+        // The new stream does not know about the rejection and would store these messages.
         held_back.into_iter().for_each(|entry| {
             let error = ClientError::earlier_refused(entry.sent);
             entry.answer(Err(error));
@@ -108,22 +109,25 @@ impl Queue {
         self.entries.iter_mut().map(request).collect()
     }
 
-    /// The connection ended: nobody knows what came of the messages that were on their way.
+    /// Marks the outcome of all in-flight messages as unknown, after the connection was lost.
     pub(super) fn lose(&mut self) {
         for entry in &mut self.entries {
             entry.doubtful |= std::mem::take(&mut entry.sent);
         }
     }
 
-    /// The request for the message that was admitted last.
+    /// Returns the request for the most recently queued message.
     pub(super) fn newest(&mut self) -> Option<StreamAppendRequest> {
         self.entries.back_mut().map(request)
     }
 
-    /// Gives the oldest message its result. An error that another attempt may heal is returned, and the message stays.
+    /// Completes the oldest message with `result`. If the error is retryable, returns it and keeps the
+    /// message queued.
     pub(super) fn settle(&mut self, result: AppendResult) -> Result<(), ClientError> {
         let Some(oldest) = self.entries.front_mut() else {
-            return Err(ClientError::interrupted("the node answered what was not asked"));
+            return Err(ClientError::interrupted(
+                "the node sent a response without a request",
+            ));
         };
         let conversation = oldest.message.conversation_id.clone();
         let result = acked(result);
@@ -140,7 +144,7 @@ impl Queue {
         Ok(())
     }
 
-    /// Gives up on everything.
+    /// Fails all queued messages.
     pub(super) fn fail_all(&mut self, error: &ClientError) {
         self.entries.drain(..).for_each(|entry| entry.fail(error));
     }

@@ -1,4 +1,4 @@
-//! Certificates and tokens: what a node gets to see of them, and what happens when their files change.
+//! Certificates and tokens: what the client presents to a node, and how it reloads changed files.
 
 use std::fs;
 use std::ops::Range;
@@ -15,11 +15,11 @@ use crate::support::{Authority, Cluster, message};
 fn bytes(pem: Pem) -> Vec<u8> {
     match pem {
         Pem::Bytes(bytes) => bytes,
-        Pem::Path(_) => panic!("the context names files"),
+        Pem::Path(_) => panic!("the context contains a path, not bytes"),
     }
 }
 
-/// Files of one caller.
+/// The credential files of one caller.
 struct Files(TempDir);
 
 impl Files {
@@ -35,7 +35,7 @@ impl Files {
         Pem::Path(self.0.path().join(name))
     }
 
-    /// Writes a fresh certificate with its key, and the authority.
+    /// Writes a fresh certificate, its key and the CA certificate.
     fn certify(&self, authority: &Authority) {
         let context = authority.context(&[]);
         let own = context.certificate.unwrap();
@@ -44,7 +44,7 @@ impl Files {
         self.write("key", bytes(own.key));
     }
 
-    /// The caller's certificate, valid in these years.
+    /// Writes a client certificate that is valid during `years`.
     fn certificate_of(&self, authority: &Authority, years: Range<i32>) -> ClientCertificate {
         let (cert, key) = authority.issue(years);
         self.write("cert", cert);
@@ -113,10 +113,10 @@ async fn a_token_that_was_renewed_is_sent_instead_of_the_one_refused() {
     assert!(matches!(tail.next().await, Some(Ok(TailEvent::Message(first))) if first.seq == 1));
     files.write("token", "two\n");
     *cluster.state.authorization.lock().unwrap() = bearer("two");
-    // The tail breaks after its first message, and is opened again.
+    // The tail fails after its first message and is reopened.
     assert!(matches!(tail.next().await, Some(Ok(TailEvent::Message(second))) if second.seq == 2));
     client.append(message("c", "one")).await.unwrap();
-    // How often the old one was tried depends on when the file was read last.
+    // The number of attempts with the old token depends on when the file was last read.
     let mut authorizations = cluster.state.authorizations();
     authorizations.dedup();
     assert_eq!(authorizations, [bearer("one"), bearer("two")]);
@@ -128,7 +128,7 @@ async fn a_token_that_was_refused_and_not_renewed_is_not_sent_again() {
     files.write("token", "one");
     let client = files.client_with_token(&cluster).await;
     *cluster.state.authorization.lock().unwrap() = bearer("two");
-    // What cannot be used is no renewal.
+    // An unusable file does not count as a renewal.
     files.write("token", "");
     let error = client.append(message("c", "one")).await.err().unwrap();
     assert_eq!(
@@ -138,7 +138,8 @@ async fn a_token_that_was_refused_and_not_renewed_is_not_sent_again() {
     assert_eq!(cluster.state.authorizations(), [bearer("one")]);
 }
 
-/// Every call of a new shard goes to the next node; the first call to a node connects, and that is when files are read at once.
+/// Each call for a new shard goes to the next node. The first call to a node connects, which reloads the
+/// files immediately.
 #[tokio::test]
 async fn new_connections_use_the_renewed_certificate_and_never_a_broken_one() {
     let (cluster, files) = (Cluster::start(4).await, Files::new());
@@ -148,11 +149,11 @@ async fn new_connections_use_the_renewed_certificate_and_never_a_broken_one() {
     call("00").await;
     files.certify(&cluster.authority);
     call("01").await;
-    // The certificate of another key: a renewal that is half done.
+    // A certificate for another key, as in a half-finished renewal.
     let other = cluster.authority.context(&[]).certificate.unwrap();
     files.write("cert", bytes(other.cert));
     call("02").await;
-    // The node that was connected first, with the first certificate.
+    // This call goes to the first node again, which was connected with the first certificate.
     call("03").await;
     let callers = cluster.state.callers.lock().unwrap();
     let shown: Vec<_> = callers.iter().map(|caller| caller.certificate.clone()).collect();
@@ -163,12 +164,16 @@ async fn new_connections_use_the_renewed_certificate_and_never_a_broken_one() {
     assert_eq!(shown[1], shown[3]);
 }
 
-/// The node only closes the connection, after the client was done with the handshake.
+/// The node only closes the connection, after the client has completed the handshake.
 #[tokio::test]
 async fn a_certificate_that_is_not_valid_now_is_named_with_its_date_until_it_is_renewed() {
     let (cluster, files) = (Cluster::start(1).await, Files::new());
     for (years, reason, problem) in [
-        (1990..2001, "CERTIFICATE_EXPIRED", "ended on 2001-01-01T00:00:00Z"),
+        (
+            1990..2001,
+            "CERTIFICATE_EXPIRED",
+            "expired on 2001-01-01T00:00:00Z",
+        ),
         (
             2990..3001,
             "CERTIFICATE_NOT_YET_VALID",

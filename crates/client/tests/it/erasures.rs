@@ -1,4 +1,4 @@
-//! Erasures: what is repeated and with which request id, and how a watch goes on when its node does not.
+//! Erasure calls: retries and their request ids, and watches that survive node failures.
 
 use std::time::Duration;
 
@@ -25,7 +25,7 @@ fn subject(state: ErasureState) -> Erasure {
     at("e", state, ErasureKind::Subject)
 }
 
-/// Destroyed by so many that nobody can put a root together, while node 3 is silent.
+/// An erasure that is DESTROYED with grade THRESHOLD while node 3 is unresponsive.
 fn destroyed_but_for_node_3() -> Erasure {
     let mut erasure = subject(ErasureState::Destroyed);
     erasure.set_grade(ErasureGrade::Threshold);
@@ -33,13 +33,13 @@ fn destroyed_but_for_node_3() -> Erasure {
     erasure
 }
 
-/// Names, for the messages have no `Debug`.
+/// Returns the state's name, because the generated messages have no `Debug`.
 fn state(erasure: &Erasure) -> &'static str {
     let name = erasure.state().as_str_name();
     name.strip_prefix("ERASURE_STATE_").unwrap()
 }
 
-/// What a watch told, in order: state, grade, missing nodes.
+/// Collects a watch's updates in order, as (state, grade, missing nodes).
 async fn told(client: &Client) -> Vec<(&'static str, &'static str, Vec<u64>)> {
     let steps = client.erasures().watch("e").into_stream();
     let steps = steps.map_ok(|erasure| {
@@ -58,7 +58,10 @@ async fn a_lost_answer_is_asked_for_again_with_the_same_request_id() {
     let client = cluster.client().await;
     let target = Target::Subject("visitor/1".to_owned());
     let answer = client.erasures().request(request(target, "")).await.unwrap();
-    assert!(!answer.created, "the attempt before had recorded it");
+    assert!(
+        !answer.created,
+        "the previous attempt had already recorded the erasure"
+    );
     assert_eq!(state(&answer.erasure), "FENCED");
     let seen = cluster.ladder.requests.lock().unwrap();
     let ids: Vec<_> = seen.iter().map(|request| request.request_id.as_str()).collect();
@@ -115,7 +118,7 @@ async fn a_watch_tells_each_step_once_whatever_its_nodes_do() {
         Step::Break,
         to(subject(ErasureState::Rekeyed)),
         Step::End,
-        // This node is behind the one before.
+        // This node lags behind the previous one.
         to(subject(ErasureState::Fenced)),
         to(destroyed_but_for_node_3()),
         Step::Break,
@@ -160,7 +163,7 @@ async fn a_silent_watch_is_asked_for_again() {
     let mut watch = client.erasures().watch("e");
     let first = watch.next().await.unwrap().unwrap();
     assert_eq!(state(&first), "FENCED");
-    // No stream that is open tells of this.
+    // No open stream reports this change.
     cluster.ladder.replace(subject(ErasureState::Destroyed));
     let next = watch.next().await.unwrap().unwrap();
     assert_eq!(state(&next), "DESTROYED");
@@ -194,7 +197,7 @@ async fn waiting_ends_at_the_state_that_was_asked_for_or_beyond_it() {
         (ErasureState::Destroyed, "DESTROYED"),
     ] {
         let Waited::Reached(erasure) = wait(wanted, long).await else {
-            panic!("the time was not over")
+            panic!("the wait must not time out")
         };
         assert_eq!(state(&erasure), reached);
     }
@@ -206,12 +209,12 @@ async fn when_the_time_is_over_the_last_known_step_is_told() {
     cluster.ladder.put(subject(ErasureState::Rekeyed));
     let client = cluster.client().await;
     let erasures = client.erasures();
-    // The watch stays silent after its first step, however much time there is.
+    // The watch sends nothing after its first update, however long the wait is.
     let waited = erasures
         .wait_for("e", ErasureState::Destroyed, Duration::from_secs(3))
         .await;
     let Waited::TimeOver(Some(erasure)) = waited.unwrap() else {
-        panic!("it is not destroyed, and a node said how far it is")
+        panic!("expected a timeout with the last known state")
     };
     assert_eq!(erasure.missing_nodes, [2, 3]);
     let unknown = erasures
@@ -229,7 +232,7 @@ async fn taking_back_is_repeated_after_a_lost_answer_and_ends_watches_and_waits(
     let client = cluster.client().await;
     let erasure = client.erasures().cancel("e").await.unwrap();
     assert_eq!((state(&erasure), erasure.keys_left), ("CANCELLED", 0));
-    // As the last step, told to those who wait for more.
+    // A cancellation is the final update, and ends a wait for a later state.
     cluster.ladder.replace(subject(ErasureState::Fenced));
     cluster
         .ladder
@@ -240,7 +243,7 @@ async fn taking_back_is_repeated_after_a_lost_answer_and_ends_watches_and_waits(
         .await;
     assert!(
         matches!(waited, Ok(Waited::Cancelled(_))),
-        "it is no end of the ladder"
+        "a cancellation must not count as reaching the state"
     );
     let steps: Vec<_> = told(&client).await.into_iter().map(|step| step.0).collect();
     assert_eq!(steps, ["CANCELLED"]);

@@ -1,4 +1,4 @@
-//! The SDK against nodes in the test's own process: real TLS and gRPC, faults on demand.
+//! Tests of the SDK against in-process mock nodes, with real TLS and gRPC and injected faults.
 #![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
 
 mod credentials;

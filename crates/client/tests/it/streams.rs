@@ -1,4 +1,4 @@
-//! StreamAppend and TailConversation over connections that break.
+//! `StreamAppend` and `TailConversation` over failing connections.
 
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use tonic::Code;
 
 const PATIENCE: Duration = Duration::from_secs(60);
 
-/// Sends all texts with conversation names, and waits for all results.
+/// Sends each (conversation, text) pair, and waits for all results.
 async fn send_all(cluster: &Cluster, window: usize, all: &[(&str, String)]) -> Vec<Result<Ack, ClientError>> {
     let client = cluster.client().await;
     let mut appender = client.stream_append(StreamOptions {
@@ -40,7 +40,7 @@ async fn a_broken_stream_is_sent_again_in_order_and_nothing_twice() {
         all.iter().map(|(_, text)| text.clone()).collect::<Vec<_>>()
     );
 
-    // Every stream began with the first message that was not acknowledged, and went on in order.
+    // Every stream started with the first unacknowledged message and continued in order.
     let stored: Vec<_> = cluster
         .state
         .stored
@@ -80,7 +80,7 @@ async fn a_stream_goes_once_to_the_node_that_leads() {
     };
     tokio::time::timeout(PATIENCE, found)
         .await
-        .expect("the leader is asked");
+        .expect("the stream moves to the leader");
     let mut next = client.stream_append(StreamOptions::default());
     for appender in [&mut appender, &mut next] {
         for _ in 0..20 {
@@ -89,7 +89,7 @@ async fn a_stream_goes_once_to_the_node_that_leads() {
     }
     assert_eq!(asked(), vec![leader; 40]);
 
-    // One that is told of another leader with each answer does not run after them.
+    // A stream does not chase a leader hint that changes with every response.
     let mut appender = client.stream_append(StreamOptions::default());
     for n in 0..20 {
         lead(n % 2);
@@ -170,7 +170,7 @@ async fn a_refused_message_refuses_the_later_ones_of_its_conversation_only() {
 #[tokio::test]
 async fn a_message_that_no_node_reads_ends_its_conversation_only() {
     let cluster = Cluster::start(1).await;
-    // Those before it are still sent again.
+    // Messages before the oversized one are still resent.
     cluster.state.fault(Fault::StoreThenBreak);
     let large = "x".repeat(5 * 1024 * 1024);
     let all = [("a", "one"), ("a", &*large), ("a", "three"), ("b", "four")];
@@ -208,7 +208,7 @@ async fn a_stream_that_cannot_go_on_says_so_to_everybody() {
     assert!(cluster.state.stored_texts().is_empty());
 }
 
-/// Follows the conversation to its end.
+/// Follows the conversation until it is closed.
 async fn follow(cluster: &Cluster, start: TailStart) -> Vec<u64> {
     let client = cluster.client().await;
     let mut tail = client.tail(input::by_ref("r"), "support", start).await.unwrap();
@@ -218,7 +218,9 @@ async fn follow(cluster: &Cluster, start: TailStart) -> Vec<u64> {
             TailEvent::Message(message) => seqs.push(message.seq),
             TailEvent::Closed(_) => assert_eq!(tail.position(), Some("end")),
             TailEvent::Erased => seqs.push(0),
-            TailEvent::Typing(_) | TailEvent::Edited(_) | TailEvent::Redacted(_) => panic!("nobody did that"),
+            TailEvent::Typing(_) | TailEvent::Edited(_) | TailEvent::Redacted(_) => {
+                panic!("unexpected event")
+            }
         }
     }
     seqs
@@ -227,7 +229,7 @@ async fn follow(cluster: &Cluster, start: TailStart) -> Vec<u64> {
 #[tokio::test]
 async fn a_tail_resumes_elsewhere_without_gap_or_repeat() {
     let cluster = Cluster::start(2).await;
-    // The second node repeats a message, the third leaves one out and has to be asked again.
+    // The second stream repeats a message. The third skips one, so the tail must reconnect.
     *cluster.state.tails.lock().unwrap() = [vec![1, 2, 3], vec![3, 4], vec![6, 7], vec![], vec![5, 6, 7]]
         .into_iter()
         .collect();

@@ -1,4 +1,4 @@
-//! Unary calls against nodes that misbehave: what is repeated, what is not, and with which request id.
+//! Unary calls against faulty nodes: which calls are retried, and with which request id.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -50,7 +50,7 @@ async fn a_call_that_runs_out_of_time_tells_the_last_reason_and_that_it_may_have
         cluster.state.fault(Fault::Refuse(refused));
     };
     refuse(Code::Unavailable, "NO_LEADER", "no_effect");
-    // More than fit into the call.
+    // More failures than fit in the call's timeout.
     for _ in 0..100 {
         refuse(Code::DeadlineExceeded, "DEADLINE_EXCEEDED", "unknown");
     }
@@ -98,7 +98,7 @@ async fn the_pause_that_a_full_node_asks_for_is_kept_or_the_call_ends() {
     client.append(message("c", "one")).await.unwrap();
     assert_eq!(cluster.state.seen_ids().len(), 2);
 
-    // Longer than the call may take: no attempt can come after the pause, so there is none.
+    // The requested delay exceeds the call's timeout, so the client does not retry.
     cluster.state.fault(full(Duration::from_secs(3_600)));
     let error = client.append(message("c", "two")).await.err().unwrap();
     assert_eq!(
@@ -247,7 +247,7 @@ async fn the_node_that_leads_is_asked_first_once_it_is_known() {
         lead(leader);
         client.append(message(&first, "one")).await.unwrap();
         asked();
-        // Both are of one shard.
+        // Both conversations are in the same shard.
         for conversation in [&first, &second, &first, &second] {
             client.append(message(conversation, "two")).await.unwrap();
         }
@@ -255,7 +255,7 @@ async fn the_node_that_leads_is_asked_first_once_it_is_known() {
         client.list_messages(query).next_page().await.unwrap();
         assert_eq!(asked(), vec![cluster.endpoints[leader].clone(); 5]);
     }
-    // Others are nobody's, and a node that is no endpoint of the caller is not asked.
+    // The client never contacts a hinted address that is not one of its endpoints.
     *cluster.state.leader.lock().unwrap() = Some("127.0.0.1:1".to_owned());
     for _ in 0..4 {
         client.append(message(&first, "three")).await.unwrap();
@@ -271,7 +271,7 @@ async fn a_node_that_cannot_be_reached_is_not_asked_first_whoever_names_it() {
     let tries = Arc::new(AtomicUsize::new(0));
     let counted = Arc::clone(&tries);
     tokio::spawn(async move {
-        // Hangs up at once.
+        // Close each connection immediately.
         while listener.accept().await.is_ok() {
             counted.fetch_add(1, Ordering::Relaxed);
         }
@@ -280,12 +280,12 @@ async fn a_node_that_cannot_be_reached_is_not_asked_first_whoever_names_it() {
     context.endpoints.push(cut_off.clone());
     *cluster.state.leader.lock().unwrap() = Some(cut_off);
     let client = Client::connect(context).await.unwrap();
-    // The first answer names it, so that the second call tries it.
+    // The first response names the unreachable node as leader, so the second call tries it.
     for text in ["one", "two"] {
         client.append(message("c", text)).await.unwrap();
     }
     assert_eq!(tries.load(Ordering::Relaxed), 1);
-    // By now it has its turn among the others again.
+    // The penalty has expired, so the node is back in the rotation.
     tokio::time::pause();
     tokio::time::advance(Duration::from_secs(2)).await;
     tokio::time::resume();

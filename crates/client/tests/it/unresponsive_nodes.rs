@@ -1,4 +1,5 @@
-//! Nodes that can be reached and say nothing: who waits for them, for how long, and what is held against them.
+//! Nodes that accept connections but do not respond: which calls wait for them, for how long, and when they
+//! are penalised.
 
 use std::net::TcpListener;
 use std::time::Duration;
@@ -13,8 +14,8 @@ fn no_leader() -> Fault {
     Fault::Refuse(status(Code::Unavailable, "NO_LEADER", "no_effect", None))
 }
 
-/// A client that is connected to the only node, and whose next call goes to an address where nobody answers a handshake, as
-/// long as the listener lives.
+/// Returns a client that is connected to the only node. Its next call goes to an endpoint that never
+/// completes a handshake while the returned listener exists.
 async fn beside_silence(cluster: &Cluster, connect: Duration) -> (Client, TcpListener) {
     let silent = TcpListener::bind("127.0.0.1:0").unwrap();
     let mut context = cluster.context();
@@ -30,7 +31,7 @@ async fn calls_go_elsewhere_while_one_waits_for_a_handshake() {
     let others = (0..100).map(|n| client.append(message("c", &format!("{n}"))));
     tokio::select! {
         biased;
-        _ = client.append(message("c", "first")) => panic!("the others waited, too"),
+        _ = client.append(message("c", "first")) => panic!("the other calls waited too"),
         acks = join_all(others) => assert!(acks.iter().all(Result::is_ok)),
     }
 }
@@ -39,7 +40,7 @@ async fn calls_go_elsewhere_while_one_waits_for_a_handshake() {
 async fn whoever_waited_for_a_handshake_in_vain_does_not_wait_for_another() {
     let cluster = Cluster::start(1).await;
     let (client, _silent) = beside_silence(&cluster, Duration::from_secs(1)).await;
-    // All but the first call are sent away by the node, and join the one that waits.
+    // The node rejects all calls but the first, so they queue behind the pending connection.
     (1..50).for_each(|_| cluster.state.fault(no_leader()));
     let calls = (0..50).map(|n| client.append(message("c", &format!("{n}"))));
     let acks = tokio::time::timeout(Duration::from_secs(10), join_all(calls)).await;
@@ -76,7 +77,7 @@ async fn a_node_without_answer_is_left_out_only_if_it_had_the_time_of_an_attempt
         let mut context = cluster.context();
         (context.timeouts.attempt, context.timeouts.call) = (attempt, call);
         let client = Client::connect(context).await.unwrap();
-        // Its answer tells who leads.
+        // The response identifies the leader.
         client.append(message("c", "one")).await.unwrap();
         cluster.state.fault(Fault::StoreThenSilence);
         let answer = client.append(message("c", "two")).await;

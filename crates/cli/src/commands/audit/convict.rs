@@ -1,4 +1,4 @@
-//! `eunoe audit convict`: a key that has come to light, although the log calls it destroyed.
+//! `eunoe audit convict`: uses a leaked key to disprove the log's claim that the key was destroyed.
 
 use std::path::PathBuf;
 
@@ -14,28 +14,28 @@ use crate::common::{files, output};
 /// `eunoe audit convict`
 #[derive(Args)]
 pub(crate) struct ConvictArgs {
-    /// A file with the key or root: 32 bytes, or the hex or base64 of them
+    /// File with the leaked key or root key: 32 bytes, raw or in hex or base64
     surfaced: PathBuf,
-    /// The verification policy
+    /// Verification policy file
     #[arg(long, value_name = "FILE")]
     policy: PathBuf,
     #[command(flatten)]
     against: Against,
 }
 
-/// What calls it destroyed: exactly one of the two.
+/// The source of the destruction claim. Exactly one of the two must be given.
 #[derive(Args)]
 #[group(required = true, multiple = false)]
 struct Against {
-    /// A receipt
+    /// Receipt file
     #[arg(long, value_name = "FILE")]
     receipt: Option<PathBuf>,
-    /// A copy of the log
-    #[arg(long, value_name = "FOLDER")]
+    /// Directory with a copy of the transparency log
+    #[arg(long, value_name = "DIR")]
     log: Option<PathBuf>,
 }
 
-/// Looks for the entry that a surfaced key convicts.
+/// Searches for the destruction claim that a leaked key disproves.
 pub(crate) fn convict(global: &Global, args: &ConvictArgs) -> Result<(), Failure> {
     let surfaced = files::read_secret(&args.surfaced)?;
     let mut suspicion = Suspicion::new(&surfaced);
@@ -60,9 +60,9 @@ pub(crate) fn convict(global: &Global, args: &ConvictArgs) -> Result<(), Failure
         Some(conviction) => tell_conviction(global, &conviction),
         None if is_known => Err(unproved(
             "conviction",
-            &"an entry commits to it, and none calls it destroyed",
+            &"an entry commits to this key, but no entry claims that it is destroyed",
         )),
-        None => Err(unproved("conviction", &"no entry commits to it")),
+        None => Err(unproved("conviction", &"no entry commits to this key")),
     }
 }
 
@@ -71,7 +71,7 @@ fn tell_conviction(global: &Global, conviction: &Conviction) -> Result<(), Failu
         Surfaced::Key => "key",
         Surfaced::Root => "root",
     };
-    // An entry that was read is ASCII.
+    // An entry that parsed successfully is ASCII.
     let leaf = String::from_utf8_lossy(&conviction.leaf);
     let json = json!({
         "convicted": true,
@@ -83,7 +83,8 @@ fn tell_conviction(global: &Global, conviction: &Conviction) -> Result<(), Failu
     });
     output::result(global.output, &json, || {
         format!(
-            "convicted: this is the {what} that entry {} commits to, and entry {} calls it destroyed\n{leaf}",
+            "destruction claim disproved: this is the {what} that entry {} commits to, and entry {} claims \
+             that it is destroyed\n{leaf}",
             conviction.index, conviction.destroyed_index
         )
     })

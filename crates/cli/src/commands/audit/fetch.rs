@@ -1,5 +1,5 @@
-//! A copy of the transparency log that grows with each run. Whoever is asked for the log may be hostile: what he shows gets among what is
-//! there only when all of it fits together and goes on from that.
+//! Incrementally updates a local copy of the transparency log. The serving node may be malicious, so fetched
+//! tiles join the copy only if they are consistent with each other and extend the existing log.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -18,10 +18,11 @@ use crate::common::files::{self, Access};
 use crate::common::options::Global;
 use crate::common::output;
 
-/// What a run has fetched and not looked through yet.
+/// Staging directory for tiles that are fetched but not yet verified.
 const NEW_FOLDER: &str = ".eunoe-fetch";
 
-/// Copies what is new, if it is no more than `new_max` entries: a node could go on for ever.
+/// Fetches the new entries. Fails if there are more than `new_max`, because a node could serve an endless
+/// log.
 pub(super) async fn fetch(
     global: &Global,
     client: &Client,
@@ -30,7 +31,7 @@ pub(super) async fn fetch(
 ) -> Result<(), Failure> {
     let checkpoint = client.audit().checkpoint().await?;
     let signed = SignedCheckpoint::parse(checkpoint.as_bytes())
-        .map_err(|error| Failure::local(format!("the cluster's checkpoint is none: {error}")))?;
+        .map_err(|error| Failure::local(format!("the cluster returned an invalid checkpoint: {error}")))?;
     let shown = signed.checkpoint();
     let known = known_log(folder, shown.origin())?;
     let known = known.as_ref().map(SignedCheckpoint::checkpoint);
@@ -38,12 +39,12 @@ pub(super) async fn fetch(
     let new = shown.size().saturating_sub(before);
     if new > new_max {
         return Err(Failure::usage(format!(
-            "the cluster's log has {new} entries more than {}: --new-max says how many are fetched at most",
+            "the cluster's log has {new} more entries than {}: raise --new-max to fetch them",
             folder.display()
         )));
     }
 
-    // A node that lags behind shows less than is there.
+    // A lagging node may serve a shorter log than the local copy.
     let size = shown.size().max(before);
     let mut copy = Copy::of(client, folder)?;
     let mut leaves: Vec<Hash> = Vec::new();
@@ -74,12 +75,12 @@ pub(super) async fn fetch(
     }
     let json = json!({"origin": shown.origin(), "size": size, "fetched": fetched});
     output::result(global.output, &json, || {
-        format!("{size} entries are there, {fetched} files are new")
+        format!("the local copy has {size} entries; fetched {fetched} new files")
     })
 }
 
-/// The checkpoint of the log in the folder, if there is one. Data that was restored has a log of another name, whose tiles have the same
-/// paths: in one folder they would be mixed.
+/// Returns the checkpoint of the local copy, if there is one. Fails if its origin differs: a restored cluster
+/// has a new log whose tiles have the same paths, so one directory would mix the two.
 fn known_log(folder: &Path, origin: &str) -> Result<Option<SignedCheckpoint>, Failure> {
     if !folder.join("checkpoint").exists() {
         return Ok(None);
@@ -90,12 +91,12 @@ fn known_log(folder: &Path, origin: &str) -> Result<Option<SignedCheckpoint>, Fa
         return Ok(Some(known));
     }
     Err(Failure::usage(format!(
-        "{} has the log {other}, and the cluster's is {origin}: fetch it into another folder",
+        "{} contains the log {other}, but the cluster's log is {origin}: fetch it into another directory",
         folder.display()
     )))
 }
 
-/// A folder with tiles, and what is fetched for it.
+/// A local directory of tiles, and the tiles staged for it.
 struct Copy<'a> {
     client: &'a Client,
     folder: &'a Path,
@@ -106,7 +107,7 @@ struct Copy<'a> {
 impl<'a> Copy<'a> {
     fn of(client: &'a Client, folder: &'a Path) -> Result<Self, Failure> {
         let new = folder.join(NEW_FOLDER);
-        // Of a run that was ended.
+        // Remove the leftovers of an interrupted run.
         files::remove_folder(&new)?;
         Ok(Self {
             client,
@@ -116,7 +117,7 @@ impl<'a> Copy<'a> {
         })
     }
 
-    /// A tile that is there, or the cluster's.
+    /// Returns a tile from the local copy, or fetches and stages it.
     async fn tile(&mut self, tile: &TileId) -> Result<Vec<u8>, Failure> {
         let path = tile.to_string();
         let known = self.folder.join(&path);
@@ -129,7 +130,7 @@ impl<'a> Copy<'a> {
         Ok(content)
     }
 
-    /// Puts what was fetched to the rest, and says how many files that are.
+    /// Moves the staged tiles into the local copy, and returns their number.
     fn keep(self) -> Result<usize, Failure> {
         for tile in &self.fetched {
             let (new, place) = (
@@ -143,15 +144,16 @@ impl<'a> Copy<'a> {
         Ok(self.fetched.len())
     }
 
-    /// Leaves the log in the folder as it was, and keeps the cluster's checkpoint beside it: together they may show a fork.
+    /// Discards the staged tiles and saves the cluster's checkpoint next to the unchanged local copy.
+    /// Together they may prove a fork.
     fn refuse(self, signed: &SignedCheckpoint) -> Result<(), Failure> {
         files::remove_folder(&self.new)?;
         let refused = saved_checkpoints::refuse(self.folder, signed)?;
         let (folder, refused) = (self.folder.display(), refused.display());
         let problem = format!(
-            "those in {folder} and those that the cluster shows are not what its checkpoint is of: the log was forked, or a file is \
-             damaged. The log there stays as it was, and the checkpoint is in {refused}, for the monitor. Fetch the cluster's log into \
-             another folder too"
+            "the entries in {folder} and those from the cluster do not match the cluster's checkpoint: the \
+             log has forked, or a file is corrupt. The local copy is unchanged, and the checkpoint is \
+             saved in {refused} for the monitor. Also fetch the cluster's log into another directory"
         );
         Err(unproved("entries", &problem))
     }

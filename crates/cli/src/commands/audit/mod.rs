@@ -1,5 +1,5 @@
-//! `eunoe audit …`: the transparency log and what a verifier may trust, as the cluster gives them. Nothing that it gives is
-//! believed here; `eunoe verify` and the commands that watch the log check it.
+//! `eunoe audit …`: fetches the transparency log and the verification policy from the cluster. The fetched
+//! data is untrusted until `eunoe verify` or the monitor has checked it.
 
 mod convict;
 mod fetch;
@@ -24,38 +24,39 @@ use monitor::MonitorArgs;
 pub(crate) enum AuditCommand {
     #[command(flatten)]
     Cluster(ClusterAuditCommand),
-    /// Read a copy of the whole log for what cannot be true: erased keys that come back, destruction that is stated too
-    /// early, forged words, a fork. Asks no server
+    /// Check a local copy of the whole transparency log for violations: erased keys that reappear, premature
+    /// destruction claims, forged attestations and forks. Works offline
     Monitor(MonitorArgs),
-    /// Have the log signed by another key from the next epoch on (role operator): for when somebody may have the present one.
-    /// Witnesses have to be told of the new one
+    /// Rotate the transparency log's signing key with the next epoch (role operator). Use this if the current
+    /// key may be compromised. Witnesses must be reconfigured with the new key
     ReplaceKey,
-    /// Check a key or a root that has come to light against a log or a receipt that calls it destroyed. Asks no server
+    /// Check a leaked key or root against a log or receipt that claims it was destroyed. Works offline
     Convict(ConvictArgs),
 }
 
-/// The commands that ask the cluster.
+/// The commands that contact the cluster.
 #[derive(Subcommand)]
 pub(crate) enum ClusterAuditCommand {
-    /// Get a checkpoint of the transparency log
+    /// Fetch a checkpoint of the transparency log
     Checkpoint,
-    /// Copy the transparency log into a folder, in the layout of C2SP tlog-tiles; what is there already stays
+    /// Copy the transparency log into a directory, in C2SP tlog-tiles layout. Existing tiles are kept
     Fetch {
-        /// The folder
+        /// Destination directory
         folder: PathBuf,
-        /// Fetch no more than so many new entries: a hostile node could go on for ever
+        /// Maximum number of new entries to fetch, which stops a malicious node from serving an endless log
         #[arg(long, value_name = "ENTRIES", default_value_t = 10_000_000)]
         new_max: u64,
     },
-    /// Get the verification policy as the cluster says it; compare it with what another channel says
+    /// Fetch the verification policy as the cluster reports it. Compare it with a copy obtained through
+    /// another channel
     Policy {
-        /// Where to write it, in place of standard output
+        /// Output file. Defaults to standard output
         #[arg(short, value_name = "FILE")]
         o: Option<PathBuf>,
     },
 }
 
-/// Does what was asked for.
+/// Runs the command.
 pub(crate) async fn run(global: &Global, command: AuditCommand) -> Result<(), Failure> {
     let command = match command {
         AuditCommand::Monitor(args) => return monitor::monitor(global, &args),
@@ -64,7 +65,8 @@ pub(crate) async fn run(global: &Global, command: AuditCommand) -> Result<(), Fa
             let client = operator_client(global, None).await?;
             client.audit().replace_log_key().await?;
             return output::result(global.output, &json!({"replaced": "with the next epoch"}), || {
-                "the next epoch brings another key; `eunoe audit policy` has it then".to_owned()
+                "the log key changes with the next epoch; run `eunoe audit policy` then to get the new key"
+                    .to_owned()
             });
         }
         AuditCommand::Cluster(command) => command,
@@ -77,8 +79,9 @@ pub(crate) async fn run(global: &Global, command: AuditCommand) -> Result<(), Fa
         }
         ClusterAuditCommand::Policy { o } => {
             let policy = client.audit().policy().await?;
-            Policy::parse(policy.as_bytes())
-                .map_err(|error| Failure::local(format!("the cluster's policy is none: {error}")))?;
+            Policy::parse(policy.as_bytes()).map_err(|error| {
+                Failure::local(format!("the cluster returned an invalid policy: {error}"))
+            })?;
             match o {
                 Some(path) => files::write(&path, &policy, Access::Public),
                 None => output::bytes(policy.as_bytes()),

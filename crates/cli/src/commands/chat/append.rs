@@ -12,7 +12,7 @@ use crate::common::failure::Failure;
 use crate::common::options::{Global, Which};
 use crate::common::output;
 
-/// Adds the message and prints its place.
+/// Appends the message and prints its sequence number and id.
 pub(crate) async fn run(global: &Global, arguments: AppendArgs) -> Result<(), Failure> {
     let client = tenant_client(global).await?;
     let kind = kind_of(arguments.from);
@@ -28,12 +28,12 @@ pub(crate) async fn run(global: &Global, arguments: AppendArgs) -> Result<(), Fa
         "position": ack.position,
     });
     output::result(global.output, &json, || {
-        let replayed = if ack.replayed { "  (was there already)" } else { "" };
+        let replayed = if ack.replayed { "  (already appended)" } else { "" };
         format!("{}  {}{replayed}", ack.seq, ack.message_id)
     })
 }
 
-/// The conversation's id and the author; asks the cluster for what was not given.
+/// Returns the conversation's id and the author, looking up whichever was not given.
 pub(super) async fn resolve(
     client: &Client,
     global: &Global,
@@ -57,7 +57,11 @@ fn first_of_kind(conversation: &Conversation, kind: ParticipantKind) -> Result<S
     known
         .find(|participant| participant.kind() == kind && !participant.subject.is_empty())
         .map(|participant| participant.subject.clone())
-        .ok_or_else(|| Failure::usage("nobody takes part in that role yet: name the author with --author"))
+        .ok_or_else(|| {
+            Failure::usage(
+                "the conversation has no participant with that role: specify the author with --author",
+            )
+        })
 }
 
 #[cfg(test)]

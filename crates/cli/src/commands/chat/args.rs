@@ -10,27 +10,27 @@ use crate::common::options::Which;
 /// Roles in a conversation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Writer {
-    /// The person served
+    /// The person being served
     Visitor,
-    /// A person who serves
+    /// A person who serves visitors
     Agent,
     /// A program
     Bot,
 }
 
-/// Whose keys the messages need.
+/// Determines whose keys encrypt the messages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum ProfileName {
-    /// The visitor's, whoever wrote
+    /// The visitor's keys, regardless of the author
     Support,
-    /// The author's
+    /// Each author's own keys
     Peer,
 }
 
 /// `eunoe conversation …`
 #[derive(Subcommand)]
 pub(crate) enum ConversationCommand {
-    /// Open a conversation; with --ref, doing it twice changes nothing
+    /// Create a conversation. With --ref, repeating the command has no effect
     Create(CreateArgs),
     /// Show a conversation without its messages
     Show(Which),
@@ -39,38 +39,38 @@ pub(crate) enum ConversationCommand {
         /// The tenant's reference for the person
         #[arg(long)]
         subject: String,
-        /// At most so many
+        /// Maximum number of conversations to list
         #[arg(long, value_name = "N")]
         limit: Option<usize>,
     },
-    /// Close a conversation: it can be read, and takes no messages
+    /// Close a conversation. It stays readable but accepts no messages
     Close(Which),
-    /// Erase a conversation: its place stays, nothing of it can be read
+    /// Erase a conversation. Its entry remains, but all its content becomes unreadable
     Erase(EraseConversation),
 }
 
 /// `eunoe conversation create`
 #[derive(Args)]
 pub(crate) struct CreateArgs {
-    /// The tenant's own reference, unique in the tenant
+    /// The tenant's own reference, unique within the tenant
     #[arg(long, value_name = "REF")]
     pub(crate) r#ref: Option<String>,
-    /// The person served; the first one owns a support conversation
+    /// The person being served. The first visitor owns a support conversation
     #[arg(long, value_name = "SUBJECT", required = true)]
     pub(crate) visitor: Vec<String>,
-    /// A person who serves; may be repeated
+    /// A person who serves visitors; may be repeated
     #[arg(long, value_name = "SUBJECT")]
     pub(crate) agent: Vec<String>,
     /// A program that takes part; may be repeated
     #[arg(long, value_name = "SUBJECT")]
     pub(crate) bot: Vec<String>,
-    /// Title
+    /// Title of the conversation
     #[arg(long, default_value = "")]
     pub(crate) title: String,
-    /// Whose keys the messages need
+    /// Whose keys encrypt the messages
     #[arg(long, value_enum, default_value = "support")]
     pub(crate) profile: ProfileName,
-    /// How long it is kept: a class of `eunoe retention`
+    /// Retention class; see `eunoe retention`
     #[arg(long, value_name = "CLASS", default_value = "")]
     pub(crate) retention_class: String,
 }
@@ -80,28 +80,28 @@ pub(crate) struct CreateArgs {
 pub(crate) struct AppendArgs {
     #[command(flatten)]
     pub(crate) which: Which,
-    /// Who writes
+    /// Role of the author
     #[arg(long, value_enum)]
     pub(crate) from: Writer,
-    /// Reference of the author; without it the first participant of that role
+    /// The author's reference. Defaults to the first participant with that role
     #[arg(long, value_name = "SUBJECT")]
     pub(crate) author: Option<String>,
-    /// The message
+    /// Text of the message
     #[arg(long, allow_hyphen_values = true)]
     pub(crate) text: String,
-    /// The same id never adds a second message; without it a random one
+    /// Idempotency key: the same id never appends a second message. Defaults to a random id
     #[arg(long, value_name = "ID", default_value = "")]
     pub(crate) request_id: String,
 }
 
-/// How a message of a conversation is named: exactly one of the two.
+/// Identifies a message by exactly one of its sequence number and its id.
 #[derive(Args)]
 #[group(required = true, multiple = false)]
 pub(crate) struct WhichMessage {
-    /// Its sequence number
+    /// The message's sequence number
     #[arg(long)]
     pub(crate) seq: Option<u64>,
-    /// Its id, 32 hex digits
+    /// The message's id, 32 hex digits
     #[arg(long, value_name = "ID")]
     pub(crate) message_id: Option<String>,
 }
@@ -113,10 +113,10 @@ pub(crate) struct EditArgs {
     pub(crate) which: Which,
     #[command(flatten)]
     pub(crate) message: WhichMessage,
-    /// The new text, in place of all that the message said
+    /// New text, which replaces all the message's content
     #[arg(long, allow_hyphen_values = true)]
     pub(crate) text: String,
-    /// A file to upload and put beside the text, at most 64 MiB. It is kept for as long as the message
+    /// File to upload and attach alongside the text, at most 64 MiB. It is retained as long as the message
     #[arg(long, value_name = "FILE")]
     pub(crate) file: Option<PathBuf>,
     /// The file's media type
@@ -127,7 +127,7 @@ pub(crate) struct EditArgs {
         requires = "file"
     )]
     pub(crate) content_type: String,
-    /// The same id never edits twice; without it a random one
+    /// Idempotency key: the same id never applies an edit twice. Defaults to a random id
     #[arg(long, value_name = "ID", default_value = "")]
     pub(crate) request_id: String,
 }
@@ -135,13 +135,13 @@ pub(crate) struct EditArgs {
 /// Why a message is redacted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Reason {
-    /// Its author took it back
+    /// The author withdrew the message
     Withdrawn,
-    /// It held what must not be here: a password, the number of a card
+    /// The message contained data that must not be stored, such as a password or a card number
     Sensitive,
-    /// It broke the rules of the place
+    /// The message violated the rules of conduct
     Abuse,
-    /// Another one
+    /// Another reason
     Other,
 }
 
@@ -152,7 +152,7 @@ pub(crate) struct RedactArgs {
     pub(crate) which: Which,
     #[command(flatten)]
     pub(crate) message: WhichMessage,
-    /// Why; it is kept in the clear
+    /// Reason for the redaction, which is stored unencrypted
     #[arg(long, value_enum)]
     pub(crate) reason: Reason,
 }
@@ -160,9 +160,9 @@ pub(crate) struct RedactArgs {
 /// `eunoe attach …`
 #[derive(Subcommand)]
 pub(crate) enum AttachCommand {
-    /// Upload a file of at most 64 MiB, and add a message with it
+    /// Upload a file of at most 64 MiB and append a message that references it
     Put(AttachPut),
-    /// Write an attachment of a message to a file or to standard output
+    /// Download an attachment to a file or to standard output
     Get(AttachGet),
 }
 
@@ -171,24 +171,25 @@ pub(crate) enum AttachCommand {
 pub(crate) struct AttachPut {
     #[command(flatten)]
     pub(crate) which: Which,
-    /// Who writes
+    /// Role of the author
     #[arg(long, value_enum)]
     pub(crate) from: Writer,
-    /// Reference of the author; without it the first participant of that role
+    /// The author's reference. Defaults to the first participant with that role
     #[arg(long, value_name = "SUBJECT")]
     pub(crate) author: Option<String>,
-    /// The file
+    /// File to upload
     pub(crate) file: PathBuf,
-    /// What people see as its name; without it the file's own
+    /// Display name of the attachment. Defaults to the file name
     #[arg(long)]
     pub(crate) name: Option<String>,
-    /// Its media type
+    /// The file's media type
     #[arg(long, value_name = "TYPE", default_value = "application/octet-stream")]
     pub(crate) content_type: String,
-    /// What the message says beside it
+    /// Text to send with the attachment
     #[arg(long, allow_hyphen_values = true)]
     pub(crate) text: Option<String>,
-    /// The same id goes on with the same upload, and never adds a second message; without it a random one
+    /// Idempotency key: the same id resumes the same upload and never appends a second message. Defaults to a
+    /// random id
     #[arg(long, value_name = "ID", default_value = "")]
     pub(crate) request_id: String,
 }
@@ -198,9 +199,9 @@ pub(crate) struct AttachPut {
 pub(crate) struct AttachGet {
     #[command(flatten)]
     pub(crate) which: Which,
-    /// The attachment's id, as `eunoe read --output json` shows it
+    /// The attachment's id, as shown by `eunoe read --output json`
     pub(crate) attachment: String,
-    /// The file; standard output without it
+    /// Output file. Defaults to standard output
     #[arg(short, long = "out", value_name = "FILE")]
     pub(crate) out: Option<PathBuf>,
 }
@@ -210,13 +211,13 @@ pub(crate) struct AttachGet {
 pub(crate) struct ReadArgs {
     #[command(flatten)]
     pub(crate) which: Which,
-    /// Newest first
+    /// Read the newest messages first
     #[arg(long)]
     pub(crate) backward: bool,
-    /// Begin at this sequence number
+    /// Start at this sequence number
     #[arg(long, value_name = "SEQ")]
     pub(crate) from_seq: Option<u64>,
-    /// At most so many; all without it
+    /// Maximum number of messages to read. Defaults to all
     #[arg(long, value_name = "N")]
     pub(crate) limit: Option<usize>,
 }
@@ -226,13 +227,13 @@ pub(crate) struct ReadArgs {
 pub(crate) struct TailArgs {
     #[command(flatten)]
     pub(crate) which: Which,
-    /// Begin at this sequence number; without it, after the present last message
+    /// Start at this sequence number. By default, start after the current last message
     #[arg(long, value_name = "SEQ", conflicts_with = "position")]
     pub(crate) from_seq: Option<u64>,
     /// Resume after this position from an earlier tail
     #[arg(long)]
     pub(crate) position: Option<String>,
-    /// End after so many messages
+    /// Exit after this many messages
     #[arg(long, value_name = "N")]
     pub(crate) limit: Option<usize>,
 }

@@ -16,7 +16,7 @@ use crate::common::files::{self, Access};
 use crate::common::options::Global;
 use crate::common::output;
 
-/// Does what was asked.
+/// Runs the command.
 pub(crate) async fn run(global: &Global, command: AttachCommand) -> Result<(), Failure> {
     match command {
         AttachCommand::Put(arguments) => put(global, arguments).await,
@@ -24,7 +24,7 @@ pub(crate) async fn run(global: &Global, command: AttachCommand) -> Result<(), F
     }
 }
 
-/// Uploads a file, and adds a message that names it.
+/// Uploads a file and appends a message that references it.
 async fn put(global: &Global, arguments: AttachPut) -> Result<(), Failure> {
     let name = match &arguments.name {
         Some(name) => name.clone(),
@@ -66,7 +66,7 @@ async fn put(global: &Global, arguments: AttachPut) -> Result<(), Failure> {
     })
 }
 
-/// Uploads a file; the attachment's id, and its bytes.
+/// Uploads a file, and returns the attachment's id and size in bytes.
 pub(super) async fn upload(
     client: &Client,
     header: AttachmentHeader,
@@ -86,10 +86,10 @@ pub(super) async fn upload(
 pub(super) fn own_name(file: &Path) -> Result<String, Failure> {
     let name = file.file_name().and_then(|name| name.to_str());
     name.map(str::to_owned)
-        .ok_or_else(|| Failure::usage("the file has no name that can be sent: give one with --name"))
+        .ok_or_else(|| Failure::usage("the file name is missing or not valid UTF-8: specify one with --name"))
 }
 
-/// Writes an attachment where it was asked to, once it is whole.
+/// Downloads an attachment, and writes it out once it is complete.
 async fn get(global: &Global, arguments: AttachGet) -> Result<(), Failure> {
     let client = tenant_client(global).await?;
     let name = name_of(arguments.which);
@@ -105,7 +105,7 @@ async fn get(global: &Global, arguments: AttachGet) -> Result<(), Failure> {
     let Some(path) = arguments.out else {
         return output::bytes(&content);
     };
-    // It is what somebody sent to somebody.
+    // Attachments are private content, so only the owner may read the file.
     files::write_bytes(&path, &content, Access::Private)?;
     let json = json!({"file": path.display().to_string(), "bytes": content.len()});
     output::result(global.output, &json, || {

@@ -14,7 +14,7 @@ use crate::common::failure::Failure;
 use crate::common::options::Global;
 use crate::common::output;
 
-/// Does what was asked.
+/// Runs the command.
 pub(crate) async fn run(global: &Global, command: ConversationCommand) -> Result<(), Failure> {
     let client = tenant_client(global).await?;
     match command {
@@ -22,7 +22,11 @@ pub(crate) async fn run(global: &Global, command: ConversationCommand) -> Result
             let created = client.create_conversation(request(global, arguments)).await?;
             let mut json = conversation_json(&created.conversation);
             json.insert("created".to_owned(), created.created.into());
-            let existed = if created.created { "" } else { "  (existed)" };
+            let existed = if created.created {
+                ""
+            } else {
+                "  (already existed)"
+            };
             output::result(global.output, &json.into(), || {
                 format!("{}{existed}", conversation_text(&created.conversation))
             })

@@ -15,7 +15,7 @@ use eunoe_client::types::{ConversationName, ParticipantKind};
 use crate::common::options::Which;
 use args::Writer;
 
-/// How the API names what the command line named.
+/// Converts the command line's selector to the API's conversation name.
 fn name_of(which: Which) -> ConversationName {
     match (which.id, which.r#ref) {
         (Some(id), _) => input::by_id(id),

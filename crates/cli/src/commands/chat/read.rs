@@ -13,7 +13,7 @@ use crate::common::failure::Failure;
 use crate::common::options::Global;
 use crate::common::output::{self, Output};
 
-/// Prints messages page by page, a line each.
+/// Prints messages page by page, one per line.
 pub(crate) async fn run(global: &Global, arguments: ReadArgs) -> Result<(), Failure> {
     let client = tenant_client(global).await?;
     let mut left = arguments.limit.unwrap_or(usize::MAX);

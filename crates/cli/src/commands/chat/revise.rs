@@ -17,7 +17,7 @@ use crate::common::json::insert_time;
 use crate::common::options::Global;
 use crate::common::output;
 
-/// Gives a message another text, in the name of its author.
+/// Replaces the content of a message on behalf of its author.
 pub(crate) async fn edit(global: &Global, arguments: EditArgs) -> Result<(), Failure> {
     let client = tenant_client(global).await?;
     let conversation = name_of(arguments.which);
@@ -60,7 +60,7 @@ pub(crate) async fn edit(global: &Global, arguments: EditArgs) -> Result<(), Fai
     })
 }
 
-/// Takes a message's content away.
+/// Redacts a message.
 pub(crate) async fn redact(global: &Global, arguments: RedactArgs) -> Result<(), Failure> {
     let client = tenant_client(global).await?;
     let reason = match arguments.reason {
@@ -87,9 +87,10 @@ pub(crate) async fn redact(global: &Global, arguments: RedactArgs) -> Result<(),
     json.insert("reason".to_owned(), redaction_reason(&redaction).into());
     insert_time(&mut json, "time_ms", redaction.time.as_ref());
     output::result(global.output, &json.into(), || {
-        let before = if redacted.replayed { " before" } else { "" };
+        let before = if redacted.replayed { " earlier" } else { "" };
         format!(
-            "{}  {}  redacted{before}; its ciphertext stays in logs, files and backups until it is purged",
+            "{}  {}  redacted{before}; its ciphertext remains in Raft logs, files and backups until it is \
+             purged",
             redacted.seq, redacted.message_id
         )
     })
@@ -107,7 +108,7 @@ fn place(seq: u64, id: &str, replayed: bool) -> Map<String, Value> {
         .collect()
 }
 
-/// The message as it is now.
+/// Fetches the current version of the message.
 pub(super) async fn find(
     client: &Client,
     global: &Global,
@@ -126,5 +127,5 @@ pub(super) async fn find(
 
 fn author(message: &Message) -> Result<Participant, Failure> {
     let author = message.author.clone().filter(|author| !author.subject.is_empty());
-    author.ok_or_else(|| Failure::usage("the message's author was erased: nobody can edit it"))
+    author.ok_or_else(|| Failure::usage("the message cannot be edited because its author was erased"))
 }

@@ -1,4 +1,5 @@
-//! Conversations and messages as JSON and as text. The JSON is a contract: fields may be added, never changed.
+//! Formats conversations and messages as JSON and as text. The JSON is a stable interface: fields may be
+//! added, but never changed.
 
 use eunoe_client::types::part::Content;
 use eunoe_client::types::{
@@ -24,7 +25,7 @@ fn kind(participant: &Participant) -> String {
     short(participant.kind().as_str_name(), "PARTICIPANT_KIND_").to_lowercase()
 }
 
-/// `{"subject"?,"kind","state"}`; no subject once it is erased.
+/// Formats a participant as `{"subject"?,"kind","state"}`. The subject is omitted once it is erased.
 pub(super) fn participant_json(participant: &Participant) -> Value {
     let mut object = Map::new();
     insert_text(&mut object, "subject", &participant.subject);
@@ -33,7 +34,7 @@ pub(super) fn participant_json(participant: &Participant) -> Value {
     object.into()
 }
 
-/// A conversation without its messages.
+/// Formats a conversation as JSON, without its messages.
 pub(super) fn conversation_json(conversation: &Conversation) -> Map<String, Value> {
     let participants: Vec<Value> = conversation.participants.iter().map(participant_json).collect();
     let mut object = Map::new();
@@ -62,7 +63,7 @@ fn state_name(conversation: &Conversation) -> &'static str {
     short(state.as_str_name(), "CONVERSATION_STATE_")
 }
 
-/// One line for a person.
+/// Formats a conversation as one line of text.
 pub(super) fn conversation_text(conversation: &Conversation) -> String {
     let participants: Vec<String> = conversation
         .participants
@@ -89,7 +90,7 @@ fn named(participant: &Participant, subject: &str) -> String {
     }
 }
 
-/// A message; `text` only while all of it can be read.
+/// Formats a message as JSON. `text` is present only if the whole message is readable.
 pub(super) fn message_json(message: &Message) -> Map<String, Value> {
     let mut object = Map::new();
     object.insert("seq".to_owned(), message.seq.into());
@@ -148,7 +149,7 @@ fn attachments(message: &Message) -> impl Iterator<Item = &Attachment> {
     })
 }
 
-/// The text parts, a line each.
+/// Joins the text parts with newlines.
 fn text_of(message: &Message) -> String {
     let texts = message.parts.iter().filter_map(|part| match &part.content {
         Some(Content::Text(text)) => Some(text.as_str()),
@@ -157,7 +158,7 @@ fn text_of(message: &Message) -> String {
     texts.collect::<Vec<_>>().join("\n")
 }
 
-/// One line for a person.
+/// Formats a message as one line of text.
 pub(super) fn message_text(message: &Message) -> String {
     let author = message.author.clone().unwrap_or_default();
     let time = message

@@ -1,4 +1,5 @@
-//! `eunoe tail`: events as they come, until the conversation is closed, enough has come or the user interrupts.
+//! `eunoe tail`: prints events as they arrive, until the conversation is closed, the limit is reached or the
+//! user interrupts.
 
 use eunoe_client::types::Timestamp;
 use eunoe_client::{TailEvent, TailStart};
@@ -13,7 +14,7 @@ use crate::common::json::insert_time;
 use crate::common::options::Global;
 use crate::common::output::{self, printable};
 
-/// Prints events, a line each.
+/// Prints events, one per line.
 pub(crate) async fn run(global: &Global, arguments: TailArgs) -> Result<(), Failure> {
     let client = tenant_client(global).await?;
     let start = match (arguments.from_seq, arguments.position) {
@@ -82,7 +83,7 @@ fn event_text(event: &TailEvent) -> String {
             let what = if notice.active { "types" } else { "stopped typing" };
             format!("[{} {what}]", printable(&who))
         }
-        TailEvent::Erased => "[something of this conversation was erased]".to_owned(),
+        TailEvent::Erased => "[part of this conversation was erased]".to_owned(),
     }
 }
 
@@ -116,7 +117,7 @@ mod tests {
         assert_eq!(json_of(&TailEvent::Erased), r#"{"event":"erased"}"#);
         assert_eq!(
             event_text(&TailEvent::Erased),
-            "[something of this conversation was erased]"
+            "[part of this conversation was erased]"
         );
     }
 }

@@ -1,4 +1,5 @@
-//! `eunoe cluster backup`, `backups`, `backups prune` and `drill restore`: what there is to restore from, and what it is worth.
+//! `eunoe cluster backup`, `backups`, `backups prune` and `drill restore`: backup sets and the fault
+//! tolerance that they provide.
 
 use std::time::Duration;
 
@@ -14,7 +15,7 @@ use crate::common::failure::Failure;
 use crate::common::options::Global;
 use crate::common::output::{self, list, printable};
 
-/// Shows how many bytes went by, if a person looks.
+/// Creates a progress bar that counts bytes. It is visible only on a terminal.
 fn progress(what: &'static str) -> ProgressBar {
     let style = ProgressStyle::with_template("{msg} {bytes} ({bytes_per_sec})");
     let bar = ProgressBar::no_length().with_message(what);
@@ -51,7 +52,7 @@ pub(crate) async fn prune(global: &Global, cluster: &Cluster<'_>, keep: u32) -> 
     });
     output::result(global.output, &json, || {
         format!(
-            "{} sets removed; left are\n{}",
+            "removed {} backup sets; remaining:\n{}",
             pruned.removed,
             sets_text(sets, survival)
         )
@@ -119,7 +120,7 @@ fn set_json(set: &BackupSet) -> Value {
 fn set_text(set: &BackupSet) -> String {
     let (kind, name) = (kind(set), printable(&set.name));
     if !set.complete {
-        return format!("{kind} {name}  UNFINISHED OR DAMAGED: it is never restored");
+        return format!("{kind} {name}  UNFINISHED OR DAMAGED: it will never be restored");
     }
     let seconds = i64::try_from(set.created_ms / 1_000).unwrap_or_default();
     let saved = Timestamp { seconds, nanos: 0 };
@@ -137,20 +138,21 @@ fn survival_json(survival: &Survival) -> Value {
     })
 }
 
-/// What the cluster survives, and what ends all data.
+/// Describes the cluster's fault tolerance, and which failures would lose all data.
 fn survival_text(survival: &Survival) -> Vec<String> {
     let Some(root) = &survival.root else {
-        return vec!["nothing is known of the root key".to_owned()];
+        return vec!["the state of the root key is unknown".to_owned()];
     };
     let exported = match survival.exported_epoch {
         Some(epoch) if epoch == root.epoch => {
             format!(
-                "the key trees of the current epoch ({epoch}) are in the backup destination: the loss of all disks is survived with enough vaults"
+                "the key trees of the current epoch ({epoch}) are in the backup destination: the data \
+                 survives the loss of all disks if enough vaults remain"
             )
         }
         Some(epoch) => format!(
-            "THE KEY TREES OF THE CURRENT EPOCH ({}) ARE NOT IN THE BACKUP DESTINATION, only those of epoch {epoch}: until they \
-             are, a restore has what was before it",
+            "THE KEY TREES OF THE CURRENT EPOCH ({}) ARE NOT IN THE BACKUP DESTINATION, only those of \
+             epoch {epoch}: until they are, a restore recovers the state before the current epoch",
             root.epoch
         ),
         None => "NO KEY TREES ARE IN THE BACKUP DESTINATION: there is nothing to restore from".to_owned(),
@@ -158,19 +160,20 @@ fn survival_text(survival: &Survival) -> Vec<String> {
     let (present, needed) = (root.present.len(), root.threshold);
     let vaults = match root.losses_left {
         None => format!(
-            "ONLY {present} VAULTS ANSWER, AND IT TAKES {needed}: if the others are lost, so is all data, whatever the backups"
+            "ONLY {present} VAULTS RESPOND, BUT {needed} ARE NEEDED: if the others are lost, all data is \
+             lost, regardless of backups"
         ),
         Some(left) => format!(
-            "{left} of the {present} vaults that answer may be lost; the loss of {} ends all data, whatever the backups, because \
-             {needed} together have the root key",
+            "{left} of the {present} responding vaults can be lost; losing {} loses all data, regardless \
+             of backups, because the root key needs {needed} shares",
             left + 1
         ),
     };
     let sites = match survival.fatal_sites.as_slice() {
-        [] => "no single site has so many of them that its loss ends all data".to_owned(),
+        [] => "no single site holds so many vaults that losing it would lose all data".to_owned(),
         sites => {
             let sites: Vec<String> = sites.iter().map(|site| printable(site)).collect();
-            format!("THE LOSS OF ONE OF THESE SITES ENDS ALL DATA: {}", list(&sites))
+            format!("LOSING ANY ONE OF THESE SITES LOSES ALL DATA: {}", list(&sites))
         }
     };
     vec![exported, vaults, sites]
@@ -179,8 +182,8 @@ fn survival_text(survival: &Survival) -> Vec<String> {
 fn drill_text(drilled: &DrillResult) -> String {
     let mut lines: Vec<String> = drilled.sets.iter().map(set_text).collect();
     lines.push(format!(
-        "shown in {} s: every byte is as it was saved, {} rows keep every rule, and the root key of now opens the keys of {} of {} \
-         conversations with {} messages; {} were erased since",
+        "verified in {} s: every byte is intact, {} rows satisfy all invariants, and the current root key \
+         unwraps the keys of {} of {} conversations with {} messages; {} were erased after the backup",
         drilled.took_ms.div_ceil(1_000),
         drilled.rows,
         drilled.keys_opened,
@@ -189,7 +192,9 @@ fn drill_text(drilled: &DrillResult) -> String {
         drilled.erased_conversations
     ));
     lines.push(
-        "not shown: that former nodes hand their shares over, that new machines are there, and any message's words".to_owned(),
+        "not verified: that the old cluster's nodes can hand over their shares, that new machines are \
+         available, and the content of any message"
+            .to_owned(),
     );
     lines.extend(drilled.survival.iter().flat_map(survival_text));
     lines.join("\n")
@@ -222,14 +227,14 @@ mod tests {
     fn people_read_what_ends_all_data() {
         let good = survival(Some(4), Some(1), &[]);
         assert!(
-            good.contains("1 of the 3 vaults that answer may be lost; the loss of 2 ends all data"),
+            good.contains("1 of the 3 responding vaults can be lost; losing 2 loses all data"),
             "{good}"
         );
-        assert!(good.contains("the loss of all disks is survived") && good.contains("no single site"));
+        assert!(good.contains("survives the loss of all disks") && good.contains("no single site"));
         assert!(survival(Some(3), Some(1), &[]).contains("only those of epoch 3"));
         assert!(survival(None, Some(1), &[]).contains("nothing to restore from"));
-        assert!(survival(Some(4), None, &[]).contains("IT TAKES 2"));
-        assert!(survival(Some(4), Some(0), &["de/fra/fra1"]).ends_with("ENDS ALL DATA: de/fra/fra1"));
+        assert!(survival(Some(4), None, &[]).contains("BUT 2 ARE NEEDED"));
+        assert!(survival(Some(4), Some(0), &["de/fra/fra1"]).ends_with("LOSES ALL DATA: de/fra/fra1"));
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! Nodes come and go: what came of it, and what is to be done next.
+//! Membership commands. Each prints its result and the operator's next step.
 
 use eunoe_client::cluster_types::{AddNodeRequest, Node, NodeState, RemoveNodeRequest};
 use eunoe_client::{ClientError, Cluster, Outcome};
@@ -8,16 +8,18 @@ use crate::common::failure::Failure;
 use crate::common::options::Global;
 use crate::common::output::{self, Output};
 
-/// What to do after a change that was not made in full, for all that is known.
-const AGAIN: &str =
-    "next: give the same command again. It goes on where this one stopped, and does nothing twice";
+/// Advice for a change that may be incomplete.
+const AGAIN: &str = "next: run the same command again. It resumes where this one stopped and repeats nothing";
 
 pub(super) async fn add(global: &Global, cluster: &Cluster<'_>, node: AddNodeRequest) -> Result<(), Failure> {
     let added = cluster.add_node(node).await;
     tell(global, added, |node| match node.state() {
-        NodeState::Voter => "it votes already; it stays in the cluster".to_owned(),
+        NodeState::Voter => "the node is already a voter and stays in the cluster".to_owned(),
         NodeState::Unspecified | NodeState::Learner | NodeState::Leaving | NodeState::Removed => {
-            format!("next: `eunoe cluster promote {}`, once the node runs", node.id)
+            format!(
+                "next: run `eunoe cluster promote {}` once the node is running",
+                node.id
+            )
         }
     })
 }
@@ -25,8 +27,9 @@ pub(super) async fn add(global: &Global, cluster: &Cluster<'_>, node: AddNodeReq
 pub(super) async fn promote(global: &Global, cluster: &Cluster<'_>, id: u64) -> Result<(), Failure> {
     tell(global, cluster.promote_node(id).await, |node| {
         format!(
-            "next: `eunoe cluster status --output json`, until `share_kept` of node {} is true: that takes seconds, or, if vaults are \
-             lost, as many new voters",
+            "next: run `eunoe cluster status --output json` until `share_kept` of node {} is true. That \
+             normally takes a few seconds. If vaults were lost, it happens only once the same number of \
+             new nodes are voters",
             node.id
         )
     })
@@ -42,16 +45,17 @@ pub(super) async fn remove(
         if was_lost {
             let id = node.id;
             return format!(
-                "next: add and promote a node under a new id, unless that is done; destroy the disk of node {id}; and when the next epoch has \
-                 begun and a lease is over, record that with `eunoe cluster decommission {id} --evidence FILE --kind medium-destroyed \
-                 --recorded-by \"YOUR NAME\" --role operator`"
+                "next: add and promote a node with a new id, if you have not already; destroy the disk of \
+                 node {id}; then, once the next epoch has started and one lease period has passed, record \
+                 the destruction with `eunoe cluster decommission {id} --evidence FILE --kind \
+                 medium-destroyed --recorded-by \"YOUR NAME\" --role operator`"
             );
         }
-        "its process ends by itself with exit code 4, and must not be started again".to_owned()
+        "the node's process exits by itself with code 4, and must not be restarted".to_owned()
     })
 }
 
-/// Prints the node, and for people what comes next.
+/// Prints the node and, in text mode, the next step.
 fn tell(
     global: &Global,
     changed: Result<Node, ClientError>,

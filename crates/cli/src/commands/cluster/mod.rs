@@ -1,4 +1,4 @@
-//! `eunoe cluster …`: what operators see and change.
+//! `eunoe cluster …`: cluster administration.
 
 mod backup;
 mod members;
@@ -22,14 +22,14 @@ use crate::common::output::{self, list};
 pub(crate) use show::root_json;
 use show::{node_json, node_text, or_nobody, print_node, status_json, status_text};
 
-/// What shows that a node's vault and memory are gone.
+/// The kind of evidence that a node's vault and memory are gone.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Evidence {
-    /// The medium of the vault was destroyed
+    /// The vault's storage medium was destroyed
     MediumDestroyed,
     /// The vault was reset, so that it holds no key
     VaultReset,
-    /// Whoever runs the machine states that it is gone with its disks
+    /// The hosting provider states that the machine and its disks are gone
     ProviderStatement,
 }
 
@@ -52,76 +52,81 @@ pub(crate) enum ClusterCommand {
     Add(AddArgs),
     /// Make a caught-up learner a voter
     Promote {
-        /// Which node
+        /// Id of the learner
         id: u64,
     },
-    /// Take a node out of every group for good, after it destroyed its keys
+    /// Permanently remove a node from every group, after it has destroyed its keys
     Remove {
-        /// Which node
+        /// Id of the node
         id: u64,
-        /// It does not come back: remove it without its word that it destroyed its share of the root. What is erased of its
-        /// time is destroyed by the others' word, and names it until it is decommissioned
+        /// Remove a lost node without its attestation that it destroyed its root share. Erasures of keys from
+        /// its time as a holder complete on the other holders' attestations, and list the node as missing
+        /// until it is decommissioned
         #[arg(long)]
         lost: bool,
-        /// Remove it also if the cluster then stops as soon as one more voter fails. Nothing is lost by that
+        /// Remove the node even if the next voter failure would then stop the cluster. This risks
+        /// availability, not data
         #[arg(long)]
         allow_no_spare: bool,
     },
-    /// Record evidence that vault and memory of a removed node are gone for good
+    /// Record evidence that a removed node's vault and memory are permanently gone
     Decommission {
-        /// Which node
+        /// Id of the removed node
         id: u64,
-        /// A file that shows it, which you keep: its SHA-256 goes into the log
+        /// Evidence file. You keep the file, and its SHA-256 is recorded in the transparency log
         #[arg(long, value_name = "FILE")]
         evidence: PathBuf,
-        /// What the file shows
+        /// Kind of evidence
         #[arg(long, value_enum)]
         kind: Evidence,
-        /// Who answers for it: an office or a firm, no person. Receipts name it, and the log has it for ever
+        /// Department or company responsible for the evidence. Do not name a person: receipts include it, and
+        /// the transparency log records it permanently
         #[arg(long, value_name = "NAME")]
         recorded_by: String,
     },
-    /// Give a node nothing any more, because it is in doubt where it stands: no data, no keys, no lead. `admit` ends it
+    /// Suspend a node whose location is in doubt. It gets no data, keys or leadership until you run `admit`
     Suspend(controls::SuspendArgs),
-    /// End the suspension of a node
+    /// Lift a node's suspension
     Admit(controls::AdmitArgs),
-    /// Record whose law a node is under, for `eunoe residency report`; nothing is allowed or refused by it
+    /// Record the jurisdictions that a node is subject to, for `eunoe residency report`. This is not used to
+    /// allow or deny anything
     Declare(controls::DeclareArgs),
-    /// Record that you have a document of somebody else about where a node is: `eunoe residency report` names it
+    /// Record a third-party document about a node's location, for `eunoe residency report`
     Document(controls::DocumentArgs),
-    /// Record where on the ground a site is: nodes at such sites measure how soon they answer each other, and `eunoe residency
-    /// report` has what that shows
+    /// Record a site's coordinates. Nodes at recorded sites measure their round-trip times to each other, and
+    /// `eunoe residency report` includes the results
     Site(controls::SiteArgs),
-    /// Suspend nodes that most others no longer show to be within so many kilometres; 0 ends that
+    /// Set a distance limit. A node is suspended if a majority of nodes can no longer measure it to be within
+    /// the limit; 0 removes the limit
     Within(controls::WithinArgs),
-    /// Let clients call from a country that neither the law of the EEA nor an adequacy decision covers, or end that
+    /// Allow or disallow clients in a country that is covered neither by EEA law nor by an adequacy decision
     Readers(controls::ReadersArgs),
-    /// Make every node forget the root key, until `unseal`: nothing is lost, nobody can read or write
+    /// Make every node drop the root key until `unseal`. No data is lost, but nothing can be read or written
     Seal,
-    /// Let nodes put the root key together again from the shares in their vaults
+    /// Let nodes reconstruct the root key from the shares in their vaults
     Unseal,
-    /// Save the data and the key trees to the backup destination, and say what the cluster survives with them
+    /// Back up the data and the key trees, and show the resulting fault tolerance
     Backup,
-    /// List what is in the backup destination, and say what the cluster survives
+    /// List the backup sets in the backup destination, and show the cluster's fault tolerance
     Backups {
         #[command(subcommand)]
         command: Option<BackupsCommand>,
     },
-    /// Rehearse what must work on a bad day
+    /// Rehearse disaster recovery
     #[command(subcommand)]
     Drill(Drill),
-    /// Replace the root key by a new one, because somebody may have a copy of a vault
+    /// Replace the root key, for example because a vault may have been copied
     RotateRoot(rotate::RotateArgs),
     /// Move all leaderships off a node
     Drain {
-        /// Which node
+        /// Id of the node
         id: u64,
     },
-    /// Move the leadership of one group
+    /// Transfer the leadership of one group
     TransferLeader {
-        /// Which group; 0 is the control group
+        /// Id of the group; 0 is the control group
         group: u32,
-        /// The voter that should lead
+        /// Id of the voter that should become leader
         to: u64,
     },
 }
@@ -129,9 +134,10 @@ pub(crate) enum ClusterCommand {
 /// `eunoe cluster backups …`
 #[derive(Subcommand)]
 pub(crate) enum BackupsCommand {
-    /// Remove old data, key trees that nothing opens any more, and what broken backups left; what a restore would take now stays
+    /// Delete old data backups, key trees that can no longer be decrypted, and the remains of failed backups.
+    /// The backup sets that a restore would use now are always kept
     Prune {
-        /// How many of the newest sets of each kind stay
+        /// Number of newest backup sets of each kind to keep
         #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=1_000))]
         keep: u32,
     },
@@ -140,33 +146,35 @@ pub(crate) enum BackupsCommand {
 /// `eunoe cluster drill …`
 #[derive(Subcommand)]
 pub(crate) enum Drill {
-    /// Fetch the newest backups on one node, check every byte and row, and open the keys; the cluster is not touched
+    /// Fetch the newest backup sets on one node, check every byte and row, and unwrap the keys. The cluster
+    /// is not affected
     Restore,
 }
 
 /// `eunoe cluster add`
 #[derive(Args)]
 pub(crate) struct AddArgs {
-    /// Its certificate, as in its `tls.cert` (PEM). It names the node's id, which was never used, its site and its key. Most nodes must
-    /// find it right
+    /// The node's certificate (PEM), as in its `tls.cert`. It contains the node's key, site and id, which
+    /// must be unused. A majority of nodes must approve it
     #[arg(long, value_name = "FILE")]
     certificate: PathBuf,
-    /// host:port of its client service
+    /// Address of the node's client service
     #[arg(long, value_name = "HOST:PORT")]
     client: String,
-    /// host:port that peers use
+    /// Address that peers use to reach the node
     #[arg(long, value_name = "HOST:PORT")]
     peer: String,
-    /// It keeps a share of the root key and nothing else, for the day when the others' site is lost; its configuration says
-    /// `recovery = true`
+    /// Add a recovery holder, which stores only a share of the root key in case the other nodes' site is
+    /// lost. Its configuration must set `recovery = true`
     #[arg(long)]
     recovery: bool,
 }
 
-/// A node that joins is sent everything, and one that leaves waits for a new root: so long a node that is asked takes at most.
+/// The longest time that a node spends on a membership change. A joining node must receive all data, and a
+/// leaving node waits for a new root.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(240);
 
-/// How long a command may take, if that is longer than usual.
+/// Returns the timeout for commands that take longer than usual.
 fn patience(command: &ClusterCommand) -> Option<Duration> {
     let is_long = matches!(
         command,
@@ -197,7 +205,7 @@ async fn drain(global: &Global, cluster: &Cluster<'_>, id: u64) -> Result<(), Fa
     let left = cluster.drain_node(id).await?;
     let json = json!({"id": id, "leader_of": left});
     output::result(global.output, &json, || match left.as_slice() {
-        [] => format!("node {id} leads nothing"),
+        [] => format!("node {id} leads no groups"),
         left => format!("node {id} still leads {}", list(left)),
     })?;
     if left.is_empty() {
@@ -207,7 +215,7 @@ async fn drain(global: &Global, cluster: &Cluster<'_>, id: u64) -> Result<(), Fa
     }
 }
 
-/// Does what was asked.
+/// Runs the command.
 pub(crate) async fn run(global: &Global, command: ClusterCommand) -> Result<(), Failure> {
     let client = operator_client(global, patience(&command)).await?;
     let cluster = client.cluster();
@@ -254,13 +262,13 @@ pub(crate) async fn run(global: &Global, command: ClusterCommand) -> Result<(), 
         ClusterCommand::Seal => {
             cluster.seal().await?;
             output::result(global.output, &json!({"sealed": true}), || {
-                "sealed: every node forgets the root key; `eunoe cluster unseal` ends it".to_owned()
+                "sealed: every node drops the root key; run `eunoe cluster unseal` to resume".to_owned()
             })
         }
         ClusterCommand::Unseal => {
             cluster.unseal().await?;
             output::result(global.output, &json!({"sealed": false}), || {
-                "unsealed: nodes put the root key together again".to_owned()
+                "unsealed: the nodes are reconstructing the root key".to_owned()
             })
         }
         ClusterCommand::Backup => backup::create(global, &cluster).await,

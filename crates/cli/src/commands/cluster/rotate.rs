@@ -1,4 +1,4 @@
-//! `eunoe cluster rotate-root`: a new root key on demand.
+//! `eunoe cluster rotate-root`: replaces the root key on demand.
 
 use std::time::Duration;
 
@@ -12,24 +12,25 @@ use crate::common::failure::Failure;
 use crate::common::options::{Global, seconds};
 use crate::common::output;
 
-/// Between two looks at how far it is.
+/// Interval between progress checks.
 const PAUSE: Duration = Duration::from_millis(250);
 
 /// `eunoe cluster rotate-root`
 #[derive(Args)]
 pub(crate) struct RotateArgs {
-    /// The epoch whose root is to be replaced [default: the current one]. Name it, and asking again replaces no other one
+    /// Epoch of the root to replace [default: the current one]. Specify it so that a repeated command does
+    /// not replace the next root too
     #[arg(long)]
     epoch: Option<u64>,
-    /// Return at once, and not when nothing hangs on the old root any more
+    /// Return immediately instead of waiting until no key depends on the old root
     #[arg(long)]
     no_wait: bool,
-    /// Seconds that it may take until then
+    /// Maximum number of seconds to wait
     #[arg(long, value_name = "SECONDS", default_value = "600", value_parser = seconds)]
     timeout: Duration,
 }
 
-/// Does what was asked.
+/// Runs the command.
 pub(super) async fn run(
     global: &Global,
     cluster: &Cluster<'_>,
@@ -45,8 +46,9 @@ pub(super) async fn run(
     while !arguments.no_wait && !is_over(&rotated) {
         if Instant::now() >= until {
             return Err(Failure::local(format!(
-                "the root of epoch {replaced} and what hangs on it are not all replaced yet: {} pages are left; it goes on by \
-                 itself, and `eunoe cluster rotate-root --epoch {replaced}` says how far it is",
+                "the root of epoch {replaced} and the keys that depend on it are not yet fully replaced: \
+                 {} pages remain; the rotation continues in the background, and `eunoe cluster rotate-root \
+                 --epoch {replaced}` shows its progress",
                 rotated.pages_left
             )));
         }
@@ -56,11 +58,11 @@ pub(super) async fn run(
     let (epoch, current, left) = (rotated.epoch, rotated.current, rotated.pages_left);
     let json = json!({"replaced": replaced, "epoch": epoch, "current": current, "pages_left": left});
     output::result(global.output, &json, || {
-        let how = if current { "replaced" } else { "is being replaced" };
+        let how = if current { "replaced" } else { "being replaced" };
         let pages = match left {
-            0 => "and no key hangs on it any more".to_owned(),
-            left => format!("and {left} pages of the key trees still have keys of then"),
+            0 => "no key depends on the old root".to_owned(),
+            left => format!("{left} pages of the key trees still have old keys"),
         };
-        format!("the root of epoch {replaced} {how} by that of epoch {epoch}, {pages}")
+        format!("root of epoch {replaced} {how} by the root of epoch {epoch}; {pages}")
     })
 }

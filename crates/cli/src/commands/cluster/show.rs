@@ -1,4 +1,4 @@
-//! What `eunoe cluster` shows: an object for scripts, a line a thing for people.
+//! Output of `eunoe cluster`: one JSON object for scripts, or one line of text per item.
 
 use eunoe_client::cluster_types::{GetStatusResponse, Group, Node, Root, Suspension, Voters};
 use serde_json::{Map, Value, json};
@@ -39,7 +39,7 @@ pub(super) fn node_json(node: &Node) -> Value {
         insert("vault_class", node.vault_class.clone().into());
     }
     if let Some(left_ms) = node.lease_left_ms {
-        // A node that is out of its lease answers, and uses no key.
+        // A node whose lease has expired still responds, but uses no keys.
         let lease = if left_ms > 0 { "HELD" } else { "OVER" };
         insert("lease", lease.into());
         insert("lease_left_ms", left_ms.into());
@@ -80,7 +80,7 @@ pub(crate) fn root_json(root: &Root) -> Value {
     })
 }
 
-/// Holders that answer and have not looked yet whether they have their share: those that have just started.
+/// Returns the holders that respond but have not yet checked their vault, because they have just started.
 fn starting(root: &Root, nodes: &[Node]) -> Vec<u64> {
     let has_not_looked = |id: &u64| {
         let mut answering = nodes.iter().filter(|node| node.id == *id && node.reachable);
@@ -89,19 +89,18 @@ fn starting(root: &Root, nodes: &[Node]) -> Vec<u64> {
     root.holders.iter().copied().filter(has_not_looked).collect()
 }
 
-/// How safe the root key is, in a line.
+/// Describes in one line how well the root key is protected against loss.
 fn root_text(root: &Root, nodes: &[Node]) -> String {
     let starting = starting(root, nodes);
     let may_be_enough = root.present.len() + starting.len() >= root.threshold as usize;
     let safe = match root.losses_left {
         None | Some(0) if !starting.is_empty() && may_be_enough => {
-            "whether any may be lost is not known yet: ask again".to_owned()
+            "it is not yet known whether a share can be lost: try again".to_owned()
         }
-        None => {
-            "TOO FEW SHARES ANSWER: if the others are lost, a restart of all nodes loses all data".to_owned()
-        }
-        Some(0) => "NO SHARE MAY BE LOST: one more, and a restart of all nodes loses all data".to_owned(),
-        Some(left) => format!("{left} shares may be lost"),
+        None => "TOO FEW SHARES ARE AVAILABLE: if the others are lost, a restart of all nodes loses all data"
+            .to_owned(),
+        Some(0) => "NO SPARE SHARE: if one more is lost, a restart of all nodes loses all data".to_owned(),
+        Some(left) => format!("{left} shares can be lost"),
     };
     let sealed = if root.sealed {
         ", SEALED by an operator"
@@ -114,7 +113,7 @@ fn root_text(root: &Root, nodes: &[Node]) -> String {
     };
     let (present, holders) = (root.present.len(), root.holders.len());
     format!(
-        "root of epoch {}: {present} of {holders} shares answer{unknown}, {} are needed; {safe}{sealed}",
+        "root of epoch {}: {present} of {holders} shares available{unknown}, {} needed; {safe}{sealed}",
         root.epoch, root.threshold
     )
 }
@@ -160,20 +159,20 @@ pub(super) fn node_text(node: &Node) -> String {
     let reach = if node.reachable {
         "reachable"
     } else {
-        "not reached"
+        "unreachable"
     };
-    // A recovery holder never has the root: to call it sealed would ask for an `unseal` that changes nothing.
+    // A recovery holder never has the root. Showing it as sealed would invite an `unseal` that has no effect.
     let seal = match (node.recovery, node.unsealed, node.share_kept) {
-        (true, _, Some(true)) => "keeps a share",
-        (true, _, Some(false)) => "KEEPS NO SHARE",
+        (true, _, Some(true)) => "holds a share",
+        (true, _, Some(false)) => "HOLDS NO SHARE",
         (true, _, None) => "share unknown",
         (false, Some(true), _) => "unsealed",
         (false, Some(false), _) => "sealed",
         (false, None, _) => "seal unknown",
     };
     let leads = match node.leader_of.as_slice() {
-        [] if !node.reachable => "lead unknown".to_owned(),
-        [] => "leads nothing".to_owned(),
+        [] if !node.reachable => "leadership unknown".to_owned(),
+        [] => "leads no groups".to_owned(),
         groups => format!("leads {}", list(groups)),
     };
     let vault = match node.vault_class.as_str() {
@@ -203,7 +202,7 @@ fn group_text(group: &Group) -> String {
     let joint = joint_text(&group.joint);
     let leader = match group.leader {
         Some(leader) => format!("leader {leader}"),
-        None => "NO LEADER THAT ANSWERS".to_owned(),
+        None => "NO REACHABLE LEADER".to_owned(),
     };
     format!(
         "group {} ({})  {leader}, voters {}{learners}{joint}, term {}, applied {} of {}, log {} bytes, state {} bytes",
@@ -218,7 +217,7 @@ fn group_text(group: &Group) -> String {
     )
 }
 
-/// A change of voters that is under way, or was left halfway; nothing otherwise.
+/// Describes a voter change that is in progress or was interrupted. Returns an empty string if there is none.
 fn joint_text(joint: &[Voters]) -> String {
     match joint {
         [] => String::new(),
@@ -230,7 +229,7 @@ fn joint_text(joint: &[Voters]) -> String {
 }
 
 pub(super) fn or_nobody(leader: Option<u64>) -> String {
-    leader.map_or_else(|| "nobody".to_owned(), |leader| leader.to_string())
+    leader.map_or_else(|| "no node".to_owned(), |leader| leader.to_string())
 }
 
 pub(crate) fn print_node(global: &Global, node: &Node) -> Result<(), Failure> {
@@ -327,19 +326,23 @@ mod tests {
         let cold = text([(1, true, Some(true)), (2, true, None), (3, false, None)]);
         assert_eq!(
             cold,
-            "root of epoch 0: 1 of 3 shares answer (unknown until these nodes have started: 2), 2 are needed; \
-             whether any may be lost is not known yet: ask again"
+            "root of epoch 0: 1 of 3 shares available (unknown until these nodes have started: 2), 2 \
+             needed; it is not yet known whether a share can be lost: try again"
         );
         let nearly = text([(1, true, Some(true)), (2, true, Some(true)), (3, true, None)]);
         assert!(
-            nearly.contains("have started: 3)") && !nearly.contains("NO SHARE"),
+            nearly.contains("have started: 3)") && !nearly.contains("NO SPARE SHARE"),
             "{nearly}"
         );
         for lost in [
             [(1, true, Some(true)), (2, true, Some(false)), (3, false, None)],
             [(1, true, None), (2, true, Some(false)), (3, true, Some(false))],
         ] {
-            assert!(text(lost).contains("; TOO FEW SHARES ANSWER"), "{}", text(lost));
+            assert!(
+                text(lost).contains("; TOO FEW SHARES ARE AVAILABLE"),
+                "{}",
+                text(lost)
+            );
         }
     }
 
@@ -350,11 +353,11 @@ mod tests {
         (status.nodes[0].reachable, status.nodes[0].leader_of) = (false, Vec::new());
         let text = status_text(&status);
         assert!(
-            text.contains("not reached, ") && text.contains(", lead unknown"),
+            text.contains("unreachable, ") && text.contains(", leadership unknown"),
             "{text}"
         );
         assert!(
-            text.contains("group 0 (control)  NO LEADER THAT ANSWERS, voters"),
+            text.contains("group 0 (control)  NO REACHABLE LEADER, voters"),
             "{text}"
         );
     }
@@ -362,8 +365,8 @@ mod tests {
     #[test]
     fn a_recovery_holder_has_a_share_or_not_and_is_never_sealed() {
         for (kept, said) in [
-            (Some(true), "reachable, keeps a share,"),
-            (Some(false), "reachable, KEEPS NO SHARE,"),
+            (Some(true), "reachable, holds a share,"),
+            (Some(false), "reachable, HOLDS NO SHARE,"),
             (None, "reachable, share unknown,"),
         ] {
             let node = Node {

@@ -1,5 +1,5 @@
-//! The certificate authority of a development cluster: one certificate a node, one a role. Not for production: its
-//! key lies beside the data.
+//! The certificate authority of a development cluster. It issues one certificate per node and one per role.
+//! Not for production: its key is stored next to the data.
 
 use std::net::{IpAddr, Ipv4Addr};
 use std::path::{Path, PathBuf};
@@ -18,7 +18,7 @@ use crate::common::files::{self, Access};
 
 const CA_CERT: &str = "ca.pem";
 const CA_KEY: &str = "ca.key";
-/// Years until a certificate ends.
+/// Validity period of certificates, in years.
 const VALID_YEARS: i32 = 10;
 const SECONDS_A_YEAR: u64 = 31_556_952;
 
@@ -30,7 +30,7 @@ pub(super) struct Authority {
 }
 
 impl Authority {
-    /// Makes an authority, and a certificate for each role.
+    /// Creates an authority and issues a certificate for each role.
     pub(super) fn make(folder: &Path, realm: &str) -> Result<Self, Failure> {
         files::make_folder(folder)?;
         let mut params = params("Eunoe development CA");
@@ -51,7 +51,7 @@ impl Authority {
         Ok(authority)
     }
 
-    /// The authority that was made in this folder.
+    /// Opens the authority that was created in `dir`.
     pub(super) fn open(folder: &Path, realm: &str) -> Result<Self, Failure> {
         let key = KeyPair::from_pem(&files::read(&folder.join(CA_KEY))?).map_err(unmade)?;
         let cert = files::read(&folder.join(CA_CERT))?;
@@ -62,7 +62,8 @@ impl Authority {
         })
     }
 
-    /// Writes the certificate and key of a node at a site; returns the SHA-256 of its public key (SPKI), in hex.
+    /// Writes the certificate and key for a node at `site`. Returns the SHA-256 of its public key (SPKI) in
+    /// hex.
     pub(super) fn issue_node(&self, id: u64, site: &str) -> Result<String, Failure> {
         let mut params = params(&format!("node {id}"));
         params.subject_alt_names = vec![
@@ -105,17 +106,17 @@ impl Authority {
     }
 }
 
-/// File of the CA's certificate.
+/// Returns the file name of the CA certificate.
 pub(super) fn ca_name() -> &'static str {
     CA_CERT
 }
 
-/// File of a certificate, by node (`node-1`) or role.
+/// Returns the certificate file name for a node (`node-1`) or a role.
 pub(super) fn cert_name(name: &str) -> String {
     format!("{name}.pem")
 }
 
-/// File of a private key, by node (`node-1`) or role.
+/// Returns the private key file name for a node (`node-1`) or a role.
 pub(super) fn key_name(name: &str) -> String {
     format!("{name}.key")
 }
@@ -132,9 +133,9 @@ fn params(common_name: &str) -> CertificateParams {
     params
 }
 
-#[expect(clippy::needless_pass_by_value, reason = "it is what map_err passes")]
+#[expect(clippy::needless_pass_by_value, reason = "map_err passes the error by value")]
 fn unmade(error: rcgen::Error) -> Failure {
-    Failure::io("make certificates", &error)
+    Failure::io("create certificates", &error)
 }
 
 #[cfg(test)]

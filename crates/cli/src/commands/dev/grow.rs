@@ -1,4 +1,4 @@
-//! `eunoe dev add-node`: a new node, admitted and made a voter through the cluster's own API.
+//! `eunoe dev add-node`: starts a new node, then admits and promotes it through the cluster's API.
 
 use std::net::Ipv4Addr;
 use std::path::Path;
@@ -21,7 +21,7 @@ use crate::common::failure::Failure;
 use crate::common::files;
 use crate::common::output::{self, Output};
 
-/// Between two tries to promote a node that is still catching up.
+/// Delay between attempts to promote a node that is still catching up.
 const PAUSE: Duration = Duration::from_millis(250);
 
 /// Starts the node and leaves it running.
@@ -33,7 +33,7 @@ pub(super) async fn run(
 ) -> Result<(), Failure> {
     let (layout, mut cluster) = Layout::existing(dir)?;
     if Processes::read(&layout)?.alive_nodes().is_empty() {
-        return Err(Failure::local("no node runs that could take the new one in"));
+        return Err(Failure::local("no node is running that could admit the new one"));
     }
     let client = operator(&layout, &cluster).await?;
     let node = cluster.prepare_node(&layout, place)?;
@@ -41,7 +41,7 @@ pub(super) async fn run(
     children.start(&layout, &cluster, &node).await?;
     let admitted = admit(&layout, &client, &mut children, &node, timeout).await;
     if let Err(failure) = admitted {
-        // It was not taken in: nothing may be left of it but its id, which is used up.
+        // Admission failed, so stop the node. Its id stays used.
         let own = Processes::read(&layout)?.alive_nodes().into_iter();
         stop_processes(own.filter(|(id, _)| *id == node.id).collect()).await?;
         return Err(failure);
@@ -71,7 +71,7 @@ async fn operator(layout: &Layout, cluster: &Cluster) -> Result<Client, Failure>
     Ok(Client::connect(context).await?)
 }
 
-/// Waits until the node answers its peers, and has the cluster take it in.
+/// Waits until the node is live, then asks the cluster to admit it.
 async fn admit(
     layout: &Layout,
     client: &Client,
@@ -90,7 +90,7 @@ async fn admit(
     };
     match client.cluster().add_node(request).await {
         Ok(_) => Ok(()),
-        // An answer may have been lost: the list of nodes says whether the call took effect.
+        // The response may have been lost, so check the node list to see whether the call took effect.
         Err(error) => {
             let known = client.cluster().nodes().await?;
             let taken_in = known
@@ -101,7 +101,7 @@ async fn admit(
     }
 }
 
-/// Asks until the node has caught up or the time is over.
+/// Retries the promotion until the node has caught up or the timeout expires.
 async fn promote(client: &Client, id: u64, timeout: Duration) -> Result<(), Failure> {
     let until = Instant::now() + timeout;
     loop {
@@ -109,7 +109,8 @@ async fn promote(client: &Client, id: u64, timeout: Duration) -> Result<(), Fail
             Ok(_) => return Ok(()),
             Err(error) if may_pass(&error) && Instant::now() < until => tokio::time::sleep(PAUSE).await,
             Err(error) => {
-                let place = format!("node {id} is a learner; `eunoe cluster promote {id}` tries again: ");
+                let place =
+                    format!("node {id} is still a learner; retry with `eunoe cluster promote {id}`: ");
                 return Err(Failure::Client { place, error });
             }
         }

@@ -1,4 +1,4 @@
-//! Asks a node's admin port whether it serves.
+//! Health probes against a node's admin port.
 
 use std::time::Duration;
 
@@ -7,19 +7,19 @@ use tokio::net::TcpStream;
 
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 const STATUS_OK: &[u8] = b" 200";
-/// `HTTP/1.1 200` and what may follow.
+/// Length of `HTTP/1.1 200`, the part of the status line that is read.
 const STATUS_LINE_BYTES: usize = 12;
 
-/// What is asked.
+/// The kind of health probe.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Probe {
-    /// The process runs and answers.
+    /// The process is running and responding.
     Live,
-    /// It serves clients.
+    /// The node is serving clients.
     Ready,
 }
 
-/// Whether the answer is 200; an unreachable node's is not.
+/// Returns whether the probe gets status 200. An unreachable node fails the probe.
 pub(super) async fn passes(admin: &str, probe: Probe) -> bool {
     let path = match probe {
         Probe::Live => "/livez",
@@ -44,7 +44,7 @@ mod tests {
 
     use super::*;
 
-    /// Answers one request with this.
+    /// Starts a server that answers one request with `answer`.
     async fn server(answer: &'static str) -> String {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap().to_string();

@@ -1,4 +1,4 @@
-//! The issuer of a development cluster's tokens. Not for production: its key lies beside the data.
+//! The token issuer of a development cluster. Not for production: its key is stored next to the data.
 
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -17,20 +17,20 @@ use crate::common::files::{self, Access};
 use crate::common::options::{Global, seconds};
 use crate::common::output;
 
-/// What the tokens name as their issuer.
+/// The tokens' `iss` claim.
 pub(super) const ISSUER: &str = "https://issuer.eunoe.invalid";
-/// Whom they are for.
+/// The tokens' `aud` claim.
 pub(super) const AUDIENCE: &str = "eunoe";
 const KEY_ID: &str = "dev-1";
 const ALGORITHM: Algorithm = Algorithm::ES256;
 
-/// `eunoe dev token`; tenant and role are --tenant and --role.
+/// `eunoe dev token`. The tenant and role come from --tenant and --role.
 #[derive(Args)]
 pub(super) struct TokenArgs {
-    /// The tenant's reference for the person; roles agent and subject need one
+    /// The tenant's reference for the person. Required for the roles agent and subject
     #[arg(long, value_name = "SUBJECT")]
     subject: Option<String>,
-    /// Seconds until the token ends
+    /// Seconds until the token expires
     #[arg(long, value_name = "SECONDS", default_value = "600", value_parser = seconds)]
     ttl: Duration,
 }
@@ -46,7 +46,7 @@ struct Claims<'a> {
     sub: Option<&'a str>,
 }
 
-/// The file with the issuer's public keys.
+/// Returns the path of the issuer's public key set.
 pub(super) fn key_set(layout: &Layout) -> PathBuf {
     layout.oidc().join("jwks.json")
 }
@@ -55,7 +55,7 @@ fn private_key(layout: &Layout) -> PathBuf {
     layout.oidc().join("issuer.pem")
 }
 
-/// Makes the issuer's key and publishes its public half, unless that was done before.
+/// Generates the issuer's key and publishes the public key, unless that is already done.
 pub(super) fn make_once(layout: &Layout) -> Result<(), Failure> {
     let published = key_set(layout);
     if published.is_file() {
@@ -68,7 +68,7 @@ pub(super) fn make_once(layout: &Layout) -> Result<(), Failure> {
     public.common.key_id = Some(KEY_ID.to_owned());
     let text = serde_json::to_string(&JwkSet { keys: vec![public] }).map_err(|error| unmade(&error))?;
     files::write(&private_key(layout), &key.serialize_pem(), Access::Private)?;
-    // Last: with it, the issuer is complete.
+    // Write the key set last, because its presence marks the issuer as complete.
     files::write(&published, &text, Access::Public)
 }
 
@@ -92,7 +92,7 @@ fn token(layout: &Layout, global: &Global, arguments: &TokenArgs) -> Result<Stri
     if matches!(role, Role::Agent | Role::Subject) && subject.is_none() {
         let role = role.name();
         return Err(Failure::usage(format!(
-            "--subject is missing: role {role} names a person"
+            "--subject is missing: role {role} identifies a person"
         )));
     }
     let ends = SystemTime::now() + arguments.ttl;
@@ -112,7 +112,7 @@ fn token(layout: &Layout, global: &Global, arguments: &TokenArgs) -> Result<Stri
 }
 
 fn unmade(error: &dyn std::fmt::Display) -> Failure {
-    Failure::io("make tokens", error)
+    Failure::io("create tokens", error)
 }
 
 #[cfg(test)]

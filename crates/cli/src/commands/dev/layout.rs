@@ -1,6 +1,7 @@
-//! The folder of a development cluster: which file is where, and what the cluster consists of.
+//! The directory layout and node list of a development cluster.
 //!
-//! `cluster.toml` is written last when a cluster is made: a folder without it was never started.
+//! `cluster.toml` is written last when a cluster is created, so a directory without it has never been
+//! started.
 
 use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
@@ -14,19 +15,19 @@ use crate::common::encoding::{hex, random};
 use crate::common::failure::Failure;
 use crate::common::files;
 
-/// Raft groups for data; fixed for the life of a cluster.
+/// Number of data Raft groups. It is fixed when the cluster is created.
 const DATA_GROUPS: u32 = 4;
-/// The placement policy of a cluster of which nothing was said.
+/// The default placement policy.
 const POLICY_DEFAULT: &str = "EU27";
 
-/// The folder.
+/// The paths within a cluster's directory.
 #[derive(Clone, Debug)]
 pub(super) struct Layout {
     root: PathBuf,
 }
 
 impl Layout {
-    /// Makes the folder if it is not there.
+    /// Opens `dir`, creating it if necessary.
     pub(super) fn at(dir: &Path) -> Result<Self, Failure> {
         files::make_folder(dir)?;
         let root = dir
@@ -35,12 +36,12 @@ impl Layout {
         Ok(Self { root })
     }
 
-    /// The folder of a cluster that was made before.
+    /// Opens the directory of an existing cluster.
     pub(super) fn existing(dir: &Path) -> Result<(Self, Cluster), Failure> {
         if !dir.join("cluster.toml").is_file() {
             let dir = dir.display();
             return Err(Failure::usage(format!(
-                "{dir} holds no cluster: `eunoe dev --dir {dir}` makes one"
+                "{dir} contains no cluster: create one with `eunoe dev --dir {dir}`"
             )));
         }
         let layout = Self::at(dir)?;
@@ -72,12 +73,12 @@ impl Layout {
         self.root.join(".lock")
     }
 
-    /// Certificates and keys.
+    /// Returns the directory for certificates and keys.
     pub(super) fn tls(&self) -> PathBuf {
         self.root.join("tls")
     }
 
-    /// The issuer of tokens.
+    /// Returns the token issuer's directory.
     pub(super) fn oidc(&self) -> PathBuf {
         self.root.join("oidc")
     }
@@ -86,7 +87,7 @@ impl Layout {
         self.root.join(format!("node-{id}"))
     }
 
-    /// Whether the node noted on its disk that the cluster removed it.
+    /// Returns whether the node has recorded on disk that it was removed from the cluster.
     fn was_removed(&self, id: u64) -> bool {
         self.data_dir(id).join("removed").exists()
     }
@@ -100,13 +101,13 @@ impl Layout {
     }
 }
 
-/// What was asked for of a cluster.
+/// The cluster options given on the command line.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Wanted {
     pub(super) nodes: Option<u64>,
-    /// One for each node, or none.
+    /// One site per node, or empty.
     pub(super) sites: Vec<String>,
-    /// One for each node, or none.
+    /// One host per node, or empty.
     pub(super) hosts: Vec<Ipv4Addr>,
     pub(super) policy: Option<String>,
     pub(super) epoch_period_s: Option<u32>,
@@ -114,20 +115,20 @@ pub(super) struct Wanted {
     pub(super) purge_deadline_s: Option<u32>,
 }
 
-/// Where a node stands of which nothing was said.
+/// Returns a node's default site.
 fn default_site(id: u64) -> String {
     format!("de/dev/dev-{id}")
 }
 
-/// How fast erasures go on: the same in every node's configuration.
+/// Erasure timing, which is the same in every node's configuration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Pace {
-    /// Seconds from one epoch to the next.
+    /// Seconds between re-keys.
     pub(super) epoch_period_s: u32,
-    /// Seconds that a node may use keys without hearing from the others.
+    /// Seconds for which a node may use keys without contact with the others.
     pub(super) lease_s: u32,
-    /// Seconds after an epoch by which nothing that erased keys sealed is to be in a file.
+    /// Seconds after a re-key by which the ciphertext of erased keys must be purged from all files.
     #[serde(default = "purge_deadline_s")]
     pub(super) purge_deadline_s: u32,
 }
@@ -146,22 +147,22 @@ impl Default for Pace {
     }
 }
 
-/// What the cluster consists of.
+/// The contents of `cluster.toml`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Cluster {
     /// Identity of the data, 32 hex digits.
     pub(super) realm: String,
     pub(super) data_groups: u32,
-    /// Where nodes may stand: the name of a placement policy.
+    /// Name of the placement policy, which limits where nodes may be located.
     pub(super) policy: String,
     #[serde(default)]
     pub(super) erasure: Pace,
-    /// In the order of their ids; an id is never used again.
+    /// Nodes ordered by id. Ids are never reused.
     pub(super) nodes: Vec<Node>,
 }
 
-/// One node. Its addresses stay the same over restarts.
+/// One node. Its addresses are stable across restarts.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Node {
@@ -171,16 +172,16 @@ pub(super) struct Node {
     pub(super) admin: String,
     pub(super) site: String,
     pub(super) spki_sha256: String,
-    /// Whether it waits to be added, and never begins a cluster.
+    /// Whether the node waits to be added, and never bootstraps a cluster.
     pub(super) join: bool,
-    /// Whether the cluster has taken it in, and not removed it.
+    /// Whether the node has been admitted and not removed.
     pub(super) admitted: bool,
-    /// Members that its configuration names.
+    /// Ids of the members listed in the node's configuration.
     pub(super) knows: Vec<u64>,
 }
 
 impl Cluster {
-    /// The cluster as it is now: without the nodes that it removed.
+    /// Reads the cluster, marking removed nodes as not admitted.
     fn read(layout: &Layout) -> Result<Self, Failure> {
         let path = layout.cluster_file();
         let cluster = toml::from_str(&files::read(&path)?);
@@ -197,13 +198,14 @@ impl Cluster {
         files::write(&path, &text, files::Access::Public)
     }
 
-    /// The cluster of this folder, made if there is none. What is wanted must fit one that exists.
+    /// Opens the cluster in this directory, or creates one. The options must be compatible with an existing
+    /// cluster.
     pub(super) fn open_or_make(layout: &Layout, wanted: &Wanted) -> Result<Self, Failure> {
         if layout.cluster_file().is_file() {
             let cluster = Self::read(layout)?;
             if !(wanted.sites.is_empty() && wanted.hosts.is_empty()) || wanted.policy.is_some() {
                 return Err(Failure::usage(
-                    "--site, --host and --policy are for a cluster that is made",
+                    "--site, --host and --policy apply only when a cluster is created",
                 ));
             }
             let present = cluster.admitted().count();
@@ -223,14 +225,14 @@ impl Cluster {
         for (named, what) in [(wanted.sites.len(), "site"), (wanted.hosts.len(), "host")] {
             if named != 0 && u64::try_from(named).ok() != Some(count) {
                 return Err(Failure::usage(format!(
-                    "there are {count} nodes and {named} {what}s: name a {what} for each node, or none"
+                    "there are {count} nodes and {named} {what}s: give a {what} for each node, or none"
                 )));
             }
         }
         if let Some(id) = (1..=count).find(|id| layout.data_dir(*id).exists()) {
             let data = layout.data_dir(id);
             return Err(Failure::local(format!(
-                "{} holds data, but there is no cluster.toml that says whose",
+                "{} holds data, but there is no cluster.toml to identify its cluster",
                 data.display()
             )));
         }
@@ -258,7 +260,7 @@ impl Cluster {
         Ok(cluster)
     }
 
-    /// Takes what is given of the pace; nodes follow it when they are started.
+    /// Applies the timing options that were given. Nodes use them from their next start.
     pub(super) fn set_pace(&mut self, layout: &Layout, wanted: &Wanted) -> Result<(), Failure> {
         let pace = Pace {
             epoch_period_s: wanted.epoch_period_s.unwrap_or(self.erasure.epoch_period_s),
@@ -272,8 +274,8 @@ impl Cluster {
         self.write(layout)
     }
 
-    /// Gives a new node an id, addresses and a certificate for its site. Written at once: an id that was given away
-    /// is used up.
+    /// Assigns a new node an id, addresses and a certificate for its site. The file is written immediately,
+    /// so that the id is never reused.
     pub(super) fn prepare_node(
         &mut self,
         layout: &Layout,
@@ -291,7 +293,7 @@ impl Cluster {
         Ok(node)
     }
 
-    /// Notes that the cluster has taken a node in.
+    /// Records that the cluster has admitted a node.
     pub(super) fn admit(&mut self, layout: &Layout, id: u64) -> Result<(), Failure> {
         for node in self.nodes.iter_mut().filter(|node| node.id == id) {
             node.admitted = true;
@@ -304,7 +306,7 @@ impl Cluster {
         self.nodes.iter().filter(|node| node.admitted)
     }
 
-    /// The node with this id, if it belongs to the cluster.
+    /// Returns the node with this id, if it belongs to the cluster.
     pub(super) fn node(&self, id: u64) -> Result<&Node, Failure> {
         let mut admitted = self.admitted();
         admitted
@@ -367,7 +369,7 @@ mod tests {
             .prepare_node(&layout, (Some("ax/mhq/mhq1".to_owned()), None))
             .unwrap();
         assert_eq!(later.site, "ax/mhq/mhq1");
-        // What exists does not move.
+        // The sites of an existing cluster cannot be changed.
         let error = Cluster::open_or_make(&layout, &wanted).unwrap_err();
         assert_eq!(error.exit_code(), 2);
     }

@@ -1,4 +1,5 @@
-//! `eunoe dev`: a whole cluster of real `eunoed` processes on this machine, with throw-away certificates. Linux only.
+//! `eunoe dev`: runs a cluster of real `eunoed` processes on this machine, with throwaway certificates. Linux
+//! only.
 
 mod authority;
 #[cfg(feature = "fuzzing")]
@@ -26,40 +27,43 @@ use crate::common::failure::Failure;
 use crate::common::options::{Global, seconds};
 use layout::Wanted;
 
-/// Nodes of a new cluster.
+/// Default number of nodes in a new cluster.
 const NODES_DEFAULT: u64 = 3;
 
 /// `eunoe dev`
 #[derive(Args)]
 pub(crate) struct DevArgs {
-    /// Where certificates, configurations and data are; kept between runs
+    /// Directory for certificates, configuration and data; kept between runs
     #[arg(long, global = true, default_value = ".eunoe")]
     dir: PathBuf,
-    /// Seconds that the nodes have until they serve
+    /// Seconds to wait for the nodes to become ready
     #[arg(long, global = true, value_name = "SECONDS", default_value = "60", value_parser = seconds)]
     timeout: Duration,
-    /// Nodes of a new cluster [default: 3]; an existing one keeps its number
+    /// Number of nodes in a new cluster [default: 3]; an existing cluster keeps its size
     #[arg(long, value_parser = clap::value_parser!(u64).range(1..=7))]
     nodes: Option<u64>,
-    /// Where a node of a new cluster stands, as <country>/<place>/<facility>; once for each node, or never
+    /// Site of a node in a new cluster, as <country>/<place>/<facility>; give it once per node, or omit it
     #[arg(long, value_name = "SITE")]
     site: Vec<String>,
-    /// IPv4 address on which a node of a new cluster listens; once for each node, or never [default: 127.0.0.1]
+    /// IPv4 address on which a node in a new cluster listens; give it once per node, or omit it [default:
+    /// 127.0.0.1]
     #[arg(long, value_name = "ADDRESS")]
     host: Vec<Ipv4Addr>,
-    /// Where nodes of a new cluster may stand: EU27, EEA or EEA+ADEQUATE(<number of an adequacy decision>) [default: EU27]
+    /// Placement policy of a new cluster: EU27, EEA or EEA+ADEQUATE(<number of an adequacy decision>)
+    /// [default: EU27]
     #[arg(long)]
     policy: Option<String>,
-    /// Seconds from one epoch to the next, at which erased keys are destroyed [default: 60]; kept between runs
+    /// Seconds between re-keys, which destroy erased keys [default: 60]; kept between runs
     #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(u32).range(1..=86_400))]
     epoch_period: Option<u32>,
-    /// Seconds that a node may use keys without hearing from the others [default: 30]; kept between runs
+    /// Seconds for which a node may use keys without contact with the others [default: 30]; kept between runs
     #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(u32).range(5..=900))]
     lease: Option<u32>,
-    /// Seconds after an epoch by which nothing that erased keys sealed is to be in a file [default: 604800]; kept between runs
+    /// Seconds after a re-key by which the ciphertext of erased keys must be purged from all files [default:
+    /// 604800]; kept between runs
     #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(u32).range(1..=2_592_000))]
     purge_deadline: Option<u32>,
-    /// Return once the nodes serve, and leave them running
+    /// Return once the nodes are ready, and leave them running
     #[arg(long)]
     detach: bool,
     #[command(subcommand)]
@@ -69,31 +73,31 @@ pub(crate) struct DevArgs {
 /// `eunoe dev …`
 #[derive(Subcommand)]
 enum DevCommand {
-    /// Stop the nodes; their data stays
+    /// Stop the nodes, keeping their data
     Stop,
-    /// Start nodes that ended, on the data that they have
+    /// Restart stopped nodes with their existing data
     StartNode {
-        /// Which nodes
+        /// Ids of the nodes
         #[arg(required = true)]
         ids: Vec<u64>,
-        /// Return without waiting until they serve (a majority may still be missing)
+        /// Return without waiting for the nodes to become ready, for example while a majority is still down
         #[arg(long)]
         no_wait: bool,
     },
-    /// Print a token for a caller: --tenant, --role, and --subject for a person
+    /// Print a token for --tenant and --role, and for --subject if the caller is a person
     Token(issuer::TokenArgs),
     /// Start a node with a new id, add it to the cluster and make it a voter
     AddNode {
-        /// Where it stands, as <country>/<place>/<facility>
+        /// The node's site, as <country>/<place>/<facility>
         #[arg(long, value_name = "SITE")]
         site: Option<String>,
-        /// IPv4 address on which it listens [default: 127.0.0.1]
+        /// IPv4 address on which the node listens [default: 127.0.0.1]
         #[arg(long, value_name = "ADDRESS")]
         host: Option<Ipv4Addr>,
     },
 }
 
-/// Does what was asked.
+/// Runs the command.
 pub(crate) async fn run(global: &Global, arguments: DevArgs) -> Result<(), Failure> {
     let DevArgs {
         dir,
@@ -119,8 +123,8 @@ pub(crate) async fn run(global: &Global, arguments: DevArgs) -> Result<(), Failu
     };
     if command.is_some() && (wanted != Wanted::default() || detach) {
         return Err(Failure::usage(
-            "--nodes, --site, --host, --policy, --epoch-period, --lease, --purge-deadline and --detach before a command \
-             belong to `eunoe dev` alone",
+            "--nodes, --site, --host, --policy, --epoch-period, --lease, --purge-deadline and --detach \
+             apply only to `eunoe dev` itself and cannot precede a subcommand",
         ));
     }
     match command {

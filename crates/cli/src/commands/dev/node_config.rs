@@ -1,4 +1,4 @@
-//! The configuration of one `eunoed`, in the form that it reads.
+//! Generates the configuration file of one `eunoed`.
 
 use std::path::PathBuf;
 
@@ -10,8 +10,8 @@ use super::layout::{Cluster, Layout, Node, Pace};
 use crate::common::failure::Failure;
 use crate::common::files;
 
-/// Nobody renews the certificates of a development cluster, so they last for years. This is the longest that `eunoed` can be
-/// told to allow.
+/// The largest certificate validity that `eunoed` can be configured to accept. A development cluster's
+/// certificates are never renewed, so they are valid for years.
 const CERTIFICATE_DAYS_MAX: u32 = 1_000_000;
 
 #[derive(Serialize)]
@@ -78,7 +78,8 @@ struct Log {
     level: &'static str,
 }
 
-/// Writes a node's configuration, and before the first one the issuer's keys that it names. The same node gets the same one at every start.
+/// Writes a node's configuration, first creating the token issuer's keys if necessary. A node gets the same
+/// configuration at every start.
 pub(super) fn write(layout: &Layout, cluster: &Cluster, node: &Node) -> Result<(), Failure> {
     issuer::make_once(layout)?;
     let path = layout.config_file(node.id);

@@ -1,5 +1,5 @@
-//! Free ports on this machine. Taken below the range that the system gives to outgoing connections, so that a
-//! cluster that is started again finds its ports free.
+//! Finds free local ports. They are below the ephemeral port range, so that a restarted cluster finds its
+//! ports still free.
 
 use std::net::{Ipv4Addr, TcpListener};
 
@@ -9,11 +9,11 @@ use crate::common::failure::Failure;
 const FIRST: u16 = 10_000;
 const LAST: u16 = 29_999;
 
-/// So many different addresses `127.0.0.1:port` that nobody listens on.
+/// Returns `count` distinct `127.0.0.1:port` addresses that are not in use.
 pub(super) fn free_addresses(count: usize) -> Result<Vec<String>, Failure> {
     let range = LAST - FIRST + 1;
     let mut port = FIRST + u16::from_be_bytes(random()?) % range;
-    // Held until all are found, so that none is found twice.
+    // Keep the listeners open until all ports are found, so that no port is returned twice.
     let mut held = Vec::new();
     for _ in 0..range {
         if held.len() == count {
@@ -26,13 +26,13 @@ pub(super) fn free_addresses(count: usize) -> Result<Vec<String>, Failure> {
     }
     if held.len() < count {
         return Err(Failure::local(format!(
-            "no {count} ports are free on this machine"
+            "cannot find {count} free ports on this machine"
         )));
     }
     Ok(held.iter().map(|(port, _)| format!("127.0.0.1:{port}")).collect())
 }
 
-/// The same ports at the address of another machine, if there is one.
+/// Returns the same ports on `host`, if one is given.
 pub(super) fn at(host: Option<Ipv4Addr>, addresses: &[String]) -> Vec<String> {
     let host = host.unwrap_or(Ipv4Addr::LOCALHOST).to_string();
     let here = Ipv4Addr::LOCALHOST.to_string();

@@ -1,5 +1,5 @@
-//! Which processes belong to the cluster. A process is known by its id, its start time and the machine's boot, so
-//! that nobody else's process is ever taken for ours after its id was used again.
+//! Tracks the cluster's processes. A process is identified by its pid, its start time and the boot id, so
+//! that an unrelated process that reuses the pid is never mistaken for it.
 
 use std::collections::BTreeMap;
 use std::fs::{self, OpenOptions};
@@ -17,30 +17,30 @@ use crate::common::files;
 const LOCK_TRIES: u32 = 200;
 const POLL: Duration = Duration::from_millis(50);
 
-/// A process that was started, and may have ended.
+/// A process that was started and may have exited.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Process {
     pub(super) pid: u32,
-    /// Clock ticks from the machine's boot to the process's start.
+    /// Start time in clock ticks since boot.
     start_ticks: u64,
-    /// Which boot.
+    /// The machine's boot id.
     boot: String,
 }
 
-/// The processes of one cluster, kept in a file.
+/// The processes of one cluster, as stored in `processes.json`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Processes {
-    /// The `eunoe dev` that serves in the foreground or is starting nodes.
+    /// The `eunoe dev` process that is running in the foreground or starting nodes.
     pub(super) supervisor: Option<Process>,
-    /// By node id.
+    /// Node processes by node id.
     pub(super) nodes: BTreeMap<u64, Process>,
 }
 
 impl Process {
-    /// The process that has this id now.
+    /// Identifies the process that currently has this pid.
     pub(super) fn of(pid: u32) -> Result<Self, Failure> {
         let (_, start_ticks) =
-            stat(pid).ok_or_else(|| Failure::local(format!("process {pid} has ended already")))?;
+            stat(pid).ok_or_else(|| Failure::local(format!("process {pid} has already exited")))?;
         let boot = boot()?;
         Ok(Self {
             pid,
@@ -49,17 +49,18 @@ impl Process {
         })
     }
 
-    /// Whether it still runs; one that has ended and was not waited for does not.
+    /// Returns whether the process is still running. A zombie counts as exited.
     pub(super) fn is_alive(&self) -> bool {
         let same_boot = boot().is_ok_and(|boot| boot == self.boot);
         same_boot && stat(self.pid).is_some_and(|(alive, start)| alive && start == self.start_ticks)
     }
 
-    /// Sends a signal, if it still runs.
+    /// Sends a signal if the process is still running.
     pub(super) fn signal(&self, signal: Signal) -> Result<(), Failure> {
         let pid = i32::try_from(self.pid).ok().and_then(Pid::from_raw);
-        let pid = pid.ok_or_else(|| Failure::local(format!("{} is no process id", self.pid)))?;
-        // The handle is opened before the identity is checked: what it points to cannot change any more.
+        let pid = pid.ok_or_else(|| Failure::local(format!("{} is not a valid process id", self.pid)))?;
+        // Open the pidfd before checking the identity, so that it cannot refer to a different process
+        // afterwards.
         let Ok(handle) = pidfd_open(pid, PidfdFlags::empty()) else {
             return Ok(());
         };
@@ -85,7 +86,7 @@ impl Processes {
         }
     }
 
-    /// Changes the file while nobody else does.
+    /// Updates the file under an exclusive lock.
     pub(super) async fn update<T>(
         layout: &Layout,
         change: impl FnOnce(&mut Self) -> Result<T, Failure>,
@@ -109,7 +110,7 @@ impl Processes {
         Ok(result)
     }
 
-    /// Notes who runs a node.
+    /// Records the process that runs a node.
     pub(super) async fn note(layout: &Layout, id: u64, process: &Process) -> Result<(), Failure> {
         Self::update(layout, |processes| {
             processes.nodes.insert(id, process.clone());
@@ -118,14 +119,14 @@ impl Processes {
         .await
     }
 
-    /// The nodes that run.
+    /// Returns the running nodes.
     pub(super) fn alive_nodes(&self) -> Vec<(u64, Process)> {
         let nodes = self.nodes.iter().filter(|(_, process)| process.is_alive());
         nodes.map(|(id, process)| (*id, process.clone())).collect()
     }
 }
 
-/// Waits until none of them runs; returns those that still do when the time is over.
+/// Waits until all the processes have exited. Returns those that are still running at the timeout.
 pub(super) async fn wait_ended(mut processes: Vec<(u64, Process)>, time: Duration) -> Vec<(u64, Process)> {
     let until = Instant::now() + time;
     loop {
@@ -137,17 +138,17 @@ pub(super) async fn wait_ended(mut processes: Vec<(u64, Process)>, time: Duratio
     }
 }
 
-/// Whether the process has not ended, and when it started; nothing when there is none.
+/// Returns whether the process is alive and its start time, or `None` if it does not exist.
 fn stat(pid: u32) -> Option<(bool, u64)> {
     let text = fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
-    // The second field is the name in brackets, and may hold blanks and brackets itself.
+    // The second field is the command name in parentheses, and may itself contain spaces and parentheses.
     let (_, rest) = text.rsplit_once(')')?;
     let mut fields = rest.split_ascii_whitespace();
     let state = fields.next()?;
-    // The threads are field 20, the start is field 22; the state was field 3.
+    // The state was field 3. The thread count is field 20, and the start time is field 22.
     let threads: u32 = fields.nth(16)?.parse().ok()?;
     let start = fields.nth(1)?.parse().ok()?;
-    // The first thread may be gone while others still hold the files.
+    // The main thread may have exited while other threads still hold the files open.
     Some((!matches!(state, "Z" | "X") || threads > 1, start))
 }
 
@@ -172,7 +173,7 @@ mod tests {
         let process = Process::of(child.id()).unwrap();
         assert!(process.is_alive());
         process.signal(Signal::TERM).unwrap();
-        // It has not been waited for, so its id is still taken; it counts as ended all the same.
+        // The process is a zombie that still holds its pid, and it counts as exited.
         let left = wait_ended(vec![(1, process.clone())], Duration::from_secs(60)).await;
         assert_eq!(left, []);
         child.wait().unwrap();

@@ -1,4 +1,4 @@
-//! What scripts read: `context.toml` and `ready.json`.
+//! The files that scripts read: `context.toml` and `ready.json`.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -13,7 +13,7 @@ use crate::common::context::{ContextFile, Identity, NodeEndpoint};
 use crate::common::failure::Failure;
 use crate::common::files;
 
-/// `ready.json`; the lists are in the order of the nodes' ids.
+/// The contents of `ready.json`. All lists are ordered by node id.
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Ready {
     pub(super) ids: Vec<u64>,
@@ -23,7 +23,7 @@ pub(super) struct Ready {
     pub(super) data_dirs: Vec<PathBuf>,
 }
 
-/// Writes both files; `ready.json` last, because it says that the other one is there.
+/// Writes both files. `ready.json` is written last, because its presence signals that the other exists.
 pub(super) fn write(layout: &Layout, cluster: &Cluster) -> Result<Ready, Failure> {
     context(cluster).write(&layout.context_file())?;
     let ready = ready(layout, cluster, &Processes::read(layout)?);

@@ -1,4 +1,4 @@
-//! `eunoe dev`: starts all nodes, tells how to talk to them, and serves until it is asked to stop.
+//! `eunoe dev`: starts all nodes, prints how to connect, and supervises them until it is stopped.
 
 use std::path::Path;
 use std::time::Duration;
@@ -16,7 +16,7 @@ use crate::common::failure::Failure;
 use crate::common::files;
 use crate::common::output::{self, Output};
 
-/// Starts the cluster; in the foreground returns when it has been stopped.
+/// Starts the cluster. In the foreground, returns once the cluster has been stopped.
 pub(super) async fn run(
     output: Output,
     dir: &Path,
@@ -51,9 +51,9 @@ async fn start_and_serve(
     let mut children = Children::default();
     tokio::select! {
         started = start(layout, &cluster, &mut children, timeout) => started?,
-        () = stop_asked.next() => return Err(Failure::local("stopped before the nodes served")),
+        () = stop_asked.next() => return Err(Failure::local("stopped before the nodes were ready")),
     }
-    // Some may have learned that they belong to it no more.
+    // Reload, because some nodes may have learned on start-up that they were removed.
     let (_, cluster) = Layout::existing(layout.root())?;
     let ready = published::write(layout, &cluster)?;
     announce(output, layout, &ready, detach)?;
@@ -66,7 +66,7 @@ async fn start_and_serve(
                 output::note(&exit.describe());
             } else {
                 output::note(&format!(
-                "{}; its log is {}; `eunoe dev start-node {} --dir {}` starts it again",
+                "{}; its log is {}; restart it with `eunoe dev start-node {} --dir {}`",
                 exit.describe(),
                 layout.log_file(exit.id).display(),
                 exit.id,
@@ -77,7 +77,7 @@ async fn start_and_serve(
     }
 }
 
-/// Makes this process the one that starts and stops the nodes of the folder.
+/// Registers this process as the supervisor of the directory's nodes.
 async fn claim(layout: &Layout) -> Result<(), Failure> {
     let me = Process::of(std::process::id())?;
     Processes::update(layout, |processes| {
@@ -85,7 +85,7 @@ async fn claim(layout: &Layout) -> Result<(), Failure> {
         if supervised || !processes.alive_nodes().is_empty() {
             let dir = layout.root().display();
             return Err(Failure::local(format!(
-                "a cluster runs in {dir} already; `eunoe dev stop --dir {dir}` stops it"
+                "a cluster is already running in {dir}; stop it with `eunoe dev stop --dir {dir}`"
             )));
         }
         processes.nodes.clear();
@@ -110,22 +110,20 @@ async fn start(
 }
 
 fn announce(output: Output, layout: &Layout, ready: &Ready, detach: bool) -> Result<(), Failure> {
-    let json = to_value(ready).map_err(|error| Failure::io("print what was started", &error))?;
+    let json = to_value(ready).map_err(|error| Failure::io("print the started nodes", &error))?;
     output::result(output, &json, || {
         let dir = layout.root().display();
         let stop = if detach {
-            format!("`eunoe dev stop --dir {dir}` stops them.")
+            format!("Stop them with `eunoe dev stop --dir {dir}`.")
         } else {
-            "Ctrl-C stops them.".to_owned()
+            "Press Ctrl-C to stop them.".to_owned()
         };
         let pids: Vec<_> = ready.pids.iter().map(u32::to_string).collect();
         format!(
-            "{count} nodes serve from {dir} (pids {pids}). {stop}\n\n  \
-             export EUNOE_CONTEXT={context}\n  \
-             eunoe cluster status\n  \
-             eunoe conversation create --tenant demo --ref hello --visitor visitor/1\n  \
-             eunoe append --tenant demo --ref hello --from visitor --text 'Guten Tag!'\n  \
-             eunoe read --tenant demo --ref hello",
+            "{count} nodes are running in {dir} (pids {pids}). {stop}\n\n  export \
+             EUNOE_CONTEXT={context}\n  eunoe cluster status\n  eunoe conversation create --tenant demo \
+             --ref hello --visitor visitor/1\n  eunoe append --tenant demo --ref hello --from visitor \
+             --text 'Guten Tag!'\n  eunoe read --tenant demo --ref hello",
             count = ready.pids.len(),
             pids = pids.join(" "),
             context = layout.context_file().display(),
@@ -133,7 +131,7 @@ fn announce(output: Output, layout: &Layout, ready: &Ready, detach: bool) -> Res
     })
 }
 
-/// SIGTERM and SIGINT.
+/// Listens for SIGTERM and SIGINT.
 struct StopSignals {
     terminate: Signal,
     interrupt: Signal,
@@ -141,7 +139,7 @@ struct StopSignals {
 
 impl StopSignals {
     fn new() -> Result<Self, Failure> {
-        let listen = |kind| signal(kind).map_err(|error| Failure::io("listen to signals", &error));
+        let listen = |kind| signal(kind).map_err(|error| Failure::io("listen for signals", &error));
         Ok(Self {
             terminate: listen(SignalKind::terminate())?,
             interrupt: listen(SignalKind::interrupt())?,

@@ -1,4 +1,4 @@
-//! Starts `eunoed`, and waits until it serves.
+//! Starts `eunoed` processes and waits until they are ready.
 
 use std::fs::OpenOptions;
 use std::path::{Path, PathBuf};
@@ -16,30 +16,30 @@ use super::processes::{Process, Processes};
 use crate::common::failure::Failure;
 use crate::common::files;
 
-/// Names the program to run in place of the `eunoed` beside this one.
+/// Environment variable that overrides the path of `eunoed`. The default is this program's directory.
 const EUNOED: &str = "EUNOE_EUNOED";
 const POLL: Duration = Duration::from_millis(100);
 /// The exit code of a node that was removed from its cluster.
 const REMOVED: i32 = 4;
-/// Lines of a failed node's log that are shown.
+/// Number of lines to show from a failed node's log file.
 const LOG_LINES_SHOWN: usize = 5;
 
-/// Nodes that this process started and waits for.
+/// The node processes that this process started.
 #[derive(Default)]
 pub(super) struct Children {
     exits: JoinSet<Exit>,
 }
 
-/// A node that ended.
+/// A node process that has exited.
 pub(super) struct Exit {
     pub(super) id: u64,
     pub(super) pid: u32,
-    /// Absent when the system would not say.
+    /// `None` if the exit status could not be obtained.
     status: Option<ExitStatus>,
 }
 
 impl Exit {
-    /// Whether it ended because the cluster had removed it.
+    /// Returns whether the node exited because it was removed from the cluster.
     pub(super) fn is_removed(&self) -> bool {
         self.status.and_then(|status| status.code()) == Some(REMOVED)
     }
@@ -47,19 +47,19 @@ impl Exit {
     pub(super) fn describe(&self) -> String {
         if self.is_removed() {
             return format!(
-                "node {} was removed from the cluster, and is not started again",
+                "node {} was removed from the cluster and will not be restarted",
                 self.id
             );
         }
         let status = self
             .status
             .map_or_else(|| "unknown".to_owned(), |status| status.to_string());
-        format!("node {} (pid {}) ended: {status}", self.id, self.pid)
+        format!("node {} (pid {}) exited: {status}", self.id, self.pid)
     }
 }
 
 impl Children {
-    /// Starts a node in a process group of its own: an interrupt on the terminal is ours to handle.
+    /// Starts a node in its own process group, so that a terminal interrupt reaches only this process.
     pub(super) async fn start(
         &mut self,
         layout: &Layout,
@@ -69,7 +69,9 @@ impl Children {
         node_config::write(layout, cluster, node)?;
         files::make_folder(&layout.data_dir(node.id))?;
         let mut child = spawn(layout, node.id)?;
-        let pid = child.id().ok_or_else(|| Failure::local("a node ended at once"))?;
+        let pid = child
+            .id()
+            .ok_or_else(|| Failure::local("a node exited immediately"))?;
         Processes::note(layout, node.id, &Process::of(pid)?).await?;
         let id = node.id;
         self.exits.spawn(async move {
@@ -79,7 +81,7 @@ impl Children {
         Ok(())
     }
 
-    /// The next node that ends; waits for ever when none is left.
+    /// Waits for the next node to exit. Never returns if none is left.
     pub(super) async fn next_exit(&mut self) -> Exit {
         loop {
             match self.exits.join_next().await {
@@ -90,8 +92,8 @@ impl Children {
         }
     }
 
-    /// Waits until all of `nodes` pass; fails as soon as one of our children ends. One that learns that the cluster removed it
-    /// is not waited for any more.
+    /// Waits until all `nodes` pass the probe, and fails as soon as a child exits. A node that exits because
+    /// it was removed from the cluster is skipped instead.
     pub(super) async fn wait_until(
         &mut self,
         layout: &Layout,
@@ -116,7 +118,7 @@ impl Children {
                 let ids: Vec<_> = waiting.iter().map(|node| node.id.to_string()).collect();
                 let log = last_lines(&layout.log_file(waiting[0].id));
                 return Err(Failure::local(format!(
-                    "not serving after {} s: node {}{log}",
+                    "not ready after {} s: node {}{log}",
                     time.as_secs(),
                     ids.join(", ")
                 )));
@@ -129,7 +131,7 @@ impl Children {
                         continue;
                     }
                     let log = last_lines(&layout.log_file(exit.id));
-                    return Err(Failure::local(format!("{} before it served{log}", exit.describe())));
+                    return Err(Failure::local(format!("{} before it was ready{log}", exit.describe())));
                 }
                 () = tokio::time::sleep(POLL) => {}
             }
@@ -153,12 +155,12 @@ fn spawn(layout: &Layout, id: u64) -> Result<Child, Failure> {
         .map_err(|error| Failure::file("start", &program, &error))
 }
 
-/// The `eunoed` to run.
+/// Returns the path of the `eunoed` to run.
 fn program() -> Result<PathBuf, Failure> {
     let program = match std::env::var_os(EUNOED) {
         Some(program) => PathBuf::from(program),
         None => std::env::current_exe()
-            .map_err(|error| Failure::io("find this program's own file", &error))?
+            .map_err(|error| Failure::io("find this program's executable", &error))?
             .with_file_name("eunoed"),
     };
     if program.is_file() {
@@ -166,16 +168,16 @@ fn program() -> Result<PathBuf, Failure> {
     }
     let program = program.display();
     Err(Failure::local(format!(
-        "there is no {program}: build eunoed, or name it in {EUNOED}"
+        "{program} does not exist: build eunoed, or set {EUNOED} to its path"
     )))
 }
 
-/// The end of a log, as something to add to an error.
+/// Returns the last lines of a log file, formatted as a suffix for an error message.
 fn last_lines(path: &Path) -> String {
     let text = std::fs::read(path).unwrap_or_default();
     let text = String::from_utf8_lossy(&text);
     let lines: Vec<&str> = text.lines().rev().take(LOG_LINES_SHOWN).collect();
-    let mut end = format!("; the end of {}:", path.display());
+    let mut end = format!("; last lines of {}:", path.display());
     for line in lines.iter().rev() {
         end.push_str("\n  ");
         end.push_str(&crate::common::output::printable(line));
@@ -194,7 +196,7 @@ mod tests {
         let lines: Vec<_> = (1..=9).map(|n| format!("line {n}")).collect();
         std::fs::write(&path, lines.join("\n")).unwrap();
         let expected = format!(
-            "; the end of {}:\n  line 5\n  line 6\n  line 7\n  line 8\n  line 9",
+            "; last lines of {}:\n  line 5\n  line 6\n  line 7\n  line 8\n  line 9",
             path.display()
         );
         assert_eq!(last_lines(&path), expected);

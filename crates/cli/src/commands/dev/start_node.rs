@@ -1,4 +1,4 @@
-//! `eunoe dev start-node`: nodes that ended, on the data that they have.
+//! `eunoe dev start-node`: restarts stopped nodes with their existing data.
 
 use std::path::Path;
 use std::time::Duration;
@@ -13,7 +13,7 @@ use super::spawn::Children;
 use crate::common::failure::Failure;
 use crate::common::output::{self, Output};
 
-/// Starts the nodes and leaves them running; without patience does not wait until they serve.
+/// Starts the nodes and leaves them running. Waits for them to become ready only if `ready_timeout` is set.
 pub(super) async fn run(
     output: Output,
     dir: &Path,
@@ -28,7 +28,7 @@ pub(super) async fn run(
     let processes = Processes::read(&layout)?;
     let running = |node: &&Node| processes.nodes.get(&node.id).is_some_and(Process::is_alive);
     if let Some(node) = nodes.iter().find(running) {
-        return Err(Failure::local(format!("node {} runs already", node.id)));
+        return Err(Failure::local(format!("node {} is already running", node.id)));
     }
     let mut children = Children::default();
     for node in &nodes {
@@ -48,7 +48,7 @@ pub(super) async fn run(
     output::result(output, &json!({"ids": ids, "pids": pids}), || {
         let started = ids.iter().zip(&pids);
         let lines: Vec<_> = started
-            .map(|(id, pid)| format!("node {id} runs (pid {pid})"))
+            .map(|(id, pid)| format!("node {id} is running (pid {pid})"))
             .collect();
         lines.join("\n")
     })

@@ -1,4 +1,4 @@
-//! `eunoe dev stop`, and how nodes are stopped: asked first, killed when they take too long.
+//! `eunoe dev stop`. Nodes get SIGTERM first, and SIGKILL if they take too long.
 
 use std::path::Path;
 use std::time::Duration;
@@ -12,19 +12,19 @@ use crate::common::failure::Failure;
 use crate::common::files;
 use crate::common::output::{self, Output};
 
-/// What a node has to drain.
+/// How long a node may take to drain.
 const DRAIN_TIME: Duration = Duration::from_secs(20);
-/// What the system has to end a killed process.
+/// How long a killed process may take to exit.
 const KILL_TIME: Duration = Duration::from_secs(10);
 
-/// Stops whatever runs in the folder.
+/// Stops all processes of the cluster in `dir`.
 pub(super) async fn run(output: Output, dir: &Path) -> Result<(), Failure> {
     let (layout, _) = Layout::existing(dir)?;
     let processes = Processes::read(&layout)?;
     let running: Vec<u64> = processes.alive_nodes().iter().map(|(id, _)| *id).collect();
     if let Some(supervisor) = processes.supervisor.filter(Process::is_alive) {
         supervisor.signal(Signal::TERM)?;
-        // It stops the nodes itself, in this time or less.
+        // The supervisor stops the nodes itself, within this time.
         let time = DRAIN_TIME + KILL_TIME + KILL_TIME;
         for (_, supervisor) in wait_ended(vec![(0, supervisor)], time).await {
             output::note(&format!(
@@ -40,7 +40,7 @@ pub(super) async fn run(output: Output, dir: &Path) -> Result<(), Failure> {
     })
 }
 
-/// Stops all nodes, whoever started them, and withdraws `ready.json`.
+/// Stops all nodes, regardless of which process started them, and removes `ready.json`.
 pub(super) async fn stop_nodes(layout: &Layout) -> Result<(), Failure> {
     files::remove(&layout.ready_file())?;
     let alive = Processes::read(layout)?.alive_nodes();
@@ -52,7 +52,7 @@ pub(super) async fn stop_nodes(layout: &Layout) -> Result<(), Failure> {
     .await
 }
 
-/// Stops these nodes; returns once none of them runs.
+/// Stops these nodes, and returns once all have exited.
 pub(super) async fn stop_processes(nodes: Vec<(u64, Process)>) -> Result<(), Failure> {
     for (_, process) in &nodes {
         process.signal(Signal::TERM)?;
@@ -60,7 +60,7 @@ pub(super) async fn stop_processes(nodes: Vec<(u64, Process)>) -> Result<(), Fai
     let late = wait_ended(nodes, DRAIN_TIME).await;
     for (id, process) in &late {
         output::note(&format!(
-            "node {id} (pid {}) did not stop within {} s and is killed",
+            "node {id} (pid {}) did not stop within {} s; killing it",
             process.pid,
             DRAIN_TIME.as_secs()
         ));

@@ -1,4 +1,4 @@
-//! `eunoe subject|tenant|erasure …` as clap reads them, and what all erasures share.
+//! The clap definitions for `eunoe subject|tenant|erasure …`, and the options that all erase commands share.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -12,7 +12,7 @@ use crate::common::options::{Which, seconds};
 /// `eunoe subject …`
 #[derive(Subcommand)]
 pub(crate) enum SubjectCommand {
-    /// Erase a person: what the person owns, and the support conversations that the person was served in
+    /// Erase a person: everything that they own, and the support conversations in which they were served
     Erase {
         /// The tenant's reference for the person
         subject: String,
@@ -33,64 +33,65 @@ pub(crate) struct EraseConversation {
 /// `eunoe tenant …`
 #[derive(Subcommand)]
 pub(crate) enum TenantCommand {
-    /// Erase the tenant named by --tenant with everything (role dpo; a second person in another role has to ask
-    /// for the same, with the same --request-id)
+    /// Erase the tenant given by --tenant, with all its data (role dpo). A second person in another role must
+    /// repeat the command with the same --request-id
     Erase(EraseOptions),
 }
 
-/// What all erasures take.
+/// Options that all erase commands share.
 #[derive(Args)]
 pub(crate) struct EraseOptions {
-    /// Return when it has come so far [default: fenced; for a tenant as soon as it is recorded]
+    /// Wait until the erasure reaches this state [default: fenced; for a tenant, until it is recorded]
     #[arg(long, value_enum, value_name = "STATE")]
     pub(crate) wait: Option<Wait>,
-    /// Destroy as soon as possible, out of turn
+    /// Destroy the keys as soon as possible instead of at the next scheduled re-key
     #[arg(long)]
     pub(crate) urgent: bool,
-    /// Destroy nothing for so long after the fence, so that the erasure can be taken back; at most 30 days
+    /// Destroy nothing for this long after the fence, so that the erasure can be cancelled; at most 30 days
     #[arg(long, value_name = "SECONDS", default_value = "0", value_parser = hold)]
     pub(crate) hold: u32,
-    /// Why, for the record [default: subject-request; for a tenant contract-ended]
+    /// Reason to record [default: subject-request; for a tenant, contract-ended]
     #[arg(long, value_enum)]
     pub(crate) reason: Option<Reason>,
-    /// The same id and target give the same erasure; without it a random one
+    /// Idempotency key: the same id and target return the same erasure. Defaults to a random id
     #[arg(long, value_name = "ID", default_value = "")]
     pub(crate) request_id: String,
-    /// Keep what opens the receipt's commitment in this file, which must not exist. It is personal data, and nobody else
-    /// has it
+    /// Save the ticket that opens the receipt's commitment to this file, which must not exist. The ticket is
+    /// personal data, and this is its only copy
     #[arg(long, value_name = "FILE")]
     pub(crate) ticket: Option<PathBuf>,
-    /// Ask with the 32 random bytes of this file, made if it does not exist: the log commits to them, so that whoever has them
-    /// can show that he asked, also without the ticket. They are nobody's personal data
+    /// Send the 32 random bytes in this file as a nonce, creating the file if necessary. The transparency log
+    /// commits to the nonce, so you can later prove that you made the request, even without the ticket. The
+    /// nonce is not personal data
     #[arg(long, value_name = "FILE")]
     pub(crate) nonce: Option<PathBuf>,
-    /// Seconds that --wait waits at most; the erasure goes on all the same
+    /// Maximum number of seconds for --wait. The erasure continues after a timeout
     #[arg(long, value_name = "SECONDS", default_value = "900", value_parser = seconds)]
     pub(crate) timeout: Duration,
 }
 
-/// Seconds of a hold.
+/// Parses the duration of a hold in seconds.
 fn hold(text: &str) -> Result<u32, String> {
     match text.parse() {
         Ok(seconds @ 0..=limits::HOLD_S_MAX) => Ok(seconds),
         _ => Err(format!(
-            "is not a number of seconds from 0 to {}",
+            "expected a number of seconds from 0 to {}",
             limits::HOLD_S_MAX
         )),
     }
 }
 
-/// How far to wait.
+/// The state to wait for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Wait {
-    /// No later read returns anything of it
+    /// No later read returns any of the data
     Fenced,
-    /// The roots that led to it are destroyed
+    /// The roots that could unwrap the erased keys are destroyed
     Destroyed,
 }
 
 impl Wait {
-    /// As the API spells it.
+    /// Converts to the API's state.
     pub(super) fn state(self) -> ErasureState {
         match self {
             Self::Fenced => ErasureState::Fenced,
@@ -102,13 +103,13 @@ impl Wait {
 /// Why something is erased.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Reason {
-    /// The person asked for it (GDPR Art. 17)
+    /// The data subject requested it (GDPR Art. 17)
     SubjectRequest,
-    /// The purpose is over or consent was withdrawn
+    /// The purpose has ended or consent was withdrawn
     PurposeEnded,
     /// The contract with the controller ended (GDPR Art. 28(3)(g))
     ContractEnded,
-    /// The data should not have been there
+    /// The data should never have been stored
     Unlawful,
 }
 
@@ -123,12 +124,13 @@ impl From<Reason> for ErasureReason {
     }
 }
 
-/// An erasure to look at.
+/// Identifies an erasure to read.
 #[derive(Args)]
 pub(crate) struct Looked {
-    /// Its id, 32 hex digits
+    /// The erasure's id, 32 hex digits
     pub(crate) request: String,
-    /// The file with its ticket. Who asked for the own erasure needs it from REKEYED on: the cluster has forgotten then who asked
+    /// File with the erasure's ticket. A subject needs it to read their own erasure from REKEYED onwards,
+    /// when the cluster has discarded the requester's identity
     #[arg(long, value_name = "FILE")]
     pub(crate) ticket: Option<PathBuf>,
 }
@@ -136,32 +138,32 @@ pub(crate) struct Looked {
 /// `eunoe erasure …`
 #[derive(Subcommand)]
 pub(crate) enum ErasureCommand {
-    /// Show how far an erasure is
+    /// Show the state of an erasure
     Show {
         #[command(flatten)]
         which: Looked,
     },
-    /// Print an erasure as it is, then a line after each step, until every holder has destroyed its part
+    /// Print an erasure's state and every change to it, until all holders have destroyed their shares
     Watch {
         #[command(flatten)]
         which: Looked,
     },
-    /// Print or keep a receipt of an erasure that is DESTROYED; verify it with `eunoe verify receipt`
+    /// Print or save the receipt for a DESTROYED erasure. Verify it with `eunoe verify receipt`
     Receipt {
         #[command(flatten)]
         which: Looked,
-        /// Write it to this file
+        /// Output file. Defaults to standard output
         #[arg(short = 'o', long = "out", value_name = "FILE")]
         file: Option<PathBuf>,
     },
-    /// Take an erasure back that is REQUESTED or FENCED (role dpo; a platform what it asked for itself)
+    /// Cancel an erasure that is REQUESTED or FENCED (role dpo, or platform for its own requests)
     Cancel {
-        /// Its id, 32 hex digits
+        /// The erasure's id, 32 hex digits
         request: String,
     },
     /// List the tenant's erasures, newest first
     List {
-        /// At most so many
+        /// Maximum number of erasures to list
         #[arg(long, value_name = "N")]
         limit: Option<usize>,
     },
@@ -183,7 +185,7 @@ mod tests {
     fn a_person_is_erased_with_what_the_options_say() {
         let line = "eunoe subject erase --tenant acme visitor/1 --wait destroyed --urgent --hold 2592000 --reason purpose-ended --timeout 5 --request-id r";
         let Ok(Command::Subject(SubjectCommand::Erase { subject, options })) = parse(line) else {
-            panic!("is well formed")
+            panic!("the command line must parse")
         };
         assert_eq!(
             (subject.as_str(), options.request_id.as_str()),
@@ -211,7 +213,7 @@ mod tests {
     fn without_options_the_wait_is_a_quarter_of_an_hour() {
         let Ok(Command::Tenant(TenantCommand::Erase(options))) = parse("eunoe tenant erase --tenant acme")
         else {
-            panic!("is well formed")
+            panic!("the command line must parse")
         };
         assert_eq!(
             (options.wait, options.reason, options.urgent, options.timeout),
@@ -232,7 +234,7 @@ mod tests {
                 | ErasureCommand::Receipt { which, .. },
             )) = parse(line)
             else {
-                panic!("is well formed")
+                panic!("the command line must parse")
             };
             assert_eq!(
                 (which.request.as_str(), which.ticket),

@@ -1,4 +1,5 @@
-//! `eunoe subject|conversation|tenant erase`: asks, waits as far as was wanted, and prints how far it is.
+//! `eunoe subject|conversation|tenant erase`: requests an erasure, waits for the requested state and prints
+//! the result.
 
 use std::path::Path;
 
@@ -47,7 +48,8 @@ pub(crate) async fn conversation(
     run(global, client, target, reason, wanted, &options).await
 }
 
-/// Erases the tenant. Who asks first is told how the second person goes on, and waits only if that was wanted.
+/// Erases the tenant. The first requester is shown the command for the second person, and waits only if
+/// `--wait` was given.
 pub(super) async fn tenant(global: &Global, client: &Client, options: EraseOptions) -> Result<(), Failure> {
     let reason = options.reason.unwrap_or(Reason::ContractEnded);
     let wanted = options.wait.map_or(ErasureState::Requested, Wait::state);
@@ -81,7 +83,7 @@ async fn run(
         ..Default::default()
     };
     if let Some(path) = options.ticket.as_deref().filter(|path| path.exists()) {
-        let message = format!("{} is there already: no ticket is overwritten", path.display());
+        let message = format!("{} already exists: a ticket is never overwritten", path.display());
         return Err(Failure::local(message));
     }
     let requested = client.erasures().request(request).await?;
@@ -103,15 +105,15 @@ async fn run(
             result.announce(global.output, wanted);
             wait(&erasures, &mut result.erasure, wanted, options).await
         }
-        // Nothing is waited for with a ticket that is missing or wrong.
+        // Do not wait if the ticket is missing or wrong.
         kept => kept,
     };
-    // Also when that failed: without its id nobody could look after the erasure.
+    // Print the result even after a failure, because the user needs the id to follow the erasure.
     result.print(global.output)?;
     done
 }
 
-/// A requester's own number: that of the file, or a new one, which is there before anybody is asked.
+/// Reads the requester's nonce from `path`, or generates one and saves it before the request is sent.
 fn nonce(path: &Path) -> Result<[u8; 32], Failure> {
     if path.exists() {
         return files::read_secret(path);
@@ -121,8 +123,8 @@ fn nonce(path: &Path) -> Result<[u8; 32], Failure> {
     Ok(nonce)
 }
 
-/// Keeps what opens the receipt's commitment, before anything else: it is given only until the key is gone. A wrong one is
-/// kept as well: it shows what the cluster answered.
+/// Saves the ticket before anything else happens, because the cluster returns it only while the key exists. A
+/// wrong ticket is saved too, as evidence of the cluster's response.
 fn keep_ticket(
     file: Option<&Path>,
     ticket: Option<&str>,
@@ -135,22 +137,24 @@ fn keep_ticket(
             check_ticket(ticket, asked)
         }
         (Some(_), None) => Err(Failure::local(
-            "the erasure is under way and there is no ticket: its key is gone, or the conversation was named by --id",
+            "the erasure is in progress, but there is no ticket: its key is already gone, or the \
+             conversation was identified by --id",
         )),
     }
 }
 
-/// Checks that a ticket is of this tenant, target and erasure. Somebody else's is as genuine, and opens the receipt of his
-/// erasure. Whether it opens anything is seen with the receipt, which has the realm.
+/// Checks that a ticket belongs to this tenant, target and erasure. Another person's ticket would be just as
+/// genuine, but would open the receipt for their erasure. Whether the ticket opens a commitment can be
+/// checked only with the receipt, which contains the realm.
 fn check_ticket(ticket: &str, (tenant, target, erasure): (&str, &Target, &str)) -> Result<(), Failure> {
     let ticket = Ticket::parse(ticket.as_bytes()).map_err(|error| unproved("ticket", &error))?;
     let reference = ticket.reference();
     let is_of_target = match target {
         Target::Subject(subject) => reference == subject.as_bytes(),
-        // The cluster puts a zero byte before a conversation's name.
+        // The cluster prefixes a conversation's name with a zero byte.
         Target::ConversationExternalRef(name) => reference.strip_prefix(b"\0") == Some(name.as_bytes()),
         Target::WholeTenant(_) => reference.is_empty(),
-        // Whoever names it by the cluster's id has said no name.
+        // A request by server-assigned id has no name to compare.
         Target::ConversationId(_) => true,
     };
     let said = [
@@ -160,14 +164,15 @@ fn check_ticket(ticket: &str, (tenant, target, erasure): (&str, &Target, &str)) 
     ];
     match said.into_iter().find(|(_, is_same)| !is_same) {
         Some((what, _)) => {
-            let problem = format!("it is kept, and is of another {what} than was asked for");
+            let problem =
+                format!("the ticket was saved, but belongs to a different {what} than the one requested");
             Err(unproved("ticket", &problem))
         }
         None => Ok(()),
     }
 }
 
-/// Waits, and brings `erasure` up to date.
+/// Waits for `target_state`, and updates `erasure`.
 async fn wait(
     erasures: &Erasures<'_>,
     erasure: &mut Erasure,
@@ -182,7 +187,7 @@ async fn wait(
         Waited::Cancelled(cancelled) => {
             *erasure = cancelled;
             Err(Failure::local(format!(
-                "the erasure was taken back before it was {}",
+                "the erasure was cancelled before it was {}",
                 status(wanted)
             )))
         }
@@ -201,16 +206,16 @@ fn time_over(erasure: &Erasure, wanted: ErasureState) -> String {
         nodes => format!(", missing nodes {}", list(nodes)),
     };
     format!(
-        "the time is over and the erasure is {}, not {}{missing}; `eunoe erasure watch {}` follows it",
+        "timed out while the erasure is {}, not {}{missing}; follow it with `eunoe erasure watch {}`",
         status(erasure.state()),
         status(wanted),
         erasure.id
     )
 }
 
-/// The command of the second person, but for the request id that comes at its end.
+/// Builds the second person's command, except for the request id at its end.
 fn next_person(global: &Global, tenant: &str, options: &EraseOptions) -> String {
-    // Of the two people one is a dpo.
+    // One of the two people must be a dpo.
     let role = match global.role {
         None | Some(Role::Dpo) => Role::Platform,
         Some(_) => Role::Dpo,
@@ -229,7 +234,7 @@ fn next_person(global: &Global, tenant: &str, options: &EraseOptions) -> String 
     command
 }
 
-/// What the command prints.
+/// The result that the command prints.
 struct Requested {
     erasure: Erasure,
     request_id: String,
@@ -237,13 +242,14 @@ struct Requested {
 }
 
 impl Requested {
-    /// Tells a person what is waited for. Scripts are told only what another person has to know meanwhile.
+    /// Reports the pending state before waiting. In JSON mode it reports only what the second person needs in
+    /// the meantime.
     fn announce(&self, output: Output, wanted: ErasureState) {
         if output == Output::Text || self.waits_for_second() {
             output::note(&self.text());
         }
         if output == Output::Text {
-            output::note(&format!("waiting until it is {}", status(wanted)));
+            output::note(&format!("waiting until the erasure is {}", status(wanted)));
         }
     }
 
@@ -272,7 +278,7 @@ impl Requested {
             return line;
         }
         let (next, request_id) = (&self.next, printable(&self.request_id));
-        format!("{line}\na second person has to ask for the same: {next} '{request_id}'")
+        format!("{line}\na second person must confirm with: {next} '{request_id}'")
     }
 }
 

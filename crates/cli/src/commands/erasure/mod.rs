@@ -1,4 +1,4 @@
-//! Erasing people, conversations and tenants, and seeing how far that is.
+//! Commands that erase people, conversations and tenants, and that track erasures.
 
 pub(crate) mod args;
 mod erase;
@@ -56,7 +56,7 @@ pub(crate) async fn run(global: &Global, command: ErasureCommand) -> Result<(), 
 }
 
 impl Looked {
-    /// The calls that look at it.
+    /// Returns the erasure API, with the ticket attached if one was given.
     fn erasures<'a>(&self, client: &'a Client) -> Result<Erasures<'a>, Failure> {
         let erasures = client.erasures();
         match &self.ticket {

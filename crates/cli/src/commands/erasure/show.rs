@@ -1,4 +1,5 @@
-//! An erasure as JSON and as text. The JSON is a contract: fields may be added, never changed.
+//! Formats an erasure as JSON and as text. The JSON is a stable interface: fields may be added, but never
+//! changed.
 
 use eunoe_client::erasure_types::{Erasure, ErasureGrade, ErasureState};
 use eunoe_client::types::Timestamp;
@@ -9,7 +10,7 @@ use crate::common::failure::Failure;
 use crate::common::json::{insert_time, short};
 use crate::common::output::{self, Output, list};
 
-/// Prints an erasure, a line.
+/// Prints an erasure on one line.
 pub(super) fn print(output: Output, erasure: &Erasure) -> Result<(), Failure> {
     output::result(output, &erasure_json(erasure).into(), || erasure_text(erasure))
 }
@@ -23,13 +24,14 @@ fn kind(erasure: &Erasure) -> &'static str {
     short(erasure.kind().as_str_name(), "ERASURE_KIND_")
 }
 
-/// `EVIDENCE`, `THRESHOLD` or `FULL`, as its receipt says; nothing before it is destroyed.
+/// Returns `EVIDENCE`, `THRESHOLD` or `FULL`, as in the receipt, or `None` before the erasure is DESTROYED.
 fn grade(erasure: &Erasure) -> Option<&'static str> {
     let grade = erasure.grade();
     (grade != ErasureGrade::Unspecified).then(|| short(grade.as_str_name(), "ERASURE_GRADE_"))
 }
 
-/// What the state says about access, keys and roots, and nothing beyond it.
+/// Returns the status of each erasure stage. It claims nothing about access, keys and roots beyond what the
+/// state guarantees.
 fn legs(erasure: &Erasure) -> Value {
     let state = erasure.state();
     let is_taken_back = matches!(state, ErasureState::Cancelling | ErasureState::Cancelled);
@@ -41,7 +43,7 @@ fn legs(erasure: &Erasure) -> Value {
         };
         json!({"leg": name, "state": state})
     };
-    // What nobody can read is deleted in its own time, however far the rest is.
+    // Unreadable ciphertext is purged on its own schedule, independently of the other stages.
     let purged = match erasure.purge_time {
         _ if is_taken_back => "CANCELLED",
         Some(_) => "DONE",
@@ -56,7 +58,7 @@ fn legs(erasure: &Erasure) -> Value {
     ])
 }
 
-/// All that the cluster says; grade, epoch and times are absent until there are some.
+/// Formats everything that the cluster reports. The grade, epoch and times are omitted until they are set.
 pub(super) fn erasure_json(erasure: &Erasure) -> Map<String, Value> {
     let mut object = Map::new();
     let mut insert = |name: &str, value: Value| object.insert(name.to_owned(), value);
@@ -86,7 +88,7 @@ pub(super) fn erasure_json(erasure: &Erasure) -> Map<String, Value> {
     object
 }
 
-/// One line for a person.
+/// Formats an erasure as one line of text.
 pub(super) fn erasure_text(erasure: &Erasure) -> String {
     let since = match erasure.state() {
         ErasureState::Fenced => &erasure.fence_time,

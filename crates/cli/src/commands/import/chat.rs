@@ -1,4 +1,5 @@
-//! One line of the file: a conversation and its turns. Checked as a whole before any of it is sent.
+//! Parses one line of an import file: a conversation and its turns. The whole line is validated before any of
+//! it is sent.
 
 use eunoe_client::input;
 use eunoe_client::types::{CreateConversationRequest, MessageInput, Participant, ParticipantKind};
@@ -8,22 +9,22 @@ use sha2::{Digest as _, Sha256};
 
 use crate::common::encoding::hex;
 
-/// Who serves when the line does not say.
+/// The agent to use if the line names none.
 const DEFAULT_AGENT: &str = "agent/desk";
 
-/// Why a line was refused. Never repeats what the line says.
+/// The reason why a line was rejected. It never quotes the line's content.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Malformed {
-    /// The field, for example `turns[3].from`; `line` for the whole.
+    /// The field, for example `turns[3].from`, or `line` for the whole line.
     pub(super) field: String,
-    /// What is wrong with it.
+    /// What is wrong with the field.
     pub(super) problem: String,
 }
 
 /// A conversation to import.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Chat {
-    /// Number of its line, from 1.
+    /// The line number, starting at 1.
     pub(super) line: u64,
     /// The tenant's own reference.
     pub(super) external_ref: String,
@@ -39,10 +40,10 @@ struct Turn {
 }
 
 impl Chat {
-    /// Reads a line.
+    /// Parses a line.
     pub(super) fn parse(line: u64, text: &[u8]) -> Result<Self, Malformed> {
         let value: Value = serde_json::from_slice(text).map_err(|error| {
-            // The parser's own words could repeat the line; where it stopped does not.
+            // The parser's error message could quote the line, so report only the column.
             malformed("line", format!("is not JSON (column {})", error.column()))
         })?;
         let Value::Object(mut object) = value else {
@@ -74,14 +75,15 @@ impl Chat {
         })
     }
 
-    /// The request that opens the conversation; the external reference makes it idempotent.
+    /// Builds the request that creates the conversation. The external reference makes it idempotent.
     pub(super) fn create_request(&self, purpose: &str) -> CreateConversationRequest {
         let mut request = input::support(&self.external_ref, self.participant(true), purpose);
         request.participants.push(self.participant(false));
         request
     }
 
-    /// The messages in order, under request ids that are the same whenever this line is imported.
+    /// Returns the messages in order. Their request ids are deterministic, so importing the line again adds
+    /// nothing.
     pub(super) fn into_messages(self, conversation_id: &str, purpose: &str) -> Vec<MessageInput> {
         let prefix = request_id_prefix(&self.external_ref);
         let (visitor, agent) = (self.participant(true), self.participant(false));
@@ -140,7 +142,7 @@ fn malformed(field: impl Into<String>, problem: impl Into<String>) -> Malformed 
     }
 }
 
-/// A reference of 1 to 128 bytes, if the field is there.
+/// Takes an optional reference field of 1 to 128 bytes.
 fn reference(object: &mut Map<String, Value>, field: &str) -> Result<Option<String>, Malformed> {
     match object.remove(field) {
         None => Ok(None),
@@ -157,13 +159,14 @@ fn reference(object: &mut Map<String, Value>, field: &str) -> Result<Option<Stri
 fn default_visitor(external_ref: &str) -> Result<String, Malformed> {
     let visitor = format!("visitor/{external_ref}");
     if visitor.len() > limits::REFERENCE_BYTES_MAX {
-        let problem = "is too long to name the visitor after it: give the visitor a name of its own";
+        let problem = "is too long to derive the visitor's reference from it: set the visitor field";
         return Err(malformed("id", problem));
     }
     Ok(visitor)
 }
 
-/// Topics are not stored, but a line that has others than a list of texts is not what it should be.
+/// Checks that `topics` is a list of strings. Topics are not stored, but any other value indicates a
+/// malformed line.
 fn check_topics(topics: Option<Value>) -> Result<(), Malformed> {
     match topics {
         None => Ok(()),
@@ -175,7 +178,7 @@ fn check_topics(topics: Option<Value>) -> Result<(), Malformed> {
     }
 }
 
-/// References can be as long as request ids, so a digest stands for them.
+/// Derives the request id prefix. It hashes the reference, which alone could fill a request id.
 fn request_id_prefix(external_ref: &str) -> String {
     let digest = Sha256::new()
         .chain_update(b"eunoe import v1\0")

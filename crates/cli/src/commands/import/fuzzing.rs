@@ -1,10 +1,10 @@
-//! A file to import as fuzzers write it.
+//! Fuzzing entry point for import files.
 
 use eunoe_types::fuzzing::Bytes;
 
 use super::source::{Lines, plain};
 
-/// Reads the whole file as an import does that skips malformed lines; whether no line was.
+/// Reads the whole file like an import that skips malformed lines. Returns whether every line was valid.
 pub(crate) fn is_good(file: &Bytes) -> bool {
     let Ok(mut reader) = plain(Box::new(std::io::Cursor::new(file.clone()))) else {
         return false;
@@ -16,7 +16,7 @@ pub(crate) fn is_good(file: &Bytes) -> bool {
             Ok(None) => return good,
             Err(_) => return false,
             Ok(Some(Err(malformed))) => {
-                assert!(!malformed.field.is_empty(), "a refusal names no field");
+                assert!(!malformed.field.is_empty(), "the error names no field");
                 good = false;
             }
             Ok(Some(Ok(chat))) => {

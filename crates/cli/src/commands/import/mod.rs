@@ -1,4 +1,5 @@
-//! `eunoe import`: conversations from a file, many at a time, each in its order, none twice.
+//! `eunoe import`: imports conversations from a file concurrently, preserving the order within each and
+//! adding nothing twice.
 
 mod chat;
 #[cfg(feature = "fuzzing")]
@@ -22,7 +23,7 @@ use pipeline::Pipeline;
 use source::Source;
 use tally::Tally;
 
-/// Lines that are read ahead of the cluster.
+/// Number of parsed lines buffered ahead of the upload.
 const LINES_AHEAD: usize = 256;
 
 /// Imports the file and prints what was added.
@@ -42,7 +43,7 @@ pub(crate) async fn run(global: &Global, arguments: ImportArgs) -> Result<(), Fa
         tokio::task::spawn_blocking(move || source.feed(&sender, most, &tally, &bar))
     };
     let pipeline = Pipeline::new(client, global.purpose.clone(), Arc::clone(&tally));
-    // What stands in front of a malformed line is imported to the end; then the line is refused.
+    // All lines before a malformed one are fully imported before its error is returned.
     let imported = pipeline.run(lines).await;
     let read = reading
         .await
@@ -59,12 +60,13 @@ fn print(global: &Global, tally: &Tally, seconds: f64) -> Result<(), Failure> {
         "messages": counts.messages,
         "skipped": counts.skipped,
         "already_stored": counts.already_stored,
-        // Milliseconds are as exact as the figure is.
+        // The measurement is only accurate to milliseconds.
         "seconds": (seconds * 1_000.0).round() / 1_000.0,
     });
     output::result(global.output, &json, || {
         format!(
-            "{} conversations and {} messages added in {seconds:.1} s; {} messages were stored already, {} lines skipped",
+            "added {} conversations and {} messages in {seconds:.1} s; {} messages were already stored, {} \
+             lines skipped",
             counts.conversations, counts.messages, counts.already_stored, counts.skipped
         )
     })
@@ -75,13 +77,13 @@ fn print(global: &Global, tally: &Tally, seconds: f64) -> Result<(), Failure> {
 pub(crate) struct ImportArgs {
     /// JSON lines, plain or gzip: {"id", "turns":[{"from":"visitor"|"agent","text"}], "visitor"?, "agent"?}
     pub(crate) file: PathBuf,
-    /// Leave malformed lines out, and count them, instead of stopping at the first one
+    /// Skip and count malformed lines instead of stopping at the first one
     #[arg(long)]
     pub(crate) skip_bad: bool,
-    /// Import the first N conversations of the file only
+    /// Import only the first N conversations of the file
     #[arg(long, value_name = "N")]
     pub(crate) conversations: Option<u64>,
-    /// Seconds without any progress (for example while a leader is elected) after which the import gives up
+    /// Give up after this many seconds without progress, for example during a leader election
     #[arg(long, value_name = "SECONDS", default_value = "60", value_parser = seconds)]
     pub(crate) patience: Duration,
 }

@@ -1,5 +1,6 @@
-//! From parsed lines to stored messages: conversations are opened many at a time, their messages sent in large
-//! batches, several in flight. A conversation is never in two batches at once, which is what keeps its order.
+//! The import pipeline from parsed lines to stored messages. It creates conversations concurrently and sends
+//! their messages in large batches, with several in flight. A conversation is never split across concurrent
+//! batches, which preserves its order.
 
 use std::mem;
 use std::sync::Arc;
@@ -14,16 +15,16 @@ use super::chat::Chat;
 use super::tally::Tally;
 use crate::common::failure::Failure;
 
-/// Conversations that are being opened at a time.
+/// Maximum number of conversations being created concurrently.
 const OPENING_MAX: usize = 64;
-/// Batches on their way at a time.
+/// Maximum number of batches in flight.
 const BATCHES_MAX: usize = 8;
-/// Messages that the last conversation of a batch has, most of the time at most.
+/// Headroom for the last conversation of a batch. Most conversations have no more messages than this.
 const LAST_CONVERSATION_MESSAGES: usize = 50;
-/// What a message takes beside its text, roughly; the SDK splits by the exact size.
+/// Approximate size of a message excluding its text. The SDK splits by the exact size.
 const MESSAGE_OVERHEAD_BYTES: usize = 160;
 
-/// An import on its way.
+/// An import in progress.
 pub(super) struct Pipeline {
     client: Client,
     purpose: Arc<str>,
@@ -33,13 +34,13 @@ pub(super) struct Pipeline {
     filling: Batch,
 }
 
-/// A conversation that is open, with its messages.
+/// A created conversation and its messages.
 struct Opened {
     line: u64,
     messages: Vec<MessageInput>,
 }
 
-/// Messages for one task, and the line of each.
+/// The messages for one task, and the line number of each.
 #[derive(Default)]
 struct Batch {
     messages: Vec<MessageInput>,
@@ -59,12 +60,11 @@ impl Pipeline {
         }
     }
 
-    /// Imports what comes until nothing more does, or until something fails. Everything that was begun has
-    /// ended when this returns.
+    /// Imports conversations until the channel closes or an error occurs. No spawned task outlives this call.
     pub(super) async fn run(mut self, mut chats: Receiver<Chat>) -> Result<(), Failure> {
         let result = self.drive(&mut chats).await;
         if result.is_err() {
-            // The reader stops when nobody takes its lines.
+            // Closing the channel stops the reader.
             chats.close();
             self.opening.shutdown().await;
             self.sending.shutdown().await;
@@ -116,7 +116,7 @@ impl Pipeline {
         });
     }
 
-    /// Sends the batch that is being filled, once there is room for it.
+    /// Sends the current batch once fewer than the maximum number are in flight.
     async fn send(&mut self) -> Result<(), Failure> {
         while self.sending.len() >= BATCHES_MAX
             && let Some(sent) = self.sending.join_next().await
@@ -148,8 +148,8 @@ impl Batch {
         self.messages.extend(opened.messages);
     }
 
-    /// A batch ends with a whole conversation; the room that is left for the last one makes it a single call
-    /// most of the time.
+    /// Returns whether the batch should be sent. A batch ends with a whole conversation, and the headroom
+    /// usually lets it fit in a single call.
     fn is_full(&self) -> bool {
         self.messages.len() >= limits::BATCH_MESSAGES_MAX - LAST_CONVERSATION_MESSAGES
             || self.bytes >= limits::BATCH_BYTES_MAX / 2
@@ -170,7 +170,7 @@ fn at_line(line: u64, error: ClientError) -> Failure {
 }
 
 fn joined<T>(result: Result<Result<T, Failure>, JoinError>) -> Result<T, Failure> {
-    result.unwrap_or_else(|error| Err(Failure::io("finish a part of the import", &error)))
+    result.unwrap_or_else(|error| Err(Failure::io("complete an import task", &error)))
 }
 
 #[cfg(test)]

@@ -1,4 +1,5 @@
-//! The file, line by line: plain or gzip, bounded, each line checked before it is handed on.
+//! Reads a plain or gzip import file line by line. Lines are bounded in size and validated before they are
+//! passed on.
 
 use std::collections::HashMap;
 use std::fs::File;
@@ -14,7 +15,7 @@ use super::chat::{Chat, Malformed};
 use super::tally::Tally;
 use crate::common::failure::Failure;
 
-/// Longest line; a conversation is held in memory while it is sent.
+/// Maximum line length. A conversation is held in memory while it is sent.
 const LINE_BYTES_MAX: usize = 64 * 1024 * 1024;
 const BUFFER_BYTES: usize = 256 * 1024;
 const GZIP_MAGIC: [u8; 2] = [0x1f, 0x8b];
@@ -27,7 +28,7 @@ pub(super) struct Source {
     skip_bad: bool,
 }
 
-/// What was read of a line.
+/// The result of reading a line.
 #[derive(Debug, PartialEq, Eq)]
 enum Line {
     Whole,
@@ -47,13 +48,13 @@ impl Source {
         })
     }
 
-    /// Bytes of the file, compressed if it is.
+    /// Returns the size of the file on disk, before decompression.
     pub(super) fn size_bytes(&self) -> u64 {
         self.size_bytes
     }
 
-    /// Hands on at most `most` conversations, in order. Stops at the first malformed line unless those are
-    /// skipped, and without an error when nobody takes them any more (whoever stopped knows why).
+    /// Sends up to `limit` conversations to `sender`, in order. Stops at the first malformed line unless
+    /// those are skipped. If the receiver closes, returns `Ok`, because the receiver has the cause.
     pub(super) fn feed(
         self,
         sender: &Sender<Chat>,
@@ -88,7 +89,7 @@ impl Source {
     }
 }
 
-/// What a file holds, decompressed if it is gzip.
+/// Wraps the reader in a decompressor if the content is gzip.
 pub(super) fn plain(mut raw: Box<dyn BufRead>) -> std::io::Result<Box<dyn BufRead>> {
     if !raw.fill_buf()?.starts_with(&GZIP_MAGIC) {
         return Ok(raw);
@@ -97,17 +98,18 @@ pub(super) fn plain(mut raw: Box<dyn BufRead>) -> std::io::Result<Box<dyn BufRea
     Ok(Box::new(BufReader::with_capacity(BUFFER_BYTES, unzipped)))
 }
 
-/// Lines read so far.
+/// The state of the line reader.
 #[derive(Default)]
 pub(super) struct Lines {
     number: u64,
     buffer: Vec<u8>,
-    /// Digest of each reference, and its line: two conversations of one reference would be mixed.
+    /// Maps the digest of each reference to its line. Two conversations with the same reference would be
+    /// merged.
     seen: HashMap<[u8; 16], u64>,
 }
 
 impl Lines {
-    /// The next conversation, or why its line is refused; blank lines are passed over.
+    /// Returns the next conversation, or the reason why its line is rejected. Skips blank lines.
     pub(super) fn next(
         &mut self,
         reader: &mut dyn BufRead,
@@ -139,7 +141,7 @@ impl Lines {
                 self.seen.insert(key, earlier);
                 Err(Malformed {
                     field: "id".to_owned(),
-                    problem: format!("is that of line {earlier} as well"),
+                    problem: format!("duplicates the id in line {earlier}"),
                 })
             }
         }
@@ -159,7 +161,7 @@ impl Lines {
     }
 }
 
-/// Passes over what is left of a line, without keeping it.
+/// Discards the rest of a line without buffering it.
 fn skip_line(reader: &mut dyn BufRead) -> std::io::Result<()> {
     loop {
         let available = reader.fill_buf()?;
@@ -188,7 +190,7 @@ mod tests {
         format!("{{\"id\":\"{id}\",\"turns\":[{{\"from\":\"agent\",\"text\":\"x\"}}]}}\n")
     }
 
-    /// The references handed on, how the reading ended, and how many lines were skipped.
+    /// Returns the references that were sent, the result of reading, and the number of skipped lines.
     fn feed(content: &[u8], skip_bad: bool, most: u64) -> (Vec<String>, Result<(), String>, u64) {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("chats");
@@ -241,7 +243,7 @@ mod tests {
     fn a_reference_may_not_come_twice() {
         let text = format!("{}{}{}", line("a"), line("b"), line("a"));
         let (_, fed, _) = feed(text.as_bytes(), false, 9);
-        assert_eq!(fed.unwrap_err(), "line 3: id: is that of line 1 as well");
+        assert_eq!(fed.unwrap_err(), "line 3: id: duplicates the id in line 1");
     }
 
     #[test]

@@ -1,8 +1,8 @@
-//! What an import has done so far.
+//! Progress counters of an import.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
-/// Counters that reader and workers share.
+/// Counters shared by the reader and the workers.
 #[derive(Default)]
 pub(super) struct Tally {
     conversations: AtomicU64,
@@ -11,7 +11,7 @@ pub(super) struct Tally {
     skipped: AtomicU64,
 }
 
-/// The counters at one moment.
+/// A snapshot of the counters.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Counts {
     /// Conversations that this import created.

@@ -1,5 +1,5 @@
-//! `eunoe cluster suspend|admit|declare|document|site|within|readers`: what operators say of where nodes stand, whose law they are under, and who may
-//! read elsewhere.
+//! `eunoe cluster suspend|admit|declare|document|site|within|readers`: residency commands. They record node
+//! locations, jurisdictions and the third countries from which clients may read.
 
 use std::path::PathBuf;
 
@@ -20,12 +20,12 @@ use crate::common::output;
 /// `eunoe cluster suspend`
 #[derive(Args)]
 pub(crate) struct SuspendArgs {
-    /// Which node
+    /// Id of the node
     id: u64,
-    /// Why
+    /// Reason for the suspension
     #[arg(long)]
     reason: Reason,
-    /// A file that shows it, which you keep: its SHA-256 goes into the log
+    /// Evidence file. You keep the file, and its SHA-256 is recorded in the transparency log
     #[arg(long, value_name = "FILE")]
     evidence: PathBuf,
 }
@@ -33,9 +33,10 @@ pub(crate) struct SuspendArgs {
 /// `eunoe cluster admit`
 #[derive(Args)]
 pub(crate) struct AdmitArgs {
-    /// Which node
+    /// Id of the suspended node
     id: u64,
-    /// A file that shows that it stands where it says, which you keep: its SHA-256 goes into the log
+    /// Evidence that the node is at its declared site. You keep the file, and its SHA-256 is recorded in the
+    /// transparency log
     #[arg(long, value_name = "FILE")]
     evidence: PathBuf,
 }
@@ -43,15 +44,16 @@ pub(crate) struct AdmitArgs {
 /// `eunoe cluster declare`
 #[derive(Args)]
 pub(crate) struct DeclareArgs {
-    /// Which node
+    /// Id of the node
     id: u64,
-    /// The country of whoever operates it, for example de
+    /// Country of the node's operator, for example de
     #[arg(long, value_name = "COUNTRY")]
     operator: String,
-    /// The country of the company that controls the provider of its machine
+    /// Country of the company that controls the node's hosting provider
     #[arg(long, value_name = "COUNTRY")]
     provider: String,
-    /// A file that shows both and the site, which you keep: its SHA-256 goes into the log
+    /// Evidence for both countries and the site. You keep the file, and its SHA-256 is recorded in the
+    /// transparency log
     #[arg(long, value_name = "FILE")]
     evidence: PathBuf,
 }
@@ -59,24 +61,24 @@ pub(crate) struct DeclareArgs {
 /// `eunoe cluster document`
 #[derive(Args)]
 pub(crate) struct DocumentArgs {
-    /// Which node
+    /// Id of the node
     id: u64,
-    /// Whose document it is
+    /// Source of the document
     #[arg(long)]
     of: DocumentOf,
-    /// The document, which you keep: its SHA-256 goes into the log
+    /// The document. You keep the file, and its SHA-256 is recorded in the transparency log
     #[arg(long, value_name = "FILE")]
     evidence: PathBuf,
 }
 
-/// Whose document it is.
+/// The source of a location document.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 enum DocumentOf {
-    /// The provider of its machine: what `eunoe verify machine` reads, for example
+    /// The hosting provider, for example a document that `eunoe verify machine` checks
     Provider,
-    /// The network: who has its addresses, and where they are routed
+    /// The network: who owns the node's addresses, and where they are routed
     Network,
-    /// The machine itself: a quote of a TPM or of confidential computing
+    /// The machine itself: a TPM or confidential computing quote
     Hardware,
 }
 
@@ -93,12 +95,12 @@ impl From<DocumentOf> for DocumentKind {
 /// `eunoe cluster site`
 #[derive(Args)]
 pub(crate) struct SiteArgs {
-    /// Which site, as nodes name it, for example de/fra/fra1
+    /// The site as nodes declare it, for example de/fra/fra1
     site: String,
-    /// Its latitude and longitude in degrees, with three decimals each, for example 50.110,8.682
+    /// Latitude and longitude in degrees, with three decimals each, for example 50.110,8.682
     #[arg(long, value_name = "PLACE", allow_hyphen_values = true)]
     at: String,
-    /// A file that shows it, which you keep: its SHA-256 goes into the log
+    /// Evidence for the coordinates. You keep the file, and its SHA-256 is recorded in the transparency log
     #[arg(long, value_name = "FILE")]
     evidence: PathBuf,
 }
@@ -106,31 +108,33 @@ pub(crate) struct SiteArgs {
 /// `eunoe cluster within`
 #[derive(Args)]
 pub(crate) struct WithinArgs {
-    /// How many kilometres from most others are too far: twice what `eunoe verify residency` says of now, or 0 for no limit
+    /// Maximum distance from a majority of the other nodes in kilometres, or 0 for no limit. Use twice the
+    /// distance that `eunoe verify residency` currently reports
     km: u32,
 }
 
 /// `eunoe cluster readers`
 #[derive(Args)]
 pub(crate) struct ReadersArgs {
-    /// The country, for example us
+    /// Country code, for example us
     country: String,
-    /// On what data may go there
+    /// Transfer instrument under which data may be sent there
     #[arg(long)]
     on: Instrument,
-    /// The file with it, or with what ended it, which you keep: its SHA-256 goes into the log
+    /// The instrument, or the document that ended it. You keep the file, and its SHA-256 is recorded in the
+    /// transparency log
     #[arg(long, value_name = "FILE")]
     evidence: PathBuf,
 }
 
-/// What binds whoever receives data.
+/// The legal safeguard that binds recipients of data.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 enum Instrument {
     /// Standard contractual clauses
     Scc,
     /// Binding corporate rules
     Bcr,
-    /// Nothing any more: clients there are refused
+    /// Revoke the instrument, so that clients in that country are rejected
     None,
 }
 
@@ -147,13 +151,13 @@ impl From<Instrument> for TransferInstrument {
 /// Why a node is suspended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 enum Reason {
-    /// It stands elsewhere
+    /// The node is at another location
     Moved,
-    /// What showed its place ran out, or was never there
+    /// The evidence for the node's location has expired or never existed
     NoEvidence,
-    /// Something speaks against the place that it names
+    /// Evidence contradicts the node's declared location
     Contradicted,
-    /// Anything else that the evidence says
+    /// Another reason, given in the evidence
     Other,
 }
 
@@ -196,7 +200,10 @@ pub(crate) async fn declare(
     };
     cluster.declare_node(request).await?;
     output::result(global.output, &json!({"id": said.id, "declared": true}), || {
-        format!("what is said of node {} is in the log", said.id)
+        format!(
+            "recorded the declaration for node {} in the transparency log",
+            said.id
+        )
     })
 }
 
@@ -208,7 +215,7 @@ pub(crate) async fn record_document(
     let (id, evidence) = (said.id, digest_of(&said.evidence)?);
     cluster.record_document(id, said.of.into(), evidence).await?;
     output::result(global.output, &json!({"id": id, "recorded": true}), || {
-        format!("that there is this document about node {id} is in the log")
+        format!("recorded the document for node {id} in the transparency log")
     })
 }
 
@@ -232,10 +239,10 @@ pub(crate) async fn record_site(
 
 fn site_text(site: &str, nodes: &[u64]) -> String {
     let warning = match nodes {
-        [] => "; NO ADMITTED NODE has this site: look at its spelling, unless the first one is still to come",
+        [] => "; NO ADMITTED NODE has this site: check the spelling, unless its first node has yet to join",
         _ => "",
     };
-    format!("where {site} is, is in the log{warning}")
+    format!("recorded the location of {site} in the transparency log{warning}")
 }
 
 pub(crate) async fn limit_distance(
@@ -246,9 +253,12 @@ pub(crate) async fn limit_distance(
     cluster.limit_distance(limit.km).await?;
     output::result(global.output, &json!({"within_km": limit.km}), || {
         match limit.km {
-            0 => "no node is suspended for its distance".to_owned(),
+            0 => "the distance limit is removed".to_owned(),
             km => {
-                format!("nodes that most others do not show to be within {km} km are suspended from now on")
+                format!(
+                    "from now on, a node is suspended if a majority of nodes cannot measure it to be \
+                     within {km} km"
+                )
             }
         }
     })
@@ -271,7 +281,9 @@ pub(crate) async fn record_transfer(
         &json!({"country": country, "may_read": allowed}),
         || match allowed {
             true => format!("clients in {country} may read from now on"),
-            false => format!("clients in {country} may read only where the law or a decision covers that"),
+            false => {
+                format!("clients in {country} may read only if EEA law or an adequacy decision covers them")
+            }
         },
     )
 }
@@ -283,7 +295,10 @@ mod tests {
     #[test]
     fn a_site_where_no_node_stands_is_recorded_with_a_warning() {
         let said = |nodes: &[u64]| site_text("de/fra/fra1", nodes);
-        assert_eq!(said(&[1, 2]), "where de/fra/fra1 is, is in the log");
-        assert!(said(&[]).contains("in the log; NO ADMITTED NODE"));
+        assert_eq!(
+            said(&[1, 2]),
+            "recorded the location of de/fra/fra1 in the transparency log"
+        );
+        assert!(said(&[]).contains("in the transparency log; NO ADMITTED NODE"));
     }
 }

@@ -1,4 +1,5 @@
-//! `eunoe residency report` and `eunoe verify residency`: where a cluster's nodes and copies of its data stand.
+//! `eunoe residency report` and `eunoe verify residency`: where a cluster's nodes and copies of its data are
+//! located.
 
 pub(crate) mod controls;
 
@@ -24,15 +25,16 @@ use crate::common::output::{self, list, printable};
 /// The commands.
 #[derive(Subcommand)]
 pub(crate) enum ResidencyCommand {
-    /// Get a report of where nodes and copies of the data stand (role auditor); check it with `eunoe verify residency`
+    /// Fetch a report of where nodes and copies of the data are located (role auditor). Verify it with
+    /// `eunoe verify residency`
     Report {
-        /// Where to write it, in place of standard output
+        /// Output file. Defaults to standard output
         #[arg(short, value_name = "FILE")]
         o: Option<PathBuf>,
     },
 }
 
-/// Does what was asked for.
+/// Runs the command.
 pub(crate) async fn run(global: &Global, command: ResidencyCommand) -> Result<(), Failure> {
     let ResidencyCommand::Report { o } = command;
     let report = auditor_client(global).await?.audit().residency_report().await?;
@@ -42,8 +44,8 @@ pub(crate) async fn run(global: &Global, command: ResidencyCommand) -> Result<()
     }
 }
 
-/// Checks a report offline, and says what it shows; refuses one that does not show each node to be `within` so many kilometres of
-/// another, if that is asked.
+/// Verifies a report offline and prints its contents. If `within` is set, the report must also show that each
+/// node is within that many kilometres of another.
 pub(crate) fn verify(
     global: &Global,
     report: &Path,
@@ -158,15 +160,17 @@ fn transfer_json(one: &Transfer) -> Value {
     })
 }
 
-/// On what clients elsewhere may read, and how often clients did.
+/// Describes the transfer instruments and the read counts by country.
 fn readers_text(residency: &Residency) -> impl Iterator<Item = String> {
     let transfers = residency.transfers.iter().map(|one| {
         let (country, instrument) = (printable(&one.country), printable(&one.instrument));
         let (since, evidence) = (time(one.time_ms), hex(&one.evidence));
-        format!("clients in {country}  read on {instrument} since {since}, evidence {evidence}")
+        format!("clients in {country}  may read under {instrument} since {since}, evidence {evidence}")
     });
     let reads = residency.reads.iter().map(|(country, count)| match &**country {
-        "none" => format!("{count} reads by clients who named no country: they count as inside"),
+        "none" => format!(
+            "{count} reads by clients that declared no country: they are not counted as third-country reads"
+        ),
         country => format!("{count} reads by clients in {}", printable(country)),
     });
     transfers.chain(reads)
@@ -186,7 +190,7 @@ fn distance_json(one: &Distance) -> Value {
     })
 }
 
-/// Where sites are, and how far from each other their nodes can be.
+/// Describes the site coordinates and the measured distance bounds between nodes.
 fn measured_text(residency: &Residency) -> impl Iterator<Item = String> {
     let sites = residency.sites.iter().map(|(name, record)| {
         let (name, evidence) = (printable(name), hex(&record.evidence));
@@ -202,20 +206,21 @@ fn measured_text(residency: &Residency) -> impl Iterator<Item = String> {
         } = one;
         let claim = match one.apart_km {
             Some(apart) if one.is_too_near() => {
-                format!("; CANNOT BE: their sites are {apart} km apart")
+                format!("; IMPOSSIBLE: their sites are {apart} km apart")
             }
             Some(apart) => format!("; their sites are {apart} km apart"),
             None => String::new(),
         };
         let data = match one.data {
             Some(data) => format!(
-                "its data from within {} km ({} us)",
+                "its data is within {} km ({} us)",
                 data.within_km, data.round_trip_us
             ),
-            None => "its data NOT SHOWN".to_owned(),
+            None => "its data's distance is NOT PROVEN".to_owned(),
         };
         format!(
-            "node {peer}  answered node {by} from within {within_km} km ({round_trip_us} us), {data}{claim}, as of {}",
+            "node {peer}  responded to node {by} from within {within_km} km ({round_trip_us} us), \
+             {data}{claim}, as of {}",
             time(one.time_ms)
         )
     });
@@ -224,16 +229,21 @@ fn measured_text(residency: &Residency) -> impl Iterator<Item = String> {
 
 fn as_text(origin: &str, residency: &Residency, agreement: &Agreement) -> String {
     let mut lines = vec![format!(
-        "valid: all that the log {origin} says until {} about where nodes and copies stand, under placement policy {}",
+        "valid: everything that the log {origin} records up to {} about the location of nodes and copies, \
+         under placement policy {}",
         time(residency.until_ms),
         printable(&residency.placement)
     )];
     if agreement.cosigners.is_empty() {
-        lines.push("nobody cosigned the log: that time is the word of the node that asked".to_owned());
+        lines.push(
+            "the log is not cosigned: that time is an unverified claim of the node that requested \
+             the summary"
+                .to_owned(),
+        );
     }
     for (id, node) in &residency.nodes {
         let state = match (node.is_removed, node.is_suspended()) {
-            (true, _) => "removed since",
+            (true, _) => "later removed",
             (false, true) => "SUSPENDED",
             (false, false) => "admitted",
         };
@@ -244,7 +254,7 @@ fn as_text(origin: &str, residency: &Residency, agreement: &Agreement) -> String
         ));
         lines.extend(node.verdicts.as_ref().map(|Verdicts { by, of }| {
             let (count, by) = (by.len(), list(by));
-            format!("  {count} of {of} nodes had checked its certificate: {by}")
+            format!("  {count} of {of} nodes approved its certificate: {by}")
         }));
         lines.extend(node.suspensions.iter().map(|one| {
             let until = one
@@ -259,25 +269,29 @@ fn as_text(origin: &str, residency: &Residency, agreement: &Agreement) -> String
         lines.extend(node.documents.iter().map(|one| {
             let (kind, since) = (printable(&one.kind), time(one.time_ms));
             format!(
-                "  a document of its {kind} since {since}, evidence {}",
+                "  {kind} document recorded {since}, evidence {}",
                 hex(&one.evidence)
             )
         }));
         lines.extend(node.claims.last().map(|one| {
             let (operator, provider) = (printable(&one.operator), printable(&one.provider));
             format!(
-                "  operator under the law of {operator}, provider of {provider}, as the operator says; evidence {}",
+                "  operator jurisdiction {operator}, provider jurisdiction {provider}, as declared by the \
+                 operator; evidence {}",
                 hex(&one.evidence)
             )
         }));
     }
     lines.extend(measured_text(residency));
     if residency.distances.is_empty() {
-        lines.push("no distance was measured: that takes two nodes with records of their sites".to_owned());
+        lines.push("no distances were measured: that requires two nodes at recorded sites".to_owned());
     }
     lines.extend(residency.distance_limit.map(|(km, since)| {
         let since = time(since);
-        format!("nodes that most others do not show to be within {km} km are suspended since {since}")
+        format!(
+            "distance limit {km} km since {since}: a node is suspended if a majority of nodes cannot \
+             measure it to be within the limit"
+        )
     }));
     lines.extend(residency.sinks.iter().map(|sink| {
         let (kind, site) = (printable(&sink.kind), printable(&sink.site));
@@ -285,7 +299,10 @@ fn as_text(origin: &str, residency: &Residency, agreement: &Agreement) -> String
     }));
     lines.extend(readers_text(residency));
     for layer in &LAYERS {
-        lines.push(format!("{} shows {}; not {}", layer.id, layer.shows, layer.not));
+        lines.push(format!(
+            "{} shows {}; it does not show {}",
+            layer.id, layer.shows, layer.not
+        ));
     }
     lines.join("\n")
 }

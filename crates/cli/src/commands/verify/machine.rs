@@ -1,7 +1,8 @@
-//! `eunoe verify machine`: what the provider of a machine says of where that runs, in answer to a question that nobody knew before.
+//! `eunoe verify machine`: verifies a hosting provider's statement about a machine's location, issued in
+//! response to a fresh nonce.
 //!
-//! Only documents count that hold such a question. Without one, anybody who ever had a document can show it again, from anywhere:
-//! the identity documents of AWS are so, and what Azure attests names no place.
+//! Only documents that contain such a nonce are accepted, because any other document can be replayed from
+//! anywhere. AWS identity documents have no nonce, and Azure attestations name no location.
 
 use std::path::PathBuf;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -18,25 +19,27 @@ use crate::common::files;
 use crate::common::options::Global;
 use crate::common::output::{self, printable};
 
-/// Who signs the identity tokens of Google Cloud's machines.
+/// The issuer of Google Cloud's instance identity tokens.
 const ISSUER: &str = "https://accounts.google.com";
-/// Less can be guessed, or was asked before.
+/// A shorter nonce could be guessed, or could have been used before.
 const NONCE_CHARS_MIN: usize = 16;
-/// A token that is older was not made for this question.
+/// An older token was not issued for this challenge.
 const AGE_MAX: Duration = Duration::from_secs(600);
 
 /// `eunoe verify machine`
 #[derive(Args)]
 pub(crate) struct MachineArgs {
-    /// The identity token that the machine got from Google Cloud's metadata server (`format=full`), with the nonce as its audience
+    /// Identity token that the machine obtained from Google Cloud's metadata server (`format=full`), with the
+    /// nonce as its audience
     token: PathBuf,
-    /// The provider's public keys, as a JSON Web Key Set: Google has them at www.googleapis.com/oauth2/v3/certs
+    /// The provider's public keys as a JSON Web Key Set. Google publishes them at
+    /// www.googleapis.com/oauth2/v3/certs
     #[arg(long, value_name = "FILE")]
     keys: PathBuf,
-    /// What you told the machine to ask for: at least 16 random characters, new each time
+    /// The nonce that you gave the machine: at least 16 random characters, new each time
     #[arg(long, value_name = "TEXT")]
     nonce: String,
-    /// The provider's region in which the machine must be, for example europe-west3
+    /// Provider region in which the machine must be located, for example europe-west3
     #[arg(long, value_name = "REGION")]
     region: String,
 }
@@ -52,7 +55,7 @@ struct Google {
     compute_engine: Machine,
 }
 
-/// A machine, as its provider names it.
+/// A machine, as its provider identifies it.
 #[derive(Debug, Deserialize, PartialEq, Eq)]
 struct Machine {
     zone: String,
@@ -60,7 +63,7 @@ struct Machine {
     project_id: String,
 }
 
-/// Checks a token, and says which machine it is of.
+/// Verifies a token and prints the machine that it identifies.
 pub(crate) fn verify(global: &Global, asked: &MachineArgs) -> Result<(), Failure> {
     let (token, keys) = (files::read(&asked.token)?, files::read(&asked.keys)?);
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
@@ -76,11 +79,12 @@ pub(crate) fn verify(global: &Global, asked: &MachineArgs) -> Result<(), Failure
     output::result(global.output, &said, || {
         let [zone, instance, project] =
             [&machine.zone, &machine.instance_id, &machine.project_id].map(|text| printable(text));
-        format!("valid: its provider says that machine {instance} of project {project} runs in {zone}")
+        format!("valid: the provider attests that machine {instance} of project {project} runs in {zone}")
     })
 }
 
-/// The machine that a token is of, if it answers the question and the machine is in the region.
+/// Returns the machine that a token identifies, if the token matches the nonce and the machine is in the
+/// region.
 fn checked(
     token: &str,
     keys: &str,
@@ -88,29 +92,30 @@ fn checked(
     now: Duration,
 ) -> Result<Machine, &'static str> {
     if nonce.len() < NONCE_CHARS_MIN {
-        return Err("a nonce of less than 16 characters can be guessed");
+        return Err("the nonce is shorter than 16 characters and could be guessed");
     }
     let header = decode_header(token);
     let header =
-        header.map_err(|_| "it is no signed token: a document without a question can be shown again")?;
+        header.map_err(|_| "the file is not a signed token: a document without a nonce could be replayed")?;
     if !matches!(header.alg, Algorithm::RS256 | Algorithm::ES256) {
-        return Err("it is not signed as the provider signs");
+        return Err("the token does not use the provider's signature algorithm");
     }
-    let keys: JwkSet = serde_json::from_str(keys).map_err(|_| "the keys are no JSON Web Key Set")?;
+    let keys: JwkSet = serde_json::from_str(keys).map_err(|_| "the keys are not a JSON Web Key Set")?;
     let key = header.kid.as_deref().and_then(|id| keys.find(id));
     let key = key.and_then(|key| DecodingKey::from_jwk(key).ok());
-    let key = key.ok_or("it is signed by none of these keys")?;
+    let key = key.ok_or("the token is not signed by any of these keys")?;
     let mut validation = Validation::new(header.alg);
     validation.set_required_spec_claims(&["exp", "iss", "aud"]);
     validation.set_issuer(&[ISSUER]);
     validation.set_audience(&[nonce]);
     let claims = decode::<Claims>(token, &key, &validation);
     let claims = claims.map_err(|_| {
-        "it is over, of somebody else, for another nonce, without a machine, or was changed after it was signed"
+        "the token is expired, is from another issuer, is for another nonce, names no machine, or was \
+         modified after signing"
     })?;
     let Claims { iat, google } = claims.claims;
     if now.as_secs().abs_diff(iat) > AGE_MAX.as_secs() {
-        return Err("it was made at another time than now");
+        return Err("the token was not issued recently");
     }
     let machine = google.compute_engine;
     let zone = machine.zone.strip_prefix(region);
@@ -132,7 +137,7 @@ mod tests {
     const NONCE: &str = "xQ3vN8fKc2LpW7mZ";
     const REGION: &str = "europe-west3";
 
-    /// A provider that a test made up, and its published keys.
+    /// Creates a mock provider's signing key and its published key set.
     fn provider() -> (EncodingKey, String) {
         let key = EncodingKey::from_ec_der(KeyPair::generate().unwrap().serialized_der());
         let mut public = Jwk::from_encoding_key(&key, Algorithm::ES256).unwrap();
@@ -163,7 +168,7 @@ mod tests {
         assert_eq!((&*machine.zone, &*machine.instance_id), ("europe-west3-a", "42"));
 
         for (claim, value) in [
-            // For another question, of another issuer, over, or shown again while it is still valid.
+            // Wrong nonce, wrong issuer, expired, or replayed before it expires.
             ("aud", json!("xQ3vN8fKc2LpW7mY")),
             ("iss", json!("https://accounts.example.com")),
             ("exp", json!(seconds - 600)),
@@ -189,7 +194,7 @@ mod tests {
         assert!(check(&signed(&stranger, &good)).is_err());
         let short = checked(&signed(&key, &good), &keys, ("short", REGION), now);
         assert!(short.is_err());
-        // An identity document of AWS, and what Azure attests: neither answers a question about a place.
+        // An AWS identity document and an Azure attestation. Neither binds a nonce to a location.
         for document in [
             r#"{"region":"eu-central-1","instanceId":"i-1","pendingTime":"2026-01-01T00:00:00Z"}"#,
             r#"{"nonce":"1","vmId":"2","sku":"3"}"#,

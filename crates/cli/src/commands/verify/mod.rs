@@ -1,4 +1,4 @@
-//! `eunoe verify …`: checks evidence offline. It asks no server, and says which clause failed.
+//! `eunoe verify …`: verifies evidence offline. It contacts no server and reports which clause failed.
 
 mod machine;
 
@@ -18,57 +18,59 @@ use crate::common::options::Global;
 use crate::common::{files, output};
 use machine::MachineArgs;
 
-/// The commands.
+/// Subcommands of `eunoe verify`.
 #[derive(Subcommand)]
 pub(crate) enum VerifyCommand {
-    /// Check a copy of a transparency log: its checkpoint against a policy, every entry against the checkpoint, and every
-    /// tile against the entries. Says which key signs it now, if the entries lead to another one than the policy has
+    /// Verify a copy of a transparency log. Checks its checkpoint against a policy, every entry against the
+    /// checkpoint, and every tile against the entries. Reports the current signing key if the entries show
+    /// that it replaced the policy's key
     Log {
-        /// The folder, as `eunoe audit fetch` fills it
+        /// Directory written by `eunoe audit fetch`
         folder: PathBuf,
-        /// The verification policy
+        /// Verification policy file
         #[arg(long, value_name = "FILE")]
         policy: PathBuf,
         #[command(flatten)]
         age: MaxAge,
     },
-    /// Check the receipt of an erasure: its checkpoint against a policy, its entries against the checkpoint, the words of
-    /// holders against their keys, and what it says against its entries
+    /// Verify an erasure receipt. Checks its checkpoint against a policy, its entries against the checkpoint,
+    /// the share holders' attestations against their keys, and its claims against its entries
     Receipt {
-        /// The receipt
+        /// Receipt file
         receipt: PathBuf,
-        /// The verification policy that it was made for
+        /// Verification policy that the receipt was issued for
         #[arg(long, value_name = "FILE")]
         policy: PathBuf,
-        /// The ticket of the erasure, which says whom it was about
+        /// Erasure ticket, which identifies whose data was erased
         #[arg(long, value_name = "FILE")]
         ticket: Option<PathBuf>,
-        /// The nonce that the erasure was asked for with, which says who asked
+        /// Nonce of the erasure request, which identifies the requester
         #[arg(long, value_name = "FILE")]
         nonce: Option<PathBuf>,
-        /// Ask for more than that the key is destroyed: that all nodes say that their files have nothing left of what it
-        /// sealed
+        /// Also require that all nodes attest that their files contain no ciphertext of the destroyed key
         #[arg(long)]
         purged: bool,
     },
-    /// Check a residency report: that the log has all of it, and nothing else about where nodes and copies stand; and say what
-    /// that shows, and what not
+    /// Verify a residency report. Checks that it contains exactly the log's entries on the location of nodes
+    /// and copies, and reports what they do and do not prove
     Residency {
-        /// The report
+        /// Report file
         report: PathBuf,
-        /// The verification policy that it was made for
+        /// Verification policy that the report was issued for
         #[arg(long, value_name = "FILE")]
         policy: PathBuf,
-        /// Ask for more than the log's word: that each node answered another one from within so many kilometres, with its key and
-        /// with its data, that all nodes hang together through such pairs, and that none answered sooner than its site allows
+        /// Also require latency evidence: each node proved possession of its key and its data to another node
+        /// from within this many kilometres, such pairs connect all nodes, and no node responded faster than
+        /// its site allows
         #[arg(long, value_name = "KM")]
         within: Option<u64>,
     },
-    /// Check what the provider of a machine says of where that runs, before you admit a node on it; keep the token as evidence
+    /// Verify a provider's statement of where a machine runs. Do this before you admit a node on the machine,
+    /// and keep the token as evidence
     Machine(MachineArgs),
 }
 
-/// Does what was asked for.
+/// Runs the subcommand.
 pub(crate) fn run(global: &Global, command: VerifyCommand) -> Result<(), Failure> {
     match command {
         VerifyCommand::Log { folder, policy, age } => log(global, &folder, &policy, &age),
@@ -100,18 +102,20 @@ pub(crate) fn run(global: &Global, command: VerifyCommand) -> Result<(), Failure
     }
 }
 
-/// What the tenant calls whom or what a ticket is of; empty for the tenant itself.
+/// Returns the tenant's name for the ticket's subject or conversation; empty if the ticket is for the tenant
+/// itself.
 fn name_in(ticket: &Ticket, kind: Kind) -> String {
     let reference = ticket.reference();
     let name = match kind {
-        // The cluster puts a zero byte before a conversation's name.
+        // The cluster prefixes a conversation's name with a zero byte.
         Kind::Conv => reference.strip_prefix(b"\0").unwrap_or(reference),
         Kind::Subject | Kind::Bucket | Kind::Tenant => reference,
     };
     String::from_utf8_lossy(name).into_owned()
 }
 
-/// The same for people. Quoted: a control character, or one that nobody sees, must not make it look like another name.
+/// Describes the ticket's target for text output. Names are quoted, so that a control character or an
+/// invisible one cannot make one name look like another.
 fn named(ticket: &Ticket, kind: Kind) -> String {
     let (name, tenant) = (name_in(ticket, kind), ticket.tenant());
     match name.is_empty() {
@@ -120,7 +124,8 @@ fn named(ticket: &Ticket, kind: Kind) -> String {
     }
 }
 
-/// Prints what a receipt says, and whom its ticket names: a ticket can be genuine and somebody else's.
+/// Prints the verdict and the target that the ticket names, because a genuine ticket may belong to another
+/// person.
 fn tell(
     global: &Global,
     receipt: &Receipt,
@@ -164,7 +169,7 @@ fn tell(
     output::result(global.output, &json, || told(verdict, ticket))
 }
 
-/// The same for people.
+/// Formats the verdict for text output.
 fn told(verdict: &Verdict, ticket: Option<&Ticket>) -> String {
     let facts = &verdict.facts;
     let mut lines = vec![
@@ -176,14 +181,17 @@ fn told(verdict: &Verdict, ticket: Option<&Ticket>) -> String {
             facts.grade.name(),
             facts.strength.name()
         ),
-        format!("said under their own keys by nodes {:?}", verdict.attested),
+        format!("signed attestations from nodes {:?}", verdict.attested),
     ];
     for (what, nodes) in [
         (
-            "only a lease says that it is gone from the memory of nodes",
+            "erased from memory only according to lease expiry: nodes",
             &verdict.by_lease,
         ),
-        ("said nothing, and are too few to undo it: nodes", &verdict.silent),
+        (
+            "did not attest, but are too few to reconstruct the root key: nodes",
+            &verdict.silent,
+        ),
     ] {
         if !nodes.is_empty() {
             lines.push(format!("{what} {nodes:?}"));
@@ -191,7 +199,7 @@ fn told(verdict: &Verdict, ticket: Option<&Ticket>) -> String {
     }
     lines.extend(verdict.decommissioned.iter().map(|(node, evidence)| {
         format!(
-            "node {node} did not speak; {}'s evidence of kind {} was recorded, SHA-256 {}",
+            "node {node} did not attest; {}'s evidence of kind {} was recorded, SHA-256 {}",
             evidence.recorded_by,
             evidence.kind,
             hex(&evidence.sha256)
@@ -199,20 +207,23 @@ fn told(verdict: &Verdict, ticket: Option<&Ticket>) -> String {
     }));
     lines.push(match facts.is_purged {
         true => format!(
-            "nothing that it sealed is left in files, say nodes {:?} of their own",
+            "nodes {:?} attest that their files contain no ciphertext of this key",
             verdict.purged
         ),
-        false => "what it sealed may be in files of nodes still, where nobody can read it".to_owned(),
+        false => "node files may still contain ciphertext of this key, which cannot be decrypted".to_owned(),
     });
     lines.push(match ticket {
-        Some(ticket) => format!("the ticket says whom it was about: {}", named(ticket, facts.kind)),
-        None => "whom it was about is not checked: no ticket was given".to_owned(),
+        Some(ticket) => format!(
+            "the ticket identifies the erased data: {}",
+            named(ticket, facts.kind)
+        ),
+        None => "the target of the erasure was not checked: no ticket was given".to_owned(),
     });
     if verdict.is_claimed {
-        lines.push("whoever asked for it had the nonce".to_owned());
+        lines.push("the requester of the erasure had this nonce".to_owned());
     }
     lines.push(cosignatures::told(&verdict.agreement));
-    lines.push("not proved, but taken for granted:".to_owned());
+    lines.push("assumed, not proved:".to_owned());
     lines.extend(
         verdict
             .assumptions
@@ -260,9 +271,9 @@ fn log(global: &Global, folder: &Path, policy: &Path, age: &MaxAge) -> Result<()
     })
 }
 
-/// What a copy of a log cannot say.
+/// Properties that a log copy cannot prove.
 const NOT_CHECKED: [&str; 3] = [
-    "whether others were shown the same log, without cosigners who saw it",
+    "whether others were shown the same log, unless it is cosigned",
     "whether this is the newest checkpoint",
     "whether the entries are true",
 ];

@@ -1,5 +1,5 @@
-//! `eunoe subject|conversation|tenant erase` and `eunoe erasure …` against a node in the test's own process, and what is shown of
-//! a ticket that was kept.
+//! Tests `eunoe subject|conversation|tenant erase` and `eunoe erasure …` against an in-process node, and the
+//! output for a saved ticket.
 
 #[path = "../../../../client/tests/it/support/erasure.rs"]
 mod service;
@@ -19,11 +19,11 @@ use crate::support::authority::Authority;
 use crate::support::context;
 use service::{Erasures, Ladder, Step, at, to};
 
-/// The id that the pretended node gives first.
+/// The first id that the fake node assigns.
 const FIRST: &str = "00000000000000000000000000000001";
 
-/// A node that serves, and a folder with contexts for it: `context.toml` has certificates for platform and dpo,
-/// `platform.toml` and `dpo.toml` for one of them.
+/// A running fake node and a directory with contexts for it. `context.toml` has certificates for the roles
+/// platform and dpo; `platform.toml` and `dpo.toml` have one each.
 struct Cluster {
     ladder: Arc<Ladder>,
     folder: TempDir,
@@ -62,7 +62,7 @@ impl Cluster {
             .unwrap()
     }
 
-    /// The lines that a command printed, which must have succeeded without a word on standard error.
+    /// Runs a command and returns its output lines. It must succeed and write nothing to standard error.
     fn lines(&self, context: &str, arguments: &[&str]) -> Vec<Value> {
         let output = self.run(context, "json", arguments);
         let errors = String::from_utf8_lossy(&output.stderr);
@@ -99,7 +99,7 @@ fn a_person_is_erased_by_the_platform_and_fenced_when_the_command_returns() {
     assert_eq!(*cluster.ladder.watches.lock().unwrap(), 0);
     let requests = cluster.ladder.requests.lock().unwrap();
     let [request] = requests.as_slice() else {
-        panic!("one request")
+        panic!("expected exactly one request")
     };
     assert!(request.target == Some(Target::Subject("visitor/1".to_owned())));
     assert!(request.reason() == ErasureReason::SubjectRequest && !request.urgent);
@@ -139,7 +139,7 @@ fn when_the_time_is_over_the_command_fails_and_names_the_missing_nodes() {
     assert_eq!(
         error["error"]["message"].as_str().unwrap(),
         format!(
-            "the time is over and the erasure is REKEYED, not DESTROYED, missing nodes 2 3; `eunoe erasure watch {FIRST}` follows it"
+            "timed out while the erasure is REKEYED, not DESTROYED, missing nodes 2 3; follow it with `eunoe erasure watch {FIRST}`"
         )
     );
 }
@@ -234,7 +234,7 @@ fn the_first_person_is_told_what_the_second_has_to_do() {
     let text = String::from_utf8(output.stdout).unwrap();
     assert_eq!(
         text.lines().nth(1).unwrap(),
-        "a second person has to ask for the same: eunoe tenant erase --tenant acme --role platform --reason unlawful --urgent --request-id 'r-1'"
+        "a second person must confirm with: eunoe tenant erase --tenant acme --role platform --reason unlawful --urgent --request-id 'r-1'"
     );
 }
 

@@ -1,4 +1,5 @@
-//! `eunoe import` against a cluster in the test's own process: nothing twice, nothing out of order, bad lines named.
+//! Tests `eunoe import` against an in-process cluster: no duplicates, no reordering, and malformed lines are
+//! reported.
 
 mod service;
 
@@ -16,7 +17,7 @@ use crate::support::authority::Authority;
 use crate::support::context;
 use service::{Chat, Store};
 
-/// A node that serves, and a folder with a context for it.
+/// A running fake node and a directory with a context for it.
 struct Cluster {
     store: Arc<Store>,
     folder: TempDir,
@@ -60,7 +61,8 @@ impl Cluster {
             .unwrap()
     }
 
-    /// Conversations, messages, those stored already, and lines skipped.
+    /// Runs an import and returns the counts of conversations, messages, already stored messages and skipped
+    /// lines.
     fn counts(&self, file: &Path, extra: &[&str]) -> [u64; 4] {
         let output = self.import(file, extra);
         let errors = String::from_utf8_lossy(&output.stderr);
@@ -104,7 +106,7 @@ fn lost_answers_neither_repeat_nor_reorder() {
     assert_eq!((conversations, messages + already, skipped), (150, 3_692, 0));
     assert!(
         already > 0,
-        "what was stored without an answer is acknowledged as stored already"
+        "a message whose response was lost must be acknowledged as already stored"
     );
     cluster.store.assert_in_order(3_692);
 }
@@ -142,7 +144,7 @@ fn a_refusal_names_the_line_and_the_reason() {
     assert_eq!(error["code"], "FAILED_PRECONDITION");
     assert_eq!(error["reason"], "CONVERSATION_CLOSED");
     assert_eq!(error["outcome"], "no_effect");
-    assert_eq!(error["message"], "line 2: said by the node");
+    assert_eq!(error["message"], "line 2: error from the node");
     cluster.store.assert_in_order(3);
 }
 

@@ -1,4 +1,4 @@
-//! A `ChatService` that stores messages once for each request id, and loses answers on demand.
+//! A `ChatService` that stores one message per request id and drops responses on demand.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex};
@@ -10,17 +10,17 @@ use tokio_stream::Empty;
 use tonic::{Code, Request, Response, Status, Streaming};
 use tonic_types::{ErrorDetails, StatusExt as _};
 
-/// What the node holds.
+/// The fake node's data.
 #[derive(Default)]
 pub(crate) struct Store(Mutex<Holdings>);
 
 #[derive(Default)]
 struct Holdings {
-    /// By external reference.
+    /// Conversation ids by external reference.
     conversations: HashMap<String, String>,
     /// Texts by conversation, in order.
     messages: HashMap<String, Vec<String>>,
-    /// Place by conversation and request id.
+    /// Message positions by conversation and request id.
     places: HashMap<(String, String), u64>,
     calls: u64,
     lose_every: Option<u64>,
@@ -28,17 +28,18 @@ struct Holdings {
 }
 
 impl Store {
-    /// The answer to every n-th batch gets lost, after the batch was stored.
+    /// Drops the response to every n-th batch after storing the batch.
     pub(crate) fn lose_answers(&self, every: u64) {
         self.0.lock().unwrap().lose_every = Some(every);
     }
 
-    /// Refuses messages with this text.
+    /// Rejects messages with this text.
     pub(crate) fn refuse(&self, text: &str) {
         self.0.lock().unwrap().refused_text = Some(text.to_owned());
     }
 
-    /// Each text is `<reference> <n>`, with n counting from 1; there are so many in all.
+    /// Asserts that there are `count` messages and that each text is `<reference> <n>`, with n counting from
+    /// 1.
     pub(crate) fn assert_in_order(&self, count: usize) {
         let content = self.0.lock().unwrap();
         assert_eq!(content.messages.values().map(Vec::len).sum::<usize>(), count);
@@ -54,7 +55,7 @@ impl Store {
 impl Holdings {
     fn append(&mut self, message: MessageInput) -> Result<Ack, Status> {
         let [part] = message.parts.as_slice() else {
-            panic!("one part")
+            panic!("expected exactly one part")
         };
         let Some(Content::Text(text)) = &part.content else {
             panic!("text")
@@ -83,7 +84,7 @@ impl Holdings {
 fn status(code: Code, reason: &str) -> Status {
     let metadata = HashMap::from([("outcome".to_owned(), "no_effect".to_owned())]);
     let details = ErrorDetails::with_error_info(reason, "eunoe", metadata);
-    Status::with_error_details(code, "said by the node", details)
+    Status::with_error_details(code, "error from the node", details)
 }
 
 fn result_of(appended: Result<Ack, Status>) -> AppendResult {
@@ -102,7 +103,7 @@ pub(crate) struct Chat(pub(crate) Arc<Store>);
 type Answer<T> = Result<Response<T>, Status>;
 
 fn unused<T>() -> Answer<T> {
-    Err(Status::unimplemented("an import does not need it"))
+    Err(Status::unimplemented("not used by an import"))
 }
 
 #[tonic::async_trait]
@@ -154,7 +155,7 @@ impl ChatService for Chat {
         });
         let results = results.collect();
         if lost {
-            return Err(Status::unavailable("the answer is lost"));
+            return Err(Status::unavailable("the response was dropped"));
         }
         Ok(Response::new(AppendMessagesResponse { results }))
     }

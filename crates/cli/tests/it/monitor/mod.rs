@@ -1,4 +1,5 @@
-//! `eunoe audit monitor` over several runs: what it saw and what was wrong stays known, whatever it is shown next.
+//! Tests `eunoe audit monitor` over several runs: it retains the trees it saw and its alarms, whatever log it
+//! is given next.
 
 mod shown;
 
@@ -19,7 +20,7 @@ use tempfile::TempDir;
 
 const ORIGIN: &str = "eunoe/07070707070707070707070707070707";
 
-/// An auditor's desk: copies of a log, a policy that trusts its key, and what the monitor remembers.
+/// An auditor's working directory: log copies, a policy that trusts the log's key, and the monitor state.
 struct Desk(TempDir);
 
 impl Desk {
@@ -30,7 +31,7 @@ impl Desk {
         desk
     }
 
-    /// One whose policy asks for a witness.
+    /// Creates a directory whose policy requires a witness.
     fn with_witness() -> Self {
         let desk = Self::new();
         let policy = desk.read("policy").replace("quorum none", "quorum w");
@@ -40,20 +41,20 @@ impl Desk {
         desk
     }
 
-    /// Has a copy of a log with this checkpoint.
+    /// Writes a log copy with this checkpoint.
     fn copy(&self, entries: &[String], checkpoint: &str) {
         let copy = self.0.path().join("copy");
         write_log(&copy, entries);
         fs::write(copy.join("checkpoint"), checkpoint).unwrap();
     }
 
-    /// What the monitor says of a log with these entries.
+    /// Runs the monitor on a log with these entries.
     fn watch(&self, entries: &[String], more: &[&str]) -> (Option<i32>, String) {
         write_log(&self.0.path().join("copy"), entries);
         self.monitor(more)
     }
 
-    /// What it says of the copy that is there.
+    /// Runs the monitor on the existing copy.
     fn monitor(&self, more: &[&str]) -> (Option<i32>, String) {
         let watch = ["audit", "monitor", "copy", "--policy", "policy"];
         self.run(&[&watch[..], &["--remember", "memory"], more].concat())
@@ -71,7 +72,7 @@ impl Desk {
         fs::read_to_string(self.0.path().join(name)).unwrap()
     }
 
-    /// The monitor has what the log signed for each of these, to show it to others.
+    /// Asserts that the monitor stored the signed checkpoint of each of these logs as proof of a fork.
     fn assert_proved(&self, logs: &[&[String]]) {
         let files = fs::read_dir(self.0.path().join("memory/forks")).unwrap();
         let kept = files.map(|file| fs::read_to_string(file.unwrap().path()).unwrap());
@@ -99,12 +100,12 @@ fn leaves(entries: &[String]) -> Vec<Hash> {
     leaves.collect()
 }
 
-/// The log's checkpoint of these entries.
+/// Returns the log's signed checkpoint for these entries.
 fn signed(entries: &[String]) -> String {
     signed_by(&key(), None, entries)
 }
 
-/// One that a key signed, and the witness at a time, if there is one.
+/// Returns a checkpoint signed by `key`, and cosigned by the witness if `time_s` is given.
 fn signed_by(key: &LogKey, time_s: Option<u64>, entries: &[String]) -> String {
     let (size, root) = (entries.len() as u64, root_of(leaves(entries)));
     let checkpoint = Checkpoint::new(ORIGIN, size, root, Vec::new()).unwrap();
@@ -130,7 +131,7 @@ fn write_log(folder: &Path, entries: &[String]) {
     fs::write(folder.join("checkpoint"), signed(entries)).unwrap();
 }
 
-/// A realm, and nodes that are admitted to it.
+/// Returns a genesis entry followed by the admission of these nodes.
 fn log(nodes: &[u64]) -> Vec<String> {
     let (hash, realm) = (STANDARD.encode([1; 32]), STANDARD.encode([7; 16]));
     let key = STANDARD.encode(key().verifier().public_key());
@@ -145,13 +146,13 @@ fn log(nodes: &[u64]) -> Vec<String> {
     [genesis].into_iter().chain(admitted).collect()
 }
 
-/// A root is given to somebody who is not admitted.
+/// An entry that grants a root key to a node that is not admitted.
 fn stranger() -> String {
     let boot = STANDARD.encode([1; 16]);
     format!(r#"{{"boot":"{boot}","epoch":0,"lease_ms":30000,"node":9,"t":"eunoe/root-granted@v1"}}"#)
 }
 
-/// The log's first key names the next one.
+/// An entry in which the log's first key names its successor.
 fn followed_by(next: &LogKey) -> String {
     let next = STANDARD.encode(next.verifier().public_key());
     let (head, tail) = (
@@ -176,18 +177,20 @@ fn assert_alarm((code, said): (Option<i32>, String), what: &str) {
 fn an_alarm_is_told_until_somebody_looked_and_hides_no_fork() {
     let desk = Desk::new();
     assert_quiet(desk.watch(&log(&[1, 2]), &[]));
-    // The log goes on, and so does the alarm.
+    // The alarm persists as the log grows.
     let wrong = [log(&[1, 2]), vec![stranger()]].concat();
     assert_alarm(desk.watch(&wrong, &[]), "node 9 is given a root");
     let longer = [wrong, log(&[3]).split_off(1)].concat();
     assert_alarm(desk.watch(&longer, &[]), "node 9 is given a root");
-    // Without the entry that was wrong it is another log: what came with the alarm was remembered.
+    // Dropping the invalid entry forks the log, because the monitor also recorded the tree that raised the
+    // alarm.
     let forked = [log(&[1, 2]), log(&[4, 5, 6]).split_off(1)].concat();
     assert_alarm(desk.watch(&forked, &[]), "forked");
     assert_alarm(desk.watch(&longer, &[]), "forked");
     desk.assert_proved(&[&longer, &forked]);
 
-    // What was looked at is not told again; what is new is: the log that goes on contradicts the one that was shown between.
+    // Acknowledged alarms are not reported again, but new ones are: the continued log conflicts with the one
+    // shown in between.
     let back = [&longer[..], &log(&[3, 4])[1..]].concat();
     let (code, said) = desk.watch(&back, &["--acknowledge"]);
     assert!(code == Some(3) && said.contains("the first 6 entries"), "{said}");
@@ -196,7 +199,7 @@ fn an_alarm_is_told_until_somebody_looked_and_hides_no_fork() {
     assert_quiet(desk.watch(&back, &[]));
     let other = [log(&[1]), log(&[7, 8, 9, 10, 11]).split_off(1)].concat();
     assert_alarm(desk.watch(&other, &["--acknowledge"]), "forked");
-    // No fork took the place of an earlier one.
+    // No fork overwrote the proof of an earlier one.
     desk.assert_proved(&[&longer, &forked, &back, &other]);
     assert_eq!(desk.read("memory/checkpoint"), signed(&back));
 }
@@ -206,17 +209,17 @@ fn what_the_log_signed_is_remembered_whatever_was_read() {
     let desk = Desk::new();
     let seen = log(&[1, 2]);
     assert_quiet(desk.watch(&seen, &[]));
-    // Another log's checkpoint, and the entries of the one before.
+    // The checkpoint of a forked log, with the entries of the original.
     let forked = log(&[4, 5, 6, 7]);
     write_log(&desk.0.path().join("copy"), &log(&[1, 2, 3, 4]));
     fs::write(desk.0.path().join("copy/checkpoint"), signed(&forked)).unwrap();
-    assert_alarm(desk.monitor(&[]), "do not make the tree");
+    assert_alarm(desk.monitor(&[]), "do not match the checkpoint");
     assert_eq!(desk.read("memory/checkpoint"), signed(&seen));
     let longer = log(&[1, 2, 3, 4, 5]);
     assert_alarm(desk.watch(&longer, &[]), "the first 5 entries");
     desk.assert_proved(&[&seen, &forked, &longer]);
 
-    // The same for one that is shorter than what was seen.
+    // The same holds for a fork that is shorter than the log seen before.
     assert_quiet(desk.watch(&longer, &["--acknowledge"]));
     let shorter = log(&[1, 2, 9]);
     assert_alarm(desk.watch(&shorter, &[]), "shorter than the 6 entries");
@@ -227,14 +230,14 @@ fn what_the_log_signed_is_remembered_whatever_was_read() {
 
 #[test]
 fn a_thousand_alarms_hide_no_other() {
-    const MORE: &str = "more alarms than can be remembered";
+    const MORE: &str = "too many alarms to store";
     let desk = Desk::new();
     let wrong = [log(&[1, 2]), vec![stranger(); 1_100]].concat();
     assert_alarm(desk.watch(&wrong, &[]), MORE);
     let (code, said) = desk.watch(&wrong, &["--acknowledge"]);
     assert!(code == Some(3) && said.contains(MORE), "{said}");
     assert!(!said.contains("node 9"), "{said}");
-    // Only the last entries are others.
+    // Only the last entries differ.
     let forked = [&wrong[..1_090], &log(&(3..20).collect::<Vec<u64>>())[1..]].concat();
     assert_alarm(desk.watch(&forked, &[]), "forked");
     desk.assert_proved(&[&wrong, &forked]);
@@ -252,12 +255,12 @@ fn no_copy_is_mixed_from_two_logs() {
     let honest = until(300);
     assert_quiet(fetch(&honest));
     assert_quiet(desk.monitor(&[]));
-    // The first bundle, which is whole and there already, has other entries now.
+    // The first bundle, which is full and already fetched, now has different entries.
     let forked = [&until(100)[..], &log(&(500..710).collect::<Vec<u64>>())[1..]].concat();
-    assert_alarm(fetch(&forked), "the log was forked");
+    assert_alarm(fetch(&forked), "the log has forked");
     assert_eq!(desk.read("copy/checkpoint"), signed(&honest));
     assert_alarm(desk.monitor(&[]), "shorter than the 310 entries");
-    // The log goes on as if nothing had been.
+    // The original log continues as if there had been no fork.
     let longer = until(320);
     assert_quiet(fetch(&longer));
     assert_alarm(desk.monitor(&[]), "the first 310 entries");
@@ -276,24 +279,24 @@ fn a_copy_grows_by_what_goes_on_from_it_and_never_shrinks() {
     let known = until(100);
     write_log(&shown, &known);
     assert_quiet(fetch(&[]));
-    // No whole bundle is there yet, so that every file of the fork is a new one.
+    // The copy has no full bundle yet, so every file of the fork is new.
     let forked = [&until(50)[..], &log(&(500..600).collect::<Vec<u64>>())[1..]].concat();
     write_log(&shown, &forked);
-    assert_alarm(fetch(&[]), "the log was forked");
+    assert_alarm(fetch(&[]), "the log has forked");
     assert_eq!(desk.read("copy/checkpoint"), signed(&known));
-    // Somebody lags behind.
+    // A lagging node serves a shorter log.
     write_log(&shown, &until(90));
     assert_quiet(fetch(&[]));
     assert_eq!(desk.read("copy/checkpoint"), signed(&known));
-    // Another tile than the entries make.
+    // A tile that does not match the entries.
     let longer = until(200);
     write_log(&shown, &longer);
     fs::write(shown.join("tile/0/000.p/200"), [7; 32 * 200]).unwrap();
-    assert_alarm(fetch(&[]), "not what its checkpoint is of");
+    assert_alarm(fetch(&[]), "do not match the cluster's checkpoint");
     write_log(&shown, &longer);
     let (code, said) = fetch(&["--new-max", "99"]);
-    assert!(code == Some(2) && said.contains("100 entries more"), "{said}");
-    // Of a run that was ended.
+    assert!(code == Some(2) && said.contains("100 more entries"), "{said}");
+    // Left over from a killed run.
     fs::create_dir_all(desk.0.path().join("copy/.eunoe-fetch/tile")).unwrap();
     assert_quiet(fetch(&["--new-max", "100"]));
     assert_eq!(desk.read("copy/checkpoint"), signed(&longer));
@@ -302,7 +305,7 @@ fn a_copy_grows_by_what_goes_on_from_it_and_never_shrinks() {
     assert_eq!(code, Some(0), "{said}");
 }
 
-/// The policy has the log's first key and asks for a witness, who never sees a second history.
+/// The policy lists the log's first key and requires a witness, which never sees the second history.
 #[test]
 fn what_fetch_refused_is_a_fork_if_any_key_of_the_log_signed_it() {
     let with_nodes = |nodes: &[u64]| [log(nodes), vec![followed_by(&key_of(2))]].concat();
@@ -337,12 +340,12 @@ fn a_verdict_has_the_dates_of_those_who_saw_the_log() {
         assert_alarm(not_older_than("5000"), r#""clause":"age""#);
     }
     let undated = Desk::new().watch(&entries, &["--max-age", "1000000"]);
-    assert_alarm(undated, "nobody cosigned it");
+    assert_alarm(undated, "has no cosignature");
     desk.copy(
         &entries,
         &signed_by(&key(), Some(now.as_secs() + 10_000), &entries),
     );
-    assert_alarm(desk.monitor(&["--max-age", "1000000"]), "at a time that has come");
+    assert_alarm(desk.monitor(&["--max-age", "1000000"]), "dated in the future");
 
     let golden = concat!(env!("CARGO_MANIFEST_DIR"), "/../evidence/tests/it/golden/");
     let [receipt, policy] =

@@ -1,4 +1,4 @@
-//! A node that shows auditors the log that is in a folder.
+//! A fake node that serves the transparency log in a directory to auditors.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -16,7 +16,7 @@ struct Shown(PathBuf);
 type Answer<T> = Result<Response<T>, Status>;
 
 fn unused<T>() -> Answer<T> {
-    Err(Status::unimplemented("a copy does not need it"))
+    Err(Status::unimplemented("not used by `audit fetch`"))
 }
 
 #[tonic::async_trait]
@@ -47,7 +47,7 @@ impl AuditService for Shown {
     }
 }
 
-/// Serves as long as the runtime is there, and writes a context for auditors to `desk`.
+/// Serves the log until the runtime is dropped, and writes an auditor's context to `context_dir`.
 pub(crate) fn show(log: &Path, desk: &Path) -> Runtime {
     let (runtime, authority) = (Runtime::new().unwrap(), Authority::new());
     let (address, incoming) = runtime.block_on(authority.listen());

@@ -1,4 +1,4 @@
-//! The files with which `eunoe` calls a node in the test's own process.
+//! Writes the files that `eunoe` needs to call an in-process node.
 
 use std::fs;
 use std::path::Path;
@@ -7,13 +7,14 @@ use eunoe_client::Pem;
 
 use super::authority::Authority;
 
-/// Writes a certificate into a folder, and contexts that call the node at `address` with it: a file and its roles for each.
+/// Writes a certificate to a directory, and contexts that use it to call the node at `address`. Each context
+/// is given as a file name and its roles.
 pub(crate) fn write(folder: &Path, authority: &Authority, address: &str, contexts: &[(&str, &[&str])]) {
     let context = authority.context(&[address.to_owned()]);
     let own = context.certificate.unwrap();
     for (name, pem) in [("ca", context.ca), ("cert", own.cert), ("key", own.key)] {
         let Pem::Bytes(bytes) = pem else {
-            panic!("the context names files")
+            panic!("expected PEM bytes, not a file path")
         };
         fs::write(folder.join(name), bytes).unwrap();
     }

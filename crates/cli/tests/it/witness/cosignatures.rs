@@ -1,4 +1,4 @@
-//! Growth is cosigned, and other people's programs say so too.
+//! The witness cosigns a growing log, and third-party libraries verify its cosignatures.
 
 use std::os::unix::fs::PermissionsExt as _;
 
@@ -24,7 +24,7 @@ fn growth_is_cosigned_and_counts_for_a_policy() {
         let agreement = policy.verify(&signed).unwrap();
         assert_eq!(agreement.cosigners[0].time_s, cosignature.time_s);
     }
-    // One who knows nothing of it begins at 0, and is told where it is.
+    // A new client starts at size 0 and learns the witness's size from the response.
     log.ask(&witness.client(), 1_000).unwrap();
     let behind = log.ask(&witness.client(), 257).unwrap_err();
     assert!(matches!(behind, AskError::Ahead(1_000)), "{behind}");
@@ -52,7 +52,7 @@ fn other_programs_verify_its_cosignature() {
     let answer = witness.post(&log.request(0, 300).to_string());
     assert_eq!(answer.status, 200, "{answer:?}");
 
-    // The log's checkpoint and the answer, one after the other, are a note.
+    // The log's checkpoint followed by the response forms a signed note.
     let bytes = format!("{}{}", log.signed(300), answer.body);
     let note = signed_note::Note::from_bytes(bytes.as_bytes()).unwrap();
     let read = tlog_tiles::Checkpoint::from_bytes(note.text()).unwrap();
@@ -64,7 +64,7 @@ fn other_programs_verify_its_cosignature() {
         (line.name(), line.id()),
         (NAME, signed_note::key_id(NAME, &typed))
     );
-    // Their verifier of plain Ed25519, over the message as the spec writes it.
+    // Their plain Ed25519 verifier, over the message that the spec defines.
     let (time, signature) = line.signature().split_first_chunk::<8>().unwrap();
     let name = KeyName::new(NAME).unwrap();
     let plain = VerifierKey::new(name, SignatureType::Ed25519, witness.key.public_key()).unwrap();

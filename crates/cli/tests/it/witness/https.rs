@@ -1,4 +1,4 @@
-//! A witness behind a proxy that shows a certificate.
+//! A witness behind a TLS proxy.
 
 use std::net::SocketAddr;
 use std::path::Path;
@@ -16,7 +16,7 @@ use tokio_rustls::TlsAcceptor;
 
 use super::world::{Log, ORIGIN, Witness};
 
-/// What is in front of a witness, as long as the runtime is.
+/// Starts a TLS proxy in front of a witness. It runs until the runtime is dropped.
 async fn proxy(certified: &CertifiedKey<rcgen::KeyPair>, witness: SocketAddr) -> SocketAddr {
     let key = PrivateKeyDer::try_from(certified.signing_key.serialize_der()).unwrap();
     let config = ServerConfig::builder_with_provider(Arc::new(default_provider()))
@@ -31,7 +31,7 @@ async fn proxy(certified: &CertifiedKey<rcgen::KeyPair>, witness: SocketAddr) ->
     tokio::spawn(async move {
         loop {
             let (tcp, _) = listener.accept().await.unwrap();
-            // Who does not like the certificate is gone.
+            // A client that rejects the certificate has disconnected.
             let Ok(mut tls) = acceptor.accept(tcp).await else {
                 continue;
             };

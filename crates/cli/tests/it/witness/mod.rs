@@ -1,4 +1,4 @@
-//! `eunoe witness` as a real process: what it cosigns, what it never cosigns, and what it remembers.
+//! Tests `eunoe witness` as a real process: what it cosigns, rejects and persists.
 
 mod cosignatures;
 mod https;

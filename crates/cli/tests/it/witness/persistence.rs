@@ -1,4 +1,4 @@
-//! A witness that is killed knows what it cosigned; one that cannot know does not start.
+//! A witness retains what it cosigned when it is killed, and refuses to start if its state is lost.
 
 use std::fs;
 use std::path::Path;
@@ -8,7 +8,7 @@ use eunoe_evidence::WitnessAnswer;
 
 use super::world::{Log, NAME, ORIGIN, Witness, refused_to_start};
 
-/// Where the witness says that it is.
+/// Returns the size of the log that the witness reports.
 fn size_of(witness: &Witness, log: &Log) -> u64 {
     let answer = witness.post(&log.request(0, 1_000).to_string());
     let answer = WitnessAnswer::parse(answer.status, answer.body.as_bytes()).unwrap();
@@ -35,7 +35,7 @@ fn killed_at_any_moment_it_knows_what_it_gave_out() {
                 for size in last + 1..last + 90 {
                     match log.ask(&client, size) {
                         Ok(_) => given_out.store(size, Ordering::SeqCst),
-                        // Nothing else may go wrong.
+                        // The kill is the only acceptable cause of an error.
                         Err(error) => return assert!(killed.load(Ordering::SeqCst), "{error}"),
                     }
                 }
@@ -50,12 +50,12 @@ fn killed_at_any_moment_it_knows_what_it_gave_out() {
         assert_eq!(witness.key, key);
         let known = size_of(&witness, &log);
         let given_out = given_out.load(Ordering::SeqCst);
-        // What it had on disk may not have left any more.
+        // The last cosignature may have been persisted but not sent.
         assert!(
             known == given_out || known == given_out + 1,
             "{known}, {given_out}"
         );
-        // And of that size, only the tree that it cosigned.
+        // At that size, it accepts only the tree that it cosigned.
         let fork = Log::forked(ORIGIN, "fork", 0);
         assert_eq!(witness.post(&fork.request(known, known).to_string()).status, 409);
         assert_eq!(
@@ -118,8 +118,8 @@ fn the_folder_is_one_witness_with_one_name() {
     let log = Log::new(ORIGIN);
     let witness = Witness::start(folder.path(), &[&log]);
     let said = refused_to_start(folder.path(), NAME, &[&log]);
-    assert!(said.contains("another witness runs"), "{said}");
+    assert!(said.contains("another witness is running"), "{said}");
     witness.kill();
     let said = refused_to_start(folder.path(), "other.example", &[&log]);
-    assert!(said.contains(&format!("called {NAME}")), "{said}");
+    assert!(said.contains(&format!("named {NAME}")), "{said}");
 }

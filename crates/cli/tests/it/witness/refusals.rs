@@ -1,4 +1,4 @@
-//! What is not cosigned, and with which status.
+//! Requests that the witness rejects, and their status codes.
 
 use std::io::{ErrorKind, Read as _, Write as _};
 use std::time::Duration;
@@ -16,7 +16,8 @@ fn p4_a_fork_is_not_cosigned_and_both_trees_are_shown() {
     let witness = Witness::start(folder.path(), &[&log]);
     log.ask(&witness.client(), 300).unwrap();
 
-    // Another tree of the same size, with the key of the log: from there, and as if nothing had been before.
+    // A different tree of the same size, signed with the log's key, submitted from the current size and from
+    // earlier ones.
     for (old, status) in [(300, 409), (0, 409), (299, 409)] {
         let answer = witness.post(&fork.request(old, 300).to_string());
         assert_eq!((answer.status, answer.body.as_str()), (status, "300\n"));
@@ -27,7 +28,7 @@ fn p4_a_fork_is_not_cosigned_and_both_trees_are_shown() {
     }
     let refused = fork.ask(&witness.client(), 300).unwrap_err();
     assert!(matches!(refused, AskError::Contradicted(300)), "{refused}");
-    // A larger one, with the only proof that it has.
+    // A larger fork, with the only consistency proof that it can offer.
     let answer = witness.post(&fork.request(300, 400).to_string());
     assert_eq!(
         (answer.status, answer.body.contains("300")),
@@ -37,7 +38,7 @@ fn p4_a_fork_is_not_cosigned_and_both_trees_are_shown() {
     let refused = fork.ask(&witness.client(), 400).unwrap_err();
     assert!(matches!(refused, AskError::Refused(422)), "{refused}");
 
-    // The log itself goes on, as if nothing had been.
+    // The original log is unaffected.
     log.ask(&witness.client(), 400).unwrap();
     let told = String::from_utf8(witness.terminate().stderr).unwrap();
     assert_eq!(told.matches("FORKED").count(), 1, "{told}");
@@ -82,19 +83,19 @@ fn what_is_smaller_unknown_or_forged_is_refused_with_its_status() {
         let answer = witness.post(&request.to_string());
         assert_eq!((answer.status, answer.body.as_str()), (409, "300\n"));
     };
-    // Smaller trees, and requests from elsewhere.
+    // Smaller trees, and requests with the wrong old size.
     conflict(log.request(0, 299));
     conflict(log.request(299, 299));
     conflict(log.request(0, 301));
     conflict(log.request(299, 301));
     let old_above_new = AddCheckpoint::new(300, Vec::new(), log.signed(299)).unwrap();
     assert_eq!(witness.post(&old_above_new.to_string()).status, 400);
-    // No proof, and one too many.
+    // An empty proof and one that is too long.
     for proof in [Vec::new(), vec![[7; 32]; 63]] {
         let request = AddCheckpoint::new(300, proof, log.signed(301)).unwrap();
         assert_eq!(witness.post(&request.to_string()).status, 422);
     }
-    // Another log, and another key under this log's name.
+    // An unknown log, and a different key with this log's name.
     let other = Log::new("other.example");
     assert_eq!(witness.post(&other.request(0, 301).to_string()).status, 404);
     let impostor = LogKey::from_seed(log.key.verifier().name().clone(), &[9; 32]).unwrap();
@@ -102,7 +103,7 @@ fn what_is_smaller_unknown_or_forged_is_refused_with_its_status() {
     let signed = SignedCheckpoint::new(log.checkpoint(301), vec![line]).unwrap();
     let forged = AddCheckpoint::new(300, log.prove(300, 301).unwrap(), signed).unwrap();
     assert_eq!(witness.post(&forged.to_string()).status, 403);
-    // The log's signature of another checkpoint.
+    // The log's signature over a different checkpoint.
     let (line, text) = (log.signed(300), log.signed(301).to_string());
     let line = line.note().signatures()[0].clone();
     let signed = SignedCheckpoint::new(log.checkpoint(301), vec![line]).unwrap();
@@ -110,7 +111,7 @@ fn what_is_smaller_unknown_or_forged_is_refused_with_its_status() {
     let forged = AddCheckpoint::new(300, log.prove(300, 301).unwrap(), signed).unwrap();
     assert_eq!(witness.post(&forged.to_string()).status, 403);
 
-    // None of it changed anything.
+    // None of these requests changed the witness's state.
     assert_eq!(witness.post(&log.request(300, 301).to_string()).status, 200);
 }
 

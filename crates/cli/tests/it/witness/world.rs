@@ -18,7 +18,8 @@ pub(crate) const NAME: &str = "witness.example/w1";
 /// Longer than any step takes on a busy machine; only a failing test waits for it.
 const PATIENCE: Duration = Duration::from_secs(60);
 
-/// A log in memory. Those of another `branch` have the same name and key, and other leaves from `fork_at` on.
+/// An in-memory log. Logs on different branches share a name and key, and have different leaves from
+/// `fork_at` on.
 pub(crate) struct Log {
     pub(crate) key: LogKey,
     leaves: Vec<Hash>,
@@ -40,7 +41,7 @@ impl Log {
         }
     }
 
-    /// What `eunoe witness --log` takes.
+    /// The verifier key to pass to `eunoe witness --log`.
     pub(crate) fn vkey(&self) -> String {
         self.key.verifier().to_string()
     }
@@ -103,7 +104,7 @@ pub(crate) fn command(dir: &Path, name: &str, logs: &[&Log]) -> Command {
     command
 }
 
-/// What a witness says that does not start.
+/// Returns the standard error of a witness that is expected to fail at start-up.
 pub(crate) fn refused_to_start(dir: &Path, name: &str, logs: &[&Log]) -> String {
     let mut child = command(dir, name, logs).spawn().unwrap();
     let mut said = String::new();
@@ -128,7 +129,7 @@ impl Witness {
         let said: Value = serde_json::from_str(&line).unwrap_or_else(|_| {
             let mut errors = String::new();
             let _ = child.stderr.take().unwrap().read_to_string(&mut errors);
-            panic!("it does not start: {errors}")
+            panic!("the witness failed to start: {errors}")
         });
         Self {
             address: said["listen"].as_str().unwrap().parse().unwrap(),
@@ -170,7 +171,7 @@ impl Witness {
         self.end()
     }
 
-    /// Ends it as an operator does.
+    /// Stops the witness with SIGTERM, as an operator would.
     pub(crate) fn terminate(self) -> Output {
         let pid = rustix::process::Pid::from_child(&self.child);
         rustix::process::kill_process(pid, rustix::process::Signal::TERM).unwrap();
@@ -201,7 +202,7 @@ impl Drop for Witness {
     }
 }
 
-/// An HTTP answer.
+/// An HTTP response.
 #[derive(Debug)]
 pub(crate) struct Answer {
     pub(crate) status: u16,

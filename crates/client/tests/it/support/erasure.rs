@@ -1,4 +1,4 @@
-//! An `ErasureService` with one ladder, climbed as the test says.
+//! A mock `ErasureService` whose state changes are scripted by the test.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex};
@@ -11,32 +11,32 @@ use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status};
 
-/// What a watch does after it has sent the erasure as it is.
+/// A watch's next action after it has sent the current state.
 #[derive(Clone)]
 pub(crate) enum Step {
-    /// The newest erasure becomes this one, and the watch sends it.
+    /// Update the erasure to this value and send it.
     To(Box<Erasure>),
-    /// The stream breaks.
+    /// Fail the stream.
     Break,
-    /// The stream ends, though nothing is at its end.
+    /// End the stream although the erasure is not in a final state.
     End,
 }
 
-/// The step to `erasure`.
+/// Creates a step that updates the erasure.
 pub(crate) fn to(erasure: Erasure) -> Step {
     Step::To(Box::new(erasure))
 }
 
-/// What the nodes share.
+/// The erasure state that all mock nodes share.
 #[derive(Default)]
 pub(crate) struct Ladder {
-    /// Oldest first.
+    /// Erasures with their request ids, oldest first.
     pub(crate) erasures: Mutex<Vec<(String, Erasure)>>,
-    /// In the order of arrival.
+    /// Requests in order of arrival.
     pub(crate) requests: Mutex<Vec<RequestErasureRequest>>,
-    /// After these the watches stay silent.
+    /// The scripted steps. Once they run out, watches send nothing more.
     pub(crate) steps: Mutex<VecDeque<Step>>,
-    /// Answers to the next requests in place of the erasure, which is recorded all the same.
+    /// Errors to return for the next requests. The requests still take effect.
     pub(crate) lost: Mutex<VecDeque<Status>>,
     pub(crate) watches: Mutex<usize>,
 }
@@ -52,7 +52,7 @@ impl Ladder {
         self.erasures.lock().unwrap().push((request_id, erasure));
     }
 
-    /// Moves an erasure on without telling the watches.
+    /// Updates an erasure without notifying watches.
     pub(crate) fn replace(&self, erasure: Erasure) {
         let mut erasures = self.erasures.lock().unwrap();
         let known = erasures.iter_mut().find(|(_, known)| known.id == erasure.id);
@@ -72,7 +72,7 @@ impl Ladder {
         let mut erasures = self.erasures.lock().unwrap();
         let known = erasures.iter_mut().find(|(id, _)| *id == request.request_id);
         if let Some((_, erasure)) = known {
-            // The second person has come.
+            // The second person has confirmed the request.
             if whole_tenant {
                 *erasure = at(&erasure.id, ErasureState::Fenced, ErasureKind::Tenant);
             }
@@ -103,8 +103,8 @@ impl Ladder {
     }
 }
 
-/// An erasure that has come so far, with the times and figures that a node gives then. Requested at 1,000 s, each
-/// state 1 s after the one before; `FULL` once it is destroyed.
+/// Creates an erasure in `state`, with the times and counts that a node would report. It is requested at
+/// 1,000 s and reaches each later state 1 s after the previous one. Its grade is `FULL` once it is destroyed.
 pub(crate) fn at(id: &str, state: ErasureState, kind: ErasureKind) -> Erasure {
     let since = |reached: ErasureState| {
         let seconds = 999 + i64::from(i32::from(reached));
@@ -144,7 +144,7 @@ pub(crate) fn at(id: &str, state: ErasureState, kind: ErasureKind) -> Erasure {
     }
 }
 
-/// The same, taken back.
+/// Returns a cancelled copy of `erasure`.
 pub(crate) fn cancelled(erasure: &Erasure) -> Erasure {
     let mut cancelled = erasure.clone();
     cancelled.set_state(ErasureState::Cancelled);

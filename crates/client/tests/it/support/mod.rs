@@ -1,4 +1,4 @@
-//! A cluster in the test's own process: real TLS and gRPC, one shared list of messages, and faults on demand.
+//! An in-process mock cluster with real TLS and gRPC, one shared message list and injected faults.
 
 pub(crate) mod erasure;
 mod service;
@@ -20,46 +20,47 @@ use tonic_types::{ErrorDetails, StatusExt as _};
 
 pub(crate) use tls::Authority;
 
-/// What goes wrong with the next message (or, for `BreakTail`, with the next tail).
+/// The fault to inject for the next message.
 #[derive(Clone)]
 pub(crate) enum Fault {
-    /// Refused with this status; nothing is stored.
+    /// Reject the message with this status, without storing it.
     Refuse(Status),
-    /// Stored, and then the answer is this status.
+    /// Store the message, then respond with this status.
     StoreThenFail(Status),
-    /// Stored, and then the stream ends with a transport error.
+    /// Store the message, then end the stream with a transport error.
     StoreThenBreak,
-    /// Stored, and then a call of its own gets no answer.
+    /// Store the message, then never respond if the call is unary.
     StoreThenSilence,
-    /// Nothing goes wrong.
+    /// No fault.
     None,
 }
 
-/// What the nodes share.
+/// The state that all mock nodes share.
 #[derive(Default)]
 pub(crate) struct State {
     pub(crate) stored: Mutex<Vec<MessageInput>>,
-    /// Request ids in the order of arrival, with the stream or call (a number) that brought them.
+    /// Request ids in order of arrival, each with the number of the call or stream that carried it.
     pub(crate) seen: Mutex<Vec<(usize, String)>>,
     pub(crate) faults: Mutex<VecDeque<Fault>>,
     pub(crate) calls: Mutex<usize>,
-    /// Handshakes that succeeded, on all nodes.
+    /// Number of successful handshakes across all nodes.
     pub(crate) connections: Mutex<usize>,
-    /// Sequence numbers that each tail in turn sends before it breaks; 0 stands for an erased event.
+    /// For each successive tail, the sequence numbers that it sends before it fails. 0 represents an erased
+    /// event.
     pub(crate) tails: Mutex<VecDeque<Vec<u64>>>,
     pub(crate) tail_starts: Mutex<Vec<String>>,
     pub(crate) deadlines: Mutex<Vec<bool>>,
-    /// Which node leads, and says nothing of it; the others name it.
+    /// The leader's address. The other nodes return it as a hint, and the leader returns none.
     pub(crate) leader: Mutex<Option<String>>,
-    /// Which nodes took a message as a call of its own, or gave a page.
+    /// The nodes that served an append or a page, in order.
     pub(crate) asked: Mutex<Vec<String>>,
-    /// Who made each call and opened each stream, those refused included.
+    /// The caller of each call and stream, including rejected ones.
     pub(crate) callers: Mutex<Vec<Caller>>,
-    /// The one authorization that is taken; without it, any or none.
+    /// The only accepted authorization header. If unset, every caller is accepted.
     pub(crate) authorization: Mutex<Option<String>>,
 }
 
-/// What a request brings to say who calls.
+/// The credentials that a request presented.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Caller {
     pub(crate) certificate: Option<CertificateDer<'static>>,
@@ -67,7 +68,7 @@ pub(crate) struct Caller {
 }
 
 impl State {
-    /// Notes who calls, and lets him pass unless his token is not the one that is taken.
+    /// Records the caller, and rejects the request if its token is not the accepted one.
     fn admit(&self, request: Request<()>) -> Result<Request<()>, Status> {
         let certificate = request.extensions().get::<Option<CertificateDer<'static>>>();
         let caller = Caller {
@@ -97,13 +98,13 @@ impl State {
         self.faults.lock().unwrap().push_back(fault);
     }
 
-    /// Takes a message as a call or stream with this number brought it.
+    /// Handles a message that arrived on the call or stream numbered `call`.
     pub(crate) fn take(&self, call: usize, message: MessageInput) -> Result<Ack, (Status, bool)> {
         self.seen.lock().unwrap().push((call, message.request_id.clone()));
         let fault = self.faults.lock().unwrap().pop_front().unwrap_or(Fault::None);
         match fault {
             Fault::Refuse(status) => Err((status, false)),
-            // `Chat::append_message` holds the answer back.
+            // `Chat::append_message` withholds the response.
             Fault::None | Fault::StoreThenSilence => Ok(self.store(message)),
             Fault::StoreThenFail(status) => {
                 self.store(message);
@@ -172,12 +173,12 @@ pub(crate) fn message_with_seq(seq: u64) -> Message {
     }
 }
 
-/// A status as Eunoe's nodes write it.
+/// Creates a status in the format that Eunoe's nodes use.
 pub(crate) fn status(code: Code, reason: &str, outcome: &str, retry_after: Option<Duration>) -> Status {
     let metadata = HashMap::from([("outcome".to_owned(), outcome.to_owned())]);
     let mut details = ErrorDetails::with_error_info(reason, "eunoe", metadata);
     details.set_retry_info(retry_after);
-    Status::with_error_details(code, "said by the node", details)
+    Status::with_error_details(code, "message from the node", details)
 }
 
 pub(crate) fn message(conversation: &str, text: &str) -> MessageInput {
@@ -185,7 +186,7 @@ pub(crate) fn message(conversation: &str, text: &str) -> MessageInput {
     input::text_message(conversation, author, "support", text)
 }
 
-/// Nodes that run, and what reaches them.
+/// The running mock nodes, with their endpoints and CA.
 pub(crate) struct Cluster {
     pub(crate) state: Arc<State>,
     pub(crate) ladder: Arc<erasure::Ladder>,

@@ -1,4 +1,4 @@
-//! The misbehaving `ChatService`.
+//! A mock `ChatService` with fault injection.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -44,7 +44,8 @@ fn refused_earlier() -> Status {
     status(Code::Aborted, "EARLIER_REFUSED", "no_effect", None)
 }
 
-/// Takes messages as a call or stream does: one that is refused refuses the later ones of its conversation.
+/// Applies the ordering rule of one call or stream: after a rejected message, later messages of its
+/// conversation are rejected too.
 struct Order {
     state: Arc<State>,
     call: usize,
@@ -60,7 +61,7 @@ impl Order {
         }
     }
 
-    /// `Err` breaks the stream.
+    /// Handles one message. `Err` fails the stream.
     fn take(&mut self, message: MessageInput) -> Result<AppendResult, Status> {
         let conversation = message.conversation_id.clone();
         if self.refused.contains(&conversation) {
@@ -78,14 +79,14 @@ impl Order {
 }
 
 impl Chat {
-    /// Notes that this node was asked. Returns who leads, unless this node does.
+    /// Records that this node served a call. Returns the leader's address, unless this node is the leader.
     fn asked(&self) -> Option<String> {
         self.state.asked.lock().unwrap().push(self.address.clone());
         let leader = self.state.leader.lock().unwrap().clone();
         leader.filter(|leader| *leader != self.address)
     }
 
-    /// An answer that names who leads, unless this node does.
+    /// Builds a response with a leader hint, unless this node is the leader.
     fn answer<T>(&self, answer: T) -> Response<T> {
         let mut response = Response::new(answer);
         if let Some(leader) = self.asked() {

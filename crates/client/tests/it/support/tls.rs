@@ -1,4 +1,4 @@
-//! A certificate authority, a TLS listener and contexts that fit them.
+//! A test certificate authority, with matching TLS listeners and client contexts.
 
 use std::io;
 use std::ops::Range;
@@ -17,7 +17,7 @@ use tokio_rustls::TlsAcceptor;
 use tokio_rustls::server::TlsStream;
 use tokio_stream::wrappers::ReceiverStream;
 
-/// Years in which tests run.
+/// A validity period that covers any test run.
 const ALWAYS: Range<i32> = 1975..4096;
 
 /// Signs the certificates of one test.
@@ -34,7 +34,7 @@ impl Authority {
         }
     }
 
-    /// A certificate that is valid in these years, and its key.
+    /// Issues a certificate that is valid during `years`, and returns it with its key.
     pub(crate) fn issue(&self, years: Range<i32>) -> (String, String) {
         let key = KeyPair::generate().unwrap();
         let mut params = CertificateParams::new(vec!["localhost".to_owned()]).unwrap();
@@ -80,7 +80,7 @@ impl Authority {
         config
     }
 
-    /// Connections whose handshake succeeded.
+    /// Listens on a free port. Returns the address and the connections that completed the handshake.
     pub(crate) async fn listen(&self) -> (String, ReceiverStream<io::Result<Connection>>) {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap().to_string();
@@ -104,7 +104,7 @@ impl Authority {
 pub(crate) struct Connection(TlsStream<TcpStream>);
 
 impl tonic::transport::server::Connected for Connection {
-    /// The certificate that the client showed.
+    /// The certificate that the client presented.
     type ConnectInfo = Option<CertificateDer<'static>>;
 
     fn connect_info(&self) -> Self::ConnectInfo {

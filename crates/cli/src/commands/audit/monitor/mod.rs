@@ -1,5 +1,5 @@
-//! `eunoe audit monitor` and `eunoe audit convict`: reading a copy of a log, entry by entry, for what cannot be true. They ask
-//! no server.
+//! `eunoe audit monitor` and `eunoe audit convict`: scan a copy of the transparency log, entry by entry, for
+//! contradictions. Neither contacts a server.
 
 pub(crate) mod saved_checkpoints;
 mod state;
@@ -20,23 +20,23 @@ use state::{Memory, News};
 /// `eunoe audit monitor`
 #[derive(Args)]
 pub(crate) struct MonitorArgs {
-    /// The folder, as `eunoe audit fetch` fills it
+    /// Directory written by `eunoe audit fetch`
     folder: PathBuf,
-    /// The verification policy
+    /// Verification policy file
     #[arg(long, value_name = "FILE")]
     policy: PathBuf,
-    /// A folder for what is remembered: every tree that was seen, which the log must contain from then on, and every alarm,
-    /// which is told again until it is acknowledged
-    #[arg(long, value_name = "FOLDER")]
+    /// Directory for the monitor's state: every tree seen, which the log must contain from then on, and every
+    /// alarm, which is reported until it is acknowledged
+    #[arg(long, value_name = "DIR")]
     remember: Option<PathBuf>,
-    /// Somebody has looked at the alarms that were told so far: they are kept, and not told again
+    /// Acknowledge the alarms reported so far. They stay stored but are not reported again
     #[arg(long, requires = "remember")]
     acknowledge: bool,
     #[command(flatten)]
     age: MaxAge,
 }
 
-/// Reads a log for what cannot be true.
+/// Scans a log for contradictions.
 pub(crate) fn monitor(global: &Global, args: &MonitorArgs) -> Result<(), Failure> {
     let signed = read_checkpoint(&args.folder)?;
     let checkpoint = signed.checkpoint();
@@ -50,7 +50,7 @@ pub(crate) fn monitor(global: &Global, args: &MonitorArgs) -> Result<(), Failure
         let remembered = monitor.remember(seen);
         remembered.map_err(|error| unproved("remembered", &error))?;
     }
-    // Not before it is known that the folder remembers this realm's log, and not another one's.
+    // Save only after checking that the state directory belongs to this realm's log.
     memory.save()?;
     let mut news = News::default();
     let read = read_log((&args.folder, &args.policy), &signed, |index, _, entry| {
@@ -63,7 +63,8 @@ pub(crate) fn monitor(global: &Global, args: &MonitorArgs) -> Result<(), Failure
         Some(alarms) => unproved("alarm", &format!("{alarms}\n{error}")),
         None => error,
     })?;
-    // It is signed as the policy says, so that whatever is wrong about it is the log's own doing, and stays known.
+    // The checkpoint satisfies the policy, so the log itself is responsible for any error, and the error is
+    // recorded.
     let reached = monitor.reach(checkpoint);
     memory.see(&signed, news, reached.is_ok())?;
     if let Some(alarms) = memory.untold() {
@@ -74,8 +75,8 @@ pub(crate) fn monitor(global: &Global, args: &MonitorArgs) -> Result<(), Failure
     tell(global, checkpoint, &monitor.summary(), &agreement)
 }
 
-/// Remembers what the log signed before its entries are read: those in the folder may be of another log, and then this is all that
-/// shows a fork.
+/// Records the signed checkpoint before the entries are read. The entries in the directory may belong to
+/// another log, and then the checkpoint is the only proof of the fork.
 fn keep(args: &MonitorArgs, signed: &SignedCheckpoint, memory: &mut Memory) -> Result<(), Failure> {
     keep_refused(args, signed, memory)?;
     match read_policy(&args.policy)?.verify(signed) {
@@ -84,8 +85,9 @@ fn keep(args: &MonitorArgs, signed: &SignedCheckpoint, memory: &mut Memory) -> R
     }
 }
 
-/// The same of what `eunoe audit fetch` refused, if a key of the log signed it: also one that the policy does not know, and whoever
-/// cosigned it. A second history convicts whoever has the key, and would hardly be shown to a quorum.
+/// Records the checkpoints that `eunoe audit fetch` rejected, if any key of the log signed them. The key need
+/// not be in the policy, and cosignatures are ignored: a second history proves misuse of the key, and is
+/// unlikely to be shown to a quorum.
 fn keep_refused(args: &MonitorArgs, signed: &SignedCheckpoint, memory: &mut Memory) -> Result<(), Failure> {
     let mut refused = saved_checkpoints::refused(&args.folder)?;
     refused.retain(|shown| {
@@ -96,7 +98,7 @@ fn keep_refused(args: &MonitorArgs, signed: &SignedCheckpoint, memory: &mut Memo
         return Ok(());
     }
     let policy = read_policy(&args.policy)?;
-    // Which keys the log had is in its entries. If anything is wrong about them, that is said when they are read for alarms.
+    // The entries list the log's keys. Any error in them is reported later, when they are scanned for alarms.
     let read = read_log((&args.folder, &args.policy), signed, |_, _, _| Ok(()));
     let keys = read.as_ref().map(|(log, _)| log.keys());
     for shown in &refused {
@@ -127,9 +129,9 @@ fn tell(
     });
     output::result(global.output, &json, || {
         format!(
-            "no alarm: {} entries of {}, {} keys live, {} were erased\n\
-             as the entries show, those of epochs before {} are destroyed, before {} by the word of all\n\
-             entries of unknown types: {}\n{}",
+            "no alarm: {} entries of {}, {} keys live, {} erased\nthe entries show that keys of epochs \
+             before {} are destroyed, and before {} with attestations from all nodes\nentries of unknown \
+             types: {}\n{}",
             known.size,
             checkpoint.origin(),
             known.keys,

@@ -1,5 +1,5 @@
-//! Signed checkpoints in a folder, each under its own name. Two that contradict each other show that whoever holds the log's key
-//! signed two logs, and nobody else may have them: so none is ever replaced.
+//! Stores signed checkpoints in a directory, one file each. A file is never replaced: two conflicting
+//! checkpoints prove that the holder of the log key signed two logs, and there may be no other copy of them.
 
 use std::path::{Path, PathBuf};
 use std::{fs, io, slice};
@@ -10,13 +10,13 @@ use crate::common::encoding::hex;
 use crate::common::failure::Failure;
 use crate::common::files::{self, Access};
 
-/// In a copy of a log: checkpoints of the cluster's that are not of the entries in that copy.
+/// Subdirectory of a log copy for checkpoints from the cluster that do not match the copy's entries.
 const REFUSED_FOLDER: &str = "refused";
 
-/// A folder that has as many takes no more. Whoever was caught so often needs no other proof.
+/// Maximum number of checkpoints in a directory. Beyond this many, further proof of a fork adds nothing.
 const KEPT_MAX: usize = 1_000;
 
-/// Keeps checkpoints, each under its size and the first bytes of its root.
+/// Stores checkpoints, each named after its size and the first bytes of its root hash.
 pub(super) fn add(folder: &Path, checkpoints: &[SignedCheckpoint]) -> Result<(), Failure> {
     files::make_folder(folder)?;
     if paths(folder)?.len() >= KEPT_MAX {
@@ -32,7 +32,7 @@ pub(super) fn add(folder: &Path, checkpoints: &[SignedCheckpoint]) -> Result<(),
     Ok(())
 }
 
-/// All that are kept in a folder; none if it is not there.
+/// Returns all checkpoints in a directory; none if the directory does not exist.
 pub(super) fn all(folder: &Path) -> Result<Vec<SignedCheckpoint>, Failure> {
     let mut checkpoints = Vec::new();
     for path in paths(folder)? {
@@ -42,19 +42,20 @@ pub(super) fn all(folder: &Path) -> Result<Vec<SignedCheckpoint>, Failure> {
     Ok(checkpoints)
 }
 
-/// Lets go of all that are kept in a folder.
+/// Deletes all checkpoints in a directory.
 pub(super) fn clear(folder: &Path) -> Result<(), Failure> {
     paths(folder)?.iter().try_for_each(|path| files::remove(path))
 }
 
-/// Keeps a checkpoint of the cluster's beside a copy that does not have its entries, and returns where.
+/// Stores a checkpoint from the cluster that does not match the copy's entries, and returns the directory it
+/// is in.
 pub(crate) fn refuse(copy: &Path, signed: &SignedCheckpoint) -> Result<PathBuf, Failure> {
     let folder = copy.join(REFUSED_FOLDER);
     add(&folder, slice::from_ref(signed))?;
     Ok(folder)
 }
 
-/// Those that were refused for a copy.
+/// Returns the checkpoints that were rejected for a copy.
 pub(super) fn refused(copy: &Path) -> Result<Vec<SignedCheckpoint>, Failure> {
     all(&copy.join(REFUSED_FOLDER))
 }
@@ -68,7 +69,7 @@ fn paths(folder: &Path) -> Result<Vec<PathBuf>, Failure> {
         paths.collect::<io::Result<Vec<PathBuf>>>()
     });
     let mut paths = listed.map_err(|error| Failure::file("read", folder, &error))?;
-    // With an extension it is what a process left that was killed while it wrote.
+    // A file with an extension is a temporary file from a process that was killed while writing.
     paths.retain(|path| path.extension().is_none());
     Ok(paths)
 }

@@ -1,7 +1,8 @@
-//! What a monitor remembers from one run to the next, in a folder: trees that it saw, and alarms until somebody has looked at them.
+//! Monitor state that persists between runs in a directory: the trees that the monitor has seen, and its
+//! alarms with their acknowledgements.
 //!
-//! An alarm ends nothing. The trees before it stay known, and those after it are seen as well, so that a log cannot get rid of its
-//! past by one entry that is wrong.
+//! An alarm does not stop monitoring. Earlier trees stay recorded and later ones are added, so a log cannot
+//! discard its history by appending one invalid entry.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -17,20 +18,21 @@ use crate::common::failure::Failure;
 use crate::common::files::{self, Access};
 use crate::common::output::printable;
 
-/// Alarms that are remembered at most, beside one for each tree, which a fork can raise; a log that is wrong once is often wrong a
-/// thousand times.
+/// Maximum number of stored alarms, plus one for each tree, which a fork can raise. One error in a log often
+/// causes a thousand alarms.
 const ALARMS_MAX: usize = 1_000;
 
-/// Said for those that are beyond it. They come again with every run, whoever has looked at the others.
-const OVERFULL: &str = "more alarms than can be remembered";
+/// Reported in place of the alarms beyond the limit. They recur on every run, even if the others are
+/// acknowledged.
+const OVERFULL: &str = "too many alarms to store";
 
-/// A line for each tree: the log, its size, its root.
+/// One line per tree: origin, size and root hash.
 const TREES_FILE: &str = "trees";
-/// A line for each alarm: whether it is acknowledged, and what is wrong.
+/// One line per alarm: whether it is acknowledged, and its message.
 const ALARMS_FILE: &str = "alarms";
-/// The last checkpoint that continued what was seen before, signatures included.
+/// The latest checkpoint that was consistent with all earlier ones, including its signatures.
 const CHECKPOINT_FILE: &str = "checkpoint";
-/// Those since, as long as nobody knows whether the log contains their trees.
+/// Later checkpoints whose trees are not yet known to be part of the log.
 const UNSETTLED_FOLDER: &str = "unsettled";
 /// Both sides of every fork.
 const FORKS_FOLDER: &str = "forks";
@@ -38,16 +40,16 @@ const FORKS_FOLDER: &str = "forks";
 const OPEN: &str = "open";
 const ACKNOWLEDGED: &str = "acknowledged";
 
-/// What is remembered; without a folder only for as long as the process lives.
+/// The monitor's state. Without a directory it lasts only until the process exits.
 pub(super) struct Memory {
     folder: Option<PathBuf>,
     trees: Vec<Checkpoint>,
     alarms: Vec<Remembered>,
-    /// The texts of all alarms.
+    /// The messages of all alarms.
     known: BTreeSet<String>,
-    /// This run found a fork that was not known.
+    /// Whether this run found a new fork.
     is_forked: bool,
-    /// This run found more alarms than there is room for.
+    /// Whether this run found more alarms than can be stored.
     is_overfull: bool,
 }
 
@@ -56,7 +58,8 @@ struct Remembered {
     text: String,
 }
 
-/// Alarms of a log that are not known. They count for nothing until its entries turn out to be those that were signed.
+/// Alarms that are not yet recorded. They count only once the log's entries are verified to be the signed
+/// ones.
 #[derive(Default)]
 pub(super) struct News {
     alarms: Vec<String>,
@@ -65,7 +68,8 @@ pub(super) struct News {
 }
 
 impl Memory {
-    /// Reads what earlier runs left. Files that cannot be read are an error: whoever forgot would not notice a fork.
+    /// Loads the state of earlier runs. An unreadable file is an error, because a monitor that lost its state
+    /// would miss a fork.
     pub(super) fn open(folder: Option<&Path>) -> Result<Self, Failure> {
         let mut memory = Self {
             folder: folder.map(Path::to_owned),
@@ -88,21 +92,21 @@ impl Memory {
         &self.trees
     }
 
-    /// Whether a tree was seen.
+    /// Whether the monitor has seen this tree.
     pub(super) fn knows(&self, tree: &Checkpoint) -> bool {
         let mut as_large = self.trees.iter().filter(|known| known.size() == tree.size());
         as_large.any(|known| (known.origin(), known.root()) == (tree.origin(), tree.root()))
     }
 
-    /// Marks all alarms so far as looked at.
+    /// Marks all alarms so far as acknowledged.
     pub(super) fn acknowledge(&mut self) {
         self.alarms
             .iter_mut()
             .for_each(|alarm| alarm.is_acknowledged = true);
     }
 
-    /// Remembers a checkpoint that the log's key signed, whatever its entries are: the log must contain its tree from now on, also one
-    /// that does not continue what was seen before.
+    /// Records a checkpoint signed by the log key, regardless of its entries. The log must contain this tree
+    /// from now on, even if it is inconsistent with earlier ones.
     pub(super) fn keep(&mut self, signed: &SignedCheckpoint) -> Result<(), Failure> {
         let checkpoint = signed.checkpoint();
         let (origin, size, root) = (checkpoint.origin(), checkpoint.size(), *checkpoint.root());
@@ -118,7 +122,7 @@ impl Memory {
             saved_checkpoints::add(&folder.join(UNSETTLED_FOLDER), slice::from_ref(signed))?;
         }
         if !as_large.is_empty() {
-            // It takes no entries to see that these are two logs.
+            // Two root hashes for one size prove a fork without any entries.
             let (index, problem) = (size.saturating_sub(1), Problem::Forked { size });
             let mut news = News::default();
             self.compare(&[Alarm { index, problem }], || root, &mut news);
@@ -126,19 +130,20 @@ impl Memory {
             self.convict(signed)?;
         }
         if self.trees.len() == MONITOR_TREES_MAX {
-            // Each contains those before it, so that the oldest says least.
+            // Each tree contains the earlier ones, so the oldest carries the least information.
             self.trees.remove(0);
         }
         self.trees.push(checkpoint.clone());
         Ok(())
     }
 
-    /// Adds to the news what an entry raised, if it is not known. `root` is that of the log up to this entry.
+    /// Adds an entry's alarms to `new_alarms` unless they are already recorded. `root` returns the root hash
+    /// of the log up to this entry.
     pub(super) fn compare(&self, alarms: &[Alarm], root: impl Fn() -> Hash, news: &mut News) {
         for alarm in alarms {
             let is_fork = matches!(alarm.problem, Problem::Forked { .. });
             let text = match is_fork {
-                // One that somebody has looked at does not hide another one of as many entries.
+                // The root hash keeps an acknowledged fork from hiding another one at the same size.
                 true => format!("{alarm}; here their root begins with {}", hex(&root()[..8])),
                 false => alarm.to_string(),
             };
@@ -156,15 +161,15 @@ impl Memory {
         }
     }
 
-    /// Takes the news of a log whose entries are those of a checkpoint that is signed as the policy says. `is_whole` unless it is
-    /// shorter than it was, or not what it is named after.
+    /// Records the new alarms of a log whose entries match a checkpoint that satisfies the policy.
+    /// `is_complete` is false if the log is shorter than before or does not match its origin.
     pub(super) fn see(
         &mut self,
         signed: &SignedCheckpoint,
         news: News,
         is_whole: bool,
     ) -> Result<(), Failure> {
-        // The policy alone may not have known the key.
+        // The policy alone may not have listed the signing key.
         self.keep(signed)?;
         let is_forked = news.is_forked;
         self.note(news);
@@ -189,7 +194,8 @@ impl Memory {
         }
     }
 
-    /// Keeps for good what shows a fork: the checkpoint that does not continue the others, the last one that did, and all since.
+    /// Permanently stores the proof of a fork: the inconsistent checkpoint, the last consistent one, and all
+    /// checkpoints since.
     fn convict(&mut self, signed: &SignedCheckpoint) -> Result<(), Failure> {
         self.is_forked = true;
         let Some(folder) = &self.folder else {
@@ -203,7 +209,8 @@ impl Memory {
         saved_checkpoints::add(&folder.join(FORKS_FOLDER), &sides)
     }
 
-    /// The log contains all trees that were seen, but for forks that are known: nothing is left in doubt.
+    /// Records that the log contains all trees seen so far, except for known forks, so that no checkpoint is
+    /// unconfirmed.
     fn settle(&self, signed: &SignedCheckpoint) -> Result<(), Failure> {
         let Some(folder) = &self.folder else {
             return Ok(());
@@ -213,7 +220,7 @@ impl Memory {
         saved_checkpoints::clear(&folder.join(UNSETTLED_FOLDER))
     }
 
-    /// Alarms that nobody has looked at, a line for each; none if there are none.
+    /// Returns the unacknowledged alarms, one per line, or `None` if there are none.
     pub(super) fn untold(&self) -> Option<String> {
         let open = self.alarms.iter().filter(|alarm| !alarm.is_acknowledged);
         let open = open.map(|alarm| &*alarm.text);
@@ -221,7 +228,8 @@ impl Memory {
         (!open.is_empty()).then(|| open.join("\n"))
     }
 
-    /// Writes it for the next run, alarms first: a tree that contradicts another one is not known before its alarm.
+    /// Saves the state for the next run. Alarms are written first, so that a conflicting tree is never stored
+    /// without its alarm.
     pub(super) fn save(&self) -> Result<(), Failure> {
         let Some(folder) = &self.folder else {
             return Ok(());
@@ -237,7 +245,7 @@ impl Memory {
     }
 }
 
-/// The three lines of a checkpoint in one.
+/// Joins the three lines of a checkpoint into one.
 fn tree_line(tree: &Checkpoint) -> String {
     let text = tree.to_string();
     text.lines().take(3).collect::<Vec<_>>().join(" ") + "\n"
@@ -260,7 +268,7 @@ fn remembered(line: &str) -> Option<Remembered> {
     })
 }
 
-/// The lines of a file; none of one that is not there.
+/// Parses the lines of a file. A missing file has no lines.
 fn lines<T>(path: &Path, read: fn(&str) -> Option<T>) -> Result<Vec<T>, Failure> {
     if !path.exists() {
         return Ok(Vec::new());
