@@ -1,4 +1,5 @@
-//! What erasing many people costs, beside a load and without one, and how long it takes until their keys are destroyed.
+//! Measures the cost of erasing many people, with and without load, and the time until their keys are
+//! destroyed.
 
 use std::error::Error;
 use std::time::{Duration, Instant};
@@ -15,33 +16,37 @@ use eunoe_benches::cluster::{Cluster, Spent};
 use eunoe_benches::measure::{ms, percentile};
 use eunoe_benches::setting;
 
-/// People whose keys fill the trees; `EUNOE_BENCH_PEOPLE` says otherwise.
+/// Number of people whose keys fill the trees. `EUNOE_BENCH_PEOPLE` overrides it.
 const PEOPLE: usize = 2_000;
-/// How many of them are erased beside a load; `EUNOE_BENCH_ERASURES` says otherwise.
+/// Number of people erased under load. `EUNOE_BENCH_ERASURES` overrides it.
 const ERASURES: usize = 200;
-/// For each of so many, another one is erased without a load before: only there it can be told what an erasure costs.
+/// For every this many erasures under load, one more runs first without load, where the cost of an erasure
+/// can be isolated.
 const PER_QUIET: usize = 10;
-/// Calls at once while people are made, and requests at once while they are erased.
+/// Concurrency for creating people, and for erasure requests.
 const MAKING: usize = 64;
 const ASKING: usize = 4;
-/// The load alone, and nothing at all, to compare with.
+/// The duration of the two baseline phases: load only, and idle.
 const COMPARED: Duration = Duration::from_secs(10);
 const PAUSE: Duration = Duration::from_millis(100);
-/// Erasures that are not destroyed after so long never will be.
+/// An erasure that is not destroyed within this time is treated as stuck.
 const PATIENCE: Duration = Duration::from_secs(600);
 
-/// A part of the run.
+/// One phase of the run.
 struct Phase {
     name: &'static str,
     epochs: u64,
-    /// From FENCED to DESTROYED, the quickest first.
+    /// Times from FENCED to DESTROYED, in ascending order.
     erased: Vec<Duration>,
     appended: Option<Appended>,
     spent: Spent,
 }
 
-/// Erases people, and prints what that cost.
-#[expect(clippy::print_stdout, reason = "the figures are what the program is for")]
+/// Erases people and prints the cost.
+#[expect(
+    clippy::print_stdout,
+    reason = "the program's purpose is to print the figures"
+)]
 pub(crate) async fn run(cluster: &Cluster, client: &Client, ids: &[String]) -> Result<Value, Box<dyn Error>> {
     let people = setting("EUNOE_BENCH_PEOPLE", PEOPLE);
     let (quiet, beside) = people_to_erase(cluster, client, people).await?;
@@ -56,8 +61,8 @@ pub(crate) async fn run(cluster: &Cluster, client: &Client, ids: &[String]) -> R
     let (count, cost) = (quiet.len().max(1) as f64, alone.spent.without(nothing.spent));
     let (cpu_ms, log_kb) = (ms(cost.cpu) / count, cost.written as f64 / 1e3 / count);
     println!(
-        "\nEach of the {} that were alone took {cpu_ms:.1} ms of CPU, {log_kb:.1} KB of log and {:.1} syncs, all nodes together, \
-         idle work taken off.",
+        "\nEach of the {} erasures without load took {cpu_ms:.1} ms of CPU, {log_kb:.1} KB of log and \
+         {:.1} syncs across all nodes, excluding idle work.",
         quiet.len(),
         cost.syncs as f64 / count,
     );
@@ -69,13 +74,14 @@ pub(crate) async fn run(cluster: &Cluster, client: &Client, ids: &[String]) -> R
     }))
 }
 
-/// Makes people if they are not there; the names of those to erase, first without a load, then beside one.
+/// Creates the people if needed. Returns the names to erase without load, and those to erase under load.
 async fn people_to_erase(
     cluster: &Cluster,
     client: &Client,
     people: usize,
 ) -> Result<(Vec<String>, Vec<String>), Box<dyn Error>> {
-    // In a cluster that stays, how many were made, and how many of them are erased.
+    // For a persistent cluster, this file records how many people were created and how many of them are
+    // erased.
     let noted = cluster.dir().join("people");
     let before = std::fs::read_to_string(&noted).unwrap_or_default();
     let erased: usize = match before.trim().split_once(' ') {
@@ -85,11 +91,11 @@ async fn people_to_erase(
             0
         }
     };
-    eprintln!("{people} people are there, of whom {erased} are erased");
+    eprintln!("{people} people exist, of whom {erased} are erased");
     let left = people.saturating_sub(erased);
     let beside = setting("EUNOE_BENCH_ERASURES", ERASURES).min(left);
     if beside == 0 {
-        return Err("nobody is left to be erased".into());
+        return Err("no people are left to erase".into());
     }
     let all = (beside + beside / PER_QUIET).min(left);
     std::fs::write(noted, format!("{people} {}", erased + all))?;
@@ -102,7 +108,7 @@ fn name(number: usize) -> String {
     format!("erased/{number}")
 }
 
-/// A conversation with a message for each person.
+/// Creates a conversation with one message for each person.
 async fn make(client: &Client, people: usize) -> Result<(), ClientError> {
     let made = stream::iter((0..people).map(name)).map(async |name| {
         let person = input::participant(ParticipantKind::Visitor, name.clone());
@@ -116,7 +122,8 @@ async fn make(client: &Client, people: usize) -> Result<(), ClientError> {
     made.buffer_unordered(MAKING).try_collect().await
 }
 
-/// Erases these people, or nobody for a while; with `ids`, beside appends to those conversations.
+/// Erases these people, or waits for a while if there are none. With `ids`, appends to those conversations
+/// concurrently.
 async fn phase(
     cluster: &Cluster,
     client: &Client,
@@ -152,7 +159,7 @@ async fn epoch(client: &Client) -> Result<u64, ClientError> {
     Ok(client.cluster().status().await?.epoch)
 }
 
-/// Erases people as soon as possible; how long each was fenced until its keys were destroyed, the quickest first.
+/// Erases people urgently. Returns the time from fence to key destruction for each, in ascending order.
 pub(crate) async fn erase(client: &Client, names: &[String]) -> Result<Vec<Duration>, Box<dyn Error>> {
     let asked = stream::iter(names).map(async |name| {
         let request = RequestErasureRequest {
@@ -170,7 +177,7 @@ pub(crate) async fn erase(client: &Client, names: &[String]) -> Result<Vec<Durat
             let erasure = client.erasures().get(&id).await?;
             if erasure.state() == ErasureState::Destroyed {
                 let took = between(&erasure.fence_time, &erasure.destroy_time);
-                return took.ok_or("an erasure without times".into());
+                return took.ok_or("an erasure has no timestamps".into());
             }
             if begun.elapsed() > PATIENCE {
                 return Err::<_, Box<dyn Error>>("an erasure was not destroyed".into());
@@ -183,7 +190,7 @@ pub(crate) async fn erase(client: &Client, names: &[String]) -> Result<Vec<Durat
     Ok(times)
 }
 
-/// How much later the second of two steps of an erasure was, if there were both.
+/// The time between two states of an erasure, if it reached both.
 pub(crate) fn between(from: &Option<Timestamp>, to: &Option<Timestamp>) -> Option<Duration> {
     let at = |time: &Option<Timestamp>| {
         let time = time.as_ref()?;
@@ -198,7 +205,7 @@ impl Phase {
         percentile(&self.erased, percent).as_secs_f64()
     }
 
-    /// Time on all CPUs for each second of the phase.
+    /// CPU time across all cores per second of the phase.
     fn cores(&self) -> f64 {
         self.spent.counters.cpu.as_secs_f64() / self.spent.within.as_secs_f64()
     }
@@ -226,9 +233,9 @@ impl Phase {
     }
 }
 
-/// What the last phase spent is that of its appends and its erasures together: what appends cost depends on what is beside them, so
-/// that nothing is taken off.
-#[expect(clippy::print_stdout, reason = "the tables are what the program is for")]
+/// Prints the tables. The last phase's cost covers its appends and erasures together. Nothing is subtracted,
+/// because the cost of appends depends on the concurrent work.
+#[expect(clippy::print_stdout, reason = "the program's purpose is to print the tables")]
 fn print(people: usize, phases: &[Phase]) {
     println!("\n| {people} people | erased | epochs | FENCED → DESTROYED p50 s | p99 s | slowest s |");
     println!("|---|---|---|---|---|---|");

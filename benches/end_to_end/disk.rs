@@ -1,5 +1,5 @@
-//! What a message takes on disk once the log is purged: the databases of the groups, after an orderly stop has left nothing in memory
-//! alone. People are not counted; `growth` has them.
+//! Measures the disk space per message once the Raft log is purged: the size of the groups' databases after a
+//! graceful stop has flushed everything. People are not counted here; see `growth`.
 
 use std::error::Error;
 
@@ -9,13 +9,13 @@ use eunoe_benches::processes::disk_bytes;
 use eunoe_client::Client;
 use serde_json::{Value, json};
 
-/// Messages of each conversation.
+/// Number of messages per conversation.
 const EACH: u64 = 3_000;
 
-/// Writes messages of each size of text.
-#[expect(clippy::print_stdout, reason = "the table is what the program is for")]
+/// Writes messages of each text size, and prints the space used.
+#[expect(clippy::print_stdout, reason = "the program's purpose is to print the table")]
 pub(crate) async fn run(cluster: &mut Cluster) -> Result<Value, Box<dyn Error>> {
-    println!("\n| bytes of text | messages | bytes of state a message and node |\n|---|---|---|");
+    println!("\n| bytes of text | messages | bytes of state per message and node |\n|---|---|---|");
     let mut rows = Vec::new();
     let mut before = cluster.while_stopped(state_bytes)?;
     for bytes in [50, VALUE_BYTES] {
@@ -32,7 +32,7 @@ pub(crate) async fn run(cluster: &mut Cluster) -> Result<Value, Box<dyn Error>> 
     Ok(rows.into())
 }
 
-/// Of all nodes, without what only snapshots still have.
+/// The size of the state on all nodes, excluding data that only snapshots hold.
 fn state_bytes(cluster: &Cluster) -> Result<u64, Box<dyn Error>> {
     let mut bytes = 0;
     for node in 1..=NODES {

@@ -1,5 +1,5 @@
-//! What it costs that a day is over: few messages and many end by one key; then what it sealed is removed from all files, beside
-//! a load.
+//! Measures the cost of a day's retention expiry. One key expires either few or many messages, and their
+//! ciphertext is then purged from all files under load.
 
 use std::error::Error;
 use std::time::{Duration, Instant};
@@ -17,31 +17,33 @@ use eunoe_benches::cluster::{Cluster, Counters};
 use eunoe_benches::measure::ms;
 use eunoe_benches::setting;
 
-/// Seconds by which a purge is to be through: half of them to gather, as nodes do, half to rewrite all that the load wrote meanwhile.
+/// The purge deadline in seconds. Nodes batch for half of it, and have the other half to rewrite everything
+/// that the load wrote meanwhile.
 pub(crate) const DEADLINE_S: &str = "120";
-/// Messages of the small day, and of the large one; `EUNOE_BENCH_MESSAGES` says otherwise.
+/// Number of messages in the small day and in the large day. `EUNOE_BENCH_MESSAGES` overrides the latter.
 const FEW: usize = 1_000;
 const MANY: usize = 100_000;
 const PER_CONVERSATION: usize = 100;
-/// Later than any day without a rule is kept.
+/// Longer than the retention period that applies without a rule.
 const DAYS: u32 = 400;
-/// A load alone, and no load, to compare with.
+/// The duration of the two baselines: load only, and idle.
 const COMPARED: Duration = Duration::from_secs(10);
 const PAUSE: Duration = Duration::from_millis(200);
 const PATIENCE: Duration = Duration::from_secs(900);
 
-/// A day that ended.
+/// The measurements for an expired day.
 struct Day {
     messages: usize,
     erasure: Erasure,
-    /// From its end until no current key leads to its own, without idle work. Removing what that sealed begins only then.
+    /// The cost from expiry until no current key can unwrap the day's key, excluding idle work. The purge
+    /// starts only after that.
     spent: Counters,
     beside: Appended,
     alone: Appended,
 }
 
-/// Lets two days expire, one after the other, and prints what that cost.
-#[expect(clippy::print_stdout, reason = "the table is what the program is for")]
+/// Expires two days, one after the other, and prints the cost.
+#[expect(clippy::print_stdout, reason = "the program's purpose is to print the table")]
 pub(crate) async fn run(
     cluster: &Cluster,
     client: &Client,
@@ -49,14 +51,15 @@ pub(crate) async fn run(
     clocks: &Clocks,
 ) -> Result<Value, Box<dyn Error>> {
     println!(
-        "\n| messages | keys | CPU ms until REKEYED, 3 nodes | KB of log, 3 nodes | FENCED → DESTROYED s | → gone from all files s | \
-         appends/s alone | beside it |"
+        "\n| messages | keys | CPU ms until REKEYED, 3 nodes | KB of log, 3 nodes | FENCED → DESTROYED s | \
+         → purged from all files s | appends/s alone | during the purge |"
     );
     println!("|---|---|---|---|---|---|---|---|");
     let (mut over, mut days) = (0, Vec::new());
     for messages in [setting("EUNOE_BENCH_MESSAGES", MANY), FEW] {
         if over > 0 {
-            // The day of the last load ends unmeasured: the next one has nothing but what is written for it.
+            // Expire the previous load's day unmeasured, so that the next day holds only the messages written
+            // for it.
             over += 1;
             clocks.put_ahead(over * DAYS)?;
             newest(client, over as usize, is_purged).await?;
@@ -69,7 +72,7 @@ pub(crate) async fn run(
     Ok(days.into())
 }
 
-/// Ends the last of so many days, which has so many messages.
+/// Expires and measures the last of `expired` days, which holds `messages` messages.
 async fn end(
     cluster: &Cluster,
     client: &Client,
@@ -78,7 +81,7 @@ async fn end(
     over: u32,
     messages: usize,
 ) -> Result<Day, Box<dyn Error>> {
-    // What writing left to do is not the day's either.
+    // Let background work from the writes finish, so that it is not attributed to the expiry.
     tokio::time::sleep(COMPARED).await;
     let idle = cluster.idle(COMPARED).await?;
     let before = cluster.reading().await?;
@@ -105,8 +108,8 @@ async fn end(
 }
 
 impl Day {
-    /// Prints its row; returns the same for a record.
-    #[expect(clippy::print_stdout, reason = "the table is what the program is for")]
+    /// Prints its table row, and returns the same figures as JSON.
+    #[expect(clippy::print_stdout, reason = "the program's purpose is to print the table")]
     fn print(&self) -> Value {
         let erasure = &self.erasure;
         let seconds = |from, to| between(from, to).unwrap_or_default().as_secs_f64();
@@ -132,7 +135,7 @@ impl Day {
     }
 }
 
-/// So many messages of one day, over many conversations.
+/// Writes one day's messages across many conversations.
 async fn write(client: &Client, day: u32, messages: usize) -> Result<(), ClientError> {
     let mut stream = client.stream_append(StreamOptions::default());
     for number in 0..messages / PER_CONVERSATION {
@@ -148,7 +151,7 @@ async fn write(client: &Client, day: u32, messages: usize) -> Result<(), ClientE
                     .await?,
             );
         }
-        // The last ack stands for all before it.
+        // The last ack implies all earlier ones.
         if let Some(last) = last {
             last.await?;
         }
@@ -157,12 +160,13 @@ async fn write(client: &Client, day: u32, messages: usize) -> Result<(), ClientE
     Ok(())
 }
 
-/// Whether nothing of it is left in a file.
+/// Whether the erasure's ciphertext is purged from all files.
 fn is_purged(erasure: &Erasure) -> bool {
     erasure.state() == ErasureState::Destroyed && erasure.purge_time.is_some()
 }
 
-/// The newest erasure that the cluster began itself, once it has begun so many and the newest is as far as is asked.
+/// Waits until the cluster has started `count` retention erasures and the newest satisfies `is_far_enough`,
+/// then returns that one.
 async fn newest(
     client: &Client,
     count: usize,
@@ -183,5 +187,5 @@ async fn newest(
         }
         tokio::time::sleep(PAUSE).await;
     }
-    Err("a day did not expire, or its messages stay in files".into())
+    Err("a day did not expire, or its messages were not purged from the files".into())
 }

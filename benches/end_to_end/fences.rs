@@ -1,5 +1,5 @@
-//! How long it takes until a person is FENCED on every node: alone and beside a load, with few messages and with many. Each fence
-//! is taken back, so that one person is enough for a percentile.
+//! Measures the time until a person is FENCED on every node, with and without load, and with few and many
+//! messages. Each erasure is cancelled, so one person is enough for a percentile.
 
 use std::error::Error;
 use std::time::{Duration, Instant};
@@ -13,29 +13,29 @@ use eunoe_benches::background::Background;
 use eunoe_benches::cases::{self, PURPOSE};
 use eunoe_benches::measure::{ms, percentile};
 
-/// Until the load is steady.
+/// Time for the load to reach a steady state.
 const STEADY: Duration = Duration::from_secs(2);
-/// Messages of the person of a row.
+/// The person's message count, for each table row.
 const MESSAGES: [u64; 2] = [10, 100_000];
-/// Fences of one row.
+/// Number of fences per row.
 const FENCES: usize = 200;
-/// For so long no epoch destroys a key, and its fence can be taken back.
+/// The hold time, during which no re-key destroys the key and the erasure can be cancelled.
 const HOLD_S: u32 = 3_600;
-/// Between two fences: what is measured is a fence, not a queue of them.
+/// Delay between fences, so that each measurement covers a single fence and not a queue.
 const PAUSE: Duration = Duration::from_millis(20);
 
 /// One row of the table.
 struct Row {
     load: f64,
     messages: u64,
-    /// The quickest first.
+    /// In ascending order.
     latencies: Vec<Duration>,
 }
 
 /// Runs all rows and prints them.
 pub(crate) async fn run(client: &Client, ids: &[String]) -> Result<Value, Box<dyn Error>> {
     let mut rows = Vec::new();
-    for (name, has_load) in [("alone", false), ("beside", true)] {
+    for (name, has_load) in [("alone", false), ("loaded", true)] {
         for messages in MESSAGES {
             let subject = format!("{name}/{messages}");
             prepare(client, &subject, messages).await?;
@@ -69,7 +69,7 @@ pub(crate) async fn run(client: &Client, ids: &[String]) -> Result<Value, Box<dy
     Ok(figures.collect())
 }
 
-/// Fences a person again and again; how long the fences took, the quickest first.
+/// Fences a person repeatedly. Returns the latencies in ascending order.
 pub(crate) async fn fence(client: &Client, subject: &str) -> Result<Vec<Duration>, ClientError> {
     let mut latencies = Vec::with_capacity(FENCES);
     for _ in 0..FENCES {
@@ -91,7 +91,7 @@ pub(crate) async fn fence(client: &Client, subject: &str) -> Result<Vec<Duration
     Ok(latencies)
 }
 
-/// A person with a conversation and so many messages.
+/// Creates a person with a conversation of `messages` messages.
 async fn prepare(client: &Client, subject: &str, messages: u64) -> Result<(), ClientError> {
     let person = input::participant(ParticipantKind::Visitor, subject);
     let request = input::support(subject, person.clone(), PURPOSE);
@@ -106,10 +106,11 @@ async fn prepare(client: &Client, subject: &str, messages: u64) -> Result<(), Cl
     .await
 }
 
-#[expect(clippy::print_stdout, reason = "the table is what the program is for")]
+#[expect(clippy::print_stdout, reason = "the program's purpose is to print the table")]
 fn print(rows: &[Row]) {
     println!(
-        "\n| appends/s beside it | messages of the person | fences | FENCED p50 ms | p99 ms | p50, × first |"
+        "\n| concurrent appends/s | messages of the person | fences | FENCED p50 ms | p99 ms | p50, × \
+         first |"
     );
     println!("|---|---|---|---|---|---|");
     let mut first = None;

@@ -1,7 +1,9 @@
-//! What the same calls cost when a hundred times as much is stored. People have ten messages of some fifty bytes on average, or as many
-//! as `EUNOE_BENCH_EACH` says: most have a few, and one in twenty has pages of them.
+//! Measures how the cost of the same calls changes when a hundred times as much is stored. People have on
+//! average ten messages of about fifty bytes, or `EUNOE_BENCH_EACH` messages. Most have a few, and one in
+//! twenty has pages of them.
 //!
-//! Memory is that of a node without what its metrics say is in RocksDB's block cache. It is looked at right after the loads, and after erasures.
+//! Memory is a node's memory minus RocksDB's block cache, as reported by its metrics. It is sampled right
+//! after the loads, and again after erasures.
 
 use std::collections::VecDeque;
 use std::error::Error;
@@ -24,39 +26,39 @@ use eunoe_benches::plot::{self, Axes, Curve};
 use eunoe_benches::record::Record;
 use eunoe_benches::{processes, setting};
 
-/// Messages at the first look; each later one is at ten times as many.
+/// Number of messages at the first measurement. Each later measurement has ten times as many.
 const FIRST: usize = 100_000;
-/// Messages at the last look; `EUNOE_BENCH_MESSAGES` says otherwise.
+/// Number of messages at the last measurement. `EUNOE_BENCH_MESSAGES` overrides it.
 const LAST: usize = 1_000_000;
 const EACH: usize = 10;
-/// One in so many people has pages of messages.
+/// One person in this many has pages of messages.
 const TALKATIVE: usize = 20;
 const TEXT: &str = "Could you look whether my parcel is on its way?";
-/// Conversations whose pages are read, spread over all.
+/// Number of conversations whose pages are read, sampled evenly.
 const READ: usize = 1_000;
 const LENGTH: Duration = Duration::from_secs(5);
-/// People who are being made at any time. There are always as many, so that no core waits for the slowest of them.
+/// Number of people created concurrently. It stays constant, so that no core waits for the slowest creation.
 const MAKING: usize = 256;
-/// Streams that messages are written over meanwhile, and conversations that may wait for each.
+/// Number of streams that write messages meanwhile, and of conversations that may queue for each.
 const WRITERS: usize = 32;
 const WAITING: usize = 16;
-/// People who are made without messages at each look.
+/// Number of people created without messages at each measurement.
 const ALONE: u32 = 500;
-/// People who are erased at each look.
+/// Number of people erased at each measurement.
 const ERASED: usize = 20;
-/// Until the log that the load left behind is purged, or nearly so.
+/// Time for the Raft log written by the load to be purged, or nearly so.
 const PATIENCE: Duration = Duration::from_secs(30);
 
-/// How much there is.
+/// The amount of stored data.
 #[derive(Clone, Copy)]
 struct Size {
     messages: usize,
     people: usize,
-    /// How fast the last of it was written.
+    /// The write rate for the most recent data.
     written_per_second: f64,
 }
 
-/// Everything at one size. Times are medians.
+/// All measurements at one size. Times are medians.
 struct Row {
     size: Size,
     append: Duration,
@@ -64,17 +66,17 @@ struct Row {
     fence: Duration,
     destroy: Duration,
     start: Duration,
-    /// Time on all CPUs of the nodes, for a person with a conversation.
+    /// CPU time across all nodes to create a person with a conversation.
     making: Duration,
     state_bytes: f64,
     memory_mb: f64,
     memory_mb_later: f64,
 }
 
-/// What it is called, in what unit, and where it is in a row.
+/// A measured cost: its label with the unit, its JSON key, and its accessor.
 type Cost = (&'static str, &'static str, fn(&Row) -> f64);
 
-/// What is looked at, its name as a figure, and the figure.
+/// The measured costs.
 const COSTS: [Cost; 9] = [
     ("append ms", "append_ms", |row| ms(row.append)),
     ("page of 50 ms, 64 in flight", "page_ms", |row| ms(row.page)),
@@ -82,16 +84,18 @@ const COSTS: [Cost; 9] = [
     ("FENCED → DESTROYED s", "destroyed_s", |row| {
         row.destroy.as_secs_f64()
     }),
-    ("all killed until a page is served s", "start_s", |row| {
-        row.start.as_secs_f64()
-    }),
-    ("CPU of a new person ms, 3 nodes", "new_person_cpu_ms", |row| {
+    (
+        "from killing all nodes until a page is served s",
+        "start_s",
+        |row| row.start.as_secs_f64(),
+    ),
+    ("CPU per new person ms, 3 nodes", "new_person_cpu_ms", |row| {
         ms(row.making)
     }),
-    ("bytes of state a message and node", "state_bytes", |row| {
+    ("bytes of state per message and node", "state_bytes", |row| {
         row.state_bytes
     }),
-    ("MB a node beside the block cache", "memory_mb", |row| {
+    ("MB per node excluding the block cache", "memory_mb", |row| {
         row.memory_mb
     }),
     ("the same after erasures", "memory_mb_after_erasures", |row| {
@@ -99,7 +103,7 @@ const COSTS: [Cost; 9] = [
     }),
 ];
 
-/// Fills the cluster, looks, and fills it again.
+/// Alternately fills the cluster and measures it.
 pub(crate) async fn run(
     cluster: &mut Cluster,
     ids: &[String],
@@ -121,8 +125,8 @@ pub(crate) async fn run(
             people,
             written_per_second: ((people - before) * each) as f64 / begun.elapsed().as_secs_f64(),
         };
-        eprintln!("{messages} messages of {people} people are there");
-        // Nobody whose pages are read.
+        eprintln!("{messages} messages of {people} people are stored");
+        // Erase only people whose pages are not read.
         let few = (before..people).filter(|number| number % TALKATIVE != 0);
         let erased: Vec<String> = few.take(ERASED).map(name).collect();
         rows.push(look(cluster, ids, &pages, &erased, size).await?);
@@ -135,7 +139,7 @@ pub(crate) async fn run(
     Ok(())
 }
 
-/// What everything costs over how much there is, as a multiple of what it cost at first.
+/// Plots each cost against the data size, as a multiple of its first value.
 fn draw(rows: &[Row], file: &Path) -> Result<(), Box<dyn Error + Send + Sync>> {
     let curves = COSTS.map(|(name, _, cost)| {
         let first = rows.first().map_or(1.0, cost);
@@ -158,14 +162,14 @@ fn name(number: usize) -> String {
     format!("grown/{number}")
 }
 
-/// A conversation, the person in it, and how many messages it is to have.
+/// A conversation, its person, and the number of messages to write to it.
 struct Chat {
     id: String,
     person: Participant,
     messages: usize,
 }
 
-/// Makes a person with a conversation.
+/// Creates a person with a conversation.
 async fn make(client: &Client, name: String, messages: usize) -> Result<Chat, ClientError> {
     let person = input::participant(ParticipantKind::Visitor, name.clone());
     let request = input::support(name, person.clone(), PURPOSE);
@@ -173,8 +177,8 @@ async fn make(client: &Client, name: String, messages: usize) -> Result<Chat, Cl
     Ok(Chat { id, person, messages })
 }
 
-/// Makes these people, each with a conversation, whose messages are written while others come; returns the conversations that have
-/// pages.
+/// Creates these people, each with a conversation, and writes their messages while further people are
+/// created. Returns the conversations that have pages.
 async fn fill(client: &Client, people: Range<usize>, each: usize) -> Result<Vec<String>, ClientError> {
     let (writers, written): (Vec<_>, Vec<_>) = (0..WRITERS)
         .map(|_| {
@@ -182,14 +186,14 @@ async fn fill(client: &Client, people: Range<usize>, each: usize) -> Result<Vec<
             (writer, write(client, chats))
         })
         .unzip();
-    // The writers end when this drops their channels.
+    // The writers finish when this drops their channels.
     let made = async move {
         let made = stream::iter(people).map(async |number| {
             let is_talkative = number % TALKATIVE == 0;
             let many = if is_talkative { TALKATIVE / 2 * each } else { 0 };
             let chat = make(client, name(number), each / 2 + many).await?;
             let pages = is_talkative.then(|| chat.id.clone());
-            // One that has ended has failed, and says so itself.
+            // A writer that has exited has failed, and returns its own error.
             let _ended = writers[number / TALKATIVE % WRITERS].send(chat).await;
             Ok::<_, ClientError>(pages)
         });
@@ -199,7 +203,7 @@ async fn fill(client: &Client, people: Range<usize>, each: usize) -> Result<Vec<
     Ok(pages.into_iter().flatten().collect())
 }
 
-/// Writes the messages of the conversations that come.
+/// Writes the messages of each conversation that it receives.
 async fn write(client: &Client, mut chats: mpsc::Receiver<Chat>) -> Result<(), ClientError> {
     let options = StreamOptions::default();
     let mut stream = client.stream_append(options);
@@ -208,7 +212,7 @@ async fn write(client: &Client, mut chats: mpsc::Receiver<Chat>) -> Result<(), C
         for _ in 0..chat.messages {
             let message = input::text_message(chat.id.clone(), chat.person.clone(), PURPOSE, TEXT);
             acks.push_back(stream.send(message).await?);
-            // No more can be under way: the oldest one is answered, or about to be.
+            // The window is full, so the oldest message is acknowledged or about to be.
             if acks.len() > options.window
                 && let Some(ack) = acks.pop_front()
             {
@@ -223,7 +227,7 @@ async fn write(client: &Client, mut chats: mpsc::Receiver<Chat>) -> Result<(), C
     Ok(())
 }
 
-/// What the nodes spend on a new person with a conversation, without what they spend in any case.
+/// The nodes' CPU time for a new person with a conversation, excluding idle work.
 async fn making(cluster: &Cluster, client: &Client, size: Size) -> Result<Duration, Box<dyn Error>> {
     let idle = cluster.idle(LENGTH).await?;
     let before = cluster.reading().await?;
@@ -234,7 +238,7 @@ async fn making(cluster: &Cluster, client: &Client, size: Size) -> Result<Durati
     Ok(spent.cpu / ALONE)
 }
 
-/// Looks at everything, and erases these people.
+/// Takes all measurements, and erases these people.
 async fn look(
     cluster: &mut Cluster,
     ids: &[String],
@@ -268,7 +272,7 @@ async fn look(
     drop(client);
     let begun = Instant::now();
     cluster.kill_and_start()?;
-    // It serves when a page is there.
+    // The cluster counts as serving once it returns a page.
     let client = Client::connect(cluster.context()?).await?;
     Case::Page(1)
         .run(&client, &read, Duration::from_millis(1))
@@ -287,7 +291,7 @@ async fn look(
     })
 }
 
-/// Of one node, on average, beside the block cache.
+/// The average memory of one node, excluding the block cache.
 async fn memory_mb(cluster: &Cluster) -> Result<f64, Box<dyn Error>> {
     let all = cluster.pids().iter().map(|pid| processes::memory_bytes(*pid));
     let bytes = all.sum::<Result<u64, _>>()?;
@@ -307,11 +311,11 @@ impl Row {
     }
 }
 
-#[expect(clippy::print_stdout, reason = "the table is what the program is for")]
+#[expect(clippy::print_stdout, reason = "the program's purpose is to print the table")]
 fn print(rows: &[Row]) {
     let Some(first) = rows.first() else { return };
     let names = COSTS.map(|(name, _, _)| name).join(" | ");
-    println!("\n| messages | people | written/s | {names} | bytes of memory for a person more |");
+    println!("\n| messages | people | written/s | {names} | bytes of memory per additional person |");
     println!("|{}", "---|".repeat(COSTS.len() + 4));
     let mut before = None;
     for row in rows {

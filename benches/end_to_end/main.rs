@@ -1,13 +1,18 @@
-//! A whole cluster on this machine: three nodes with TLS, encryption, replication and fsync, and the client on the same
-//! cores. Prints what a call costs, so that two runs of one machine can be compared; absolute times of different
-//! machines cannot.
+//! Benchmarks a whole cluster on this machine: three nodes with TLS, encryption, replication and fsync, and
+//! the client on the same cores. It prints the cost of each call, so that two runs on one machine can be
+//! compared. Absolute times from different machines are not comparable.
 //!
-//! Arguments name parts: `calls`, `fences`, `uploads`, `destruction`, `disk`, `expiry`, `growth`; without any all but the last two are run.
-//! `EUNOE_BENCH_SECONDS` (default 5) is the length of a case of the first, `EUNOE_BENCH_PEOPLE` and `EUNOE_BENCH_ERASURES` are the
-//! size of `destruction`, `EUNOE_BENCH_LOAD` the appends a second beside it and others, `EUNOE_BENCH_MESSAGES` is that of `expiry` and `growth`,
-//! `EUNOE_BENCH_BIN` the directory of `eunoe` and `eunoed`
-//! (default: the release builds beside this one). `EUNOE_BENCH_JSON` names a file for all figures.
-//! `EUNOE_BENCH_CASES` keeps the cases of `calls` whose names contain one of its parts: `8 streams|page`.
+//! Arguments select the parts: `calls`, `fences`, `uploads`, `destruction`, `disk`, `expiry` and `growth`.
+//! Without arguments, all but the last two run.
+//!
+//! - `EUNOE_BENCH_SECONDS` (default 5): the duration of each case of `calls`.
+//! - `EUNOE_BENCH_PEOPLE` and `EUNOE_BENCH_ERASURES`: the size of `destruction`.
+//! - `EUNOE_BENCH_LOAD`: the background appends per second during `destruction` and other parts.
+//! - `EUNOE_BENCH_MESSAGES`: the size of `expiry` and `growth`.
+//! - `EUNOE_BENCH_BIN`: the directory of `eunoe` and `eunoed` (default: the release builds next to this one).
+//! - `EUNOE_BENCH_JSON`: a file to write all figures to.
+//! - `EUNOE_BENCH_CASES`: runs only the cases of `calls` whose names contain one of its parts, for example
+//!   `8 streams|page`.
 
 mod destruction;
 mod disk;
@@ -30,7 +35,7 @@ use serde_json::Value;
 
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn Error>> {
-    // Cargo adds arguments of its own.
+    // Cargo adds its own arguments.
     let named: Vec<String> = std::env::args()
         .skip(1)
         .filter(|part| !part.starts_with('-'))
@@ -39,7 +44,8 @@ async fn main() -> Result<(), Box<dyn Error>> {
     let is_asked = |part: &str| named.is_empty() || is_named(part);
     if named.is_empty() {
         eprintln!(
-            "left out: `expiry`, which takes other nodes, and `growth`, which takes long; they run when they are named"
+            "skipping `expiry`, which needs differently configured nodes, and `growth`, which is slow; \
+             name them to run them"
         );
     }
     let clocks = is_named("expiry").then(Clocks::find).transpose()?;
@@ -87,7 +93,7 @@ async fn calls(
     conversations: &[String],
     length: Duration,
 ) -> Result<Value, Box<dyn Error>> {
-    // Pages are full, whichever cases come before them.
+    // Make pages full regardless of which cases run before them.
     cases::fill(
         client,
         conversations,

@@ -1,4 +1,5 @@
-//! What attachments on their way in do to messages: the same load of small appends, alone and beside uploads.
+//! Measures the effect of attachment uploads on messages: the same load of small appends, with and without
+//! concurrent uploads.
 
 use std::error::Error;
 use std::io::Cursor;
@@ -15,13 +16,16 @@ use eunoe_benches::cases::{Case, PURPOSE};
 use eunoe_benches::cluster::Cluster;
 use eunoe_benches::measure::{Figures, Table};
 
-/// Bytes of each attachment.
+/// The size of each attachment.
 const BYTES: usize = 16 << 20;
-/// Uploads at once.
+/// Number of concurrent uploads.
 const UPLOADS: usize = 4;
 
-/// Runs both loads twice and prints them.
-#[expect(clippy::print_stdout, reason = "the figure is what the program is for")]
+/// Runs both append loads with and without uploads, and prints the results.
+#[expect(
+    clippy::print_stdout,
+    reason = "the program's purpose is to print the figures"
+)]
 pub(crate) async fn run(
     cluster: &Cluster,
     client: &Client,

@@ -1,4 +1,4 @@
-//! What the counted steps are given. Making it is not counted.
+//! Inputs for the measured steps. Building them is not counted.
 
 use std::collections::BTreeMap;
 
@@ -13,9 +13,9 @@ use eunoe_crypto::{
 };
 use eunoe_types::{ConversationId, Day, Fault, Kid, LogPosition, MessageId, Realm, RetentionClass, TimeMs};
 
-/// Bytes of a message's content.
+/// The size of a message's content.
 const CONTENT_BYTES: usize = 512;
-/// Messages of a command.
+/// Number of messages per command.
 const MESSAGES: u8 = 64;
 const CONVERSATION: ConversationId = ConversationId([1; 16]);
 const DAY: Day = Day(20_000);
@@ -44,11 +44,11 @@ impl StateView for Rows {
     }
 
     fn scan(&self, _: &ScanRange<'_>) -> Result<Vec<Row>, Fault> {
-        Err(Fault::broken("an append reads single rows"))
+        Err(Fault::broken("an append reads only single rows"))
     }
 }
 
-/// Content with the key and the place that it is sealed for.
+/// Content with the key and the AAD to encrypt it with.
 pub(crate) struct Message {
     pub(crate) key: ContentKey,
     pub(crate) place: MessageAad,
@@ -88,7 +88,7 @@ pub(crate) fn sealed() -> (Message, Vec<u8>) {
     (message, envelope.expect("a key and randomness"))
 }
 
-/// The first message of the conversation, by its principal, which names its keys.
+/// The conversation's first message, written by its principal, which lists its keys inline.
 pub(crate) fn first() -> Operation<'static> {
     append(
         0,
@@ -116,7 +116,7 @@ fn append(number: u8, keys: KeySetRef) -> Operation<'static> {
     })
 }
 
-/// A command of many messages, and the rows of the conversation that they go to.
+/// A command with many messages, and the rows of their conversation.
 pub(crate) fn command() -> (Rows, Command) {
     let principal = refs()[0].kid;
     let create = Operation::Create(CreateConversation {
@@ -139,11 +139,11 @@ pub(crate) fn command() -> (Rows, Command) {
     let begun = [create, first()].map(|operation| encode_operation(&operation));
     let at = LogPosition { term: 1, index: 1 };
     let applied = DataMachine.apply(&mut txn, at, &encode_command(begun.iter().map(Vec::as_slice)));
-    assert!(applied.is_ok(), "a command of this project applies");
+    assert!(applied.is_ok(), "a valid command applies");
     let changes = txn.into_changes();
     rows.0
         .extend(changes.into_iter().filter_map(|(key, value)| Some((key, value?))));
-    // All others name their keys by number, as a node does that has had one answer.
+    // All later messages refer to their keys by number, as a node does after its first reply.
     let operations = (1..=MESSAGES).map(|number| encode_operation(&append(number, KeySetRef::Number(0))));
     let operations: Vec<_> = operations.collect();
     (rows, encode_command(operations.iter().map(Vec::as_slice)))

@@ -1,7 +1,7 @@
-//! How many instructions the four steps take that every message goes through. Unlike times they are the same in every run, so
-//! that each has a limit: `make test` fails when a change makes one of them a tenth dearer, and whoever makes one cheaper lowers
-//! its limit.
-#![allow(missing_docs)] // The macros of the harness make public items without any.
+//! Counts the instructions of the four steps that every message goes through. Unlike times, the counts are
+//! the same in every run, so each has a limit. `make test` fails if a change makes a step 10% more expensive.
+//! Lower the limit when you make a step cheaper.
+#![allow(missing_docs)] // The harness's macros generate public items without documentation.
 
 mod inputs;
 
@@ -14,7 +14,7 @@ use gungraun::{
 };
 use inputs::{Command, Message, Rows};
 
-/// No benchmark may take more instructions than this.
+/// A configuration that fails a benchmark above this many instructions.
 fn at_most(instructions: u64) -> LibraryBenchmarkConfig {
     let mut callgrind = Callgrind::default();
     callgrind.hard_limits([(EventKind::Ir, instructions)]);
@@ -39,7 +39,7 @@ fn seals(message: Message) -> (Message, Vec<u8>) {
 #[bench::of_512_bytes(inputs::sealed())]
 fn opens((message, envelope): (Message, Vec<u8>)) -> (Message, SecretBytes) {
     let content = open(&message.key, &message.place, &envelope);
-    (message, content.expect("an envelope of this key and place"))
+    (message, content.expect("an envelope for this key and AAD"))
 }
 
 #[library_benchmark(config = at_most(1_500))]
@@ -55,7 +55,7 @@ fn applies((rows, command): (Rows, Command)) -> (Rows, Changes) {
     let mut txn = Txn::new(&rows);
     let at = LogPosition { term: 1, index: 2 };
     let applied = DataMachine.apply(&mut txn, at, &command);
-    assert!(applied.is_ok(), "a command of this project applies");
+    assert!(applied.is_ok(), "a valid command applies");
     let changes = txn.into_changes();
     (rows, changes)
 }

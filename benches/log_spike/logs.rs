@@ -1,4 +1,4 @@
-//! The two logs under comparison, behind the calls that a replica makes.
+//! The two log engines under comparison, behind the interface that a replica uses.
 
 use std::path::Path;
 use std::sync::mpsc::sync_channel;
@@ -14,7 +14,7 @@ use super::{GROUP, Outcome};
 const SPARE_POLL: Duration = Duration::from_millis(10);
 const SPARE_POLLS_MAX: u32 = 500;
 
-/// A log of one group.
+/// The log of one group.
 pub(super) enum Log {
     /// RocksDB with its write-ahead log, synced once per batch.
     Rocks(RocksLog),
@@ -22,7 +22,7 @@ pub(super) enum Log {
     Segments(SegmentLog),
 }
 
-/// Entries under group and index, as one would lay a Raft log out in RocksDB.
+/// Entries keyed by group and index, the usual layout of a Raft log in RocksDB.
 pub(super) struct RocksLog {
     db: DB,
     synced: WriteOptions,
@@ -43,7 +43,8 @@ impl Log {
         Ok(Self::Rocks(RocksLog { db, synced, syncs: 0 }))
     }
 
-    /// Returns when the spare segment is ready: its zeros are counted when it is used up and the next is made.
+    /// Opens a segment log and waits until its spare segment is ready. Zero-filling is then counted when the
+    /// spare is used up and the next one is created.
     pub(super) fn segments(dir: &Path) -> Outcome<Self> {
         let options = SegmentLogOptions::default();
         let log = SegmentLog::open(dir, &options)?;
@@ -65,7 +66,7 @@ impl Log {
         }
     }
 
-    /// Lets go of the records up to `index`, inclusive.
+    /// Purges the records up to and including `index`.
     pub(super) fn purge(&mut self, index: u64) -> Outcome<()> {
         match self {
             Self::Rocks(log) => log.purge(index),
@@ -80,7 +81,7 @@ impl Log {
         }
     }
 
-    /// The records `[from, to)`, as many as fit a mebibyte.
+    /// The records in `[from, to)`, up to one mebibyte.
     pub(super) fn read(&self, from: u64, to: u64) -> Outcome<Vec<LogRecord>> {
         match self {
             Self::Rocks(_) => Err("only the segment log is read back".into()),

@@ -1,10 +1,12 @@
-//! Which log, and is a body stored once or twice? One replica appends and applies, the ways one after another,
-//! several rounds, medians. Run with `cargo bench -p eunoe-benches --bench log_spike`; `-- --quick` for a smoke run,
-//! `-- --batch=256` for one size of batches.
+//! Compares log engines, and storing a body once or twice. One replica appends and applies. The variants run
+//! in turn for several rounds, and medians are reported. Run with
+//! `cargo bench -p eunoe-benches --bench log_spike`. Add `-- --quick` for a smoke run, or `-- --batch=256`
+//! for a single batch size.
 //!
-//! Every way flushes the state and purges the log four times per round, as a node does that makes snapshots.
-//! Read the ratios; raw figures belong to the machine of that moment. `docs/adr/0002-log-engine.md` draws on it.
-#![allow(clippy::print_stdout)] // It is what a benchmark is for.
+//! Every variant flushes the state and purges the log four times per round, like a node that takes snapshots.
+//! Compare the ratios, because the raw figures depend on the machine and its current load.
+//! `docs/adr/0002-log-engine.md` is based on this benchmark.
+#![allow(clippy::print_stdout)] // A benchmark's purpose is to print its results.
 
 mod logs;
 mod replica;
@@ -22,17 +24,17 @@ const GROUP: GroupId = GroupId(1);
 const ROUNDS: usize = 3;
 const PURGES: u64 = 4;
 const BODY_BYTES: [usize; 2] = [64, 512];
-/// Entries per sync, and how many entries a round of it appends.
+/// Entries per sync, each with the number of entries that one round appends.
 const BATCHES: [(u64, u64); 3] = [(1, 4_000), (64, 128_000), (256, 256_000)];
 
-/// Where the body of an entry is kept.
+/// Where an entry's body is stored.
 #[derive(Clone, Copy)]
 enum Body {
     /// In the log and in the state.
     Twice,
     /// In the log only, which is never purged.
     InLog,
-    /// In the log, until its purge moves it into the state.
+    /// In the log, until a log purge moves it into the state.
     MovedAtPurge,
 }
 
@@ -66,7 +68,7 @@ const VARIANTS: [Variant; 4] = [
     },
 ];
 
-/// Medians of one way in one case.
+/// The medians of one variant in one case.
 struct Row {
     appends_per_second: f64,
     cpu_us: f64,
@@ -80,7 +82,7 @@ fn main() -> Outcome<()> {
     let only = arguments
         .iter()
         .find_map(|argument| argument.strip_prefix("--batch="));
-    println!("| body | batch | way | appends/s | CPU µs/entry | log syncs/entry | bytes written/entry |");
+    println!("| body | batch | variant | appends/s | CPU µs/entry | log syncs/entry | bytes written/entry |");
     println!("|---|---|---|---|---|---|---|");
     for body_bytes in BODY_BYTES {
         let chosen = |(batch, _): &(u64, u64)| only.is_none_or(|only| only == batch.to_string());
@@ -92,7 +94,7 @@ fn main() -> Outcome<()> {
     Ok(())
 }
 
-/// The ways take turns, so that a slow moment of the machine does not hit one of them alone.
+/// Runs the variants in turn, so that a temporary slowdown of the machine does not affect only one of them.
 fn measure(body_bytes: usize, batch: u64, entries: u64) -> Outcome<Vec<Row>> {
     let mut runs: Vec<Vec<(Cost, u64)>> = vec![Vec::new(); VARIANTS.len()];
     for _ in 0..ROUNDS {
@@ -122,7 +124,7 @@ fn run(variant: Variant, dir: &Path, body_bytes: usize, batch: u64, entries: u64
     Ok((meter.stop()?, replica.log.syncs()))
 }
 
-/// Bytes that do not compress, the same in every run.
+/// Incompressible bytes that are the same in every run.
 fn noise(bytes: usize) -> Vec<u8> {
     let mut state = 0x2545_f491_4f6c_dd1du64;
     let mut next = || {

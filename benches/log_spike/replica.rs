@@ -1,4 +1,4 @@
-//! One replica: a log, a state, and a way to keep the body of an entry.
+//! One replica: a log, a state store, and a strategy for storing entry bodies.
 
 use std::path::Path;
 
@@ -9,11 +9,11 @@ use eunoe_store::{LogRecord, RocksOptions, RocksState, RocksStates, StateEngine,
 use super::logs::Log;
 use super::{Body, GROUP, Outcome, Variant};
 
-/// Rows that one commit moves out of the log.
+/// Maximum number of rows that one commit moves out of the log.
 const MOVED_ROWS_MAX: usize = 256;
-/// Conversations among which the entries are spread, so that rows do not arrive in the order of their keys.
+/// Number of conversations that the entries are spread over, so that rows do not arrive in key order.
 const CONVERSATIONS: u64 = 1009;
-/// What an entry carries beside the body: term, node, payload head.
+/// Placeholder for an entry's header: term, node and payload header.
 const ENTRY_HEAD: [u8; 24] = [0x5a; 24];
 
 pub(super) struct Replica {
@@ -57,7 +57,7 @@ impl Replica {
         Ok(self.state.commit(changes, &last.to_le_bytes())?)
     }
 
-    /// Makes the state durable, and gives the log's space back as far as the way of keeping bodies allows.
+    /// Makes the state durable and frees as much log space as the body storage strategy allows.
     pub(super) fn release(&mut self, upto: u64) -> Outcome<()> {
         match self.body {
             Body::Twice => {}
@@ -87,7 +87,7 @@ impl Replica {
     }
 }
 
-/// Conversation and place in it.
+/// The row key: the conversation and the position in it.
 fn key(index: u64) -> Vec<u8> {
     let conversation = (index % CONVERSATIONS).wrapping_mul(0x9e37_79b9_7f4a_7c15);
     let mut key = vec![1];

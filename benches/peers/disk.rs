@@ -1,4 +1,4 @@
-//! What the messages of a system take on disk, on each of its nodes.
+//! Disk usage of a system's messages, per node.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -7,18 +7,19 @@ use eunoe_benches::processes::disk_bytes;
 
 use crate::system::{Failure, NODES};
 
-/// The folders of a system's nodes.
+/// The data directories of a system's nodes.
 pub(crate) struct Files {
-    /// How the names of all begin that keep their messages there.
+    /// Common name prefix of all system variants that store their messages in these directories.
     pub(crate) system: &'static str,
     nodes: Vec<PathBuf>,
-    /// Where the log is in such a folder, unless it is all that there is. It has messages a second time until the system purges it,
-    /// each in its own time, and alone what the system has only in memory besides.
+    /// Path of the log within a data directory, or `None` if the log is the only storage. The log holds a
+    /// second copy of messages until the system purges it, on the system's own schedule. It is the only
+    /// durable copy of data that the system otherwise holds only in memory.
     log: Option<&'static str>,
     before: Bytes,
 }
 
-/// Bytes a node.
+/// Bytes per node.
 #[derive(Clone, Copy)]
 pub(crate) struct Bytes {
     pub(crate) all: f64,
@@ -26,7 +27,8 @@ pub(crate) struct Bytes {
 }
 
 impl Files {
-    /// The folders below `folder` that `prefix` begins, as long as they have no messages.
+    /// Finds the subdirectories of `dir` whose names start with `prefix`. Call this before they contain any
+    /// messages.
     pub(crate) fn find(
         system: &'static str,
         folder: &Path,
@@ -41,7 +43,7 @@ impl Files {
             }
         }
         if nodes.len() != NODES {
-            return Err(format!("{system} has {} folders", nodes.len()).into());
+            return Err(format!("{system} has {} data directories", nodes.len()).into());
         }
         let before = bytes(&nodes, log)?;
         Ok(Self {
@@ -52,7 +54,7 @@ impl Files {
         })
     }
 
-    /// What came since.
+    /// Growth in disk usage since [`Self::find`].
     pub(crate) fn grown(&self) -> Result<Bytes, Failure> {
         let now = bytes(&self.nodes, self.log)?;
         Ok(Bytes {

@@ -1,4 +1,5 @@
-//! Eunoe itself, by either of its calls: encrypted for each person, deduplicated, indexed, which none of the others is.
+//! Eunoe itself, through unary or streaming calls. Unlike the other systems, it encrypts per person,
+//! deduplicates and indexes.
 
 use std::hash::{DefaultHasher, Hasher as _};
 use std::path::Path;
@@ -16,11 +17,12 @@ use serde_json::{Value, json};
 
 use crate::system::{Failure, PAGE, System, Work};
 
-/// Streams that share the messages under way, each with a conversation of its own, as the others' load has many.
+/// Number of streams that share the in-flight messages. Each has its own conversation, because the load on
+/// the other systems also uses many conversations.
 const STREAMS: usize = 8;
-/// The most messages that a page may have.
+/// Maximum number of messages in a page.
 const FULL_PAGE: i32 = 1_000;
-/// Conversations that are read at once.
+/// Number of conversations that are read concurrently.
 const READERS: usize = 8;
 
 pub(crate) struct Eunoe {
@@ -30,19 +32,19 @@ pub(crate) struct Eunoe {
     acknowledged: AtomicU64,
 }
 
-/// Its names, as [`Calls::Streamed`] and as [`Calls::Unary`].
+/// Eunoe's names in the report, for [`Calls::Streamed`] and for [`Calls::Unary`].
 pub(crate) const OURS: [&str; 2] = ["Eunoe, streams", "Eunoe, calls"];
 
-/// How it is asked.
+/// The kind of call that the load uses.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Calls {
-    /// AppendMessage and ListMessages, a call for each message or page.
+    /// AppendMessage and ListMessages, one call per message or page.
     Unary,
     /// StreamAppend.
     Streamed,
 }
 
-/// The system, used in one way.
+/// Eunoe, accessed through one kind of call.
 pub(crate) struct By<'a>(&'a Eunoe, Calls);
 
 impl Eunoe {
@@ -66,9 +68,9 @@ impl Eunoe {
         By(self, calls)
     }
 
-    /// Kills all nodes at once, starts them, and compares what they show with what they showed before: the speed was not bought
-    /// with durability.
-    #[expect(clippy::print_stdout, reason = "it is a part of the report")]
+    /// Kills all nodes simultaneously, restarts them, and compares their contents before and after. This
+    /// checks that the speed does not come at the cost of durability.
+    #[expect(clippy::print_stdout, reason = "the output is part of the report")]
     pub(crate) async fn survives_kill(&mut self) -> Result<Killed, Failure> {
         let before = contents(&self.client, &self.conversations).await?;
         self.cluster.kill_and_start().map_err(said)?;
@@ -84,16 +86,16 @@ impl Eunoe {
             killed.stored,
             killed.acknowledged,
             if killed.is_the_same {
-                "every byte is as it was before"
+                "every byte is unchanged"
             } else {
-                "they are not those of before"
+                "the contents have changed"
             }
         );
         Ok(killed)
     }
 }
 
-/// What was there after all nodes had been killed.
+/// The outcome of killing and restarting all nodes.
 pub(crate) struct Killed {
     acknowledged: u64,
     stored: u64,
@@ -109,7 +111,7 @@ impl Killed {
         })
     }
 
-    /// An error if anything was lost.
+    /// Returns an error if anything was lost.
     pub(crate) fn judge(&self) -> Result<(), Failure> {
         if self.is_the_same && self.stored >= self.acknowledged {
             return Ok(());
@@ -118,7 +120,7 @@ impl Killed {
     }
 }
 
-/// All that a conversation shows.
+/// Summary of a conversation's contents.
 #[derive(PartialEq, Eq)]
 struct Contents {
     messages: u64,
@@ -197,7 +199,8 @@ impl System for By<'_> {
     }
 }
 
-/// Errors of the shared part stay on their thread; their words do not.
+/// Converts an error of the shared benchmark library, which is not `Send`, into one that is, keeping its
+/// message.
 fn said(error: Box<dyn std::error::Error>) -> Failure {
     error.to_string().into()
 }

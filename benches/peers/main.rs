@@ -1,10 +1,12 @@
-//! Eunoe beside what a team would pick instead: three nodes each on this machine, every write synced by a majority before its
-//! ack, texts of 512 bytes over many conversations. All systems run at once and take turns, so that a machine whose speed drifts
-//! favours none; what is printed is the median of the rounds and how far they lie apart. Eunoe alone speaks TLS.
+//! Compares Eunoe with the systems that a team might pick instead. Each runs three nodes on this machine, and
+//! a majority syncs every write before its ack. The messages are 512-byte texts spread over many
+//! conversations. All systems run concurrently and are measured in turn, so drift in the machine's speed
+//! favours none. The report gives the median and the range of the rounds. Only Eunoe uses TLS.
 //!
-//! `EUNOE_BENCH_SECONDS` (default 5) is the length of a case, `EUNOE_BENCH_ROUNDS` (default 3) how often each is run,
-//! `EUNOE_BENCH_JSON` where all figures go, `EUNOE_BENCH_PLOTS` the folder of the plots. The servers are named by `EUNOE_ETCD`, `EUNOE_NATS_SERVER`,
-//! `EUNOE_REDIS_SERVER` and `EUNOE_POSTGRES_BIN`; `make bench-peers` installs them.
+//! `EUNOE_BENCH_SECONDS` (default 5) is the duration of a case, `EUNOE_BENCH_ROUNDS` (default 3) the number
+//! of runs per case, `EUNOE_BENCH_JSON` the output file for all figures, and `EUNOE_BENCH_PLOTS` the
+//! directory for the plots. `EUNOE_ETCD`, `EUNOE_NATS_SERVER`, `EUNOE_REDIS_SERVER` and `EUNOE_POSTGRES_BIN`
+//! locate the servers; `make bench-peers` installs them.
 
 mod disk;
 mod etcd;
@@ -29,7 +31,7 @@ use redis::Redis;
 use report::Report;
 use system::{Failure, Work};
 
-/// Systems that take turns.
+/// Number of systems that are measured in turn.
 const SYSTEMS: usize = 7;
 
 #[tokio::main]
@@ -58,7 +60,7 @@ async fn main() -> Result<(), Failure> {
     for round in 0..rounds {
         for work in Work::ALL {
             for turn in 0..SYSTEMS {
-                // Every other round goes the other way, so that nobody always comes after the same one.
+                // Reverse the order in every other round, so that no system always runs after the same one.
                 let system = if round % 2 == 0 { turn } else { SYSTEMS - 1 - turn };
                 match system {
                     0 => report.measure(&streamed, work, length).await?,

@@ -1,4 +1,4 @@
-//! NATS JetStream: a stream with three replicas, synced at every message. It has no pages.
+//! NATS JetStream: a stream with three replicas, synced on every message. It does not run the page workload.
 
 use std::fs;
 use std::path::Path;
@@ -46,7 +46,7 @@ impl Nats {
     }
 }
 
-/// Makes the stream. Clients speak to its leader, which is the shortest way.
+/// Creates the stream and connects to its leader, which is the shortest path for clients.
 async fn prepare(ports: &[u16]) -> Result<jetstream::Context, Failure> {
     let context = connect(ports[0]).await?;
     let config = stream::Config {
@@ -60,7 +60,7 @@ async fn prepare(ports: &[u16]) -> Result<jetstream::Context, Failure> {
     let cluster = stream.cached_info().cluster.as_ref();
     let leader = cluster.and_then(|cluster| cluster.leader.as_deref());
     let leader = (0..NODES).find(|node| leader == Some(format!("n{node}").as_str()));
-    connect(ports[leader.ok_or("nobody leads the stream")?]).await
+    connect(ports[leader.ok_or("the stream has no leader")?]).await
 }
 
 async fn connect(port: u16) -> Result<jetstream::Context, Failure> {

@@ -1,5 +1,6 @@
-//! PostgreSQL: a primary and two standbys, of which one must have synced a message before its ack. Once with the text as it is, and
-//! once encrypted in the database under a key that is looked up for its author, which is what a team would do for erasure.
+//! PostgreSQL: a primary and two standbys, one of which must sync a message before its ack. It is measured
+//! once with plaintext, and once with the text encrypted in the database under a per-author key, which is
+//! what a team would do to support erasure.
 
 use std::fs;
 use std::os::unix::fs::{MetadataExt as _, chown};
@@ -17,7 +18,7 @@ use crate::system::{
     Failure, NODES, PAGE, Server, System, Work, free_ports, keep_up, program, until_it_serves,
 };
 
-/// The most connections that a load uses; each has one call under way.
+/// Maximum number of connections that a load uses. Each has one call in flight.
 const CONNECTIONS: usize = 256;
 
 /// How a text is stored.
@@ -27,14 +28,14 @@ pub(crate) enum Form {
     Aes,
 }
 
-/// The servers.
+/// The primary and its standbys.
 pub(crate) struct Cluster {
     servers: Vec<Server>,
     address: String,
     folder: tempfile::TempDir,
 }
 
-/// A table on them, used by connections of its own.
+/// A table on the cluster, with its own connections.
 pub(crate) struct Postgres<'a> {
     cluster: &'a Cluster,
     form: Form,
@@ -47,7 +48,7 @@ struct Connection {
     page: Statement,
 }
 
-/// PostgreSQL refuses to run as root.
+/// The account that runs the servers. PostgreSQL refuses to run as root.
 struct Account {
     uid: u32,
     gid: u32,
@@ -65,7 +66,7 @@ impl Account {
         let accounts = fs::read_to_string("/etc/passwd")?;
         let line = accounts.lines().find_map(|line| line.strip_prefix("postgres:"));
         let mut ids = line.ok_or("there is no account `postgres`")?.split(':').skip(1);
-        let mut id = || ids.next().ok_or("a strange line in /etc/passwd");
+        let mut id = || ids.next().ok_or("malformed line in /etc/passwd");
         Ok(Self {
             uid: id()?.parse()?,
             gid: id()?.parse()?,
@@ -107,7 +108,7 @@ impl Cluster {
                 .arg("-D")
                 .arg(data(node))
                 .args(["-p", &ports[node].to_string()]);
-            // Standbys give this name to the primary.
+            // A standby identifies itself to the primary by this name.
             Server::start(command.args(["-c", &format!("cluster_name=s{node}")]))
         };
         let mut servers = vec![start(0)?];
@@ -233,7 +234,7 @@ impl System for Postgres<'_> {
                 })
                 .await?
             }
-            // Opening texts in the database is left out: a page is compared with what is fastest.
+            // In-database decryption is not measured: page reads are compared with the fastest variant.
             Work::Page(_) if self.form == Form::Aes => return Ok(None),
             Work::Page(in_flight) => {
                 keep_up(in_flight, length, move |worker, _| {

@@ -1,5 +1,5 @@
-//! Redis: a primary and two replicas, all of which sync each write to their logs, and an answer once one replica has it. Its messages
-//! are in memory as well, and it has no pages here.
+//! Redis: a primary and two replicas, which all sync each write to their logs. A write is acknowledged once
+//! one replica has it. Redis also keeps its messages in memory. It does not run the page workload.
 
 use std::fs;
 use std::path::Path;
@@ -16,15 +16,15 @@ use tokio::sync::Mutex;
 
 use crate::system::{Failure, NODES, Server, System, Work, free_ports, keep_up, program, until_it_serves};
 
-/// The most connections that a load uses; each has one call under way.
+/// Maximum number of connections that a load uses. Each has one call in flight.
 const CONNECTIONS: usize = 256;
-/// A write that no replica has after so long ends the run.
+/// The run fails if no replica has a write within this time.
 const PATIENCE_MS: &str = "30000";
 
 pub(crate) struct Redis {
     servers: Vec<Server>,
     connections: Arc<[Mutex<Connection>]>,
-    /// Loads so far: no key comes twice.
+    /// Number of loads so far. It is part of each key, so that no key is reused.
     loads: AtomicU64,
 }
 
@@ -39,7 +39,7 @@ impl Redis {
             let data = folder.join(format!("redis-{node}"));
             let config = folder.join(format!("redis-{node}.conf"));
             fs::create_dir(&data)?;
-            // Neither snapshots nor a shorter log are written in between, which would take from everybody's time.
+            // Disable snapshots and log rewrites, which would take time from all systems under test.
             let mut text = format!(
                 "bind 127.0.0.1\nport {port}\ndir \"{}\"\nappendonly yes\nappendfsync always\n\
                  save \"\"\nauto-aof-rewrite-percentage 0\n",
@@ -64,7 +64,7 @@ impl Redis {
     }
 }
 
-/// Stores something on all nodes.
+/// Stores a first value on all nodes.
 async fn first(port: u16) -> Result<(), Failure> {
     let mut connection = Connection::open(port).await?;
     connection.store("first", "", NODES - 1).await
@@ -77,7 +77,7 @@ impl Connection {
         Ok(Self(BufReader::new(stream)))
     }
 
-    /// Stores a value, and waits until so many replicas have it.
+    /// Stores a value and waits until `replicas` replicas have it.
     async fn store(&mut self, key: &str, value: &str, replicas: usize) -> Result<(), Failure> {
         let many = replicas.to_string();
         let both = command(["SET", key, value]) + &command(["WAIT", &many, PATIENCE_MS]);
@@ -87,7 +87,7 @@ impl Connection {
         if stored == "+OK" && had >= replicas {
             return Ok(());
         }
-        Err(format!("Redis said {stored}, and {had} replicas have it").into())
+        Err(format!("Redis replied {stored}, and {had} replicas have the value").into())
     }
 
     async fn answer(&mut self) -> Result<String, Failure> {
@@ -98,7 +98,7 @@ impl Connection {
     }
 }
 
-/// As Redis reads it: the number of words, then each with its length.
+/// Encodes a command in the Redis protocol: the number of arguments, then each argument with its length.
 fn command(words: [&str; 3]) -> String {
     let words = words.map(|word| format!("${}\r\n{word}\r\n", word.len()));
     format!("*{}\r\n{}", words.len(), words.concat())

@@ -1,4 +1,4 @@
-//! All figures of a run, and the tables that are made of them.
+//! The figures of a run, and the tables built from them.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -14,10 +14,11 @@ use crate::disk::Files;
 use crate::eunoe::OURS;
 use crate::system::{Failure, NODES, System, Work};
 
-/// What a system still does after a load is its own, and not to be in the way of the next.
+/// Delay after a load. Background work that a system does after a load is charged to it and must not disturb
+/// the next load.
 const SETTLE: Duration = Duration::from_secs(1);
 
-/// One case of one round.
+/// The figures of one case in one round.
 pub(crate) struct Figures {
     done: u64,
     pub(crate) per_second: f64,
@@ -29,13 +30,13 @@ pub(crate) struct Figures {
 
 #[derive(Default)]
 pub(crate) struct Report {
-    /// In the order in which they ran first.
+    /// In the order of their first run.
     systems: Vec<&'static str>,
     rows: BTreeMap<(Work, &'static str), Vec<Figures>>,
 }
 
 impl Report {
-    /// Has a system do a work, if it can.
+    /// Runs a workload on a system, if the system supports it.
     pub(crate) async fn measure(
         &mut self,
         system: &impl System,
@@ -69,14 +70,14 @@ impl Report {
         Ok(())
     }
 
-    /// The median of all rounds, if the system did the work.
+    /// The median over all rounds, or `None` if the system did not run the workload.
     pub(crate) fn median(&self, work: Work, system: &'static str, of: fn(&Figures) -> f64) -> Option<f64> {
         let rounds = self.rows.get(&(work, system))?;
         Some(median(rounds.iter().map(of).collect()))
     }
 
-    /// One table for each work and one of the disk.
-    #[expect(clippy::print_stdout, reason = "the tables are what the program is for")]
+    /// Prints one table per workload and one for disk usage.
+    #[expect(clippy::print_stdout, reason = "printing the tables is the program's purpose")]
     pub(crate) fn print(&self, files: &[Files], record: &mut Record) -> Result<(), Failure> {
         for work in Work::ALL {
             println!("\n### {}\n", work.name());
@@ -110,7 +111,7 @@ impl Report {
         Ok(())
     }
 
-    /// How long an ack takes over how many there are, for as many in flight as the works have.
+    /// Plots ack latency against throughput, with one point per in-flight level of the append workloads.
     pub(crate) fn plot(&self, folder: &Path) -> Result<(), Failure> {
         let of = |system: &str, value: fn(&Figures) -> f64| {
             let rows = self
@@ -139,21 +140,21 @@ impl Report {
         let file = |name: &str| folder.join(name);
         plot::draw(
             &file("append-p50.svg"),
-            axes("ms until the ack, median"),
+            axes("ack latency in ms, median"),
             &all(|round| round.p50_ms),
         )?;
         plot::draw(
             &file("append-p99.svg"),
-            axes("ms until the ack, 99 of 100"),
+            axes("ack latency in ms, p99"),
             &all(|round| round.p99_ms),
         )
     }
 
-    /// Prints what messages take on disk; the same as JSON.
-    #[expect(clippy::print_stdout, reason = "the tables are what the program is for")]
+    /// Prints the disk usage per message and returns the same figures as JSON.
+    #[expect(clippy::print_stdout, reason = "printing the tables is the program's purpose")]
     fn print_disk(&self, files: &[Files]) -> Result<serde_json::Value, Failure> {
         println!("\n### disk\n");
-        println!("| system | messages | bytes a message and node, without its log | with it |");
+        println!("| system | messages | bytes per message and node, without the log | with the log |");
         println!("|---|---|---|---|");
         let mut disk = Vec::with_capacity(files.len());
         for files in files {
@@ -171,14 +172,14 @@ impl Report {
         Ok(disk.into())
     }
 
-    /// All that were stored by a system, in whichever way.
+    /// Number of messages that a system stored, over all its variants.
     fn messages(&self, system: &str) -> u64 {
         let is_its = |work: &Work, name: &str| matches!(work, Work::Append(_)) && name.starts_with(system);
         let rows = self.rows.iter().filter(|((work, name), _)| is_its(work, name));
         rows.flat_map(|(_, rounds)| rounds).map(|round| round.done).sum()
     }
 
-    /// How many times as fast one of ours is.
+    /// Ratio of an Eunoe variant's throughput to `per_second`.
     fn ahead(&self, work: Work, ours: &'static str, per_second: f64) -> String {
         let ours = self.median(work, ours, |round| round.per_second);
         ours.map_or("–".to_owned(), |ours| format!("{:.2}", ours / per_second))

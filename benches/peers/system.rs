@@ -1,4 +1,4 @@
-//! What all systems are asked to do, and how a load is kept up.
+//! The workloads that all systems run, and the load driver.
 
 use std::error::Error;
 use std::future::Future;
@@ -13,17 +13,17 @@ use tokio::task::JoinSet;
 
 pub(crate) type Failure = Box<dyn Error + Send + Sync>;
 
-/// Nodes of each system.
+/// Number of nodes per system.
 pub(crate) const NODES: usize = 3;
-/// How long a server may take until it serves.
+/// Timeout for a server to start serving.
 const START: Duration = Duration::from_secs(60);
 
-/// One load.
+/// A workload.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Work {
-    /// Messages stored durably, so many unacknowledged.
+    /// Durable appends, with this many unacknowledged.
     Append(usize),
-    /// The newest 50 messages of a conversation, as of now, so many calls at once.
+    /// Up-to-date reads of the newest 50 messages of a conversation, with this many concurrent calls.
     Page(usize),
 }
 
@@ -44,19 +44,19 @@ impl Work {
     }
 }
 
-/// Messages of a page.
+/// Messages per page.
 pub(crate) const PAGE: usize = 50;
 
 /// A system of three nodes.
 pub(crate) trait System {
     fn name(&self) -> &'static str;
-    /// Runs a load; nothing if the system has no such work.
+    /// Runs a load. Returns `None` if the system does not support the workload.
     async fn run(&self, work: Work, length: Duration) -> Result<Option<Load>, Failure>;
-    /// Its servers.
+    /// Process ids of its servers.
     fn pids(&self) -> Vec<u32>;
 }
 
-/// Keeps so many calls under way until the time is over. A call gets the number of its worker and a number of its own.
+/// Keeps `in_flight` calls in flight for `length`. Each call gets its worker's index and a unique number.
 pub(crate) async fn keep_up<F, C>(in_flight: usize, length: Duration, call: F) -> Result<Load, Failure>
 where
     F: Fn(usize, u64) -> C + Clone + Send + 'static,
@@ -88,7 +88,7 @@ where
     })
 }
 
-/// A server, which ends with this value.
+/// A server process, which is stopped on drop.
 pub(crate) struct Server(Child);
 
 impl Server {
@@ -98,7 +98,7 @@ impl Server {
             .stdout(Stdio::null())
             .stderr(Stdio::null())
             .spawn();
-        let named = |error| format!("{} does not start: {error}", command.get_program().display());
+        let named = |error| format!("failed to start {}: {error}", command.get_program().display());
         Ok(Self(started.map_err(named)?))
     }
 
@@ -108,17 +108,17 @@ impl Server {
 }
 
 impl Drop for Server {
-    /// By the signal that all of them take for an end at once and in order.
+    /// Sends SIGINT, which all the servers treat as a request for an immediate, clean shutdown.
     fn drop(&mut self) {
         let pid = i32::try_from(self.0.id()).ok().and_then(Pid::from_raw);
         let asked = pid.map(|pid| kill_process(pid, Signal::INT));
         if !matches!(asked, Some(Ok(()))) || self.0.wait().is_err() {
-            eprintln!("process {} was not stopped", self.0.id());
+            eprintln!("failed to stop process {}", self.0.id());
         }
     }
 }
 
-/// Repeats what fails until a server is there.
+/// Retries `attempt` until the server is up.
 pub(crate) async fn until_it_serves<T, F, C>(name: &str, mut attempt: F) -> Result<T, Failure>
 where
     F: FnMut() -> C,
@@ -129,14 +129,14 @@ where
         match attempt().await {
             Ok(done) => return Ok(done),
             Err(error) if begun.elapsed() > START => {
-                return Err(format!("{name} does not serve: {error}").into());
+                return Err(format!("{name} did not start serving: {error}").into());
             }
             Err(_) => tokio::time::sleep(Duration::from_millis(100)).await,
         }
     }
 }
 
-/// Ports that nobody listens on, all different.
+/// Returns distinct free ports.
 pub(crate) fn free_ports<const N: usize>() -> Result<[u16; N], Failure> {
     let mut ports = [0; N];
     let mut held = Vec::with_capacity(N);
@@ -148,7 +148,7 @@ pub(crate) fn free_ports<const N: usize>() -> Result<[u16; N], Failure> {
     Ok(ports)
 }
 
-/// A program that the environment names.
+/// Reads a program's path from an environment variable.
 pub(crate) fn program(variable: &str) -> Result<PathBuf, Failure> {
     let named = std::env::var_os(variable).map(PathBuf::from);
     named.ok_or_else(|| format!("{variable} is not set; `make bench-peers` sets it").into())

@@ -1,4 +1,4 @@
-//! What was aimed at beside what came of it, for all that other systems do as well.
+//! Compares performance targets with the measured results, for the workloads that other systems also run.
 
 use crate::eunoe::OURS;
 use crate::report::{Figures, Report};
@@ -6,16 +6,16 @@ use crate::system::Work;
 
 const PEERS: [&str; 5] = ["etcd", "PostgreSQL", "PostgreSQL, AES", "NATS JetStream", "Redis"];
 
-/// One figure of ours, and what it is to be.
+/// One of Eunoe's figures and its target.
 struct Target {
     what: &'static str,
     ours: &'static str,
     work: Work,
     figure: fn(&Figures) -> f64,
     is_more_better: bool,
-    /// Divided by that of these systems.
+    /// Target ratios of the figure to that of these systems.
     ratios: &'static [(&'static str, f64)],
-    /// By itself.
+    /// Absolute upper limit.
     most: Option<f64>,
 }
 
@@ -35,7 +35,7 @@ const TARGETS: [Target; 7] = [
         most: None,
     },
     Target {
-        what: "the same, server CPU µs a message",
+        what: "the same, server CPU µs per message",
         ours: OURS[0],
         work: Work::Append(256),
         figure: |round| round.server_cpu_us,
@@ -90,8 +90,8 @@ const TARGETS: [Target; 7] = [
     },
 ];
 
-/// Prints a table of them, from medians. What is aimed at is in brackets.
-#[expect(clippy::print_stdout, reason = "the table is what the program is for")]
+/// Prints the table of targets, using medians. Target values are in brackets.
+#[expect(clippy::print_stdout, reason = "printing the table is the program's purpose")]
 pub(crate) fn print(report: &Report) {
     println!("\n### targets\n");
     println!("| work | measured | ÷ {} | met |", PEERS.join(" | ÷ "));

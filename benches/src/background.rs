@@ -1,4 +1,4 @@
-//! Appends in the background at a steady rate, as far as the machine can, for what is measured beside them.
+//! Background append load for measurements under load. The rate is steady as long as the machine keeps up.
 
 use std::error::Error;
 use std::sync::Arc;
@@ -12,18 +12,18 @@ use tokio::task::{JoinHandle, JoinSet};
 use crate::cases::{PURPOSE, VALUE_BYTES};
 use crate::setting;
 
-/// Appends a second over all streams; `EUNOE_BENCH_LOAD` says otherwise.
+/// Appends per second over all streams. `EUNOE_BENCH_LOAD` overrides it.
 const PER_SECOND: usize = 10_000;
 const STREAMS: usize = 8;
 const STEP: Duration = Duration::from_millis(20);
-/// Between an error and the next attempt.
+/// Delay between an error and the next attempt.
 const PAUSE: Duration = Duration::from_millis(20);
-/// An append that is not stored after so long ends the run.
+/// The run fails if an append is not stored within this time.
 const PATIENCE: Duration = Duration::from_secs(120);
 
 type Written = Result<(), Box<dyn Error + Send + Sync>>;
 
-/// Appends that go on until they are ended.
+/// A background append load that runs until [`Background::end`] is called.
 pub struct Background {
     begun: Instant,
     ended: Arc<AtomicBool>,
@@ -31,26 +31,26 @@ pub struct Background {
     streams: Vec<JoinHandle<Written>>,
 }
 
-/// What became of them.
+/// Statistics of a background load.
 pub struct Appended {
     /// Stored messages.
     pub count: u64,
     within: Duration,
-    /// The longest that a message took until it was stored, with all attempts that it took.
+    /// The longest time until a message was stored, including all retries.
     pub slowest: Duration,
-    /// Answers that were errors, beyond what the SDK repeats by itself.
+    /// Error responses, excluding those that the SDK retries itself.
     pub errors: u64,
 }
 
 impl Appended {
-    /// Over the whole time.
+    /// Average rate over the whole run.
     pub fn per_second(&self) -> f64 {
         self.count as f64 / self.within.as_secs_f64()
     }
 }
 
 impl Background {
-    /// Begins to append to the first of these conversations.
+    /// Starts appending to the first few of these conversations.
     pub fn begin(client: &Client, ids: &[String]) -> Self {
         let (ended, acks) = (Arc::new(AtomicBool::new(false)), Arc::new(Acks::default()));
         let streams = ids.iter().take(STREAMS).enumerate().map(|(place, id)| {
@@ -71,7 +71,7 @@ impl Background {
         }
     }
 
-    /// Ends them, and waits until all are stored.
+    /// Stops the load and waits until all its messages are stored.
     pub async fn end(self) -> Result<Appended, Box<dyn Error>> {
         let (count, within) = (self.acks.count.load(Ordering::Relaxed), self.begun.elapsed());
         self.ended.store(true, Ordering::Relaxed);
@@ -87,7 +87,7 @@ impl Background {
     }
 }
 
-/// Who appends to one conversation.
+/// Appends to one conversation.
 struct Writer {
     client: Client,
     message: MessageInput,
@@ -95,7 +95,7 @@ struct Writer {
     acks: Arc<Acks>,
 }
 
-/// A stream, and whether it refused a message: it refuses all later ones then.
+/// A stream, and whether it has rejected a message. After one rejection it rejects all later messages.
 struct Stream {
     appender: StreamAppender,
     has_refused: Arc<AtomicBool>,
@@ -112,7 +112,7 @@ impl Writer {
     async fn write(self) -> Written {
         let per_second = setting("EUNOE_BENCH_LOAD", PER_SECOND) as f64;
         let each = (per_second * STEP.as_secs_f64() / STREAMS as f64).ceil() as usize;
-        // No request id of an earlier load comes again, not even in a cluster that stays.
+        // Request ids never repeat those of an earlier load, even on a reused cluster.
         let mut number = SystemTime::now().duration_since(UNIX_EPOCH)?.as_nanos();
         let (mut stream, mut step) = (self.stream(), tokio::time::interval(STEP));
         let mut under_way: JoinSet<Result<(), ClientError>> = JoinSet::new();
@@ -150,7 +150,7 @@ impl Writer {
         message: MessageInput,
         under_way: &mut JoinSet<Result<(), ClientError>>,
     ) {
-        // A stream that takes no more messages stalls as well.
+        // Start timing before the send: a stream that accepts no more messages also counts as a stall.
         let asked = Instant::now();
         let sent = stream.appender.send(message.clone()).await;
         let has_refused = Arc::clone(&stream.has_refused);
@@ -180,7 +180,8 @@ struct Acks {
 }
 
 impl Acks {
-    /// Counts a message once it is stored. One that ended in an error is repeated until then, because whoever sent it waits on.
+    /// Counts a message once it is stored. A failed message is retried until then, because its sender would
+    /// still be waiting.
     async fn count<T, E, C>(
         &self,
         asked: Instant,

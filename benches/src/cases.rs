@@ -1,4 +1,4 @@
-//! The loads.
+//! The benchmark loads.
 
 use std::error::Error;
 use std::sync::Arc;
@@ -12,35 +12,35 @@ use tokio::task::JoinSet;
 
 use crate::measure::Load;
 
-/// The purpose of everything here.
+/// The processing purpose used by all benchmark requests.
 pub const PURPOSE: &str = "support";
-/// Bytes of a message's text.
+/// Size of a message's text in bytes.
 pub const VALUE_BYTES: usize = 512;
-/// Conversations that a load is spread over.
+/// Number of conversations that a load is spread over.
 pub const CONVERSATIONS: usize = 64;
-/// Messages of a page.
+/// Messages per page.
 pub const PAGE: i32 = 50;
 const BATCH: usize = 256;
 
 /// One load.
 #[derive(Clone, Copy)]
 pub enum Case {
-    /// AppendMessage, so many at once.
+    /// AppendMessage, with this many concurrent calls.
     Unary(usize),
-    /// StreamAppend in one conversation with so many unacknowledged.
+    /// StreamAppend in one conversation, with this many unacknowledged messages.
     Stream(usize),
-    /// StreamAppend, several streams, each with so many unacknowledged.
+    /// StreamAppend: the number of streams, and the number of unacknowledged messages in each.
     Streams(usize, usize),
     /// AppendMessages, one call after another.
     Batch,
-    /// ListMessages, a page of 50, so many at once.
+    /// ListMessages with pages of 50, with this many concurrent calls.
     Page(usize),
 }
 
 type Latencies = Result<Vec<Duration>, ClientError>;
 
 impl Case {
-    /// All that the table of calls has.
+    /// All cases in the table of calls.
     pub const ALL: [Case; 9] = [
         Case::Unary(1),
         Case::Unary(64),
@@ -53,7 +53,7 @@ impl Case {
         Case::Page(64),
     ];
 
-    /// What the table calls it.
+    /// The case's name in the table.
     pub fn name(self) -> String {
         match self {
             Case::Unary(at_once) => format!("AppendMessage, {at_once} in flight"),
@@ -66,7 +66,7 @@ impl Case {
         }
     }
 
-    /// Runs it for some time.
+    /// Runs the load for `length`.
     pub async fn run(
         self,
         client: &Client,
@@ -113,7 +113,7 @@ impl Case {
     }
 }
 
-/// Text of printable characters, another one for each number, with nothing in it that repeats.
+/// Returns printable text without repeating patterns, different for each number.
 pub fn text(number: u64) -> String {
     let mut state = number;
     let letters = (0..VALUE_BYTES).map(|_| {
@@ -125,12 +125,12 @@ pub fn text(number: u64) -> String {
     letters.collect()
 }
 
-/// The person of a load's conversation.
+/// The visitor of one of a load's conversations.
 fn visitor(number: usize) -> Participant {
     input::participant(ParticipantKind::Visitor, format!("visitor/{number}"))
 }
 
-/// Stores a text so many times in a conversation.
+/// Appends `text` to a conversation `times` times.
 pub async fn write(
     client: &Client,
     id: &str,
@@ -147,7 +147,7 @@ pub async fn write(
                 .await?,
         );
     }
-    // The last ack stands for all before it: a refused one refuses what follows.
+    // The last ack covers all earlier messages, because a stream rejects everything after a rejected message.
     if let Some(last) = last {
         last.await?;
     }
@@ -155,14 +155,14 @@ pub async fn write(
     Ok(())
 }
 
-/// Stores a text so many times in each conversation of a load.
+/// Appends `text` to each conversation of a load `times` times.
 pub async fn fill(client: &Client, ids: &[String], text: &str, times: u64) -> Result<(), ClientError> {
     let all = ids.iter().enumerate();
     try_join_all(all.map(|(number, id)| write(client, id, visitor(number), text, times))).await?;
     Ok(())
 }
 
-/// The conversations of a load.
+/// Creates the conversations of a load.
 pub async fn conversations(client: &Client) -> Result<Vec<String>, Box<dyn Error>> {
     let mut ids = Vec::with_capacity(CONVERSATIONS);
     for number in 0..CONVERSATIONS {
@@ -218,7 +218,7 @@ impl Worker {
         });
         while Instant::now() < self.end {
             let ack = stream.send(self.message(self.worker)).await?;
-            // What it waited for was room in the window: only from here on is it under way.
+            // The send waited for capacity in the window. The message counts as in flight only from here.
             if sender.send((Instant::now(), ack)).await.is_err() {
                 break;
             }

@@ -1,18 +1,20 @@
-//! Nodes whose time of day can be put ahead, which only an instrumented `eunoed` allows.
+//! Advances the wall clock of nodes, which only an instrumented `eunoed` allows.
 
 use std::ffi::OsString;
 use std::path::PathBuf;
 
-/// What to do where there are none.
-const HOW: &str = "days end only on nodes whose clocks can be put ahead. Build them with `. scripts/env.sh && cargo build --release \
-                   -p eunoe-tests --features instrumented --bin eunoed-instrumented`; then EUNOE_EUNOED names the program, and \
-                   EUNOE_FAILPOINTS an empty folder, both by absolute paths";
+/// Error message for when no instrumented nodes are configured.
+const HOW: &str = "advancing the date requires instrumented nodes. Build them with `. scripts/env.sh && \
+     cargo build --release -p eunoe-tests --features instrumented --bin \
+     eunoed-instrumented`; then set EUNOE_EUNOED to the program and EUNOE_FAILPOINTS to an \
+     empty directory, both as absolute paths";
 
-/// The clocks of all nodes, which look into a folder for how far they are ahead.
+/// The clocks of all nodes. The nodes read their offset from a file in this directory.
 pub struct Clocks(PathBuf);
 
 impl Clocks {
-    /// Those of the nodes that the environment names. The error says how to get some.
+    /// Returns the clocks of the nodes configured in the environment. The error explains how to build such
+    /// nodes.
     pub fn find() -> Result<Self, String> {
         Self::of(
             std::env::var_os("EUNOE_EUNOED"),
@@ -26,10 +28,10 @@ impl Clocks {
         there.ok_or_else(|| HOW.to_owned())
     }
 
-    /// Puts them so many days ahead of the machine's.
+    /// Sets the clocks `days` days ahead of the machine's.
     pub fn put_ahead(&self, days: u32) -> std::io::Result<()> {
         let new = self.0.join("days-ahead.new");
-        // Whole or not at all: the nodes look all the time.
+        // Write atomically, because the nodes read the file continuously.
         std::fs::write(&new, days.to_string())?;
         std::fs::rename(&new, self.0.join("days-ahead"))
     }
@@ -50,7 +52,7 @@ mod tests {
             (None, None),
             (eunoed.clone(), None),
             (None, folder.clone()),
-            (eunoed.clone(), Some(OsString::from("/no/such/folder"))),
+            (eunoed.clone(), Some(OsString::from("/no/such/dir"))),
         ] {
             let refused = Clocks::of(eunoed, folder).err().unwrap_or_default();
             assert!(

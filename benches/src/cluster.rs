@@ -1,4 +1,4 @@
-//! A development cluster of real processes, and what they spend.
+//! A development cluster of real processes, and their resource usage.
 
 use std::error::Error;
 use std::ops::Sub;
@@ -13,13 +13,13 @@ use tokio::net::TcpStream;
 
 use crate::processes;
 
-/// Nodes of the cluster.
+/// Number of nodes in the cluster.
 pub const NODES: usize = 3;
 
-/// A development cluster, which ends with this value.
+/// A development cluster, which is stopped on drop.
 pub struct Cluster {
     dir: PathBuf,
-    /// What it is deleted with, unless it stays.
+    /// Deletes the cluster's directory on drop. `None` if the directory is kept.
     _passing: Option<tempfile::TempDir>,
     eunoe: PathBuf,
     arguments: Vec<String>,
@@ -27,16 +27,16 @@ pub struct Cluster {
     endpoints: Vec<String>,
 }
 
-/// What all nodes together have spent so far.
+/// Cumulative resource usage of all nodes.
 #[derive(Clone, Copy)]
 pub struct Counters {
     /// Time on all CPUs.
     pub cpu: Duration,
-    /// Syncs of logs.
+    /// Raft log syncs.
     pub syncs: u64,
-    /// Bytes of the logs.
+    /// Bytes written to the Raft logs.
     pub written: u64,
-    /// System calls that write, to connections and files.
+    /// Write system calls, to sockets and files.
     pub write_calls: u64,
 }
 
@@ -53,19 +53,19 @@ impl Sub for Counters {
     }
 }
 
-/// What they had spent at some moment; the difference of two is what was spent between them.
+/// The counters at one instant. The difference of two readings is the usage between them.
 #[derive(Clone, Copy)]
 pub struct Reading {
     at: Instant,
     counters: Counters,
 }
 
-/// What they spent within some time.
+/// Resource usage over an interval.
 #[derive(Clone, Copy)]
 pub struct Spent {
-    /// How much.
+    /// The usage.
     pub counters: Counters,
-    /// Within how long.
+    /// The length of the interval.
     pub within: Duration,
 }
 
@@ -81,7 +81,7 @@ impl Sub for Reading {
 }
 
 impl Spent {
-    /// What is left without idle work, of which `idle` shows how much it is.
+    /// Subtracts idle usage at the rate measured in `idle`.
     pub fn without(self, idle: Self) -> Counters {
         let share = self.within.as_secs_f64() / idle.within.as_secs_f64();
         let of = |count: u64| (count as f64 * share) as u64;
@@ -96,7 +96,8 @@ impl Spent {
 }
 
 impl Cluster {
-    /// Starts one with what `eunoe dev` is told besides. With `EUNOE_BENCH_DIR` it is the one that is there, and stays.
+    /// Starts a cluster, passing extra `arguments` to `eunoe dev`. If `EUNOE_BENCH_DIR` is set, uses the
+    /// cluster in that directory and keeps its data afterwards.
     pub fn start(arguments: &[&str]) -> Result<Self, Box<dyn Error>> {
         let (dir, passing) = match std::env::var_os("EUNOE_BENCH_DIR") {
             Some(staying) => (staying.into(), None),
@@ -135,20 +136,20 @@ impl Cluster {
         Ok(())
     }
 
-    /// Kills all nodes at once, as `kill -9` does, and starts them again.
+    /// Kills all nodes simultaneously, as `kill -9` does, and restarts them.
     pub fn kill_and_start(&mut self) -> Result<(), Box<dyn Error>> {
         for pid in &self.pids {
             let pid = i32::try_from(*pid).ok().and_then(Pid::from_raw);
-            kill_process(pid.ok_or("a strange process id")?, Signal::KILL)?;
+            kill_process(pid.ok_or("invalid process id")?, Signal::KILL)?;
         }
-        // Until its process is gone, a node has its folder and its ports.
+        // A node holds its directory and its ports until its process is gone.
         while self.pids.iter().any(|pid| processes::runs(*pid)) {
             std::thread::sleep(Duration::from_millis(10));
         }
         self.run()
     }
 
-    /// Stops all nodes in order, looks at what they left, and starts them again.
+    /// Stops all nodes gracefully, calls `inspect` to examine their files, and restarts them.
     pub fn while_stopped<T>(
         &mut self,
         look: impl FnOnce(&Self) -> Result<T, Box<dyn Error>>,
@@ -172,19 +173,19 @@ impl Cluster {
         &self.pids
     }
 
-    /// Where everything of the cluster is.
+    /// The cluster's directory.
     pub fn dir(&self) -> &Path {
         &self.dir
     }
 
-    /// How to talk to it.
+    /// The client context for the cluster.
     pub fn context(&self) -> Result<Context, Box<dyn Error>> {
         let text = std::fs::read_to_string(self.dir.join("context.toml"))?;
         let context: toml::Table = toml::from_str(&text)?;
         let path = |value: Option<&toml::Value>| {
             let value = value
                 .and_then(toml::Value::as_str)
-                .ok_or("context.toml has another form")?;
+                .ok_or("context.toml has an unexpected format")?;
             Ok::<_, Box<dyn Error>>(Pem::Path(self.dir.join(value)))
         };
         let role = |key: &str| {
@@ -202,21 +203,21 @@ impl Cluster {
         ))
     }
 
-    /// The counters, with the time.
+    /// The current counters, with a timestamp.
     pub async fn reading(&self) -> Result<Reading, Box<dyn Error>> {
         let at = Instant::now();
         let counters = self.counters().await?;
         Ok(Reading { at, counters })
     }
 
-    /// What the nodes spend in so long while nobody asks for anything.
+    /// Measures the nodes' usage over `length` with no client requests.
     pub async fn idle(&self, length: Duration) -> Result<Spent, Box<dyn Error>> {
         let before = self.reading().await?;
         tokio::time::sleep(length).await;
         Ok(self.reading().await? - before)
     }
 
-    /// What the nodes have spent until now.
+    /// The nodes' cumulative usage.
     pub async fn counters(&self) -> Result<Counters, Box<dyn Error>> {
         let cpu = self
             .pids
@@ -235,7 +236,7 @@ impl Cluster {
         })
     }
 
-    /// Metrics without labels, each added up over the nodes.
+    /// Reads unlabelled metrics, each summed over the nodes.
     pub async fn metrics<const N: usize>(&self, names: [&str; N]) -> Result<[u64; N], Box<dyn Error>> {
         let mut sums = [0; N];
         for node in 1..=NODES {
@@ -266,7 +267,7 @@ impl Cluster {
 impl Drop for Cluster {
     fn drop(&mut self) {
         if let Err(error) = self.stop() {
-            eprintln!("the cluster was not stopped: {error}");
+            eprintln!("failed to stop the cluster: {error}");
         }
     }
 }

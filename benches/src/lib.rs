@@ -1,4 +1,4 @@
-//! What the benchmarks share: a cluster of real processes, loads for it, and what they cost.
+//! Shared benchmark code: a cluster of real processes, loads for it, and cost measurement.
 
 pub mod background;
 pub mod cases;
@@ -13,30 +13,31 @@ use std::time::{Duration, Instant};
 
 use rustix::time::{ClockId, clock_gettime};
 
-/// The load shares its cores with the servers, of whichever system: what it spends on allocating they do not have.
+/// The load generator shares its cores with the servers under test, so the time that it spends allocating is
+/// taken from them.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
-/// A point from which cost is counted. It counts all threads of the process.
+/// The starting point of a cost measurement. It covers all threads of the process.
 pub struct Meter {
     since: Instant,
     cpu: Duration,
     written_bytes: u64,
 }
 
-/// What was spent since a point.
+/// Resource usage since a [`Meter`] was started.
 #[derive(Clone, Copy, Debug)]
 pub struct Cost {
-    /// Time on the wall.
+    /// Wall-clock time.
     pub wall: Duration,
     /// Time on all CPUs, kernel included.
     pub cpu: Duration,
-    /// Bytes given to the kernel.
+    /// Bytes passed to write system calls.
     pub written_bytes: u64,
 }
 
 impl Meter {
-    /// Begins to count.
+    /// Starts measuring.
     pub fn start() -> std::io::Result<Self> {
         Ok(Self {
             since: Instant::now(),
@@ -45,7 +46,7 @@ impl Meter {
         })
     }
 
-    /// What was spent since the start.
+    /// Returns the usage since the start.
     pub fn stop(&self) -> std::io::Result<Cost> {
         Ok(Cost {
             wall: self.since.elapsed(),
@@ -63,18 +64,19 @@ fn cpu() -> Duration {
     )
 }
 
-/// The kernel's count of bytes for the device is no use here: a page of a large folio counts as all of it.
+/// Reads `wchar`. The kernel's count of bytes written to the device is unusable here, because it counts a
+/// whole large folio when one of its pages is written.
 fn written_bytes() -> std::io::Result<u64> {
     processes::io_count(std::process::id(), "wchar")
 }
 
-/// A number that the environment may set.
+/// Reads a numeric setting from the environment, with a default.
 pub fn setting(name: &str, default: usize) -> usize {
     let value = std::env::var(name).ok();
     value.and_then(|value| value.parse().ok()).unwrap_or(default)
 }
 
-/// The value in the middle; zero of nothing.
+/// The median, or zero if `values` is empty.
 pub fn median(mut values: Vec<f64>) -> f64 {
     values.sort_by(f64::total_cmp);
     values.get(values.len() / 2).copied().unwrap_or_default()

@@ -6,13 +6,13 @@ use serde_json::{Value, json};
 
 use crate::cluster::{Counters, NODES};
 
-/// What a load did, as its clients saw it.
+/// The result of a load, as seen by its clients.
 pub struct Load {
     /// Messages appended, or pages read.
     pub done: u64,
     /// How long it ran.
     pub wall: Duration,
-    /// The time of each call, or of each message's ack.
+    /// The latency of each call, or of each message's ack.
     pub latencies: Vec<Duration>,
 }
 
@@ -29,7 +29,7 @@ pub struct Figures {
 }
 
 impl Figures {
-    /// What a load did for what it cost.
+    /// Computes the figures from a load's result and its resource usage.
     pub fn new(name: String, mut load: Load, spent: Counters) -> Self {
         load.latencies.sort_unstable();
         let at = |percent| percentile(&load.latencies, percent);
@@ -47,12 +47,12 @@ impl Figures {
     }
 }
 
-/// In milliseconds.
+/// Converts a duration to milliseconds.
 pub fn ms(time: Duration) -> f64 {
     time.as_secs_f64() * 1e3
 }
 
-/// What so many of a hundred are not above; `sorted` is in its order.
+/// The nearest-rank percentile. `sorted` must be in ascending order.
 pub fn percentile(sorted: &[Duration], percent: usize) -> Duration {
     let rank = (sorted.len() * percent).div_ceil(100).max(1);
     sorted.get(rank - 1).copied().unwrap_or_default()
@@ -65,14 +65,14 @@ pub struct Table {
 }
 
 impl Table {
-    /// The next row.
+    /// Appends a row.
     pub fn add(&mut self, figures: Figures) {
         eprintln!("{} done", figures.name);
         self.rows.push(figures);
     }
 
-    /// The first row is what the others are compared with.
-    #[expect(clippy::print_stdout, reason = "the table is what the program is for")]
+    /// Prints the table. The first row is the baseline for the others.
+    #[expect(clippy::print_stdout, reason = "printing the table is the program's purpose")]
     pub fn print(&self) {
         let base = self.rows.first().map_or(1.0, |row| row.per_second);
         println!(

@@ -8,29 +8,29 @@ use plotters::style::Palette99;
 
 const SIZE: (u32, u32) = (900, 540);
 const FONT: (&str, u32) = ("sans-serif", 15);
-/// Numbers on each axis, about.
+/// Approximate number of labels on each axis.
 const LABELS: usize = 6;
 /// Space between the outermost points and the frame, as a factor.
 const ROOM: f64 = 1.15;
 
-/// Points that belong together.
+/// One data series.
 pub struct Curve {
-    /// What the legend calls them.
+    /// Its name in the legend.
     pub name: String,
-    /// In the order in which they are joined; all above zero.
+    /// The points in drawing order. All coordinates must be positive.
     pub points: Vec<(f64, f64)>,
 }
 
-/// What the axes say.
+/// The axis labels.
 #[derive(Clone, Copy)]
 pub struct Axes {
-    /// From left to right, with its unit.
+    /// Label of the horizontal axis, with its unit.
     pub x: &'static str,
-    /// From bottom to top, with its unit.
+    /// Label of the vertical axis, with its unit.
     pub y: &'static str,
 }
 
-/// The folder for plots, if the environment names one: `EUNOE_BENCH_PLOTS`.
+/// The directory for plots, if `EUNOE_BENCH_PLOTS` is set.
 pub fn folder() -> Option<PathBuf> {
     std::env::var_os("EUNOE_BENCH_PLOTS").map(PathBuf::from)
 }

@@ -1,4 +1,4 @@
-//! What processes, each with its children, have spent and hold, as the kernel counts it.
+//! CPU, memory and I/O usage of processes and their children, as reported by the kernel.
 
 use std::collections::HashSet;
 use std::error::Error;
@@ -7,26 +7,26 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 use std::time::Duration;
 
-/// User and system time of a process, of its children, and of those that ended.
+/// User and system time of a process and its children, including children that have exited.
 pub fn cpu(pid: u32) -> Result<Duration, Box<dyn Error>> {
     let stat = fs::read_to_string(format!("/proc/{pid}/stat"))?;
-    let after_name = stat.rsplit_once(") ").ok_or("a strange stat file")?.1;
+    let after_name = stat.rsplit_once(") ").ok_or("malformed stat file")?.1;
     let fields = after_name.split_whitespace().skip(11).take(4);
     let ticks = fields.map(str::parse::<u64>).sum::<Result<u64, _>>()?;
     // USER_HZ is 100 on every Linux that this runs on.
     let own = Duration::from_millis(ticks * 10);
-    // A child may end between the two looks; then it counts with the next.
+    // A child may exit between the two reads. Its time is then counted by the next call.
     let children = children(pid).into_iter().filter_map(|child| cpu(child).ok());
     Ok(own + children.sum::<Duration>())
 }
 
-/// Memory of a process and its children, in bytes; pages that several have count in shares.
+/// Proportional set size of a process and its children, in bytes: a shared page is divided among its users.
 pub fn memory_bytes(pid: u32) -> Result<u64, Box<dyn Error>> {
     let rollup = fs::read_to_string(format!("/proc/{pid}/smaps_rollup"))?;
     let line = rollup.lines().find_map(|line| line.strip_prefix("Pss:"));
     let kib: u64 = line
         .and_then(|line| line.trim().strip_suffix(" kB"))
-        .ok_or("no share of memory in smaps_rollup")?
+        .ok_or("no Pss line in smaps_rollup")?
         .parse()?;
     let children = children(pid)
         .into_iter()
@@ -34,7 +34,7 @@ pub fn memory_bytes(pid: u32) -> Result<u64, Box<dyn Error>> {
     Ok(kib * 1024 + children.sum::<u64>())
 }
 
-/// One of the kernel's counts of what a process has read and written, by its name in proc_pid_io(5).
+/// Reads one of a process's I/O counters, by its name in proc_pid_io(5).
 pub fn io_count(pid: u32, name: &str) -> std::io::Result<u64> {
     let text = fs::read_to_string(format!("/proc/{pid}/io"))?;
     let line = text
@@ -44,8 +44,8 @@ pub fn io_count(pid: u32, name: &str) -> std::io::Result<u64> {
     number.ok_or_else(|| std::io::Error::other(format!("/proc/{pid}/io has no {name}")))
 }
 
-/// Whether a process has yet to end, with all its threads: the others may still hold its files when the first is gone. One that
-/// ended and was not waited for has.
+/// Whether any thread of a process is still running. Other threads may still hold its files after the main
+/// thread has exited. A zombie counts as exited.
 pub fn runs(pid: u32) -> bool {
     let stat = fs::read_to_string(format!("/proc/{pid}/stat")).unwrap_or_default();
     let Some((_, fields)) = stat.rsplit_once(") ") else {
@@ -62,8 +62,8 @@ fn children(pid: u32) -> Vec<u32> {
         .collect()
 }
 
-/// What the files below a folder take of the disk. One that has several names counts once: snapshots share files with the state that
-/// they are of.
+/// Disk usage of the files under a directory. A hard-linked file counts once, because snapshots share files
+/// with the state that they were taken from.
 pub fn disk_bytes(folder: &Path) -> Result<u64, Box<dyn Error>> {
     bytes_of_new(folder, &mut HashSet::new())
 }
@@ -72,7 +72,7 @@ fn bytes_of_new(folder: &Path, seen: &mut HashSet<(u64, u64)>) -> Result<u64, Bo
     let mut bytes = 0;
     for entry in fs::read_dir(folder)? {
         let entry = entry?;
-        // Databases delete files while they are counted.
+        // Databases may delete files during the scan.
         let Ok(metadata) = entry.metadata() else { continue };
         if !seen.insert((metadata.dev(), metadata.ino())) {
             continue;

@@ -1,18 +1,18 @@
-//! The figures of a run as JSON, for whoever compares runs.
+//! The figures of a run as JSON, for comparing runs.
 
 use std::io;
 use std::path::PathBuf;
 
 use serde_json::{Map, Value};
 
-/// What a run has measured so far.
+/// The measurements of a run so far.
 pub struct Record {
     file: Option<PathBuf>,
     parts: Map<String, Value>,
 }
 
 impl Record {
-    /// Nothing yet. `EUNOE_BENCH_JSON` names the file for it; without one nothing is written.
+    /// Creates an empty record. `EUNOE_BENCH_JSON` names the output file; if it is unset, nothing is written.
     pub fn begin() -> Self {
         Self::into_file(std::env::var_os("EUNOE_BENCH_JSON").map(PathBuf::from))
     }
@@ -22,7 +22,7 @@ impl Record {
         Self { file, parts }
     }
 
-    /// Writes a part beside those before it, at once: a long run that breaks keeps what it has measured.
+    /// Adds a part and rewrites the file immediately, so that a long run that fails keeps its results so far.
     pub fn add(&mut self, part: &str, figures: Value) -> io::Result<()> {
         self.parts.insert(part.to_owned(), figures);
         let Some(file) = &self.file else { return Ok(()) };

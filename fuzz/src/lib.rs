@@ -1,11 +1,12 @@
-//! Fuzzers of everything that reads bytes from outside, from peers or from disk.
+//! Fuzzers for everything that parses bytes from clients and other external sources, from peers or from disk.
 //!
-//! A target is a family of cases, and a case is one decoder. No bytes may make a case panic, and where a value has one
-//! form, bytes that are taken must be the bytes that the value is encoded to. `docs/testing.md` lists which decoder is
-//! in which target.
+//! A target is a family of cases, and a case is one decoder. No input may make a case panic. Where a value
+//! has a canonical encoding, any accepted input must equal the value's re-encoding. `docs/testing.md` lists
+//! the decoders in each target.
 //!
-//! The first byte of a target's input names the case; what follows is the case's own input. Two programs run them: the
-//! tests of this package, on seeds and what is near them, and `scripts/fuzz.sh`, guided by coverage.
+//! The first byte of a target's input selects the case, and the rest is the case's input. Two programs run
+//! the targets: this package's tests, on seeds and their mutations, and `scripts/fuzz.sh`, guided by
+//! coverage.
 #![forbid(unsafe_code)]
 
 pub mod mutate;
@@ -21,22 +22,22 @@ pub use targets::TARGETS;
 
 /// A family of cases.
 pub struct Target {
-    /// Its name, which is the name of its seeds' file and of its corpus.
+    /// Its name, which is also the name of its seed file and its corpus.
     pub name: &'static str,
-    /// Cases whose values have one form each.
+    /// Cases whose values have a canonical encoding.
     forms: &'static [&'static [Form]],
-    /// The others.
+    /// All other cases.
     readers: &'static [&'static [Reader]],
-    /// Cases that must refuse whatever they are given.
+    /// Cases that must reject every input.
     refused: &'static [&'static str],
-    /// Mutations of its seeds that the short form runs.
+    /// Number of seed mutations that the short test runs.
     pub mutations: usize,
 }
 
 /// One decoder.
 #[derive(Clone, Copy)]
 pub struct Case {
-    /// Its name in its target.
+    /// Its name within its target.
     pub name: &'static str,
     check: Check,
 }
@@ -48,12 +49,12 @@ enum Check {
 }
 
 impl Target {
-    /// The target of this name.
+    /// The target with this name.
     pub fn named(name: &str) -> Option<&'static Self> {
         TARGETS.iter().find(|target| target.name == name)
     }
 
-    /// Its cases, in the order of the numbers that inputs begin with.
+    /// Its cases, in the order of the numbers that select them.
     pub fn cases(&self) -> Vec<Case> {
         let forms = self.forms.iter().copied().flatten().map(|(name, recode)| Case {
             name,
@@ -66,16 +67,16 @@ impl Target {
         forms.chain(readers).collect()
     }
 
-    /// Whether the case must refuse whatever it is given.
+    /// Whether the case must reject every input.
     pub fn refuses(&self, case: &Case) -> bool {
         self.refused.contains(&case.name)
     }
 
-    /// Runs the case that the first byte names on what follows.
+    /// Runs the case that the first byte selects on the rest of the input.
     ///
     /// # Panics
     ///
-    /// If the case is broken.
+    /// If the case finds a bug.
     pub fn run(&self, input: &[u8]) {
         let cases = self.cases();
         if let Some((number, input)) = input.split_first()
@@ -87,17 +88,17 @@ impl Target {
 }
 
 impl Case {
-    /// Whether the decoder takes `input`.
+    /// Whether the decoder accepts `input`.
     ///
     /// # Panics
     ///
-    /// If the decoder does, or takes bytes that are not the one form of what they mean.
+    /// If the decoder panics, or accepts a non-canonical encoding.
     pub fn run(&self, input: &[u8]) -> bool {
         let input = Bytes::copy_from_slice(input);
         match self.check {
             Check::Reader(read) => read(&input),
             Check::Form(recode) => recode(&input).is_ok_and(|again| {
-                assert_eq!(again, input, "{}: a value has two forms", self.name);
+                assert_eq!(again, input, "{}: a value has two encodings", self.name);
                 true
             }),
         }

@@ -1,10 +1,10 @@
-//! What is near a seed: every cut, every changed byte, and seeded mutations of several bytes.
+//! Mutations of seeds: every truncation, every single-byte change, and seeded multi-byte mutations.
 
 use crate::random::Random;
 
-/// Bytes of a seed up to which every place is changed; of longer ones the places are drawn.
+/// Seeds up to this length are mutated at every offset. Longer ones are sampled.
 const EVERY_PLACE_MAX: usize = 512;
-/// Numbers at whose edges decoders break, as little-endian bytes.
+/// Boundary values that tend to break decoders, written as little-endian bytes.
 const EDGES: [u64; 8] = [
     0,
     1,
@@ -16,7 +16,7 @@ const EDGES: [u64; 8] = [
     u64::MAX,
 ];
 
-/// Every truncation of `seed`, and every single byte of it changed in five ways.
+/// Every truncation of `seed`, and five changes to each of its bytes.
 pub fn neighbours(seed: &[u8]) -> impl Iterator<Item = Vec<u8>> {
     let step = seed.len() / EVERY_PLACE_MAX + 1;
     let cuts = (0..seed.len()).step_by(step).map(|end| seed[..end].to_vec());
@@ -31,7 +31,7 @@ pub fn neighbours(seed: &[u8]) -> impl Iterator<Item = Vec<u8>> {
     cuts.chain(flips)
 }
 
-/// One of `seeds` with one to four changes, or something else if there is none.
+/// One of `seeds` with one to four changes. Starts from an empty input if there are no seeds.
 pub fn mutation(seeds: &[Vec<u8>], random: &mut Random) -> Vec<u8> {
     let mut bytes = seeds.get(random.below(seeds.len())).cloned().unwrap_or_default();
     for _ in 0..=random.below(4) {

@@ -1,8 +1,8 @@
-//! Inputs that cases take, and inputs that once broke one.
+//! Seed inputs that cases accept, and regression inputs.
 //!
-//! `seeds/<target>.toml` has a table for each case, with the bytes of inputs in hex, or their text.
-//! `corpus-kept/<target>/<case>/` has a file for each input that was found to break the case; blanks in a case's name
-//! are dashes.
+//! `seeds/<target>.toml` has a table for each case, with inputs as hex or as text.
+//! `corpus-kept/<target>/<case>/` has a file for each input that once broke the case. Spaces in a case's name
+//! become dashes.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -12,7 +12,7 @@ use serde::Deserialize;
 
 use crate::Target;
 
-/// Inputs of one case.
+/// The inputs of one case.
 #[derive(Default, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 struct Inputs {
@@ -28,7 +28,7 @@ fn folder() -> &'static Path {
 ///
 /// # Panics
 ///
-/// If its file is not there or malformed.
+/// If its file is missing or malformed.
 pub fn of(target: &Target) -> BTreeMap<String, Vec<Vec<u8>>> {
     let path = folder().join("seeds").join(target.name).with_extension("toml");
     let text = fs::read_to_string(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()));
@@ -45,11 +45,11 @@ pub fn of(target: &Target) -> BTreeMap<String, Vec<Vec<u8>>> {
         .collect()
 }
 
-/// What once broke a case, by case.
+/// The regression inputs of a target, by case.
 ///
 /// # Panics
 ///
-/// If a folder cannot be read.
+/// If a directory cannot be read.
 pub fn kept(target: &Target) -> BTreeMap<String, Vec<Vec<u8>>> {
     let mut found = BTreeMap::new();
     for case in entries(&folder().join("corpus-kept").join(target.name)) {
@@ -71,7 +71,7 @@ fn entries(folder: &Path) -> Vec<PathBuf> {
     if !folder.exists() {
         return Vec::new();
     }
-    let entries = fs::read_dir(folder).expect("a folder of inputs is read");
+    let entries = fs::read_dir(folder).expect("a directory of inputs is readable");
     let mut entries: Vec<PathBuf> = entries
         .map(|entry| entry.expect("an entry is read").path())
         .collect();
@@ -79,13 +79,13 @@ fn entries(folder: &Path) -> Vec<PathBuf> {
     entries
 }
 
-/// Writes all inputs of a target into a folder, as a fuzzer wants them: the case's number first.
+/// Writes all inputs of a target to a directory in the fuzzer's format, prefixed with the case number.
 ///
 /// # Panics
 ///
 /// If a file cannot be written.
 pub fn write(target: &Target, into: &Path) {
-    fs::create_dir_all(into).expect("the folder is made");
+    fs::create_dir_all(into).expect("the directory is created");
     let (seeds, kept) = (of(target), kept(target));
     for (number, case) in target.cases().iter().enumerate() {
         let inputs = [&seeds, &kept]
@@ -93,7 +93,7 @@ pub fn write(target: &Target, into: &Path) {
             .filter_map(|inputs| inputs.get(case.name))
             .flatten();
         for (index, input) in inputs.enumerate() {
-            let number = u8::try_from(number).expect("a target has fewer cases than a byte has values");
+            let number = u8::try_from(number).expect("a case number fits in a byte");
             fs::write(
                 into.join(format!("seed-{number}-{index}")),
                 [&[number], &input[..]].concat(),

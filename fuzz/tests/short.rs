@@ -1,4 +1,4 @@
-//! The short form of every fuzzer: its seeds, all that is near them, and seeded mutations.
+//! A short run of every fuzzer: its seeds, their neighbours, and seeded mutations.
 
 use std::collections::BTreeSet;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -10,28 +10,28 @@ fn hex(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
-/// Runs a case; a failure says which input it was.
+/// Runs a case. A failure reports the input.
 fn run(target: &Target, case: &Case, input: &[u8]) -> bool {
     let outcome = catch_unwind(AssertUnwindSafe(|| case.run(input)));
-    outcome.unwrap_or_else(|_| panic!("{}, {}: broken by {}", target.name, case.name, hex(input)))
+    outcome.unwrap_or_else(|_| panic!("{}, {}: failed on input {}", target.name, case.name, hex(input)))
 }
 
 fn check(name: &str) {
-    let target = Target::named(name).expect("a target of this name");
+    let target = Target::named(name).expect("a target with this name");
     let (seeds, kept) = (seeds::of(target), seeds::kept(target));
     let cases = target.cases();
     let names: BTreeSet<&str> = cases.iter().map(|case| case.name).collect();
-    assert_eq!(names.len(), cases.len(), "{name}: two cases have one name");
+    assert_eq!(names.len(), cases.len(), "{name}: two cases have the same name");
     for case in seeds.keys().chain(kept.keys()) {
         assert!(names.contains(case.as_str()), "{name} has no case {case}");
     }
     for case in &cases {
         let own = seeds.get(case.name).cloned().unwrap_or_default();
-        // What is always refused has seeds that are refused; a decoder that takes none of its seeds is not reached.
+        // A decoder that accepts none of its seeds is not being exercised, unless it must reject every input.
         let is_taken = own.iter().filter(|seed| run(target, case, seed)).count() > 0;
         assert!(
             is_taken || target.refuses(case),
-            "{name}: {} takes no seed of its own",
+            "{name}: {} accepts none of its own seeds",
             case.name
         );
         for input in kept.get(case.name).into_iter().flatten() {
@@ -43,7 +43,7 @@ fn check(name: &str) {
         {
             run(target, case, &input);
         }
-        // Of other cases too: what one decoder takes is nearly what another does.
+        // Also use other cases' seeds, because one decoder's valid input is often close to another's.
         let all: Vec<Vec<u8>> = own.iter().chain(seeds.values().flatten()).cloned().collect();
         let mut random = Random::of(&format!("{name}/{}", case.name));
         for _ in 0..target.mutations / cases.len() + 1 {

@@ -1,4 +1,4 @@
-//! Files of conversations as `eunoe import` reads them, and the same as a test reads them by itself.
+//! Conversation files in the format of `eunoe import`, with an independent parser for tests.
 
 use std::fs::File;
 use std::io::{BufRead as _, BufReader, Read};
@@ -7,25 +7,25 @@ use std::path::{Path, PathBuf};
 use flate2::read::GzDecoder;
 use serde::Deserialize;
 
-/// A conversation of the file.
+/// A conversation in the file.
 #[derive(Debug, Deserialize)]
 pub struct Chat {
     /// The external reference.
     pub id: String,
-    /// The messages in their order.
+    /// The messages, in order.
     pub turns: Vec<Turn>,
 }
 
-/// A message of the file.
+/// A message in the file.
 #[derive(Debug, Deserialize)]
 pub struct Turn {
     /// `visitor` or `agent`.
     pub from: String,
-    /// What was said.
+    /// The message text.
     pub text: String,
 }
 
-/// The file that the environment variable `EUNOE_TEST_CHATS` names, or the sample of the repository.
+/// The file named by the environment variable `EUNOE_TEST_CHATS`, or the repository's sample.
 pub fn file() -> PathBuf {
     match std::env::var_os("EUNOE_TEST_CHATS") {
         Some(path) => PathBuf::from(path),
@@ -39,7 +39,7 @@ pub fn file() -> PathBuf {
 ///
 /// If it cannot be read or a line is not a conversation.
 pub fn read(path: &Path) -> Vec<Chat> {
-    let file = File::open(path).expect("the chat file is there");
+    let file = File::open(path).expect("open the chat file");
     let zipped = path.extension().is_some_and(|extension| extension == "gz");
     let text: Box<dyn Read> = if zipped {
         Box::new(GzDecoder::new(file))
@@ -47,9 +47,9 @@ pub fn read(path: &Path) -> Vec<Chat> {
         Box::new(file)
     };
     let lines = BufReader::new(text).lines();
-    let lines = lines.map(|line| line.expect("a line is read"));
+    let lines = lines.map(|line| line.expect("read a line"));
     lines
         .filter(|line| !line.trim().is_empty())
-        .map(|line| serde_json::from_str(&line).expect("a line is a conversation"))
+        .map(|line| serde_json::from_str(&line).expect("parse a line as a conversation"))
         .collect()
 }

@@ -1,4 +1,4 @@
-//! A collector of traces and metrics that keeps what nodes send it.
+//! An OTLP collector that stores the traces and metrics that nodes send.
 
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -26,65 +26,67 @@ use tokio_stream::wrappers::TcpListenerStream;
 use tonic::metadata::KeyAndValueRef;
 use tonic::{Request, Response, Status};
 
-/// A collector that listens on this machine, and ends when it is dropped.
+/// A collector that listens on localhost and stops when it is dropped.
 pub struct Collector {
     address: SocketAddr,
     kept: Kept,
-    /// Its own, so that connections end with it.
+    /// A dedicated runtime, so that connections close when the collector is dropped.
     runtime: Option<Runtime>,
 }
 
-/// What came.
+/// Shared store of the received telemetry.
 #[derive(Clone, Default)]
 struct Kept(Arc<Mutex<Everything>>);
 
 #[derive(Default)]
 struct Everything {
     spans: Vec<SentSpan>,
-    /// Name of a metric, the node, and the labels of a series.
+    /// The metric name, node and labels of each series.
     series: Vec<Series>,
-    /// All messages as they were on the wire, and the headers they came with.
+    /// All messages in their wire encoding, with their headers.
     bytes: Vec<u8>,
 }
 
 /// A span and the node that sent it.
 #[derive(Clone, Debug)]
 pub struct SentSpan {
-    /// Of which node.
+    /// The sending node.
     pub node: String,
-    /// As it came.
+    /// The span as received.
     pub span: Span,
 }
 
-/// A series of a metric that was sent once or more.
+/// A metric series that was sent at least once.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Series {
-    /// Of which node.
+    /// The sending node.
     pub node: String,
-    /// The metric.
+    /// The metric name.
     pub name: String,
-    /// The labels, in the order that they came in.
+    /// The labels, in the order received.
     pub labels: Vec<(String, String)>,
 }
 
 impl Collector {
-    /// Starts to listen.
+    /// Starts listening.
     ///
     /// # Panics
     ///
-    /// If there is no port.
+    /// If no port is free.
     pub fn start() -> Self {
         let listener = std::net::TcpListener::bind("127.0.0.1:0").expect("a port is free");
-        listener.set_nonblocking(true).expect("a listener need not block");
+        listener
+            .set_nonblocking(true)
+            .expect("set the listener to non-blocking");
         let address = listener.local_addr().expect("a listener has an address");
         let kept = Kept::default();
         let server = tonic::transport::Server::builder()
             .add_service(TraceServiceServer::new(kept.clone()))
             .add_service(MetricsServiceServer::new(kept.clone()));
         let runtime = Builder::new_multi_thread().worker_threads(1).enable_all().build();
-        let runtime = runtime.expect("a runtime starts");
+        let runtime = runtime.expect("start the runtime");
         runtime.spawn(async move {
-            let listener = TcpListener::from_std(listener).expect("a runtime takes a listener");
+            let listener = TcpListener::from_std(listener).expect("register the listener with the runtime");
             let served = server.serve_with_incoming(TcpListenerStream::new(listener)).await;
             served.expect("the collector serves");
         });
@@ -96,7 +98,8 @@ impl Collector {
         }
     }
 
-    /// Lines of a `[telemetry]` table that sends everything here, traces that nodes begin in this ratio.
+    /// Returns the lines of a `[telemetry]` table that exports everything to this collector. Traces that
+    /// nodes start are sampled at `ratio`.
     pub fn telemetry(&self, ratio: f64) -> String {
         format!(
             "otlp_endpoint = \"http://{}\"\ntrace_sample_ratio = {ratio:?}\nmetrics_interval_s = 1",
@@ -104,28 +107,28 @@ impl Collector {
         )
     }
 
-    /// The spans of a trace, by 32 hex digits, that have come.
+    /// The received spans of the trace with this id (32 hex digits).
     pub fn trace(&self, id: &str) -> Vec<SentSpan> {
         let spans = self.spans().into_iter();
         spans.filter(|sent| hex(&sent.span.trace_id) == id).collect()
     }
 
-    /// All spans that have come.
+    /// All received spans.
     pub fn spans(&self) -> Vec<SentSpan> {
         self.kept.all().spans.clone()
     }
 
-    /// All series of metrics that have come.
+    /// All received metric series.
     pub fn series(&self) -> Vec<Series> {
         self.kept.all().series.clone()
     }
 
-    /// Every byte that has come.
+    /// All received bytes.
     pub fn bytes(&self) -> Vec<u8> {
         self.kept.all().bytes.clone()
     }
 
-    /// Ends it; connections break.
+    /// Stops the collector and breaks its connections.
     pub fn stop(self) {
         drop(self);
     }
@@ -226,20 +229,20 @@ fn points(data: &Data) -> Vec<Vec<KeyValue>> {
             .iter()
             .map(|point| point.attributes.clone())
             .collect(),
-        Data::ExponentialHistogram(_) | Data::Summary(_) => panic!("no metric is of this kind: {data:?}"),
+        Data::ExponentialHistogram(_) | Data::Summary(_) => panic!("unexpected metric kind: {data:?}"),
     }
 }
 
-/// Attributes as text.
+/// Converts attributes to text.
 ///
 /// # Panics
 ///
-/// If one is neither text nor a whole number: nothing else is on the allow-list.
+/// If one is neither a string nor an integer: no other type is on the allow-list.
 pub fn text(attributes: &[KeyValue]) -> Vec<(String, String)> {
     let text = |attribute: &KeyValue| match attribute.value.as_ref().and_then(|value| value.value.as_ref()) {
         Some(Value::StringValue(text)) => text.clone(),
         Some(Value::IntValue(number)) => number.to_string(),
-        other => panic!("an attribute of another type: {} {other:?}", attribute.key),
+        other => panic!("unexpected attribute type: {} {other:?}", attribute.key),
     };
     let attributes = attributes.iter();
     attributes
@@ -248,11 +251,11 @@ pub fn text(attributes: &[KeyValue]) -> Vec<(String, String)> {
 }
 
 fn node_of(resource: Option<&Resource>) -> String {
-    let attributes = text(&resource.expect("a node says what it is").attributes);
+    let attributes = text(&resource.expect("the export has a resource").attributes);
     let id = attributes
         .into_iter()
         .find(|(key, _)| key == "service.instance.id");
-    id.expect("a node says which one it is").1
+    id.expect("the resource has a service.instance.id").1
 }
 
 /// Lower-case hex digits.

@@ -1,24 +1,27 @@
-//! The law of dependencies: which crate may build on which, and who alone may name a library.
+//! The dependency rules: which crate may depend on which, and which crates may use a given library.
 //!
-//! Adding an arrow or an owner is a decision about the architecture: docs/ARCHITECTURE.md changes with it.
+//! Adding an allowed dependency or an owner is an architectural decision: update docs/ARCHITECTURE.md with
+//! it.
 
 use crate::packages::{Dependency, Package};
 
-/// Every member and the members that it may build on. Arrows point down; nothing points at the server.
+/// Each workspace member and the members that it may depend on. Dependencies point down the layers; no
+/// product crate depends on the server.
 pub const ARROWS: &[(&str, &[&str])] = &[
     ("eunoe-types", &[]),
     ("eunoe-merkle", &[]),
     ("eunoe-proto", &[]),
-    // An auditor builds it alone; the fuzzers' forms are all that it has of the types.
+    // An auditor builds this crate on its own. It uses `eunoe-types` only for the fuzzers' encodings.
     ("eunoe-evidence", &["eunoe-types", "eunoe-merkle"]),
-    // Who runs a witness trusts no node, and builds none.
+    // A witness operator trusts no node and should not have to build one.
     ("eunoe-witness", &["eunoe-evidence"]),
-    // What a node says counts only if it signed it, and auditors check the same bytes in the same way.
+    // A node's attestation counts only if the node signed it, and auditors verify the same bytes in the same
+    // way.
     ("eunoe-core", &["eunoe-types", "eunoe-merkle", "eunoe-evidence"]),
     ("eunoe-crypto", &["eunoe-types"]),
     ("eunoe-custody", &["eunoe-types", "eunoe-core", "eunoe-crypto"]),
     ("eunoe-store", &["eunoe-types", "eunoe-core"]),
-    // What lies outside of a cluster is snapshots; nothing of it knows a key.
+    // Backups are snapshots stored outside the cluster. The backup code handles no keys.
     ("eunoe-backup", &["eunoe-types", "eunoe-core", "eunoe-store"]),
     ("eunoe-vault", &["eunoe-types", "eunoe-crypto"]),
     ("eunoe-raft", &["eunoe-types", "eunoe-core", "eunoe-store"]),
@@ -60,7 +63,8 @@ pub const ARROWS: &[(&str, &[&str])] = &[
         "eunoe-cli",
         &["eunoe-types", "eunoe-evidence", "eunoe-witness", "eunoe-client"],
     ),
-    // Wire formats and nothing that serves: what it reads must not depend on what a node would show.
+    // Depends on the formats but not on serving code, so that what it recovers is independent of what a node
+    // would return.
     (
         "eunoe-attack",
         &[
@@ -73,7 +77,7 @@ pub const ARROWS: &[(&str, &[&str])] = &[
     ),
     ("eunoe-compat", &["eunoe-proto", "eunoe-evidence", "eunoe-client"]),
     ("eunoe-sim", EVERY_LIBRARY),
-    // Nothing builds on these, so they may use what they test and measure.
+    // Nothing depends on these, so they may use everything that they test and measure.
     ("eunoe-tests", EVERY_LIBRARY),
     ("eunoe-benches", EVERY_LIBRARY),
     (
@@ -95,7 +99,7 @@ pub const ARROWS: &[(&str, &[&str])] = &[
     ),
 ];
 
-/// The fuzzers, which also reach the program of the command line.
+/// The fuzzers, which may also depend on the CLI crate.
 const FUZZ: &str = "eunoe-fuzz";
 
 const EVERY_LIBRARY: &[&str] = &[
@@ -117,11 +121,12 @@ const EVERY_LIBRARY: &[&str] = &[
     "eunoe-attack",
 ];
 
-/// Libraries that decide something, and who alone may name them outside of tests. A library that is in no row here
-/// is free to use.
+/// Restricted libraries, and the only crates that may use them outside tests. Any crate may use a library
+/// that is not listed.
 pub const OWNERS: &[(&str, &[&str])] = &[
     ("openraft", &["eunoe-raft"]),
-    // What openraft and simulated worlds draw from; what must not be guessed comes from `eunoe_crypto::Entropy`.
+    // Randomness for openraft and the simulator. Values that must be unpredictable come from
+    // `eunoe_crypto::Entropy`.
     ("rand", &["eunoe-raft", "eunoe-sim"]),
     ("rocksdb", &["eunoe-store"]),
     ("object_store", &["eunoe-backup"]),
@@ -130,16 +135,16 @@ pub const OWNERS: &[(&str, &[&str])] = &[
     ("chacha20", &["eunoe-crypto"]),
     ("chacha20poly1305", &["eunoe-crypto"]),
     ("subtle", &["eunoe-crypto"]),
-    // Checksums of stored files, derivation of keys.
+    // Checksums of stored files, and key derivation.
     (
         "blake3",
         &["eunoe-crypto", "eunoe-store", "eunoe-backup", "eunoe-vault"],
     ),
-    // Where the keys of vaults are that keep none themselves.
+    // PKCS#11, for vaults whose keys are stored in an external token.
     ("cryptoki", &["eunoe-vault"]),
-    // Calls over HTTP: a server of keys, and witnesses.
+    // HTTP calls to a key server and to witnesses.
     ("ureq", &["eunoe-vault", "eunoe-witness"]),
-    // The transparency log's tree and key ids; fingerprints of the public keys that nodes must show.
+    // The transparency log's tree and key ids, and fingerprints of the public keys that nodes must present.
     (
         "sha2",
         &[
@@ -151,7 +156,7 @@ pub const OWNERS: &[(&str, &[&str])] = &[
         ],
     ),
     ("ed25519-dalek", &["eunoe-evidence"]),
-    // Other people's verifiers, for tests.
+    // Third-party verifiers, for tests only.
     ("signed_note", &[]),
     ("tlog_tiles", &[]),
     (
@@ -164,7 +169,8 @@ pub const OWNERS: &[(&str, &[&str])] = &[
             "eunoe-witness",
         ],
     ),
-    // A node's keys come from `eunoe_crypto::Entropy`; a witness makes its own, the others request ids and serial numbers.
+    // A node's keys come from `eunoe_crypto::Entropy`. A witness generates its own key; the other crates
+    // generate request ids and serial numbers.
     (
         "getrandom",
         &["eunoe-crypto", "eunoe-client", "eunoe-cli", "eunoe-witness"],
@@ -181,7 +187,7 @@ pub const OWNERS: &[(&str, &[&str])] = &[
     ("tonic-prost-build", &["eunoe-proto"]),
     ("protox", &["eunoe-proto"]),
     ("tonic-health", &["eunoe-node", "eunoe-server"]),
-    // What leaves a node about itself passes one allow-list, in the server.
+    // All telemetry that leaves a node passes one allow-list, in the server.
     ("opentelemetry", &["eunoe-node", "eunoe-server"]),
     ("opentelemetry_sdk", &["eunoe-node", "eunoe-server"]),
     ("opentelemetry-otlp", &["eunoe-server"]),
@@ -214,7 +220,7 @@ pub const OWNERS: &[(&str, &[&str])] = &[
     ("fuser", &[]),
 ];
 
-/// Crates without clock, randomness, I/O and threads of their own: their code runs as it is in a simulator.
+/// Crates with no clock, randomness, I/O or threads of their own. Their code runs unchanged in the simulator.
 pub const PURE: &[&str] = &[
     "eunoe-types",
     "eunoe-merkle",
@@ -223,7 +229,7 @@ pub const PURE: &[&str] = &[
     "eunoe-custody",
 ];
 
-/// All that a pure crate may name outside of its tests, beside members.
+/// The only libraries that a pure crate may use outside its tests, in addition to workspace members.
 const PURE_MAY_NAME: &[&str] = &[
     "base64",
     "bytes",
@@ -233,13 +239,15 @@ const PURE_MAY_NAME: &[&str] = &[
     "thiserror",
 ];
 
-/// Libraries of which another version is another program, so that only a reviewed bump may change them.
+/// Libraries that must be pinned exactly, because a version change can alter their behaviour and needs
+/// review.
 const EXACT: &[&str] = &["openraft", "rocksdb"];
 
-/// Members that nothing may build on, not even a test of another member; the fuzzers alone reach into the first.
+/// Members that nothing may depend on, not even another member's tests. As the only exception, the fuzzers
+/// may depend on the CLI.
 const TOP: &[&str] = &["eunoe-cli", "eunoe-tests", "eunoe-benches", FUZZ];
 
-/// Every breach of the law, one sentence each.
+/// Returns one message for each violation of the rules.
 pub fn breaches(packages: &[Package]) -> Vec<String> {
     let mut breaches: Vec<String> = packages
         .iter()
@@ -248,7 +256,7 @@ pub fn breaches(packages: &[Package]) -> Vec<String> {
     let unlisted = packages
         .iter()
         .filter(|package| arrows_of(&package.name).is_none());
-    breaches.extend(unlisted.map(|package| format!("{} has no row in ARROWS", package.name)));
+    breaches.extend(unlisted.map(|package| format!("{} has no row in ALLOWED_DEPENDENCIES", package.name)));
     breaches
 }
 
@@ -264,22 +272,23 @@ fn breach(from: &Package, to: &Dependency) -> Option<String> {
         return None;
     }
     if PURE.contains(&from) && !PURE_MAY_NAME.contains(&name) {
-        return Some(format!("{from} is pure and names {name}"));
+        return Some(format!("{from} is pure but depends on {name}"));
     }
     let owners = OWNERS.iter().find(|(library, _)| *library == name)?.1;
-    // The two packages that nothing builds on may measure and test a library by itself.
+    // The test and benchmark packages may measure and test a library directly.
     let outside = matches!(from, "eunoe-tests" | "eunoe-benches");
-    (!owners.contains(&from) && !outside).then(|| format!("{from} names {name}, which only {owners:?} may"))
+    (!owners.contains(&from) && !outside)
+        .then(|| format!("{from} depends on {name}, which only {owners:?} may"))
 }
 
 fn arrow_breach(from: &str, to: &Dependency) -> Option<String> {
     let name = to.name.as_str();
     if TOP.contains(&name) && (from, name) != (FUZZ, "eunoe-cli") {
-        return Some(format!("{from} builds on {name}, and nothing may"));
+        return Some(format!("{from} depends on {name}, which nothing may"));
     }
-    // A test may borrow any library: an in-memory engine, a client to call a server with.
+    // A test may use any library crate, such as an in-memory engine or a client to call a server.
     let allowed = to.is_dev() || arrows_of(from).is_some_and(|arrows| arrows.contains(&name));
-    (!allowed).then(|| format!("{from} builds on {name}: an arrow that ARROWS does not have"))
+    (!allowed).then(|| format!("{from} depends on {name}, which ALLOWED_DEPENDENCIES does not list"))
 }
 
 fn arrows_of(member: &str) -> Option<&'static [&'static str]> {

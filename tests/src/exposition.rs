@@ -1,4 +1,4 @@
-//! Prometheus' text format, read strictly.
+//! A strict parser for the Prometheus text format.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 pub struct Family {
     /// `counter`, `gauge` or `histogram`.
     pub kind: String,
-    /// For people.
+    /// The help text.
     pub help: String,
     /// Its values.
     pub samples: Vec<Sample>,
@@ -16,40 +16,40 @@ pub struct Family {
 /// A line with a value.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Sample {
-    /// The family's name, for histograms with `_bucket`, `_sum` or `_count` behind it.
+    /// The family's name, with the suffix `_bucket`, `_sum` or `_count` for histograms.
     pub name: String,
-    /// By name.
+    /// The label values, by label name.
     pub labels: BTreeMap<String, String>,
     /// The value.
     pub value: f64,
 }
 
-/// Reads all of `text`; says which line is wrong, if one is.
+/// Parses `text`. An error includes the offending line.
 pub fn parse(text: &str) -> Result<BTreeMap<String, Family>, String> {
     let mut families: BTreeMap<String, Family> = BTreeMap::new();
     let mut current = String::new();
     for line in text.lines() {
         let wrong = |why: &str| format!("{why}: {line}");
         if let Some(rest) = line.strip_prefix("# HELP ") {
-            let (name, help) = rest.split_once(' ').ok_or_else(|| wrong("no help"))?;
+            let (name, help) = rest.split_once(' ').ok_or_else(|| wrong("missing help text"))?;
             let family = Family {
                 help: help.to_owned(),
                 ..Family::default()
             };
             if families.insert(name.to_owned(), family).is_some() {
-                return Err(wrong("a family comes twice"));
+                return Err(wrong("duplicate family"));
             }
             current = name.to_owned();
         } else if let Some(rest) = line.strip_prefix("# TYPE ") {
-            let (name, kind) = rest.split_once(' ').ok_or_else(|| wrong("no type"))?;
+            let (name, kind) = rest.split_once(' ').ok_or_else(|| wrong("missing type"))?;
             let family = families.get_mut(name).filter(|_| name == current);
-            let family = family.ok_or_else(|| wrong("a type without its help"))?;
+            let family = family.ok_or_else(|| wrong("TYPE line without a preceding HELP line"))?;
             kind.clone_into(&mut family.kind);
         } else {
             let sample = sample(line).map_err(|why| wrong(&why))?;
             let family = families
                 .get_mut(&current)
-                .ok_or_else(|| wrong("a value without a family"))?;
+                .ok_or_else(|| wrong("sample without a family"))?;
             let suffix = sample.name.strip_prefix(&current);
             let fits = match family.kind.as_str() {
                 "counter" | "gauge" => suffix == Some(""),
@@ -62,7 +62,7 @@ pub fn parse(text: &str) -> Result<BTreeMap<String, Family>, String> {
                     .iter()
                     .any(|other| other.name == sample.name && other.labels == sample.labels)
             {
-                return Err(wrong("a value of another family, or twice"));
+                return Err(wrong("sample is a duplicate or belongs to another family"));
             }
             family.samples.push(sample);
         }
@@ -71,10 +71,13 @@ pub fn parse(text: &str) -> Result<BTreeMap<String, Family>, String> {
 }
 
 fn sample(line: &str) -> Result<Sample, String> {
-    let (series, value) = line.rsplit_once(' ').ok_or("no value")?;
-    let value: f64 = value.replace("+Inf", "inf").parse().map_err(|_| "no number")?;
+    let (series, value) = line.rsplit_once(' ').ok_or("missing value")?;
+    let value: f64 = value
+        .replace("+Inf", "inf")
+        .parse()
+        .map_err(|_| "value is not a number")?;
     let (name, labels) = match series.split_once('{') {
-        Some((name, labels)) => (name, labels.strip_suffix('}').ok_or("an open brace")?),
+        Some((name, labels)) => (name, labels.strip_suffix('}').ok_or("unclosed brace")?),
         None => (series, ""),
     };
     let is_name = |text: &str| {
@@ -83,18 +86,18 @@ fn sample(line: &str) -> Result<Sample, String> {
             && bytes.all(|byte| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'_')
     };
     if !is_name(name) {
-        return Err("a malformed name".into());
+        return Err("malformed name".into());
     }
     let mut found = BTreeMap::new();
-    // No label of ours has a quote, a comma or a backslash in it.
+    // None of Eunoe's labels contains a quote, a comma or a backslash.
     for label in labels.split(',').filter(|label| !label.is_empty()) {
-        let (label, value) = label.split_once('=').ok_or("a label without a value")?;
+        let (label, value) = label.split_once('=').ok_or("label without a value")?;
         let value = value.strip_prefix('"').and_then(|value| value.strip_suffix('"'));
         let value = value
             .filter(|value| !value.contains(['"', '\\']))
-            .ok_or("a malformed label")?;
+            .ok_or("malformed label")?;
         if !is_name(label) || found.insert(label.to_owned(), value.to_owned()).is_some() {
-            return Err("a malformed label, or one twice".into());
+            return Err("malformed or duplicate label".into());
         }
     }
     Ok(Sample {

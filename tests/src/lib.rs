@@ -1,4 +1,4 @@
-//! What the checks of this repository and the black-box tests share. The tests themselves are in `tests/`.
+//! Code shared by the repository checks and the black-box tests. The tests themselves are in `tests/`.
 
 pub mod chats;
 pub mod cluster;

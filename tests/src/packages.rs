@@ -1,49 +1,49 @@
-//! Packages of the workspace and what each names in its `Cargo.toml`, as `cargo metadata` says it.
+//! The workspace's packages and their declared dependencies, as reported by `cargo metadata`.
 
 use std::process::Command;
 
 use serde::Deserialize;
 
-/// Everything of `cargo metadata` that the law looks at.
+/// The part of the `cargo metadata` output that the dependency rules need.
 #[derive(Debug, Deserialize)]
 pub struct Metadata {
     /// The members of the workspace.
     pub packages: Vec<Package>,
 }
 
-/// A member.
+/// A workspace member.
 #[derive(Debug, Deserialize)]
 pub struct Package {
     /// Its name.
     pub name: String,
-    /// What it names.
+    /// Its declared dependencies.
     pub dependencies: Vec<Dependency>,
 }
 
-/// A dependency that a member names.
+/// A dependency declared by a member.
 #[derive(Debug, Deserialize)]
 pub struct Dependency {
     /// The crate's name.
     pub name: String,
-    /// The version asked for.
+    /// The version requirement.
     pub req: String,
-    /// None for a normal one, `dev` or `build` otherwise.
+    /// `None` for a normal dependency, otherwise `dev` or `build`.
     pub kind: Option<String>,
 }
 
 impl Dependency {
-    /// Whether only tests, examples and benchmarks see it.
+    /// Whether it is used only by tests, examples and benchmarks.
     pub fn is_dev(&self) -> bool {
         self.kind.as_deref() == Some("dev")
     }
 }
 
-/// The members and everything that they are built of, each with the features that it has then, from `cargo tree` with
-/// `arguments`. A line is `name version (path) feature,feature`.
+/// Runs `cargo tree` with `arguments` and returns the members and all their dependencies, each with its
+/// enabled features. Each line is `name version (path) feature,feature`.
 ///
 /// # Panics
 ///
-/// If cargo is not there or does not understand the workspace.
+/// If cargo is missing or cannot load the workspace.
 pub fn tree(arguments: &[&str]) -> Vec<String> {
     let output = cargo(&[
         "tree",
@@ -56,10 +56,10 @@ pub fn tree(arguments: &[&str]) -> Vec<String> {
     ])
     .args(arguments)
     .output()
-    .expect("cargo runs");
+    .expect("run cargo");
     let errors = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success(), "cargo tree: {errors}");
-    let lines = String::from_utf8(output.stdout).expect("cargo writes text");
+    let lines = String::from_utf8(output.stdout).expect("cargo's output is UTF-8");
     lines.lines().map(str::to_owned).collect()
 }
 
@@ -70,19 +70,19 @@ fn cargo(arguments: &[&str]) -> Command {
     command
 }
 
-/// Asks cargo about this workspace; needs no network and no lock.
+/// Runs `cargo metadata` on this workspace. Needs neither the network nor a lock.
 ///
 /// # Panics
 ///
-/// If cargo is not there or does not understand the workspace.
+/// If cargo is missing or cannot load the workspace.
 pub fn of_this_workspace() -> Metadata {
     let output = cargo(&["metadata", "--no-deps", "--offline", "--format-version", "1"])
         .output()
-        .expect("cargo runs");
+        .expect("run cargo");
     assert!(
         output.status.success(),
         "cargo metadata: {}",
         String::from_utf8_lossy(&output.stderr)
     );
-    serde_json::from_slice(&output.stdout).expect("cargo metadata is JSON of a known form")
+    serde_json::from_slice(&output.stdout).expect("parse the output of cargo metadata")
 }

@@ -1,26 +1,26 @@
-//! Random choices that can be made again: a seed decides all of them.
+//! Reproducible random choices, all determined by one seed.
 
-/// A small generator (xorshift64*), good enough to choose victims and words.
+/// A small generator (xorshift64*), good enough to choose nodes to kill and to generate test text.
 #[derive(Clone, Debug)]
 pub struct Random(u64);
 
 impl Random {
-    /// From the seed in the environment variable `EUNOE_SEED`, or a new one; says which, so that a failure can be
-    /// chosen again.
+    /// Uses the seed in the environment variable `EUNOE_SEED`, or a random one. Prints the seed, so that a
+    /// failure can be reproduced.
     ///
     /// # Panics
     ///
-    /// If the variable is not a number or the system has no randomness.
+    /// If the variable is not a number or the system's random source fails.
     pub fn new() -> Self {
         let seed = match std::env::var("EUNOE_SEED") {
             Ok(seed) => seed.parse().expect("EUNOE_SEED is a number"),
-            Err(_) => getrandom::u64().expect("the system has randomness"),
+            Err(_) => getrandom::u64().expect("get a random seed from the system"),
         };
         eprintln!("EUNOE_SEED={seed}");
         Self::from_seed(seed)
     }
 
-    /// From a seed that somebody else chose.
+    /// Uses the given seed.
     pub fn from_seed(seed: u64) -> Self {
         Self(seed | 1)
     }
@@ -33,15 +33,15 @@ impl Random {
         self.0.wrapping_mul(0x2545_F491_4F6C_DD1D)
     }
 
-    /// A number below `bound`, which is not 0.
+    /// A number below `bound`, which must not be 0.
     pub fn below(&mut self, bound: u64) -> u64 {
         (self.number() >> 11) % bound
     }
 
-    /// One of `items`, of which there is at least one.
+    /// One of `items`, which must not be empty.
     pub fn pick<'a, T>(&mut self, items: &'a [T]) -> &'a T {
-        let bound = u64::try_from(items.len()).expect("a length is a number");
-        let index = usize::try_from(self.below(bound)).expect("an index is a number");
+        let bound = u64::try_from(items.len()).expect("the length fits in u64");
+        let index = usize::try_from(self.below(bound)).expect("the index fits in usize");
         &items[index]
     }
 

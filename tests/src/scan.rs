@@ -1,4 +1,5 @@
-//! Looks for words in every byte of every file, in each form that a careless program could have written them in.
+//! Searches every byte of every file for byte strings (needles), in each encoding that a program might have
+//! leaked them in.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -7,38 +8,38 @@ use aho_corasick::{AhoCorasick, MatchKind};
 use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD_NO_PAD, URL_SAFE_NO_PAD};
 
-/// Something that was found where it must not be.
+/// A match in a file that must not contain one.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Finding {
-    /// In which file.
+    /// The file.
     pub path: PathBuf,
-    /// At which byte.
+    /// The byte offset.
     pub offset: usize,
-    /// Which word: its place in the list that was looked for.
+    /// The index of the needle in the search list.
     pub word: usize,
-    /// In which form.
+    /// The encoding that it was found in.
     pub form: &'static str,
 }
 
-/// What to look for.
+/// A set of needles to search for.
 pub struct Words {
     automaton: AhoCorasick,
-    /// Word and form of each pattern.
+    /// The needle index and encoding of each pattern.
     meaning: Vec<(usize, &'static str)>,
 }
 
 impl Words {
-    /// Looks for these words raw and as hex, base64 (both alphabets, wherever in the encoded text they stand) and
+    /// Builds a search for these needles as raw bytes, hex, base64 (both alphabets, at any alignment) and
     /// UTF-16 (both byte orders).
     ///
     /// # Panics
     ///
-    /// If a word is shorter than 8 bytes: it would be found by chance.
+    /// If a needle is shorter than 8 bytes, because it could match by chance.
     pub fn new<Word: AsRef<[u8]>>(words: &[Word]) -> Self {
         let (mut patterns, mut meaning) = (Vec::new(), Vec::new());
         for (index, word) in words.iter().enumerate() {
             let word = word.as_ref();
-            assert!(word.len() >= 8, "a short word is found by chance");
+            assert!(word.len() >= 8, "a short needle would match by chance");
             for (form, pattern) in forms(word) {
                 patterns.push(pattern);
                 meaning.push((index, form));
@@ -47,7 +48,7 @@ impl Words {
         let automaton = AhoCorasick::builder()
             .match_kind(MatchKind::Standard)
             .build(patterns)
-            .expect("the words are not too many");
+            .expect("build the search automaton");
         Self { automaton, meaning }
     }
 
@@ -68,8 +69,8 @@ impl Words {
             .collect()
     }
 
-    /// Searches names and bytes of all files below `folder`. Says how many bytes it has seen, so that a caller can
-    /// tell an empty folder from a clean one.
+    /// Searches the names and contents of all files under `dir`. Also returns the number of bytes scanned, so
+    /// that a caller can distinguish an empty directory from a clean one.
     ///
     /// # Panics
     ///
@@ -78,7 +79,7 @@ impl Words {
         let (mut findings, mut bytes_seen) = (Vec::new(), 0);
         for path in files_below(folder) {
             findings.extend(self.find_in(&path, path.to_string_lossy().as_bytes()));
-            let bytes = fs::read(&path).expect("a file of a stopped node is read");
+            let bytes = fs::read(&path).expect("read a file of a stopped node");
             bytes_seen += bytes.len();
             findings.extend(self.find_in(&path, &bytes));
         }
@@ -86,16 +87,16 @@ impl Words {
     }
 }
 
-/// All files below a folder.
+/// All files under a directory.
 ///
 /// # Panics
 ///
-/// If a folder cannot be read.
+/// If a directory cannot be read.
 pub fn files_below(folder: &Path) -> Vec<PathBuf> {
     let mut files = Vec::new();
-    let entries = fs::read_dir(folder).expect("a folder is read");
+    let entries = fs::read_dir(folder).expect("read the directory");
     for entry in entries {
-        let path = entry.expect("an entry is read").path();
+        let path = entry.expect("read a directory entry").path();
         if path.is_dir() {
             files.extend(files_below(&path));
         } else {
@@ -126,12 +127,12 @@ fn forms(word: &[u8]) -> Vec<(&'static str, Vec<u8>)> {
     forms
 }
 
-/// The digits of base64 that depend on nothing but `word` when `offset` bytes of a group of three stand before it.
+/// The base64 digits that depend only on `needle` when it starts `offset` bytes into a three-byte group.
 fn inner_base64(engine: &base64::engine::GeneralPurpose, word: &[u8], offset: usize) -> Vec<u8> {
     let mut padded = vec![0; offset];
     padded.extend_from_slice(word);
     let digits = engine.encode(&padded).into_bytes();
-    // A digit is six bits: those that hold bits of what stands before or after are left out.
+    // A digit encodes six bits. Omit the digits that include bits of the preceding or following bytes.
     let first = (offset * 8).div_ceil(6);
     let last = padded.len() * 8 / 6;
     digits[first..last].to_vec()

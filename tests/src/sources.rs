@@ -1,17 +1,17 @@
-//! Rules about source files that neither the compiler nor clippy knows.
+//! Source file rules that neither the compiler nor clippy enforces.
 
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// Lines of a source file, tests included: more is two files.
+/// Maximum number of lines in a source file, tests included. Split a longer file.
 pub const LINES_MAX: usize = 600;
 
-/// Folders with the project's own text.
+/// Directories that contain the project's own files.
 const FOLDERS: &[&str] = &[
     "crates", "tests", "benches", "fuzz", "proto", "scripts", "docs", ".ci",
 ];
 
-/// Folders below which nobody reads a clock: time arrives as a value.
+/// Directories whose code must not read a clock. Time is passed in as a value.
 const CLOCKLESS: &[&str] = &[
     "crates/types",
     "crates/merkle",
@@ -21,9 +21,9 @@ const CLOCKLESS: &[&str] = &[
     "crates/custody",
 ];
 
-/// A file, its place relative to the workspace's root, and its text.
+/// A source file: its path and its text.
 pub struct Source {
-    /// Relative, with `/`.
+    /// The path relative to the workspace root, with `/` as the separator.
     pub path: String,
     /// Its text.
     pub text: String,
@@ -33,7 +33,7 @@ pub struct Source {
 ///
 /// # Panics
 ///
-/// If a folder cannot be read.
+/// If a directory cannot be read.
 pub fn of_this_workspace() -> Vec<Source> {
     let root = crate::workspace_root();
     let mut found = Vec::new();
@@ -49,8 +49,8 @@ pub fn of_this_workspace() -> Vec<Source> {
 
 fn collect(root: &Path, folder: &Path, found: &mut Vec<Source>) {
     let mut entries: Vec<PathBuf> = fs::read_dir(folder)
-        .expect("a folder of the workspace is read")
-        .map(|entry| entry.expect("an entry is read").path())
+        .expect("read a workspace directory")
+        .map(|entry| entry.expect("read a directory entry").path())
         .collect();
     entries.sort();
     for path in entries {
@@ -67,17 +67,17 @@ fn collect(root: &Path, folder: &Path, found: &mut Vec<Source>) {
         }
         let relative = path
             .strip_prefix(root)
-            .expect("it is below the root")
+            .expect("the path is under the root")
             .to_string_lossy()
             .replace('\\', "/");
-        // What is not text is not ours to judge.
+        // The rules apply only to text files.
         if let Ok(text) = fs::read_to_string(&path) {
             found.push(Source { path: relative, text });
         }
     }
 }
 
-/// Every breach of a rule in one file, one sentence each.
+/// Returns one message for each rule violation in a file.
 pub fn breaches(source: &Source) -> Vec<String> {
     let mut breaches = Vec::new();
     let rust = source.path.ends_with(".rs");
@@ -91,16 +91,16 @@ pub fn breaches(source: &Source) -> Vec<String> {
     for (number, line) in (1..).zip(source.text.lines()) {
         let mut say = |what: &str| breaches.push(format!("{}:{number}: {what}", source.path));
         if MARKS.iter().any(|mark| unnumbered(line, mark)) {
-            say("a promise without an issue's number");
+            say("a to-do marker has no issue number");
         }
         let clockless = CLOCKLESS
             .iter()
             .any(|folder| source.path.starts_with(&format!("{folder}/src/")));
         if clockless && CLOCKS.iter().any(|clock| line.contains(clock)) {
-            say("a clock is read where time must arrive as a value");
+            say("a clock is read where time must be passed in as a value");
         }
         if source.path.starts_with("crates/") && is_telemetry(&source.path, line) {
-            say("what leaves a node about itself is named outside of its allow-list");
+            say("telemetry is produced outside its allow-list");
         }
         if rust && line.trim_start().starts_with("#[ignore") && !line.contains("= \"") {
             say("a test is ignored without a reason");
@@ -109,13 +109,13 @@ pub fn breaches(source: &Source) -> Vec<String> {
     breaches
 }
 
-/// Words of promises; put together so that this file does not break its own rule.
+/// To-do markers. They are concatenated so that this file does not break its own rule.
 const MARKS: &[&str] = &[concat!("TO", "DO"), concat!("FIX", "ME"), concat!("XX", "X")];
 
-/// Where all that leaves a node about itself is made, and the one file in it where attributes are.
+/// The module that produces all of a node's telemetry, and the only file in it that may create attributes.
 const TELEMETRY: [&str; 2] = ["crates/node/src/telemetry/", "crates/server/src/telemetry/"];
 const ATTRIBUTES: &str = "crates/node/src/telemetry/attribute.rs";
-/// How attributes of spans and metrics are made: only the allow-list may.
+/// Code patterns that create span and metric attributes. Only the allow-list may use them.
 const ATTRIBUTE_MAKERS: &[&str] = &[
     "KeyValue::",
     "StringValue::",
@@ -124,8 +124,8 @@ const ATTRIBUTE_MAKERS: &[&str] = &[
     "baggage",
 ];
 
-/// Whether `line` of a crate's Rust file names OpenTelemetry outside of its module, or makes an attribute outside of
-/// the allow-list.
+/// Whether `line` of a crate's Rust file uses OpenTelemetry outside the telemetry module, or creates an
+/// attribute outside the allow-list.
 fn is_telemetry(path: &str, line: &str) -> bool {
     let code = line.split("//").next().unwrap_or("");
     if !path.ends_with(".rs") {
@@ -133,16 +133,16 @@ fn is_telemetry(path: &str, line: &str) -> bool {
     }
     let foreign =
         !TELEMETRY.iter().any(|directory| path.starts_with(directory)) && code.contains("opentelemetry");
-    // The one call that adds an attribute to a span takes what the allow-list has made.
+    // The only permitted call that adds an attribute to a span passes one that the allow-list created.
     let unlisted = code.contains(".set_attribute(") && !code.contains("attribute.into_key_value()");
     let made = path != ATTRIBUTES && ATTRIBUTE_MAKERS.iter().any(|maker| code.contains(maker));
     foreign || unlisted || made
 }
 
-/// How Rust code reads a clock.
+/// Code patterns that read a clock.
 const CLOCKS: &[&str] = &[concat!("Instant", "::now"), concat!("System", "Time")];
 
-/// Whether `line` has the word `mark` without `(#123)` behind it.
+/// Whether `line` contains `mark` as a whole word that is not followed by an issue number such as `(#123)`.
 fn unnumbered(line: &str, mark: &str) -> bool {
     line.match_indices(mark).any(|(at, _)| {
         let before = line[..at].chars().next_back();

@@ -1,18 +1,18 @@
-//! Waiting for a condition, never for a time.
+//! Waits for conditions rather than for fixed times.
 
 use std::time::{Duration, Instant};
 
-/// Longer than any step takes on a busy machine; only a failing test waits for it to pass.
+/// Longer than any step takes on a busy machine. Only a failing test reaches this timeout.
 pub const PATIENCE: Duration = Duration::from_secs(120);
 
-/// Between two looks at the condition.
+/// Interval between checks of the condition.
 const POLL: Duration = Duration::from_millis(50);
 
-/// Asks until there is an answer, and returns it.
+/// Calls `poll` until it returns a value, and returns that.
 ///
 /// # Panics
 ///
-/// If there is none within [`PATIENCE`]; `what` says what was waited for.
+/// If there is no value within [`WAIT_TIMEOUT`]. `what` describes the awaited condition.
 pub async fn until<T>(what: &str, mut ask: impl AsyncFnMut() -> Option<T>) -> T {
     let begun = Instant::now();
     loop {
@@ -21,18 +21,18 @@ pub async fn until<T>(what: &str, mut ask: impl AsyncFnMut() -> Option<T>) -> T 
         }
         assert!(
             begun.elapsed() < PATIENCE,
-            "not within {} s: {what}",
+            "timed out after {} s waiting until: {what}",
             PATIENCE.as_secs()
         );
         tokio::time::sleep(POLL).await;
     }
 }
 
-/// Asks until `holds` says yes.
+/// Calls `holds` until it returns true.
 ///
 /// # Panics
 ///
-/// If it does not within [`PATIENCE`].
+/// If it does not within [`WAIT_TIMEOUT`].
 pub async fn until_true(what: &str, mut holds: impl AsyncFnMut() -> bool) {
     until(what, async || holds().await.then_some(())).await;
 }

@@ -1,4 +1,4 @@
-//! The command line.
+//! Command-line arguments.
 
 use std::path::PathBuf;
 
@@ -6,44 +6,44 @@ use clap::Parser;
 
 use crate::{AttackError, Dump, Evidence, MemoryKeys, Opened, Report, Stage};
 
-/// Trials of a key on a page that are made without being asked for more: some minutes of one processor.
+/// The default limit on page trials, which takes a few minutes on one processor.
 const PAGE_TRIALS: u64 = 100_000_000;
 
-/// Tries to read erased content with everything that was ever stored and every key that is left, and prints as JSON what
-/// it can read. Evidence is never changed.
+/// Try to read erased content using everything ever stored and every remaining key, and print what is
+/// readable as JSON. The evidence is never modified.
 #[derive(Debug, Parser)]
 #[command(name = "eunoe-attack", version)]
 pub struct Args {
-    /// Data directory of a node, of any age.
+    /// Search a node's data directory, of any age.
     #[arg(long, value_name = "DIR")]
     pub dir: Vec<PathBuf>,
-    /// Any file, a disk image say, to search for log entries.
+    /// Search any file, such as a disk image, for Raft log entries.
     #[arg(long, visible_alias = "image", value_name = "FILE")]
     pub file: Vec<PathBuf>,
-    /// The file of a vault.
+    /// Read a vault's file.
     #[arg(long, value_name = "FILE")]
     pub vault: Vec<PathBuf>,
-    /// Memory of a process: a core file, or its bytes as they are.
+    /// Search the memory of a process, as a core file or a raw dump.
     #[arg(long, value_name = "FILE")]
     pub memory: Vec<PathBuf>,
-    /// Does not open the vaults in data directories.
+    /// Do not open the vaults in data directories.
     #[arg(long)]
     pub without_vaults: bool,
-    /// Prints what it reads.
+    /// Print the recovered plaintexts.
     #[arg(long)]
     pub plaintexts: bool,
-    /// Trials of what may be a key on a page that nothing else opens, at most, for top pages and for all others; each
-    /// takes about a microsecond.
+    /// Limit the trials of candidate keys on pages that no known key decrypts. The limit applies separately
+    /// to top pages and to all others. Each trial takes about a microsecond.
     #[arg(long, value_name = "COUNT", default_value_t = PAGE_TRIALS)]
     pub page_trials: u64,
 }
 
 impl Args {
-    /// Does it all.
+    /// Runs the attack.
     ///
     /// # Errors
     ///
-    /// If an input cannot be read, or if none says whose data it is.
+    /// If an input cannot be read, or if no input identifies the realm.
     pub fn run(&self) -> Result<Report, AttackError> {
         let mut evidence = Evidence::new();
         for dir in &self.dir {

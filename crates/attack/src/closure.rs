@@ -1,4 +1,5 @@
-//! From found keys down: opens everything that any key opens that is found on the way, each generation with each key.
+//! The transitive closure of the found keys: decrypts everything that any of them can, including keys found
+//! along the way. Every generation is tried with every key.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,33 +11,33 @@ use eunoe_types::{Kid, Realm};
 
 use crate::{AttackError, Evidence, MemoryKeys, Sealed};
 
-/// Suite byte and generation of a sealed page or row.
+/// Length of the suite byte and generation of an encrypted page or row.
 const HEADER_BYTES: usize = 5;
 const PAGE_DOMAIN: &[u8] = b"eunoe/page/v1";
 
-/// What was opened.
+/// Everything that was decrypted.
 #[derive(Debug, Default)]
 pub struct Opened {
-    /// Sealed forms of the page that locators are made from.
+    /// The number of decrypted versions of the `meta` page, from which locators are derived.
     pub meta: usize,
-    /// Keys whose records were opened, by generation.
+    /// The keys from decrypted records, by generation.
     pub(crate) keys: BTreeMap<Kid, BTreeMap<u32, SecretKey>>,
-    /// Keys that are known without their generation.
+    /// Keys whose generation is unknown.
     pub(crate) loose: BTreeMap<Kid, SecretKey>,
-    /// Keys that an opened index row names.
+    /// The kids that decrypted index rows point to.
     pub indexed: BTreeSet<Kid>,
-    /// What the opened rows held, by page.
+    /// The plaintext of the decrypted rows.
     contents: Vec<eunoe_crypto::SecretBytes>,
-    /// Pages and rows that were opened, as page and generation.
+    /// The pages and rows that were decrypted, as page and generation.
     pub(crate) pages: BTreeSet<(PageId, u32)>,
 }
 
 impl Opened {
-    /// Opens what these roots lead to, and what the keys of a memory do.
+    /// Decrypts everything that these roots and the keys found in memory can unwrap.
     ///
     /// # Errors
     ///
-    /// If the evidence names no realm.
+    /// If the evidence identifies no realm.
     pub fn from(evidence: &Evidence, roots: &[&SecretKey], memory: &MemoryKeys) -> Result<Self, AttackError> {
         let mut opened = Self::default();
         for (realm, levels) in evidence.identities()? {
@@ -49,12 +50,12 @@ impl Opened {
         Ok(opened)
     }
 
-    /// Opens what these roots lead to of sealed pages and rows alone.
+    /// Decrypts everything that these roots can unwrap, given only encrypted pages and rows.
     pub fn from_sealed(realm: Realm, levels: Levels, sealed: &Sealed, roots: &[&SecretKey]) -> Self {
         Search::new(realm, levels, sealed, Self::default()).run(roots, &MemoryKeys::default())
     }
 
-    /// Keys that are known.
+    /// The kids of all known keys.
     pub fn records(&self) -> BTreeSet<Kid> {
         self.keys.keys().chain(self.loose.keys()).copied().collect()
     }
@@ -64,7 +65,7 @@ impl Opened {
         self.keys.get(&kid).and_then(|keys| keys.values().next())
     }
 
-    /// What the opened rows held.
+    /// The plaintext of the decrypted rows.
     pub fn contents(&self) -> impl Iterator<Item = &[u8]> {
         self.contents.iter().map(eunoe_crypto::SecretBytes::expose)
     }
@@ -79,13 +80,14 @@ impl Opened {
     }
 }
 
-/// The generation that a sealed page or row says it is of.
+/// The generation in the header of an encrypted page or row.
 pub(crate) fn generation(sealed: &[u8]) -> Option<u32> {
     let bytes = sealed.get(1..HEADER_BYTES)?;
     Some(u32::from_le_bytes(bytes.try_into().ok()?))
 }
 
-/// Opens an interior page under the key that its page key gives for sealing, which memory may hold instead of it.
+/// Decrypts an interior page with the encryption key derived from its page key. Memory may hold that key
+/// instead of the page key.
 pub(crate) fn open_derived(
     key: &SealingKey,
     realm: Realm,
@@ -112,9 +114,10 @@ struct Search<'a> {
     realm: Realm,
     levels: Levels,
     sealed: &'a Sealed,
-    /// Keys that were found and not tried yet.
+    /// Keys that were found but not tried yet.
     due: Vec<(PageId, SecretKey)>,
-    /// Those that were found, by what commits to them: a page keeps its key over many generations of the page above.
+    /// Commitments to all keys found so far. They avoid repeated work, because a page keeps its key across
+    /// many generations of its parent.
     known: BTreeSet<(PageId, Commitment)>,
     opened: Opened,
 }

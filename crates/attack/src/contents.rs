@@ -1,4 +1,4 @@
-//! Everything sealed that people wrote or are named by, and which keys it needs.
+//! All encrypted content and names that were found, and the keys that each needs.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,30 +8,30 @@ use eunoe_core::data::{
 use eunoe_core::{StateView, data};
 use eunoe_types::{AttachmentId, ConversationId, Day, Encoder, Fault, KeyRefs, MessageId, Seq};
 
-/// A day and the stored form of key refs.
+/// A day and encoded key references.
 pub(crate) type KeySet = (Day, Vec<u8>);
 
-/// The keys of a section, as far as it says them itself.
+/// How a section refers to its keys.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Keys {
-    /// By number among the conversation's.
+    /// By the number of one of the conversation's key sets.
     Numbered(u32),
-    /// In full.
+    /// Inline.
     Given(KeySet),
 }
 
-/// What a section is sealed as.
+/// The kind of content in a section, which determines its AAD.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Form {
-    /// The first content of a message.
+    /// The original content of a message.
     First,
-    /// That of an edit, by its number.
+    /// The content of the edit with this number.
     Edit(u32),
     /// A chunk of an attachment, and whether it is the last one.
     Chunk(bool),
 }
 
-/// A sealed section of a message, or a chunk of an attachment.
+/// An encrypted section of a message, or a chunk of an attachment.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Section {
     pub(crate) form: Form,
@@ -39,20 +39,21 @@ pub struct Section {
     pub(crate) envelope: Vec<u8>,
 }
 
-/// The sealed forms of each section of a message: a repeated request may have been sealed twice, and a message edited.
+/// All ciphertexts of each section of a message. There may be several, because a retried request may be
+/// encrypted twice and a message may be edited.
 pub(crate) type Message = BTreeMap<u32, BTreeSet<Section>>;
 
-/// What was found of a conversation.
+/// Everything found for one conversation.
 #[derive(Debug, Default)]
 pub(crate) struct Conversation {
     pub(crate) numbered: BTreeMap<u32, KeySet>,
     pub(crate) key_sets: BTreeSet<KeySet>,
-    /// Title and reference, each sealed form.
+    /// Every ciphertext of the title and external reference.
     pub(crate) namings: BTreeSet<Vec<u8>>,
-    /// References of participants.
+    /// The encrypted references of participants.
     pub(crate) participants: BTreeSet<Vec<u8>>,
     pub(crate) messages: BTreeMap<MessageId, Message>,
-    /// Their sections are chunks.
+    /// Attachments, whose sections are chunks.
     pub(crate) attachments: BTreeMap<AttachmentId, Message>,
 }
 
@@ -69,7 +70,7 @@ fn stored(refs: &KeyRefs) -> Vec<u8> {
 }
 
 impl Conversation {
-    /// The key sets that a section may have been sealed under: its own if it is known, else all that are.
+    /// The key sets that a section may be encrypted under: its own if that is known, or else all known ones.
     pub(crate) fn key_sets_of(&self, section: &Section) -> Vec<&KeySet> {
         let own = match &section.keys {
             Keys::Given(set) => self.key_sets.get(set),
@@ -80,7 +81,7 @@ impl Conversation {
 }
 
 impl Contents {
-    /// How many messages there are.
+    /// The number of messages.
     pub fn messages(&self) -> usize {
         let messages = |conversation: &Conversation| conversation.messages.len();
         self.conversations.values().map(messages).sum()
@@ -118,10 +119,10 @@ impl Contents {
         attachment.entry(chunk.number).or_default().insert(section);
     }
 
-    /// Takes all that a data group's state has of a conversation.
+    /// Adds everything that a data group's state holds for a conversation.
     pub(crate) fn take_state(&mut self, view: &dyn StateView, id: ConversationId) -> Result<(), Fault> {
         let conversation = self.conversation(id);
-        // What is empty was removed, after a key of it had died.
+        // An empty value was purged after one of its keys was erased.
         let naming = data::conversation(view, &id)?.map(|row| row.sealed);
         let namings = naming.into_iter().filter(|sealed| !sealed.is_empty());
         conversation.namings.extend(namings);
@@ -161,7 +162,7 @@ impl Contents {
 }
 
 impl Conversation {
-    /// A section as an operation has it.
+    /// Converts a section from a proposed operation.
     fn proposed(&mut self, form: Form, section: &data::Section<'_>) -> Section {
         let keys = match &section.keys {
             KeySetRef::Number(number) => Keys::Numbered(*number),

@@ -1,7 +1,8 @@
-//! Log entries, searched for at every byte: in segments, in what is left of segments that were removed, in images.
+//! Searches for Raft log entries at every byte offset of segments, remnants of deleted segments, and disk
+//! images.
 //!
-//! The checksum of an entry is salted with its place, which an image does not give, so that what counts is that all
-//! of it decodes. An entry that the file system keeps in several pieces is not found.
+//! An entry's checksum is salted with its position, which an image does not preserve, so an entry counts as
+//! found if all of it decodes. An entry that the file system stores in several pieces is not found.
 
 use eunoe_core::control::{self, Command};
 use eunoe_core::data::{self, Operation};
@@ -11,16 +12,17 @@ use crate::Evidence;
 
 /// Bytes of a frame before its data: length, checksum, kind, group, index.
 const HEAD_BYTES: usize = 21;
-/// Of which so many come after the checksum, and count in the length.
+/// The number of those bytes that follow the checksum and count towards the length.
 const FIELDS_BYTES: usize = 13;
-/// Kinds of frames that hold an entry: a new one, and one that was carried to a later segment.
+/// The kinds of frame that hold an entry: a new one, and one that segment compaction copied to a later
+/// segment.
 const KINDS: [u8; 2] = [1, 7];
-/// Format of entries, and the mark of one with a command.
+/// The entry format version, and the tag of an entry that holds a command.
 const ENTRY: [u8; 2] = [1, 1];
 /// The control group.
 const CONTROL: u32 = 0;
 
-/// Takes the commands of all entries in `bytes`.
+/// Adds the commands of all entries in `bytes` to the evidence.
 pub(crate) fn search(evidence: &mut Evidence, bytes: &[u8]) {
     evidence.counts.bytes_searched += bytes.len() as u64;
     let mut at = 0;
@@ -35,7 +37,8 @@ pub(crate) fn search(evidence: &mut Evidence, bytes: &[u8]) {
     }
 }
 
-/// Group and command of the entry at the start of `bytes`, and its length with its head.
+/// Parses the entry at the start of `bytes`. Returns its group, its command, and its length including the
+/// frame header.
 fn entry(bytes: &[u8]) -> Option<(u32, &[u8], usize)> {
     let number = |at: usize| Some(u32::from_le_bytes(bytes.get(at..at + 4)?.try_into().ok()?));
     if !KINDS.contains(bytes.get(8)?) || bytes.get(HEAD_BYTES..HEAD_BYTES + 2)? != ENTRY {
@@ -46,7 +49,7 @@ fn entry(bytes: &[u8]) -> Option<(u32, &[u8], usize)> {
     let whole = HEAD_BYTES.checked_add(data_bytes)?;
     let mut d = Decoder::new(bytes.get(HEAD_BYTES + ENTRY.len()..whole)?);
     let (_term, _leader) = (d.varint().ok()?, d.varint().ok()?);
-    // The entry repeats what its frame says.
+    // The entry repeats the index from its frame.
     (d.varint().ok()? == index).then_some(())?;
     Some((number(9)?, d.rest(), whole))
 }
@@ -71,7 +74,7 @@ fn take(evidence: &mut Evidence, group: u32, command: &[u8]) -> Option<()> {
     Some(())
 }
 
-/// Takes what a command of the control group carries. What is not named here carries nothing sealed.
+/// Adds the content of a control group command. Commands not handled here contain nothing encrypted.
 fn take_control(evidence: &mut Evidence, command: &Command<'_>) {
     let page = |evidence: &mut Evidence, page: &control::Page<'_>| {
         let name = page.name;
@@ -114,5 +117,5 @@ fn take_commitments(evidence: &mut Evidence, command: &Command<'_>) {
     }
 }
 
-/// The epoch that a realm begins with.
+/// The first epoch of a realm.
 const FIRST_EPOCH: u64 = 0;

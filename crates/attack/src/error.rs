@@ -1,30 +1,31 @@
-//! Why an attack could not be tried.
+//! Errors that prevent an attack from running.
 
 use std::io;
 use std::path::PathBuf;
 
-/// Why an attack could not be tried.
+/// Why an attack could not run.
 #[derive(Debug, thiserror::Error)]
 pub enum AttackError {
     /// An input cannot be read.
     #[error("reading {path}")]
     Input {
-        /// Which.
+        /// The input's path.
         path: PathBuf,
-        /// Why.
+        /// The underlying error.
         #[source]
         source: io::Error,
     },
-    /// There is no room for copies.
-    #[error("making a copy of the evidence")]
+    /// The evidence could not be copied, for example for lack of space.
+    #[error("copying the evidence")]
     Copy(#[source] io::Error),
-    /// Nothing in the evidence says whose it is, so that nothing can be opened.
+    /// The evidence does not identify its realm, so nothing can be decrypted.
     #[error(
-        "the evidence names no realm: neither its first log entry nor a state of the control group is in it"
+        "the evidence identifies no realm: it contains neither the first log entry nor a state of the \
+         control group"
     )]
     NoRealm,
     /// There is no memory for keys.
-    #[error("keeping keys in memory")]
+    #[error("storing keys in memory")]
     Keys(#[from] eunoe_crypto::KeyError),
 }
 

@@ -1,4 +1,4 @@
-//! All that was found of what nodes ever wrote: ciphertext, names of keys, and public commitments.
+//! Everything found in the data that nodes ever wrote: ciphertext, key ids and public commitments.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -10,29 +10,29 @@ use serde::Serialize;
 
 use crate::{AttackError, Contents, Roots, Sealed, entries, files};
 
-/// How much was found.
+/// Counts of what was found.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Counts {
-    /// Log entries with a command, in whatever file they stood.
+    /// Raft log entries with a command, from any file.
     pub log_entries: u64,
-    /// States and snapshots that opened.
+    /// States and snapshots that could be opened.
     pub states: u64,
-    /// Vaults that opened.
+    /// Vaults that could be opened.
     pub vaults: u64,
     /// Bytes that were searched for log entries.
     pub bytes_searched: u64,
 }
 
-/// What the control group says of a key.
+/// What the control group records about a key.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Key {
-    /// Its state in the latest state that was found, as far as one was.
+    /// Its state in the latest group state that was found, if any.
     pub(crate) state: Option<KeyState>,
     /// The public commitment to it.
     pub(crate) commitment: Option<Commitment>,
 }
 
-/// Everything that was found, whatever node and time it is from.
+/// Everything that was found, from any node and any time.
 #[derive(Debug, Default)]
 pub struct Evidence {
     pub(crate) realms: BTreeSet<Realm>,
@@ -42,25 +42,25 @@ pub struct Evidence {
     pub(crate) keys: BTreeMap<Kid, Key>,
     /// Public commitments to roots, with the epoch where it is known.
     pub(crate) root_commitments: BTreeMap<Commitment, Option<u64>>,
-    /// Public commitments to a root's sub-keys, by the one to the root.
+    /// Public commitments to each root's sub-keys, by the commitment to the root.
     pub(crate) made_roots: BTreeMap<Commitment, Vec<Commitment>>,
-    /// The epoch that an attempt was at.
+    /// The epoch of each attempt.
     pub(crate) attempts: BTreeMap<u64, u64>,
     pub(crate) roots: Roots,
     pub(crate) counts: Counts,
-    /// What could not be read of the evidence, and why.
+    /// The parts of the evidence that could not be read, with the reasons.
     pub(crate) unread: Vec<(PathBuf, String)>,
 }
 
 impl Evidence {
-    /// Nothing yet.
+    /// Creates empty evidence.
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// Adds the data directory of a node: log entries wherever they stand in its files, states, snapshots, and with
-    /// `vaults` what its vault holds. Files that a running node changed while they were copied may be unreadable; they
-    /// are named in the report.
+    /// Adds a node's data directory: log entries anywhere in its files, states, snapshots and, with `vaults`,
+    /// the content of its vault. Files that a running node changed while they were copied may be unreadable,
+    /// and the report lists those.
     ///
     /// # Errors
     ///
@@ -69,7 +69,7 @@ impl Evidence {
         files::add_dir(self, dir, vaults)
     }
 
-    /// Adds the states and snapshots of a node's data directory alone.
+    /// Adds only the states and snapshots of a node's data directory.
     ///
     /// # Errors
     ///
@@ -78,7 +78,7 @@ impl Evidence {
         files::add_states(self, dir)
     }
 
-    /// Adds a file of any form, a disk image say, in which log entries are searched for at every byte.
+    /// Adds a file of any format, such as a disk image, and searches every byte offset for log entries.
     ///
     /// # Errors
     ///
@@ -93,34 +93,34 @@ impl Evidence {
     ///
     /// # Errors
     ///
-    /// If it cannot be copied. A vault that does not open is named in the report.
+    /// If it cannot be copied. A vault that cannot be opened is listed in the report.
     pub fn add_vault(&mut self, path: &Path) -> Result<(), AttackError> {
         files::add_vault(self, path)
     }
 
-    /// Sealed pages and rows.
+    /// The encrypted pages and rows.
     pub fn sealed(&self) -> &Sealed {
         &self.sealed
     }
 
-    /// What the vaults gave.
+    /// The roots and shares found in vaults.
     pub fn roots(&self) -> &Roots {
         &self.roots
     }
 
-    /// What could not be read, and why.
+    /// The inputs that could not be read, with the reasons.
     pub fn unread(&self) -> impl Iterator<Item = (&Path, &str)> {
         self.unread
             .iter()
             .map(|(path, why)| (path.as_path(), why.as_str()))
     }
 
-    /// How much was found.
+    /// Counts of what was found.
     pub fn counts(&self) -> Counts {
         self.counts
     }
 
-    /// Whose data it is, and the depth of its key trees.
+    /// Every combination of realm and key-tree depth in the evidence.
     pub(crate) fn identities(&self) -> Result<Vec<(Realm, Levels)>, AttackError> {
         let levels: Vec<Levels> = self.levels.iter().filter_map(|l| Levels::new(*l).ok()).collect();
         let pairs = self
@@ -134,7 +134,7 @@ impl Evidence {
         }
     }
 
-    /// A key's state moves one way: the latest of several states says most.
+    /// Records a key's state. States only advance, so the most advanced one wins.
     pub(crate) fn take_state(&mut self, kid: Kid, state: KeyState) {
         let known = &mut self.keys.entry(kid).or_default().state;
         if known.is_none_or(|known| rank(&known) < rank(&state)) {

@@ -1,4 +1,5 @@
-//! Data directories and vaults. What an engine must open is copied first, for opening writes.
+//! Reads data directories and vaults. Anything that an engine must open is copied first, because opening it
+//! writes to it.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -13,19 +14,20 @@ use crate::{AttackError, Evidence, entries, states};
 
 /// The vault in a data directory.
 const VAULT: &str = "vault";
-/// Folders of groups, below a data directory.
+/// The directory that holds the groups' directories, below a data directory.
 const STATES: &str = "state";
 const GROUP: &str = "group-";
-/// Within a group's folder, and within a snapshot.
+/// The state's directory, within a group's directory and within a snapshot.
 const STATE: &str = "state";
 const SNAPSHOTS: &str = "snapshots";
 const FORMAT: &str = "FORMAT";
-/// Folders within each other; a data directory has five.
+/// Maximum directory depth. A data directory has five levels.
 const DEPTH_MAX: usize = 16;
 
 pub(crate) fn add_dir(evidence: &mut Evidence, dir: &Path, vaults: bool) -> Result<(), AttackError> {
     for file in files_below(dir, DEPTH_MAX)? {
-        // A database and a vault are opened below; their bytes are searched all the same, for who knows what wrote there.
+        // Databases and vaults are opened below, but search their raw bytes too, since anything may have been
+        // written there.
         let bytes = fs::read(&file).map_err(AttackError::input(&file))?;
         entries::search(evidence, &bytes);
     }
@@ -71,7 +73,7 @@ pub(crate) fn add_states(evidence: &mut Evidence, dir: &Path) -> Result<(), Atta
     Ok(())
 }
 
-/// Opens a copy of a database and takes all of its rows.
+/// Opens a copy of a database and adds all of its rows.
 fn add_state(evidence: &mut Evidence, id: GroupId, group: &Path, database: &Path) -> Result<(), AttackError> {
     let apart = tempfile::tempdir().map_err(AttackError::Copy)?;
     let copied = apart.path().join(format!("{GROUP}{id}"));
@@ -115,7 +117,7 @@ fn take_vault(evidence: &mut Evidence, copied: &Path) -> Result<(), VaultError> 
     };
     let vault = FileVault::open(copied, options, Box::new(OsEntropy))?;
     for slot in vault.list()? {
-        // A slot that was half destroyed gives nothing, and the others do.
+        // A partly destroyed slot yields nothing, but the other slots still do.
         if let Ok(secret) = vault.get(slot) {
             evidence.roots.take_secret(slot, &secret);
         }

@@ -1,11 +1,14 @@
-//! The attacker of the erasure promise: whoever has every directory, disk, vault and memory of nodes, of any age.
+//! Tests the erasure guarantee as an attacker who has every directory, disk, vault and memory dump of the
+//! nodes, of any age.
 //!
-//! It gathers every sealed page, row and message that it finds ([`Evidence`]), every root that the vaults give whole or
-//! in enough shares ([`Roots`]), every key that lies in a memory ([`Dump`]), and opens whatever any found key opens
-//! ([`Opened`]), each generation with each key. What it prints ([`Report`]) is how much of what was written is read by
-//! that. It shares the wire formats with a node and no code that serves.
+//! It collects every encrypted page, row and message that it finds ([`Evidence`]), every root that the vaults
+//! hold whole or in enough shares ([`Roots`]), and every key in a memory dump ([`Dump`]). It then decrypts
+//! everything that any found key can ([`DecryptedKeys`]), trying every generation with every key. The
+//! [`Report`] shows how much of the written data is readable. It shares the wire formats with a node, but
+//! none of the serving code.
 //!
-//! Everything found is held in memory. Evidence is never changed: what must be opened by an engine is copied first.
+//! Everything found is held in memory. The evidence is never modified: anything that an engine must open is
+//! copied first.
 #![forbid(unsafe_code)]
 
 pub mod args;

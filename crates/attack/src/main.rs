@@ -1,4 +1,4 @@
-//! `eunoe-attack`.
+//! The `eunoe-attack` binary.
 #![forbid(unsafe_code)]
 
 use std::error::Error;

@@ -1,11 +1,10 @@
-//! Keys in memory: every 32 bytes of a dump, at every byte, are tried.
+//! Searches memory dumps for keys by trying the 32-byte window at every offset.
 //!
-//! Against the public commitments to roots and record keys that is a hash each. A page's key has no commitment, so that
-//! it is tried on the page itself, which costs some hundred times as much: first on the top pages, then on pages and
-//! rows that nothing opened so far, only at every eighth byte, where programs keep their values, and at most so many
-//! times as the caller allows.
-//! Bytes of which many are alike are no key: fewer than 20 distinct ones of 32 come from a random source less than once
-//! in 10^9 times.
+//! Checking a window against the public commitments to roots and record keys costs one hash each. A page key
+//! has no commitment, so it must be tried on the page itself, which costs a few hundred times as much. These
+//! trials run first on the top pages, then on pages and rows that are still undecrypted. They cover only
+//! every eighth offset, where programs align their values, and stop at the caller's limit. Windows with many
+//! repeated bytes are skipped: a random key has fewer than 20 distinct bytes less than once in 10^9 times.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
@@ -19,22 +18,22 @@ use serde::Serialize;
 use crate::closure::{generation, open_derived};
 use crate::{AttackError, Evidence, Opened};
 
-/// Distinct bytes of a key, at least.
+/// The minimum number of distinct bytes in a key.
 const DISTINCT_MIN: u16 = 20;
-/// Where keys of pages are looked for.
+/// The alignment at which page keys are searched for.
 const PAGE_KEY_STEP: usize = 8;
 const KEY_BYTES: usize = SecretKey::BYTES;
 
-/// What was done with a memory.
+/// Statistics of a memory search.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Tried {
-    /// Places at which a key could lie.
+    /// The offsets at which a key could be.
     pub windows: u64,
-    /// Of which so many had the bytes of a key.
+    /// The number of those windows that had enough distinct bytes to be a key.
     pub candidates: u64,
-    /// Candidates that were tried on pages and rows, once for each.
+    /// Trials of a candidate on a page or row.
     pub page_trials: u64,
-    /// Trials on pages and rows that were left out, because there were too many.
+    /// Trials that were skipped because of the limit.
     pub page_trials_left_out: u64,
 }
 
@@ -43,20 +42,20 @@ pub struct Tried {
 pub struct MemoryKeys {
     /// Roots.
     pub(crate) roots: Vec<SecretKey>,
-    /// Parts of shared roots.
+    /// Sub-keys of shared roots.
     pub(crate) sub_keys: Vec<SecretKey>,
     /// Record keys.
     pub(crate) records: Vec<(Kid, SecretKey)>,
-    /// Keys of pages.
+    /// Page keys.
     pub(crate) pages: Vec<(PageId, SecretKey)>,
-    /// What seals a top page, in the place of the root.
+    /// Keys derived from a root that encrypt a top page, found instead of the root itself.
     pub(crate) derived: Vec<(PageId, SecretKey)>,
-    /// What it took.
+    /// Statistics of the search.
     pub tried: Tried,
 }
 
 impl MemoryKeys {
-    /// How many roots, parts of roots, keys of pages and record keys there are.
+    /// The numbers of roots, sub-keys, page keys and record keys.
     pub fn found(&self) -> (usize, usize, usize, usize) {
         let records: BTreeSet<&Kid> = self.records.iter().map(|(kid, _)| kid).collect();
         (
@@ -68,7 +67,7 @@ impl MemoryKeys {
     }
 }
 
-/// A sealed form on which page keys are tried.
+/// A ciphertext on which page keys are tried.
 enum Target<'a> {
     Meta(&'a [u8]),
     Top(PageId, &'a [u8]),
@@ -76,17 +75,17 @@ enum Target<'a> {
     Row(PageId, RowTag, &'a [u8]),
 }
 
-/// What is looked for: a memory is searched for both, one after the other, because a root that is found spares most
+/// The stage of a search. Each dump is searched in both stages in turn, because finding a root saves most
 /// trials on the pages below it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Stage {
-    /// Roots, their parts, and record keys.
+    /// Roots, their sub-keys, and record keys.
     Roots,
-    /// Keys of pages and rows that nothing opened so far.
+    /// Keys of pages and rows that are still undecrypted.
     Pages,
 }
 
-/// What to look for in memories.
+/// A search of memory dumps.
 pub struct Dump<'a> {
     stage: Stage,
     identities: Vec<(Realm, Levels)>,
@@ -98,11 +97,12 @@ pub struct Dump<'a> {
 }
 
 impl<'a> Dump<'a> {
-    /// Looks for whatever opens more than `opened`, with at most so many trials on pages and rows.
+    /// Prepares a search for keys that decrypt more than `opened`, with at most `page_trials_max` trials on
+    /// pages and rows.
     ///
     /// # Errors
     ///
-    /// If the evidence names no realm.
+    /// If the evidence identifies no realm.
     pub fn new(
         evidence: &'a Evidence,
         opened: &Opened,
@@ -145,7 +145,7 @@ impl<'a> Dump<'a> {
         Ok(dump)
     }
 
-    /// Looks at every place of `bytes`, and adds what it finds.
+    /// Searches every offset of `bytes`, and adds the keys to `found`.
     pub fn search(&mut self, bytes: &[u8], found: &mut MemoryKeys) {
         let mut seen = HashSet::new();
         let mut variety = Variety::new();
@@ -163,7 +163,7 @@ impl<'a> Dump<'a> {
                 found.tried.candidates += first;
                 let key = SecretKey::from_bytes(window);
                 self.compare(&key, found);
-                // The same key in many places is tried once.
+                // A key that occurs at many offsets is tried only once.
                 if start.is_multiple_of(PAGE_KEY_STEP) && seen.insert(*window) {
                     self.try_pages(&key, found);
                 }
@@ -227,7 +227,7 @@ impl<'a> Dump<'a> {
     }
 }
 
-/// A page that a root seals.
+/// The target for a page that a root encrypts directly, or `None` for other pages.
 fn top(page: PageId, sealed: &[u8]) -> Option<Target<'_>> {
     match (page.tree, page.level) {
         (Tree::Meta, _) => Some(Target::Meta(sealed)),
@@ -242,7 +242,7 @@ fn add(keys: &mut Vec<SecretKey>, key: &SecretKey) {
     }
 }
 
-/// A row of each generation of each leaf page that nothing opened.
+/// One row from each generation of each leaf page that is still undecrypted.
 fn unopened_rows<'a>(evidence: &'a Evidence, opened: &Opened, levels: Levels) -> Vec<Target<'a>> {
     let mut targets = BTreeMap::new();
     for (tree, index) in evidence.sealed.leaves() {
@@ -258,7 +258,7 @@ fn unopened_rows<'a>(evidence: &'a Evidence, opened: &Opened, levels: Levels) ->
     targets.into_values().collect()
 }
 
-/// How many different bytes there are in a window.
+/// Counts the distinct bytes in a sliding window.
 struct Variety {
     counts: [u16; 256],
     distinct: u16,

@@ -1,4 +1,4 @@
-//! How much of what was written is read with what was found.
+//! The report of how much of the written data the found keys can decrypt.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
@@ -14,94 +14,96 @@ use crate::contents::{Conversation, Form, KeySet, Message, Section};
 use crate::memory::Tried;
 use crate::{AttackError, Counts, Evidence, FoundRoot, MemoryKeys, Opened};
 
-/// Keys of one conversation's key sets that are at hand at a time.
+/// The maximum number of content keys held for one conversation's key sets.
 const CONTENT_KEYS_MAX: usize = 1 << 20;
-/// Rows of a conversation that are sealed beside its messages.
+/// The kinds of encrypted conversation rows other than messages.
 const NAMING: u8 = 1;
 const PARTICIPANT: u8 = 2;
 
-/// How much of something is read.
+/// Counts of items by how much of each could be read.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Tally {
-    /// All of it.
+    /// Fully readable.
     pub read: u64,
-    /// Some sections of it.
+    /// Only some sections are readable.
     pub partly: u64,
-    /// Nothing.
+    /// Unreadable.
     pub unread: u64,
 }
 
 /// A root that was found.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Root {
-    /// The epoch that it is of, if the evidence says.
+    /// Its epoch, if the evidence records it.
     pub epoch: Option<u64>,
     /// The public commitment to it.
     pub commitment: String,
-    /// In a vault, from shares, or in memory.
+    /// Where it was found: in a vault, from shares, or in memory.
     pub from: &'static str,
 }
 
-/// Something that was read.
+/// A recovered plaintext.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Text {
     /// The conversation.
     pub conversation: String,
-    /// The state of the key that says most: `active`, `fenced`, `erased` or `unknown`.
+    /// The most advanced state among its keys: `active`, `fenced`, `erased` or `unknown`.
     pub state: &'static str,
-    /// What it says; a name of somebody or of the conversation too.
+    /// The text. It may also be the name of a participant or of the conversation.
     pub text: String,
 }
 
 /// A part of the evidence that could not be read.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Unread {
-    /// Where.
+    /// Its path.
     pub path: String,
-    /// Why.
+    /// The reason.
     pub why: String,
 }
 
-/// What the attack came to. States are those of the latest state in the evidence, and `unknown` without one.
+/// The result of an attack. Key states come from the latest group state in the evidence, and are `unknown`
+/// without one.
 #[derive(Debug, Default, Serialize)]
 pub struct Report {
-    /// How much was found.
+    /// Counts of what was found.
     pub evidence: Counts,
-    /// Sealed pages and rows of key trees, each generation by itself.
+    /// The numbers of encrypted key-tree pages and rows, counting each generation separately.
     pub sealed: (usize, usize),
-    /// What could not be read.
+    /// The inputs that could not be read.
     pub unread: Vec<Unread>,
-    /// Public commitments to roots that were found.
+    /// The number of public root commitments that were found.
     pub roots_committed: usize,
-    /// Roots of which the vaults hold shares, as epoch and attempt.
+    /// Roots that the vaults hold shares of, as epoch and attempt.
     pub roots_shared: Vec<(u64, u32)>,
     /// Roots that were found.
     pub roots: Vec<Root>,
-    /// Secrets of vaults in a form that is not known.
+    /// The number of vault secrets in an unknown encoding.
     pub strange_secrets: u64,
-    /// What was done with memories.
+    /// Statistics of the memory search.
     pub memory: Tried,
-    /// Roots, parts of roots, page keys and record keys that were found in memories.
+    /// The numbers of roots, sub-keys, page keys and record keys found in memory dumps.
     pub memory_keys: (usize, usize, usize, usize),
     /// Record keys, by state.
     pub keys: BTreeMap<&'static str, Tally>,
-    /// Messages, by the state of the key that says most of those that they need.
+    /// Messages, by the most advanced state among the keys that they need.
     pub messages: BTreeMap<&'static str, Tally>,
     /// Attachments, in the same way.
     pub attachments: BTreeMap<&'static str, Tally>,
-    /// Titles, references and names of participants.
+    /// Titles, references and participant names.
     pub names: BTreeMap<&'static str, Tally>,
-    /// What was read, if it was asked for.
+    /// The recovered plaintexts, if requested.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub texts: Vec<Text>,
 }
 
 impl Report {
-    /// Opens all that the roots of the evidence and the keys of memories open; with `texts` it shows what it says.
+    /// Decrypts everything that the roots in the evidence and the keys from memory can. With `texts`, the
+    /// report includes the plaintexts.
     ///
     /// # Errors
     ///
-    /// If the evidence names no realm, or there is no memory for keys.
+    /// If the evidence identifies no realm, or there is no memory for keys.
     pub fn of(evidence: &Evidence, memory: &MemoryKeys, texts: bool) -> Result<Self, AttackError> {
         let found = evidence.roots.found_with(&evidence.made_roots, &memory.sub_keys);
         let roots: Vec<&SecretKey> = found.iter().map(|root| &root.key).collect();
@@ -139,7 +141,7 @@ impl Report {
         Ok(report)
     }
 
-    /// What of a table is read in one state.
+    /// A table's tally for one key state.
     pub fn tally(table: &BTreeMap<&'static str, Tally>, state: &str) -> Tally {
         table.get(state).copied().unwrap_or_default()
     }
@@ -204,7 +206,7 @@ impl Tally {
     }
 }
 
-/// What the keys that something needs are, in the order in which they say most.
+/// The state of the keys that an item needs, from least to most advanced.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum State {
     Active,
@@ -233,11 +235,11 @@ fn state_of(evidence: &Evidence, kid: &Kid) -> State {
     }
 }
 
-/// Where a section is, whatever it is sealed as.
+/// The AAD fields that are common to all kinds of section.
 struct SectionPlace {
     realm: Realm,
     conversation: ConversationId,
-    /// Of the message or the attachment.
+    /// The id of the message or attachment.
     id: [u8; 16],
     number: u32,
     day: Day,
@@ -276,7 +278,7 @@ struct Reading<'a> {
     opened: &'a Opened,
     realms: Vec<Realm>,
     arena: KeyArena,
-    /// Content keys by the stored form of their refs; none where one of them is missing.
+    /// Content keys by their encoded references. `None` if one of the record keys is missing.
     keys: HashMap<Vec<u8>, Option<ContentKey>>,
     texts: Option<Vec<Text>>,
 }
@@ -307,7 +309,7 @@ impl Reading<'_> {
         ContentKey::derive(&self.arena, &keys).ok()
     }
 
-    /// A message, or an attachment with its chunks.
+    /// Tries to decrypt a message, or an attachment with its chunks.
     fn message(
         &mut self,
         conversation: ConversationId,
@@ -327,7 +329,8 @@ impl Reading<'_> {
                 number: *number,
                 day,
             };
-            // What an edit replaced is as good as what replaced it; the same envelope stands in logs and in states.
+            // Content that an edit replaced counts as much as its replacement. The same envelope occurs in
+            // both logs and states.
             let mut shown = BTreeSet::new();
             for (section, sets) in &sets {
                 let opened = sets.iter().find_map(|(day, refs)| {
@@ -351,14 +354,15 @@ impl Reading<'_> {
         (state, Tally::of(read, sections.len()))
     }
 
-    /// What a section needs, if its key set is known; of several that it may be the most telling one.
+    /// The state of the keys that a section needs. If several key sets are possible, the most advanced state
+    /// wins.
     fn section_state(&self, forms: &[(&Section, Vec<&KeySet>)]) -> State {
         let sets = forms.iter().flat_map(|(_, sets)| sets.iter());
         let states = sets.map(|(_, refs)| decoded(refs).map_or(State::Unknown, |refs| self.state(&refs)));
         states.max().unwrap_or(State::Unknown)
     }
 
-    /// A row that names its own keys.
+    /// Tries to decrypt a row that includes its own key references.
     fn row(&mut self, conversation: ConversationId, row: u8, sealed: &[u8]) -> (State, bool) {
         let Some((refs, encoded, envelope)) = split_row(sealed) else {
             return (State::Unknown, false);
@@ -413,7 +417,7 @@ fn decoded(encoded: &[u8]) -> Option<KeyRefs> {
     Some(refs)
 }
 
-/// Refs, their stored form, and the envelope of a sealed row.
+/// Splits an encrypted row into its key references, their encoding, and the envelope.
 fn split_row(sealed: &[u8]) -> Option<(KeyRefs, &[u8], &[u8])> {
     let mut d = Decoder::new(sealed);
     let refs = KeyRefs::decode(&mut d).ok()?;
@@ -425,7 +429,7 @@ fn split_row(sealed: &[u8]) -> Option<(KeyRefs, &[u8], &[u8])> {
     Some((refs, encoded, envelope))
 }
 
-/// The texts of a section and the names of its files; data and quotes are none.
+/// The texts of a section and the names of its files. Data parts and quotes are skipped.
 fn texts_of(content: &[u8]) -> Option<Vec<String>> {
     let mut d = Decoder::new(content);
     let (_format, parts) = (d.u8().ok()?, d.varint().ok()?);
@@ -454,7 +458,7 @@ fn texts_of(content: &[u8]) -> Option<Vec<String>> {
     Some(texts)
 }
 
-/// Title and reference of a conversation, or the name of a participant.
+/// The title and reference of a conversation, or the name of a participant.
 fn names_of(content: &[u8]) -> Option<Vec<String>> {
     let mut d = Decoder::new(content);
     let _format = d.u8().ok()?;

@@ -1,4 +1,4 @@
-//! Roots: whole ones, and those that enough shares make.
+//! Roots that are found whole, or reconstructed from enough shares.
 
 use std::collections::BTreeMap;
 
@@ -6,13 +6,13 @@ use eunoe_crypto::{Commitment, SecretBytes, SecretKey, root_commitment, sub_key_
 use eunoe_types::Decoder;
 use eunoe_vault::Slot;
 
-/// What a vault's secret begins with, and which form of it comes then.
+/// The version byte that starts a vault's secret, and the tags of the two encodings that can follow.
 const VERSION: u8 = 1;
 const WHOLE: u8 = 0;
 const SHARE: u8 = 1;
-/// Holders of the largest cluster; a set of them is a bit for each.
+/// The number of holders in the largest cluster. A set of holders is a bit mask.
 const HOLDERS_MAX: u8 = 9;
-/// Roots that shares of one slot are put together to, if holders contradict each other.
+/// The maximum number of candidate roots per slot when holders' shares contradict each other.
 const COMBINATIONS_MAX: usize = 256;
 
 /// A root that was found.
@@ -20,26 +20,27 @@ const COMBINATIONS_MAX: usize = 256;
 pub struct FoundRoot {
     /// The root.
     pub key: SecretKey,
-    /// Where: `vault`, `shares` (of vaults and memories, enough of them together) or `memory`.
+    /// Where it was found: `vault`, `shares` (enough of them, from vaults and memory dumps together) or
+    /// `memory`.
     pub from: &'static str,
 }
 
-/// How the root of a slot is shared: epoch and attempt, holders, and how many of them have it together.
+/// Identifies the sharing of a slot's root: epoch, attempt, number of holders and threshold.
 type Shared = (u64, u32, u8, u8);
 /// The values of each sub-key, by the set of holders that lack it.
 type SubKeys = BTreeMap<u16, Vec<SecretKey>>;
 
-/// What vaults hold.
+/// The roots and shares found in vaults.
 #[derive(Debug, Default)]
 pub struct Roots {
     whole: Vec<SecretKey>,
     shares: BTreeMap<Shared, SubKeys>,
-    /// Secrets of a form that is not known.
+    /// The number of secrets in an unknown encoding.
     pub(crate) strange: u64,
 }
 
 impl Roots {
-    /// Takes what a vault's slot gave: a root or a share of one.
+    /// Adds the secret from a vault's slot, which is a root or a share of one.
     pub fn take_secret(&mut self, slot: Slot, secret: &SecretBytes) {
         if self.take(slot, secret.expose()).is_none() {
             self.strange += 1;
@@ -74,8 +75,8 @@ impl Roots {
         Some(())
     }
 
-    /// All roots that come out of this: those of shares that belong together by their slots, and, of the sub-keys of all
-    /// shares and of `more`, those that the public commitments in `made` put together.
+    /// All roots that can be obtained. These are the roots of [`found`](Self::found), plus those that the
+    /// public `commitments` identify among the sub-keys of all shares and `more`.
     pub(crate) fn found_with(
         &self,
         made: &BTreeMap<Commitment, Vec<Commitment>>,
@@ -103,7 +104,7 @@ impl Roots {
         found
     }
 
-    /// The whole roots, and those of shares that belong together by their slots.
+    /// The whole roots, and those reconstructed from shares of the same slot.
     pub fn found(&self) -> Vec<FoundRoot> {
         let whole = self.whole.iter().map(|key| FoundRoot {
             key: key.duplicate(),
@@ -117,7 +118,7 @@ impl Roots {
         whole.chain(rebuilt).collect()
     }
 
-    /// Shared roots of which some share was found, as epoch and attempt.
+    /// Shared roots with at least one found share, as epoch and attempt.
     pub fn shared(&self) -> impl Iterator<Item = (u64, u32)> {
         self.shares
             .keys()
@@ -125,7 +126,7 @@ impl Roots {
     }
 }
 
-/// Every root that the sub-keys make; none while one is missing.
+/// Every root that the sub-keys combine to. Empty if a sub-key is missing.
 fn rebuild((_, _, holders, threshold): Shared, sub_keys: &SubKeys) -> Vec<SecretKey> {
     let mut sums = vec![SecretKey::from_bytes(&[0; SecretKey::BYTES])];
     for set in sets(holders, threshold).unwrap_or_default() {

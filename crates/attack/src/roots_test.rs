@@ -2,7 +2,7 @@ use super::*;
 
 const SLOT: Slot = Slot { epoch: 3, attempt: 4 };
 
-/// The share of a holder, from one byte for each sub-key.
+/// Builds a holder's share. Each sub-key repeats the byte that `sub_key` returns.
 fn share((holders, threshold, position): (u8, u8, u8), sub_key: impl Fn(u16) -> u8) -> SecretBytes {
     let mut bytes = vec![VERSION, SHARE, holders, threshold, position];
     let sets = sets(holders, threshold).expect("a sharing");

@@ -1,4 +1,4 @@
-//! Rows of states and snapshots.
+//! Reads the rows of states and snapshots.
 
 use eunoe_core::{Row, ScanRange, StateView, control, data};
 use eunoe_types::{ConversationId, Decoder, Fault, GroupId, Kid};
@@ -11,10 +11,10 @@ const PAGE: u8 = 0x22;
 const LEAF_ROW: u8 = 0x23;
 const STAGED_PAGE: u8 = 0x24;
 const KEY_STATE: u8 = 0x26;
-/// Bytes of the attempt before a staged page.
+/// Length of the attempt number that precedes a staged page.
 const ATTEMPT_BYTES: usize = 8;
 
-/// Takes all that a group's state holds.
+/// Adds everything in a group's state to the evidence.
 pub(crate) fn take(evidence: &mut Evidence, group: GroupId, view: &dyn StateView) -> Result<(), Fault> {
     match group.is_control() {
         true => take_control(evidence, view),
@@ -57,7 +57,7 @@ fn take_control(evidence: &mut Evidence, view: &dyn StateView) -> Result<(), Fau
     }
     for table in [PAGE, STAGED_PAGE, LEAF_ROW] {
         for (key, value) in rows_of(view, table)? {
-            // A key of another form is no page's and no row's.
+            // A row key in any other format belongs to no page or tree row.
             let _taken = take_sealed(evidence, table, &key, &value);
         }
     }

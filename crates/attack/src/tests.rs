@@ -8,7 +8,7 @@ use world::{CONVERSATION, EDITED, FILED, NAME, SECRET, SUBJECT, World, fresh};
 
 const TRIALS: u64 = 1_000_000;
 
-/// What these roots read, with an erased subject if the state says so.
+/// Reports what these roots can decrypt. The subject counts as erased if the evidence records that.
 fn read(evidence: &Evidence, roots: &[&SecretKey]) -> Report {
     let memory = MemoryKeys {
         roots: roots.iter().map(|root| root.duplicate()).collect(),
@@ -80,7 +80,7 @@ fn edits_and_attachments_are_read_with_all_their_keys_and_not_once_one_is_erased
     world.attach_and_edit();
     let second = world.epoch(1, &[SUBJECT]);
     let evidence = world.evidence(&[&first, &second]);
-    // The control: what is searched for is there, and what an edit replaced as well.
+    // Positive control: the texts are present, including the one that the edit replaced.
     let report = read(&evidence, &[&first.root]);
     assert_eq!(
         (
@@ -123,14 +123,14 @@ fn entries_are_found_wherever_they_stand_and_half_ones_are_none() {
         &mut evidence,
         &[&noise(333), &segment[..], &noise(7), half].concat(),
     );
-    // The last entry of the second copy is cut.
+    // The last entry of the second copy is truncated.
     assert_eq!(evidence.counts.log_entries, 4 + 3);
     assert_eq!(evidence.contents.messages(), 1);
     assert!(evidence.contents.conversations.contains_key(&CONVERSATION));
     assert_eq!(evidence.sealed.count().1, 4);
 }
 
-/// Random bytes with a key at a place.
+/// Random bytes with `key` at offset `at`.
 fn dump_with(key: &SecretKey, at: usize) -> Vec<u8> {
     let mut dump = vec![0; 4_096];
     OsEntropy.fill(&mut dump).expect("randomness");
@@ -138,7 +138,7 @@ fn dump_with(key: &SecretKey, at: usize) -> Vec<u8> {
     dump
 }
 
-/// What a memory adds to nothing.
+/// The keys found in a dump, starting with no known keys.
 fn searched(evidence: &Evidence, dump: &[u8], trials: u64) -> MemoryKeys {
     let mut found = MemoryKeys::default();
     for stage in [Stage::Roots, Stage::Pages] {
@@ -166,7 +166,7 @@ fn a_root_and_a_record_key_are_found_at_any_byte_of_a_memory() {
     assert_eq!(found.tried.windows, 4_096 - 31);
     assert!(found.tried.candidates > 3_000 && found.tried.page_trials == 0);
 
-    // A record key alone does not read what needs three others, and the root does.
+    // One record key cannot decrypt content that needs three more, but the root can.
     let with_key = searched(&evidence, &dump_with(world.key(SUBJECT), 8), 0);
     let report = Report::of(&evidence, &with_key, true).expect("an attack");
     assert_eq!((report.keys["unknown"].read, report.texts.len()), (1, 0));
@@ -179,7 +179,7 @@ fn a_root_and_a_record_key_are_found_at_any_byte_of_a_memory() {
 fn parts_of_a_root_in_a_memory_are_found_and_make_it_when_all_are_there() {
     let (world, first) = World::new();
     let mut evidence = world.evidence(&[]);
-    // Three parts whose sum is the root.
+    // Three sub-keys whose XOR is the root.
     let (one, other) = (fresh(), fresh());
     let mut last = *first.root.expose();
     for (byte, (one, other)) in last.iter_mut().zip(one.expose().iter().zip(other.expose())) {
@@ -218,7 +218,7 @@ fn a_pages_key_is_found_where_programs_keep_values_and_gives_what_it_opens() {
     let report = Report::of(&evidence, &found, true).expect("an attack");
     assert_eq!(report.keys["unknown"].read, 1);
 
-    // What the root gives to seal the top page with is kept by a node in the root's place.
+    // A node may hold the derived key that encrypts the top page instead of the root itself.
     let derived = SecretKey::derive("eunoe v1 page", first.root.expose());
     let found = searched(&evidence, &dump_with(&derived, 80), TRIALS);
     assert_eq!(found.found(), (0, 0, 1, 0));

@@ -1,4 +1,4 @@
-//! Where sets lie: a directory, or a bucket that speaks S3.
+//! Backup destinations: a directory or an S3-compatible bucket.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -15,43 +15,44 @@ use sha2::{Digest as _, Sha256};
 use crate::removal::REMOVED;
 use crate::{BackupError, Header, SetManifest};
 
-/// The file that makes a set one.
+/// The file whose presence marks a backup set as complete.
 pub(crate) const MANIFEST: &str = "MANIFEST";
-/// Sets of one kind that are looked at, the newest first.
+/// The maximum number of backup sets of one kind to list, newest first.
 const SETS_MAX: usize = 1_000;
-/// Bytes of a manifest.
+/// The maximum size of a manifest.
 const MANIFEST_BYTES_MAX: u64 = 64 << 20;
-/// One request may take so long; large files are sent in parts.
+/// Timeout for one request. Large files are sent in parts.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
-/// A destination that does not answer is given up after so long.
+/// How long to keep retrying an unresponsive destination.
 const RETRY_TIMEOUT: Duration = Duration::from_secs(90);
 const RETRIES: usize = 4;
 
-/// Where a destination is.
+/// The location of a destination.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Place {
-    /// A directory, by its absolute path; a mounted volume, say. It is made if it is not there.
+    /// A directory, such as a mounted volume, by its absolute path. It is created if it does not exist.
     Directory(PathBuf),
     /// A bucket.
     S3(S3Place),
 }
 
-/// A bucket that speaks S3.
+/// An S3-compatible bucket.
 #[derive(Clone, PartialEq, Eq)]
 pub struct S3Place {
     /// Its name.
     pub bucket: String,
-    /// What the names of all objects begin with; may be empty.
+    /// The prefix of all object names. May be empty.
     pub prefix: String,
-    /// Its region, as its provider calls it.
+    /// Its region, as its provider names it.
     pub region: String,
-    /// Where the service is, if it is not Amazon's: `https://…`, or `http://…`, which shows the ciphertext on the way.
+    /// The service's URL, unless it is Amazon's: `https://…`, or `http://…`, which exposes the ciphertext in
+    /// transit.
     pub endpoint: Option<String>,
-    /// Id and secret of the access key; without them those of the machine's role are used.
+    /// The id and secret of the access key. If absent, the machine's role is used.
     pub credentials: Option<(String, String)>,
 }
 
-/// The secret is never shown.
+/// Omits the credentials.
 impl std::fmt::Debug for S3Place {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let shown = (&self.bucket, &self.prefix, &self.region, &self.endpoint);
@@ -59,32 +60,33 @@ impl std::fmt::Debug for S3Place {
     }
 }
 
-/// A place for sets.
+/// A store for backup sets.
 #[derive(Clone, Debug)]
 pub struct Destination {
     pub(crate) store: Arc<dyn ObjectStore>,
     root: Path,
-    /// Where it is, if it is no bucket.
+    /// Its path, if it is a directory.
     pub(crate) directory: Option<PathBuf>,
 }
 
-/// What is under the name of a set.
+/// A backup set found at a destination.
 #[derive(Clone, Debug)]
 pub struct Found {
     /// The name.
     pub name: String,
-    /// What it is of, and the SHA-256 of its manifest; none if it was never finished, or its manifest is damaged.
+    /// Its manifest and the manifest's SHA-256. `None` if the backup set was never finished or its manifest
+    /// is damaged.
     pub manifest: Option<(SetManifest, [u8; 32])>,
-    /// Whether its removal was begun and did not come to its end.
+    /// Whether its removal started but did not finish.
     pub is_removed: bool,
 }
 
 impl Destination {
-    /// Opens a place. Whether it is there shows when it is used.
+    /// Opens a destination. A missing one is only detected on first use.
     pub fn open(place: &Place) -> Result<Self, BackupError> {
         Ok(match place {
             Place::Directory(directory) => Self {
-                // A folder goes with its last file, as in a bucket.
+                // Remove a directory together with its last file, as in a bucket.
                 store: Arc::new(
                     LocalFileSystem::new()
                         .with_fsync(true)
@@ -101,12 +103,12 @@ impl Destination {
         })
     }
 
-    /// The folder of a set.
+    /// The directory of a backup set.
     pub(crate) fn folder(&self, kind: SetKind, name: &str) -> Path {
         self.root.clone().join(kind.name()).join(name)
     }
 
-    /// When the latest set of a kind was made that this node made or began.
+    /// The creation time of the latest backup set of a kind that `node` started, whether or not it finished.
     pub async fn latest_by(&self, node: NodeId, kind: SetKind) -> Result<Option<TimeMs>, BackupError> {
         let names = self.names(kind).await?;
         let begun = names.iter().filter_map(|name| Header::of_name(name));
@@ -114,7 +116,7 @@ impl Destination {
         Ok(own.map(|(created, _)| created).max())
     }
 
-    /// The sets of a kind, those with the latest names first, unfinished ones among them.
+    /// Lists the backup sets of a kind by descending name, including unfinished ones.
     pub async fn list(&self, kind: SetKind) -> Result<Vec<Found>, BackupError> {
         let mut names = self.names(kind).await?;
         names.sort_unstable_by(|one, other| other.cmp(one));
@@ -151,7 +153,7 @@ impl Destination {
             });
         };
         let bytes = got.bytes().await?;
-        // One damaged set must not hide the others.
+        // One damaged backup set must not hide the others.
         let manifest = SetManifest::decode(&bytes).ok();
         let own = manifest.filter(|set| set.header.kind == kind && set.header.name() == name);
         let manifest = own.map(|set| (set, Sha256::digest(&bytes).into()));

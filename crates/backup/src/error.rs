@@ -1,18 +1,19 @@
-//! Why a set is not written, or not read.
+//! Errors from writing and reading backup sets.
 
 use eunoe_store::SnapshotError;
 use eunoe_types::Fault;
 
-/// Why a set is not written, or not read.
+/// Why a backup set could not be written or read.
 #[derive(Debug, thiserror::Error)]
 pub enum BackupError {
-    /// The destination does not answer, or refuses. What was written of a set is none, and another attempt makes a new one.
-    #[error("the backup destination does not do what it is asked: {0}")]
+    /// The destination is unreachable or rejected a request. A partly written backup set is not valid, and a
+    /// retry creates a new one.
+    #[error("a request to the backup destination failed: {0}")]
     Destination(#[from] object_store::Error),
-    /// What is there is not a whole and unchanged set.
+    /// The backup set is incomplete or was modified.
     #[error("the backup set is refused: {0}")]
     Refused(&'static str),
-    /// This machine's own disk.
+    /// A fault of the local disk.
     #[error(transparent)]
     Fault(#[from] Fault),
 }

@@ -1,4 +1,4 @@
-//! What the fuzzers call. Built only with the feature `fuzzing`.
+//! Entry points for the fuzzers. Built only with the feature `fuzzing`.
 
 use eunoe_types::DecodeError;
 use eunoe_types::fuzzing::Form;
@@ -6,7 +6,7 @@ use sha2::{Digest as _, Sha256};
 
 use crate::SetManifest;
 
-/// Manifests of sets, without the hash that every one ends with: a fuzzer finds no hash.
+/// Manifests of backup sets without their trailing hash, because a fuzzer cannot guess a hash.
 pub const FORMS: &[Form] = &[("set manifest body", |body| {
     let whole = [body, &Sha256::digest(body)[..]].concat();
     let manifest = SetManifest::decode(&whole).map_err(|_| DecodeError::Range)?;

@@ -1,14 +1,16 @@
-//! Backups: sets of files in a directory or in S3, from which a realm is restored (erasure.md §4.10).
+//! Backup sets: files in a directory or in S3 from which a realm can be restored
+//! (docs/design/erasure.md#backup-and-restore).
 //!
-//! A set is made of snapshots as nodes send them to each other: sealed bytes and a hash of each file. There are two kinds.
-//! *Data* has the states of the data groups and is of use at any age. *Keys* has the state of the control group, with the key
-//! trees; only the newest is of use, because the shares that open an older one are destroyed. No set holds a share or a root, so
-//! that whoever has all of them reads nothing.
+//! A backup set consists of snapshots in the format that nodes send to each other: encrypted bytes and a hash
+//! of each file. There are two kinds. *Data* holds the states of the data groups and is usable at any age.
+//! *Keys* holds the state of the control group, including the key trees. Only the newest of those is usable,
+//! because the shares that decrypt older ones are destroyed. No backup set holds a share or a root, so an
+//! attacker with all of them can read nothing.
 //!
 //! ```text
 //! <kind>/<name>/group-<id>/<files>
-//! <kind>/<name>/MANIFEST            written last: a set without it was not finished, and is never restored; replaced first when
-//!                                   the set is removed
+//! <kind>/<name>/MANIFEST            written last: a backup set without it is unfinished and is never restored;
+//!                                   replaced first when the backup set is removed
 //! ```
 #![forbid(unsafe_code)]
 

@@ -1,5 +1,5 @@
-//! The manifest of a set, format version 1:
-//! `version · kind · header · number of parts · (group · index · manifest of its snapshot)… · SHA-256 of all before`.
+//! The manifest of a backup set, format version 1: `version · kind · header · number of parts · (group ·
+//! index · manifest of its snapshot)… · SHA-256 of all before`.
 
 use eunoe_core::control::SetKind;
 use eunoe_store::snapshot::Manifest;
@@ -11,52 +11,54 @@ use crate::BackupError;
 
 const VERSION: u8 = 1;
 const HASH_BYTES: usize = 32;
-/// Groups of one set.
+/// The maximum number of groups in one backup set.
 const PARTS_MAX: usize = DATA_GROUPS_MAX as usize;
 
-/// What a set is of.
+/// The metadata of a backup set.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Header {
-    /// What it holds.
+    /// The kind of backup set.
     pub kind: SetKind,
-    /// Identity of the data.
+    /// The identity of the cluster's data.
     pub realm: Realm,
-    /// Which life of the data.
+    /// The incarnation of the data.
     pub incarnation: Incarnation,
-    /// Data groups of the realm.
+    /// The number of data groups in the realm.
     pub data_groups: u32,
-    /// Epoch of the root when it was made; the one that opens it, if it has the key trees.
+    /// The root's epoch at creation. If the backup set holds the key trees, that root decrypts them.
     pub epoch: u64,
-    /// The last entry of the control group that it knows of: its messages are sealed under no key that came later.
+    /// The last control group entry that it covers. None of its messages is encrypted under a key created
+    /// later.
     pub control_index: u64,
-    /// When it was begun, by the clock of its node.
+    /// When it was started, by its node's clock.
     pub created: TimeMs,
-    /// Who made it.
+    /// The node that created it.
     pub node: NodeId,
 }
 
-/// The state of one group in a set.
+/// The state of one group in a backup set.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Part {
-    /// Which.
+    /// The group.
     pub group: GroupId,
-    /// The last entry of the group that is in it.
+    /// The index of the group's last included entry.
     pub index: u64,
     /// Its files, each with its hash.
     pub snapshot: Manifest,
 }
 
-/// What a set consists of.
+/// The contents of a backup set.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SetManifest {
-    /// What it is of.
+    /// Its metadata.
     pub header: Header,
     /// Its groups, in the order of their ids.
     pub parts: Vec<Part>,
 }
 
 impl SetManifest {
-    /// How far it goes, by the entries that are in it. The clocks of the nodes that made two sets decide only between equal ones.
+    /// A key that orders backup sets by how many entries they include. The creating nodes' clocks only break
+    /// ties.
     pub fn reach(&self) -> (Incarnation, u64, u64, TimeMs) {
         let Header {
             incarnation,
@@ -73,12 +75,12 @@ impl SetManifest {
 }
 
 impl Header {
-    /// The set's name: no two have the same, and of those that one node made later ones sort behind earlier ones.
+    /// The backup set's unique name. The names of one node's backup sets sort chronologically.
     pub fn name(&self) -> String {
         format!("{:015}-{}", self.created.0, self.node)
     }
 
-    /// When a set of this name was begun, and by which node; none if no set has such a name.
+    /// Parses a backup set's name into its start time and node. `None` if the name is not valid.
     pub fn of_name(name: &str) -> Option<(TimeMs, NodeId)> {
         let (created, node) = name.split_once('-')?;
         Some((TimeMs(created.parse().ok()?), NodeId(node.parse().ok()?)))
@@ -105,7 +107,7 @@ impl Header {
         })
     }
 
-    /// The groups that a set of this kind has.
+    /// The groups that a backup set of this kind contains.
     fn groups(&self) -> impl Iterator<Item = GroupId> {
         match self.kind {
             SetKind::Keys => 0..=0,
@@ -116,7 +118,7 @@ impl Header {
 }
 
 impl SetManifest {
-    /// Its stored form.
+    /// Encodes the manifest.
     pub fn encode(&self) -> Vec<u8> {
         let mut e = Encoder::new();
         self.header.encode(e.u8(VERSION));
@@ -130,21 +132,21 @@ impl SetManifest {
         e.finish()
     }
 
-    /// Decodes and checks it; a flipped bit is found by its own hash.
+    /// Decodes and validates a manifest. Its trailing hash detects flipped bits.
     pub fn decode(bytes: &[u8]) -> Result<Self, BackupError> {
         let refused = BackupError::Refused;
         let body = bytes.len().checked_sub(HASH_BYTES);
-        let (body, hash) = bytes.split_at(body.ok_or(refused("its manifest is cut"))?);
+        let (body, hash) = bytes.split_at(body.ok_or(refused("its manifest is truncated"))?);
         if Sha256::digest(body)[..] != *hash {
             return Err(refused("its manifest is damaged"));
         }
         if body.first() != Some(&VERSION) {
             return Err(refused("its manifest's version is unknown"));
         }
-        let manifest = Self::decode_body(body).map_err(|_| refused("its manifest does not decode"))?;
+        let manifest = Self::decode_body(body).map_err(|_| refused("its manifest cannot be decoded"))?;
         let groups = manifest.parts.iter().map(|part| part.group);
         if manifest.header.data_groups > DATA_GROUPS_MAX || !groups.eq(manifest.header.groups()) {
-            return Err(refused("it has other groups than the realm"));
+            return Err(refused("its groups do not match the realm's"));
         }
         Ok(manifest)
     }
@@ -165,7 +167,7 @@ impl SetManifest {
         Ok(Self { header, parts })
     }
 
-    /// Bytes of all files.
+    /// The total size of all files.
     pub fn bytes(&self) -> u64 {
         let parts = self.parts.iter().map(|part| part.snapshot.bytes());
         parts.fold(0, u64::saturating_add)

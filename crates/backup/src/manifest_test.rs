@@ -1,11 +1,11 @@
-//! A manifest has one form, and no changed one is read.
+//! A manifest has exactly one encoding, and any modification is rejected.
 
 use eunoe_store::snapshot::FileEntry;
 use proptest::prelude::*;
 
 use super::*;
 
-/// A set of two files, as it lies in a destination.
+/// The start of the stored manifest of a backup set with two files.
 const GOLDEN: &str = "0102a0a0a0a0a0a0a0a0a0a0a0a0a0a0a0a00204072a80d095ffbc3103010029";
 
 fn hex(bytes: &[u8]) -> String {
@@ -60,7 +60,7 @@ fn every_bit_matters_and_every_cut_is_refused() {
         let mut changed = bytes.clone();
         changed[at] ^= 1;
         assert!(SetManifest::decode(&changed).is_err(), "byte {at}");
-        assert!(SetManifest::decode(&bytes[..at]).is_err(), "cut at {at}");
+        assert!(SetManifest::decode(&bytes[..at]).is_err(), "truncated at {at}");
     }
 }
 

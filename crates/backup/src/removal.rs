@@ -1,4 +1,4 @@
-//! The end of a set.
+//! Removal of backup sets.
 
 use std::io::ErrorKind;
 
@@ -9,11 +9,12 @@ use object_store::{Error, ObjectStore as _, ObjectStoreExt as _, PutPayload};
 use crate::destination::MANIFEST;
 use crate::{BackupError, Destination};
 
-/// What is in the place of the manifest while a set is removed.
+/// Replaces the manifest while a backup set is being removed.
 pub(crate) const REMOVED: &[u8] = b"eunoe: this set is being removed\n";
 
 impl Destination {
-    /// Removes a set, finished or not. It is none from the first moment on, and whatever breaks is ended by a repetition.
+    /// Removes a backup set, finished or not. The first step invalidates it, and a retry completes an
+    /// interrupted removal.
     pub async fn remove(&self, kind: SetKind, name: &str) -> Result<(), BackupError> {
         let folder = self.folder(kind, name);
         let manifest = folder.clone().join(MANIFEST);
@@ -31,7 +32,8 @@ impl Destination {
         self.remove_rest(kind, name).await
     }
 
-    /// A node that is killed while it writes into a directory leaves a file there that the store does not show.
+    /// Removes leftover files that the store does not list. A node leaves one if it is killed while writing
+    /// to a directory.
     async fn remove_rest(&self, kind: SetKind, name: &str) -> Result<(), BackupError> {
         let Some(directory) = &self.directory else {
             return Ok(());
@@ -47,7 +49,7 @@ impl Destination {
     }
 }
 
-/// Somebody else may remove the same set.
+/// Treats a missing file as removed, because another node may be removing the same backup set.
 fn gone<T>(removed: Result<T, Error>) -> Result<(), BackupError> {
     match removed {
         Ok(_) | Err(Error::NotFound { .. }) => Ok(()),

@@ -1,4 +1,4 @@
-//! The way of a set to its destination and back. Every byte is hashed on both ways.
+//! Uploads and downloads backup sets. Every byte is hashed in both directions.
 
 use std::path::Path as Directory;
 
@@ -16,34 +16,35 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use crate::destination::MANIFEST;
 use crate::{BackupError, Destination, Header, Part, SetManifest};
 
-/// Bytes that are read, sent and asked for at a time. S3 takes no smaller parts than 5 MiB.
+/// The size of each read, upload and download. S3 does not accept parts smaller than 5 MiB.
 const CHUNK_BYTES: usize = 8 << 20;
 
-/// The state of a group that goes into a set.
+/// The state of a group to include in a backup set.
 #[derive(Clone, Copy, Debug)]
 pub struct Source<'a> {
-    /// Which.
+    /// The group.
     pub group: GroupId,
-    /// The last entry that is in it.
+    /// The index of its last included entry.
     pub index: u64,
-    /// Its files. Whoever calls keeps them until the set is written.
+    /// Its files. The caller must keep them until the backup set is written.
     pub snapshot: &'a Snapshot,
 }
 
-/// A set that is complete and durable.
+/// A complete and durable backup set.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Written {
     /// Its name.
     pub name: String,
     /// SHA-256 of its manifest.
     pub sha256: [u8; 32],
-    /// Bytes of its files.
+    /// The total size of its files.
     pub bytes: u64,
 }
 
 impl Destination {
-    /// Writes a set of these groups, in the order of their ids. It is one from the moment when this returns: its manifest is
-    /// written last, after everything else is durable. `progress` is told of bytes as they are written.
+    /// Writes a backup set of these groups, in the order of their ids. It is valid once this returns, because
+    /// its manifest is written last, after everything else is durable. `progress` is called with the number
+    /// of bytes as they are written.
     pub async fn write(
         &self,
         header: Header,
@@ -70,7 +71,7 @@ impl Destination {
             parts: parts.collect(),
         };
         let bytes = manifest.encode();
-        // What could not be read again is no set.
+        // Never write a manifest that cannot be read back.
         SetManifest::decode(&bytes)?;
         let sha256 = Sha256::digest(&bytes).into();
         self.store
@@ -108,7 +109,7 @@ impl Destination {
             progress(bytes);
         }
         if hash.finalize() != file.hash {
-            let rotten = Fault::broken("a file of a snapshot does not match its hash any more");
+            let rotten = Fault::broken("a snapshot file does not match its hash");
             return self.stop(target, rotten.into()).await;
         }
         target.shutdown().await.map_err(|error| {
@@ -120,13 +121,13 @@ impl Destination {
         })
     }
 
-    /// Leaves nothing of a file that is not whole, as far as the destination listens.
+    /// Aborts the upload of an incomplete file, on a best-effort basis, and returns `error`.
     async fn stop(&self, mut target: BufWriter, error: BackupError) -> Result<(), BackupError> {
         let _left_behind = target.abort().await;
         Err(error)
     }
 
-    /// Brings a set into the new directories `group-<id>` below `into`, and checks every byte of it.
+    /// Downloads a backup set into new directories `group-<id>` below `into`, and verifies every byte.
     pub async fn fetch(
         &self,
         set: &SetManifest,
@@ -173,7 +174,7 @@ fn part_name(group: GroupId) -> String {
     format!("group-{group}")
 }
 
-/// Runs what writes to this machine's disk.
+/// Runs local disk writes on a blocking thread.
 async fn blocking<T: Send + 'static>(
     run: impl FnOnce() -> Result<T, BackupError> + Send + 'static,
 ) -> Result<T, BackupError> {

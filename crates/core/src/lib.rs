@@ -1,10 +1,10 @@
-//! The deterministic machines of Eunoe.
+//! Eunoe's deterministic state machines.
 //!
-//! A machine turns a committed command into writes and a reply: `apply(txn, at, command)`. It reads no clock,
-//! draws no randomness, decrypts nothing, does no I/O beyond its [`StateView`], and iterates nothing in hash
-//! order, so that every replica and every replay gives the same bytes. Times, ids and ciphertext arrive in
-//! the command. `apply` is total: a command that breaks a rule gets a *rejection* as its reply; only a broken
-//! store or a broken invariant is a [`Fault`](eunoe_types::Fault), which stops the node.
+//! A state machine turns a committed command into writes and a reply: `apply(txn, at, command)`. It reads no
+//! clock, uses no randomness, decrypts nothing, does no I/O beyond its [`StateView`], and never iterates in
+//! hash order, so every replica and every replay produces the same bytes. Times, ids and ciphertext arrive in
+//! the command. `apply` is total: a command that breaks a rule gets a *rejection* as its reply. Only a broken
+//! store or a violated invariant is a [`Fault`](eunoe_types::Fault), which stops the node.
 #![forbid(unsafe_code)]
 
 pub mod control;
@@ -22,32 +22,34 @@ pub use machine::{Applied, Effect, Machine};
 pub use state_view::{Row, ScanRange, StateView, TakeRow};
 pub use txn::{Changes, Txn};
 
-/// Version of commands, replies and rows that this release writes. Readers refuse what they do not know, so it is never raised for one
-/// form: a changed form gets a tag or a table of its own (docs/ARCHITECTURE.md, "Changing a stored form").
+/// Format version of the commands, replies and rows that this release writes. Readers reject unknown
+/// versions, so it is never raised for a single encoding: a changed encoding gets its own tag or table
+/// (docs/ARCHITECTURE.md, "Changing a stored form").
 pub const FORMAT: u8 = 1;
 
-/// The newest cluster version that this release can run; the replicated one gates which commands are used.
+/// The latest cluster version that this release supports. The replicated cluster version gates which commands
+/// are used.
 pub const CLUSTER_VERSION: u32 = 6;
 
-/// The second cluster version: from here on a tenant's erasure is taken back by whoever knows the newest tenant, and nodes that are
-/// far away can be suspended.
+/// Cluster version 2: cancelling a tenant's erasure requires knowing the newest tenant, and nodes beyond the
+/// distance limit can be suspended.
 pub const VERSION_2: u32 = 2;
 
-/// The third cluster version: from here on whoever takes a part of the root signs for it with the key that the log has of the node, closed
-/// conversations end also where nobody set a rule, and one command sweeps many pages.
+/// Cluster version 3: a node that receives part of the root signs for it with its key from the transparency
+/// log, closed conversations expire even without a retention rule, and one command sweeps many pages.
 pub const VERSION_3: u32 = 3;
 
-/// The fourth cluster version: from here on a node is admitted if most others found its certificate right.
+/// Cluster version 4: a node is admitted only if a majority of the others approved its certificate.
 pub const VERSION_4: u32 = 4;
 
-/// The fifth cluster version: from here on an erasure stays as long as a later one of the same name does, and an export of key trees
-/// counts if they are the current epoch's.
+/// Cluster version 5: an erasure cannot be cancelled while a later erasure of the same name is in effect, and
+/// an export of the key trees counts only if it is of the current epoch.
 pub const VERSION_5: u32 = 5;
 
-/// The sixth cluster version: from here on the token of a page of messages says what was in effect before the first.
+/// Cluster version 6: the page token for messages records what was in effect before the first page.
 pub const VERSION_6: u32 = 6;
 
-/// Takes the version byte off a stored form.
+/// Consumes and checks the format version byte of an encoded value.
 fn known_format(d: &mut eunoe_types::Decoder<'_>) -> Result<(), eunoe_types::DecodeError> {
     match d.u8()? {
         FORMAT => Ok(()),

@@ -1,27 +1,27 @@
-//! The contract between a machine and the log that feeds it.
+//! The contract between a state machine and the Raft log that feeds it.
 
 use eunoe_types::{ConversationId, Fault, LogPosition};
 
 use crate::Txn;
 
-/// What applying one command gave.
+/// The result of applying one command.
 #[derive(Debug, Default)]
 pub struct Applied {
-    /// The encoded reply to whoever proposed the command.
+    /// The encoded reply to the proposer.
     pub reply: Vec<u8>,
     /// Hints for this node, in order.
     pub effects: Vec<Effect>,
 }
 
-/// A hint that something changed, so that waiting tasks look at the state again.
+/// A hint that something changed, so that waiting tasks read the state again.
 ///
-/// Effects are only hints: whoever acts on them reconciles with applied state, and does the same after a
-/// snapshot install and a restart, where no effect is ever emitted (erasure.md R4).
+/// Effects are only hints. Consumers reconcile with the applied state, and also do so after a snapshot
+/// install or a restart, which emit no effects (docs/design/erasure.md, rule R4).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Effect {
     /// The conversation has a new message or a new state.
     ConversationChanged(ConversationId),
-    /// The control group's rules, fences, epoch or members changed. That keys were made is no news.
+    /// The control group's rules, fences, epoch or members changed. Not emitted for key creation.
     ControlChanged,
 }
 
@@ -29,10 +29,12 @@ pub enum Effect {
 ///
 /// ### To ensure correctness
 ///
-/// - The same rows, position and command give the same writes and reply, on every node and release of the same
-///   cluster version. Effects are the same within a release: nothing is made of them but a look at the state.
-/// - Every command gets a reply. One that does not decode was not written by this project: a fault.
-/// - Keys that begin with byte 0 belong to the store; a machine never touches them.
+/// - The same rows, position and command produce the same writes and reply, on every node and in every
+///   release with the same cluster version. Effects need to match only within a release, because they only
+///   trigger a read of the state.
+/// - Every command gets a reply. A command that does not decode was not written by this project, and is a
+///   fault.
+/// - Keys that start with byte 0 belong to the store. A state machine never touches them.
 pub trait Machine: Send + Sync + 'static {
     /// Applies `command`, committed at `at`.
     fn apply(&self, txn: &mut Txn<'_>, at: LogPosition, command: &[u8]) -> Result<Applied, Fault>;

@@ -1,11 +1,11 @@
-//! What a machine or a query may ask of stored state.
+//! Read access to stored state, for state machines and queries.
 
 use eunoe_types::{DecodeError, Fault};
 
 /// A stored key and its value.
 pub type Row = (Vec<u8>, Vec<u8>);
 
-/// Is given the key and the value of one row after another.
+/// A callback that receives the key and value of each row in turn.
 pub type TakeRow<'a> = &'a mut dyn FnMut(&[u8], &[u8]) -> Result<(), Fault>;
 
 /// A range of keys to read, bounded in rows and bytes.
@@ -15,11 +15,12 @@ pub struct ScanRange<'a> {
     pub from: &'a [u8],
     /// First key after the range.
     pub to: &'a [u8],
-    /// From the last key backwards.
+    /// Whether to scan backwards from the last key.
     pub backward: bool,
-    /// At most so many rows.
+    /// Maximum number of rows.
     pub rows_max: usize,
-    /// Stops after the row that crosses so many bytes of values, so that one row always fits.
+    /// Limit on the total size of the values. The scan stops after the row that crosses it, so one row always
+    /// fits.
     pub bytes_max: usize,
 }
 
@@ -30,13 +31,14 @@ pub struct ScanRange<'a> {
 /// - Two reads of one view see the same committed prefix of the log.
 /// - A view is short-lived: it pins files on disk.
 pub trait StateView {
-    /// The value under `key`.
+    /// Returns the value stored under `key`.
     fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, Fault>;
 
-    /// The rows of a range, in the order asked for.
+    /// Returns the rows of a range, in the requested order.
     fn scan(&self, range: &ScanRange<'_>) -> Result<Vec<Row>, Fault>;
 
-    /// Gives `take` the rows of a range, in the order asked for, until it fails. Whoever decodes them needs no copies.
+    /// Calls `take` on each row of a range, in the requested order, until it fails. This lets a caller decode
+    /// rows without copying them.
     fn visit(&self, range: &ScanRange<'_>, take: TakeRow<'_>) -> Result<(), Fault> {
         for (key, value) in self.scan(range)? {
             take(&key, &value)?;
@@ -45,7 +47,7 @@ pub trait StateView {
     }
 }
 
-/// Decodes what is under a key, if anything is.
+/// Decodes the value stored under `key`, if there is one.
 pub(crate) fn decoded<T>(
     view: &dyn StateView,
     key: &[u8],

@@ -1,12 +1,13 @@
-//! Keys of rows: one leading byte names the table. Byte 0 belongs to the store. Numbers are big-endian, so that
-//! the order of keys is the order of things. The bytes are part of the stored format and never change meaning.
+//! Row keys. The first byte identifies the table, and byte 0 is reserved for the store. Numbers are
+//! big-endian, so keys sort in numeric order. The table bytes are part of the on-disk format and never change
+//! meaning.
 
-/// The first key that a machine may write.
+/// The lowest key that a state machine may write.
 pub(crate) const FIRST: u8 = 0x01;
 
-/// Data groups: a conversation's fixed part.
+/// Data groups: the immutable part of a conversation.
 pub(crate) const CONVERSATION: u8 = 0x10;
-/// Data groups: a conversation's moving part.
+/// Data groups: the mutable part of a conversation.
 pub(crate) const HEAD: u8 = 0x11;
 /// Data groups: participant by number.
 pub(crate) const PARTICIPANT: u8 = 0x12;
@@ -14,29 +15,29 @@ pub(crate) const PARTICIPANT: u8 = 0x12;
 pub(crate) const KEY_SET: u8 = 0x13;
 /// Data groups: message by sequence number.
 pub(crate) const MESSAGE: u8 = 0x14;
-/// Data groups: sequence number and request MAC by message id; both the dedup row and the index of ids.
+/// Data groups: sequence number and request MAC by message id. Serves as both the dedup row and the id index.
 pub(crate) const MESSAGE_ID: u8 = 0x15;
-/// Data groups: conversations by the kid of somebody who takes part or owns parts.
+/// Data groups: conversations by the kid of a subject who participates in them or owns parts.
 pub(crate) const SUBJECT: u8 = 0x16;
-/// Data groups: attachments, each with its chunks by number behind it.
+/// Data groups: attachments, each followed by its chunks in numeric order.
 pub(crate) const ATTACHMENT: u8 = 0x1c;
-/// Data groups: attachments that no message has yet.
+/// Data groups: attachments that no message references yet.
 pub(crate) const UPLOAD: u8 = 0x1d;
-/// Data groups: the messages that were changed, by the number of their last change.
+/// Data groups: revised messages, by the number of their latest revision.
 pub(crate) const REVISION: u8 = 0x1e;
-/// Data groups: edits by the id of their request.
+/// Data groups: edits by request id.
 pub(crate) const EDIT: u8 = 0x1f;
 
-/// Data groups: keys that are dead: what is sealed under one is refused.
+/// Data groups: erased keys. Data encrypted under one of them is rejected.
 pub(crate) const DEAD_KEY: u8 = 0x18;
-/// Data groups: how far the removal of what dead keys sealed is.
+/// Data groups: progress of the purge of ciphertext whose keys are erased.
 pub(crate) const PURGE: u8 = 0x19;
 /// Data groups: closed conversations that are not erased, by tenant, retention class and time.
 pub(crate) const CLOSED: u8 = 0x1a;
-/// Data groups: edits and attachments by the key sets that they are sealed under.
+/// Data groups: edits and attachments by the key sets that they are encrypted under.
 pub(crate) const LATER_USE: u8 = 0x1b;
 
-/// Control group: what genesis fixed.
+/// Control group: the parameters fixed at genesis.
 pub(crate) const GENESIS: u8 = 0x20;
 /// Control group: nodes, removed ones included.
 pub(crate) const NODE: u8 = 0x21;
@@ -54,121 +55,123 @@ pub(crate) const KEY_STATE: u8 = 0x26;
 pub(crate) const EVENT: u8 = 0x27;
 /// Control group: the transparency log's frontier.
 pub(crate) const FRONTIER: u8 = 0x28;
-/// Control group: processes that were ever given a root.
+/// Control group: processes that were ever granted a root.
 pub(crate) const RAM_SET: u8 = 0x29;
 /// Control group: generation of a leaf page whose key was replaced.
 pub(crate) const PAGE_GENERATION: u8 = 0x2a;
-/// Control group: keys below a key, by the kid of the one above.
+/// Control group: child keys by the kid of their parent.
 pub(crate) const KEY_CHILD: u8 = 0x2b;
-/// Control group: fenced keys that the current root still leads to, in the order of their fences.
+/// Control group: fenced keys that the current root can still unwrap, in fence order.
 pub(crate) const FENCED: u8 = 0x2c;
 /// Control group: erasures by id.
 pub(crate) const ERASURE: u8 = 0x2d;
-/// Control group: ids of a tenant's erasures, in their order.
+/// Control group: the ids of a tenant's erasures, in order.
 pub(crate) const ERASURE_OF: u8 = 0x2e;
-/// Control group: the epoch, and the one that is being prepared.
+/// Control group: the current epoch and the pending one.
 pub(crate) const EPOCH: u8 = 0x2f;
-/// Control group: leaf pages that the epoch under preparation replaces.
+/// Control group: leaf pages that the pending epoch replaces.
 pub(crate) const FROZEN: u8 = 0x30;
 /// Control group: generations of leaf pages whose rows are to be deleted.
 pub(crate) const SWEEP: u8 = 0x31;
 /// Control group: nodes that may hold shares and roots.
 pub(crate) const HOLDER: u8 = 0x32;
-/// Control group: keys below fenced ones that an erasure has still to fence.
+/// Control group: descendants of fenced keys that an erasure has yet to fence.
 pub(crate) const EXPAND: u8 = 0x33;
-/// Control group: what the epoch under preparation erases.
+/// Control group: the keys that the pending epoch erases.
 pub(crate) const PENDING: u8 = 0x34;
 /// Control group: erasures whose old roots are not destroyed everywhere, by their last epoch.
 pub(crate) const REKEYED: u8 = 0x35;
-/// Control group: roots that holders may still have shares of.
+/// Control group: roots of which holders may still have shares.
 pub(crate) const ROOT: u8 = 0x36;
-/// Control group: erasures that are DESTROYED and of which not every node has said so, by their last epoch.
+/// Control group: DESTROYED erasures that not every node has attested yet, by their last epoch.
 pub(crate) const DESTROYED: u8 = 0x37;
-/// Control group: that an operator sealed the cluster.
+/// Control group: marker that an operator sealed the cluster.
 pub(crate) const SEAL: u8 = 0x38;
 /// Control group: keys that an erasure fenced and that are not erased.
 pub(crate) const KEY_OF_ERASURE: u8 = 0x39;
-/// Control group: erasures with fenced keys, by what they wait for.
+/// Control group: erasures with fenced keys, by the stage that they are waiting in.
 pub(crate) const UNDER_WAY: u8 = 0x3a;
-/// Control group: the keys that came back last.
+/// Control group: the most recently reinstated keys.
 pub(crate) const RETURNED: u8 = 0x3b;
-/// Control group: which leaf of the transparency log says that the newest tenant's key was made.
+/// Control group: the transparency log leaf that records the creation of the newest tenant's key.
 pub(crate) const NEWEST_TENANT: u8 = 0x3e;
-/// Control group: hashes of complete subtrees of the transparency log, of the levels that tiles have.
+/// Control group: hashes of the transparency log's complete subtrees, at the levels that tiles contain.
 pub(crate) const LOG_TREE: u8 = 0x3c;
-/// Control group: leaves of the transparency log that are events of the cluster, not of one key.
+/// Control group: transparency log leaves that record cluster events, as opposed to events of one key.
 pub(crate) const CLUSTER_EVENT: u8 = 0x3d;
 /// Control group: the placement policy.
 pub(crate) const PLACEMENT: u8 = 0x3f;
-/// Control group: which leaf of the transparency log began an epoch.
+/// Control group: the transparency log leaf that started each epoch.
 pub(crate) const EPOCH_EVENT: u8 = 0x40;
-/// Control group: public keys that nodes sign with, by the leaf that says so.
+/// Control group: the nodes' public signing keys, by the leaf that records them.
 pub(crate) const NODE_KEYS: u8 = 0x41;
-/// Control group: which keys the transparency log says to be destroyed.
+/// Control group: which keys the transparency log records as destroyed.
 pub(crate) const SUMMARY: u8 = 0x42;
-/// Control group: versions of the rules of retention, by tenant and class.
+/// Control group: versions of the retention rules, by tenant and class.
 pub(crate) const RETENTION: u8 = 0x43;
-/// Control group: keys of buckets that are not erased, by tenant, class and day.
+/// Control group: bucket keys that are not erased, by tenant, class and day.
 pub(crate) const BUCKET: u8 = 0x44;
-/// Control group: the newest time that is known to have passed.
+/// Control group: the latest time that is known to have passed.
 pub(crate) const PASSED: u8 = 0x45;
-/// Control group: dead keys by their numbers.
+/// Control group: erased keys by sequence number.
 pub(crate) const DEAD: u8 = 0x46;
-/// Control group: erasures of which something may be left in a file, by the number of their last dead key.
+/// Control group: erasures whose ciphertext may remain in a file, by the sequence number of their last erased
+/// key.
 pub(crate) const UNPURGED: u8 = 0x47;
-/// Control group: of how many dead keys the files of a node are free.
+/// Control group: for each node, the number of erased keys whose ciphertext is purged from its files.
 pub(crate) const FILES: u8 = 0x48;
-/// Control group: a later erasure of the same name, by the earlier one.
+/// Control group: the later erasure of the same name that supersedes an erasure, by the earlier one.
 pub(crate) const ASKED_AGAIN: u8 = 0x49;
 
 /// Control group: the newest export of the key trees.
 pub(crate) const EXPORT: u8 = 0x50;
-/// Control group: backups that were recorded, by the hash of their manifest.
+/// Control group: recorded backups, by manifest hash.
 pub(crate) const BACKUP: u8 = 0x51;
 
-/// Control group: nodes that keep shares of roots and nothing else.
+/// Control group: nodes that store only root shares.
 pub(crate) const RECOVERY: u8 = 0x52;
 
-/// Control group: the epoch whose root an operator wants replaced.
+/// Control group: the epoch whose root an operator asked to rotate.
 pub(crate) const ROTATION: u8 = 0x68;
-/// Control group: how many pages have new keys since somebody wanted all of them replaced.
+/// Control group: the number of pages that have new keys since a full re-key was requested.
 pub(crate) const REPLACING: u8 = 0x69;
-/// Control group: from which epoch on no key hangs on what a decommissioned node never spoke of.
+/// Control group: for each decommissioned node, the epoch from which no key is wrapped by a root that the
+/// node left unattested.
 pub(crate) const FREE_OF: u8 = 0x6a;
-/// Control group: what is known of the key that signs the transparency log.
+/// Control group: the state of the transparency log's signing key.
 pub(crate) const LOG_KEY: u8 = 0x60;
-/// Control group: which leaf of the transparency log says that an erasure was fenced.
+/// Control group: the transparency log leaf that records each erasure's fence.
 pub(crate) const FENCE_EVENT: u8 = 0x61;
 
-/// Control group: nodes that are suspended.
+/// Control group: suspended nodes.
 pub(crate) const SUSPENSION: u8 = 0x70;
-/// Control group: leaves of the transparency log that say where something stands, by their numbers among them.
+/// Control group: the transparency log's residency entries, by their index among those entries.
 pub(crate) const PLACE_EVENT: u8 = 0x71;
-/// Control group: the tree of those leaves, and its last summary.
+/// Control group: the Merkle tree of the residency entries, and its latest summary.
 pub(crate) const PLACES: u8 = 0x72;
-/// Control group: what is said of a node beside its site.
+/// Control group: claims about a node in addition to its site.
 pub(crate) const CLAIMS: u8 = 0x73;
-/// Control group: where copies of the data are kept.
+/// Control group: the locations where copies of the data are stored.
 pub(crate) const SINK: u8 = 0x74;
-/// Control group: where on the ground sites are.
+/// Control group: the geographic coordinates of sites.
 pub(crate) const SITE: u8 = 0x75;
-/// Control group: which leaf of the transparency log says what a node measured last.
+/// Control group: the transparency log leaf that records each node's latest round-trip times.
 pub(crate) const MEASURED: u8 = 0x76;
-/// Control group: on what clients of countries outside the placement policy may read.
+/// Control group: the legal basis on which clients in countries outside the placement policy may read.
 pub(crate) const TRANSFER: u8 = 0x77;
-/// Control group: how often clients read, by the countries that they named.
+/// Control group: read counts, by the country that the clients declared.
 pub(crate) const READS: u8 = 0x78;
 
-/// Control group: how many kilometres from most others are too far for a node.
+/// Control group: the maximum distance of a node from a majority of the others, in kilometres.
 pub(crate) const DISTANCE_LIMIT: u8 = 0x79;
 
-/// Control group: documents of others about where a node is, by whose they are.
+/// Control group: third-party documents about a node's location, by node and kind of issuer.
 pub(crate) const DOCUMENT: u8 = 0x7a;
 
-/// Control group: what nodes say of the certificates of nodes that are to be admitted, by who says it.
+/// Control group: the nodes' approvals of joining nodes' certificates, by approver.
 pub(crate) const VERDICT: u8 = 0x7b;
 
-/// A key of `table` from its parts.
+/// Builds a key of `table` from its parts.
 pub(crate) fn key(table: u8, parts: &[&[u8]]) -> Vec<u8> {
     let mut key = Vec::with_capacity(1 + parts.iter().map(|part| part.len()).sum::<usize>());
     key.push(table);
@@ -176,7 +179,7 @@ pub(crate) fn key(table: u8, parts: &[&[u8]]) -> Vec<u8> {
     key
 }
 
-/// The first key after all keys that begin with `prefix`.
+/// Returns the first key after all keys that start with `prefix`.
 pub(crate) fn after_prefix(prefix: &[u8]) -> Vec<u8> {
     let mut end = prefix.to_vec();
     while let Some(last) = end.pop() {

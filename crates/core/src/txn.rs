@@ -1,4 +1,5 @@
-//! Writes of commands that are applied but not yet committed to the store, readable by the commands after them.
+//! Buffered writes of commands that are applied but not yet committed to the store. Later commands can read
+//! them.
 
 use std::collections::BTreeMap;
 
@@ -9,17 +10,17 @@ use crate::{Row, ScanRange, StateView, table};
 /// An ordered set of writes: a value to put, or `None` to delete.
 pub type Changes = BTreeMap<Vec<u8>, Option<Vec<u8>>>;
 
-/// State as a command sees it: the store's view under the writes of the commands before it.
+/// The state that a command sees: the store's view, overlaid with the writes of earlier commands.
 ///
-/// One transaction spans many commands, and the store commits it together with the applied position, so that
-/// a crash never separates the two.
+/// One transaction spans many commands. The store commits it together with the applied position, so a crash
+/// never separates the two.
 pub struct Txn<'a> {
     view: &'a dyn StateView,
     changes: Changes,
 }
 
 impl<'a> Txn<'a> {
-    /// A transaction over `view` without writes.
+    /// Creates an empty transaction over `view`.
     pub fn new(view: &'a dyn StateView) -> Self {
         Self {
             view,
@@ -27,7 +28,7 @@ impl<'a> Txn<'a> {
         }
     }
 
-    /// The value under `key`, own writes included.
+    /// Returns the value under `key`, taking buffered writes into account.
     pub fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, Fault> {
         match self.changes.get(key) {
             Some(change) => Ok(change.clone()),
@@ -35,7 +36,7 @@ impl<'a> Txn<'a> {
         }
     }
 
-    /// What is under `key`, decoded, own writes included.
+    /// Decodes the value under `key`, taking buffered writes into account.
     pub fn decoded<T>(
         &self,
         key: &[u8],
@@ -52,14 +53,15 @@ impl<'a> Txn<'a> {
         }
     }
 
-    /// The first rows whose keys begin with `prefix` (and come after `after`), own writes included.
+    /// Returns the first rows whose keys start with `prefix` (and sort after `after`), taking buffered writes
+    /// into account.
     pub fn scan_prefix(
         &self,
         prefix: &[u8],
         after: Option<&[u8]>,
         rows_max: usize,
     ) -> Result<Vec<Row>, Fault> {
-        // The first key after another is the same with a byte appended.
+        // The successor of a key is that key with a zero byte appended.
         let from = after.map_or_else(|| prefix.to_vec(), |key| [key, &[0]].concat());
         self.merged(&ScanRange {
             from: from.as_slice().max(prefix),
@@ -70,7 +72,7 @@ impl<'a> Txn<'a> {
         })
     }
 
-    /// The last row whose key begins with `prefix`, own writes included.
+    /// Returns the last row whose key starts with `prefix`, taking buffered writes into account.
     pub fn last_with_prefix(&self, prefix: &[u8]) -> Result<Option<Row>, Fault> {
         let last = self.merged(&ScanRange {
             from: prefix,
@@ -87,7 +89,8 @@ impl<'a> Txn<'a> {
             return Ok(Vec::new());
         }
         let own = || self.changes.range(range.from.to_vec()..range.to.to_vec());
-        // Each own write may hide one stored row, so that many more are looked at, whatever they weigh.
+        // Each buffered write may hide one stored row, so read that many extra rows, regardless of their
+        // size.
         let stored = self.view.scan(&ScanRange {
             rows_max: range.rows_max.saturating_add(own().count()),
             bytes_max: usize::MAX,
@@ -127,13 +130,13 @@ impl<'a> Txn<'a> {
         self.changes.insert(key, None);
     }
 
-    /// The writes, to be committed.
+    /// Returns the writes to commit.
     pub fn into_changes(self) -> Changes {
         self.changes
     }
 }
 
-/// Commands ask as everybody else does, and see the writes before them.
+/// Lets commands use the same queries as other readers, and see earlier writes.
 impl StateView for Txn<'_> {
     fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, Fault> {
         self.get(key)

@@ -1,7 +1,7 @@
-//! What sealed content is bound to: the bytes that must be the same again for it to open.
+//! Associated data (AAD): the bytes that sealed content is bound to, and that must match for it to open.
 //!
-//! Numbers are little-endian and of fixed width, everything variable carries its length (erasure.md R11), so
-//! two different places never give the same bytes.
+//! Numbers are little-endian and fixed-width, and every variable-length part is length-prefixed
+//! (docs/design/erasure.md, rule R11), so two different contexts never encode to the same bytes.
 
 use eunoe_types::{AttachmentId, ConversationId, Day, MessageId, Realm};
 
@@ -12,10 +12,10 @@ const EDIT_DOMAIN: &[u8] = b"eunoe/edit/v1";
 const CHUNK_DOMAIN: &[u8] = b"eunoe/chunk/v1";
 const ROW_DOMAIN: &[u8] = b"eunoe/conv-row/v1";
 
-/// Room for the longest: domain, ids, 8 keys, numbers.
+/// Large enough for the longest AAD: domain, ids, 8 keys and numbers.
 const CAPACITY: usize = 320;
 
-/// Associated data on the stack. All its parts are bounded by their types, far below the capacity.
+/// Associated data on the stack. The types of its parts bound its length far below the capacity.
 pub struct Aad {
     bytes: [u8; CAPACITY],
     len: usize,
@@ -47,30 +47,30 @@ impl Aad {
 }
 
 mod private {
-    /// Keeps [`Context`](super::Context) to the contexts of this crate.
+    /// Restricts [`Context`](super::Context) to the implementations in this crate.
     pub trait Place {
         /// Separates the key derivations of different kinds of content.
         const LABEL: &'static [u8; 3];
-        /// The associated data at this place under `key`, for cipher suite `suite`.
+        /// The associated data for this context under `key` and cipher suite `suite`.
         #[doc(hidden)]
         fn aad(&self, key: &super::ContentKey, suite: u8) -> super::Aad;
     }
 }
 pub(crate) use private::Place;
 
-/// A place that content can be sealed for.
+/// A context that sealed content is bound to.
 pub trait Context: Place {}
 
-/// The place of one envelope of a message. The owners enter through the [`ContentKey`].
+/// The AAD of one envelope of a message. The owners are bound through the [`ContentKey`].
 #[derive(Clone, Copy, Debug)]
 pub struct MessageAad {
-    /// The identity of the data.
+    /// The identity of the cluster's data.
     pub realm: Realm,
     /// The conversation.
     pub conversation: ConversationId,
     /// The message.
     pub message: MessageId,
-    /// Which of the message's envelopes, from 0: parts with other owners have envelopes of their own.
+    /// The index of the envelope in the message, from 0. Parts with different owners have separate envelopes.
     pub envelope: u8,
     /// The day of its retention bucket.
     pub day: Day,
@@ -100,12 +100,13 @@ impl MessageAad {
     }
 }
 
-/// The place of one envelope of an edited message: neither the first content nor that of another edit passes for it.
+/// The AAD of one envelope of an edited message. Neither the original content nor another edit can be
+/// substituted for it.
 #[derive(Clone, Copy, Debug)]
 pub struct EditAad {
-    /// The place in the message.
+    /// The AAD of the message's envelope.
     pub message: MessageAad,
-    /// Which of the message's edits it is, from 1.
+    /// The number of the edit, from 1.
     pub number: u32,
 }
 
@@ -122,19 +123,19 @@ impl Place for EditAad {
     }
 }
 
-/// The place of one chunk of an attachment. A chunk that is cut off, put elsewhere or taken from another attachment is
-/// noticed.
+/// The AAD of one chunk of an attachment. It detects truncation, reordering and chunks from another
+/// attachment.
 #[derive(Clone, Copy, Debug)]
 pub struct ChunkAad {
-    /// The identity of the data.
+    /// The identity of the cluster's data.
     pub realm: Realm,
     /// The conversation.
     pub conversation: ConversationId,
     /// The attachment.
     pub attachment: AttachmentId,
-    /// Which chunk, from 0.
+    /// The index of the chunk, from 0.
     pub number: u32,
-    /// Whether none comes after it.
+    /// Whether this is the last chunk.
     pub last: bool,
     /// The day of its retention bucket.
     pub day: Day,
@@ -159,19 +160,19 @@ impl Place for ChunkAad {
     }
 }
 
-/// The place of a sealed row of a conversation that is no message: its title, its external reference, one of
-/// its participants.
+/// The AAD of a sealed conversation row other than a message: the title, the external reference or a
+/// participant.
 #[derive(Clone, Copy, Debug)]
 pub struct ConversationRowAad {
-    /// The identity of the data.
+    /// The identity of the cluster's data.
     pub realm: Realm,
     /// The conversation.
     pub conversation: ConversationId,
-    /// Which row: a stored number of the caller.
+    /// The kind of row. The caller defines these numbers, which are part of the on-disk format.
     pub row: u8,
-    /// Which of several rows of that kind (a participant's number), else 0.
+    /// The index among rows of that kind (a participant's number), or 0.
     pub item: u32,
-    /// Grows with each change of the row, so that an older content does not pass for it.
+    /// Increases with each change of the row, so that older content cannot be substituted.
     pub version: u64,
 }
 

@@ -1,4 +1,5 @@
-//! Public commitments (erasure.md §6.2): what the transparency log says about a key instead of naming it.
+//! Public commitments, which the transparency log records in place of a key's name
+//! (docs/design/erasure.md#transparency-log).
 
 use aws_lc_rs::digest::{Context, SHA256};
 use eunoe_types::{Kid, Realm};
@@ -6,13 +7,13 @@ use eunoe_types::{Kid, Realm};
 use crate::SecretKey;
 use crate::secret::wiped_after;
 
-/// A SHA-256 commitment. Public.
+/// A SHA-256 commitment. It is not secret.
 pub type Commitment = [u8; 32];
 
-/// `c`: the subject (or conversation, bucket, tenant) that a key record belongs to.
+/// `c`: commits to the subject (or conversation, bucket or tenant) that a key record belongs to.
 ///
-/// Nobody can test a guess without `blind`, which dies with the record. `reference` is the caller's name for
-/// it; kinds that have none pass nothing.
+/// Testing a guess requires `blind`, which is erased with the record. `reference` is the caller's name for
+/// the subject, and is empty for kinds that have none.
 pub fn subject_commitment(
     realm: Realm,
     kid: Kid,
@@ -31,22 +32,23 @@ pub fn subject_commitment(
     ])
 }
 
-/// `kc`: a record key. If the key ever shows up after its erasure, this convicts.
+/// `kc`: commits to a record key. If the key leaks after its erasure, this disproves the destruction claim.
 pub fn key_commitment(record_key: &SecretKey) -> Commitment {
     sha256(&[b"eunoe/key-commit/v1\0", record_key.expose()])
 }
 
-/// `root_commit`: an epoch's root.
+/// `root_commit`: commits to an epoch's root.
 pub fn root_commitment(root: &SecretKey) -> Commitment {
     sha256(&[b"eunoe/root-commit/v1\0", root.expose()])
 }
 
-/// A part of a shared root: a false one names who gave it (erasure.md R16).
+/// Commits to a sub-key of a shared root, so that a false sub-key identifies the holder that sent it
+/// (docs/design/erasure.md, rule R16).
 pub fn sub_key_commitment(sub_key: &SecretKey) -> Commitment {
     sha256(&[b"eunoe/sub-key-commit/v1\0", sub_key.expose()])
 }
 
-/// What is hashed holds keys, of which a copy is left in the frames of the hash function.
+/// Hashes `parts` and wipes the stack, because the hash function leaves copies of the keys in its frames.
 fn sha256(parts: &[&[u8]]) -> Commitment {
     wiped_after(|| {
         let mut context = Context::new(&SHA256);

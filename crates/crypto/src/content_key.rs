@@ -1,4 +1,5 @@
-//! The key that content is sealed under: made from all keys that own it, gone when any of them is.
+//! The key that content is sealed under. It is derived from all keys that own the content, so erasing any one
+//! of them destroys it.
 
 use eunoe_types::Encoder;
 use zeroize::Zeroize;
@@ -8,13 +9,13 @@ use crate::{KeyArena, KeyError, KeyRef, KeyRefs, LockedKey, SecretKey};
 
 const CONTENT_CONTEXT: &str = "eunoe v1 content key";
 const NONCE_CONTEXT: &str = "eunoe v1 nonce";
-/// Bytes of one key in the derivation: length, kind, kid, generation, secret.
+/// Bytes per key in the derivation input: length, kind, kid, generation and secret.
 const PART_BYTES: usize = 1 + PART_CONTENT_BYTES;
 const PART_CONTENT_BYTES: usize = 1 + 16 + 4 + SecretKey::BYTES;
 
-/// A content key with what sealing needs at hand, so that one message costs little.
+/// A content key with the values that sealing needs precomputed, to keep the cost per message low.
 ///
-/// It lives in the arena and dies by being dropped; whoever caches it drops it when a fence names one of its
+/// It is stored in the arena and wiped on drop. A cache must drop it when a fence names one of its
 /// [`refs`](Self::refs).
 #[derive(Debug)]
 pub struct ContentKey {
@@ -25,9 +26,10 @@ pub struct ContentKey {
 }
 
 impl ContentKey {
-    /// Derives the key of these record keys, in any order.
+    /// Derives the content key from these record keys. Their order does not matter.
     ///
-    /// Kind, kid and generation enter the derivation beside the secret, so that no two lists share a key.
+    /// The derivation includes kind, kid and generation as well as the secret, so no two lists yield the same
+    /// key.
     pub fn derive(arena: &KeyArena, record_keys: &[(KeyRef, &SecretKey)]) -> Result<Self, KeyError> {
         let refs = KeyRefs::new(
             record_keys
@@ -54,7 +56,7 @@ impl ContentKey {
         })
     }
 
-    /// The keys that it was made from.
+    /// The keys that it was derived from.
     pub fn refs(&self) -> &KeyRefs {
         &self.refs
     }

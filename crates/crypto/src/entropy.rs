@@ -1,8 +1,8 @@
-//! Where randomness comes from: the operating system, or a seed in the simulator.
+//! Sources of randomness: the operating system, or a seed in the simulator.
 
 use zeroize::Zeroize;
 
-/// The source of randomness failed; nothing may be sealed or created.
+/// The source of randomness failed. The caller must not seal or create anything.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the source of randomness failed")]
 pub struct EntropyError;
@@ -11,14 +11,14 @@ pub struct EntropyError;
 ///
 /// ### To ensure correctness
 ///
-/// Outside the simulator an implementation gives bytes that nobody can predict, or an error. Keys rest on
-/// that alone; a message's nonce also survives a source that repeats itself (`seal`).
+/// Outside the simulator, an implementation must return unpredictable bytes or an error. Keys depend on that
+/// alone. Message nonces are hedged, so they also tolerate a source that repeats itself (see `seal`).
 pub trait Entropy: Send {
     /// Fills `out`, or fails and leaves it unspecified.
     fn fill(&mut self, out: &mut [u8]) -> Result<(), EntropyError>;
 }
 
-/// The operating system's source, asked anew for every byte: the one for keys.
+/// The operating system's source, unbuffered. Use it for keys.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct OsEntropy;
 
@@ -30,10 +30,10 @@ impl Entropy for OsEntropy {
 
 const POOL_BYTES: usize = 1024;
 
-/// Draws from another source in blocks, which saves the system call per message.
+/// Buffers another source in blocks, which saves one system call per message.
 ///
-/// Only for the hedge of message nonces: a copy of this process (a cloned machine) repeats what is still in
-/// the pool, which a hedged nonce forgives and a key does not.
+/// Use it only to hedge message nonces. A copy of this process (a cloned machine) repeats the bytes left in
+/// the pool, which is safe for a hedged nonce but not for a key.
 pub struct PooledEntropy<E> {
     source: E,
     pool: [u8; POOL_BYTES],

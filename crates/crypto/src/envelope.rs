@@ -1,8 +1,8 @@
-//! The sealed form of messages and conversation rows (erasure.md §4.3).
+//! The sealed format of messages and conversation rows (docs/design/erasure.md#message-envelope).
 //!
-//! `version ‖ suite ‖ nonce ‖ commitment ‖ ciphertext ‖ tag`. The nonce is hedged: made from randomness *and*
-//! the content, so that a source of randomness that repeats itself reveals at most that two contents are
-//! equal. The commitment makes the key unique: no ciphertext opens under two keys.
+//! `version ‖ suite ‖ nonce ‖ commitment ‖ ciphertext ‖ tag`. The nonce is hedged: it is derived from
+//! randomness *and* the content, so a source of randomness that repeats itself reveals at most that two
+//! contents are equal. The commitment binds the key: no ciphertext opens under two keys.
 
 use aws_lc_rs::aead::{Aad as CipherAad, CHACHA20_POLY1305, LessSafeKey, Nonce, UnboundKey};
 use aws_lc_rs::constant_time::verify_slices_are_equal;
@@ -21,10 +21,10 @@ const COMMITMENT_BYTES: usize = 32;
 const TAG_BYTES: usize = 16;
 const HEADER_BYTES: usize = 2 + NONCE_BYTES + COMMITMENT_BYTES;
 
-/// Bytes of an envelope beside the padded content.
+/// Bytes that an envelope adds to the padded content.
 pub const ENVELOPE_OVERHEAD: usize = HEADER_BYTES + TAG_BYTES;
 
-/// Seals `content` for its place.
+/// Seals `content`, bound to `context`.
 pub fn seal(
     key: &ContentKey,
     place: &impl Context,
@@ -36,10 +36,10 @@ pub fn seal(
     Ok(out)
 }
 
-/// Seals `content` for its place and appends the envelope to `out`. On an error `out` is as it was.
+/// Seals `content`, bound to `context`, and appends the envelope to `out`. On error `out` is unchanged.
 ///
-/// For a moment `out` holds the content in the clear: reserve the room before
-/// (`ENVELOPE_OVERHEAD` and the content's length plus an eighth), for a growing vector leaves its bytes behind.
+/// `out` briefly holds the plaintext. Reserve capacity first (`ENVELOPE_OVERHEAD` and the content's length
+/// plus an eighth), because a vector that reallocates leaves its old bytes behind.
 pub fn seal_into<P: Context>(
     key: &ContentKey,
     place: &P,
@@ -74,7 +74,7 @@ pub fn seal_into<P: Context>(
     Ok(())
 }
 
-/// Opens an envelope at its place.
+/// Opens an envelope that is bound to `context`.
 pub fn open<P: Context>(key: &ContentKey, place: &P, envelope: &[u8]) -> Result<SecretBytes, OpenError> {
     let parts = Parts::of(envelope)?;
     let aad = place.aad(key, SUITE);
@@ -126,7 +126,7 @@ impl Drop for MessageKey {
     }
 }
 
-/// The cipher's own nonce: constant, because each message has a key of its own.
+/// The cipher's nonce. It is constant, because each message has its own key.
 fn zero_nonce() -> Nonce {
     Nonce::assume_unique_for_key([0; 12])
 }
@@ -138,7 +138,7 @@ fn write_header(header: &mut [u8], nonce: &[u8; NONCE_BYTES], commitment: &[u8; 
     header[2 + NONCE_BYTES..].copy_from_slice(commitment);
 }
 
-/// An envelope taken apart.
+/// The fields of a parsed envelope.
 struct Parts<'a> {
     nonce: &'a [u8; NONCE_BYTES],
     commitment: &'a [u8; COMMITMENT_BYTES],

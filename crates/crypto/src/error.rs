@@ -1,56 +1,56 @@
-//! Why sealing, opening or holding a key failed. None of these errors carries a key, a name or a content.
+//! Errors from sealing, opening and storing keys. None of them contains a key, a name or content.
 
 use eunoe_types::DecodeError;
 
 use crate::{ArenaError, EntropyError, KeyRefsError};
 
-/// Why something was not sealed.
+/// Why sealing failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SealError {
-    /// No randomness.
+    /// The source of randomness failed.
     #[error(transparent)]
     Entropy(#[from] EntropyError),
-    /// The cipher refused: the content is longer than the cipher takes.
-    #[error("the cipher refused the content")]
+    /// The content exceeds the cipher's maximum length.
+    #[error("the cipher rejected the content")]
     Cipher,
 }
 
-/// Why sealed bytes were not opened.
+/// Why opening sealed bytes failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum OpenError {
-    /// The bytes are too short to be sealed.
-    #[error("sealed bytes are cut short")]
+    /// The input is too short to be sealed data.
+    #[error("sealed bytes are truncated")]
     Truncated,
-    /// A version of the stored form that this release does not know.
+    /// This release does not know the format version.
     #[error("unknown version {0} of sealed bytes")]
     UnknownVersion(u8),
-    /// A suite of ciphers that this release does not know, or that does not belong here.
+    /// This release does not know the cipher suite, or the suite is not valid here.
     #[error("unknown cipher suite {0}")]
     UnknownSuite(u8),
-    /// The bytes were sealed under another key or for another place.
-    #[error("sealed under another key or for another place")]
+    /// The bytes were sealed under another key or for another context.
+    #[error("sealed under another key or for another context")]
     WrongKey,
-    /// The bytes are not what was sealed.
-    #[error("sealed bytes were changed")]
+    /// Authentication failed: the bytes were modified after sealing.
+    #[error("sealed bytes were modified")]
     Forged,
-    /// What was sealed is not a stored form that this release knows.
+    /// The plaintext is not in an encoding that this release knows.
     #[error("sealed content does not decode: {0}")]
     Content(#[from] DecodeError),
 }
 
-/// Why a key could not be made or held.
+/// Why a key could not be created or stored.
 #[derive(Debug, thiserror::Error)]
 pub enum KeyError {
-    /// No randomness.
+    /// The source of randomness failed.
     #[error(transparent)]
     Entropy(#[from] EntropyError),
-    /// No memory to hold it in.
+    /// The arena could not provide memory for it.
     #[error(transparent)]
     Arena(#[from] ArenaError),
-    /// The keys do not make a list.
+    /// The key references do not form a valid list.
     #[error(transparent)]
     Refs(#[from] KeyRefsError),
-    /// The stored form is not known.
-    #[error("a key's stored form does not decode: {0}")]
+    /// The key's encoding is invalid or unknown.
+    #[error("a key's encoding is invalid: {0}")]
     Decode(#[from] DecodeError),
 }

@@ -1,4 +1,4 @@
-//! What the fuzzers call. Built only with the feature `fuzzing`.
+//! Entry points for the fuzzers. Built only with the feature `fuzzing`.
 
 use eunoe_types::fuzzing::{Form, Reader};
 use eunoe_types::{Decoder, Encoder};
@@ -6,7 +6,7 @@ use eunoe_types::{Decoder, Encoder};
 use crate::padding::{content_len, pad_into};
 use crate::{IndexRecord, KeyRecord, KeyRefs, RowHeader, SecretBytes};
 
-/// What is inside of sealed forms, and lists of key names.
+/// Encodings of the plaintext inside sealed data, and of lists of key references.
 pub const FORMS: &[Form] = &[
     ("key record", |bytes| {
         let record = KeyRecord::decode(&SecretBytes::from(&bytes[..]))?;
@@ -33,7 +33,7 @@ pub const FORMS: &[Form] = &[
     }),
 ];
 
-/// Sealed forms that are opened, whose keys the attacker has not or has.
+/// Parsers of sealed data, for attackers both with and without the keys.
 pub const READERS: &[Reader] = &[
     ("row header", |bytes| RowHeader::split(bytes).is_ok()),
     ("forged page", crate::tree::fuzzing::forged_page),

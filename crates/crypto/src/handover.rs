@@ -1,7 +1,8 @@
-//! Secrets that change hands: sealed to a key that lives for one hand-over, inside of whatever carries them.
+//! Transfers a secret by sealing it to a single-use key, inside whatever transport carries it.
 //!
-//! A connection keeps what it carries confidential, and leaves it behind in buffers of its own, on both sides, that nobody
-//! wipes. Sealed so, what stays there opens nothing as soon as the two keys are gone, which never leave wiped memory.
+//! A connection keeps its payload confidential, but leaves copies in unwiped buffers on both sides. With this
+//! extra layer, those copies are useless once the two ephemeral keys are dropped. These keys only ever exist
+//! in memory that is wiped.
 
 use aws_lc_rs::agreement::{EphemeralPrivateKey, UnparsedPublicKey, X25519, agree_ephemeral};
 use aws_lc_rs::rand::SystemRandom;
@@ -12,14 +13,14 @@ const CONTEXT: &str = "eunoe v1 hand-over";
 const AAD: &[u8] = b"eunoe/hand-over/v1";
 const PUBLIC_BYTES: usize = 32;
 
-/// Who is about to be handed a secret: opens one, and is gone.
+/// The recipient's ephemeral key. Opening one secret consumes it.
 pub struct HandOver {
     private: EphemeralPrivateKey,
     public: [u8; PUBLIC_BYTES],
 }
 
 impl HandOver {
-    /// A fresh key for one secret.
+    /// Generates a key for receiving one secret.
     pub fn begin() -> Result<Self, EntropyError> {
         let private =
             EphemeralPrivateKey::generate(&X25519, &SystemRandom::new()).map_err(|_| EntropyError)?;
@@ -28,12 +29,12 @@ impl HandOver {
         Ok(Self { private, public })
     }
 
-    /// What whoever has the secret seals it to. Public.
+    /// The public key that the sender seals the secret to.
     pub fn public(&self) -> [u8; PUBLIC_BYTES] {
         self.public
     }
 
-    /// Opens what was sealed to it.
+    /// Opens a secret that was sealed to this key.
     pub fn open(self, sealed: &[u8]) -> Result<SecretBytes, OpenError> {
         let (other, sealed) = sealed
             .split_first_chunk::<PUBLIC_BYTES>()
@@ -43,7 +44,7 @@ impl HandOver {
             .open(AAD, sealed)
     }
 
-    /// Seals a secret to whoever began with this public key.
+    /// Seals a secret to the recipient's public key.
     pub fn seal_to(public: &[u8; PUBLIC_BYTES], secret: &SecretBytes) -> Result<Vec<u8>, SealError> {
         let own = Self::begin()?;
         let key = agreed(own.private, *public, (&own.public, public)).ok_or(SealError::Cipher)?;
@@ -58,7 +59,7 @@ impl std::fmt::Debug for HandOver {
     }
 }
 
-/// The key of both sides: theirs alone, and of these two public keys.
+/// Derives the shared key. Only the two parties can compute it, and it is bound to both public keys.
 fn agreed(
     private: EphemeralPrivateKey,
     other: [u8; PUBLIC_BYTES],
@@ -100,7 +101,7 @@ mod tests {
             let one = HandOver::begin().expect("a key");
             let mut sealed = HandOver::seal_to(&one.public(), &secret).expect("seals");
             assert_eq!(sealed.len(), length);
-            // The highest bit of a public key is not part of it, but of what the key is derived from.
+            // X25519 ignores the top bit of a public key, but the key derivation includes it.
             sealed[at] ^= 0x80;
             assert!(one.open(&sealed).is_err(), "byte {at}");
         }

@@ -1,24 +1,24 @@
-//! BLAKE3 in the three ways this crate uses it: derive a key, authenticate, expand.
+//! The three uses of BLAKE3 in this crate: key derivation, authentication and expansion.
 
 use zeroize::Zeroize;
 
 use crate::SecretKey;
 
 impl SecretKey {
-    /// A key derived from secret `material` (BLAKE3 `derive_key`); `context` is a constant of the program.
+    /// Derives a key from secret `material` (BLAKE3 `derive_key`). `context` must be a hard-coded constant.
     pub fn derive(context: &'static str, material: &[u8]) -> Self {
         derive(context, &[material])
     }
 }
 
-/// BLAKE3 `derive_key` over the parts, one after the other.
+/// BLAKE3 `derive_key` over the concatenated parts.
 pub(crate) fn derive(context: &'static str, parts: &[&[u8]]) -> SecretKey {
     let mut key = SecretKey::from_bytes(&[0; 32]);
     derive_into(context, parts, &mut [key.expose_mut()]);
     key
 }
 
-/// Two independent keys from one secret.
+/// Derives two independent keys from one secret.
 pub(crate) fn derive_pair(context: &'static str, secret: &SecretKey) -> (SecretKey, SecretKey) {
     let (mut first, mut second) = (SecretKey::from_bytes(&[0; 32]), SecretKey::from_bytes(&[0; 32]));
     derive_into(
@@ -42,7 +42,7 @@ fn derive_into(context: &'static str, parts: &[&[u8]], outputs: &mut [&mut [u8; 
     hasher.zeroize();
 }
 
-/// BLAKE3 keyed over the parts, cut to `N` bytes.
+/// Keyed BLAKE3 over the concatenated parts, with `N` bytes of output.
 pub(crate) fn keyed<const N: usize>(key: &SecretKey, parts: &[&[u8]]) -> [u8; N] {
     let mut hasher = blake3::Hasher::new_keyed(key.expose());
     for part in parts {

@@ -1,11 +1,11 @@
-//! Envelopes, key-tree pages, commitments and the memory that keys live in.
+//! Envelopes, key-tree pages, commitments and protected memory for keys.
 //!
-//! Everything here is a pure function of its arguments and of an [`Entropy`]: no clock, no storage, no
-//! global state. What a key opens, and who may hold it when, is decided by the crates above.
+//! Everything here is a pure function of its arguments and an [`Entropy`], with no clock, storage or global
+//! state. The crates above decide what a key opens, and which process may hold it when.
 //!
-//! Two limits are stated rather than hidden (erasure.md R22): key memory is wiped when it is freed, but
-//! registers and stack frames that a key passed through are not; and a sealed message is bound to its
-//! conversation, id, day and owners, but not to its position, which the log gives.
+//! There are two known limits (docs/design/erasure.md, rule R22). Key memory is wiped when it is freed, but
+//! registers and stack frames that a key passed through are not. A sealed message is bound to its
+//! conversation, id, day and owners, but not to its position, which the Raft log assigns.
 
 mod aad;
 mod commitment;
@@ -47,5 +47,5 @@ pub use tree::{
     ARITY, ChildKeys, Genesis, LeafName, Levels, LevelsError, MetaPage, OpenedPage, OpenedRow, PageId,
     PageKeys, RowHeader, RowTag, Tree,
 };
-// What the keys of envelopes are called: also those name them who hold none.
+// Key references are defined in `eunoe_types`, because code that holds no keys also uses them.
 pub use eunoe_types::{KeyKind, KeyRef, KeyRefs, KeyRefsError};

@@ -1,4 +1,5 @@
-//! How a caller's reference is found without being stored: a keyed hash that dies with its tenant.
+//! Locators: keyed hashes that look up a caller's reference without storing it. Erasing the tenant destroys
+//! their key.
 
 use std::fmt;
 
@@ -7,10 +8,10 @@ use eunoe_types::{Encoder, TenantId};
 use crate::hash::{derive, keyed};
 use crate::{ArenaError, KeyArena, LockedKey, SecretKey};
 
-/// What an index row leads to. The numbers are stored forms and never change.
+/// What an index row points to. The numbers are part of the on-disk format and never change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum IndexKind {
-    /// A tenant's key, by the tenant's name; under the root locator key.
+    /// A tenant's key, by tenant name. Uses the root locator key.
     Tenant = 1,
     /// A subject's key, by the subject reference.
     Subject = 2,
@@ -20,7 +21,7 @@ pub enum IndexKind {
     Bucket = 4,
 }
 
-/// The name of an index row. It never leaves the process: rows are filed under a tag of it.
+/// The name of an index row. It never leaves the process: rows are stored under a tag derived from it.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub struct Locator(pub(crate) [u8; 32]);
 
@@ -30,19 +31,20 @@ impl fmt::Debug for Locator {
     }
 }
 
-/// The key that references are located under: one for tenants, and one per tenant for everything of theirs.
+/// The key that locators are computed with. There is one for tenant names, and one per tenant for that
+/// tenant's references.
 #[derive(Debug)]
 pub struct LocatorKey(LockedKey);
 
 impl LocatorKey {
-    /// The key that tenants are located under, from the `meta` page.
+    /// Derives the locator key for tenant names from the `meta` page.
     pub fn root(arena: &KeyArena, locator_root: &SecretKey) -> Result<Self, ArenaError> {
         let key = derive("eunoe v1 root locator key", &[locator_root.expose()]);
         arena.store(&key).map(Self)
     }
 
-    /// A tenant's key, from the `meta` page and the *first* generation of the tenant's record key: it never
-    /// rotates and dies with the tenant.
+    /// Derives a tenant's locator key from the `meta` page and the *first* generation of the tenant's record
+    /// key. It never rotates and is erased with the tenant.
     pub fn tenant(
         arena: &KeyArena,
         locator_root: &SecretKey,
@@ -55,7 +57,8 @@ impl LocatorKey {
         arena.store(&key).map(Self)
     }
 
-    /// Where `reference` is filed. `incarnation` counts how often the reference was erased and created anew.
+    /// Computes the locator of `reference`. `name_slot` counts how often the reference was erased and created
+    /// again.
     pub fn locate(&self, kind: IndexKind, tenant: &TenantId, reference: &[u8], incarnation: u32) -> Locator {
         let mut name = Encoder::with_capacity(reference.len() + 80);
         name.u8(kind as u8)

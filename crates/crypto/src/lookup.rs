@@ -1,43 +1,45 @@
-//! How a repeated request is recognised without keeping the request, and a requester without keeping the name.
+//! Keyed hashes that recognise a retried request without storing the request, and a requester without storing
+//! the name.
 
 use eunoe_types::{ErasureId, MessageId, RequesterMac};
 
 use crate::hash::{derive, keyed};
 use crate::{ArenaError, KeyArena, LockedKey, SecretKey};
 
-/// The lookup key of a conversation or a tenant. It never rotates and dies with it (erasure.md R10).
+/// The lookup key of a conversation or a tenant. It never rotates and is erased with its owner
+/// (docs/design/erasure.md, rule R10).
 #[derive(Debug)]
 pub struct LookupKey(LockedKey);
 
 impl LookupKey {
-    /// From the *first* generation of the record key.
+    /// Derives it from the *first* generation of the record key.
     pub fn derive(arena: &KeyArena, first_key: &SecretKey) -> Result<Self, ArenaError> {
         let key = derive("eunoe v1 lookup key", &[first_key.expose()]);
         Ok(Self(arena.store(&key)?))
     }
 
-    /// The id of the message that `request_id` appends: the same request gives the same message.
+    /// The id of the message that `request_id` appends. The same request always yields the same id.
     pub fn message_id(&self, request_id: &[u8]) -> MessageId {
         MessageId(keyed(&self.0, &[request_id]))
     }
 }
 
-/// What tells who asked for an erasure, for as long as the key of what is erased is there.
+/// Identifies the requester of an erasure for as long as the target key exists.
 #[derive(Debug)]
 pub struct RequesterKey(SecretKey);
 
 impl RequesterKey {
-    /// From the blind of the public commitment to that key, which is forgotten with the key.
+    /// Derives it from the blind of the target key's public commitment. The blind is erased with that key.
     pub fn derive(blind: &SecretKey) -> Self {
         Self(derive("eunoe v1 requester key", &[blind.expose()]))
     }
 
-    /// The id of the erasure that somebody asks for who is to be erased: the same request gives the same erasure.
+    /// The id of an erasure that its own subject requests. The same request always yields the same id.
     pub fn own_erasure(&self, request_id: &[u8]) -> ErasureId {
         ErasureId(keyed(&self.0, &[&[1], request_id]))
     }
 
-    /// MAC of who asks for an erasure: the same person gives another one for another erasure.
+    /// MAC of the requester's name. The same requester has a different MAC for each erasure.
     pub fn requester(&self, erasure: &ErasureId, name: &[u8]) -> RequesterMac {
         RequesterMac(keyed(&self.0, &[&[2], erasure.as_bytes(), name]))
     }

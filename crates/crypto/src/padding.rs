@@ -1,11 +1,12 @@
-//! Hides lengths, which outlive erasure: Padmé (at most 12 % more) above a floor.
+//! Padding that hides lengths, which remain visible after erasure: Padmé (at most 12 % overhead) with a
+//! minimum length.
 //!
-//! Padded content is the content, a byte 0x80 and zeros. Short answers are exactly those that their length
-//! gives away ("yes", "no"), hence the floor.
+//! Padded content is the content, a byte 0x80 and zeros. The minimum exists because short answers ("yes",
+//! "no") are the ones that their length reveals.
 
 use eunoe_types::DecodeError;
 
-/// No padded content is shorter.
+/// The minimum length of padded content.
 const FLOOR_BYTES: usize = 32;
 const END: u8 = 0x80;
 
@@ -14,7 +15,7 @@ pub(crate) fn padded_len(len: usize) -> usize {
     padme(len + 1).max(FLOOR_BYTES)
 }
 
-/// Padmé (Nikitin et al., PETS 2019): rounds up so that only the top bits of the length stay.
+/// Padmé (Nikitin et al., PETS 2019): rounds up so that only the top bits of the length remain.
 fn padme(len: usize) -> usize {
     if len < 2 {
         return len;
@@ -33,7 +34,7 @@ pub(crate) fn pad_into(content: &[u8], out: &mut Vec<u8>) {
     out.resize(start + padded_len(content.len()), 0);
 }
 
-/// The length of the content in `padded`; only what [`pad_into`] writes is accepted.
+/// The length of the content in `padded`. Accepts only padding that [`pad_into`] writes.
 pub(crate) fn content_len(padded: &[u8]) -> Result<usize, DecodeError> {
     let len = padded
         .iter()
@@ -50,7 +51,8 @@ mod tests {
 
     #[test]
     fn padme_matches_the_papers_examples() {
-        // Computed from the definition: E = ⌊log2 L⌋, S = ⌊log2 E⌋ + 1, the last E − S bits are cleared upwards.
+        // Computed from the definition: E = ⌊log2 L⌋, S = ⌊log2 E⌋ + 1, and L is rounded up to clear its last
+        // E − S bits.
         for (len, padded) in [
             (2, 2),
             (9, 10),

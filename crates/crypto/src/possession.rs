@@ -1,12 +1,12 @@
-//! Shows to somebody who has the same data that it is there, without sending it.
+//! Proves possession of data to a peer that has the same data, without sending it.
 
 use eunoe_types::Encoder;
 
 use crate::SecretKey;
 use crate::hash::keyed;
 
-/// What shows that whoever answers has these rows. `binding` is a secret of the connection that it is sent on: an answer that was
-/// got from somebody else, on another connection, is none on this one.
+/// Computes a proof that the responder has these rows. `binding` is a secret of the connection that carries
+/// the proof, so a proof obtained from another node on another connection is invalid on this one.
 pub fn possession(binding: &SecretKey, nonce: &[u8; 32], rows: &[impl AsRef<[u8]>]) -> [u8; 32] {
     let mut e = Encoder::with_capacity(4_096);
     e.fixed(nonce).varint(rows.len() as u64);

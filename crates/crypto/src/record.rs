@@ -1,45 +1,47 @@
-//! What the rows of the key tree hold once opened: a key's record, and an index entry that leads to one.
+//! The plaintext of key-tree rows: key records, and index entries that point to them.
 
 use eunoe_types::{DecodeError, Decoder, Encoder, Kid, TimeMs};
 
 use crate::{KeyKind, Locator, SecretBytes, SecretKey};
 
 const VERSION: u8 = 1;
-/// Most generations of one record. One a day for a decade fits.
+/// Maximum number of generations in one record. Enough for one a day for a decade.
 const GENERATIONS_MAX: usize = 4096;
 
-/// One generation of a record's key. New content uses the newest, old content keeps its own.
+/// One generation of a record's key. New content uses the newest, and old content keeps the one it was sealed
+/// under.
 #[derive(Debug)]
 pub struct KeyGeneration {
-    /// Its number; they grow.
+    /// The generation number. Later generations have higher numbers.
     pub generation: u32,
     /// The key.
     pub key: SecretKey,
-    /// When it was made, as its maker saw it.
+    /// When it was created, by the creating node's clock.
     pub created: TimeMs,
 }
 
 /// A row of the KEY tree.
 #[derive(Debug)]
 pub struct KeyRecord {
-    /// What its death erases.
+    /// The kind of data that destroying this key erases.
     pub kind: KeyKind,
     /// Its id.
     pub kid: Kid,
     /// The epoch that it was created in.
     pub created_epoch: u64,
-    /// All generations, oldest first; at least one.
+    /// All generations, oldest first. Never empty.
     pub generations: Vec<KeyGeneration>,
-    /// Reserved (legal hold); 0.
+    /// Reserved for legal holds. Always 0.
     pub flags: u8,
-    /// The index row that leads to it, so that both are found when it is erased.
+    /// The index row that points to this record, so that an erasure finds both.
     pub locator: Option<Locator>,
-    /// The blind of its public commitment; a subject's is in its index row instead.
+    /// The blind of its public commitment. A subject's blind is in its index row instead.
     pub blind: Option<SecretKey>,
 }
 
 impl KeyRecord {
-    /// The generation that never goes while the record lives: lookup and locator keys come from it.
+    /// The first generation, which is kept as long as the record exists. Lookup and locator keys are derived
+    /// from it.
     pub fn first(&self) -> Option<&KeyGeneration> {
         self.generations.first()
     }
@@ -57,9 +59,9 @@ impl KeyRecord {
             .map(|found| &found.key)
     }
 
-    /// The stored form, to be sealed.
+    /// Encodes the record for sealing.
     pub fn encode(&self) -> SecretBytes {
-        // Enough room for everything: a vector that grows leaves secrets behind.
+        // Reserve the full size, because a vector that reallocates leaves secrets behind.
         let mut e = Encoder::with_capacity(136 + self.generations.len() * 64);
         e.u8(VERSION)
             .u8(self.kind.tag())
@@ -80,7 +82,7 @@ impl KeyRecord {
         SecretBytes::new(e.finish())
     }
 
-    /// Reads the stored form.
+    /// Decodes the output of `encode`.
     pub fn decode(bytes: &SecretBytes) -> Result<Self, DecodeError> {
         let mut d = Decoder::new(bytes.expose());
         decode_version(&mut d)?;
@@ -134,18 +136,18 @@ fn decode_generations(d: &mut Decoder<'_>) -> Result<Vec<KeyGeneration>, DecodeE
 /// A row of the IDX tree.
 #[derive(Debug)]
 pub struct IndexRecord {
-    /// What it leads to.
+    /// The key that it points to.
     pub kid: Kid,
     /// The blind of a subject's public commitment.
     pub blind: Option<SecretKey>,
-    /// Its own name, so that an epoch can file it anew under a fresh page key.
+    /// Its own name, so that a re-key can store it again under a new page key.
     pub locator: Locator,
-    /// What its kind keeps beside that (a conversation's data group, a subject's settings).
+    /// Extra data for its kind (a conversation's data group, a subject's settings).
     pub payload: SecretBytes,
 }
 
 impl IndexRecord {
-    /// The stored form, to be sealed.
+    /// Encodes the record for sealing.
     pub fn encode(&self) -> SecretBytes {
         let mut e = Encoder::with_capacity(128 + self.payload.len());
         e.u8(VERSION).fixed(&self.kid.0).fixed(&self.locator.0);
@@ -154,7 +156,7 @@ impl IndexRecord {
         SecretBytes::new(e.finish())
     }
 
-    /// Reads the stored form.
+    /// Decodes the output of `encode`.
     pub fn decode(bytes: &SecretBytes) -> Result<Self, DecodeError> {
         let mut d = Decoder::new(bytes.expose());
         decode_version(&mut d)?;

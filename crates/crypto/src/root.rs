@@ -1,5 +1,5 @@
-//! The epoch root: the one key that everything hangs on, whole in memory only, never in a log, a vault, a snapshot or a
-//! backup. How it is made and kept is in [`crate::Sharing`].
+//! The epoch root, which directly or indirectly wraps every other key. The whole root exists only in memory,
+//! never in a log, vault, snapshot or backup. See [`crate::Sharing`] for how it is generated and stored.
 
 use eunoe_types::{DecodeError, Decoder};
 
@@ -8,9 +8,9 @@ use crate::tree::PageKeys;
 use crate::{Commitment, KeyArena, KeyError, LockedKey, SecretBytes, SecretKey};
 
 pub(crate) const VERSION: u8 = 1;
-/// The whole root, as it travels between memories.
+/// Encoding tag of the whole root, as sent from one process's memory to another's.
 const FORM_WHOLE: u8 = 0;
-/// A share of it, as vaults keep it.
+/// Encoding tag of a share, as stored in vaults.
 pub(crate) const FORM_SHARE: u8 = 1;
 
 /// The root of one epoch.
@@ -18,7 +18,7 @@ pub(crate) const FORM_SHARE: u8 = 1;
 pub struct RootKey(LockedKey);
 
 impl RootKey {
-    /// A root that is made elsewhere in this crate.
+    /// Stores a root that was generated elsewhere in this crate.
     pub(crate) fn store(arena: &KeyArena, key: &SecretKey) -> Result<Self, KeyError> {
         Ok(Self(arena.store(key)?))
     }
@@ -33,17 +33,18 @@ impl RootKey {
         PageKeys::derive(&self.0)
     }
 
-    /// The same root, counted among the keys of `arena`.
+    /// Copies the root into `arena`, where it counts among that handle's keys.
     pub fn kept_in(&self, arena: &KeyArena) -> Result<Self, KeyError> {
         Self::store(arena, &self.0)
     }
 
-    /// The form in which it goes from memory to memory. No vault ever keeps it.
+    /// Encodes the root for sending to another process's memory. No vault ever stores this encoding.
     pub fn encode(&self) -> SecretBytes {
         form_of(&self.0)
     }
 
-    /// Reads that form. Whoever calls compares [`commitment`](Self::commitment) with the epoch's.
+    /// Decodes the output of `encode`. The caller must compare [`commitment`](Self::commitment) with the
+    /// epoch's.
     pub fn decode(arena: &KeyArena, bytes: &SecretBytes) -> Result<Self, KeyError> {
         let key = read_whole(bytes.expose())?;
         Ok(Self(arena.store(&key)?))
@@ -73,7 +74,7 @@ fn read_whole(bytes: &[u8]) -> Result<SecretKey, DecodeError> {
     Ok(SecretKey::from_bytes(key))
 }
 
-/// Decodes the form and encodes it again.
+/// Decodes a root and encodes it again.
 #[cfg(feature = "fuzzing")]
 pub(crate) fn recode(
     bytes: &eunoe_types::fuzzing::Bytes,

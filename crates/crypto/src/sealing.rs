@@ -1,4 +1,4 @@
-//! XChaCha20-Poly1305 with random nonces: for the few things that are sealed under a key of their own.
+//! XChaCha20-Poly1305 with random nonces, for the few values that are sealed under a dedicated key.
 
 use aws_lc_rs::aead::{Aad, CHACHA20_POLY1305, LessSafeKey, Nonce, UnboundKey};
 use aws_lc_rs::error::Unspecified;
@@ -8,26 +8,26 @@ use zeroize::{Zeroize as _, Zeroizing};
 use crate::secret::wiped_after;
 use crate::{Entropy, OpenError, SealError, SecretBytes, SecretKey};
 
-/// XChaCha20-Poly1305 under a random 24-byte nonce; the suite byte of everything sealed here.
+/// The suite byte of everything sealed here: XChaCha20-Poly1305 with a random 24-byte nonce.
 pub(crate) const SUITE: u8 = 2;
 const NONCE_BYTES: usize = 24;
 const TAG_BYTES: usize = 16;
 
-/// A key that seals whole contents: tree pages, rows, a vault's secret.
+/// A key that seals whole values: tree pages, rows or a vault's secret.
 #[derive(Debug)]
 pub struct SealingKey(SecretKey);
 
 impl SealingKey {
-    /// Seals under `key`, which should serve no other end.
+    /// Wraps `key`, which should not be used for any other purpose.
     pub fn new(key: SecretKey) -> Self {
         Self(key)
     }
 
-    /// `nonce ‖ ciphertext ‖ tag`. `aad` must be the same again to open.
+    /// Returns `nonce ‖ ciphertext ‖ tag`. Opening requires the same `aad`.
     pub fn seal(&self, aad: &[u8], content: &[u8], entropy: &mut dyn Entropy) -> Result<Vec<u8>, SealError> {
         let mut nonce = [0; NONCE_BYTES];
         entropy.fill(&mut nonce)?;
-        // All the room at once: a vector that grew would leave the content behind.
+        // Reserve the full size, because a vector that reallocates would leave the plaintext behind.
         let mut sealed = Vec::with_capacity(NONCE_BYTES + content.len() + TAG_BYTES);
         sealed.extend_from_slice(&nonce);
         sealed.extend_from_slice(content);
@@ -45,7 +45,7 @@ impl SealingKey {
         Ok(sealed)
     }
 
-    /// Opens what [`seal`](Self::seal) gave.
+    /// Opens the output of [`seal`](Self::seal).
     pub fn open(&self, aad: &[u8], sealed: &[u8]) -> Result<SecretBytes, OpenError> {
         let (nonce, ciphertext) = sealed
             .split_first_chunk::<NONCE_BYTES>()
@@ -56,7 +56,7 @@ impl SealingKey {
             .ok_or(OpenError::Truncated)?;
         let (ciphertext, tag) = ciphertext.split_at(length);
         let mut content = Zeroizing::new(vec![0; length]);
-        // The cipher works on copies of the key and of blocks of what it opens.
+        // The cipher copies the key and plaintext blocks onto the stack.
         wiped_after(|| {
             let (cipher, rest) = self.cipher(nonce)?;
             cipher.open_separate_gather(rest, Aad::from(aad), ciphertext, tag, &mut content)
@@ -65,8 +65,8 @@ impl SealingKey {
         Ok(SecretBytes::new(std::mem::take(&mut *content)))
     }
 
-    /// The cipher for one nonce: its first 16 bytes make a key of its own, under which the last 8 are the nonce
-    /// (draft-irtf-cfrg-xchacha, section 2).
+    /// The cipher for one nonce. The nonce's first 16 bytes derive a sub-key, and its last 8 are the nonce
+    /// under that key (draft-irtf-cfrg-xchacha, section 2).
     fn cipher(&self, nonce: &[u8; NONCE_BYTES]) -> Result<(LessSafeKey, Nonce), Unspecified> {
         let (first, last) = nonce.split_at(16);
         let first = first.try_into().map_err(|_| Unspecified)?;

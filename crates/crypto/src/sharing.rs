@@ -1,9 +1,11 @@
-//! A root shared among holders: any `t` of them have it together, fewer know nothing of it (erasure.md §4.1).
+//! Threshold sharing of the root: any `t` share holders can reconstruct it, and fewer learn nothing about it
+//! (docs/design/erasure.md#keys).
 //!
-//! Replicated sharing: the root is the XOR of one *sub-key* for each set of `t − 1` holders, and a sub-key goes to all
-//! holders outside its set. Any `t` holders have all sub-keys; `t − 1` miss exactly the one of their own set. It takes XOR
-//! alone, where schemes over polynomials keep failing by biased coefficients. What is public of it (a commitment to each
-//! sub-key, so that a false one names who gave it) makes secrecy below `t` computational.
+//! The scheme is replicated secret sharing. The root is the XOR of one *sub-key* for each set of `t − 1`
+//! holders, and each sub-key goes to all holders outside its set. Any `t` holders have all sub-keys, while
+//! `t − 1` holders lack exactly the one for their own set. It needs only XOR, whereas polynomial schemes have
+//! repeatedly failed through biased coefficients. A commitment to each sub-key is public, so that a false
+//! sub-key identifies its sender. This makes secrecy below `t` computational.
 
 use std::fmt;
 
@@ -14,43 +16,44 @@ use crate::root::{FORM_SHARE, VERSION};
 use crate::secret::wiped_after;
 use crate::{Commitment, Entropy, KeyArena, KeyError, RootKey, SecretBytes, SecretKey};
 
-/// How a root is shared: among how many holders, and how many of them have it together.
+/// The parameters of a sharing: the number of holders, and how many are needed to reconstruct the root.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Sharing {
     holders: u8,
     threshold: u8,
 }
 
-/// Why a root cannot be shared so.
+/// Invalid sharing parameters.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "{threshold} of {holders} holders share no root: there are 1 to 8, and more than half of them are needed"
+    "cannot share a root with a threshold of {threshold} of {holders} holders: there must be 1 to 8 \
+     holders, and the threshold must be a majority of them"
 )]
 pub struct SharingError {
-    /// How many holders.
+    /// The number of holders.
     pub holders: usize,
-    /// How many of them.
+    /// The threshold.
     pub threshold: usize,
 }
 
-/// Why a share was not taken. It names no content.
+/// Why a share was rejected. Contains no secret data.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ShareError {
-    /// It is a share of a root that is shared otherwise, or of another holder.
-    #[error("the share is not one of this holder of this root")]
+    /// The share has different sharing parameters or belongs to another holder.
+    #[error("the share does not belong to this holder of this root")]
     Foreign,
-    /// A sub-key in it is not the one that was committed to.
-    #[error("the share is false")]
+    /// One of its sub-keys does not match its commitment.
+    #[error("the share does not match its commitments")]
     False,
 }
 
 impl Sharing {
-    /// `threshold` of `holders`.
+    /// A sharing that requires `threshold` of `holders`.
     ///
     /// # Errors
     ///
-    /// Unless there are 1 to [`limits::ROOT_HOLDERS_MAX`] holders, and more than half of them are needed: two groups
-    /// that know nothing of each other must never both have the root.
+    /// Fails unless there are 1 to [`limits::ROOT_HOLDERS_MAX`] holders and the threshold is a majority of
+    /// them. Two disjoint groups of holders must never both be able to reconstruct the root.
     pub fn new(holders: usize, threshold: usize) -> Result<Self, SharingError> {
         let error = SharingError { holders, threshold };
         if holders > limits::ROOT_HOLDERS_MAX || threshold > holders || 2 * threshold <= holders {
@@ -63,30 +66,30 @@ impl Sharing {
         })
     }
 
-    /// How many holders there are.
+    /// The number of holders.
     pub fn holders(self) -> usize {
         self.holders.into()
     }
 
-    /// How many of them have the root together.
+    /// The number of holders needed to reconstruct the root.
     pub fn threshold(self) -> usize {
         self.threshold.into()
     }
 
-    /// How many sub-keys there are.
+    /// The number of sub-keys.
     pub fn sub_keys(self) -> usize {
         self.sets().count()
     }
 
-    /// The sets of `t − 1` holders, each as a bit for each holder, in the order of their numbers.
+    /// The sets of `t − 1` holders, as bit masks with one bit per holder, in ascending order.
     fn sets(self) -> impl Iterator<Item = u16> {
         let missed = u32::from(self.threshold) - 1;
         (0..1u16 << self.holders).filter(move |set| set.count_ones() == missed)
     }
 
-    /// Draws a fresh root and its shares.
+    /// Generates a new root and its shares.
     pub fn deal(self, arena: &KeyArena, entropy: &mut dyn Entropy) -> Result<DealtRoot, KeyError> {
-        // Of its final size at once: a vector that grows leaves its old bytes behind.
+        // Reserve the full size, because a vector that reallocates leaves its old bytes behind.
         let mut sub_keys = Vec::with_capacity(self.sub_keys());
         let root = wiped_after(|| {
             for _ in 0..self.sub_keys() {
@@ -112,7 +115,7 @@ fn xor<'a>(keys: impl Iterator<Item = &'a SecretKey>) -> SecretKey {
     sum
 }
 
-/// A fresh root with all of its shares: in the memory of whoever makes it, and nowhere else.
+/// A new root with all of its shares. It exists only in the memory of the node that generates it.
 pub struct DealtRoot {
     sharing: Sharing,
     root: RootKey,
@@ -120,7 +123,7 @@ pub struct DealtRoot {
 }
 
 impl DealtRoot {
-    /// How it is shared.
+    /// The sharing parameters.
     pub fn sharing(&self) -> Sharing {
         self.sharing
     }
@@ -140,7 +143,7 @@ impl DealtRoot {
         self.sub_keys.iter().map(sub_key_commitment).collect()
     }
 
-    /// The share of the holder at `position`, counted from 0; none if there is no such holder.
+    /// The share of the holder at `position`, counted from 0, or `None` if there is no such holder.
     pub fn share(&self, position: usize) -> Option<RootShare> {
         let position = u8::try_from(position)
             .ok()
@@ -167,7 +170,7 @@ fn is_in(set: u16, position: u8) -> bool {
     set & (1 << position) != 0
 }
 
-/// What one holder keeps of a root.
+/// One holder's share of a root.
 pub struct RootShare {
     sharing: Sharing,
     position: u8,
@@ -175,17 +178,17 @@ pub struct RootShare {
 }
 
 impl RootShare {
-    /// How the root is shared.
+    /// The sharing parameters.
     pub fn sharing(&self) -> Sharing {
         self.sharing
     }
 
-    /// Which holder's it is, counted from 0.
+    /// The position of its holder, counted from 0.
     pub fn position(&self) -> usize {
         self.position.into()
     }
 
-    /// The form that a vault keeps and a holder hands over: at most 1,125 bytes.
+    /// Encodes the share for storage in a vault or for sending to a peer. At most 1,125 bytes.
     pub fn encode(&self) -> SecretBytes {
         let mut bytes = Vec::with_capacity(5 + SecretKey::BYTES * self.sub_keys.len());
         bytes.extend_from_slice(&[
@@ -201,7 +204,7 @@ impl RootShare {
         SecretBytes::new(bytes)
     }
 
-    /// Reads that form. Whether it is a share of some root shows when the root is rebuilt.
+    /// Decodes the output of `encode`. The share is only validated when the root is reconstructed.
     pub fn decode(bytes: &SecretBytes) -> Result<Self, DecodeError> {
         wiped_after(|| Self::read(bytes))
     }
@@ -243,7 +246,7 @@ impl fmt::Debug for RootShare {
     }
 }
 
-/// A root that is put together from shares.
+/// Reconstructs a root from shares.
 pub struct Rebuilding {
     sharing: Sharing,
     commitments: Vec<Commitment>,
@@ -251,7 +254,7 @@ pub struct Rebuilding {
 }
 
 impl Rebuilding {
-    /// A root of which nothing is there yet; none if `commitments` are not those of a root that is shared so.
+    /// Starts with no shares. Returns `None` if the number of `commitments` does not match `sharing`.
     pub fn new(sharing: Sharing, commitments: Vec<Commitment>) -> Option<Self> {
         let count = sharing.sub_keys();
         (commitments.len() == count).then(|| Self {
@@ -261,7 +264,7 @@ impl Rebuilding {
         })
     }
 
-    /// Adds the share of the holder at `position`. What is false in it changes nothing.
+    /// Adds the share of the holder at `position`. An invalid share leaves the state unchanged.
     pub fn add(&mut self, position: usize, share: RootShare) -> Result<(), ShareError> {
         wiped_after(|| self.take(position, &share))
     }
@@ -279,14 +282,16 @@ impl Rebuilding {
         if !given.all(|((_, commitment), key)| sub_key_commitment(key) == *commitment) {
             return Err(ShareError::False);
         }
-        // Copied, and wiped where they were: what is moved out of a vector stays behind in its memory.
+        // Copy the keys and let the originals be wiped in place. Moving a key out of a vector would leave its
+        // bytes there.
         for ((place, _), key) in places.into_iter().zip(&share.sub_keys) {
             self.sub_keys[place] = Some(key.duplicate());
         }
         Ok(())
     }
 
-    /// The root, once enough holders gave their shares. Whoever calls compares its commitment with the epoch's.
+    /// Returns the root once enough shares were added. The caller must compare its commitment with the
+    /// epoch's.
     pub fn root(&self, arena: &KeyArena) -> Result<Option<RootKey>, KeyError> {
         if self.sub_keys.iter().any(Option::is_none) {
             return Ok(None);
@@ -301,7 +306,7 @@ impl fmt::Debug for Rebuilding {
     }
 }
 
-/// Decodes the form of a share and encodes it again.
+/// Decodes a share and encodes it again.
 #[cfg(feature = "fuzzing")]
 pub(crate) fn recode(
     bytes: &eunoe_types::fuzzing::Bytes,

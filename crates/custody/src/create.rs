@@ -1,4 +1,4 @@
-//! Making a key that does not exist yet: its record and index row, sealed, ready to be proposed.
+//! Key creation: builds a new key's record and index row, encrypted and ready to be proposed.
 
 use eunoe_core::StateView;
 use eunoe_core::control::{self, NewKey, NewRow};
@@ -16,9 +16,9 @@ const FIRST_GENERATION: u32 = 1;
 /// The version of a row that was never changed.
 const FIRST_VERSION: u32 = 1;
 
-/// A key to propose. It must not be used before the control group said `Created`.
+/// A key to propose. It must not be used until the control group replies `Created`.
 pub struct PreparedKey {
-    /// Its name.
+    /// The key's id.
     pub kid: Kid,
     kind: KeyKind,
     parent: Option<Kid>,
@@ -30,7 +30,7 @@ pub struct PreparedKey {
     rows: Vec<PreparedRow>,
 }
 
-/// A sealed row of a key tree.
+/// An encrypted row of a key tree.
 struct PreparedRow {
     page: PageId,
     generation: u32,
@@ -39,7 +39,7 @@ struct PreparedRow {
 }
 
 impl PreparedKey {
-    /// As a part of the command that creates it.
+    /// The key as part of the command that creates it.
     pub fn as_new_key(&self) -> NewKey<'_> {
         let rows = self.rows.iter().map(|row| NewRow {
             tree: row.page.tree.tag(),
@@ -62,12 +62,12 @@ impl PreparedKey {
     }
 }
 
-/// What a new key is for.
+/// The parameters of a new key.
 struct Purpose<'a> {
     kind: KeyKind,
-    /// The key that it dies with.
+    /// The key whose erasure also erases this one.
     parent: Option<Kid>,
-    /// The key on whose shard its name is, if it has to be on a certain one.
+    /// If set, the new kid must be on the same shard as this key.
     beside: Option<Kid>,
     tenant: &'a str,
     reference: &'a [u8],
@@ -75,7 +75,8 @@ struct Purpose<'a> {
 }
 
 impl Unsealed {
-    /// A tenant's key; the kid of the one in use instead, if its name has one, as below.
+    /// Prepares a tenant's key. Like the methods below, it returns the existing kid instead if the name
+    /// already has a key in use.
     pub fn new_tenant(
         &self,
         view: &dyn StateView,
@@ -94,7 +95,7 @@ impl Unsealed {
         self.prepare(view, Some(self.tenant_places(tenant)), purpose, now, entropy)
     }
 
-    /// A data subject's key.
+    /// Prepares a data subject's key.
     pub fn new_subject(
         &self,
         view: &dyn StateView,
@@ -115,11 +116,11 @@ impl Unsealed {
         self.prepare(view, Some(places), purpose, now, entropy)
     }
 
-    /// The key of a day's retention bucket.
+    /// Prepares the key of a day's retention bucket.
     ///
     /// # Errors
     ///
-    /// [`KeyringError::DayOver`] if its day is over.
+    /// [`KeyringError::DayOver`] if the day's retention period has expired.
     pub fn new_bucket(
         &self,
         view: &dyn StateView,
@@ -142,9 +143,9 @@ impl Unsealed {
         self.prepare(view, Some(places), purpose, now, entropy)
     }
 
-    /// A conversation's key, whose name is the conversation's id. With a principal it is on the principal's shard and
-    /// dies with the principal's key, without one with the tenant's. `reference` is what it is found by, if it has
-    /// one.
+    /// Prepares a conversation's key, whose kid is the conversation's id. With a principal, it is on the
+    /// principal's shard and is erased with the principal's key. Without one, it is erased with the tenant's
+    /// key. `reference` is the optional external reference to look it up by.
     pub fn new_conversation(
         &self,
         view: &dyn StateView,
@@ -166,12 +167,12 @@ impl Unsealed {
         self.prepare(view, places, purpose, now, entropy)
     }
 
-    /// The first place where nothing is filed; the kid of a key that is in use in one of them instead, if there is one. `view` is
-    /// of the root's epoch.
+    /// Returns the first empty name slot or, if a slot holds a key that is in use, that key's kid. `view`
+    /// must be at the root's epoch.
     ///
     /// # Errors
     ///
-    /// [`KeyringError::NameTaken`] if fenced keys are in all of them.
+    /// [`KeyringError::NameTaken`] if every slot holds a fenced key.
     fn free_place(
         &self,
         view: &dyn StateView,
@@ -188,8 +189,8 @@ impl Unsealed {
         free.map(Ok).ok_or(KeyringError::NameTaken)
     }
 
-    /// Makes the key and seals its rows; gives the kid of the key that is in use in one of `places` instead, if there is one. It is
-    /// filed in none if it has none.
+    /// Generates the key and encrypts its rows. If one of `slots` holds a key that is in use, returns that
+    /// kid instead. A key without `slots` gets no index row.
     fn prepare(
         &self,
         view: &dyn StateView,
@@ -199,7 +200,8 @@ impl Unsealed {
         entropy: &mut dyn Entropy,
     ) -> Result<Result<PreparedKey, Kid>, KeyringError> {
         self.check_epoch(view)?;
-        // Before its place is looked for: a key that comes back later may be of its name.
+        // Read this before searching for a slot, because a key that is reinstated later may have the same
+        // name.
         let returns = self.returns();
         let place = match places.map(|places| self.free_place(view, places)).transpose()? {
             Some(Err(in_use)) => return Ok(Err(in_use)),
@@ -214,7 +216,8 @@ impl Unsealed {
         let (key, blind) = (SecretKey::generate(entropy)?, SecretKey::generate(entropy)?);
         let commit = subject_commitment(self.realm(), kid, &blind, purpose.tenant, purpose.reference);
         let key_commit = key_commitment(&key);
-        // A subject's blind is in its index row; all others keep it beside the key (erasure.md §6.2).
+        // A subject's blind goes in its index row. All other kinds store it in the key record
+        // (docs/design/erasure.md#transparency-log).
         let (index_blind, record_blind) = match purpose.kind {
             KeyKind::Subject => (Some(blind), None),
             KeyKind::Conv | KeyKind::Bucket | KeyKind::Tenant | KeyKind::Purpose | KeyKind::Hold => {
@@ -284,7 +287,7 @@ impl Unsealed {
     }
 }
 
-/// The conversation that a CONV key names.
+/// The id of the conversation that a CONV key belongs to.
 impl From<&PreparedKey> for ConversationId {
     fn from(key: &PreparedKey) -> Self {
         ConversationId(key.kid.0)

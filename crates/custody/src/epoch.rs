@@ -1,7 +1,8 @@
-//! An epoch: the key trees under a new root, without the keys that are fenced (erasure.md §4.5).
+//! Re-keying: builds the key trees under a new root, without the fenced keys
+//! (docs/design/erasure.md#erasure-flow).
 //!
-//! Every page on the way to a row that is left out gets a fresh key, so that nothing the new root leads to leads to
-//! that row; the pages beside the way keep theirs. Both top pages and the page that the trees share are sealed anew.
+//! Every page on the path to a dropped row gets a new key, so the new root cannot unwrap that row. Pages off
+//! those paths keep their keys. Both top pages and the `meta` page are encrypted again.
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
@@ -18,37 +19,38 @@ use crate::Unsealed;
 use crate::error::unopened;
 use crate::pages::page_name;
 
-/// Bytes of one chunk: a replicated entry should stay small beside heartbeats.
+/// Target size of one chunk. A replicated entry should be small enough not to delay heartbeats.
 const CHUNK_BYTES: usize = 200 * 1024;
-/// Rows of a page read at a time.
+/// Number of rows of a page to read per batch.
 pub(crate) const ROWS: usize = 512;
 
-/// What an epoch has to do.
+/// The work of one re-key.
 #[derive(Clone, Debug)]
 pub struct EpochPlan {
-    /// Keys to leave out.
+    /// The keys to drop.
     pub keys: Vec<Kid>,
-    /// Leaf pages, as tree and index, that have rows of theirs.
+    /// The leaf pages that hold rows of these keys, as tree and index.
     pub pages: Vec<(u8, u32)>,
 }
 
-/// An epoch, ready to be staged. The root is in no command.
+/// An epoch that is ready to be staged. No command contains the root.
 pub struct PreparedEpoch {
-    /// The new root with its shares, to be put into vaults.
+    /// The new root, with the shares to store in vaults.
     pub dealt: DealtRoot,
     /// Commands that stage it, in order.
     pub chunks: Vec<Vec<u8>>,
-    /// Digest over them.
+    /// The digest of these commands.
     pub digest: [u8; 32],
-    /// The seed of the key that signs the transparency log from this epoch on, if it is another one.
+    /// The seed of the key that signs the transparency log from this epoch on, if that key changes.
     pub log_key: Option<SecretKey>,
 }
 
 impl Unsealed {
-    /// Where the rows of fenced keys are; of the first of them, if they are more than one epoch takes. With none of them it is the next
-    /// pages that are to get new keys, if any are.
+    /// Finds the pages that hold the rows of fenced `keys`. If there are more keys than one epoch can erase,
+    /// only the first are included. If there are none, the plan covers the next pages of a full re-key, if
+    /// one is in progress.
     pub fn plan_epoch(&self, view: &dyn StateView, mut keys: Vec<Kid>) -> Result<EpochPlan, KeyringError> {
-        // A command with more would not decode, which stops every node.
+        // A command with more keys would fail to decode, which stops every node.
         keys.truncate(limits::EPOCH_ERASURES_MAX);
         let levels = self.pages().levels();
         let mut pages = BTreeSet::new();
@@ -70,7 +72,7 @@ impl Unsealed {
         })
     }
 
-    /// Makes the trees of an attempt at the next epoch. Its pages must be frozen in `view`.
+    /// Builds the trees for one attempt at the next epoch. The plan's pages must be frozen in `view`.
     pub fn prepare_epoch(
         &self,
         view: &dyn StateView,
@@ -82,7 +84,7 @@ impl Unsealed {
     ) -> Result<PreparedEpoch, KeyringError> {
         self.check_epoch(view)?;
         let dealt = sharing.deal(arena, entropy)?;
-        // Somebody who had the root before may know the present one.
+        // A process that held an earlier root may know the current signing key.
         let log_key = match control::log_key_row(view)?.is_due(attempt) {
             true => Some(SecretKey::generate(entropy)?),
             false => None,
@@ -123,7 +125,8 @@ struct Making<'a> {
     attempt: u32,
     erased: HashSet<Kid>,
     arena: &'a KeyArena,
-    /// Fresh keys of replaced pages. In the arena: a map that grows moves what is in it, and leaves the old bytes behind.
+    /// New keys of the replaced pages. They are in the arena, because a growing map moves its entries and
+    /// leaves the old bytes behind.
     fresh: BTreeMap<PageId, LockedKey>,
     chunks: Chunks,
     entropy: &'a mut dyn Entropy,
@@ -134,7 +137,7 @@ impl Making<'_> {
         Ok(self.arena.store(&SecretKey::generate(self.entropy)?)?)
     }
 
-    /// Files the rows of a leaf page anew, under a fresh page key.
+    /// Rewraps the rows of a leaf page under a new page key.
     fn leaf(&mut self, page: PageId) -> Result<(), KeyringError> {
         let old = self.keys.pages().leaf(self.view, page)?;
         let key = self.fresh_key()?;
@@ -185,7 +188,7 @@ impl Making<'_> {
         Ok(())
     }
 
-    /// Seals the pages between the leaf pages and the top, from below upwards.
+    /// Encrypts the pages between the leaf pages and the top, from the bottom up.
     fn interior(&mut self) -> Result<(), KeyringError> {
         for level in (1..self.keys.pages().levels().get()).rev() {
             let below = self.fresh.keys().filter(|page| page.level == level + 1);
@@ -202,7 +205,7 @@ impl Making<'_> {
         Ok(())
     }
 
-    /// Seals what hangs on the root itself.
+    /// Encrypts the pages that the root wraps directly.
     fn top(&mut self, root: &PageKeys, log_key: Option<&SecretKey>) -> Result<(), KeyringError> {
         let meta = MetaPage {
             locator_root: self.keys.locator_root().duplicate(),
@@ -216,7 +219,7 @@ impl Making<'_> {
         Ok(())
     }
 
-    /// Seals an interior page with the fresh keys of the pages below it.
+    /// Encrypts an interior page, updated with the new keys of its children.
     fn seal(&mut self, page: PageId, keys: &PageKeys) -> Result<(), KeyringError> {
         let mut children = self.keys.pages().children(self.view, page)?;
         for (below, key) in self
@@ -236,7 +239,7 @@ impl Making<'_> {
     }
 }
 
-/// Gathers pages and rows into commands.
+/// Packs pages and rows into commands.
 struct Chunks {
     attempt: u32,
     bytes: usize,

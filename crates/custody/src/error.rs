@@ -1,39 +1,41 @@
-//! Why the keyring could not help.
+//! Keyring errors.
 
 use eunoe_crypto::{ArenaError, EntropyError, KeyError, KeyRefsError, OpenError, SealError};
 use eunoe_types::Fault;
 
-/// Why the keyring could not help. That a key does not exist is no error: lookups answer `None`.
+/// Why a keyring operation failed. A missing key is not an error: lookups return `None`.
 #[derive(Debug, thiserror::Error)]
 pub enum KeyringError {
-    /// This node has no root key now.
+    /// This node currently holds no root key.
     #[error("the node is sealed: it holds no root key")]
     Sealed,
-    /// This node has not heard from the cluster for as long as keys may be used.
-    #[error("the key lease is over")]
+    /// The key lease has expired: this node has not heard from the cluster in time.
+    #[error("the key lease has expired")]
     LeaseOver,
-    /// The state is of another epoch than the root: the node is about to change over.
-    #[error("the root key is of another epoch than the state")]
+    /// The state and the root belong to different epochs. The node is about to switch over.
+    #[error("the root key and the state belong to different epochs")]
     StaleRoot,
-    /// The state does not have a key yet that something stored is sealed under: it is older than what was read.
-    #[error("the state is older than what was read")]
+    /// Stored data is encrypted under a key that the state does not have yet. The state is older than the
+    /// data that was read.
+    #[error("the state is older than the data that was read")]
     Behind,
-    /// The root key is not the one that the control group names.
-    #[error("the root key is not the one of the current epoch")]
+    /// The root key does not match the control group's commitment.
+    #[error("the root key does not belong to the current epoch")]
     WrongRoot,
-    /// As many keys of a name as there can be wait for the epoch that erases them.
-    #[error("every place of the name is taken by a key that is being erased")]
+    /// Every name slot holds a fenced key that is waiting for the re-key that erases it.
+    #[error("every slot of the name holds a key that is being erased")]
     NameTaken,
-    /// The day is over, by what is known of the time: what is put there would be gone at once.
-    #[error("the day is over")]
+    /// By the cluster's known time, the day's retention period has expired. Data stored for it would be
+    /// erased immediately.
+    #[error("the day's retention period has expired")]
     DayOver,
-    /// There is no memory or no randomness for a key, or keys do not make a list.
+    /// There is no memory or randomness for a key, or the key references do not form a valid list.
     #[error(transparent)]
     Key(#[from] KeyError),
-    /// Something was not sealed.
+    /// Encryption failed.
     #[error(transparent)]
     Seal(#[from] SealError),
-    /// Stored pages or rows are broken: the node is unfit.
+    /// Stored pages or rows are corrupt, so the node is faulted.
     #[error(transparent)]
     Fault(#[from] Fault),
 }
@@ -56,7 +58,8 @@ impl From<KeyRefsError> for KeyringError {
     }
 }
 
-/// A page or row of the current tree that its own page key does not open: broken storage, never a missing key.
+/// Builds the error for a page or row of the current tree that its own page key cannot decrypt. This always
+/// means corrupt storage, never a missing key.
 pub(crate) fn unopened(what: &'static str) -> impl FnOnce(OpenError) -> KeyringError {
-    move |error| KeyringError::Fault(Fault::broken(format!("{what} does not open: {error}")))
+    move |error| KeyringError::Fault(Fault::broken(format!("{what} cannot be decrypted: {error}")))
 }

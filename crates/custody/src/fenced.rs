@@ -1,4 +1,5 @@
-//! Keys that are fenced: known by name as soon as the fence is applied here, whatever a cache still holds.
+//! The set of fenced keys. A key is in it as soon as this node applies the fence, regardless of what caches
+//! still hold.
 
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -9,10 +10,10 @@ use eunoe_core::control::{self, FencedKey};
 use eunoe_types::sabotage::{self, Sabotage};
 use eunoe_types::{Fault, Kid};
 
-/// Fenced keys read at a time.
+/// Number of fenced keys to read per batch.
 const PAGE: usize = 1_024;
 
-/// The fenced keys of the current epoch, as of the last time when this was asked to learn.
+/// The fenced keys of the current epoch, as of the last refresh.
 #[derive(Default)]
 pub(crate) struct DeadKeys {
     any: AtomicBool,
@@ -21,23 +22,23 @@ pub(crate) struct DeadKeys {
 
 #[derive(Default)]
 struct Known {
-    /// With the place of the fence in the log.
+    /// Each fenced key, with the Raft log index of its fence.
     kids: HashMap<Kid, u64>,
     last: Option<FencedKey>,
-    /// How often keys had come back.
+    /// The number of reinstatements seen so far.
     returns: u64,
 }
 
-/// What there was to learn.
+/// The changes that a refresh found.
 pub(crate) struct Learned {
-    /// Keys that are fenced; also some that were known, after keys came back.
+    /// Newly fenced keys. After a reinstatement, this may include keys that were already known.
     pub(crate) fenced: Vec<Kid>,
-    /// Whether keys came back.
+    /// Whether keys were reinstated.
     pub(crate) returned: bool,
 }
 
 impl DeadKeys {
-    /// All that are fenced now.
+    /// Reads all keys that are currently fenced.
     pub(crate) fn read(view: &dyn StateView) -> Result<Self, Fault> {
         let dead = Self::default();
         dead.learn(view)?;
@@ -48,7 +49,7 @@ impl DeadKeys {
         Ok(dead)
     }
 
-    /// Reads what was fenced or came back since the last time.
+    /// Reads the keys that were fenced or reinstated since the last call.
     pub(crate) fn learn(&self, view: &dyn StateView) -> Result<Learned, Fault> {
         let mut known = self.known.write().unwrap_or_else(PoisonError::into_inner);
         let back = control::returned(view)?;
@@ -58,7 +59,7 @@ impl DeadKeys {
                 known.kids.remove(kid);
             }
         } else if returned {
-            // The state names the last ones only: all that are fenced are read again.
+            // The state records only the latest reinstatement, so read all fenced keys again.
             *known = Known::default();
         }
         known.returns = back.number;
@@ -75,7 +76,7 @@ impl DeadKeys {
         }
     }
 
-    /// How often keys had come back when this was asked last to learn.
+    /// The number of reinstatements as of the last refresh.
     pub(crate) fn returns(&self) -> u64 {
         self.known.read().unwrap_or_else(PoisonError::into_inner).returns
     }
@@ -85,7 +86,7 @@ impl DeadKeys {
         self.fence_of(kid).is_some()
     }
 
-    /// Where in the log a key was fenced, if it is.
+    /// The Raft log index of a key's fence, if it is fenced.
     pub(crate) fn fence_of(&self, kid: &Kid) -> Option<u64> {
         if !self.any.load(Ordering::Acquire) {
             return None;

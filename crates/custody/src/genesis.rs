@@ -1,4 +1,4 @@
-//! The first key tree of a realm, as commands for the control group.
+//! The initial key trees of a realm, as commands for the control group.
 
 use eunoe_core::control::{Command, Genesis as GenesisCommand, NodeRow, Page, PageName, Process};
 use eunoe_core::placement::Policy;
@@ -9,42 +9,43 @@ use crate::KeyringError;
 use crate::pages::page_name;
 use crate::shares::{dealing, made_root, share_among};
 
-/// Bytes of pages in one command: a replicated entry should stay small beside heartbeats.
+/// Target bytes of pages per command. A replicated entry should be small enough not to delay heartbeats.
 const CHUNK_BYTES: usize = 256 * 1024;
 
-/// A genesis to propose: the root is in no command, and every holder must keep its share of it before they are proposed.
+/// A genesis to propose. No command contains the root, and every holder must store its share before the
+/// commands are proposed.
 pub struct PreparedGenesis {
-    /// The root with its shares, to be put into vaults.
+    /// The root, with the shares to store in vaults.
     pub dealt: DealtRoot,
     /// Commands, to be proposed in this order.
     pub commands: Vec<Vec<u8>>,
 }
 
-/// What a realm begins with.
+/// The parameters for bootstrapping a realm.
 pub struct Founding {
-    /// Identity of the data.
+    /// The identity of the cluster's data.
     pub realm: Realm,
     /// Depth of the key trees.
     pub levels: Levels,
-    /// Tells this attempt from others.
+    /// Distinguishes this attempt from others.
     pub attempt: u64,
-    /// Number of data groups, for ever.
+    /// The number of data groups, which never changes.
     pub data_groups: u32,
-    /// Now.
+    /// The current time.
     pub time: TimeMs,
-    /// The first nodes. All of them share the root.
+    /// The initial nodes. Each holds a share of the root.
     pub nodes: Vec<NodeRow>,
-    /// Where nodes may stand.
+    /// The placement policy, which restricts where nodes may be located.
     pub policy: Policy,
-    /// The process that makes the root.
+    /// The process that generates the root.
     pub founder: Process,
-    /// What is sealed under the root itself.
+    /// The `meta` page, which the root wraps directly.
     pub meta: MetaPage,
-    /// The public key of the log key in it.
+    /// The public key of the transparency log's signing key in `meta`.
     pub log_key: [u8; 32],
 }
 
-/// Makes a root, shared among all nodes, and all interior pages under it.
+/// Generates a root that is shared among all nodes, and all interior pages under it.
 pub fn prepare_genesis(
     arena: &KeyArena,
     founding: Founding,

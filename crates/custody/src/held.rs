@@ -1,4 +1,4 @@
-//! Keys while they are held in memory.
+//! Keys that are held in memory.
 
 use eunoe_core::control::EpochRow;
 use eunoe_crypto::{KeyArena, KeyKind, KeyRecord, KeyRef, LockedKey};
@@ -28,12 +28,12 @@ impl HeldKey {
         })
     }
 
-    /// The key's name.
+    /// The key's id.
     pub fn kid(&self) -> Kid {
         self.kid
     }
 
-    /// The ref that new content uses: the newest generation.
+    /// The reference to the newest generation, which new content uses.
     pub fn newest(&self) -> KeyRef {
         let generation = self.generations.last().map_or(0, |(number, _)| *number);
         KeyRef {
@@ -43,12 +43,13 @@ impl HeldKey {
         }
     }
 
-    /// The first generation, which lookup and locator keys come from; a record without one does not decode.
+    /// The first generation, from which lookup and locator keys are derived. A record without one fails to
+    /// decode.
     pub(crate) fn first(&self) -> Option<&LockedKey> {
         self.generations.first().map(|(_, key)| key)
     }
 
-    /// One generation.
+    /// The key of generation `number`.
     pub(crate) fn generation(&self, number: u32) -> Option<&LockedKey> {
         self.generations
             .iter()
@@ -57,8 +58,8 @@ impl HeldKey {
     }
 }
 
-/// The keys that came from one root and are still in memory, whoever holds them: a tenant's or a conversation's, record
-/// and content keys, those of pages.
+/// Tracks the keys obtained from one root that are still in memory, regardless of their owner: tenant,
+/// conversation, record, content and page keys.
 pub(crate) struct HeldKeys {
     epoch: u64,
     attempt: u64,
@@ -66,7 +67,7 @@ pub(crate) struct HeldKeys {
 }
 
 impl HeldKeys {
-    /// Those that `keys` counts, of the root of this epoch and attempt.
+    /// Tracks the keys that `keys` counts, which belong to the root of this epoch and attempt.
     pub(crate) fn new(epoch: u64, attempt: u64, keys: KeyArena) -> Self {
         Self { epoch, attempt, keys }
     }
@@ -75,7 +76,7 @@ impl HeldKeys {
         self.keys.held() > 0
     }
 
-    /// Whether the root is the one of this epoch.
+    /// Whether the root belongs to `epoch`.
     pub(crate) fn is_of(&self, epoch: &EpochRow) -> bool {
         (self.epoch, self.attempt) == (epoch.epoch, epoch.attempt)
     }

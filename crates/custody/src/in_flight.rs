@@ -1,23 +1,23 @@
-//! Roots on their way to this node's memory and vault. A node that says that it holds none of before must not have one
-//! in hand, nor take one afterwards that it asked for earlier.
+//! Tracks roots that are in flight to this node's memory and vault. A node that attests that it holds no
+//! earlier root must not be processing one, and must not later accept one that it requested before.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-/// Roots that are expected or in hand.
+/// Counts the roots that are expected or being processed.
 #[derive(Default)]
 pub(crate) struct InFlight(Arc<Mutex<Flights>>);
 
 #[derive(Default)]
 struct Flights {
-    /// Roots that lead to keys of an epoch before this are not taken any more.
+    /// Roots that can unwrap keys of an epoch before this one are rejected.
     first: u64,
-    /// How many lead to keys of an epoch.
+    /// The number of roots in flight, by the oldest epoch whose keys they can unwrap.
     counts: BTreeMap<u64, usize>,
 }
 
-/// A root that is expected or in hand: to be had before it is asked for, and to be dropped after its last copy that is
-/// neither in the vault nor in the keyring.
+/// A guard for a root that is expected or being processed. Acquire it before requesting the root. Drop it
+/// after the last copy outside the vault and the keyring is dropped.
 #[derive(Debug)]
 pub struct RootInFlight {
     flights: Arc<Mutex<Flights>>,
@@ -35,7 +35,7 @@ fn locked(flights: &Mutex<Flights>) -> MutexGuard<'_, Flights> {
 }
 
 impl InFlight {
-    /// Counts a root; none if it is not taken any more.
+    /// Registers a root. Returns `None` if roots of that epoch are rejected.
     pub(crate) fn expect(&self, leads_to: u64) -> Option<RootInFlight> {
         let mut flights = locked(&self.0);
         if leads_to < flights.first {
@@ -48,20 +48,20 @@ impl InFlight {
         })
     }
 
-    /// Takes none from now on that leads to keys of an epoch before `epoch`.
+    /// From now on, rejects roots that can unwrap keys of an epoch before `epoch`.
     pub(crate) fn refuse_before(&self, epoch: u64) {
         let mut flights = locked(&self.0);
         flights.first = flights.first.max(epoch);
     }
 
-    /// Whether there is one that leads to keys of an epoch before `epoch`.
+    /// Whether a root in flight can unwrap keys of an epoch before `epoch`.
     pub(crate) fn any_before(&self, epoch: u64) -> bool {
         locked(&self.0).counts.range(..epoch).next().is_some()
     }
 }
 
 impl RootInFlight {
-    /// The oldest epoch whose keys the root leads to.
+    /// The oldest epoch whose keys the root can unwrap.
     pub(crate) fn leads_to(&self) -> u64 {
         self.leads_to
     }

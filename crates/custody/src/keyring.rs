@@ -1,4 +1,4 @@
-//! The keyring: whether this node has keys now, and which root they hang on.
+//! The keyring: whether this node currently holds keys, and which root wraps them.
 
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 use std::time::Duration;
@@ -12,7 +12,7 @@ use crate::in_flight::InFlight;
 use crate::limits::KeyringLimits;
 use crate::{KeyringError, Lease, LeaseClock, RootInFlight, Unsealed};
 
-/// The keys of this node, if it has any now.
+/// The keys that this node currently holds, if any.
 pub struct Keyring {
     arena: KeyArena,
     limits: KeyringLimits,
@@ -20,7 +20,7 @@ pub struct Keyring {
     in_flight: InFlight,
     turn: Mutex<()>,
     state: RwLock<State>,
-    /// Tells those who wait for other keys that there are some, or none.
+    /// With `changed`, notifies waiters when the keys are replaced or dropped.
     changing: Mutex<()>,
     changed: Condvar,
 }
@@ -30,12 +30,12 @@ struct State {
     unsealed: Option<Arc<Unsealed>>,
     /// A root that may become the current one.
     next: Option<(RootKey, RootInFlight)>,
-    /// Keys that are not used for anything new, and may be in the hands of work under way.
+    /// Keys that are not used for new work, but that work in progress may still hold.
     former: Vec<HeldKeys>,
 }
 
 impl State {
-    /// Puts other keys, or none, in the place of those in use.
+    /// Replaces the keys in use, or removes them.
     fn change(&mut self, unsealed: Option<Arc<Unsealed>>) {
         self.former.retain(HeldKeys::any);
         let former = std::mem::replace(&mut self.unsealed, unsealed);
@@ -43,25 +43,25 @@ impl State {
     }
 }
 
-/// What reconciling with applied state changed.
+/// The outcome of reconciling with the applied state.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Reconciled {
-    /// Nothing.
+    /// Nothing changed.
     Unchanged,
-    /// There are no keys here, so that nobody learned what was fenced.
+    /// The keyring holds no keys, so it did not read the fences.
     Unlearned,
-    /// Keys were fenced; others may have come back.
+    /// Keys were fenced. Others may have been reinstated.
     Fenced,
-    /// Keys came back.
+    /// Keys were reinstated.
     Returned,
-    /// Another root is in use; the former and all that was opened with it is gone.
+    /// A new root is in use. The previous root and everything unwrapped with it were dropped.
     Switched,
-    /// Another root counts and is not here: the keyring is sealed.
+    /// The current root changed and this node does not hold it, so the keyring is sealed.
     Sealed,
 }
 
 impl Keyring {
-    /// A sealed keyring that keeps its keys in `arena`.
+    /// Creates a sealed keyring that stores its keys in `arena`.
     pub fn new(arena: KeyArena, limits: KeyringLimits, clock: Arc<dyn LeaseClock>) -> Self {
         Self {
             arena,
@@ -75,7 +75,7 @@ impl Keyring {
         }
     }
 
-    /// The memory that keys are kept in.
+    /// The memory that keys are stored in.
     pub fn arena(&self) -> &KeyArena {
         &self.arena
     }
@@ -85,7 +85,7 @@ impl Keyring {
         &self.lease
     }
 
-    /// The keys; an error while the node is sealed or its lease is over.
+    /// Returns the keys, or an error if the node is sealed or its lease has expired.
     pub fn unsealed(&self) -> Result<Arc<Unsealed>, KeyringError> {
         let unsealed = self.read().unsealed.clone().ok_or(KeyringError::Sealed)?;
         if self.lease.left_ms() == 0 {
@@ -94,12 +94,12 @@ impl Keyring {
         Ok(unsealed)
     }
 
-    /// Whether there is a root, under a lease or not.
+    /// Whether the keyring holds a root, regardless of the lease.
     pub fn holds_root(&self) -> bool {
         self.read().unsealed.is_some()
     }
 
-    /// Whether there is a root, or one that may become the current one: both lead to keys.
+    /// Whether the keyring holds the current root or a candidate for the next one. Either can unwrap keys.
     pub fn holds_any_root(&self) -> bool {
         let state = self.read();
         state.unsealed.is_some() || state.next.is_some()
@@ -113,13 +113,14 @@ impl Keyring {
         self.state.write().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The turn to follow the state. Whoever calls [`unseal`](Self::unseal) or [`reconcile`](Self::reconcile) holds it
-    /// from before the view is taken: else keys could come into use that know nothing of a fence in between.
+    /// Serialises updates from the applied state. A caller of [`unseal`](Self::unseal) or
+    /// [`reconcile`](Self::reconcile) must acquire this lock before it takes the view. Otherwise keys could
+    /// come into use that missed a fence applied in between.
     pub fn turn(&self) -> MutexGuard<'_, ()> {
         self.turn.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Takes the current root: checks that it is the one that the control group committed to.
+    /// Installs the current root, after checking it against the control group's commitment.
     pub fn unseal(&self, view: &dyn StateView, root: &RootKey) -> Result<(), KeyringError> {
         let epoch = control::epoch(view)?.ok_or(KeyringError::WrongRoot)?;
         if root.commitment() != epoch.root_commit {
@@ -133,19 +134,21 @@ impl Keyring {
         Ok(())
     }
 
-    /// Says that a root is about to come here that leads to keys of epoch `leads_to` and later: the current one of then, or
-    /// one that an attempt of then makes. To be called before it is asked for, or as soon as it is here unasked.
+    /// Registers an incoming root that can unwrap keys of `oldest_epoch` and later: either that epoch's root,
+    /// or one generated by an attempt during that epoch. Call it before requesting the root, or as soon as an
+    /// unsolicited one arrives.
     ///
     /// # Errors
     ///
-    /// [`KeyringError::StaleRoot`] if roots of then are [refused](Self::refuse_before): it must not be kept.
+    /// [`KeyringError::StaleRoot`] if roots of that epoch are [refused](Self::refuse_before). The caller must
+    /// discard the root.
     pub fn expect_root(&self, leads_to: u64) -> Result<RootInFlight, KeyringError> {
         self.in_flight.expect(leads_to).ok_or(KeyringError::StaleRoot)
     }
 
-    /// Takes no root any more that leads to keys of before this epoch. To be called before the vault is looked at for
-    /// what the node says of it: whatever was taken before is in the vault by the time when
-    /// [`former_is_gone`](Self::former_is_gone), and nothing follows.
+    /// From now on, rejects roots that can unwrap keys from before this epoch. Call it before reading the
+    /// vault for an attestation. Once [`former_is_gone`](Self::former_is_gone) is true, every root accepted
+    /// earlier is in the vault, and no more can arrive.
     pub fn refuse_before(&self, epoch: &EpochRow) {
         self.in_flight.refuse_before(epoch.epoch);
         let mut state = self.write();
@@ -155,20 +158,20 @@ impl Keyring {
         }
     }
 
-    /// Takes no root any more, whatever comes, and forgets every key.
+    /// Permanently rejects all roots and drops every key.
     pub fn retire(&self) {
         self.in_flight.refuse_before(u64::MAX);
         self.seal();
     }
 
-    /// Whether no key is in memory; a root may be on its way.
+    /// Whether no key is in memory. A root may still be in flight.
     pub fn is_wiped(&self) -> bool {
         let state = self.read();
         let former = state.former.iter().any(HeldKeys::any);
         !former && state.unsealed.is_none() && state.next.is_none()
     }
 
-    /// Whether no key, no root and no part of one is in memory.
+    /// Whether no key, root or part of a root is in memory.
     pub fn is_empty(&self) -> bool {
         self.is_wiped() && !self.in_flight.any_before(u64::MAX)
     }
@@ -178,15 +181,15 @@ impl Keyring {
         self.tell();
     }
 
-    /// Wakes whoever waits for other keys.
+    /// Wakes the threads that wait for the keys to change.
     fn tell(&self) {
         let _changing = self.changing.lock().unwrap_or_else(PoisonError::into_inner);
         self.changed.notify_all();
     }
 
-    /// The keys that took the place of `stale`, when the state turned out to be of another epoch already: whoever applied
-    /// the switch is about to follow it. Blocks the thread until that is done, which takes milliseconds, and not longer
-    /// than `patience`.
+    /// Returns the keys that replace `stale`, for a caller that found the state already at another epoch. The
+    /// thread that applied the switch is about to reconcile the keyring. This blocks until it has, which
+    /// takes milliseconds, and for at most `timeout`.
     pub fn instead_of(
         &self,
         stale: &Arc<Unsealed>,
@@ -206,14 +209,15 @@ impl Keyring {
         self.unsealed()
     }
 
-    /// Keeps a root that may become the current one, in place of the last such.
+    /// Stores a candidate for the next root, replacing any earlier candidate.
     ///
     /// # Errors
     ///
-    /// [`KeyringError::LeaseOver`] if the lease ended while the root was on its way: it is dropped.
+    /// [`KeyringError::LeaseOver`] if the lease expired while the root was in flight. The root is dropped.
     pub fn keep_next(&self, root: RootKey, held: RootInFlight) -> Result<(), KeyringError> {
         let mut state = self.write();
-        // Under the lock: whoever looks after the end of the lease finds every root that was kept before it.
+        // Check under the lock, so that a check after the lease expires finds every root that was stored
+        // before then.
         if self.lease.left_ms() == 0 {
             return Err(KeyringError::LeaseOver);
         }
@@ -221,8 +225,9 @@ impl Keyring {
         Ok(())
     }
 
-    /// Follows applied state: learns fences, changes over to the next root, or seals itself. To be called after every
-    /// apply and install of the control group, before anybody is told of the new position (erasure.md R4).
+    /// Catches up with the applied state: reads new fences, switches to the next root, or seals the keyring.
+    /// Call it after every apply and snapshot install of the control group, before publishing the new
+    /// position (docs/design/erasure.md, rule R4).
     pub fn reconcile(&self, view: &dyn StateView) -> Result<Reconciled, KeyringError> {
         if self.holds_any_root() && control::is_sealed(view)? {
             self.seal();
@@ -254,9 +259,9 @@ impl Keyring {
         Ok(reconciled)
     }
 
-    /// Forgets what is still cached of fenced keys, which nobody is given any more. Takes milliseconds, so it is to be called now and then
-    /// and not for each fence. A node's word for what it destroyed does not rest on it, but on
-    /// [`former_is_gone`](Self::former_is_gone).
+    /// Evicts cached keys that are derived from fenced keys. Lookups already refuse to return them. This
+    /// takes milliseconds, so call it periodically instead of for each fence. A node's destruction
+    /// attestation relies on [`former_is_gone`](Self::former_is_gone), not on this.
     pub fn sweep(&self) {
         let unsealed = self.read().unsealed.clone();
         if let Some(unsealed) = unsealed {
@@ -264,7 +269,7 @@ impl Keyring {
         }
     }
 
-    /// Forgets every key. Tasks that hold one finish with it.
+    /// Drops every key. Tasks that already hold a key finish their work with it.
     pub fn seal(&self) {
         let mut state = self.write();
         state.change(None);
@@ -273,8 +278,8 @@ impl Keyring {
         self.tell();
     }
 
-    /// Whether no key but those of this epoch is in memory any more, whoever held it, and no root that leads to others is on
-    /// its way.
+    /// Whether only keys of this epoch remain in memory, regardless of their owner, and no root that can
+    /// unwrap older keys is in flight.
     pub fn former_is_gone(&self, epoch: &EpochRow) -> bool {
         if self.in_flight.any_before(epoch.epoch) {
             return false;

@@ -1,8 +1,8 @@
-//! Custody of keys while they are in memory: the keyring, and the making of keys and of a realm's first tree.
+//! Custody of keys in memory: the keyring, key creation, and a realm's initial key trees.
 //!
-//! Everything here is a machine without I/O: rows are read from a view that the caller gives, new rows are
-//! returned for the caller to propose. The caller holds the control barrier (erasure.md R2) before it asks for a
-//! key that opens something.
+//! This crate does no I/O. It reads rows from a view that the caller provides, and returns new rows for the
+//! caller to propose. The caller must hold the control barrier (docs/design/erasure.md, rule R2) before it
+//! requests a key for decryption.
 #![forbid(unsafe_code)]
 
 mod create;

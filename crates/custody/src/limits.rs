@@ -1,6 +1,6 @@
 //! The sizes of the keyring's caches.
 
-/// How much a keyring keeps at hand. What does not fit is opened again when needed.
+/// Cache sizes of a keyring. Evicted keys are unwrapped again when needed.
 #[derive(Clone, Copy, Debug)]
 pub struct KeyringLimits {
     /// Record keys.
@@ -9,19 +9,19 @@ pub struct KeyringLimits {
     pub content_keys: usize,
     /// Conversations' lookup keys.
     pub conversations: usize,
-    /// Answers of the index.
+    /// Results of index lookups.
     pub index_rows: usize,
     /// Tenants.
     pub tenants: usize,
 }
 
 impl KeyringLimits {
-    /// Room for so many conversations in use, each with a person of its own.
+    /// Limits for this many active conversations, each with its own data subject.
     pub fn for_conversations(conversations: usize) -> Self {
         Self {
-            // The conversation's and the person's.
+            // One for the conversation and one for the subject.
             records: 2 * conversations,
-            // Those of today's messages and of the person's reference.
+            // One for today's messages and one for the subject's reference.
             content_keys: 2 * conversations,
             conversations,
             index_rows: 2 * conversations,

@@ -1,4 +1,4 @@
-//! Page keys of the key trees, opened from the root down when first needed and kept in the arena.
+//! Page keys of the key trees, unwrapped from the root down on first use and cached in the arena.
 
 use std::collections::HashMap;
 use std::sync::{Arc, PoisonError, RwLock};
@@ -11,8 +11,8 @@ use eunoe_types::{Fault, Realm};
 use crate::KeyringError;
 use crate::error::unopened;
 
-/// The page keys that were needed so far. There are at most twice `32^levels` leaf pages, and a page key is 32
-/// bytes, so the map needs no limit beside the arena's.
+/// The page keys that were needed so far. There are at most twice `32^levels` leaf pages and a page key is 32
+/// bytes, so the map needs no limit other than the arena's.
 pub(crate) struct Pages {
     realm: Realm,
     levels: Levels,
@@ -37,7 +37,7 @@ impl Pages {
         })
     }
 
-    /// What all page keys are opened from.
+    /// The root that all page keys are unwrapped from.
     pub(crate) fn root(&self) -> &RootKey {
         &self.root
     }
@@ -92,7 +92,7 @@ impl Pages {
             .cloned()
     }
 
-    /// Opens an interior page and keeps the keys of the pages below it.
+    /// Decrypts an interior page and caches the keys of its children.
     fn open(&self, view: &dyn StateView, page: PageId) -> Result<(), KeyringError> {
         if self.known(page.child(0)).is_some() {
             return Ok(());
@@ -109,7 +109,7 @@ impl Pages {
     }
 }
 
-/// How the control group names a page.
+/// The control group's name for a page.
 pub(crate) fn page_name(page: PageId) -> PageName {
     PageName {
         tree: page.tree.tag(),

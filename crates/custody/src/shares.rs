@@ -1,4 +1,4 @@
-//! How a root is shared among nodes, and how it is put together again.
+//! Sharing a root among nodes, and reconstructing it from their shares.
 
 use eunoe_core::control::{MadeRoot, RootRow, Sharing as NodeSharing};
 use eunoe_crypto::{DealtRoot, KeyArena, Rebuilding, RootKey, RootShare, SecretBytes, ShareError, Sharing};
@@ -6,26 +6,27 @@ use eunoe_types::{Fault, NodeId};
 
 use crate::KeyringError;
 
-/// Shares a root among `holders` so that it takes most of `voters` nodes, which may be more: what the cluster survives, the root
-/// survives. With recovery holders it takes most of all holders.
+/// Chooses a sharing among `holders` whose threshold is a majority of `voters`, which may outnumber the
+/// holders. The root then survives any loss that the cluster survives. With recovery holders, the threshold
+/// is a majority of all holders.
 pub fn share_among(holders: impl IntoIterator<Item = NodeId>, voters: usize) -> NodeSharing {
     let mut holders: Vec<NodeId> = holders.into_iter().collect();
     holders.sort_unstable();
     holders.dedup();
     NodeSharing {
-        // More than fit in a byte are refused by whoever deals or applies it.
+        // A threshold that does not fit in a byte is rejected when the sharing is dealt or applied.
         threshold: u8::try_from(voters.max(holders.len()) / 2 + 1).unwrap_or(u8::MAX),
         holders,
     }
 }
 
-/// The same, as the root is dealt.
+/// Converts a sharing among nodes into the parameters for dealing the root.
 pub fn dealing(sharing: &NodeSharing) -> Result<Sharing, KeyringError> {
     Sharing::new(sharing.holders.len(), sharing.threshold.into())
-        .map_err(|_| Fault::broken("a root cannot be shared so").into())
+        .map_err(|_| Fault::broken("the root's sharing parameters are invalid").into())
 }
 
-/// What is said of a root in public, once `kept` keep their shares of it.
+/// The public record of a root, once the nodes in `stored_by` have stored their shares.
 pub fn made_root(dealt: &DealtRoot, mut kept: Vec<NodeId>) -> MadeRoot {
     kept.sort_unstable();
     MadeRoot {
@@ -35,33 +36,33 @@ pub fn made_root(dealt: &DealtRoot, mut kept: Vec<NodeId>) -> MadeRoot {
     }
 }
 
-/// Puts a root together from the shares of its holders.
+/// Reconstructs a root from the shares of its holders.
 pub struct Gathering {
     holders: Vec<NodeId>,
     rebuilding: Rebuilding,
     root_commit: [u8; 32],
 }
 
-/// Why a holder's share was not taken.
+/// Why a holder's share was rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RefusedShare {
-    /// It does not decode.
-    #[error("the share does not decode")]
+    /// The share cannot be decoded.
+    #[error("the share cannot be decoded")]
     Malformed,
-    /// It is none of this holder, or false.
+    /// The share does not belong to this holder, or does not match its commitments.
     #[error(transparent)]
     Share(#[from] ShareError),
 }
 
 impl Gathering {
-    /// A root of which nothing is there yet; none if it was not made.
+    /// Starts with no shares. Returns `None` if the root was never generated.
     pub fn new(row: &RootRow) -> Result<Option<Self>, KeyringError> {
         let Some(made) = &row.made else { return Ok(None) };
         let rebuilding = Rebuilding::new(dealing(&row.sharing)?, made.sub_keys.clone());
         Ok(Some(Self {
             holders: row.sharing.holders.clone(),
             rebuilding: rebuilding
-                .ok_or_else(|| Fault::broken("a root has other sub-keys than its sharing"))?,
+                .ok_or_else(|| Fault::broken("a root's sub-key commitments do not match its sharing"))?,
             root_commit: made.root_commit,
         }))
     }
@@ -76,11 +77,11 @@ impl Gathering {
         Ok(self.rebuilding.add(position, share)?)
     }
 
-    /// The root, once there are enough shares.
+    /// Returns the root once there are enough shares.
     pub fn root(&self, arena: &KeyArena) -> Result<Option<RootKey>, KeyringError> {
         let root = self.rebuilding.root(arena)?;
         match root {
-            // Each sub-key is what was committed to, so that the commitments contradict each other.
+            // Every sub-key matches its commitment, so the commitments contradict each other.
             Some(root) if root.commitment() != self.root_commit => Err(KeyringError::WrongRoot),
             root => Ok(root),
         }

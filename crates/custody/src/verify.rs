@@ -1,5 +1,6 @@
-//! A second look at an epoch before it counts: whoever looks has put the new root together from the vaults, and finds
-//! under it what the old root leads to, without what is erased (erasure.md §4.5, step 6).
+//! Verification of an epoch before the switch. The verifier reconstructs the new root from the vaults and
+//! checks that it unwraps everything that the old root does, except the erased keys
+//! (docs/design/erasure.md#erasure-flow).
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
@@ -15,13 +16,14 @@ use crate::epoch::ROWS;
 use crate::pages::page_name;
 use crate::{KeyringError, Unsealed};
 
-/// Why an attempt is not found right.
+/// Why an attempt did not pass verification.
 #[derive(Debug, thiserror::Error)]
 pub enum VerifyError {
-    /// It would lose or keep something, or is not what the group knows of it.
-    #[error("the attempt at an epoch is wrong: {0}")]
+    /// The attempt would lose a live key or retain an erased one, or does not match the control group's
+    /// record of it.
+    #[error("the re-key attempt is invalid: {0}")]
     Wrong(&'static str),
-    /// This node cannot look at it now.
+    /// This node cannot verify the attempt at the moment.
     #[error(transparent)]
     Keyring(#[from] KeyringError),
 }
@@ -33,12 +35,13 @@ impl From<Fault> for VerifyError {
 }
 
 impl Unsealed {
-    /// Checks what the attempt under way staged, under the root that it made. Returns the seed of the log's key if the attempt
-    /// changes it: whoever looks compares it with the public key that the group was told.
+    /// Verifies what the current attempt staged, using the root that it generated. If the attempt changes the
+    /// transparency log's signing key, returns the new seed. The caller must compare it with the public key
+    /// that the control group recorded.
     ///
     /// # Errors
     ///
-    /// [`VerifyError::Wrong`] says what is wrong with it, and names no key and no page.
+    /// [`VerifyError::Wrong`] describes the defect without identifying any key or page.
     pub fn verify_epoch(
         &self,
         view: &dyn StateView,
@@ -47,7 +50,7 @@ impl Unsealed {
     ) -> Result<Option<SecretKey>, VerifyError> {
         self.check_epoch(view)?;
         let list = control::pending_epoch(view)?.filter(|_| epoch.pending.is_some());
-        let list = list.ok_or(VerifyError::Wrong("there is none under way"))?;
+        let list = list.ok_or(VerifyError::Wrong("no attempt is in progress"))?;
         let mut look = Look {
             keys: self,
             view,
@@ -59,7 +62,7 @@ impl Unsealed {
         };
         look.expect(
             root.commitment() != epoch.root_commit,
-            "its root is the present one",
+            "its root is the current root",
         )?;
         let log_key = look.shared_page(&root.page_keys())?;
         for tree in [Tree::Index, Tree::Key] {
@@ -72,13 +75,13 @@ impl Unsealed {
         let staged = control::staged_pages(view)?;
         look.expect(
             staged == look.staged,
-            "it would replace pages that it does not name",
+            "it would replace pages that it does not list",
         )?;
         Ok(log_key)
     }
 }
 
-/// All pages whose keys are to be replaced: the leaf pages of the list, and those between them and the top.
+/// All pages whose keys must be replaced: the listed leaf pages, and the pages between them and the top.
 fn replaced(keys: &Unsealed, list: &PendingRow) -> Result<BTreeSet<PageId>, Fault> {
     let levels = keys.pages().levels();
     let mut replaced = BTreeSet::new();
@@ -102,13 +105,13 @@ struct Look<'a> {
     attempt: u32,
     replaced: BTreeSet<PageId>,
     erased: HashSet<Kid>,
-    /// Keys that it erases and whose records were in its pages.
+    /// The keys to erase whose records were found in the attempt's pages.
     found: HashSet<Kid>,
-    /// Staged pages that were looked at.
+    /// The number of staged pages checked so far.
     staged: usize,
 }
 
-/// Rows of a leaf page: what they are filed under, their versions and contents.
+/// The rows of a leaf page: version and content, by row tag.
 type Rows = BTreeMap<[u8; 16], (u32, SecretBytes)>;
 
 impl Look<'_> {
@@ -126,40 +129,48 @@ impl Look<'_> {
         staged.ok_or(VerifyError::Wrong("a page is missing"))
     }
 
-    /// The page that the trees share. Its key for the log is the same, unless somebody may know that: then it must not be.
+    /// Checks the `meta` page. The transparency log's signing key normally stays the same, but must change if
+    /// it may have been exposed.
     fn shared_page(&mut self, root: &PageKeys) -> Result<Option<SecretKey>, VerifyError> {
         let sealed = self.staged_page(PageId::META)?;
         let opened = MetaPage::open(root, self.keys.realm(), &sealed);
-        let (generation, meta) = opened.map_err(|_| VerifyError::Wrong("the shared page does not open"))?;
+        let (generation, meta) =
+            opened.map_err(|_| VerifyError::Wrong("the meta page cannot be decrypted"))?;
         let same = meta.locator_root.matches(self.keys.locator_root());
         self.expect(
             same && generation == self.attempt,
-            "the shared page is another one",
+            "the meta page has the wrong locator root or generation",
         )?;
         let stays = meta.log_key.matches(self.keys.log_key());
         let is_due = control::log_key_row(self.view)?.is_due(self.attempt);
-        self.expect(!(stays && is_due), "the log's key would stay")?;
+        self.expect(
+            !(stays && is_due),
+            "the transparency log's signing key would not be replaced",
+        )?;
         Ok((!stays).then_some(meta.log_key))
     }
 
-    /// An interior page: fresh keys for what is replaced, the same for what is not.
+    /// Checks an interior page: replaced children must have new keys, and all others the same keys as before.
     fn interior(&mut self, page: PageId, keys: &PageKeys) -> Result<(), VerifyError> {
         let sealed = self.staged_page(page)?;
         let opened = keys.open_page(self.keys.realm(), page, &sealed);
-        let opened = opened.map_err(|_| VerifyError::Wrong("a page does not open"))?;
-        self.expect(opened.generation == self.attempt, "a page is of another attempt")?;
+        let opened = opened.map_err(|_| VerifyError::Wrong("a page cannot be decrypted"))?;
+        self.expect(
+            opened.generation == self.attempt,
+            "a page belongs to another attempt",
+        )?;
         let before = self.keys.pages().children(self.view, page)?;
         for slot in 0..ARITY {
             let below = page.child(slot);
             let is_replaced = self.replaced.contains(&below);
             let key = opened.children.key(slot);
             let right = if is_replaced {
-                // Also the key of the page beside it is one that the present root leads to.
+                // The current root can also unwrap the keys of sibling pages, so none of them may be reused.
                 (0..ARITY).all(|former| !key.matches(before.key(former)))
             } else {
                 key.matches(before.key(slot))
             };
-            self.expect(right, "a page has the key of another one, or a lost one")?;
+            self.expect(right, "a page reuses an old key or has lost its key")?;
             if !is_replaced {
                 continue;
             }
@@ -173,7 +184,7 @@ impl Look<'_> {
         Ok(())
     }
 
-    /// A leaf page: the same rows under other names, but those of erased keys.
+    /// Checks a leaf page: it must have the same rows under new tags, except for the rows of erased keys.
     fn leaf(&mut self, page: PageId, keys: &PageKeys) -> Result<(), VerifyError> {
         let old = self.keys.pages().leaf(self.view, page)?;
         let generation = control::page_generation(self.view, page.tree.tag(), page.index)?;
@@ -185,10 +196,14 @@ impl Look<'_> {
             name == other && before.0 == after.0 && before.1.matches(&after.1)
         });
         let all = expected.len() == staged.len() && same;
-        self.expect(all, "a leaf page would lose, change or keep a row")
+        self.expect(
+            all,
+            "a leaf page would lose or change a row, or retain an erased one",
+        )
     }
 
-    /// Whether a row is one of an erased key. Such a key is the one that the group has a commitment to.
+    /// Whether a row belongs to an erased key. The key counts as found only if it matches the control group's
+    /// commitment.
     fn is_erased(&mut self, tree: Tree, content: &SecretBytes) -> bool {
         if tree == Tree::Index {
             return IndexRecord::decode(content).is_ok_and(|record| self.erased.contains(&record.kid));
@@ -205,7 +220,7 @@ impl Look<'_> {
         is_erased
     }
 
-    /// All rows of one generation of a leaf page, under the names that `naming` gives them.
+    /// All rows of one generation of a leaf page, by the tags that `naming` computes for them.
     fn rows(
         &self,
         page: PageId,
@@ -223,12 +238,12 @@ impl Look<'_> {
             after = Some(*last);
             for (tag, sealed) in &next {
                 let row = keys.open_row(self.keys.realm(), page, RowTag(*tag), sealed);
-                let row = row.map_err(|_| VerifyError::Wrong("a row does not open"))?;
+                let row = row.map_err(|_| VerifyError::Wrong("a row cannot be decrypted"))?;
                 let name = name_of(page.tree, &row.content)?;
-                self.expect(keys.tag(&name).0 == *tag, "a row is filed under another name")?;
+                self.expect(keys.tag(&name).0 == *tag, "a row is stored under the wrong tag")?;
                 self.expect(
                     row.header.generation == generation,
-                    "a row is of another generation",
+                    "a row belongs to another generation",
                 )?;
                 rows.insert(naming.tag(&name).0, (row.header.version, row.content));
             }
@@ -236,9 +251,9 @@ impl Look<'_> {
     }
 }
 
-/// What a row is filed under.
+/// The name that a row's tag is derived from.
 fn name_of(tree: Tree, content: &SecretBytes) -> Result<LeafName, VerifyError> {
-    let malformed = |_| VerifyError::Wrong("a row does not decode");
+    let malformed = |_| VerifyError::Wrong("a row cannot be decoded");
     Ok(if tree == Tree::Key {
         LeafName::Key(KeyRecord::decode(content).map_err(malformed)?.kid)
     } else {

@@ -1,4 +1,4 @@
-//! Where keys are while they are in memory, and until when they count as held.
+//! Where keys reside in memory, and how long they count as held.
 
 #[path = "it/support/mod.rs"]
 mod support;
@@ -18,7 +18,7 @@ use support::people::tenant;
 use support::small_realm::Small;
 use support::{REALM, arena, tenant_id};
 
-/// Needles are kept under a mask, so that a search does not find itself.
+/// Needles are stored masked, so that a search does not find the needle itself.
 const MASK: u8 = 0xa5;
 const CHUNK_BYTES: usize = 1 << 16;
 
@@ -32,7 +32,7 @@ struct Mapping {
     is_key_memory: bool,
 }
 
-/// Writable memory of this process, without the stack that the test itself runs on.
+/// The writable mappings of this process, except the stack that the test runs on.
 fn mappings() -> Vec<Mapping> {
     let on_stack = 0u8;
     let here = (&raw const on_stack).addr() as u64;
@@ -59,7 +59,7 @@ fn mappings() -> Vec<Mapping> {
     found
 }
 
-/// How often `needle` is in key memory, and how often anywhere else.
+/// Counts the occurrences of `needle` in key memory and elsewhere.
 fn search(needle: &[u8; 32]) -> (usize, usize) {
     let memory = File::open("/proc/self/mem").expect("procfs");
     let mut chunk = vec![0; CHUNK_BYTES + needle.len() - 1];
@@ -76,7 +76,7 @@ fn search(needle: &[u8; 32]) -> (usize, usize) {
                     .iter()
                     .zip(needle)
                     .all(|(byte, masked)| byte ^ MASK == *masked);
-                // The chunk itself is memory of this process.
+                // The read buffer is itself part of this process's memory.
                 if is_it && !own.contains(&(at + place as u64)) {
                     *(if mapping.is_key_memory {
                         &mut inside
@@ -88,7 +88,7 @@ fn search(needle: &[u8; 32]) -> (usize, usize) {
             at += CHUNK_BYTES as u64;
         }
     }
-    // What it read is a copy that the next search would find.
+    // Wipe the buffer, or the next search would find this copy.
     chunk.fill(0);
     hint::black_box(&chunk);
     (inside, outside)
@@ -109,16 +109,16 @@ fn keys_that_all_others_hang_on_are_in_locked_memory_that_is_not_dumped_and_nowh
             index: 0,
         },
     );
-    let meta = meta.expect("reads").expect("a realm has it");
+    let meta = meta.expect("reads").expect("every realm has a meta page");
     let (_, meta) = MetaPage::open(&world.root.page_keys(), REALM, &meta).expect("opens");
     let locators = masked(&meta.locator_root);
     drop((form, meta));
     for needle in [&root, &locators] {
         let (inside, outside) = search(needle);
-        assert!(inside > 0, "the search finds what is there");
-        assert_eq!(outside, 0, "a key is in memory that is swapped and dumped");
+        assert!(inside > 0, "the search finds a key that is present");
+        assert_eq!(outside, 0, "a key is in memory that can be swapped or dumped");
     }
-    // What it opens pages with is derived when it is needed, and wiped.
+    // The key that decrypts the top pages is derived on demand and then wiped.
     assert_eq!(search(&top), (0, 0));
     drop(world);
     assert_eq!((search(&root), search(&locators)), ((0, 0), (0, 0)));
@@ -126,7 +126,7 @@ fn keys_that_all_others_hang_on_are_in_locked_memory_that_is_not_dumped_and_nowh
 
 #[test]
 fn page_keys_that_an_epoch_makes_are_left_behind_nowhere() {
-    /// More than a map keeps in one piece.
+    /// More entries than fit in one node of the map.
     const PAGES: usize = 12;
     let mut world = Small::begun();
     let plan = EpochPlan {
@@ -134,7 +134,7 @@ fn page_keys_that_an_epoch_makes_are_left_behind_nowhere() {
         pages: (0..PAGES as u32).map(|page| (Tree::Key.tag(), page)).collect(),
     };
     let keys = world.keys();
-    let dealing = dealing(&sharing()).expect("is sound");
+    let dealing = dealing(&sharing()).expect("valid sharing parameters");
     let rows = &world.cluster.rows;
     let made = keys.prepare_epoch(rows, &plan, 1, dealing, &arena(), &mut world.entropy);
     let mut staged = Staged::of(1, made.expect("prepares"));
@@ -155,21 +155,33 @@ fn keys_of_a_former_root_count_as_held_whoever_holds_them() {
         let refs = world.refs(0);
         let held: Box<dyn std::any::Any> = match holder {
             0 => Box::new(tenant(&world.cluster, &keys, &tenant_id())),
-            1 => Box::new(keys.key(rows, world.people[0]).expect("reads").expect("is there")),
-            2 => Box::new(keys.content_key(rows, &refs).expect("reads").expect("is there")),
+            1 => Box::new(
+                keys.key(rows, world.people[0])
+                    .expect("reads")
+                    .expect("the key exists"),
+            ),
+            2 => Box::new(
+                keys.content_key(rows, &refs)
+                    .expect("reads")
+                    .expect("the key exists"),
+            ),
             _ => {
                 let chat = ConversationId(world.chats[0].0);
-                Box::new(keys.conversation(rows, &chat).expect("reads").expect("is there"))
+                Box::new(
+                    keys.conversation(rows, &chat)
+                        .expect("reads")
+                        .expect("the key exists"),
+                )
             }
         };
         drop(keys);
         epoch(&mut world.cluster, &world.keyring, Vec::new(), &mut world.entropy);
         let now = control::epoch(&world.cluster.rows)
             .expect("reads")
-            .expect("begun");
+            .expect("genesis is applied");
         assert!(
             !world.keyring.former_is_gone(&now),
-            "holder {holder} is forgotten"
+            "holder {holder} is not counted"
         );
         drop(held);
         assert!(world.keyring.former_is_gone(&now), "holder {holder}");
@@ -203,7 +215,7 @@ fn a_lookup_that_met_the_next_epoch_waits_for_its_keys() {
         let keys = waiting.join().expect("ends").expect("keys");
         assert!(keys.key(rows, person).expect("reads").is_some());
     });
-    // Without keys there is nothing to wait for.
+    // A sealed keyring has no keys to wait for.
     let last = world.keyring.unsealed().expect("unsealed");
     world.keyring.seal();
     let sealed = world.keyring.instead_of(&last, Duration::from_secs(60));

@@ -1,4 +1,4 @@
-//! A node's signed words about its vault and its memory.
+//! Signs a node's attestations about its vault and its memory.
 
 use std::fmt;
 
@@ -6,20 +6,20 @@ use ed25519_dalek::{SECRET_KEY_LENGTH, SIGNATURE_LENGTH, Signer as _, SigningKey
 
 use crate::leaf::Statement;
 
-/// A node's key for its statements. The secret is wiped when it is dropped and never printed.
+/// A node's attestation key. The secret is zeroised on drop and never printed.
 pub struct Attester {
     secret: SigningKey,
 }
 
 impl Attester {
-    /// The key of a 32-byte seed (RFC 8032 §5.1.5), which must come from a secure random generator.
+    /// Derives the key from a 32-byte seed (RFC 8032 §5.1.5), which must come from a secure random generator.
     pub fn from_seed(seed: &[u8; SECRET_KEY_LENGTH]) -> Self {
         Self {
             secret: SigningKey::from_bytes(seed),
         }
     }
 
-    /// What others check its signatures with: `attest` of `eunoe/node-keys@v1`.
+    /// The key that verifies its signatures: the `attest` field of `eunoe/node-keys@v1`.
     pub fn public_key(&self) -> [u8; 32] {
         self.secret.verifying_key().to_bytes()
     }

@@ -1,5 +1,4 @@
-//! Reading a whole log against a checkpoint, bundle by bundle, so that whoever reads it needs no more memory than a hash
-//! for each entry.
+//! Verifies a whole log against a checkpoint, bundle by bundle, keeping only one hash per entry in memory.
 
 use eunoe_merkle::{Hash, leaf_hash, root_at};
 
@@ -9,48 +8,48 @@ use crate::leaf::Leaf;
 use crate::log_keys::{LogKeyError, LogKeys};
 use crate::tile::{TileContentError, TileId, TileKind, decode_entries, decode_hashes, tile_hashes};
 
-/// Why a log is not what its checkpoint says.
+/// Why a log does not match its checkpoint.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum LogError {
-    /// A bundle or a tile has another form than its path says.
+    /// The content of a bundle or tile does not match its path.
     #[error("{tile}: {error}")]
     Content {
-        /// Which.
+        /// The bundle or tile.
         tile: TileId,
-        /// What is wrong with it.
+        /// The cause.
         error: TileContentError,
     },
-    /// An entry is no canonical JSON object with a type.
+    /// An entry is not a canonical JSON object with a type.
     #[error("entry {index}: {error}")]
     Entry {
-        /// From 0.
+        /// The entry's zero-based index.
         index: u64,
-        /// What is wrong with it.
+        /// The cause.
         error: JsonError,
     },
-    /// An entry names a key of the log, and must not.
+    /// An entry introduces a log key that is not acceptable.
     #[error("entry {index}: {error}")]
     LogKey {
-        /// From 0.
+        /// The entry's zero-based index.
         index: u64,
-        /// What is wrong with it.
+        /// The cause.
         error: LogKeyError,
     },
-    /// The entries make another tree than the one that was signed.
-    #[error("the entries do not make the tree of the checkpoint")]
+    /// The entries hash to a different tree from the signed one.
+    #[error("the entries do not match the checkpoint's root hash")]
     Root,
-    /// A tile has other hashes than its entries.
-    #[error("{0}: not the hashes of the entries")]
+    /// A tile's hashes do not match its entries.
+    #[error("{0}: the hashes do not match the entries")]
     Tile(TileId),
     /// Bundles are missing.
     #[error("not all entries were read")]
     Unfinished,
 }
 
-/// Types of entries that say which key signs the log.
+/// The entry types that introduce a log signing key.
 const NAMING_KEYS: [&str; 2] = ["eunoe/genesis@v1", "eunoe/log-key@v1"];
 
-/// A log as it is read, from its first entry on.
+/// An audit in progress, which reads a log from its first entry.
 pub struct LogAudit<'a> {
     checkpoint: &'a Checkpoint,
     leaves: Vec<Hash>,
@@ -58,8 +57,8 @@ pub struct LogAudit<'a> {
 }
 
 impl<'a> LogAudit<'a> {
-    /// Begins to read the log of a checkpoint. Who signed that is for a policy to say, with the [keys](AuditedLog::keys) that
-    /// the entries name.
+    /// Starts auditing the log of a checkpoint. A policy must verify the checkpoint's signatures, using the
+    /// [keys](AuditedLog::keys) that the entries list.
     pub fn new(checkpoint: &'a Checkpoint) -> Self {
         Self {
             checkpoint,
@@ -72,13 +71,13 @@ impl<'a> LogAudit<'a> {
         self.leaves.len() as u64
     }
 
-    /// The bundle to read next; none when all were read.
+    /// Returns the next bundle to read, or `None` when all have been read.
     pub fn wanted(&self) -> Option<TileId> {
         TileId::holding(TileKind::Entries, self.read(), self.checkpoint.size())
     }
 
-    /// Takes the bundle that [`wanted`](Self::wanted) named, and says what types of entries are in it, in their order. It says
-    /// nothing yet of whether they are those of the checkpoint.
+    /// Adds the bundle that [`wanted`](Self::wanted) returned, and returns the types of its entries in order.
+    /// The entries are not yet verified against the checkpoint.
     pub fn add(&mut self, bundle: &[u8]) -> Result<Vec<String>, LogError> {
         let tile = self.wanted().ok_or(LogError::Unfinished)?;
         let entries = decode_entries(&tile, bundle).map_err(|error| LogError::Content { tile, error })?;
@@ -99,7 +98,7 @@ impl<'a> LogAudit<'a> {
         Ok(types)
     }
 
-    /// Checks that the entries are those of the checkpoint.
+    /// Checks that the entries match the checkpoint.
     pub fn finish(self) -> Result<AuditedLog, LogError> {
         if self.read() != self.checkpoint.size() {
             return Err(LogError::Unfinished);
@@ -114,14 +113,14 @@ impl<'a> LogAudit<'a> {
     }
 }
 
-/// A log whose entries are those of a checkpoint.
+/// A log whose entries match a checkpoint.
 pub struct AuditedLog {
     leaves: Vec<Hash>,
     keys: LogKeys,
 }
 
 impl AuditedLog {
-    /// The keys that its entries name, for [`Policy::verify_log`](crate::Policy::verify_log).
+    /// The log keys that the entries list, for [`Policy::verify_log`](crate::Policy::verify_log).
     pub fn keys(&self) -> &LogKeys {
         &self.keys
     }

@@ -8,47 +8,48 @@ use crate::encoding::{SIZE_MAX, decimal, decode_hash, encode_base64, has_control
 use crate::key::VerifierKey;
 use crate::note::{NOTE_BYTES_MAX, Note, NoteError, SignatureLine, Signed, UntrustedNote};
 
-/// Bytes of an origin at most; tlog-cosignature's structures hold no more.
+/// Maximum length of an origin in bytes, as limited by tlog-cosignature's structures.
 pub const ORIGIN_BYTES_MAX: usize = 255;
 
-/// Why something is not a checkpoint.
+/// Why a checkpoint is invalid.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum CheckpointError {
     /// Not a signed note.
     #[error(transparent)]
     Note(#[from] NoteError),
     /// Fewer than three lines, or no newline after the last.
-    #[error("a checkpoint of fewer than three whole lines")]
+    #[error("the checkpoint has fewer than three complete lines")]
     Lines,
-    /// Empty, too long, or with a control character.
-    #[error("an origin that is empty, too long or has a control character")]
+    /// The origin is empty, too long, or contains a control character.
+    #[error("the origin is empty, too long or contains a control character")]
     Origin,
-    /// Not a decimal without leading zeros, at most 2^63 − 1.
-    #[error("a tree size that is not a canonical decimal below 2^63")]
+    /// The size is not a decimal without leading zeros of at most 2^63 − 1.
+    #[error("the tree size is not a canonical decimal below 2^63")]
     Size,
-    /// Not the canonical base64 of 32 bytes.
-    #[error("a root that is not the canonical base64 of 32 bytes")]
+    /// The root hash is not the canonical base64 of 32 bytes.
+    #[error("the root hash is not the canonical base64 of 32 bytes")]
     Root,
-    /// A tree without leaves has one root, and this is another.
-    #[error("an empty tree with another root than its own")]
+    /// The size is 0, but the root hash is not that of the empty tree.
+    #[error("the root hash is wrong for an empty tree")]
     EmptyTree,
-    /// An extension line is empty, has a control character, or all are too long.
-    #[error("an extension line that is empty, has a control character or is too long")]
+    /// An extension line is empty or contains a control character, or the lines are too long in total.
+    #[error("an extension line is empty, contains a control character or is too long")]
     Extension,
 }
 
-/// Why a newer checkpoint does not continue an older one.
+/// Why a newer checkpoint is not consistent with an older one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ConsistencyError {
-    /// Checkpoints of two logs.
-    #[error("checkpoints of two logs")]
+    /// The checkpoints belong to different logs.
+    #[error("the checkpoints belong to different logs")]
     Origin,
-    /// The proof does not lead from one tree to the other.
+    /// The consistency proof is invalid.
     #[error(transparent)]
     Proof(#[from] VerifyError),
 }
 
-/// What a log says its tree is. Its note text is its [`fmt::Display`], and no other parses to it.
+/// A log's statement of its tree. [`fmt::Display`] gives its note text, which is the only text that parses to
+/// it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Checkpoint {
     origin: String,
@@ -58,8 +59,8 @@ pub struct Checkpoint {
 }
 
 impl Checkpoint {
-    /// A checkpoint of `size` leaves. Extension lines have no newline; the spec advises against them, because
-    /// nobody audits them.
+    /// Creates a checkpoint of `size` leaves. Extension lines must not contain a newline. The spec advises
+    /// against extensions, because they are not audited.
     pub fn new(
         origin: &str,
         size: u64,
@@ -88,7 +89,7 @@ impl Checkpoint {
         })
     }
 
-    /// Reads a note's text.
+    /// Parses a note's text.
     pub fn parse(text: &str) -> Result<Self, CheckpointError> {
         let lines = text.strip_suffix('\n').ok_or(CheckpointError::Lines)?;
         let mut lines = lines.split('\n');
@@ -104,12 +105,12 @@ impl Checkpoint {
         &self.origin
     }
 
-    /// Leaves.
+    /// The number of leaves.
     pub fn size(&self) -> u64 {
         self.size
     }
 
-    /// The tree's root.
+    /// The tree's root hash.
     pub fn root(&self) -> &Hash {
         &self.root
     }
@@ -127,8 +128,8 @@ impl fmt::Display for Checkpoint {
     }
 }
 
-/// A checkpoint with signature lines, whose signatures are checked by [`SignedCheckpoint::verify`] or by a
-/// [`crate::Policy`]. Its bytes are its [`fmt::Display`].
+/// A checkpoint with signature lines, which [`SignedCheckpoint::verify`] or a [`crate::Policy`] verifies.
+/// [`fmt::Display`] gives its encoding.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SignedCheckpoint {
     checkpoint: Checkpoint,
@@ -136,20 +137,20 @@ pub struct SignedCheckpoint {
 }
 
 impl SignedCheckpoint {
-    /// A checkpoint with lines that signers made for it.
+    /// Combines a checkpoint with its signature lines.
     pub fn new(checkpoint: Checkpoint, signatures: Vec<SignatureLine>) -> Result<Self, CheckpointError> {
         let note = Note::new(checkpoint.to_string(), signatures)?;
         Ok(Self { checkpoint, note })
     }
 
-    /// Reads a signed note whose text is a checkpoint, and checks no signature.
+    /// Parses a signed note whose text is a checkpoint, without verifying signatures.
     pub fn parse(bytes: &[u8]) -> Result<Self, CheckpointError> {
         let note = Note::parse(bytes)?;
         let checkpoint = Checkpoint::parse(note.text())?;
         Ok(Self { checkpoint, note })
     }
 
-    /// What is signed.
+    /// The checkpoint that is signed.
     pub fn checkpoint(&self) -> &Checkpoint {
         &self.checkpoint
     }
@@ -159,8 +160,9 @@ impl SignedCheckpoint {
         &self.note
     }
 
-    /// Adds what `key` signed among a witness's lines, in place of an older signature of it, and returns whether there
-    /// was something. Lines of other keys and wrong ones are left: one wrong line makes the whole note worthless.
+    /// Adds the valid signature of `key` from a witness's lines, replacing an older one, and returns whether
+    /// there was one. Invalid lines and lines of other keys are ignored, because one invalid line would
+    /// invalidate the whole note.
     pub fn add_verified(
         &mut self,
         lines: &[SignatureLine],
@@ -175,19 +177,19 @@ impl SignedCheckpoint {
         Ok(true)
     }
 
-    /// Whether a key signed it, whoever else did.
+    /// Whether `key` signed the checkpoint, regardless of other signatures.
     pub(crate) fn is_signed_by(&self, key: &VerifierKey) -> bool {
         let is_right =
             |line: &SignatureLine| line.is_of(key) && key.verify(self.note.text(), line.signature()).is_ok();
         self.note.signatures().iter().any(is_right)
     }
 
-    /// Adds a signature, unchecked, in place of another one of the same key.
+    /// Adds a signature without verifying it, replacing any other from the same key.
     pub fn add(&mut self, line: SignatureLine) -> Result<(), CheckpointError> {
         Ok(self.note.add(line)?)
     }
 
-    /// [`Note::verify`].
+    /// See [`Note::verify`].
     pub fn verify(&self, known: &[VerifierKey]) -> Result<Vec<Signed>, UntrustedNote> {
         self.note.verify(known)
     }
@@ -199,8 +201,8 @@ impl fmt::Display for SignedCheckpoint {
     }
 }
 
-/// Checks that the tree of `newer` begins with all leaves of the tree of `older` (RFC 9162 §2.1.4.2). A tree without
-/// leaves begins every tree, with an empty proof. Who signed the checkpoints is not asked.
+/// Checks that the tree of `older` is a prefix of the tree of `newer` (RFC 9162 §2.1.4.2). The empty tree is
+/// a prefix of every tree, with an empty proof. Signatures are not verified.
 pub fn verify_consistency(
     older: &Checkpoint,
     newer: &Checkpoint,
@@ -216,8 +218,8 @@ pub fn verify_consistency(
     )?)
 }
 
-/// The proof that [`verify_consistency`] and a witness ask for between the trees of `old` and `new` leaves: empty where
-/// there is nothing to show, because the old tree has no leaves.
+/// Generates the proof that [`verify_consistency`] and a witness require between the trees of `old` and `new`
+/// leaves. It is empty if the old tree has no leaves.
 pub fn prove_consistency<S: HashSource + ?Sized>(
     source: &S,
     old: u64,
@@ -230,7 +232,7 @@ pub fn prove_consistency<S: HashSource + ?Sized>(
     }
 }
 
-/// [`verify_consistency`] of sizes and roots.
+/// Like [`verify_consistency`], for sizes and root hashes.
 pub(crate) fn verify_growth(
     older: (u64, &Hash),
     newer: (u64, &Hash),

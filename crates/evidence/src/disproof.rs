@@ -1,4 +1,4 @@
-//! Conviction: a key or a root that has come to light, although the log says that it is destroyed.
+//! Disproves a destruction claim: a key or root key has leaked, although the log records it as destroyed.
 
 use sha2::{Digest as _, Sha256};
 
@@ -6,16 +6,16 @@ use crate::encoding::decode_hash;
 use crate::json::JsonError;
 use crate::leaf::Leaf;
 
-/// What came to light.
+/// The kind of key that leaked.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Surfaced {
     /// The key of a subject, a conversation, a day or a tenant.
     Key,
-    /// The root of an epoch.
+    /// The root key of an epoch.
     Root,
 }
 
-/// The 32 bytes that a file has as they are, or as hexadecimal or base64 with or without blanks around it.
+/// Parses a file of 32 bytes: raw, or as hexadecimal or base64 with optional surrounding whitespace.
 pub fn surfaced_bytes(file: &[u8]) -> Option<[u8; 32]> {
     if let Ok(bytes) = file.try_into() {
         return Some(bytes);
@@ -31,23 +31,23 @@ fn decode_hex(text: &str) -> Option<[u8; 32]> {
     [half(high)?, half(low)?].concat().try_into().ok()
 }
 
-/// That the log called destroyed what has come to light.
+/// Proof that the log claimed the destruction of a key that has leaked.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Conviction {
-    /// What it is.
+    /// The kind of key.
     pub surfaced: Surfaced,
-    /// The last epoch in which it was in use.
+    /// The last epoch in which the key was in use.
     pub epoch: u64,
-    /// The entry that commits to it.
+    /// The index of the entry that commits to the key.
     pub index: u64,
     /// That entry, byte for byte.
     pub leaf: Vec<u8>,
-    /// The entry that calls it destroyed.
+    /// The index of the entry that claims its destruction.
     pub destroyed_index: u64,
 }
 
-/// Looks for the entries that 32 bytes convict. It takes the entries of a log whose checkpoint was checked, or those of a
-/// receipt that holds, in their order.
+/// Scans entries for a destruction claim that 32 leaked bytes disprove. Give it, in order, the entries of a
+/// log with a verified checkpoint or of a valid receipt.
 pub struct Suspicion {
     kc: [u8; 32],
     root_commit: [u8; 32],
@@ -56,7 +56,7 @@ pub struct Suspicion {
 }
 
 impl Suspicion {
-    /// Of bytes that came to light.
+    /// Creates a scanner for the leaked bytes.
     pub fn new(bytes: &[u8; 32]) -> Self {
         Self {
             kc: commitment(b"eunoe/key-commit/v1\0", bytes),
@@ -66,7 +66,7 @@ impl Suspicion {
         }
     }
 
-    /// Looks at the next entry.
+    /// Scans the next entry.
     pub fn look_at(&mut self, index: u64, entry: &[u8]) -> Result<(), JsonError> {
         match Leaf::parse(entry)? {
             Leaf::KeyErased { key, .. } if key.kc == self.kc => {
@@ -78,7 +78,7 @@ impl Suspicion {
                 self.find(Surfaced::Root, root.epoch, index, entry);
             }
             Leaf::EpochDestroyed { destroyed_before, .. } => {
-                // The one that says it first.
+                // Keep the first entry that makes the claim.
                 if let Some((_, epoch, _, _)) = &self.found
                     && destroyed_before > *epoch
                     && self.destroyed.is_none()
@@ -121,12 +121,12 @@ impl Suspicion {
         }
     }
 
-    /// Whether an entry commits to the bytes, called destroyed or not.
+    /// Whether an entry commits to the bytes, regardless of any destruction claim.
     pub fn is_known(&self) -> bool {
         self.found.is_some()
     }
 
-    /// The conviction, if an entry commits to the bytes and a later one calls them destroyed.
+    /// Returns the disproof, if an entry commits to the bytes and a later one claims their destruction.
     pub fn finish(self) -> Option<Conviction> {
         let (surfaced, epoch, index, leaf) = self.found?;
         let destroyed_index = self.destroyed?;

@@ -1,33 +1,36 @@
-//! How far apart places are, and from how far away an answer can come in time. Nothing is faster than light.
+//! Distances between locations, and the bound that the speed of light puts on the distance for a round-trip
+//! time.
 //!
-//! `apply` never asks: these are numbers of the floating sort, for whoever reads.
+//! `apply` never calls this module: it uses floating point and is only for readers of reports.
 
 use std::fmt;
 
-/// Thousandths of a degree in one. A thousandth is some 111 metres, or less.
+/// Thousandths of a degree per degree. One thousandth is at most about 111 metres.
 const PART: i32 = 1_000;
 /// The Earth's mean radius.
 const RADIUS_KM: f64 = 6_371.0;
-/// The Earth is no sphere: a way over its ground is never shorter than this part of the same way on one.
+/// The Earth is not a sphere: a surface distance is never less than this fraction of the distance on the
+/// sphere.
 const SPHERE_PART: f64 = 0.99;
-/// How far light comes in a vacuum in a microsecond, there and back, in millimetres: the half of 299.792458 metres, rounded up.
+/// The distance in millimetres that light in a vacuum covers out and back in one microsecond: half of
+/// 299.792458 metres, rounded up.
 const LIGHT_MM: u64 = 149_897;
 const MM_IN_KM: u64 = 1_000_000;
 
-/// A place on the ground: latitude and longitude in degrees (WGS 84), with three decimals each, as in `50.110,8.682`.
+/// A location: latitude and longitude in degrees (WGS 84), with three decimals each, as in `50.110,8.682`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Coordinates {
     latitude: i32,
     longitude: i32,
 }
 
-/// Why a text has no coordinates.
+/// The error for text that is not valid coordinates.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("must be latitude and longitude in degrees with three decimals each, for example 50.110,8.682")]
 pub struct CoordinatesError;
 
 impl Coordinates {
-    /// Reads coordinates, which have one spelling.
+    /// Parses coordinates in their canonical encoding.
     pub fn parse(text: &str) -> Result<Self, CoordinatesError> {
         let (latitude, longitude) = text.split_once(',').ok_or(CoordinatesError)?;
         let coordinates = Self {
@@ -41,7 +44,7 @@ impl Coordinates {
         }
     }
 
-    /// How many kilometres it is to another place over the ground, at least.
+    /// Returns a lower bound on the surface distance to another location, in kilometres.
     pub fn apart_km(self, other: Self) -> u64 {
         let radians = |parts: i32| (f64::from(parts) / f64::from(PART)).to_radians();
         let half = |from: i32, to: i32| (radians(from - to) / 2.0).sin().powi(2);
@@ -52,7 +55,7 @@ impl Coordinates {
     }
 }
 
-/// Thousandths of a degree. What has another spelling is not refused here.
+/// Parses degrees into thousandths of a degree. Non-canonical encodings are not rejected here.
 fn degrees(text: &str, max: i32) -> Result<i32, CoordinatesError> {
     let (sign, digits) = text.strip_prefix('-').map_or((1, text), |digits| (-1, digits));
     let (whole, parts) = digits.split_once('.').ok_or(CoordinatesError)?;
@@ -76,7 +79,7 @@ impl fmt::Display for Coordinates {
     }
 }
 
-/// From how many kilometres away an answer can come at most that is there so many microseconds after the question was sent.
+/// Returns the maximum distance in kilometres from which a response can arrive within this round-trip time.
 pub fn reach_km(round_trip_us: u64) -> u64 {
     round_trip_us.saturating_mul(LIGHT_MM).div_ceil(MM_IN_KM)
 }
@@ -107,7 +110,7 @@ mod tests {
                 "{place}: {apart}"
             );
         }
-        // Over the line where the date changes, and from pole to pole.
+        // Across the date line, and from pole to pole.
         assert_eq!(at("0.000,179.999").apart_km(at("0.000,-179.999")), 0);
         assert_eq!(at("90.000,0.000").apart_km(at("-90.000,0.000")), 19_814);
     }
@@ -117,7 +120,7 @@ mod tests {
         for (round_trip_us, km) in [(0, 0), (1, 1), (300, 45), (1_000, 150), (43_000, 6_446)] {
             assert_eq!(reach_km(round_trip_us), km, "{round_trip_us}");
         }
-        // No number is too large.
+        // The largest input does not overflow.
         assert!(reach_km(u64::MAX) > 1 << 40);
     }
 

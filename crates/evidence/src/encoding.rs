@@ -1,13 +1,14 @@
-//! Numbers, hashes and base64 as all the formats write them. What has two spellings is refused here.
+//! The encodings of numbers, hashes and base64 that all formats share. Non-canonical encodings are rejected.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use eunoe_merkle::Hash;
 
-/// The largest tree size, leaf index and time: what the signed 64-bit integers of other implementations hold.
+/// The maximum tree size, leaf index and time, limited by the signed 64-bit integers of other
+/// implementations.
 pub const SIZE_MAX: u64 = i64::MAX.unsigned_abs();
 
-/// The number that a decimal without sign and leading zeros is, up to [`SIZE_MAX`].
+/// Parses a decimal without sign or leading zeros, up to [`SIZE_MAX`].
 pub(crate) fn decimal(text: &str) -> Option<u64> {
     let digits = !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
     if !digits || (text.len() > 1 && text.starts_with('0')) {
@@ -16,8 +17,8 @@ pub(crate) fn decimal(text: &str) -> Option<u64> {
     text.parse().ok().filter(|number| *number <= SIZE_MAX)
 }
 
-/// The bytes of a padded standard base64 text (RFC 4648 §4). The engine refuses missing padding and trailing bits
-/// that are not zero, so no other text has the same bytes.
+/// Decodes padded standard base64 (RFC 4648 §4). The engine rejects missing padding and non-zero trailing
+/// bits, so no other text decodes to the same bytes.
 pub(crate) fn decode_base64(text: &str) -> Option<Vec<u8>> {
     STANDARD.decode(text).ok()
 }
@@ -35,13 +36,14 @@ pub(crate) fn encode_hex(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
-/// The realm that a log is named after: an origin is `eunoe/` and 32 lower-case hexadecimal digits. Data that was restored
-/// goes on in a log of its own, whose name ends with `/` and the number of that life, from 2 on.
+/// Parses the realm from a log's origin, which is `eunoe/` followed by 32 lower-case hexadecimal digits.
+/// Restored data continues in a new log, whose origin ends with `/` and the incarnation number, starting at
+/// 2.
 pub(crate) fn decode_realm(origin: &str) -> Option<[u8; 16]> {
     decode_life(origin).map(|(realm, _)| realm)
 }
 
-/// The same, and which life of its data the log is of.
+/// Parses the realm and the incarnation from a log's origin.
 pub(crate) fn decode_life(origin: &str) -> Option<([u8; 16], u64)> {
     let name = origin.strip_prefix("eunoe/")?;
     let (digits, life) = match name.split_once('/') {
@@ -49,11 +51,11 @@ pub(crate) fn decode_life(origin: &str) -> Option<([u8; 16], u64)> {
         Some((digits, life)) => (digits, decimal(life).filter(|life| *life > 1)?),
     };
     let realm = u128::from_str_radix(digits, 16).ok()?.to_be_bytes();
-    // Compared as text, so that a realm has one spelling.
+    // Compared as text, so that only the canonical encoding is accepted.
     (encode_hex(&realm) == digits).then_some((realm, life))
 }
 
-/// Whether text has a control character that signed notes may not have: all below U+0020 but the newline.
+/// Whether the text contains a control character that signed notes forbid: any below U+0020 except newline.
 pub(crate) fn has_controls(text: &str) -> bool {
     text.bytes().any(|byte| byte < b' ' && byte != b'\n')
 }
@@ -107,7 +109,7 @@ mod tests {
     #[test]
     fn bytes_have_one_base64() {
         assert_eq!(decode_base64("AAE="), Some(vec![0, 1]));
-        // Trailing bits, padding, alphabet, blanks.
+        // Trailing bits, padding, alphabet, whitespace.
         for text in ["AAF=", "AAE", "AAE==", "AA-_", "AAE=\n", " AAE=", "A", "AAE=AAE="] {
             assert_eq!(decode_base64(text), None, "{text:?}");
         }

@@ -1,4 +1,4 @@
-//! What the fuzzers call. Built only with the feature `fuzzing`.
+//! Fuzzing entry points. Built only with the feature `fuzzing`.
 
 use std::fmt::Display;
 
@@ -11,7 +11,7 @@ use crate::{
     decode_hashes, encode_entries, encode_hashes,
 };
 
-/// Texts and files in which a value has one encoding.
+/// Formats in which each value has exactly one encoding.
 pub const FORMS: &[Form] = &[
     ("vkey", |bytes| again(VerifierKey::parse(text(bytes)?))),
     ("note", |bytes| again(Note::parse(bytes))),
@@ -37,7 +37,8 @@ pub const FORMS: &[Form] = &[
     }),
 ];
 
-/// A policy has comments and blanks; a refusal's body is not read.
+/// Formats without a unique encoding: a policy has comments and whitespace, and a rejection's body is
+/// ignored.
 pub const READERS: &[Reader] = &[
     ("policy", |bytes| Policy::parse(bytes).is_ok()),
     ("monitored log", |bytes| watch(bytes)),
@@ -54,7 +55,7 @@ fn again<T: Display, E>(parsed: Result<T, E>) -> Result<Bytes, DecodeError> {
     Ok(value.to_string().into())
 }
 
-/// The first byte is the tile's width less one.
+/// The first byte is the tile's width minus one.
 fn tile_of(kind: TileKind, bytes: &Bytes) -> Result<(TileId, &[u8]), DecodeError> {
     let (width, content) = bytes.split_first().ok_or(DecodeError::Range)?;
     let tile = TileId::new(kind, 0, u16::from(*width) + 1).map_err(|_| DecodeError::Range)?;
@@ -65,7 +66,7 @@ fn with_width(bytes: &Bytes, content: &[u8]) -> Bytes {
     [&bytes[..1], content].concat().into()
 }
 
-/// Lines are entries. True if none of them is wrong.
+/// Monitors each line as an entry. Returns true if no entry is invalid.
 fn watch(lines: &[u8]) -> bool {
     let Ok(mut monitor) = Monitor::new("eunoe/07070707070707070707070707070707") else {
         return false;

@@ -1,4 +1,4 @@
-//! Names, ids and public keys of those who sign (signed-note, *Verifier keys* and *Signature types*).
+//! Names, ids and public keys of signers (signed-note, *Verifier keys* and *Signature types*).
 
 use std::fmt;
 use std::str::FromStr;
@@ -8,51 +8,51 @@ use sha2::{Digest as _, Sha256};
 
 use crate::encoding::{SIZE_MAX, decode_base64, encode_base64};
 
-/// Bytes of a key's name at most; tlog-cosignature's structures hold no more.
+/// Maximum length of a key name in bytes, as limited by tlog-cosignature's structures.
 pub const KEY_NAME_BYTES_MAX: usize = 255;
 
 const KEY_ID_BYTES: usize = 4;
 const TIMESTAMP_BYTES: usize = 8;
-/// The longest vkey of a type that is known: name, `+`, 8 digits, `+`, 44 characters.
+/// The longest vkey of a known type: name, `+`, 8 digits, `+`, 44 characters.
 const VKEY_BYTES_MAX: usize = KEY_NAME_BYTES_MAX + 54;
 
-/// Why a name or a verifier key was refused.
+/// Why a key name or a verifier key was rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum KeyError {
-    /// Empty, too long, or with a Unicode space, a control character or a plus.
-    #[error("a key's name is empty, too long, or has a space, a control character or a plus")]
+    /// The name is empty or too long, or contains a Unicode space, a control character or a plus.
+    #[error("the key name is empty, too long, or contains a space, a control character or a plus")]
     Name,
     /// Not `<name>+<8 lower-case hexadecimal digits>+<base64>`.
     #[error("not a verifier key of the form <name>+<id>+<key>")]
     Form,
     /// The key's base64 is not canonical.
-    #[error("a verifier key whose base64 is not canonical")]
+    #[error("the verifier key's base64 is not canonical")]
     Base64,
-    /// A signature type other than 0x01 and 0x04, or a key of another length.
-    #[error("a verifier key of an unknown signature type or of the wrong length")]
+    /// The signature type is neither 0x01 nor 0x04, or the key has the wrong length.
+    #[error("the verifier key has an unknown signature type or the wrong length")]
     Type,
-    /// The id is not that of this name, type and key.
-    #[error("a verifier key whose id is not its own")]
+    /// The id does not match the name, type and key.
+    #[error("the verifier key's id does not match the key")]
     Id,
-    /// A key that may not do what it was given for.
-    #[error("a key in a role that is not its own")]
+    /// The key may not be used in this role.
+    #[error("the key cannot be used in this role")]
     Role,
-    /// Not a point of the curve, or one of the few for which a signature proves nothing.
-    #[error("a public key that is no point of the curve or has a small order")]
+    /// The key is not a curve point, or is one of the few for which a signature proves nothing.
+    #[error("the public key is not a curve point or has small order")]
     Point,
 }
 
-/// Why a signature of a known key was refused.
+/// Why a known key's signature was rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SignatureError {
-    /// Shorter or longer than the key's type asks for.
-    #[error("a signature of the wrong length")]
+    /// The length is wrong for the key's type.
+    #[error("the signature has the wrong length")]
     Length,
-    /// A cosignature's time beyond 2^63 − 1 s.
-    #[error("a cosignature's time is out of range")]
+    /// The cosignature's timestamp exceeds 2^63 − 1 s.
+    #[error("the cosignature's timestamp is out of range")]
     Timestamp,
-    /// It was not made by this key over this text.
-    #[error("a signature that does not verify")]
+    /// The signature was not made by this key over this text.
+    #[error("the signature is invalid")]
     Wrong,
 }
 
@@ -61,7 +61,7 @@ pub enum SignatureError {
 pub struct KeyName(String);
 
 impl KeyName {
-    /// Checks a name.
+    /// Validates a name.
     pub fn new(name: &str) -> Result<Self, KeyError> {
         let forbidden = |c: char| c.is_whitespace() || c < ' ' || c == '+';
         if name.is_empty() || name.len() > KEY_NAME_BYTES_MAX || name.contains(forbidden) {
@@ -83,7 +83,7 @@ impl fmt::Display for KeyName {
     }
 }
 
-/// What a signature is over; the byte is that of the signed-note registry.
+/// The signature type, which determines the signed message. The bytes are from the signed-note registry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum SignatureType {
     /// 0x01: Ed25519 over the note's text.
@@ -109,7 +109,7 @@ impl SignatureType {
     }
 }
 
-/// Which key made a signature, together with its name. An identifier, not a hash to rely on.
+/// Identifies the key of a signature, together with its name. It is not collision resistant.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct KeyId(pub [u8; KEY_ID_BYTES]);
 
@@ -132,7 +132,7 @@ impl fmt::Display for KeyId {
     }
 }
 
-/// A public key with the name and the type of signature that it stands for: a *vkey*. Its text is its [`fmt::Display`].
+/// A public key with its name and signature type: a *vkey*. [`fmt::Display`] gives its encoding.
 #[derive(Clone, PartialEq, Eq)]
 pub struct VerifierKey {
     name: KeyName,
@@ -142,7 +142,7 @@ pub struct VerifierKey {
 }
 
 impl VerifierKey {
-    /// A key from its parts.
+    /// Creates a key from its parts.
     pub fn new(
         name: KeyName,
         kind: SignatureType,
@@ -156,7 +156,7 @@ impl VerifierKey {
         Ok(Self { name, kind, id, key })
     }
 
-    /// Reads `<name>+<id>+<base64(type ‖ key)>`.
+    /// Parses `<name>+<id>+<base64(type ‖ key)>`.
     pub fn parse(vkey: &str) -> Result<Self, KeyError> {
         if vkey.len() > VKEY_BYTES_MAX {
             return Err(KeyError::Form);
@@ -168,7 +168,7 @@ impl VerifierKey {
         let (kind, key) = typed.split_first().ok_or(KeyError::Type)?;
         let kind = SignatureType::from_byte(*kind).ok_or(KeyError::Type)?;
         let key = Self::new(name, kind, key.try_into().map_err(|_| KeyError::Type)?)?;
-        // Compared as text, so that an id has one spelling.
+        // Compared as text, so that only the canonical encoding of the id is accepted.
         if key.id.to_string() == id {
             Ok(key)
         } else {
@@ -176,31 +176,31 @@ impl VerifierKey {
         }
     }
 
-    /// Whose key it is.
+    /// The key's name.
     pub fn name(&self) -> &KeyName {
         &self.name
     }
 
-    /// What a signature line names it by, beside the name.
+    /// The id that, with the name, identifies the key in a signature line.
     pub fn id(&self) -> KeyId {
         self.id
     }
 
-    /// What its signatures are over.
+    /// The key's signature type.
     pub fn signature_type(&self) -> SignatureType {
         self.kind
     }
 
-    /// The 32 bytes of RFC 8032.
+    /// The 32-byte public key of RFC 8032.
     pub fn public_key(&self) -> &[u8; PUBLIC_KEY_LENGTH] {
         self.key.as_bytes()
     }
 
-    /// Checks what a signature line has after the key's id, over a note's text. Returns the cosignature's time in
-    /// seconds since the Epoch; a signature of type 0x01 has none.
+    /// Verifies a signature (the bytes after the key id in a signature line) over a note's text. Returns the
+    /// cosignature's timestamp in seconds since the Unix epoch; a signature of type 0x01 has none.
     ///
-    /// Ed25519 is checked strictly: scalars are reduced and points of small order are refused, so that nobody can
-    /// make a second signature out of one.
+    /// Ed25519 is verified strictly: scalars must be reduced and small-order points are rejected, so that
+    /// signatures are not malleable.
     pub fn verify(&self, text: &str, signature: &[u8]) -> Result<Option<u64>, SignatureError> {
         match self.kind {
             SignatureType::Ed25519 => self.check(text.as_bytes(), signature).map(|()| None),
@@ -248,7 +248,7 @@ impl FromStr for VerifierKey {
     }
 }
 
-/// What a cosigner signs (tlog-cosignature, *Ed25519 signed message*).
+/// Returns the message that a cosigner signs (tlog-cosignature, *Ed25519 signed message*).
 pub(crate) fn cosigned_message(text: &str, time_s: u64) -> String {
     format!("cosignature/v1\ntime {time_s}\n{text}")
 }

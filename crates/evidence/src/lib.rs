@@ -33,7 +33,7 @@ pub use checkpoint::{
 pub use disproof::{Conviction, Surfaced, Suspicion, surfaced_bytes};
 pub use distance::{Coordinates, CoordinatesError, reach_km};
 pub use encoding::SIZE_MAX;
-/// Trees, leaf hashes and bare proofs.
+/// Merkle trees, leaf hashes and raw proofs.
 pub use eunoe_merkle as merkle;
 pub use json::{JSON_BYTES_MAX, JSON_DEPTH_MAX, JSON_NUMBER_MAX, JsonError, Object, Value};
 pub use key::{KEY_NAME_BYTES_MAX, KeyError, KeyId, KeyName, SignatureError, SignatureType, VerifierKey};

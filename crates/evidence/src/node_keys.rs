@@ -1,25 +1,27 @@
-//! What nodes sign their words with: each has one key for its life, and the entry that says so is signed with it.
+//! The nodes' attestation keys. Each node has one permanent key, registered by an entry that is signed with
+//! that key.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::leaf::{AttestationError, Leaf, Signed};
 
-/// The keys of nodes as far as the entries were read.
+/// The nodes' keys, according to the entries read so far.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct NodeKeys {
     known: BTreeMap<u64, [u8; 32]>,
-    /// Nodes of a former life of the data.
+    /// Nodes of earlier incarnations.
     former: BTreeSet<u64>,
 }
 
 impl NodeKeys {
-    /// Another life of the data begins. Epochs and erased keys have the numbers of others from here on: of those who spoke before
-    /// only a word for good is one about them.
+    /// Starts a new incarnation. Epochs and erased keys reuse numbers from here on, so the only attestation
+    /// accepted from an earlier node is its permanent retirement.
     pub(crate) fn begin_life(&mut self) {
         self.former = self.known.keys().copied().collect();
     }
 
-    /// Checks that `node` signed its entry, and in this life of the data; remembers its key if that is what the entry says.
+    /// Verifies that `node` signed the entry in this incarnation, and records its key if the entry registers
+    /// one.
     pub(crate) fn check(
         &mut self,
         realm: &[u8; 16],

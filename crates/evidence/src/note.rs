@@ -1,4 +1,4 @@
-//! Signed notes: a text and lines with signatures over it (signed-note v1.0.0, *Format* and *Signatures*).
+//! Signed notes: a text followed by signature lines (signed-note v1.0.0, *Format* and *Signatures*).
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -6,63 +6,62 @@ use std::fmt;
 use crate::encoding::{decode_base64, encode_base64, has_controls};
 use crate::key::{KeyError, KeyId, KeyName, SignatureError, VerifierKey};
 
-/// Bytes of a note at most. The spec asks for 16 signatures of nearly 5 kB.
+/// Maximum size of a note in bytes. The spec requires support for 16 signatures of nearly 5 kB.
 pub const NOTE_BYTES_MAX: usize = 256 * 1024;
 
-/// Signature lines of a note at most; the spec asks for 16.
+/// Maximum number of signature lines in a note; the spec requires at least 16.
 pub const SIGNATURES_MAX: usize = 64;
 
-/// What a signature line begins with: an em dash and a space.
+/// The prefix of a signature line: an em dash and a space.
 const LINE_PREFIX: &str = "\u{2014} ";
 
 /// Why bytes are not a signed note.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum NoteError {
     /// More than [`NOTE_BYTES_MAX`] bytes.
-    #[error("a note longer than the limit")]
+    #[error("the note exceeds the size limit")]
     TooLong,
     /// Not UTF-8, or with a control character other than newline.
-    #[error("a note that is not UTF-8 or has a control character")]
+    #[error("the note is not UTF-8 or contains a control character")]
     NotText,
     /// The text does not end in a newline.
-    #[error("a note whose text does not end in a newline")]
+    #[error("the note's text does not end in a newline")]
     Text,
     /// No empty line before the signatures.
-    #[error("a note without an empty line before its signatures")]
+    #[error("the note has no empty line before its signatures")]
     NoSeparator,
     /// No signature line, more than [`SIGNATURES_MAX`], or bytes after the last one.
-    #[error("a note without signatures, with too many, or with bytes after the last")]
+    #[error("the note has no signatures, too many, or trailing bytes")]
     Lines,
     /// Not an em dash, a space, a name, a space and base64.
-    #[error("a line that is not a signature line")]
+    #[error("malformed signature line")]
     Line,
-    /// A signature line's name.
+    /// A signature line has an invalid key name.
     #[error(transparent)]
     Name(KeyError),
     /// A signature line's base64 is not canonical, or has no byte after the key's id.
-    #[error("a signature line whose base64 is not canonical or too short")]
+    #[error("a signature line's base64 is not canonical or is too short")]
     Base64,
 }
 
-/// Why a note's signatures prove nothing.
+/// Why a note's signatures are not trusted.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum UntrustedNote {
     /// Two known keys have this name and the same id.
-    #[error("two known keys are called {0} and have the same id")]
+    #[error("two known keys are named {0} and have the same id")]
     AmbiguousKey(KeyName),
-    /// A known key's signature is wrong.
+    /// A known key's signature is invalid.
     #[error("the signature of {0}: {1}")]
     Signature(KeyName, SignatureError),
     /// A known key has two lines.
     #[error("{0} signed twice")]
     Duplicate(KeyName),
     /// No known key signed.
-    #[error("no known key signed")]
+    #[error("no known key signed the note")]
     Unsigned,
 }
 
-/// A signature with what names its key. Whose it is and whether it is right is not known before
-/// [`Note::verify`].
+/// A signature with its key's name and id. Its signer and validity are unknown until [`Note::verify`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SignatureLine {
     name: KeyName,
@@ -75,7 +74,7 @@ impl SignatureLine {
         Self { name, id, signature }
     }
 
-    /// Reads a line, without its newline.
+    /// Parses a line without its newline.
     pub fn parse(line: &str) -> Result<Self, NoteError> {
         let rest = line.strip_prefix(LINE_PREFIX).ok_or(NoteError::Line)?;
         let (name, base64) = rest.split_once(' ').ok_or(NoteError::Line)?;
@@ -89,12 +88,12 @@ impl SignatureLine {
         }
     }
 
-    /// Whose key is said to have signed.
+    /// The name of the claimed signer.
     pub fn name(&self) -> &KeyName {
         &self.name
     }
 
-    /// Which of his keys.
+    /// The id of the signer's key.
     pub fn id(&self) -> KeyId {
         self.id
     }
@@ -118,16 +117,16 @@ impl fmt::Display for SignatureLine {
     }
 }
 
-/// A known key's signature that was checked.
+/// A verified signature from a known key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Signed {
-    /// The key's place in the list that was given.
+    /// The key's index in the list that was given.
     pub key: usize,
-    /// When a cosigner says that it signed, in seconds since the Epoch.
+    /// The cosigner's timestamp, in seconds since the Unix epoch.
     pub time_s: Option<u64>,
 }
 
-/// A text with at least one signature line. Its bytes are its [`fmt::Display`], and no others parse to it.
+/// A text with at least one signature line. [`fmt::Display`] gives its only valid encoding.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Note {
     text: String,
@@ -135,7 +134,7 @@ pub struct Note {
 }
 
 impl Note {
-    /// A note of a text, which ends in a newline, and of lines that somebody made for it.
+    /// Creates a note from a text, which must end in a newline, and its signature lines.
     pub fn new(text: String, signatures: Vec<SignatureLine>) -> Result<Self, NoteError> {
         if !text.ends_with('\n') {
             return Err(NoteError::Text);
@@ -148,7 +147,7 @@ impl Note {
         Ok(note)
     }
 
-    /// Reads a note, and checks its form but no signature.
+    /// Parses a note without verifying its signatures.
     pub fn parse(bytes: &[u8]) -> Result<Self, NoteError> {
         if bytes.len() > NOTE_BYTES_MAX {
             return Err(NoteError::TooLong);
@@ -160,17 +159,17 @@ impl Note {
         Self::new(text.to_owned(), parse_lines(lines)?)
     }
 
-    /// What is signed, with its last newline.
+    /// The signed text, including its final newline.
     pub fn text(&self) -> &str {
         &self.text
     }
 
-    /// All signature lines, checked or not.
+    /// All signature lines, verified or not.
     pub fn signatures(&self) -> &[SignatureLine] {
         &self.signatures
     }
 
-    /// Adds a line, in place of another one of the same key.
+    /// Adds a line, replacing any other from the same key.
     pub fn add(&mut self, line: SignatureLine) -> Result<(), NoteError> {
         let same_key = |other: &SignatureLine| (&other.name, other.id) == (&line.name, line.id);
         let mut added = self.clone();
@@ -183,10 +182,11 @@ impl Note {
         Ok(())
     }
 
-    /// Checks the signatures of the keys that are known. Lines of other keys say nothing and are passed over, even
-    /// if they share a known key's name or id.
+    /// Verifies the signatures of the known keys. Lines of other keys are ignored, even if they share a known
+    /// key's name or id.
     ///
-    /// Stricter than the spec: one wrong signature of a known key, or two lines of one, refuse the whole note.
+    /// This is stricter than the spec: an invalid signature from a known key, or two lines from the same key,
+    /// cause the whole note to be rejected.
     pub fn verify(&self, known: &[VerifierKey]) -> Result<Vec<Signed>, UntrustedNote> {
         let mut seen = BTreeSet::new();
         let mut signed = Vec::new();
@@ -231,7 +231,7 @@ impl fmt::Display for Note {
     }
 }
 
-/// Reads signature lines, each with its newline: the end of a note, or a witness's answer.
+/// Parses newline-terminated signature lines, from the end of a note or from a witness's response.
 pub(crate) fn parse_lines(lines: &str) -> Result<Vec<SignatureLine>, NoteError> {
     let lines = lines.strip_suffix('\n').ok_or(NoteError::Lines)?;
     if lines.split('\n').count() > SIGNATURES_MAX {

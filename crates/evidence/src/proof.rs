@@ -1,4 +1,4 @@
-//! Proofs that an entry is in a log, to be checked without the log (tlog-proof).
+//! Inclusion proofs that can be verified without access to the log (tlog-proof).
 
 use std::fmt;
 
@@ -9,35 +9,35 @@ use crate::encoding::{decimal, decode_hash, encode_base64};
 use crate::note::NOTE_BYTES_MAX;
 use crate::policy::{Agreement, Policy, Refused};
 
-/// Hashes of a proof at most: the height of a tree of fewer than 2^63 leaves.
+/// Maximum number of hashes in a proof: the height of a tree with fewer than 2^63 leaves.
 pub const PROOF_HASHES_MAX: usize = 63;
 
 const HEADER: &str = "c2sp.org/tlog-proof@v1";
-/// Header, index and hashes, each with its newline, are shorter than this.
+/// Upper bound for the header, index and hash lines, including newlines.
 const HEAD_BYTES_MAX: usize = 64 + 45 * PROOF_HASHES_MAX;
 
 /// Why bytes are not a proof.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ProofError {
-    /// Longer than any proof.
-    #[error("a proof longer than the limit")]
+    /// The input is longer than any valid proof.
+    #[error("the proof exceeds the size limit")]
     TooLong,
     /// The first line is not `c2sp.org/tlog-proof@v1`.
-    #[error("a proof of another version, or none")]
+    #[error("not a proof, or an unsupported version")]
     Version,
-    /// An `extra` line. The spec allows one, but nothing vouches for what it says; Eunoe's proofs have none.
-    #[error("a proof with extra data, which nothing vouches for")]
+    /// There is an `extra` line. The spec allows one, but it is unauthenticated; Eunoe's proofs have none.
+    #[error("the proof contains unauthenticated extra data")]
     Extra,
     /// No `index` line with a canonical decimal.
-    #[error("a proof whose index line is not canonical")]
+    #[error("the proof's index line is not canonical")]
     Index,
     /// A line is not the canonical base64 of a hash, or there are more than [`PROOF_HASHES_MAX`].
-    #[error("a proof with a line that is not canonical, or with too many")]
+    #[error("the proof has a non-canonical hash line or too many hashes")]
     Hash,
     /// No empty line before the checkpoint.
-    #[error("a proof without an empty line before its checkpoint")]
+    #[error("the proof has no empty line before its checkpoint")]
     NoSeparator,
-    /// What follows is not a checkpoint.
+    /// The checkpoint is malformed.
     #[error(transparent)]
     Checkpoint(#[from] CheckpointError),
 }
@@ -45,16 +45,16 @@ pub enum ProofError {
 /// Why a proof does not prove an entry.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Unproved {
-    /// The entry is not where the proof says.
+    /// The entry is not at the proof's index.
     #[error("not in the checkpoint's tree: {0}")]
     Inclusion(#[from] VerifyError),
-    /// The checkpoint is not one that the policy trusts.
+    /// The policy does not trust the checkpoint.
     #[error(transparent)]
     Checkpoint(#[from] Refused),
 }
 
-/// That some entry is leaf `index` of a checkpoint's tree. Its bytes are its [`fmt::Display`], and no others parse
-/// to it.
+/// A proof that an entry is leaf `index` of a checkpoint's tree. [`fmt::Display`] gives its only valid
+/// encoding.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Proof {
     index: u64,
@@ -63,7 +63,8 @@ pub struct Proof {
 }
 
 impl Proof {
-    /// A proof of the hashes from the leaf's sibling up, as [`eunoe_merkle::inclusion_proof`] makes them.
+    /// Creates a proof from the hashes from the leaf's sibling upwards, as returned by
+    /// [`eunoe_merkle::inclusion_proof`].
     pub fn new(index: u64, hashes: Vec<Hash>, checkpoint: SignedCheckpoint) -> Result<Self, ProofError> {
         if index >= checkpoint.checkpoint().size() {
             return Err(ProofError::Index);
@@ -78,7 +79,7 @@ impl Proof {
         })
     }
 
-    /// Reads a proof, and checks its form only.
+    /// Parses a proof without verifying it.
     pub fn parse(bytes: &[u8]) -> Result<Self, ProofError> {
         if bytes.len() > HEAD_BYTES_MAX + NOTE_BYTES_MAX {
             return Err(ProofError::TooLong);
@@ -99,7 +100,7 @@ impl Proof {
         Self::new(index, hashes, SignedCheckpoint::parse(checkpoint)?)
     }
 
-    /// The entry's place in the log, from 0.
+    /// The entry's zero-based index in the log.
     pub fn index(&self) -> u64 {
         self.index
     }
@@ -109,12 +110,12 @@ impl Proof {
         &self.hashes
     }
 
-    /// The tree that the entry is in, and who signed it.
+    /// The signed checkpoint of the tree that contains the entry.
     pub fn checkpoint(&self) -> &SignedCheckpoint {
         &self.checkpoint
     }
 
-    /// Checks that `entry`, byte for byte, is in the tree, whoever signed it.
+    /// Checks that exactly these bytes are in the tree, without verifying signatures.
     pub fn verify_inclusion(&self, entry: &[u8]) -> Result<(), VerifyError> {
         let checkpoint = self.checkpoint.checkpoint();
         verify_inclusion(
@@ -126,7 +127,7 @@ impl Proof {
         )
     }
 
-    /// Checks that `entry`, byte for byte, is in a tree that the policy trusts, and says who signed it.
+    /// Checks that exactly these bytes are in a tree that the policy trusts, and returns the signers.
     pub fn verify(&self, policy: &Policy, entry: &[u8]) -> Result<Agreement, Unproved> {
         self.verify_inclusion(entry)?;
         Ok(policy.verify(&self.checkpoint)?)
@@ -141,14 +142,14 @@ impl fmt::Display for Proof {
     }
 }
 
-/// What is before the first empty line, without its last newline, and what is behind it.
+/// Splits at the first empty line. The first part excludes its final newline.
 pub(crate) fn split_head(bytes: &[u8]) -> Option<(&str, &[u8])> {
     let empty_line = bytes.windows(2).position(|two| two == b"\n\n")?;
     let head = std::str::from_utf8(&bytes[..empty_line]).ok()?;
     Some((head, &bytes[empty_line + 2..]))
 }
 
-/// Hashes of a path, one a line. None if one is not canonical or there are too many.
+/// Parses the hashes of a path, one per line. Returns `None` if one is not canonical or there are too many.
 pub(crate) fn parse_hashes<'a>(lines: impl Iterator<Item = &'a str>) -> Option<Vec<Hash>> {
     let mut hashes = Vec::new();
     for line in lines {

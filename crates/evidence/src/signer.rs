@@ -1,4 +1,4 @@
-//! Keys that sign: a log's and a cosigner's. Seeds and times come from the caller.
+//! Signing keys for logs and cosigners. The caller supplies seeds and timestamps.
 
 use std::fmt;
 
@@ -9,18 +9,18 @@ use crate::encoding::SIZE_MAX;
 use crate::key::{KeyError, KeyName, SignatureType, VerifierKey, cosigned_message};
 use crate::note::SignatureLine;
 
-/// Why nothing was signed.
+/// Why signing failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SignError {
-    /// The checkpoint is of another log than the one that the key is named after.
-    #[error("a checkpoint of another log than the key's")]
+    /// The checkpoint's origin differs from the key's name.
+    #[error("the checkpoint and the key belong to different logs")]
     Origin,
-    /// A time beyond 2^63 − 1 s.
-    #[error("a time out of range")]
+    /// The timestamp exceeds 2^63 − 1 s.
+    #[error("the timestamp is out of range")]
     Time,
 }
 
-/// A log's signing key (type 0x01), named after the log's origin. The secret is wiped when it is dropped and never
+/// A log's signing key (type 0x01), named after the log's origin. The secret is zeroised on drop and never
 /// printed.
 pub struct LogKey {
     secret: SigningKey,
@@ -28,20 +28,20 @@ pub struct LogKey {
 }
 
 impl LogKey {
-    /// The key of a 32-byte seed (RFC 8032 §5.1.5), which must come from a secure random generator.
+    /// Derives the key from a 32-byte seed (RFC 8032 §5.1.5), which must come from a secure random generator.
     pub fn from_seed(origin: KeyName, seed: &[u8; SECRET_KEY_LENGTH]) -> Result<Self, KeyError> {
         let secret = SigningKey::from_bytes(seed);
         let public = VerifierKey::new(origin, SignatureType::Ed25519, secret.verifying_key().as_bytes())?;
         Ok(Self { secret, public })
     }
 
-    /// What others check its signatures with.
+    /// The key that verifies its signatures.
     pub fn verifier(&self) -> &VerifierKey {
         &self.public
     }
 
-    /// Signs a checkpoint of the log that the key is named after. Whoever calls must have made sure that it continues
-    /// every checkpoint that was signed before.
+    /// Signs a checkpoint of the log that the key is named after. The caller must ensure that it is
+    /// consistent with every checkpoint signed before.
     pub fn sign(&self, checkpoint: &Checkpoint) -> Result<SignatureLine, SignError> {
         if checkpoint.origin() != self.public.name().as_str() {
             return Err(SignError::Origin);
@@ -61,15 +61,16 @@ impl fmt::Debug for LogKey {
     }
 }
 
-/// A node's or witness's key for cosignatures (type 0x04). The secret is wiped when it is dropped and never printed.
+/// A node's or witness's cosignature key (type 0x04). The secret is zeroised on drop and never printed.
 pub struct Cosigner {
     secret: SigningKey,
     public: VerifierKey,
 }
 
 impl Cosigner {
-    /// The key of a 32-byte seed (RFC 8032 §5.1.5), which must come from a secure random generator and must not be
-    /// the seed of another cosigner: the signed message does not name the cosigner.
+    /// Derives the key from a 32-byte seed (RFC 8032 §5.1.5). The seed must come from a secure random
+    /// generator and must not be shared with another cosigner, because the signed message does not name the
+    /// cosigner.
     pub fn from_seed(name: KeyName, seed: &[u8; SECRET_KEY_LENGTH]) -> Result<Self, KeyError> {
         let secret = SigningKey::from_bytes(seed);
         let public = VerifierKey::new(
@@ -80,13 +81,13 @@ impl Cosigner {
         Ok(Self { secret, public })
     }
 
-    /// What others check its cosignatures with.
+    /// The key that verifies its cosignatures.
     pub fn verifier(&self) -> &VerifierKey {
         &self.public
     }
 
-    /// States that at `time_s` (seconds since the Epoch) this was the largest consistent tree of its log that this
-    /// cosigner had seen. Whoever calls must have made sure that it is.
+    /// Signs the statement that at `time_s` (seconds since the Unix epoch) this was the largest consistent
+    /// tree of its log that this cosigner had seen. The caller must ensure that this is true.
     pub fn cosign(&self, checkpoint: &Checkpoint, time_s: u64) -> Result<SignatureLine, SignError> {
         if time_s > SIZE_MAX {
             return Err(SignError::Time);
@@ -114,7 +115,7 @@ mod tests {
     use crate::encoding::decode_base64;
     use crate::note::Note;
 
-    /// The key pair and the note of Go's golang.org/x/mod/sumdb/note.
+    /// Uses the key pair and the note from Go's golang.org/x/mod/sumdb/note.
     #[test]
     fn go_signs_the_same() {
         let secret = decode_base64("AYEKFALVFGyNhPJEMzD1QIDr+Y7hfZx09iUvxdXHKDFz").unwrap();

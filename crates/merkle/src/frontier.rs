@@ -1,4 +1,4 @@
-//! The right edge of a tree: all that appending and the root need, in one small row.
+//! The right edge of a tree: the state needed to append and to compute the root, which fits in one small row.
 
 use crate::hash::{Hash, empty_root, node_hash};
 
@@ -8,15 +8,15 @@ const HASH_BYTES: usize = 32;
 /// Why bytes are not a frontier.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum FrontierError {
-    /// A version that this release does not know.
-    #[error("unknown version of a Merkle frontier")]
+    /// This release does not know the version.
+    #[error("unknown Merkle frontier version")]
     UnknownVersion,
-    /// The number of hashes is not that of the size.
-    #[error("a Merkle frontier of another length than its size asks for")]
+    /// The number of hashes does not match the size.
+    #[error("the Merkle frontier's length does not match its size")]
     Length,
 }
 
-/// The roots of the complete subtrees that a tree of some size consists of, largest first.
+/// The roots of the complete subtrees that make up a tree, largest first.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Frontier {
     size: u64,
@@ -25,23 +25,24 @@ pub struct Frontier {
 }
 
 impl Frontier {
-    /// The frontier of the tree without leaves.
+    /// Creates the frontier of the empty tree.
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// Leaves so far.
+    /// The number of leaves.
     pub fn size(&self) -> u64 {
         self.size
     }
 
-    /// Appends a leaf by its hash. Each complete subtree that it ends becomes one hash.
+    /// Appends a leaf hash. Each subtree that it completes is merged into one hash.
     pub fn append(&mut self, leaf: Hash) {
         self.append_and_tell(leaf, |_, _, _| {});
     }
 
-    /// Appends a leaf by its hash, and tells of each complete subtree of two leaves or more that it ends: its level, which
-    /// is the logarithm of its leaves, its place among those of its level, and its hash.
+    /// Appends a leaf hash and calls `on_subtree` for each subtree of two or more leaves that it completes.
+    /// The arguments are the subtree's level (the base-2 logarithm of its leaf count), its index within that
+    /// level, and its hash.
     pub fn append_and_tell(&mut self, leaf: Hash, mut tell: impl FnMut(u32, u64, &Hash)) {
         let mut hash = leaf;
         for level in 1..=self.size.trailing_ones() {
@@ -51,7 +52,7 @@ impl Frontier {
             }
         }
         self.subtrees.push(hash);
-        // 2^64 leaves take longer than the world has.
+        // 2^64 leaves are unreachable in practice.
         self.size = self.size.saturating_add(1);
     }
 
@@ -64,7 +65,7 @@ impl Frontier {
         smallest_first.fold(*last, |right, left| node_hash(left, &right))
     }
 
-    /// The stored form: at most 2 kB.
+    /// Encodes the frontier for storage, in at most 2 kB.
     pub fn encode(&self) -> Vec<u8> {
         let mut out = Vec::with_capacity(9 + self.subtrees.len() * HASH_BYTES);
         out.push(VERSION);
@@ -73,7 +74,7 @@ impl Frontier {
         out
     }
 
-    /// Reads a stored form.
+    /// Decodes a stored frontier.
     pub fn decode(bytes: &[u8]) -> Result<Self, FrontierError> {
         let (version, rest) = bytes.split_first().ok_or(FrontierError::Length)?;
         if *version != VERSION {

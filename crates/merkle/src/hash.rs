@@ -8,7 +8,7 @@ pub type Hash = [u8; 32];
 const LEAF: u8 = 0;
 const NODE: u8 = 1;
 
-/// The root of the tree without leaves.
+/// The root of the empty tree.
 pub fn empty_root() -> Hash {
     Sha256::digest([]).into()
 }

@@ -1,6 +1,7 @@
-//! The Merkle tree of RFC 6962 and RFC 9162 over bytes: hashes, a growing frontier, proofs and their checks.
+//! The Merkle tree of RFC 6962 and RFC 9162 over bytes: hashes, an appendable frontier, and proof generation
+//! and verification.
 //!
-//! It knows nothing of what the leaves mean and stores nothing; no input makes it panic.
+//! The crate does not interpret leaves and stores nothing. No input makes it panic.
 #![forbid(unsafe_code)]
 
 mod frontier;

@@ -1,17 +1,17 @@
-//! Inclusion and consistency proofs, made from leaf hashes (RFC 9162 §2.1.3.1 and §2.1.4.1).
+//! Generates inclusion and consistency proofs from leaf hashes (RFC 9162 §2.1.3.1 and §2.1.4.1).
 
 use crate::hash::{Hash, empty_root, node_hash};
 
-/// Where leaf hashes are read from.
+/// A source of leaf hashes.
 pub trait HashSource {
-    /// What reading may fail with.
+    /// The read error.
     type Error;
 
     /// The hash of leaf `index`.
     fn leaf(&self, index: u64) -> Result<Hash, Self::Error>;
 
-    /// The hash of the complete subtree of `2^level` leaves that begins at leaf `index · 2^level`, where the
-    /// source keeps it. A source that keeps none makes proofs cost a pass over the leaves.
+    /// The hash of the complete subtree of `2^level` leaves that starts at leaf `index · 2^level`, if the
+    /// source stores it. Without stored subtrees, a proof needs a pass over the leaves.
     fn subtree(&self, level: u32, index: u64) -> Result<Option<Hash>, Self::Error> {
         let _ = (level, index);
         Ok(None)
@@ -27,16 +27,16 @@ impl HashSource for [Hash] {
     }
 }
 
-/// A slice has no such leaf.
+/// The error for a leaf index beyond the end of a slice.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("no such leaf")]
 pub struct MissingLeaf;
 
-/// Why there is no proof.
+/// Why a proof cannot be generated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ProveError<E> {
     /// The leaf or the older tree is not part of the tree.
-    #[error("outside of the tree")]
+    #[error("the index or size is outside the tree")]
     Range,
     /// The source failed.
     #[error(transparent)]
@@ -52,7 +52,7 @@ pub fn root_at<S: HashSource + ?Sized>(source: &S, size: u64) -> Result<Hash, Pr
     }
 }
 
-/// The root of the complete subtree of `2^level` leaves that begins at leaf `index · 2^level`.
+/// The root of the complete subtree of `2^level` leaves that starts at leaf `index · 2^level`.
 pub fn subtree_at<S: HashSource + ?Sized>(
     source: &S,
     level: u32,
@@ -64,7 +64,7 @@ pub fn subtree_at<S: HashSource + ?Sized>(
     subtree_root(source, start, len)
 }
 
-/// The hashes that lead from leaf `index` to the root of the first `size` leaves.
+/// Returns the audit path from leaf `index` to the root of the first `size` leaves.
 pub fn inclusion_proof<S: HashSource + ?Sized>(
     source: &S,
     index: u64,
@@ -89,7 +89,7 @@ pub fn inclusion_proof<S: HashSource + ?Sized>(
     Ok(proof)
 }
 
-/// The hashes that show that the first `old` leaves of the tree of `new` are those of the tree of `old`.
+/// Returns the proof that the tree of `old` leaves is a prefix of the tree of `new` leaves.
 pub fn consistency_proof<S: HashSource + ?Sized>(
     source: &S,
     old: u64,
@@ -100,7 +100,8 @@ pub fn consistency_proof<S: HashSource + ?Sized>(
     }
     let mut proof = Vec::new();
     let (mut start, mut len) = (0, new);
-    // The old tree's own root is known to whoever checks, as long as it is a whole subtree of the new one.
+    // If the old tree is a complete subtree of the new one, its root is omitted, because the verifier already
+    // has it.
     let mut is_old_root = true;
     while old - start < len {
         let left = split(len);
@@ -125,7 +126,8 @@ fn split(len: u64) -> u64 {
     1 << (len - 1).ilog2()
 }
 
-/// The root of `len` > 0 leaves from `start`; as RFC 6962 splits, `start` is a multiple of `len`'s power.
+/// The root of `len` > 0 leaves from `start`. With RFC 6962's splitting, `start` is a multiple of `len`
+/// rounded up to a power of two.
 fn subtree_root<S: HashSource + ?Sized>(
     source: &S,
     start: u64,

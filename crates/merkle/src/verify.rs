@@ -1,18 +1,18 @@
-//! Checking proofs (RFC 9162 §2.1.3.2 and §2.1.4.2). Proofs come from anyone and may be anything.
+//! Verifies proofs (RFC 9162 §2.1.3.2 and §2.1.4.2). Proofs are untrusted input.
 
 use crate::hash::{Hash, node_hash};
 
-/// Why a proof was refused.
+/// Why a proof was rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum VerifyError {
     /// The leaf or the older tree cannot be part of the tree.
-    #[error("outside of the tree")]
+    #[error("the index or size is outside the tree")]
     Range,
-    /// The proof is longer or shorter than one of these sizes is.
-    #[error("a proof of the wrong length")]
+    /// The proof has the wrong length for these sizes.
+    #[error("the proof has the wrong length")]
     Length,
-    /// The proof leads to another root.
-    #[error("a proof of another root")]
+    /// The proof yields a different root.
+    #[error("the proof does not match the root hash")]
     Root,
 }
 
@@ -50,7 +50,7 @@ pub fn verify_inclusion(
     }
 }
 
-/// Checks that the tree of `new` leaves begins with the leaves of the tree of `old`.
+/// Checks that the tree of `old` leaves is a prefix of the tree of `new` leaves.
 pub fn verify_consistency(
     old: u64,
     new: u64,
@@ -68,7 +68,7 @@ pub fn verify_consistency(
             _ => Err(VerifyError::Length),
         };
     }
-    // An old tree that is a whole subtree of the new one begins the path itself.
+    // If the old tree is a complete subtree of the new one, its root is the first hash of the path.
     let begun_by_old_root = old.is_power_of_two().then_some(old_root);
     let mut path = begun_by_old_root.into_iter().chain(proof);
     let first = *path.next().ok_or(VerifyError::Length)?;
@@ -110,7 +110,7 @@ fn check_path<'a>(
     }
 }
 
-/// The last node of a level has no sibling on the levels where its number is even: they are left out.
+/// Skips the levels at which the last node has an even index and therefore no sibling.
 fn skip_missing_levels(mut node: u64, mut last: u64) -> (u64, u64) {
     while node & 1 == 0 && node != 0 {
         (node, last) = (node >> 1, last >> 1);

@@ -1,4 +1,5 @@
-//! The one error of the API. It names a field and a rule, never a content, a reference or a key.
+//! The API's single error type. It names a field and a rule, and never includes content, a reference or a
+//! key.
 
 use std::borrow::Cow;
 
@@ -11,27 +12,27 @@ use crate::groups::SubmitError;
 /// Why a call, or one message of a call, failed.
 #[derive(Debug)]
 pub struct ApiError {
-    /// The class.
+    /// The error class.
     pub code: ErrorCode,
-    /// Stable, in capitals: what a program compares.
+    /// Stable upper-case identifier for programs to match.
     pub reason: &'static str,
-    /// For people.
+    /// Human-readable description.
     pub message: Cow<'static, str>,
-    /// Path of the field that is wrong, if one is.
+    /// Path of the invalid field, if any.
     pub field: Option<String>,
-    /// What to do.
+    /// Whether and how to retry.
     pub retry: Retry,
-    /// Whether it may have taken effect.
+    /// Whether the call may have taken effect.
     pub outcome: Outcome,
-    /// The node must stop.
+    /// If set, the node must shut down.
     pub fault: Option<Fault>,
 }
 
-/// The result of everything that a caller can ask for.
+/// The result of an API call.
 pub type ApiResult<T> = Result<T, ApiError>;
 
 impl ApiError {
-    /// An error that had no effect and comes again.
+    /// Creates an error for a call that had no effect and would fail again if retried.
     pub fn new(code: ErrorCode, reason: &'static str, message: impl Into<Cow<'static, str>>) -> Self {
         Self {
             code,
@@ -44,7 +45,7 @@ impl ApiError {
         }
     }
 
-    /// A field breaks a rule.
+    /// A field violates a rule.
     pub fn invalid(field: impl Into<String>, rule: impl Into<Cow<'static, str>>) -> Self {
         Self {
             field: Some(field.into()),
@@ -52,7 +53,7 @@ impl ApiError {
         }
     }
 
-    /// There is none that this caller may know of.
+    /// The item does not exist, or the caller may not see it.
     pub fn not_found(field: impl Into<String>, what: &'static str) -> Self {
         Self {
             field: Some(field.into()),
@@ -60,28 +61,29 @@ impl ApiError {
         }
     }
 
-    /// The state of a thing forbids it.
+    /// The item's current state does not allow the call.
     pub fn precondition(reason: &'static str, message: &'static str) -> Self {
         Self::new(ErrorCode::FailedPrecondition, reason, message)
     }
 
-    /// A key that it needs is fenced or gone for good.
+    /// A required key is fenced or permanently erased.
     pub fn erased() -> Self {
-        Self::precondition("ERASED", "a key that this needs was erased")
+        Self::precondition("ERASED", "a required key was erased")
     }
 
-    /// What this node takes now would be gone at once.
+    /// This node's clock is behind, so data that it accepted now would expire immediately.
     pub fn clock_behind() -> Self {
-        let message = "this node's clock is behind: what it took now would end too early; ask another one";
+        let message =
+            "this node's clock is behind, so data accepted now would expire too early; try another node";
         Self::unavailable("CLOCK_BEHIND", message)
     }
 
-    /// This node ends.
+    /// This node is shutting down.
     pub fn stopping() -> Self {
-        Self::unavailable("STOPPING", "this node is stopping; resume elsewhere")
+        Self::unavailable("STOPPING", "this node is stopping; resume on another node")
     }
 
-    /// Nobody can serve this now.
+    /// The call cannot be served at the moment.
     pub fn unavailable(reason: &'static str, message: &'static str) -> Self {
         Self {
             retry: Retry::AfterMs(100),
@@ -89,7 +91,7 @@ impl ApiError {
         }
     }
 
-    /// A limit that passes by itself.
+    /// A temporary limit was reached.
     pub fn exhausted(reason: &'static str, message: &'static str, after_ms: u64) -> Self {
         Self {
             retry: Retry::AfterMs(after_ms),
@@ -97,7 +99,7 @@ impl ApiError {
         }
     }
 
-    /// Whether the call took effect is not known.
+    /// It is unknown whether the call took effect.
     pub fn unknown(message: &'static str) -> Self {
         Self {
             retry: Retry::SameRequestId,
@@ -106,16 +108,20 @@ impl ApiError {
         }
     }
 
-    /// The same, of what came after the effect: the call is done, and nobody may read that it had no effect.
+    /// Adapts an error that occurred after the call took effect, so that it does not report the call as
+    /// having had no effect.
     pub fn after_the_effect(self) -> Self {
         let passes = matches!(self.code, ErrorCode::Unavailable | ErrorCode::ResourceExhausted);
         if passes && self.fault.is_none() {
-            return Self::unknown("it is done, or nearly so; this node cannot show what came of it now");
+            return Self::unknown(
+                "the call is complete or nearly so, but this node cannot return its result now",
+            );
         }
         self
     }
 
-    /// The same, of a call that did some of its work: `done` says what, and how it goes on.
+    /// Marks the error as that of a partly completed call. `done` describes what was completed and how to
+    /// continue.
     pub fn halfway(self, done: &str) -> Self {
         Self {
             outcome: Outcome::Partial,
@@ -124,12 +130,12 @@ impl ApiError {
         }
     }
 
-    /// A bug, or a defect of this node that did not change anything.
+    /// A bug, or a failure of this node that changed nothing.
     pub fn internal(message: &'static str) -> Self {
         Self::new(ErrorCode::Internal, "INTERNAL", message)
     }
 
-    /// Puts the error's field below `prefix`.
+    /// Prefixes the error's field path with `prefix`.
     pub fn within(mut self, prefix: &str) -> Self {
         self.field = self.field.map(|field| format!("{prefix}.{field}"));
         self
@@ -144,7 +150,7 @@ impl From<Fault> for ApiError {
             ..Self::new(
                 ErrorCode::Unavailable,
                 "NODE_FAULT",
-                "this node failed and stops; ask another one",
+                "this node failed and is shutting down; try another node",
             )
         }
     }
@@ -155,20 +161,22 @@ impl From<KeyringError> for ApiError {
         match error {
             KeyringError::Sealed | KeyringError::LeaseOver | KeyringError::StaleRoot => Self::unavailable(
                 "NODE_SEALED",
-                "this node holds no keys that it may use now: ask another one; if all say so, too few voters run, or an operator sealed the cluster",
+                "this node holds no usable keys; try another node. If all nodes report this, too few \
+                 voters are running or an operator sealed the cluster",
             ),
             KeyringError::Behind => Self::unavailable(
                 "NODE_BEHIND",
-                "this node is about to learn of a key that it needs for that; ask again",
+                "this node has not yet applied a key that the call needs; try again",
             ),
             KeyringError::DayOver => Self::clock_behind(),
             KeyringError::NameTaken => Self::precondition(
                 "ERASURE_UNDER_WAY",
-                "the name was erased and used again too often; it is free once an erasure of it is REKEYED",
+                "the name was erased and reused too often; it becomes available once one of its erasures \
+                 is REKEYED",
             ),
             KeyringError::Fault(fault) => fault.into(),
-            KeyringError::Key(_) => Self::exhausted("KEY_MEMORY", "there is no room for another key", 1_000),
-            KeyringError::WrongRoot | KeyringError::Seal(_) => Self::internal("the keyring refused"),
+            KeyringError::Key(_) => Self::exhausted("KEY_MEMORY", "key memory is full", 1_000),
+            KeyringError::WrongRoot | KeyringError::Seal(_) => Self::internal("keyring operation failed"),
         }
     }
 }
@@ -187,15 +195,15 @@ impl From<SubmitError> for ApiError {
     fn from(error: SubmitError) -> Self {
         match error {
             SubmitError::Overloaded => Self::exhausted("OVERLOADED", "too many writes are waiting", 50),
-            SubmitError::NoLeader => Self::unavailable("NO_LEADER", "no leader took the write in time"),
+            SubmitError::NoLeader => Self::unavailable("NO_LEADER", "no leader accepted the write in time"),
             SubmitError::Unknown => Self::unknown("the write may or may not take effect"),
             SubmitError::Stopped => Self::unavailable("STOPPING", "this node is stopping"),
             SubmitError::OtherNode => Self {
                 retry: Retry::OtherNode,
                 ..Self::unavailable(
                     "ASK_ANOTHER_NODE",
-                    "this node is suspended, or would admit itself again: ask one that is not suspended, or the leader of the control \
-                     group if all are",
+                    "this node is suspended, or would be readmitting itself; use a node that is not \
+                     suspended, or the control group's leader if all are",
                 )
             },
         }

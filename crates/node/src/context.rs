@@ -1,4 +1,4 @@
-//! What the parts of a node have in common.
+//! State shared by the parts of a node.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, PoisonError, RwLock};
@@ -26,13 +26,14 @@ use crate::peer::calls::Peers;
 use crate::readiness::Quorums;
 use crate::residency::transfers::Readers;
 
-/// Keys that may be in memory: caches, pages of the key trees, and what is in use.
+/// Maximum keys in memory: caches, key tree pages and keys in use.
 const KEYS_MAX: usize = 1 << 20;
-/// Depth of the key trees: 32^2 leaf pages of each for development, 32^3 otherwise (erasure.md §4.2).
+/// Depth of the key trees: each has 32^2 leaf pages in development and 32^3 otherwise
+/// (docs/design/erasure.md#key-trees).
 const LEVELS_DEVELOPMENT: u8 = 2;
 const LEVELS: u8 = 3;
 
-/// What the parts of a node have in common.
+/// State shared by the parts of a node.
 pub struct Shared {
     /// The node's configuration.
     pub config: Config,
@@ -62,11 +63,11 @@ pub struct Shared {
     vault_is_silent: AtomicBool,
     pub(crate) granted: Granted,
     pub(crate) signer: Signer,
-    /// For how long something should have been expired, in milliseconds.
+    /// How long retention expiry is overdue, in milliseconds.
     overdue: AtomicU64,
-    /// Changes whenever a snapshot of another node comes in the place of a group's state.
+    /// Incremented whenever another node's snapshot replaces a group's state.
     installed: AtomicU64,
-    /// Nodes that answer sooner than they can.
+    /// Number of nodes that respond faster than their recorded location allows.
     too_near: AtomicU64,
     log_is_damaged: AtomicBool,
     failures: (mpsc::Sender<NodeError>, Mutex<mpsc::Receiver<NodeError>>),
@@ -124,7 +125,7 @@ impl Shared {
         Ok(shared)
     }
 
-    /// This run of the node's process, as the log names it for roots.
+    /// Returns this run of the node's process, as root grants record it.
     pub(crate) fn process(&self) -> Process {
         Process {
             node: self.config.node_id,
@@ -133,7 +134,7 @@ impl Shared {
         }
     }
 
-    /// Depth of the key trees of a realm that begins here.
+    /// Returns the depth of the key trees for a realm that this node bootstraps.
     pub(crate) fn key_levels(&self) -> u8 {
         if self.config.development {
             LEVELS_DEVELOPMENT
@@ -142,13 +143,13 @@ impl Shared {
         }
     }
 
-    /// The groups, once they run.
+    /// Returns the groups, once they are running.
     pub fn groups(&self) -> Result<Arc<Groups>, NodeError> {
         let groups = self.groups.read().unwrap_or_else(PoisonError::into_inner);
         groups.clone().ok_or(NodeError::NotRunning)
     }
 
-    /// One group, if it runs.
+    /// Returns one group, if it is running.
     pub fn group(&self, id: GroupId) -> Option<GroupHandle> {
         self.groups().ok()?.get(id).cloned()
     }
@@ -157,12 +158,12 @@ impl Shared {
         *self.groups.write().unwrap_or_else(PoisonError::into_inner) = Some(groups);
     }
 
-    /// Lets go of the groups: they are about to stop.
+    /// Releases the groups, which are about to stop.
     pub(crate) fn groups_gone(&self) {
         *self.groups.write().unwrap_or_else(PoisonError::into_inner) = None;
     }
 
-    /// Whether this node knows that the realm has begun.
+    /// Returns whether this node knows that the realm is bootstrapped.
     pub(crate) fn has_genesis(&self) -> bool {
         let genesis = self
             .group(GroupId::CONTROL)
@@ -170,7 +171,7 @@ impl Shared {
         matches!(genesis, Some(Ok(Ok(Some(_)))))
     }
 
-    /// Whether the control group suspended this node, as far as it is known here.
+    /// Returns whether the control group has suspended this node, according to local state.
     pub(crate) fn is_suspended(&self) -> bool {
         let control = self.group(GroupId::CONTROL);
         let found =
@@ -191,7 +192,8 @@ impl Shared {
         *self.keeps_share.write().unwrap_or_else(PoisonError::into_inner) = Some(keeps);
     }
 
-    /// Whether the vault has a share of the current root, as it was when it was looked at last; unknown until it was.
+    /// Returns whether the vault had a share of the current root at the last scan. `None` before the first
+    /// scan.
     pub fn keeps_share(&self) -> Option<bool> {
         *self.keeps_share.read().unwrap_or_else(PoisonError::into_inner)
     }
@@ -200,7 +202,7 @@ impl Shared {
         self.vault_is_silent.store(is_silent, Ordering::Relaxed);
     }
 
-    /// Whether the vault did not answer when it was looked at last, or is gone.
+    /// Returns whether the vault was unresponsive or missing at the last scan.
     pub fn vault_is_silent(&self) -> bool {
         self.vault_is_silent.load(Ordering::Relaxed)
     }
@@ -209,7 +211,7 @@ impl Shared {
         self.overdue.store(overdue_ms, Ordering::Relaxed);
     }
 
-    /// For how long something should have been expired that is not, in milliseconds, as it was when this node looked last.
+    /// Returns how long retention expiry was overdue at this node's last scan, in milliseconds.
     pub fn overdue_ms(&self) -> u64 {
         self.overdue.load(Ordering::Relaxed)
     }
@@ -218,7 +220,7 @@ impl Shared {
         self.installed.fetch_add(1, Ordering::Relaxed);
     }
 
-    /// How often other nodes' files came in the place of this one's.
+    /// Returns a counter of the snapshots installed from other nodes.
     pub(crate) fn installed(&self) -> u64 {
         self.installed.load(Ordering::Relaxed)
     }
@@ -227,7 +229,8 @@ impl Shared {
         self.too_near.store(nodes, Ordering::Relaxed);
     }
 
-    /// How many nodes answered sooner than light goes between the two sites, when this node measured last.
+    /// Returns how many nodes responded faster than light can travel between the two sites, in this node's
+    /// last round.
     pub fn too_near(&self) -> u64 {
         self.too_near.load(Ordering::Relaxed)
     }
@@ -236,12 +239,13 @@ impl Shared {
         self.log_is_damaged.store(is_damaged, Ordering::Relaxed);
     }
 
-    /// Whether what this node keeps of the transparency log is damaged, as far as it has looked at that since it started.
+    /// Returns whether this node's copy of the transparency log is damaged, as far as it has been scrubbed
+    /// since start-up.
     pub(crate) fn log_is_damaged(&self) -> bool {
         self.log_is_damaged.load(Ordering::Relaxed)
     }
 
-    /// Runs what blocks.
+    /// Runs blocking work.
     pub async fn blocking<T: Send + 'static>(
         &self,
         work: impl FnOnce() -> T + Send + 'static,
@@ -249,7 +253,7 @@ impl Shared {
         self.blocking.run(work).await.map_err(|_| NodeError::Panicked)
     }
 
-    /// Runs what takes a core for long and has time.
+    /// Runs long CPU-bound work that is not urgent at low priority.
     pub(crate) async fn behind<T: Send + 'static>(
         &self,
         work: impl FnOnce() -> T + Send + 'static,
@@ -258,24 +262,24 @@ impl Shared {
         done.map_err(|_| NodeError::Panicked)
     }
 
-    /// Runs a task whose failure ends the node.
+    /// Spawns a task whose failure shuts the node down.
     pub fn spawn(&self, task: impl Future<Output = Result<(), NodeError>> + Send + 'static) {
         let failed = self.failures.0.clone();
         tokio::spawn(async move {
             if let Err(error) = task.await {
-                // A second failure changes nothing.
+                // Only the first failure is retained.
                 let _first_or_not = failed.try_send(error);
             }
         });
     }
 
-    /// Ends the node with this.
+    /// Shuts the node down with this error.
     pub(crate) fn fail(&self, error: NodeError) {
-        // A second failure changes nothing.
+        // Only the first failure is retained.
         let _first_or_not = self.failures.0.try_send(error);
     }
 
-    /// Ends with the first failure of a task.
+    /// Waits for the first failure of a task.
     pub(crate) async fn failed(&self) -> NodeError {
         let mut failures = self.failures.1.lock().await;
         match failures.recv().await {

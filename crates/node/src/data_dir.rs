@@ -1,6 +1,6 @@
 //! Names in the data directory.
 
-/// The directory of the Raft log below the data directory.
+/// The Raft log's directory within the data directory.
 pub const LOG_DIR: &str = "log";
 /// The directory of the groups' states.
 pub const STATE_DIR: &str = "state";

@@ -1,5 +1,5 @@
-//! What a node takes from the world around it: the time of day, the clock of leases, randomness. The only place that
-//! reads any of them, so that a simulator can stand in for all of it.
+//! The node's environment: the wall clock, the lease clock and entropy. Only this module reads them, so that
+//! a simulator can replace all three.
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -10,15 +10,15 @@ use eunoe_types::TimeMs;
 
 use crate::failpoint;
 
-/// A made-up world for the nodes of one thread.
+/// A simulated environment for the nodes on one thread.
 pub trait Surroundings {
-    /// The time of day, UTC. It may jump.
+    /// The wall-clock time in UTC. It may jump.
     fn time_of_day(&self) -> TimeMs;
 
-    /// Milliseconds that never go back, and count while the machine sleeps.
+    /// Monotonic milliseconds that keep counting while the machine is suspended.
     fn boot_ms(&self) -> u64;
 
-    /// Bytes that look random.
+    /// Fills `out` with pseudorandom bytes.
     fn fill(&self, out: &mut [u8]);
 }
 
@@ -26,8 +26,8 @@ thread_local! {
     static SIMULATED: RefCell<Option<Rc<dyn Surroundings>>> = const { RefCell::new(None) };
 }
 
-/// Puts the nodes of this thread into a made-up world, or back into the real one. For simulators: nothing in a server
-/// calls it.
+/// Installs a simulated environment for the nodes on this thread, or restores the real one. Only simulators
+/// call this, never the server.
 pub fn simulate(surroundings: Option<Rc<dyn Surroundings>>) {
     SIMULATED.set(surroundings);
 }
@@ -36,7 +36,8 @@ fn simulated() -> Option<Rc<dyn Surroundings>> {
     SIMULATED.with_borrow(Clone::clone)
 }
 
-/// The time of day, UTC. It may jump; whatever must not go back is made monotone where it is applied.
+/// The wall-clock time in UTC. It may jump, so timestamps that must be monotonic are adjusted where they are
+/// applied.
 pub fn now() -> TimeMs {
     if let Some(world) = simulated() {
         return world.time_of_day();
@@ -45,7 +46,7 @@ pub fn now() -> TimeMs {
     TimeMs(u64::try_from(since.as_millis()).unwrap_or(u64::MAX)).after_days(failpoint::days_ahead())
 }
 
-/// The clock of leases: it never goes back, and counts while the machine sleeps.
+/// The lease clock. It is monotonic and keeps counting while the machine is suspended.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct BootClock;
 
@@ -61,7 +62,7 @@ impl eunoe_custody::LeaseClock for BootClock {
     }
 }
 
-/// The system's source of randomness.
+/// The system's entropy source.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct SystemEntropy;
 

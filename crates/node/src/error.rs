@@ -1,4 +1,4 @@
-//! Why a node does not start, or stops.
+//! Errors that prevent a node from starting or make it shut down.
 
 use std::path::PathBuf;
 
@@ -9,68 +9,70 @@ use eunoe_vault::VaultError;
 
 use crate::residency::policy::Misplaced;
 
-/// Why a node does not start, or stops.
+/// Why a node fails to start or shuts down.
 #[derive(Debug, thiserror::Error)]
 pub enum NodeError {
-    /// A witness of the configuration cannot be asked.
-    #[error("a witness of the transparency log cannot be asked")]
+    /// The client for a configured witness cannot be created.
+    #[error("a witness of the transparency log cannot be contacted")]
     Witness(#[source] eunoe_witness::ClientError),
-    /// The data directory belongs to something else.
+    /// The data directory belongs to another node, realm or number of groups.
     #[error("the data directory {0} belongs to another node, realm or number of groups")]
     ForeignData(PathBuf),
-    /// Two configurations that must be of one realm are not.
-    #[error("the first node of the new life is configured for another realm")]
+    /// Two configurations that must be for the same realm are not.
+    #[error("the first node of the new incarnation is configured for another realm")]
     OtherRealm,
     /// The disk of a known member is blank.
     #[error(
-        "node {0} is a member of a realm that has begun, but its data directory is empty. Is its volume mounted? Only if its disk is \
-         lost for good: that cannot be replaced under the same id, so remove the node and add a new one"
+        "node {0} is a member of a bootstrapped realm, but its data directory is empty. Is its volume \
+         mounted? Only if its disk is permanently lost: a disk cannot be replaced under the same id, so \
+         remove the node and add a new one"
     )]
     BlankMember(NodeId),
-    /// A node that ran here has no log any more.
+    /// A node that has run here has lost its Raft log.
     #[error(
-        "{0} is empty or gone, and this node ran before: it would have forgotten what it acknowledged. Is its volume mounted? If the log is \
-         lost, touch nothing else in the data directory, for its vault still counts, and replace the node; if most nodes lost theirs, start none \
-         of them, and restore a backup with `eunoed restore`"
+        "{0} is empty or missing, but this node has run before and would forget what it acknowledged. Is \
+         its volume mounted? If the log is lost, leave the rest of the data directory untouched, because \
+         its vault still counts, and replace the node; if most nodes lost their logs, start none of them, \
+         and restore a backup with `eunoed restore`"
     )]
     LostLog(PathBuf),
     /// The cluster removed this node.
     #[error(
-        "node {0} was removed from its cluster for good: nobody answers it, and it may never come back under this id; \
-         clear its data directory, or keep it as evidence, and add the machine as a new node"
+        "node {0} was permanently removed from its cluster: peers reject it, and it can never rejoin under \
+         this id; clear its data directory, or keep it as evidence, and add the machine as a new node"
     )]
     Removed(NodeId),
-    /// The first members were refused.
-    #[error("a group could not begin: {0}")]
+    /// A group's initial membership was rejected.
+    #[error("failed to bootstrap a group: {0}")]
     Founding(#[source] MembershipError),
-    /// A member stands where the placement policy does not allow it.
-    #[error("the realm cannot begin: the placement policy does not allow the site of a member")]
+    /// A member is located at a site that the placement policy does not allow.
+    #[error("cannot bootstrap the realm: the placement policy does not allow the site of a member")]
     FoundingOutside,
-    /// The cluster's placement policy does not allow this node's site, or one that it sends something to.
+    /// The cluster's placement policy does not allow this node's site, or a site that it sends data to.
     #[error("the cluster does not allow this node: {0}")]
     Misplaced(Misplaced),
-    /// The cluster took this node in as something else than its configuration says.
+    /// The cluster admitted this node in a different role than its configuration specifies.
     #[error(
-        "the cluster added this node with `recovery = {0}`, and its configuration says otherwise: correct that, or remove the \
-         node and add a new one, because what a node is never changes"
+        "the cluster added this node with `recovery = {0}`, but its configuration differs: correct it, or \
+         remove the node and add a new one, because a node's role never changes"
     )]
     OtherRole(bool),
     /// The other nodes run later releases.
     #[error(
-        "the cluster is at version {0}, which this release does not know: run the release of the other nodes; a version is never \
-         taken back"
+        "the cluster is at version {0}, which this release does not support: run the same release as the \
+         other nodes; the cluster version is never lowered"
     )]
     OldRelease(u32),
-    /// The depth of the key trees is wrong.
-    #[error("the depth of the key trees is out of its range")]
+    /// The depth of the key trees is invalid.
+    #[error("the depth of the key trees is out of range")]
     Levels,
-    /// No randomness.
+    /// The entropy source failed.
     #[error("the source of randomness failed")]
     Entropy,
-    /// Keys were still in use when the lease was over.
-    #[error("work under way holds on to keys although the key lease is over")]
+    /// Keys were still in use when the lease expired.
+    #[error("work in progress still holds keys although the key lease has expired")]
     KeysInUse,
-    /// A task that must not end did.
+    /// A task that must keep running has ended.
     #[error("a task panicked")]
     Panicked,
     /// The groups are not running yet.
@@ -79,22 +81,22 @@ pub enum NodeError {
     /// A listener could not be opened.
     #[error("cannot listen on {address}")]
     Listen {
-        /// Where.
+        /// The address.
         address: std::net::SocketAddr,
-        /// The system's answer.
+        /// The operating system's error.
         #[source]
         source: std::io::Error,
     },
     /// The server could not set up TLS, the token issuer or telemetry.
     #[error(transparent)]
     Setup(Box<dyn std::error::Error + Send + Sync>),
-    /// A group does not start.
+    /// A group failed to start.
     #[error(transparent)]
     Start(#[from] StartError),
-    /// The data directory has a vault that the configuration does not say.
+    /// The data directory has a different kind of vault than the configuration specifies.
     #[error(
-        "{0} is of another kind of vault than vault.kind: what it holds would never be destroyed; \
-         remove the node and add a new one to change the kind"
+        "{0} belongs to another kind of vault than vault.kind, so its contents would never be destroyed; \
+         to change the kind, remove the node and add a new one"
     )]
     OtherVault(PathBuf),
     /// The vault is unusable.
@@ -103,34 +105,34 @@ pub enum NodeError {
     /// Keys are unusable.
     #[error(transparent)]
     Keyring(#[from] KeyringError),
-    /// Memory for keys.
+    /// Memory for keys could not be allocated.
     #[error(transparent)]
     Arena(#[from] eunoe_crypto::ArenaError),
-    /// The backup destination of the configuration cannot be opened.
+    /// The configured backup destination cannot be opened.
     #[error(transparent)]
     Backup(#[from] eunoe_backup::BackupError),
-    /// A file that the configuration names cannot be used.
+    /// A file named in the configuration is unusable.
     #[error(transparent)]
     Config(#[from] crate::config::ConfigError),
-    /// The node gave its share of the root to whoever restored its realm.
+    /// The node handed its root share over to a restored cluster.
     #[error(
-        "this node gave its share of the root to a new life of its realm, and never runs again ({0}): \
-         remove its data directory, and add a new node to the cluster that was restored"
+        "this node handed its root share over to a new incarnation of its realm and can never run again \
+         ({0}): remove its data directory, and add a new node to the restored cluster"
     )]
     HandedOver(PathBuf),
     /// A realm is being restored into the data directory.
     #[error(
-        "a realm is being restored into {0}, and that is not complete: run `eunoed restore` again, as before, until it says \
-         that it is; do not empty the directory, it may have the only copy of the root key"
+        "a restore into {0} is incomplete: run `eunoed restore` again with the same arguments until it \
+         reports completion; do not empty the directory, as it may hold the only copy of the root key"
     )]
     RestoreUnfinished(PathBuf),
     /// A service ended.
     #[error("a service ended: {0}")]
     Serve(#[source] Box<dyn std::error::Error + Send + Sync>),
-    /// The node is unfit.
+    /// An operation faulted.
     #[error(transparent)]
     Fault(#[from] Fault),
-    /// The node found itself unfit while it ran.
-    #[error("the node is unfit: {0}")]
+    /// The running node detected a fault.
+    #[error("the node has faulted: {0}")]
     Unfit(String),
 }

@@ -6,29 +6,31 @@ use std::sync::{Arc, Mutex, PoisonError};
 use eunoe_types::Fault;
 use tokio::sync::watch;
 
-/// Where the node is in its life.
+/// The node's lifecycle state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum HealthState {
-    /// It does not serve yet, for this reason.
+    /// Not serving yet, for this reason.
     Starting(&'static str),
-    /// It serves.
+    /// Serving.
     Serving,
-    /// It takes nothing new and will end.
+    /// Accepting no new work before shutting down.
     Draining,
-    /// It is unfit, for this reason, for good.
+    /// Permanently faulted, for this reason.
     Faulted(&'static str),
 }
 
-/// What keeps a node that runs from being of use.
+/// The reason why a running node is not ready.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Impairment {
-    /// Something of its own, or of a group. It answers all the same, so that callers learn more than that it is gone.
+    /// A problem of the node or of a group. The node still responds, so that callers get an error with a
+    /// cause.
     Unready(&'static str),
-    /// Too many voters of the data groups are suspended: the others are no majority, and messages are neither taken nor shown.
+    /// Too many voters of the data groups are suspended. The rest are not a majority, so messages can be
+    /// neither written nor read.
     Suspended {
-        /// So many,
+        /// Number of suspended voters.
         suspended: usize,
-        /// of so many.
+        /// Total number of voters.
         voters: usize,
     },
 }
@@ -39,13 +41,14 @@ impl fmt::Display for Impairment {
             Self::Unready(why) => f.write_str(why),
             Self::Suspended { suspended, voters } => write!(
                 f,
-                "{suspended} of {voters} voters are suspended: no message is taken or shown until enough of them are admitted again"
+                "{suspended} of {voters} voters are suspended: messages cannot be written or read until \
+                 enough of them are admitted again"
             ),
         }
     }
 }
 
-/// The node's health, as the probes show it. Clones share it.
+/// The node's health, as reported by the probes. Clones share it.
 #[derive(Clone, Debug)]
 pub struct Health {
     state: Arc<watch::Sender<HealthState>>,
@@ -54,7 +57,7 @@ pub struct Health {
 
 impl Default for Health {
     fn default() -> Self {
-        let begun = HealthState::Starting("the process has begun");
+        let begun = HealthState::Starting("the process has started");
         Self {
             state: Arc::new(watch::Sender::new(begun)),
             impaired: Arc::default(),
@@ -63,7 +66,7 @@ impl Default for Health {
 }
 
 impl Health {
-    /// Sets the state. After [`HealthState::Faulted`] nothing else counts.
+    /// Sets the state. [`HealthState::Faulted`] is final.
     pub fn set(&self, state: HealthState) {
         self.state.send_if_modified(|current| {
             let changes = *current != state && !matches!(current, HealthState::Faulted(_));
@@ -74,38 +77,38 @@ impl Health {
         });
     }
 
-    /// The state now.
+    /// Returns the current state.
     pub fn get(&self) -> HealthState {
         *self.state.borrow()
     }
 
-    /// The state, to be waited on.
+    /// Returns a receiver for state changes.
     pub fn watch(&self) -> watch::Receiver<HealthState> {
         self.state.subscribe()
     }
 
-    /// Says what keeps a node from being of use beside its state, until it is said again; says whether that is something new.
+    /// Sets or clears the impairment, which is independent of the state. Returns whether it changed.
     pub fn impair(&self, why: Option<Impairment>) -> bool {
         let mut impaired = self.impaired.lock().unwrap_or_else(PoisonError::into_inner);
         std::mem::replace(&mut *impaired, why) != why
     }
 
-    /// What keeps it from being of use.
+    /// Returns the current impairment.
     pub fn impaired(&self) -> Option<Impairment> {
         *self.impaired.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-/// Where faults are reported: the node stops when there is one.
+/// Collects faults. The node shuts down when one is reported.
 #[derive(Clone, Default)]
 pub struct Faults {
     first: Arc<watch::Sender<Option<String>>>,
 }
 
 impl Faults {
-    /// Reports a fault. The first one counts.
+    /// Reports a fault. Only the first is retained.
     pub fn raise(&self, fault: &Fault) {
-        tracing::error!(fault = %fault, "this node is unfit and stops");
+        tracing::error!(fault = %fault, "this node has faulted and is shutting down");
         let text = fault.to_string();
         self.first.send_if_modified(|first| {
             let is_first = first.is_none();
@@ -114,7 +117,7 @@ impl Faults {
         });
     }
 
-    /// Ends with the first fault.
+    /// Waits for the first fault.
     pub async fn raised(&self) -> String {
         let mut first = self.first.subscribe();
         loop {

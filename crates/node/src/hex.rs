@@ -1,6 +1,6 @@
-//! Ids and keys as hex digits, in files and requests.
+//! Parses hex-encoded ids and keys in files and requests.
 
-/// `N` bytes from exactly `2 N` hex digits.
+/// Parses `N` bytes from exactly `2 N` hex digits.
 pub fn bytes<const N: usize>(text: &str) -> Option<[u8; N]> {
     if text.len() != 2 * N {
         return None;

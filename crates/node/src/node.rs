@@ -1,5 +1,5 @@
-//! A node without its doors: groups, keys and what drives them, over any engines, links and clocks. `eunoed` puts
-//! listeners in front of it; the simulator runs it as it is.
+//! A node without its listeners: groups, keys and their background tasks, over any storage engines,
+//! transports and clocks. `eunoed` adds the listeners; the simulator runs it directly.
 
 use std::num::NonZeroU32;
 use std::sync::Arc;
@@ -33,46 +33,47 @@ use crate::residency::{latency, placement};
 use crate::retention::{compaction, expiry, purge, upload_gc};
 use crate::scrub;
 
-/// A log write that takes longer means that the disk is hung: the node ends, so that others lead.
+/// A Raft log write that takes longer means that the disk is hung. The node then shuts down so that other
+/// nodes can lead.
 const DISK_STALL_MAX: Duration = Duration::from_secs(20);
-/// How long recovery to the committed index may take before it is reported, again and again.
+/// Interval between warnings while recovery to the committed index is in progress.
 const RECOVERY_REPORT: Duration = Duration::from_secs(30);
 
-/// What a node is made of.
+/// The components of a node.
 pub struct CoreParts<L, F> {
-    /// Its configuration; paths and addresses in it are not looked at.
+    /// Its configuration. Paths and addresses in it are ignored.
     pub config: Config,
     /// The settings of its groups.
     /// The Raft groups of the node.
     pub raft: RaftConfig,
-    /// The log of all groups.
+    /// The Raft log shared by all groups.
     pub log: L,
-    /// Their states.
+    /// The groups' state stores.
     pub states: Arc<F>,
-    /// The machine of the control group, and that of data groups.
+    /// The state machines of the control group and of the data groups.
     pub machines: (Arc<dyn Machine>, Arc<dyn Machine>),
-    /// Where this node's share of the root outlives the process.
+    /// Durable storage for this node's share of the root.
     pub vault: Arc<dyn ErasableVault>,
-    /// Raft's messages to other nodes.
+    /// Transport for Raft messages to other nodes.
     pub transport: Arc<dyn PeerTransport>,
-    /// Other calls to them.
+    /// Client for other calls to peers.
     pub peers: Peers,
-    /// Which nodes are admitted.
+    /// The admitted nodes.
     pub directory: PeerDirectory,
-    /// Who vouches for those that are to be.
+    /// The certificate authorities trusted for joining nodes.
     pub authorities: Authorities,
-    /// Where calls that block run.
+    /// Where blocking calls run.
     pub blocking: Blocking,
-    /// What the node signs with.
+    /// The node's signing keys.
     pub signing: SigningParts,
-    /// Binds the node's id to its disk, if that was never done.
+    /// Binds the node's id to its disk. Set only on the first run.
     pub claim: Option<Claim>,
 }
 
-/// Notes durably that the node runs on its disk.
+/// Durably records that the node has run on its disk.
 pub type Claim = Box<dyn Fn() -> Result<(), Fault> + Send + Sync>;
 
-/// A node without its doors. Clones mean the same node.
+/// A node without its listeners. Clones refer to the same node.
 #[derive(Clone)]
 pub struct Core {
     /// The state that all parts of the node share.
@@ -85,7 +86,7 @@ pub struct Core {
 }
 
 impl Core {
-    /// Puts a node together. Nothing runs yet, but it can answer its peers.
+    /// Assembles a node. No task runs yet, but it can respond to its peers.
     pub fn new<L: LogEngine, F: StateFactory>(parts: CoreParts<L, F>) -> Result<Self, NodeError> {
         let shared = Shared::new(
             parts.config,
@@ -114,29 +115,29 @@ impl Core {
         })
     }
 
-    /// What answers the peers' calls beside Raft.
+    /// Returns the handler for peer calls other than Raft messages.
     pub fn handler(&self) -> Arc<impl PeerHandler + use<>> {
         Arc::new(Handler {
             shared: Arc::clone(&self.shared),
         })
     }
 
-    /// What answers the peers' Raft messages.
+    /// Returns the handler for the peers' Raft messages.
     pub fn raft(&self) -> &RaftNode {
         &self.raft
     }
 
-    /// The groups, once they run.
+    /// Returns the groups, once they are running.
     pub fn groups(&self) -> Result<Arc<Groups>, NodeError> {
         self.shared.groups()
     }
 
-    /// How far it is, and how it is.
+    /// Returns the node's start-up progress and health.
     pub fn health(&self) -> HealthState {
         self.shared.health.get()
     }
 
-    /// Starts the groups. From then on the node can say how the cluster is, and pass on what its operators want.
+    /// Starts the groups. The node can then report the cluster's status and forward operator requests.
     pub async fn start(&self) -> Result<(), NodeError> {
         let shared = &self.shared;
         let starting = |what| shared.health.set(HealthState::Starting(what));
@@ -148,22 +149,22 @@ impl Core {
         self.start_groups().await
     }
 
-    /// Everything else up to the moment when the node can serve content, or keep its share if it is a recovery holder. That may
-    /// be long: a cluster that an operator sealed waits for an operator.
+    /// Completes start-up, until the node can serve content or, as a recovery holder, store its share. This
+    /// may take a long time: a sealed cluster waits for an operator to unseal it.
     pub async fn unseal(&self) -> Result<(), NodeError> {
         let shared = &self.shared;
         let starting = |what| shared.health.set(HealthState::Starting(what));
         let groups = shared.groups()?;
         shared.spawn(placement::follow_members(Arc::clone(shared)));
         shared.spawn(bootstrap::begin_realm(Arc::clone(shared)));
-        starting("founding or joining the cluster");
+        starting("bootstrapping or joining the cluster");
         let all: Vec<_> = groups.all().cloned().collect();
         bootstrap::found_groups(shared, &all).await?;
-        starting("applying what was committed");
+        starting("applying committed entries");
         for group in &all {
             while let Err(error) = group.wait_recovered(RECOVERY_REPORT).await {
                 if error == ReadError::Stopped {
-                    // Whoever watches the groups says why, and ends the node.
+                    // The task that monitors the groups reports the cause and shuts the node down.
                     std::future::pending::<()>().await;
                 }
                 tracing::warn!(group = %group.id(), "the group has not recovered to its committed index yet");
@@ -216,7 +217,8 @@ impl Core {
         Ok(())
     }
 
-    /// What clients' calls mean on this node, once its groups run. Long calls end when `stopping` is cancelled.
+    /// Creates this node's edge, once its groups are running. Long-running calls end when `stopping` is
+    /// cancelled.
     pub fn edge(&self, stopping: CancellationToken) -> Result<Edge, NodeError> {
         let (shared, groups) = (&self.shared, self.shared.groups()?);
         let keys = Keys::new(Arc::clone(&shared.keyring), Arc::clone(&groups), &self.tasks);
@@ -233,13 +235,15 @@ impl Core {
         ))
     }
 
-    /// Ends when the node must not go on.
+    /// Waits for a fault that requires the node to shut down.
     pub async fn unfit(&self) -> NodeError {
         let stalled = async {
             loop {
                 tokio::time::sleep(Duration::from_secs(1)).await;
                 if self.raft.log_stalled_for() > DISK_STALL_MAX {
-                    return NodeError::Unfit("a write to the log does not end: the disk hangs".into());
+                    return NodeError::Unfit(
+                        "a write to the Raft log does not complete: the disk is hung".into(),
+                    );
                 }
             }
         };
@@ -252,7 +256,7 @@ impl Core {
         }
     }
 
-    /// Ends the groups. Peers must still be answered meanwhile.
+    /// Stops the groups. The node must keep responding to peers in the meantime.
     pub async fn shutdown(&self) {
         self.shared.groups_gone();
         self.raft.shutdown().await;

@@ -9,18 +9,18 @@ use eunoe_types::GroupId;
 
 use crate::context::Shared;
 
-/// Hears what is applied on this node.
+/// Observes the entries applied on this node.
 #[derive(Default)]
 pub(crate) struct Custodian {
     shared: OnceLock<Weak<Shared>>,
-    /// Counts changes of the control group's state.
+    /// Counts changes to the control group's state.
     changed: watch::Sender<u64>,
 }
 
 impl Custodian {
-    /// Names the node; what is applied before is nothing that a key could have been used for.
+    /// Attaches the node. No key can have been used for anything applied before this call.
     pub(crate) fn serve(&self, shared: &Arc<Shared>) {
-        // Called once, when the node is put together.
+        // Called once, when the node is assembled.
         let _first = self.shared.set(Arc::downgrade(shared));
     }
 
@@ -28,12 +28,12 @@ impl Custodian {
         self.shared.get().and_then(Weak::upgrade)
     }
 
-    /// Says that keys may be used again.
+    /// Signals that keys may be used again.
     pub(crate) fn lease_renewed(&self) {
         self.changed.send_modify(|count| *count += 1);
     }
 
-    /// Changes of the control group's state, or of whether keys may be used.
+    /// Subscribes to changes to the control group's state, or to whether keys may be used.
     pub(crate) fn watch(&self) -> watch::Receiver<u64> {
         self.changed.subscribe()
     }
@@ -52,14 +52,14 @@ impl Custodian {
             });
             match reconciled {
                 Ok(Ok(Reconciled::Unchanged)) => {}
-                // Whoever has a stream open looks for himself, before he is told of a position behind a fence.
+                // Each open stream checks for itself before it reports a position after a fence.
                 Ok(Ok(Reconciled::Unlearned)) => shared.hub.keys_changed(),
                 Ok(Ok(change)) => {
-                    tracing::info!(?change, "keys follow the control group");
+                    tracing::info!(?change, "keyring reconciled with the control group");
                     shared.hub.keys_changed();
                 }
                 Ok(Err(error)) => {
-                    // Without a right view of what is fenced no key may be used.
+                    // No key may be used without a correct view of the fences.
                     shared.keyring.seal();
                     shared.fail(error.into());
                 }
@@ -84,10 +84,11 @@ impl StateObserver for Custodian {
 
     fn replacing(&self, group: GroupId) {
         let Some(shared) = self.node() else { return };
-        // The files are there before they are announced.
+        // The files exist before they are announced.
         shared.note_installed();
         if group.is_control() {
-            // What it fenced is not known before it is there: nothing may be opened until then.
+            // The snapshot's fences are unknown until it is installed, so nothing may be decrypted until
+            // then.
             shared.keyring.seal();
             shared.hub.keys_changed();
         }

@@ -1,4 +1,4 @@
-//! What this node does for its peers.
+//! Handlers for calls from peers.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -27,7 +27,7 @@ use crate::transparency::cosign;
 /// How long a peer may wait for an entry to be applied here.
 const AWAIT_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Answers peers.
+/// Handles calls from peers.
 pub(crate) struct Handler {
     pub(crate) shared: Arc<Shared>,
 }
@@ -51,11 +51,11 @@ impl PeerHandler for Handler {
         if group.id().is_control() {
             let in_doubt = is_in_doubt(&group, from);
             if !may_propose(from, in_doubt, &command) {
-                tracing::error!(node = %from, in_doubt, "a node proposed what it may not say");
+                tracing::error!(node = %from, in_doubt, "a node proposed a command that it is not allowed to propose");
                 return ProposeOutcome::NotLeader(None);
             }
         } else if data::decode_command(&command).is_err() {
-            tracing::error!(node = %from, "a node proposed what is no command: it would end every node that applies it");
+            tracing::error!(node = %from, "a node proposed a malformed command, which would shut down every node that applies it");
             return ProposeOutcome::NotLeader(None);
         }
         match group.propose(command).await {
@@ -136,14 +136,14 @@ impl PeerHandler for Handler {
     }
 }
 
-/// Whether the control group suspended a node, or may have: a state that cannot be read says nothing for anybody.
+/// Returns whether a node is suspended, or may be: if the state cannot be read, no node is trusted.
 fn is_in_doubt(group: &GroupHandle, node: NodeId) -> bool {
     let found = group.with_view(|view| control::suspension(view, node));
     !matches!(found, Ok(Ok(None)))
 }
 
-/// Whether a node has started before: it votes, or was named to get a root, or has said what it signs with. Unknown while the
-/// groups do not run.
+/// Returns whether a node has started before: it is a voter, was selected to receive a root, or has
+/// registered its signing keys. `None` while the groups are not running.
 fn knows(shared: &Shared, node: NodeId) -> Option<bool> {
     let control = shared.group(GroupId::CONTROL)?;
     if control.leadership().members.is_voter(node) {
@@ -156,7 +156,7 @@ fn knows(shared: &Shared, node: NodeId) -> Option<bool> {
     has_started.ok()?.ok()
 }
 
-/// How this node is, for `asker`.
+/// Returns this node's state, as reported to `requester`.
 pub fn state(shared: &Shared, asker: NodeId) -> PeerState {
     let groups = shared.groups().ok();
     let handles = groups.iter().flat_map(|groups| groups.all().cloned());

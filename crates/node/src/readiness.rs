@@ -1,5 +1,5 @@
-//! Whether this node knows a quorum of each of its groups, and may have keys: what makes it useful to a client, beside that it
-//! runs.
+//! Readiness: whether this node sees a quorum in each of its groups and may hold keys. A running node is
+//! useful to clients only then.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -14,26 +14,27 @@ use crate::context::Shared;
 use crate::error::NodeError;
 use crate::health::{HealthState, Impairment};
 
-/// How often it is looked at.
+/// How often readiness is checked.
 const INTERVAL: Duration = Duration::from_millis(500);
 
-/// When a quorum of each group was known last.
+/// When each group last had a known quorum.
 #[derive(Default)]
 pub struct Quorums(Mutex<BTreeMap<GroupId, Instant>>);
 
 impl Quorums {
-    /// Sees how long ago each group had a quorum as far as this node knows now; none if it knows of no quorum.
+    /// Records how long ago each group had a quorum, as this node currently knows it. `None` means that it
+    /// knows of no quorum.
     fn look(&self, now: Instant, groups: impl Iterator<Item = (GroupId, Option<Duration>)>) {
         let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         for (group, silence) in groups {
-            // One that never had a quorum has none since it was looked at first.
+            // A group that never had a quorum counts from its first observation.
             let before = *known.entry(group).or_insert(now);
             let heard = silence.and_then(|silence| now.checked_sub(silence));
             known.insert(group, heard.map_or(before, |heard| heard.max(before)));
         }
     }
 
-    /// How long each group has had no quorum.
+    /// Returns how long each group has been without a quorum.
     pub fn silences(&self, now: Instant) -> Vec<(GroupId, Duration)> {
         let known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let since = |heard: &Instant| now.saturating_duration_since(*heard);
@@ -44,12 +45,14 @@ impl Quorums {
     }
 }
 
-/// How long a group may have no quorum before that is more than an election: two of them, because the first may be split.
+/// How long a group may lack a quorum because of an election: two election timeouts, since the first vote may
+/// be split.
 fn election() -> Duration {
     2 * RaftConfig::default().election_timeout_max
 }
 
-/// Whether suspended nodes leave a group of these voters without a majority: it hears none of them.
+/// Returns an impairment if suspended nodes leave these voters without a majority. A group ignores its
+/// suspended voters.
 fn stopped_by(suspended: &[NodeId], voters: &[NodeId]) -> Option<Impairment> {
     let count = voters.iter().filter(|voter| suspended.contains(voter)).count();
     let is_stopped = count > 0 && 2 * (voters.len() - count) <= voters.len();
@@ -59,11 +62,11 @@ fn stopped_by(suspended: &[NodeId], voters: &[NodeId]) -> Option<Impairment> {
     })
 }
 
-/// Looks at the groups for as long as they run, and tells the probe what keeps the node from being of use.
+/// Polls the groups for as long as they run, and reports to the readiness probe why the node cannot serve.
 pub async fn watch(shared: Arc<Shared>) -> Result<(), NodeError> {
     let patience = election();
     loop {
-        // None when the node ends.
+        // The groups are gone when the node is shutting down.
         let Ok(groups) = shared.groups() else {
             return Ok(());
         };
@@ -78,7 +81,7 @@ pub async fn watch(shared: Arc<Shared>) -> Result<(), NodeError> {
             .iter()
             .find_map(|group| stopped_by(&suspended, &group.leadership().members.voters));
         drop(groups);
-        // What a node that starts waits for is said by the probe, unless it is one of these.
+        // The probe reports what a starting node is waiting for, unless one of the following applies.
         let starts = matches!(shared.health.get(), HealthState::Starting(_));
         let has_groups = !starts || shared.has_genesis();
         let silent = shared
@@ -88,17 +91,15 @@ pub async fn watch(shared: Arc<Shared>) -> Result<(), NodeError> {
             .any(|(_, silence)| silence > patience);
         let unready = |why| Some(Impairment::Unready(why));
         let why = if is_sealed {
-            unready("an operator sealed the cluster; `eunoe cluster unseal` ends that")
+            unready("an operator sealed the cluster; run `eunoe cluster unseal` to unseal it")
         } else if stopped.is_some() {
             stopped
         } else if suspended.contains(&shared.config.node_id) {
-            unready(
-                "the node is suspended: it is in doubt whether it stands where the placement policy allows",
-            )
+            unready("the node is suspended: it may not be located where the placement policy allows")
         } else if silent && has_groups {
-            unready("a group has no quorum that this node knows of")
+            unready("this node sees no quorum in one of its groups")
         } else if !starts && shared.keyring.lease().left_ms() == 0 {
-            unready("the lease of the node's keys is over")
+            unready("the node's key lease has expired")
         } else {
             None
         };
@@ -152,7 +153,7 @@ mod tests {
             [(one, Some(Duration::from_secs(3))), (two, None)].into_iter(),
         );
         assert_eq!(silences(15), [(1, 3), (2, 5)]);
-        // It lost the leadership and knows no other leader: what it knew before counts.
+        // The node lost leadership and knows no other leader, so the earlier observation counts.
         quorums.look(at(20), [(one, None), (two, Some(Duration::ZERO))].into_iter());
         assert_eq!(silences(21), [(1, 9), (2, 1)]);
     }

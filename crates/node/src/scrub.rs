@@ -1,6 +1,6 @@
-//! Looks at what this node has applied, slowly and for ever: whether every rule holds that holds in every state. What is
-//! broken is counted and logged by the rule's name; nothing is repaired, and no id is told. A node whose transparency log is damaged
-//! signs no checkpoint of it.
+//! Scrubs this node's applied state slowly and continuously, checking the invariants that must hold in every
+//! state. Violations are counted and logged by invariant name. Nothing is repaired, and no id is logged. A
+//! node whose transparency log is damaged signs no checkpoint of it.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -16,24 +16,25 @@ use crate::error::NodeError;
 use crate::telemetry::attribute::Attribute;
 use crate::telemetry::metrics::{self, count};
 
-/// Time between two looks, each at one group: the groups take turns.
+/// Interval between steps. Each step covers one group, in rotation.
 const PAUSE: Duration = Duration::from_millis(100);
-/// Rows of one look: with the pause, at most 250 a second of all groups together, and half a millisecond of work at a time.
+/// Rows per step. With the interval, that is at most 250 per second across all groups, and half a millisecond
+/// of work at a time.
 const ROWS: usize = 25;
-/// Between two passes over a group.
+/// Interval between passes over a group.
 const REST: Duration = Duration::from_secs(60);
 
-/// The walk over one group.
+/// The scrub of one group.
 struct Scrub {
     group: GroupHandle,
     pass: Pass,
-    /// Rules that this pass has found broken.
+    /// Invariants that this pass has found violated.
     told: BTreeSet<Invariant>,
-    /// It leaves its turns out until then.
+    /// The group is skipped until then.
     rests_until: Instant,
 }
 
-/// Walks over all groups until the node ends.
+/// Scrubs all groups until the node shuts down.
 pub(crate) async fn scrub(shared: Arc<Shared>) -> Result<(), NodeError> {
     let mut scrubs: Vec<Scrub> = shared.groups()?.all().cloned().map(Scrub::new).collect();
     loop {
@@ -62,7 +63,7 @@ impl Scrub {
         let progress = self.group.with_view(|view| pass.step(view, ROWS))??;
         self.tell(&progress);
         let is_damaged = self.told.contains(&Invariant::TransparencyLog);
-        // Damage counts from the moment when it is found, until a whole pass finds none.
+        // Damage counts from when it is found until a complete pass finds none.
         if self.group.id().is_control() && (is_damaged || progress.is_over) {
             shared.set_log_is_damaged(is_damaged);
         }
@@ -82,7 +83,7 @@ impl Scrub {
             let labels = [Attribute::Group(group), Attribute::Invariant(*invariant)];
             count(&metrics::INVARIANT_VIOLATIONS, 1, &labels);
             if self.told.insert(*invariant) {
-                tracing::error!(%group, %invariant, "stored rows break a rule: the state of this node is damaged or a bug made it");
+                tracing::error!(%group, %invariant, "stored rows violate an invariant: this node's state is damaged, or a bug wrote it");
             }
         }
     }

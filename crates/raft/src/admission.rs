@@ -1,7 +1,7 @@
-//! How many proposals, and how many bytes of them, may be on their way at once.
+//! Admission control: limits the number and total size of proposals in flight.
 //!
-//! The permits travel with openraft's responder, not with the caller's future: a caller who gives up does not
-//! take his command out of the queues, so his place must stay taken until the command has its outcome.
+//! openraft's responder owns the permit, not the caller's future. A cancelled caller does not remove its
+//! command from the queues, so the permit must be held until the command has an outcome.
 
 use std::sync::Arc;
 
@@ -10,13 +10,13 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 
 use crate::types::TypeConfig;
 
-/// The room for proposals.
+/// The budget for proposals in flight.
 pub(crate) struct Admission {
     count: Arc<Semaphore>,
     bytes: Arc<Semaphore>,
 }
 
-/// The place that one proposal takes.
+/// The share of the budget held by one proposal.
 pub(crate) struct Permit {
     _count: OwnedSemaphorePermit,
     _bytes: OwnedSemaphorePermit,
@@ -31,7 +31,7 @@ impl Admission {
         }
     }
 
-    /// Takes a place for a command of `bytes`, if there is one now.
+    /// Acquires a permit for a command of `bytes` bytes, if one is available now.
     pub(crate) fn enter(&self, bytes: usize) -> Option<Permit> {
         let bytes = u32::try_from(bytes.max(1)).ok()?;
         Some(Permit {
@@ -41,7 +41,7 @@ impl Admission {
     }
 }
 
-/// Takes a proposal's outcome from openraft to the caller.
+/// Delivers a proposal's outcome from openraft to the caller.
 pub(crate) struct Responder<T> {
     tx: oneshot::Sender<T>,
     _permit: Permit,
@@ -56,7 +56,7 @@ impl<T> Responder<T> {
 
 impl<T: OptionalSend + 'static> openraft::raft::responder::Responder<TypeConfig, T> for Responder<T> {
     fn on_complete(self, result: T) {
-        // The caller may have given up; the outcome is in the log either way.
+        // The caller may have been cancelled. The outcome is in the log either way.
         drop(self.tx.send(result));
     }
 }
@@ -68,7 +68,7 @@ mod tests {
     #[test]
     fn a_place_is_taken_until_the_responder_is_gone_not_until_the_caller_is() {
         let admission = Admission::new(1, 100);
-        let permit = admission.enter(10).expect("there is room");
+        let permit = admission.enter(10).expect("there is capacity");
         let (responder, reply) = Responder::<u8>::new(permit);
         drop(reply);
         assert!(admission.enter(1).is_none());
@@ -79,7 +79,7 @@ mod tests {
     #[test]
     fn bytes_are_counted_as_well() {
         let admission = Admission::new(10, 100);
-        let taken = admission.enter(60).expect("there is room");
+        let taken = admission.enter(60).expect("there is capacity");
         assert!(admission.enter(60).is_none());
         drop(taken);
         assert!(admission.enter(60).is_some());

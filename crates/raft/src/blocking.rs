@@ -1,44 +1,44 @@
-//! Where calls that block run.
+//! Execution of blocking calls.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::mpsc;
 
-/// How far behind others a call is that has time: a third of a core that somebody else wants, too.
+/// Nice increment for low-priority calls. They get a third of a contended core.
 const BEHIND: i32 = 5;
 
-/// Where calls that block for long, on disks above all, run.
+/// Selects where long blocking calls, mainly disk I/O, run.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Blocking {
-    /// On tokio's pool of threads for it: what a node in production does.
+    /// On tokio's blocking thread pool, as in production.
     #[default]
     Pool,
-    /// Where they are awaited, at once and without another thread: for nodes that must do the same again every time
-    /// they run, with engines that answer at once.
+    /// Immediately, on the awaiting task's thread. For deterministic nodes whose engines never block.
     Inline,
 }
 
-/// A call panicked, or the runtime ended before it began.
+/// A call panicked, or the runtime shut down before it started.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("a blocking call panicked or was cancelled")]
 pub struct Panicked;
 
 impl Blocking {
-    /// Runs `call` and awaits what it returns.
+    /// Runs `call` and awaits its result.
     ///
-    /// A call that has begun ends, also when this future is dropped meanwhile. It must not wait for anything that
-    /// other tasks do: with [`Blocking::Inline`] none of them runs before it has ended.
+    /// Once started, a call runs to completion even if this future is dropped. It must not wait for other
+    /// tasks: with [`Blocking::Inline`] none of them runs until it returns.
     pub async fn run<T: Send + 'static>(
         self,
         call: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T, Panicked> {
         match self {
             Blocking::Pool => tokio::task::spawn_blocking(call).await.map_err(|_| Panicked),
-            // Nothing that the call had can be seen after it panicked, as with a thread that is gone.
+            // Nothing owned by the call is observable after a panic, as with a thread that has exited.
             Blocking::Inline => catch_unwind(AssertUnwindSafe(call)).map_err(|_| Panicked),
         }
     }
 
-    /// Begins `call` without waiting for it; for those who are no task and may be on a thread that tasks need.
+    /// Starts `call` without waiting for it. For synchronous callers that may be running on a runtime worker
+    /// thread.
     pub(crate) fn begin(self, call: impl FnOnce() + Send + 'static) {
         match tokio::runtime::Handle::try_current() {
             Ok(runtime) if self == Blocking::Pool => drop(runtime.spawn_blocking(call)),
@@ -46,29 +46,31 @@ impl Blocking {
         }
     }
 
-    /// As [`Self::run`] for a call that has a core to itself for seconds, and has time: what people wait for goes first.
+    /// Like [`Self::run`], but at low priority, so that user requests go first. For calls that occupy a core
+    /// for seconds and are not urgent.
     pub async fn run_behind<T: Send + 'static>(
         self,
         call: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T, Panicked> {
         match self {
-            // One of the pool waits for it, so that it is waited for when the runtime ends, too.
+            // A pool thread waits for the call, so that runtime shutdown waits for it too.
             Blocking::Pool => self.run(|| behind(call)).await?,
             Blocking::Inline => self.run(call).await,
         }
     }
 }
 
-/// Runs a call that has time on a thread of its own, and waits for it: this one would stay behind others, for nobody may put it in
-/// front again. Threads that the call begins are as far behind.
+/// Runs a call at low priority on its own thread and waits for it. The calling thread is not used because an
+/// unprivileged process cannot raise its priority again. Threads spawned by the call inherit the low
+/// priority.
 pub fn behind<T: Send + 'static, F: FnOnce() -> T + Send + 'static>(call: F) -> Result<T, Panicked> {
     let (given, taken) = mpsc::sync_channel::<F>(1);
     let thread = std::thread::Builder::new().name("behind".into()).spawn(move || {
-        // Where that is forbidden it is as fast as others.
+        // If `nice` is not permitted, the call runs at normal priority.
         let _forbidden = rustix::process::nice(BEHIND);
         taken.recv().ok().map(|call| call())
     });
-    // A machine that gives no more threads has this one.
+    // If no thread can be spawned, run on this one.
     let Ok(thread) = thread else { return Ok(call()) };
     given.send(call).map_err(|_| Panicked)?;
     thread.join().ok().flatten().ok_or(Panicked)
@@ -84,8 +86,8 @@ mod tests {
             assert_eq!(blocking.run(|| 7).await, Ok(7));
             assert_eq!(blocking.run_behind(|| 7).await, Ok(7));
             let broken: [Result<(), _>; 2] = [
-                blocking.run(|| panic!("on purpose")).await,
-                blocking.run_behind(|| panic!("on purpose")).await,
+                blocking.run(|| panic!("deliberate panic")).await,
+                blocking.run_behind(|| panic!("deliberate panic")).await,
             ];
             assert_eq!(broken, [Err(Panicked), Err(Panicked)]);
         }
@@ -101,7 +103,7 @@ mod tests {
 
     #[tokio::test]
     async fn what_has_time_is_behind_alone() {
-        let priority = || rustix::process::getpriority_process(None).expect("a thread has one");
+        let priority = || rustix::process::getpriority_process(None).expect("a thread has a priority");
         let own = priority();
         assert_eq!(
             Blocking::Pool.run_behind(priority).await,

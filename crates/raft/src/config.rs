@@ -1,40 +1,42 @@
-//! Settings of the crate, and what they mean for openraft.
+//! This crate's settings and their mapping to openraft's.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use crate::StartError;
 
-/// Settings of all groups of a node.
+/// Settings for all groups of a node.
 #[derive(Clone, Debug)]
 pub struct RaftConfig {
-    /// The leader shows that it is alive at least so often.
+    /// Maximum interval between the leader's heartbeats.
     pub heartbeat_interval: Duration,
-    /// A follower waits at least so long for the leader before it stands for election.
+    /// Minimum time that a follower waits for the leader before it runs for election.
     pub election_timeout_min: Duration,
-    /// A follower waits at most so long for the leader before it stands for election.
+    /// Maximum time that a follower waits for the leader before it runs for election.
     pub election_timeout_max: Duration,
-    /// An append stream without an answer for so long is given up and opened again. Not longer than `election_timeout_min`: by then
-    /// others may have another leader.
+    /// An append stream that gets no response for this long is closed and reopened. Must not exceed
+    /// `election_timeout_min`, after which there may be a new leader.
     pub append_timeout: Duration,
-    /// A snapshot is given up when nothing more of it was taken for so long, and no answer came.
+    /// A snapshot transfer is aborted after this long without progress or a response.
     pub snapshot_timeout: Duration,
-    /// Proposals of one group that may wait for their reply.
+    /// Maximum number of proposals per group that await a reply.
     pub proposals_in_flight_max: usize,
-    /// Bytes of proposals of one group that may wait for their reply.
+    /// Maximum bytes of proposals per group that await a reply.
     pub proposal_bytes_in_flight_max: usize,
-    /// A snapshot is made when so many bytes were logged since the last one.
+    /// A snapshot is built once this many bytes have been logged since the last one.
     pub snapshot_log_bytes: u64,
-    /// Bytes of log kept behind a snapshot, so that a follower that was briefly away needs no snapshot.
+    /// Bytes of log retained before a snapshot's position, so that a briefly absent follower can catch up
+    /// without a snapshot.
     pub log_tail_bytes: u64,
-    /// Bytes of log of all groups beyond which the group that pins the oldest part is snapshotted and purged.
+    /// Limit on the size of the log of all groups. Above it, the group that pins the oldest log file is
+    /// snapshotted and its log purged.
     pub log_disk_bytes_max: u64,
-    /// How often the log's size is looked at.
+    /// How often the log's size is checked.
     pub maintenance_interval: Duration,
-    /// Bytes of one chunk of a snapshot on the wire.
+    /// Size in bytes of a snapshot chunk on the wire.
     pub snapshot_chunk_bytes: usize,
-    /// Replicate entries as soon as they are handed to the log rather than with the next batch: lower latency,
-    /// smaller batches.
+    /// Replicate entries as soon as they are submitted to the log instead of with the next batch. This gives
+    /// lower latency and smaller batches.
     pub broadcast_submitted_on_append: bool,
 }
 
@@ -59,7 +61,7 @@ impl Default for RaftConfig {
 }
 
 impl RaftConfig {
-    /// Settings with short times, for tests and for clusters within one machine.
+    /// Settings with short timeouts, for tests and single-machine clusters.
     pub fn fast() -> Self {
         Self {
             heartbeat_interval: Duration::from_millis(50),
@@ -71,7 +73,7 @@ impl RaftConfig {
         }
     }
 
-    /// openraft's settings. Every one whose default we could not live with is set, with the reason.
+    /// Builds openraft's settings. Each overridden default is commented with the reason.
     pub(crate) fn for_openraft(&self) -> Result<Arc<openraft::Config>, StartError> {
         if self.append_timeout > self.election_timeout_min {
             let why = "append_timeout is longer than election_timeout_min";
@@ -83,24 +85,27 @@ impl RaftConfig {
             election_timeout_min: millis(self.election_timeout_min),
             election_timeout_max: millis(self.election_timeout_max),
             install_snapshot_timeout: millis(self.snapshot_timeout),
-            // A node that was away must not raise the term and depose a healthy leader when it is back.
+            // A returning node must not raise the term and depose a healthy leader.
             enable_pre_vote: Some(true),
-            // State is written without a write-ahead log: a restarted leader may be behind what it answered
-            // before, so it must win an election, and with it learn the commit index, before it leads.
+            // State has no write-ahead log, so a restarted leader may be behind the replies it sent earlier.
+            // It must win an election, and thereby learn the commit index, before it leads.
             enable_leader_restore: Some(false),
-            // A log that went backwards lost acknowledged entries. The node must be replaced under a new id.
+            // A reverted log has lost acknowledged entries. The node must be replaced under a new id.
             allow_log_reversion: Some(false),
-            // Snapshots and purges are triggered by bytes (maintenance.rs): entries differ in size by 10^4.
+            // Snapshots and log purges are triggered by bytes (maintenance.rs), because entry sizes vary by a
+            // factor of 10^4.
             snapshot_policy: openraft::SnapshotPolicy::Never,
-            // openraft purges by itself what a snapshot holds beyond this count: never, our tail is in bytes.
+            // openraft would purge snapshotted entries beyond this count. Disable that: the retained tail is
+            // measured in bytes.
             max_in_snapshot_log_to_keep: u64::MAX,
-            // Every proposal holds a permit, so the channel is never full of them; the rest is for RPCs.
+            // Every proposal holds a permit, so proposals never fill the channel. The extra capacity is for
+            // RPCs.
             api_channel_size: Some(self.proposals_in_flight_max as u64 + 1_024),
-            // One entry is up to 1 MiB; messages to the state machine worker hold indices, not entries.
+            // An entry is up to 1 MiB. Messages to the state machine worker contain indexes, not entries.
             max_payload_entries: 1_024,
-            // The leader's replies and reads of a batch wait for its slowest part, so batches stay moderate.
+            // The leader's replies and reads wait for the slowest part of a batch, so keep batches moderate.
             max_append_entries: Some(1_024),
-            // Pauses before an unreachable peer is tried again: quick at first, then gentle.
+            // Backoff for an unreachable peer: short at first, then longer.
             backoff: "50ms 100ms 200ms ..1s".to_owned(),
             broadcast_submitted_on_append: Some(self.broadcast_submitted_on_append),
             ..openraft::Config::default()

@@ -1,4 +1,4 @@
-//! Errors of the crate. All of them say how an attempt failed; none carries a command or a reply.
+//! This crate's errors. They describe how an attempt failed and never contain a command or a reply.
 
 use std::time::Duration;
 
@@ -6,7 +6,7 @@ use eunoe_types::{DecodeError, Fault, NodeId, Outcome};
 
 use crate::Node;
 
-/// Why a proposal has no reply.
+/// The reason why a proposal got no reply.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ProposeError {
     /// This node does not lead the group. The proposal had no effect.
@@ -15,10 +15,10 @@ pub enum ProposeError {
         /// The leader, if this node knows one.
         leader: Option<(NodeId, Node)>,
     },
-    /// Too many proposals wait already. This one had no effect.
+    /// Too many proposals are in flight. This one had no effect.
     #[error("too many proposals are waiting")]
     Overloaded,
-    /// The command is larger than the log takes. It had no effect.
+    /// The command exceeds the log's size limit. It had no effect.
     #[error("the command is larger than {max} bytes")]
     TooLarge {
         /// The limit.
@@ -27,13 +27,14 @@ pub enum ProposeError {
     /// The group is stopping or has failed. The proposal had no effect.
     #[error("the group is stopped")]
     Stopped,
-    /// It may have taken effect, or may do so later: leadership or the group was lost under way.
+    /// Leadership was lost or the group stopped while the proposal was in flight. It may have taken effect,
+    /// or may do so later.
     #[error("the outcome of the proposal is unknown")]
     Unknown,
 }
 
 impl ProposeError {
-    /// Whether it is known that the proposal had no effect.
+    /// Whether the proposal is known to have had no effect.
     pub fn outcome(&self) -> Outcome {
         match self {
             ProposeError::Unknown => Outcome::Unknown,
@@ -48,10 +49,10 @@ impl ProposeError {
 /// Why a read barrier was not reached.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ReadError {
-    /// No leader confirmed a position, or it was not applied here, in time.
+    /// No leader confirmed a position in time, or this node did not apply it in time.
     #[error("the group did not confirm a read position in time")]
     Timeout,
-    /// Too many readers wait already.
+    /// Too many readers are waiting.
     #[error("too many reads are waiting")]
     Overloaded,
     /// The group is stopping or has failed.
@@ -59,7 +60,7 @@ pub enum ReadError {
     Stopped,
 }
 
-/// Why a change of members did not happen.
+/// The reason why a membership change failed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum MembershipError {
     /// This node does not lead the group.
@@ -68,41 +69,41 @@ pub enum MembershipError {
         /// The leader, if this node knows one.
         leader: Option<(NodeId, Node)>,
     },
-    /// Another change is under way.
-    #[error("another change of members is under way")]
+    /// Another change is in progress.
+    #[error("another membership change is in progress")]
     InProgress,
-    /// A node that is to become a voter is not a learner yet.
+    /// The node to be promoted is not a learner yet.
     #[error("node {0} is not a learner yet")]
     NotLearner(NodeId),
     /// The new leader is not a voter.
     #[error("node {0} is not a voter")]
     NotVoter(NodeId),
-    /// The group would be left without voters, or with more than the limit.
+    /// The group would have no voters, or more than the limit.
     #[error("the group would have {0} voters")]
     Voters(usize),
-    /// Too few of the voters that would be left answer the leader: the group would stop.
-    #[error("no majority of the voters that would be left answers")]
+    /// Too few of the remaining voters respond to the leader, so the group would lose its quorum.
+    #[error("no majority of the remaining voters is responding")]
     NoMajority,
-    /// The group would stop with the next voter that fails, and would not now.
-    #[error("none of the voters that would be left could fail any more")]
+    /// The group would lose its failure tolerance: one more failed voter would stop it, which is not so now.
+    #[error("the remaining voters could not tolerate another failure")]
     NoSpare,
-    /// A node that is to become a voter does not answer.
-    #[error("node {0} does not answer")]
+    /// The node to be promoted is unresponsive.
+    #[error("node {0} is not responding")]
     Silent(NodeId),
-    /// The node is a member already, with another address or key.
+    /// The node is already a member, with a different address or key.
     #[error("a member's address or key would change")]
     NodeChanged,
-    /// The group has members already.
-    #[error("the group has members already")]
+    /// The group is already initialised.
+    #[error("the group already has members")]
     Initialized,
-    /// The members do not name this node.
-    #[error("the members do not name this node")]
+    /// This node is not among the given members.
+    #[error("the members do not include this node")]
     NotMember,
-    /// It may have happened, or may do so later.
+    /// The change may have taken effect, or may do so later.
     #[error("the outcome of the change is unknown")]
     Unknown,
-    /// It was not done in time; a change that was begun goes on.
-    #[error("the change was not done in {0:?}")]
+    /// The change did not finish in time. If it has started, it continues.
+    #[error("the change did not finish within {0:?}")]
     Timeout(Duration),
     /// The group is stopping or has failed.
     #[error("the group is stopped")]
@@ -113,32 +114,32 @@ pub enum MembershipError {
 #[derive(Debug, thiserror::Error)]
 pub enum StartError {
     /// The settings contradict each other.
-    #[error("the Raft settings are wrong: {0}")]
+    #[error("invalid Raft settings: {0}")]
     Config(String),
-    /// It runs already.
-    #[error("the group is running already")]
+    /// The group is already running.
+    #[error("the group is already running")]
     Running,
-    /// Its log or state is unusable.
+    /// The group's log or state is unusable.
     #[error(transparent)]
     Fault(#[from] Fault),
 }
 
-/// Why a peer's message got no answer.
+/// The reason why a peer's message was not served.
 #[derive(Debug, thiserror::Error)]
 pub enum ServeError {
     /// This node does not run the group (yet).
     #[error("this node does not run the group")]
     UnknownGroup,
-    /// The bytes are not a message.
+    /// The message cannot be decoded.
     #[error("the message is malformed: {0}")]
     Malformed(#[from] DecodeError),
-    /// It speaks as another node than the one that sent it. Nothing of it was done.
-    #[error("the message speaks as another node than its sender")]
+    /// The message claims to be from a node other than its sender. It had no effect.
+    #[error("the message claims to be from a node other than its sender")]
     Impersonation,
-    /// A snapshot did not arrive whole.
+    /// A snapshot arrived incomplete or corrupt.
     #[error("the snapshot is not usable: {0}")]
     Snapshot(#[source] Fault),
-    /// The node's disk failed while it took a snapshot.
+    /// The node's disk failed while receiving a snapshot.
     #[error("the snapshot could not be stored")]
     Io(#[from] std::io::Error),
     /// No leader confirmed a position.

@@ -1,9 +1,9 @@
-//! What the fuzzers call. Built only with the feature `fuzzing`.
+//! Entry points for the fuzzers. Built only with the feature `fuzzing`.
 
 use eunoe_types::fuzzing::{Form, Reader};
 
-/// Entries, log ids, votes, members, messages.
+/// Round trips for entries, log ids, votes, memberships and messages.
 pub const FORMS: &[Form] = crate::codec::recode::FORMS;
 
-/// The position in what a state engine keeps.
+/// The decoder of a state engine's applied position.
 pub const READERS: &[Reader] = &[("applied position", |bytes| crate::applied_position(bytes).is_ok())];

@@ -1,10 +1,11 @@
-//! Replication: openraft behind a handle per group, over one log per node.
+//! Replication: openraft behind one handle per group, over one log per node.
 //!
-//! This is the only crate that names openraft. Above it, a group is a [`GroupHandle`]: bytes are proposed and
-//! answered, reads wait behind a barrier, members change. Below it are [`eunoe_store`]'s engines and a
-//! [`PeerTransport`], which moves bytes. All messages and stored forms of Raft are encoded here (`codec`).
+//! This is the only crate that depends on openraft. Upper layers see a group as a [`GroupHandle`], through
+//! which they propose commands, wait on read barriers and change the membership. Below it are
+//! [`eunoe_store`]'s engines and a [`PeerTransport`], which moves bytes. All of Raft's wire and on-disk
+//! encodings are defined here (`codec`).
 //!
-//! Which version of openraft, and why: `docs/adr/0001-openraft-version.md`.
+//! `docs/adr/0001-openraft-version.md` explains the choice of openraft version.
 
 #![forbid(unsafe_code)]
 

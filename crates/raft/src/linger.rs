@@ -1,24 +1,24 @@
-//! Rests between rounds of work that callers share.
+//! Batching delay between rounds of work that callers share.
 
 use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// How long to rest after work that callers shared.
+/// How long to linger after a round that served several callers.
 ///
-/// Such work costs nearly the same for one caller and for hundreds. Whoever comes during a rest shares the next round, so that a crowd
-/// takes fewer of them; one that is alone never waits.
+/// A round costs nearly the same for one caller as for hundreds. Callers that arrive during the delay share
+/// the next round, so fewer rounds are needed under load. A single caller never waits.
 #[derive(Clone, Copy, Debug)]
 pub struct Rest {
-    /// The work's time is divided by this.
+    /// The delay is the round's duration divided by this.
     pub divisor: u32,
-    /// The longest rest. Only whole milliseconds count, because timers know no others.
+    /// The maximum delay. It is rounded down to whole milliseconds, the resolution of the timers.
     pub longest: Duration,
 }
 
 impl Rest {
-    /// Rests after work that served so many and took so long, until as many wait again: whoever was served comes back soon, or
-    /// not at all.
+    /// Lingers after a round that served `served` callers and lasted `took`. Ends early once as many callers
+    /// are waiting again, because a served caller returns either soon or not at all.
     pub async fn after(self, served: usize, took: Duration, waiting: impl Fn() -> usize) {
         if served < 2 {
             return;
@@ -26,7 +26,7 @@ impl Rest {
         let rest = (took / self.divisor).min(self.longest);
         let rest_ms = u64::try_from(rest.as_millis()).unwrap_or(u64::MAX);
         let begun = Instant::now();
-        // A timer ends up to a millisecond late: one less is asked for.
+        // A timer fires up to a millisecond late, so wait one millisecond less.
         for ms in 1..rest_ms {
             if waiting() >= served {
                 return;
@@ -46,7 +46,7 @@ mod tests {
             divisor: 4,
             longest: Duration::from_millis(3),
         };
-        // This clock's timers are not late.
+        // The paused clock's timers are exact.
         for (served, took_ms, rested_ms) in [(1, 1_000, 0), (2, 4, 0), (2, 11, 1), (2, 1_000, 2)] {
             let begun = Instant::now();
             rest.after(served, Duration::from_millis(took_ms), || 1).await;

@@ -1,11 +1,11 @@
-//! What a membership entry says about a node beside its id.
+//! The data that a membership entry stores about a node in addition to its id.
 
 use std::fmt;
 
-/// How to reach a node and how to recognise it.
+/// A node's address and public key hash.
 ///
-/// It is part of the replicated membership, so that every node that knows a member also knows its key: a peer
-/// that answers at `address` with another key is not that member.
+/// It is part of the replicated membership, so every node that knows a member also knows its key. A peer that
+/// answers at `address` with a different key is not that member.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Node {
     /// Host and port of its peer listener.

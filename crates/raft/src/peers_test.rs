@@ -1,4 +1,4 @@
-//! A node of tests that need no other one, and connections that it may have.
+//! A single-node fixture and a mock transport for tests.
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -20,7 +20,7 @@ use crate::{
 
 const PATIENCE: Duration = Duration::from_secs(60);
 
-/// A node that leads a group alone, and its folder.
+/// Starts a node that is the only member and leader of a group. Also returns its directory.
 pub(crate) async fn alone(id: NodeId, group: GroupId) -> (RaftNode, GroupHandle, TempDir) {
     let dir = TempDir::new().unwrap();
     let parts = NodeParts {
@@ -35,19 +35,19 @@ pub(crate) async fn alone(id: NodeId, group: GroupId) -> (RaftNode, GroupHandle,
     let node = RaftNode::new(parts).unwrap();
     let group = node.start_group(group, Arc::new(NoCommands)).await.unwrap();
     group.initialize([(id, Node::default())].into()).await.unwrap();
-    // The members, and what a leader begins with. Nothing else comes by itself.
+    // Wait for the membership entry and the leader's blank entry. No other entries are written unprompted.
     group.wait_applied(1, PATIENCE).await.unwrap();
     (node, group, dir)
 }
 
 type Answer<T> = BoxFuture<'static, Result<T, TransportError>>;
 
-/// Nobody can be reached, but for what is set here.
+/// A mock transport. Peers are unreachable except as configured here.
 #[derive(Default)]
 pub(crate) struct Peers {
-    /// What a node answers to any call.
+    /// Produces a node's response to any call.
     pub(crate) call: Option<Box<dyn Fn(NodeId) -> Answer<Bytes> + Send + Sync>>,
-    /// One append stream takes a request and gives these.
+    /// The responses of a single append stream, which first consumes one request.
     pub(crate) answers: Mutex<Option<mpsc::UnboundedReceiver<Bytes>>>,
 }
 

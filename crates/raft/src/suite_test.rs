@@ -1,4 +1,4 @@
-//! openraft's own suite over our log and state machine, on every engine.
+//! Runs openraft's storage suite on this crate's log and state machine, with every engine.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -73,7 +73,7 @@ async fn in_memory_engines_pass_the_suite() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_engines_on_disk_pass_the_suite() {
     run(segments, |dir| {
-        RocksStates::new(dir, &RocksOptions::default()).expect("the directory can be made")
+        RocksStates::new(dir, &RocksOptions::default()).expect("the directory can be created")
     })
     .await;
 }

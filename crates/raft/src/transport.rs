@@ -1,4 +1,5 @@
-//! The contract of the connections between nodes. Bytes in, bytes out: whoever implements it knows no Raft.
+//! The contract of the connections between nodes. It deals only in bytes, so an implementation needs no
+//! knowledge of Raft.
 
 use std::time::Duration;
 
@@ -11,10 +12,10 @@ use crate::{Node, watch};
 
 type Chunks = BoxStream<'static, Result<Bytes, std::io::Error>>;
 
-/// Which of the connections to a peer a message takes.
+/// The connection to a peer that a message uses.
 ///
-/// A heartbeat that waits behind a snapshot is a lost election, so the three classes share no connection, no
-/// flow-control window and no queue.
+/// A heartbeat queued behind a snapshot would trigger an election, so the three classes share no connection,
+/// flow-control window or queue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Channel {
     /// Heartbeats, votes, read positions: small and urgent.
@@ -25,23 +26,23 @@ pub enum Channel {
     Bulk,
 }
 
-/// What a unary call asks for; all calls take [`Channel::Control`].
+/// The kind of a unary call. All unary calls use [`Channel::Control`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum CallKind {
     /// A candidate asks for a vote.
     Vote,
     /// A follower asks whether it would get a vote.
     PreVote,
-    /// The leader shows that it is alive.
+    /// The leader signals that it is alive.
     Heartbeat,
     /// The leader names its successor.
     TransferLeader,
-    /// A follower asks for the position that a read must wait for, and says whom it follows.
+    /// A follower requests the position that a read must wait for, and sends its vote.
     ReadPosition,
 }
 
 impl CallKind {
-    /// The number that stands for the kind on the wire.
+    /// Returns the kind's number on the wire.
     pub fn number(self) -> u8 {
         match self {
             CallKind::Vote => 1,
@@ -52,7 +53,7 @@ impl CallKind {
         }
     }
 
-    /// The kind that `number` stands for.
+    /// Returns the kind with this wire number.
     pub fn from_number(number: u8) -> Option<Self> {
         const ALL: [CallKind; 5] = [
             CallKind::Vote,
@@ -65,33 +66,33 @@ impl CallKind {
     }
 }
 
-/// Whom a message goes to.
+/// The destination of a message.
 #[derive(Clone, Debug)]
 pub struct Target {
     /// The node's id.
     pub id: NodeId,
-    /// Its address and key, as the membership has them.
+    /// Its address and key, from the membership.
     pub node: Node,
-    /// The connection to take.
+    /// The connection to use.
     pub channel: Channel,
 }
 
-/// Why a message did not get its answer.
+/// The reason why a message got no response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum TransportError {
-    /// There is no connection to the node; worth a pause before the next attempt.
+    /// There is no connection to the node. Back off before the next attempt.
     #[error("the peer cannot be reached")]
     Unreachable,
-    /// The connection broke or the answer is not one.
+    /// The connection broke or the response is malformed.
     #[error("the connection to the peer broke")]
     Broken,
     /// The peer refused: it has no such group, does not know this node, or is stopping.
     #[error("the peer refused the message")]
     Refused,
-    /// The peer refused, because this node was removed from its cluster for good.
-    #[error("the peer says that this node was removed")]
+    /// The peer refused because this node was permanently removed from the cluster.
+    #[error("the peer reports that this node was removed")]
     Removed,
-    /// No answer came in time.
+    /// No response arrived in time.
     #[error("the peer did not answer in time")]
     Timeout,
 }
@@ -100,12 +101,12 @@ pub enum TransportError {
 ///
 /// ### To ensure correctness
 ///
-/// - A message reaches the node whose id and key the target names, or none: the implementation checks the key.
-/// - The requests of one append stream arrive in order, and its answers come back in the order of the requests.
-/// - Every call ends: with an answer, or with an error soon after its timeout.
-/// - What takes one [`Channel`] never waits for what takes another.
+/// - A message reaches only the node with the target's id and key: the implementation checks the key.
+/// - The requests of one append stream arrive in order, and the responses return in request order.
+/// - Every call completes, either with a response or with an error soon after its timeout.
+/// - Traffic on one [`Channel`] never waits for traffic on another.
 pub trait PeerTransport: Send + Sync + 'static {
-    /// Sends one message and awaits its answer.
+    /// Sends one message and awaits the response.
     fn call(
         &self,
         to: Target,
@@ -115,9 +116,10 @@ pub trait PeerTransport: Send + Sync + 'static {
         timeout: Duration,
     ) -> BoxFuture<'static, Result<Bytes, TransportError>>;
 
-    /// Opens a stream of log entries. It ends when `requests` ends and all answers came, or with an error.
+    /// Opens a stream of log entries. It ends when `requests` has ended and all responses have arrived, or
+    /// with an error.
     ///
-    /// It is dropped when it makes no progress; dropping it must close the connection's stream.
+    /// The caller drops it if it makes no progress. Dropping it must close the connection's stream.
     fn open_append_stream(
         &self,
         to: Target,
@@ -126,10 +128,11 @@ pub trait PeerTransport: Send + Sync + 'static {
         connect_timeout: Duration,
     ) -> BoxFuture<'static, Result<BoxStream<'static, Result<Bytes, TransportError>>, TransportError>>;
 
-    /// Sends a snapshot: `header`, then the chunks. The answer comes when the peer has installed or refused it.
+    /// Sends a snapshot: `header`, then the chunks. The response arrives when the peer has installed or
+    /// rejected it.
     ///
-    /// A chunk that is an error means that the snapshot cannot be read: nothing more is sent. `timeout` bounds
-    /// silence, not the whole (see [`until_silent`]).
+    /// An error in `chunks` means that the snapshot cannot be read, and nothing more is sent. `timeout`
+    /// limits idle time, not the whole transfer (see [`with_idle_timeout`]).
     fn send_snapshot(
         &self,
         to: Target,
@@ -140,17 +143,18 @@ pub trait PeerTransport: Send + Sync + 'static {
     ) -> BoxFuture<'static, Result<Bytes, TransportError>>;
 }
 
-/// The chunks of a snapshot, and what ends when none of them was taken for `silence`.
+/// Wraps a snapshot's chunks, and returns a future that completes when no chunk has been consumed for
+/// `idle_timeout`.
 ///
-/// How long a snapshot takes depends on its size and on the connection, so only silence says that it is stuck.
-/// After the last chunk the peer has as long again to install it.
+/// A transfer's duration depends on its size and the connection, so only idle time shows that it is stuck.
+/// After the last chunk the peer has the same time again to install the snapshot.
 pub fn until_silent(chunks: Chunks, silence: Duration) -> (Chunks, BoxFuture<'static, ()>) {
     let (taken, mut watched) = watch::channel(());
     let chunks = chunks.inspect(move |_| taken.send_replace(()));
     let silent = async move {
         while let Ok(taken) = tokio::time::timeout(silence, watched.changed()).await {
             if taken.is_err() {
-                // The chunks are gone, and what is left to come is the answer.
+                // The chunk stream was dropped, so only the response is outstanding.
                 return tokio::time::sleep(silence).await;
             }
         }
@@ -185,12 +189,12 @@ mod tests {
         let stuck = stream::iter([Ok(Bytes::new())]).chain(stream::pending());
         let (chunks, silent) = until_silent(stuck.boxed(), SILENCE);
         tokio::select! {
-            _ = chunks.count() => panic!("it has no end"),
+            _ = chunks.count() => panic!("the stream never ends"),
             () = silent => {}
         }
         let (chunks, silent) = until_silent(stream::empty().boxed(), SILENCE);
         drop(chunks);
-        // Nobody answers.
+        // No response arrives.
         silent.await;
     }
 }

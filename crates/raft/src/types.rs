@@ -1,4 +1,4 @@
-//! The types that openraft is instantiated with. Nothing of this leaves the crate.
+//! The types that openraft is instantiated with. All are private to this crate.
 
 use std::fmt;
 
@@ -38,10 +38,10 @@ impl fmt::Debug for Reply {
     }
 }
 
-/// openraft's parameters.
+/// openraft's type parameters.
 ///
-/// The leader id is the one with a total order within a term (openraft's default, the most used and tested): a
-/// split vote is settled in the term in which it happens.
+/// The leader id is the variant that is totally ordered within a term (openraft's default, and the most used
+/// and tested). A split vote is therefore resolved within its term.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct TypeConfig;
 
@@ -81,12 +81,13 @@ pub(crate) type Metrics = openraft::RaftMetrics<TypeConfig>;
 pub(crate) struct Entry {
     pub(crate) log_id: LogId,
     pub(crate) payload: Payload,
-    /// What it was decoded from: a follower stores the bytes it received, a leader sends the bytes it stored.
+    /// The bytes it was decoded from. A follower stores the bytes it received, and a leader sends the bytes
+    /// it stored.
     pub(crate) encoded: Option<Bytes>,
 }
 
 impl Entry {
-    /// Bytes of its command.
+    /// Size of the entry's command in bytes.
     pub(crate) fn command_bytes(&self) -> usize {
         match &self.payload {
             EntryPayload::Normal(command) => command.0.len(),
@@ -133,7 +134,8 @@ impl fmt::Debug for Entry {
     }
 }
 
-/// Where an entry stands, without the leader's node id: one entry at most is ever committed there.
+/// Returns an entry's position, without the leader's node id. At most one entry is ever committed at a
+/// position.
 pub(crate) fn position(id: &LogId) -> LogPosition {
     LogPosition {
         term: id.leader_id.term,
@@ -141,7 +143,7 @@ pub(crate) fn position(id: &LogId) -> LogPosition {
     }
 }
 
-/// A known leader, as the public API names it.
+/// Converts a known leader to its representation in the public API.
 pub(crate) fn leader(id: Option<u64>, node: Option<Node>) -> Option<(NodeId, Node)> {
     Some((NodeId(id?), node?))
 }

@@ -1,32 +1,32 @@
-//! Tells when all that openraft runs for a group is gone.
+//! Detects when all of openraft's tasks for a group have exited.
 //!
-//! openraft's shutdown joins its core, but not the tasks that replicate, apply and build snapshots. As long as one
-//! of them lives, the log and the state are in use and must not be opened again.
+//! openraft's shutdown joins its core, but not the tasks that replicate, apply and build snapshots. While any
+//! of them runs, the log and the state are in use and must not be reopened.
 
 use std::convert::Infallible;
 use std::time::Duration;
 
 use tokio::sync::{Mutex, mpsc};
 
-/// Held by whatever uses a group's log or state.
+/// A token held by every user of a group's log or state.
 #[derive(Clone)]
 pub(crate) struct Alive {
     _tx: mpsc::Sender<Infallible>,
 }
 
-/// Waits for the end of all [`Alive`]s.
+/// Waits until all [`UsageToken`]s are dropped.
 pub(crate) struct Gone {
     rx: Mutex<mpsc::Receiver<Infallible>>,
 }
 
-/// One token, to be cloned by all users, and the end of them.
+/// Creates a token for all users to clone, and its waiter.
 pub(crate) fn alive() -> (Alive, Gone) {
     let (tx, rx) = mpsc::channel(1);
     (Alive { _tx: tx }, Gone { rx: Mutex::new(rx) })
 }
 
 impl Gone {
-    /// Waits until the last token is gone; `false` if that takes longer than `timeout`.
+    /// Waits until the last token is dropped. Returns `false` if that takes longer than `timeout`.
     pub(crate) async fn wait(&self, timeout: Duration) -> bool {
         let mut rx = self.rx.lock().await;
         tokio::time::timeout(timeout, rx.recv()).await.is_ok()

@@ -1,34 +1,33 @@
-//! A value that many watch: tokio's `watch`, whose receivers wake in the order in which they began to wait.
+//! A variant of tokio's `watch` channel whose receivers wake in the order in which they started waiting.
 //!
-//! tokio spreads those who wait over several lists and takes one by chance, so that nobody who runs the same nodes
-//! again can have them wake in the same order.
+//! tokio assigns waiters to several lists at random, which makes the wake order of a rerun non-deterministic.
 
 use std::sync::Arc;
 
 pub use tokio::sync::watch::Ref;
 use tokio::sync::{Notify, watch};
 
-/// All senders are gone, and what they sent last was seen.
+/// All senders are dropped, and the last value has been seen.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("nobody can change the value any more")]
+#[error("all senders are dropped")]
 pub struct Closed;
 
-/// Changes the value. Clones change the same one.
+/// The sending half. Clones change the same value.
 #[derive(Debug)]
 pub struct Sender<T> {
-    // Dropped before `waiting`, which then wakes those who have to notice it.
+    // Dropped before `waiting`, which then wakes the receivers so that they see the closure.
     value: watch::Sender<T>,
     waiting: Waiting,
 }
 
-/// Sees the value and its changes. Clones have seen what the original had.
+/// The receiving half. A clone inherits which value has been seen.
 #[derive(Debug)]
 pub struct Receiver<T> {
     value: watch::Receiver<T>,
     waiting: Arc<Notify>,
 }
 
-/// Those who wait for a change; woken when it is dropped.
+/// The waiting receivers. Dropping this wakes them.
 #[derive(Clone, Debug, Default)]
 struct Waiting(Arc<Notify>);
 
@@ -38,7 +37,7 @@ impl Drop for Waiting {
     }
 }
 
-/// A watched value, which the receiver has seen.
+/// Creates a channel. The initial value counts as seen.
 pub fn channel<T>(value: T) -> (Sender<T>, Receiver<T>) {
     let sender = Sender::new(value);
     let receiver = sender.subscribe();
@@ -70,7 +69,7 @@ impl<T: Default> Default for Sender<T> {
 }
 
 impl<T> Sender<T> {
-    /// A value that nobody watches yet.
+    /// Creates a sender with no receivers.
     pub fn new(value: T) -> Self {
         Self {
             value: watch::Sender::new(value),
@@ -78,7 +77,7 @@ impl<T> Sender<T> {
         }
     }
 
-    /// A receiver that has seen the value as it is now.
+    /// Creates a receiver for which the current value counts as seen.
     pub fn subscribe(&self) -> Receiver<T> {
         Receiver {
             value: self.value.subscribe(),
@@ -86,7 +85,7 @@ impl<T> Sender<T> {
         }
     }
 
-    /// Replaces the value, whether somebody watches or not, and answers the old one.
+    /// Replaces the value, even if there are no receivers, and returns the old one.
     pub fn send_replace(&self, value: T) -> T {
         let old = self.value.send_replace(value);
         self.waiting.0.notify_waiters();
@@ -99,7 +98,7 @@ impl<T> Sender<T> {
         self.waiting.0.notify_waiters();
     }
 
-    /// Changes the value; receivers hear of it only if `change` says that there was something to change.
+    /// Changes the value, and notifies receivers only if `change` returns true.
     pub fn send_if_modified(&self, change: impl FnOnce(&mut T) -> bool) -> bool {
         let changed = self.value.send_if_modified(change);
         if changed {
@@ -108,39 +107,39 @@ impl<T> Sender<T> {
         changed
     }
 
-    /// The value. It cannot change while this is held, so hold it shortly and over no await.
+    /// Borrows the value. This blocks senders, so hold it briefly and never across an await.
     pub fn borrow(&self) -> Ref<'_, T> {
         self.value.borrow()
     }
 
-    /// Whether nobody watches.
+    /// Whether there are no receivers.
     pub fn is_closed(&self) -> bool {
         self.value.is_closed()
     }
 }
 
 impl<T> Receiver<T> {
-    /// The value. It cannot change while this is held, so hold it shortly and over no await.
+    /// Borrows the value. This blocks senders, so hold it briefly and never across an await.
     pub fn borrow(&self) -> Ref<'_, T> {
         self.value.borrow()
     }
 
-    /// The value, which counts as seen from now on.
+    /// Borrows the value and marks it as seen.
     pub fn borrow_and_update(&mut self) -> Ref<'_, T> {
         self.value.borrow_and_update()
     }
 
-    /// Whether there is a value that was not seen.
+    /// Whether there is an unseen value.
     pub fn has_changed(&self) -> Result<bool, Closed> {
         self.value.has_changed().map_err(|_| Closed)
     }
 
-    /// What there is now counts as seen.
+    /// Marks the current value as seen.
     pub fn mark_unchanged(&mut self) {
         self.value.mark_unchanged();
     }
 
-    /// Waits for a value that was not seen, and counts it as seen. May be dropped at any time.
+    /// Waits for an unseen value and marks it as seen. Cancel-safe.
     pub async fn changed(&mut self) -> Result<(), Closed> {
         loop {
             let mut woken = std::pin::pin!(self.waiting.notified());
@@ -150,7 +149,7 @@ impl<T> Receiver<T> {
                 return Ok(());
             }
             if self.value.has_changed().is_err() {
-                // It may have been sent right before the last sender went.
+                // A value may have been sent just before the last sender was dropped.
                 let last = self.value.borrow_and_update().has_changed();
                 return if last { Ok(()) } else { Err(Closed) };
             }
@@ -158,7 +157,7 @@ impl<T> Receiver<T> {
         }
     }
 
-    /// Waits until the value is as `wanted`, which it may be already, and answers it.
+    /// Waits until the value satisfies `predicate`, which it may already do, and returns it.
     pub async fn wait_for(&mut self, mut wanted: impl FnMut(&T) -> bool) -> Result<T, Closed>
     where
         T: Clone,
@@ -250,7 +249,8 @@ mod tests {
         let seen = tokio::spawn(async move {
             let mut last = 0;
             while receiver.changed().await.is_ok() {
-                // Seen with the look: what `borrow` reads may be newer than what `changed` saw.
+                // Mark the value as seen while reading it: `borrow` could return a newer value than `changed`
+                // saw.
                 let now = *receiver.borrow_and_update();
                 assert!(now > last);
                 last = now;

@@ -1,5 +1,5 @@
-//! Probes over plain HTTP: whether the process runs, has started, and serves; the metrics; and the transparency log, which
-//! is public.
+//! The plain-HTTP admin listener: liveness, start-up and readiness probes, metrics, and the transparency log,
+//! which is public.
 
 use std::borrow::Cow;
 use std::io;
@@ -24,16 +24,17 @@ use tokio::time::{Sleep, sleep};
 
 use crate::telemetry;
 
-/// Connections at once; more wait.
+/// Maximum concurrent connections. Further ones wait.
 const CONNECTIONS_MAX: usize = 32;
-/// A connection is closed after this time, whatever it does: probes are short.
+/// A connection is closed after this time even if it is active, because probes are short.
 const CONNECTION_AGE_MAX: Duration = Duration::from_secs(15);
 /// Prometheus' text format.
 const METRICS_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8";
-/// After the end was announced, probes in flight have so long.
+/// Time that probes in flight get to finish after shutdown is signalled.
 const GRACE: Duration = Duration::from_secs(2);
 
-/// Serves `/livez`, `/startupz`, `/readyz` and `/metrics`, and what is public of the node, until `shutdown` ends.
+/// Serves `/livez`, `/startupz`, `/readyz`, `/metrics` and the node's public routes until `shutdown`
+/// completes.
 pub async fn serve(
     listener: TcpListener,
     health: Health,
@@ -99,7 +100,7 @@ async fn readyz(State(health): State<Health>) -> Answer {
 async fn metrics() -> Response {
     match telemetry::text() {
         Some(text) => ([(CONTENT_TYPE, METRICS_TYPE)], text).into_response(),
-        None => (StatusCode::INTERNAL_SERVER_ERROR, "the metrics cannot be written").into_response(),
+        None => (StatusCode::INTERNAL_SERVER_ERROR, "cannot encode the metrics").into_response(),
     }
 }
 
@@ -109,7 +110,7 @@ struct Bounded {
     places: Arc<Semaphore>,
 }
 
-/// A connection with a place and a time to end.
+/// A connection with a permit and a deadline.
 struct BoundedStream {
     tcp: TcpStream,
     end: Pin<Box<Sleep>>,
@@ -121,7 +122,7 @@ impl Listener for Bounded {
     type Addr = SocketAddr;
 
     async fn accept(&mut self) -> (BoundedStream, SocketAddr) {
-        // The semaphore is never closed, so there is always a place some time.
+        // The semaphore is never closed, so a permit is eventually acquired.
         let place = Arc::clone(&self.places).acquire_owned().await.ok();
         let (tcp, address) = Listener::accept(&mut self.listener).await;
         (

@@ -14,16 +14,16 @@ use eunoe_node::error::NodeError;
 use eunoe_node::transparency::cosigned::{LastCosigned, NEVER_COSIGNED};
 use eunoe_types::Fault;
 
-/// The file with what the node signs with.
+/// The file with the seed of the node's signing keys.
 pub(crate) const SIGNING_FILE: &str = "signing.key";
-/// The file that says that the node was removed from its cluster.
+/// The marker file of a node that was removed from its cluster.
 pub(crate) const REMOVED_FILE: &str = "removed";
-/// The file with the last checkpoint of the transparency log that the node cosigned.
+/// The file with the last transparency log checkpoint that the node cosigned.
 const COSIGNED_FILE: &str = "cosigned";
-/// The file that says whose data this is.
+/// The file that identifies the node that owns the data.
 pub(crate) const IDENTITY_FILE: &str = "node";
 
-/// Whose data it is, in a line.
+/// Returns the content of the identity file.
 pub(crate) fn identity_line(config: &Config) -> String {
     format!(
         "eunoe node 1: node {} of realm {} with {} data groups\n",
@@ -31,7 +31,7 @@ pub(crate) fn identity_line(config: &Config) -> String {
     )
 }
 
-/// Whether the data directory is this node's; false if it is nobody's.
+/// Returns whether the data directory belongs to this node; false if it has no owner yet.
 pub(crate) fn is_of(config: &Config) -> Result<bool, NodeError> {
     match fs::read_to_string(config.data_dir.join(IDENTITY_FILE)) {
         Ok(found) if found == identity_line(config) => Ok(true),
@@ -41,7 +41,7 @@ pub(crate) fn is_of(config: &Config) -> Result<bool, NodeError> {
     }
 }
 
-/// Refuses a data directory that is not this node's.
+/// Rejects a data directory that does not belong to this node.
 pub(crate) fn check_identity(config: &Config) -> Result<(), NodeError> {
     match is_of(config)? {
         true => Ok(()),
@@ -49,21 +49,21 @@ pub(crate) fn check_identity(config: &Config) -> Result<(), NodeError> {
     }
 }
 
-/// Notes that a node runs here: from now on its id is bound to its data directory.
+/// Records the node's first run, which binds its id to its data directory.
 pub(crate) fn claim(config: &Config) -> Result<(), Fault> {
     let path = config.data_dir.join(IDENTITY_FILE);
     let written = write_durably(&path, identity_line(config).as_bytes());
     written.map_err(|error| Fault::io("write the node's identity", error))
 }
 
-/// Notes that the node was removed for good: it does not start again on this directory.
+/// Records that the node was permanently removed, so that it does not start on this directory again.
 pub(crate) fn note_removed(data_dir: &Path) -> Result<(), Fault> {
     let said = b"This node was removed from its cluster for good.\n";
     let written = write_durably(&data_dir.join(REMOVED_FILE), said);
-    written.map_err(|error| Fault::io("note that the node was removed", error))
+    written.map_err(|error| Fault::io("record that the node was removed", error))
 }
 
-/// Writes a file that is there whole after a crash, or not at all. Nobody else may read it.
+/// Writes a file atomically and durably, readable only by its owner.
 pub(crate) fn write_durably(path: &Path, content: &[u8]) -> io::Result<()> {
     let temporary = path.with_extension("tmp");
     let mut options = fs::OpenOptions::new();
@@ -80,38 +80,39 @@ pub(crate) fn write_durably(path: &Path, content: &[u8]) -> io::Result<()> {
     fs::File::open(parent)?.sync_all()
 }
 
-/// The last checkpoint that a node cosigned, in a file.
+/// Stores a node's last cosigned checkpoint in a file.
 struct CosignedFile(PathBuf);
 
 impl LastCosigned for CosignedFile {
     fn read(&self) -> Result<Vec<u8>, Fault> {
         match fs::read(&self.0) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
-            read => read.map_err(|error| Fault::io("read what the node cosigned last", error)),
+            read => read.map_err(|error| Fault::io("read the node's last cosigned checkpoint", error)),
         }
     }
 
     fn replace(&self, checkpoint: &[u8]) -> Result<(), Fault> {
         let written = write_durably(&self.0, checkpoint);
-        written.map_err(|error| Fault::io("write what the node cosigned last", error))
+        written.map_err(|error| Fault::io("write the node's last cosigned checkpoint", error))
     }
 }
 
-/// What a node signs with, and what it cosigned last.
+/// Loads a node's signing keys and its last cosigned checkpoint.
 pub(crate) fn signing(data_dir: &Path) -> Result<SigningParts, NodeError> {
     let cosigned = CosignedFile(data_dir.join(COSIGNED_FILE));
     let seed = seed(&data_dir.join(SIGNING_FILE), &cosigned)?;
     Ok(SigningParts::new(seed.expose(), Box::new(cosigned)))
 }
 
-/// What a node's signing keys are made of, made when it starts for the first time. A file that is not whole is a fault: with
-/// other keys the node would be somebody else to auditors.
+/// Loads the seed of a node's signing keys, generating it on the first start. A truncated file is a fault:
+/// with different keys, auditors would see a different node.
 fn seed(path: &Path, cosigned: &CosignedFile) -> Result<SecretBytes, NodeError> {
     let material = match fs::read(path) {
         Ok(bytes) => SecretBytes::new(bytes),
         Err(error) if error.kind() == io::ErrorKind::NotFound => {
             let new = SecretKey::generate(&mut SystemEntropy).map_err(|_| NodeError::Entropy)?;
-            // Before the keys: with them alone the node would have forgotten what it signed.
+            // Write this before the keys: a node with keys but without this file appears to have forgotten
+            // what it signed.
             cosigned.replace(NEVER_COSIGNED)?;
             let written = write_durably(path, new.expose());
             written.map_err(|error| Fault::io("write the node's signing keys", error))?;
@@ -120,7 +121,7 @@ fn seed(path: &Path, cosigned: &CosignedFile) -> Result<SecretBytes, NodeError> 
         Err(error) => return Err(Fault::io("read the node's signing keys", error).into()),
     };
     if material.len() != SecretKey::BYTES {
-        return Err(Fault::broken("the file of the node's signing keys is not whole").into());
+        return Err(Fault::broken("the node's signing key file has the wrong length").into());
     }
     Ok(material)
 }

@@ -1,18 +1,18 @@
-//! What the fuzzers call. Built only with the feature `fuzzing`.
+//! Entry points for the fuzzers. Built only with the `fuzzing` feature.
 
 use eunoe_node::config::Config;
 use eunoe_types::fuzzing::{Form, Reader, text};
 
-/// Tokens that callers keep.
+/// Tokens that callers hold.
 pub const TOKENS: &[Form] = eunoe_node::chat::fuzzing::TOKENS;
 
-/// What is inside of envelopes.
+/// Plaintext encodings inside envelopes.
 pub const CONTENTS: &[Form] = eunoe_node::chat::fuzzing::CONTENTS;
 
-/// Requests of clients, from their bytes to what the edge gets.
+/// Client requests, from raw bytes to the edge's input.
 pub const REQUESTS: &[Reader] = crate::grpc::fuzzing::REQUESTS;
 
-/// Messages of peers.
+/// Peer messages.
 pub const PEERS: &[Reader] = crate::peer::fuzzing::MESSAGES;
 
 /// Certificates, SPIFFE URIs, key sets, tokens and their claims.
@@ -24,7 +24,7 @@ pub const TEXTS: &[Reader] = &[
         text(bytes).is_ok_and(|text| match Config::parse(text) {
             Ok(config) => config.member(config.node_id).is_some(),
             Err(error) => {
-                assert!(!error.to_string().is_empty(), "an error without words");
+                assert!(!error.to_string().is_empty(), "the error message is empty");
                 false
             }
         })

@@ -1,6 +1,6 @@
-//! `eunoed`: the services, connections and life of a node.
+//! `eunoed`: a node's services, connections and lifecycle.
 //!
-//! The library exists so that the binary stays small and tests can start a node in their own process.
+//! This is a library so that the binary stays small and tests can start a node in-process.
 
 pub mod admin;
 mod data_files;

@@ -1,4 +1,4 @@
-//! `eunoed`: runs a node, checks a configuration, checks a node's files.
+//! `eunoed`: runs a node, or checks its configuration or its files.
 
 use std::path::{Path, PathBuf};
 
@@ -15,22 +15,24 @@ use eunoe_server::{process, telemetry};
 use eunoe_store::fsck::Condition;
 use mimalloc::MiMalloc;
 
-/// What one thread takes another one often gives back, which costs the C library's allocator up to a fifth of a node's CPU time.
-/// RocksDB uses this one, too.
+/// Memory is often allocated on one thread and freed on another, which costs up to a fifth of a node's CPU
+/// time with the C library's allocator. RocksDB uses this allocator too.
 #[global_allocator]
 static ALLOCATOR: MiMalloc = MiMalloc;
 
-/// The exit code of what was done.
+/// Exit code for success.
 const DONE: i32 = 0;
-/// Of what could not be, and of a node that must not go on.
+/// Exit code for a failed command or a faulted node.
 const FAILED: i32 = 1;
-/// Of a node that was removed from its cluster, or gave its share to a new life of its realm: starting it again is useless.
+/// Exit code for a node that was removed from its cluster or handed its share over to a new incarnation of
+/// its realm. Restarting it is pointless.
 const REMOVED: i32 = 4;
 
-/// A node of Eunoe.
+/// Run a Eunoe node.
 ///
-/// It ends with 0 when it was asked to, with 1 when it must not go on, with 2 when its arguments are wrong, and with 4 when it
-/// was removed from its cluster for good, or gave its share to a new life of its realm: then it must not be started again.
+/// Exit codes: 0 after a requested shutdown, 1 if the node cannot continue, 2 for invalid arguments, and 4 if
+/// the node was permanently removed from its cluster or handed its share over to a new incarnation of its
+/// realm. Do not restart it after exit code 4.
 #[derive(Parser)]
 #[command(version, args_conflicts_with_subcommands = true)]
 struct Cli {
@@ -42,17 +44,17 @@ struct Cli {
 
 #[derive(Subcommand)]
 enum Command {
-    /// Reads a configuration file and its certificates, and says what is wrong with them.
+    /// Validate a configuration file and its certificates, and report any problems.
     CheckConfig(File),
-    /// Checks every file of a stopped node, its vault too: checksums, hashes, formats, and what the rows say. Changes nothing
-    /// and shows no secret.
+    /// Check every file of a stopped node, including its vault: checksums, hashes, formats and row contents.
+    /// Changes nothing and prints no secrets.
     Fsck(File),
-    /// Restores a realm into this node's empty data directory, from the backup destination of its configuration and the
-    /// shares of former nodes that `hand-over` offers. Whatever ends it, run it again until it says that it is complete.
-    /// Started after that, the node is a cluster of one.
+    /// Restore a realm into this node's empty data directory. Reads from the configured backup destination
+    /// and uses the shares that old-cluster nodes offer with `hand-over`. If it stops for any reason, run it
+    /// again until it reports that it is complete. The node then starts as a single-node cluster.
     Restore(Restore),
-    /// Gives this stopped node's share of the root key to the first node of a restored realm, and destroys what is left. The
-    /// node never runs again.
+    /// Hand this stopped node's share of the root key over to the first node of a restored realm, and destroy
+    /// what remains. The node can never run again.
     HandOver(HandOver),
 }
 
@@ -60,14 +62,14 @@ enum Command {
 struct Restore {
     #[command(flatten)]
     file: File,
-    /// The data set to restore, as `eunoe cluster backups` names it; the newest if none is named.
+    /// The data backup set to restore, as listed by `eunoe cluster backups`. Defaults to the newest.
     #[arg(long, value_name = "NAME")]
     data: Option<String>,
-    /// The key trees to restore; the newest that former nodes have shares for if none are named.
+    /// The key trees to restore. Defaults to the newest for which old-cluster nodes have shares.
     #[arg(long, value_name = "NAME")]
     keys: Option<String>,
-    /// A former node that will never run again. Asked for where recovery holders stand in for most of the voters: if it runs all
-    /// the same, the realm has two lives.
+    /// An old-cluster node that will never run again. Required if recovery holders substitute for most of the
+    /// voters. If the node does run again, the realm has two incarnations.
     #[arg(long, value_name = "ID")]
     lost: Vec<u64>,
 }
@@ -101,8 +103,8 @@ fn main() {
         eprintln!("eunoed: {error}");
         FAILED
     });
-    // What still runs may be in the middle of a database, which an orderly exit would take apart under it: the process then ended by a
-    // signal, and nobody learned its code.
+    // Exit without running exit handlers. They would tear down a database that a remaining thread may be
+    // using, so the process would die from a signal and its exit code would be lost.
     signal_hook::low_level::exit(code)
 }
 
@@ -113,8 +115,8 @@ fn load(path: &Path) -> Result<Config, Box<dyn std::error::Error>> {
     Ok(Config::load(path)?)
 }
 
-/// Certificates, the placement and the issuer's keys are part of it: peers would refuse wrong ones, each with a line that
-/// only its own log has.
+/// Also checks certificates, placement and the issuer's keys. Otherwise peers would reject invalid ones, with
+/// errors that appear only in their own logs.
 fn check_config(path: &Path) -> Outcome {
     let config = load(path)?;
     policy::of_config(&config)?;
@@ -126,17 +128,18 @@ fn check_config(path: &Path) -> Outcome {
     Ok(DONE)
 }
 
-const SWAP: &str = "swap is on, and messages that were opened and parts of the root key could be written to it: turn it off \
-                    (swapoff -a), or keep this service out of it (MemorySwapMax=0 in its systemd unit). With `development = true` \
-                    a node runs all the same, and receipts say that its vault is for tests";
+const SWAP: &str = "swap is on, so decrypted messages and parts of the root key could be written to it: \
+     turn it off (swapoff -a), or exclude this service from it (MemorySwapMax=0 in its \
+     systemd unit). With `development = true` a node runs anyway, and receipts mark its \
+     vault as a test vault";
 
-/// What everything that holds keys begins with.
+/// Common set-up for every command that holds keys.
 fn prepare(path: &Path) -> Result<(Config, tokio::runtime::Runtime), Box<dyn std::error::Error>> {
     let config = load(path)?;
     policy::of_config(&config)?;
     telemetry::init(&config.log)?;
     if let Err(error) = process::use_small_pages() {
-        tracing::warn!(%error, "the kernel does not take back huge pages: this node uses more memory");
+        tracing::warn!(%error, "failed to disable huge pages; this node will use more memory");
     }
     if !config.development {
         process::protect_memory()?;
@@ -161,7 +164,8 @@ fn restore(asked: &Restore) -> Outcome {
         ids.join(", ")
     };
     eprintln!(
-        "the restore is complete: data set {} in life {} of the realm; start this node, then add others",
+        "the restore is complete: data backup set {} in incarnation {} of the realm; start this node, then \
+         add others",
         restored.data, restored.incarnation
     );
     let saved = prost_types::Timestamp {
@@ -169,27 +173,28 @@ fn restore(asked: &Restore) -> Outcome {
         nanos: 0,
     };
     eprintln!(
-        "the key trees are {}, saved {saved}: erasures that were asked for later are not known, ask for them again",
+        "the key trees are {}, saved {saved}: erasures requested after that are unknown and must be \
+         requested again",
         restored.keys
     );
     if !restored.passed_over.is_empty() {
         eprintln!(
-            "newer ones were passed over, because no former node has a share that opens them: {}",
+            "newer key trees were skipped, because no old-cluster node has a share that decrypts them: {}",
             restored.passed_over.join(", ")
         );
     }
     eprintln!("shares destroyed by their nodes: {}", nodes(&restored.spoke));
     if !restored.silent.is_empty() {
         eprintln!(
-            "nodes {} gave their shares and did not say that they are destroyed: destroy their disks, and record that with \
-             `eunoe cluster decommission`",
+            "nodes {} handed over their shares but did not attest that they destroyed them: destroy their \
+             disks, and record that with `eunoe cluster decommission`",
             nodes(&restored.silent)
         );
     }
     if !restored.in_the_way.is_empty() {
         eprintln!(
-            "no later erasure is DESTROYED while former nodes {} may have shares of the root key: destroy their disks, and record \
-             that with `eunoe cluster decommission`",
+            "no later erasure reaches DESTROYED while old-cluster nodes {} may have shares of the root \
+             key: destroy their disks, and record that with `eunoe cluster decommission`",
             nodes(&restored.in_the_way)
         );
     }
@@ -200,7 +205,7 @@ fn hand_over(asked: &HandOver) -> Outcome {
     let founder = load(&asked.to)?;
     let (config, runtime) = prepare(&asked.file.config)?;
     runtime.block_on(hand_over::hand_over(config, &founder))?;
-    eprintln!("this node has nothing left of the root key, and never runs again");
+    eprintln!("this node holds nothing of the root key and can never run again");
     Ok(DONE)
 }
 
@@ -208,7 +213,7 @@ fn run(path: &Path) -> Outcome {
     let (config, runtime) = prepare(path)?;
     let data_dir = config.data_dir.clone();
     let ended = runtime.block_on(runtime::run(config));
-    // Nothing that still runs may hold the process: what had to be done in order is done.
+    // Do not let remaining tasks keep the process alive: the graceful part of the shutdown is complete.
     runtime.shutdown_timeout(std::time::Duration::from_secs(2));
     if let Err(error) = ended {
         let causes = causes(&error);
@@ -232,7 +237,7 @@ fn causes(error: &dyn std::error::Error) -> String {
 fn check_files(path: &Path) -> Outcome {
     let config = load(path)?;
     if !config.development {
-        // It opens the shares in the vault.
+        // The check decrypts the shares in the vault.
         process::protect_memory()?;
     }
     let mut damaged = false;

@@ -1,4 +1,4 @@
-//! What the process does about its own memory before it holds anything secret.
+//! Memory settings that the process applies before it holds any secret.
 
 use std::fs::read_to_string;
 use std::io;
@@ -7,8 +7,8 @@ use std::path::Path;
 use rustix::process::{DumpableBehavior, Resource, Rlimit, set_dumpable_behavior, setrlimit};
 use rustix::thread::disable_transparent_huge_pages;
 
-/// Keeps the memory of this process to itself: no core dumps, and no debugger of the same user, both for good. A
-/// development node does not call it, so that it can be debugged.
+/// Permanently disables core dumps and debugger attachment by the same user. A development node does not call
+/// this, so that it can be debugged.
 pub fn protect_memory() -> io::Result<()> {
     let none = Rlimit {
         current: Some(0),
@@ -19,24 +19,24 @@ pub fn protect_memory() -> io::Result<()> {
     Ok(())
 }
 
-/// Has the kernel give this process memory in small pages only. The allocator asks for huge ones, of which a node uses a part each: it
-/// takes a quarter more memory with them, and no less CPU time.
+/// Disables transparent huge pages for this process. The allocator requests huge pages, but a node uses only
+/// part of each, so they cost a quarter more memory and save no CPU time.
 pub fn use_small_pages() -> io::Result<()> {
     Ok(disable_transparent_huge_pages(true)?)
 }
 
-/// Whether memory of this process may get into swap: the machine has some, and the process is in no control group that is kept out
-/// of it. Keys that stay never get there; messages that were opened, and shares on their way, would. Swap that cannot be asked
-/// about counts as none.
+/// Whether this process's memory may be swapped out: the machine has swap, and no enclosing cgroup disables
+/// it. Long-lived keys are never swapped, but decrypted messages and shares in transit would be. If the swap
+/// table cannot be read, the machine is assumed to have no swap.
 pub fn may_be_swapped() -> bool {
     read_to_string("/proc/swaps").is_ok_and(|table| has_device(&table))
         && !read_to_string("/proc/self/cgroup").is_ok_and(|groups| is_kept_out(&groups, Path::new(CGROUPS)))
 }
 
-/// Where systemd and container runtimes mount version 2 of control groups.
+/// Where systemd and container runtimes mount cgroup v2.
 const CGROUPS: &str = "/sys/fs/cgroup";
 
-/// Whether the group of this process, or one that it is in, may have no swap.
+/// Whether this process's cgroup, or one of its ancestors, disables swap.
 fn is_kept_out(groups: &str, mount: &Path) -> bool {
     let Some(own) = groups.lines().find_map(|line| line.strip_prefix("0::/")) else {
         return false;
@@ -46,7 +46,7 @@ fn is_kept_out(groups: &str, mount: &Path) -> bool {
     around.any(|folder| read_to_string(folder.join("memory.swap.max")).is_ok_and(|most| most.trim() == "0"))
 }
 
-/// The first line is the heading.
+/// Whether `/proc/swaps` lists a device. Its first line is the header.
 fn has_device(table: &str) -> bool {
     table.lines().skip(1).any(|line| !line.trim().is_empty())
 }
@@ -63,7 +63,7 @@ mod tests {
         let core = getrlimit(Resource::Core);
         assert_eq!((core.current, core.maximum), (Some(0), Some(0)));
         assert_eq!(dumpable_behavior().unwrap(), DumpableBehavior::NotDumpable);
-        // What the node reads of itself stays readable.
+        // The node can still read its own `/proc` entries.
         assert!(std::fs::read_dir("/proc/self/fd").is_ok());
     }
 
@@ -96,7 +96,7 @@ mod tests {
         std::fs::write(mount.path().join("system.slice/memory.swap.max"), "0\n").unwrap();
         assert!(is_kept_out(own));
         assert!(!is_kept_out("0::/\n"));
-        // Version 1 of control groups says nothing that would count.
+        // cgroup v1 entries are ignored.
         assert!(!is_kept_out("4:memory:/system.slice/eunoed.service\n"));
     }
 }

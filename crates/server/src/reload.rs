@@ -1,4 +1,4 @@
-//! Files that platforms replace while a node runs: certificates, authorities, the issuer's keys.
+//! Reloads files that platforms replace while a node runs: certificates, authorities and the issuer's keys.
 
 use std::fmt::Display;
 use std::sync::Arc;
@@ -7,22 +7,23 @@ use std::time::Duration;
 use eunoe_node::telemetry::attribute::Attribute;
 use eunoe_node::telemetry::metrics::{self, count};
 
-/// Files are looked at so often.
+/// Interval between checks of the files.
 const INTERVAL: Duration = Duration::from_secs(5);
 
-/// What a look at files found.
+/// The outcome of checking the files for changes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Look {
-    /// They are as they were when they were last looked at.
+    /// The files are unchanged since the last check.
     Same,
-    /// They changed, and are in use now.
+    /// The files changed, and the new contents are now in use.
     New,
-    /// They are as they were when they were last looked at, and cannot be used: that was told then.
+    /// The files are unchanged since the last check and still unusable. The error was already reported.
     StillBad,
 }
 
-/// Looks for new contents for ever. What cannot be used is told in the log, once for the same contents if
-/// `reload` does so, and counted with every look; what was in use before stays for as long as `reload` lets it.
+/// Polls for new contents indefinitely. Each error from `reload` is logged, so unusable contents are logged
+/// once if `reload` reports them once. Every failed poll is counted. The previous contents stay in use for as
+/// long as `reload` allows.
 pub(crate) async fn follow<E: Display + Send + 'static>(
     what: &'static str,
     reload: impl Fn() -> Result<Look, E> + Send + Sync + 'static,
@@ -32,11 +33,11 @@ pub(crate) async fn follow<E: Display + Send + 'static>(
         tokio::time::sleep(INTERVAL).await;
         let reload = Arc::clone(&reload);
         let Ok(look) = tokio::task::spawn_blocking(move || reload()).await else {
-            // The runtime ends.
+            // The runtime is shutting down.
             return;
         };
         match &look {
-            Ok(Look::New) => tracing::info!(what, "changed files are in use now"),
+            Ok(Look::New) => tracing::info!(what, "reloaded changed files"),
             Ok(Look::Same | Look::StillBad) => {}
             Err(error) => tracing::error!(what, %error, "changed files cannot be used"),
         }

@@ -1,4 +1,4 @@
-//! gRPC servers over the TLS listeners: their HTTP/2 limits, and how they stop.
+//! gRPC servers on the TLS listeners: HTTP/2 limits and shutdown.
 
 use std::error::Error;
 use std::time::Duration;
@@ -20,38 +20,39 @@ use crate::peer::{CONNECTION_WINDOW_BYTES, KEEPALIVE_INTERVAL, KEEPALIVE_TIMEOUT
 use crate::telemetry::Calls;
 use crate::tls::{Acceptor, Proof};
 
-/// Bytes of one request of a client: a batch, and what protobuf adds. Set on each service with
+/// Maximum size of a client request: a batch plus protobuf overhead. Set on each service with
 /// `max_decoding_message_size`.
 pub const REQUEST_BYTES_MAX: usize = 5 << 20;
-/// Bytes of a request's headers.
+/// Maximum size of a request's headers.
 const HEADER_BYTES_MAX: u32 = 16 << 10;
-/// Streams that a client may reset before the server has looked at them; more is an attack (rapid reset).
+/// Maximum number of streams that a client may reset before the server has accepted them. More indicates a
+/// rapid reset attack.
 const PENDING_RESETS_MAX: usize = 64;
-/// Requests and streams of one peer's connection at once; one group has one append stream.
+/// Maximum number of concurrent requests and streams on a peer connection. Each group uses one append stream.
 const PEER_STREAMS_MAX: u32 = 4_096;
-/// Bytes of one HTTP/2 frame of a peer, which writes each by itself: a command of many messages comes in few. Those of clients stay at
-/// HTTP/2's own 16 KiB.
+/// Maximum HTTP/2 frame size for peers. A peer writes each frame separately, so a command with many messages
+/// should need few frames. Clients stay at the HTTP/2 default of 16 KiB.
 const PEER_FRAME_BYTES_MAX: u32 = 256 << 10;
-/// A client may send so much of one stream before it is read, and so much together.
+/// Flow-control windows for clients: per stream, and per connection.
 const CLIENT_STREAM_WINDOW_BYTES: u32 = 1 << 20;
 const CLIENT_CONNECTION_WINDOW_BYTES: u32 = 8 << 20;
-/// A client that is silent is asked so often whether it is alive.
+/// Interval between keepalive pings to an idle client.
 const CLIENT_KEEPALIVE_INTERVAL: Duration = Duration::from_secs(20);
 
-/// Why a server ended early.
+/// Why a server stopped early.
 #[derive(Debug, thiserror::Error)]
 #[error("the gRPC server failed")]
 pub struct ServerFailed(#[from] tonic::transport::Error);
 
-/// A builder for the client listener, behind its gate, whose calls are counted and traced: add services, then
-/// [`serve`] the router.
+/// A server builder for the client listener, with the gate and with call metrics and tracing. Add services,
+/// then [`serve`] the router.
 pub fn client_server(streams_per_connection: u32, gate: Gate) -> Server<Stack<Gate, Stack<Calls, Identity>>> {
     client_limits(Server::builder(), streams_per_connection)
         .layer(Calls)
         .layer(gate)
 }
 
-/// What a client's connection may take.
+/// Applies the resource limits for a client connection.
 pub(crate) fn client_limits(server: Server, streams_per_connection: u32) -> Server {
     server
         .max_concurrent_streams(streams_per_connection)
@@ -63,7 +64,8 @@ pub(crate) fn client_limits(server: Server, streams_per_connection: u32) -> Serv
         .http2_max_pending_accept_reset_streams(Some(PENDING_RESETS_MAX))
 }
 
-/// A builder for the peer listener: add the [`PeerServer`](crate::peer::PeerServer), then [`serve`] the router.
+/// A builder for the peer listener: add the [`PeerServer`](crate::peer::PeerServer), then [`serve`] the
+/// router.
 pub fn peer_server() -> Server {
     Server::builder()
         .max_concurrent_streams(PEER_STREAMS_MAX)
@@ -75,8 +77,9 @@ pub fn peer_server() -> Server {
         .http2_max_header_list_size(HEADER_BYTES_MAX)
 }
 
-/// Serves `router` on `listener` until `shutdown` ends. Then it takes no connection, lets requests finish for
-/// `grace`, and breaks what is still open: tails and append streams never end by themselves.
+/// Serves `router` on `listener` until `shutdown` completes. It then stops accepting connections, gives
+/// requests `grace` to finish, and closes whatever is still open, because tails and append streams never end
+/// by themselves.
 pub async fn serve<I, L, B>(
     listener: TcpListener,
     acceptor: Acceptor<I>,
@@ -95,7 +98,7 @@ where
 {
     let (close, stopping) = (CancellationToken::new(), CancellationToken::new());
     let incoming = acceptor.incoming(listener, close.clone());
-    // However this ends, even by being dropped: no connection outlives it.
+    // No connection outlives this future, even if it is dropped.
     let _close = close.clone().drop_guard();
     let announced = stopping.clone();
     let signal = async move {
@@ -116,5 +119,5 @@ where
     }
 }
 
-/// After a signal, calls under way have so long.
+/// How long calls in progress may continue after a signal.
 pub(crate) const GRACE: Duration = Duration::from_secs(5);

@@ -1,5 +1,5 @@
-//! gRPC-Web for browsers, on the client listener: translated on the way in and out, so that the gate and the services see
-//! the calls as any other. Pages of other origins than the configured ones are refused by the browser itself (CORS).
+//! gRPC-Web for browsers on the client listener. Requests and responses are translated, so the gate and the
+//! services see ordinary calls. The browser itself blocks pages from origins that are not configured (CORS).
 
 use std::time::Duration;
 
@@ -14,9 +14,9 @@ use crate::grpc::Gate;
 use crate::serve::client_limits;
 use crate::telemetry::Calls;
 
-/// How long a browser may remember what it may send.
+/// How long a browser may cache a preflight response.
 const MEMORY: Duration = Duration::from_secs(3_600);
-/// What pages send beside what every page may.
+/// Request headers that pages may send in addition to the CORS-safelisted ones.
 const SENT: [HeaderName; 6] = [
     header::AUTHORIZATION,
     header::CONTENT_TYPE,
@@ -25,7 +25,7 @@ const SENT: [HeaderName; 6] = [
     HeaderName::from_static("grpc-timeout"),
     HeaderName::from_static("traceparent"),
 ];
-/// What pages may read of an answer's headers.
+/// Response headers that pages may read.
 const READ: [HeaderName; 4] = [
     HeaderName::from_static("grpc-status"),
     HeaderName::from_static("grpc-message"),
@@ -36,7 +36,7 @@ const READ: [HeaderName; 4] = [
 /// The layers of a listener that browsers may call.
 pub(crate) type Layers = Stack<Gate, Stack<Calls, Stack<GrpcWebLayer, Stack<CorsLayer, Identity>>>>;
 
-/// As [`client_server`](crate::serve::client_server), for the pages of the configured origins too.
+/// Like [`client_server`](crate::serve::client_server), but also serves pages from the configured origins.
 pub(crate) fn web_server(config: &WebConfig, streams_per_connection: u32, gate: Gate) -> Server<Layers> {
     let cors = CorsLayer::new()
         .allow_origin(AllowOrigin::list(config.origins.clone()))
@@ -44,7 +44,7 @@ pub(crate) fn web_server(config: &WebConfig, streams_per_connection: u32, gate: 
         .allow_headers(SENT)
         .expose_headers(READ)
         .max_age(MEMORY);
-    // Browsers may speak HTTP/1.1; whoever shows no good token in time is cut off there too.
+    // Browsers may use HTTP/1.1. A connection that presents no valid token in time is closed there too.
     let server = client_limits(Server::builder(), streams_per_connection).accept_http1(true);
     server
         .layer(cors)

@@ -1,7 +1,7 @@
-//! A cluster in one thread, and what is asked of it.
+//! A deterministic single-threaded cluster simulator, and a checker for its behaviour.
 //!
-//! [`history`] is what clients saw, written down by whoever runs them. [`oracle`] says whether that was right: it knows
-//! the promises of the interface and nothing of how they are kept.
+//! [`history`] holds what clients observed, as recorded by the code that runs them. [`oracle`] checks a
+//! history against the API's guarantees, without knowing how they are implemented.
 #![forbid(unsafe_code)]
 
 pub mod history;

@@ -1,5 +1,8 @@
-//! Runs seeds and says what they found.
-#![expect(clippy::print_stdout, reason = "what it found is what the program is for")]
+//! Runs simulation seeds and prints the violations found.
+#![expect(
+    clippy::print_stdout,
+    reason = "the program's purpose is to print its findings"
+)]
 
 use std::collections::BTreeSet;
 use std::process::ExitCode;
@@ -11,35 +14,35 @@ use clap::Parser;
 use eunoe_sim::world::coverage::Coverage;
 use eunoe_sim::world::{Options, Report, run};
 
-/// Simulates clusters, one per seed, and checks what clients saw of them.
+/// Simulate one cluster per seed, and check what its clients observed.
 #[derive(Parser)]
 struct Arguments {
-    /// Seeds to run.
+    /// Number of seeds to run.
     #[arg(long, default_value_t = 200)]
     seeds: u64,
-    /// The first of them.
+    /// First seed to run.
     #[arg(long, default_value_t = 1)]
     first: u64,
-    /// How long things go wrong in each, in ms of its own clock.
+    /// How long to inject faults for each seed, in simulated ms.
     #[arg(long, default_value_t = Options::default().safety_ms)]
     safety_ms: u64,
-    /// Seeds at the same time.
+    /// Number of seeds to run in parallel.
     #[arg(long, default_value_t = 2)]
     threads: usize,
-    /// Nobody attaches files, and no days pass: seeds do as they did before there was either.
+    /// Disable attachments and day jumps. Regression seeds recorded without them need this.
     #[arg(long)]
     narrow: bool,
-    /// Prints the trace of each, and what its clients saw.
+    /// Print each seed's trace and client history.
     #[arg(long)]
     trace: bool,
-    /// Ends with an error if a kind of event never happened.
+    /// Fail if any kind of event never occurred.
     #[arg(long)]
     demand_coverage: bool,
-    /// Nodes also end at steps of the protocol.
+    /// Also crash nodes at failpoints in the protocol.
     #[cfg(feature = "failpoints")]
     #[arg(long)]
     failpoints: bool,
-    /// Goes on after a violation.
+    /// Continue after a violation.
     #[arg(long)]
     keep_going: bool,
 }

@@ -1,6 +1,7 @@
-//! The few file operations whose order and syncing decide what a crash can leave behind.
+//! File operations whose ordering and syncing determine the state after a crash.
 //!
-//! A rename is durable only after its directory was synced, and a new file only after both were.
+//! A rename is durable only after its directory is synced. A new file is durable only after both the file and
+//! its directory are synced.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Read, Write};
@@ -12,12 +13,13 @@ use std::time::{Duration, Instant};
 use eunoe_types::Fault;
 use rustix::fs::FlockOperation;
 
-/// Freeing so many bytes is something that a disk notices.
+/// File size from which freeing the blocks can noticeably stall the disk.
 const LARGE_BYTES: u64 = 1 << 20;
-/// After each large file others have the disk for so many times as long as it took, and not longer than that.
+/// After removing a large file, sleep for this multiple of the time the removal took, up to the maximum
+/// below, so that other I/O gets the disk.
 const RESTS: u32 = 3;
 const REST_MAX: Duration = Duration::from_secs(1);
-/// Whoever holds it frees what a disk notices: the rests of one would else be filled by another.
+/// Serialises the removal of large files. Otherwise one thread would remove files while another sleeps.
 static FREEING: Mutex<()> = Mutex::new(());
 
 /// Turns an I/O error into a fault that names the action and the file.
@@ -26,7 +28,7 @@ pub(crate) fn fault(action: &'static str, path: &Path) -> impl FnOnce(io::Error)
     move |source| Fault::io(what, source)
 }
 
-/// Makes the names in a directory durable.
+/// Makes the entries of a directory durable.
 pub(crate) fn sync_dir(dir: &Path) -> Result<(), Fault> {
     File::open(dir)
         .and_then(|file| file.sync_all())
@@ -78,7 +80,7 @@ pub(crate) fn rename(from: &Path, to: &Path) -> Result<(), Fault> {
     Ok(())
 }
 
-/// Writes a small file whole: after a crash it is there with all its bytes, or not at all.
+/// Writes a small file atomically: after a crash it is either complete or absent.
 pub(crate) fn write_whole(path: &Path, bytes: &[u8]) -> Result<(), Fault> {
     let draft = path.with_extension("tmp");
     let written = File::create(&draft).and_then(|mut file| {
@@ -89,7 +91,7 @@ pub(crate) fn write_whole(path: &Path, bytes: &[u8]) -> Result<(), Fault> {
     rename(&draft, path)
 }
 
-/// Reads a small file; `None` if there is none; a fault if it is longer than `bytes_max`.
+/// Reads a small file. Returns `None` if it does not exist and a fault if it is longer than `bytes_max`.
 pub(crate) fn read_small(path: &Path, bytes_max: u64) -> Result<Option<Vec<u8>>, Fault> {
     let file = match File::open(path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
@@ -101,14 +103,14 @@ pub(crate) fn read_small(path: &Path, bytes_max: u64) -> Result<Option<Vec<u8>>,
         .map_err(fault("read", path))?;
     if bytes.len() as u64 > bytes_max {
         return Err(Fault::broken(format!(
-            "{} is longer than it can be",
+            "{} exceeds its maximum size",
             path.display()
         )));
     }
     Ok(Some(bytes))
 }
 
-/// Removes a directory and everything in it, if it is there, durably.
+/// Durably removes a directory and its contents, if it exists.
 pub(crate) fn remove_dir(dir: &Path) -> Result<(), Fault> {
     match fs::remove_dir_all(dir) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
@@ -117,26 +119,27 @@ pub(crate) fn remove_dir(dir: &Path) -> Result<(), Fault> {
     }
 }
 
-/// The same for a directory of large files, one after the other with rests, for whoever has time.
+/// Like `remove_dir`, but removes large files one at a time and sleeps in between. For callers that can wait.
 ///
-/// A file system that is mounted with `discard` tells the disk of all blocks that are freed, and many a disk does nothing else until it is
-/// done with them: a gigabyte at once kept the syncs of all logs waiting for most of a second.
+/// A file system mounted with `discard` reports all freed blocks to the disk, and many disks serve no other
+/// request until they have processed them. In a measurement, freeing a gigabyte in one go blocked the syncs
+/// of all logs for most of a second.
 pub(crate) fn remove_dir_slowly(dir: &Path) -> Result<(), Fault> {
     for path in list(dir)? {
         let file = match fs::symlink_metadata(&path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
-            file => file.map_err(fault("look at", &path))?,
+            file => file.map_err(fault("stat", &path))?,
         };
         if file.is_dir() {
             remove_dir_slowly(&path)?;
         } else if file.nlink() > 1 || file.len() < LARGE_BYTES {
-            // At once, for another name of it may go while this waits.
+            // Remove it immediately: its other hard link could be removed while this thread waits.
             remove_file(&path)?;
         } else {
             let _freeing = FREEING.lock().unwrap_or_else(PoisonError::into_inner);
             let begun = Instant::now();
             remove_file(&path)?;
-            // What has a journal frees the blocks when that is written.
+            // A journalling file system frees the blocks when the journal is written.
             sync_dir(dir)?;
             std::thread::sleep((begun.elapsed() * RESTS).min(REST_MAX));
         }
@@ -151,7 +154,7 @@ fn remove_file(path: &Path) -> Result<(), Fault> {
     }
 }
 
-/// The entries of a directory, sorted; none if there is no such directory.
+/// Returns the sorted entries of a directory, or none if it does not exist.
 pub(crate) fn list(dir: &Path) -> Result<Vec<PathBuf>, Fault> {
     let entries = match fs::read_dir(dir) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
@@ -163,14 +166,15 @@ pub(crate) fn list(dir: &Path) -> Result<Vec<PathBuf>, Fault> {
     Ok(paths)
 }
 
-/// The last part of a path as text; empty if it is not text, which no name of ours is.
+/// Returns the last component of a path, or an empty string if it is not UTF-8. All of Eunoe's file names are
+/// UTF-8.
 pub(crate) fn name(path: &Path) -> &str {
     path.file_name()
         .and_then(|name| name.to_str())
         .unwrap_or_default()
 }
 
-/// Bytes of all files below a directory. Files that vanish meanwhile count nothing.
+/// Returns the total size of the files below a directory. Files deleted during the walk count as zero.
 #[cfg(feature = "rocks")]
 pub(crate) fn bytes_below(dir: &Path) -> u64 {
     let Ok(entries) = fs::read_dir(dir) else { return 0 };
@@ -182,14 +186,14 @@ pub(crate) fn bytes_below(dir: &Path) -> u64 {
     sizes.sum()
 }
 
-/// Holds a directory for this process until it is dropped.
+/// A lock on a directory, held by this process until it is dropped.
 #[derive(Debug)]
 pub(crate) struct DirLock {
     _file: File,
 }
 
 impl DirLock {
-    /// Takes the lock, or says that another process has it.
+    /// Takes the exclusive lock. Fails if another process holds the lock.
     pub(crate) fn take(dir: &Path) -> Result<Self, Fault> {
         let path = dir.join("LOCK");
         let options = OpenOptions::new()
@@ -204,7 +208,7 @@ impl DirLock {
         )
     }
 
-    /// Takes the lock without writing anything; `None` if the directory was never locked.
+    /// Takes a shared lock without writing anything. Returns `None` if the directory was never locked.
     pub(crate) fn take_shared(dir: &Path) -> Result<Option<Self>, Fault> {
         let path = dir.join("LOCK");
         match File::open(&path) {

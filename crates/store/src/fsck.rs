@@ -1,5 +1,5 @@
-//! Checks a node's files offline, reading only: every checksum, every hash, every rule that opening checks, and what
-//! holds in every state that a machine makes.
+//! Offline, read-only check of a node's files. It verifies every checksum and hash, every rule that is
+//! checked on open, and the invariants of the state machines.
 
 use std::path::{Path, PathBuf};
 
@@ -9,25 +9,25 @@ use crate::disk::{self, DirLock};
 use crate::segment::{file, recovery::DamageAt, recovery::Recovered};
 use crate::snapshot::{self, Snapshot};
 
-/// How a file or directory is.
+/// The condition of a file or directory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Condition {
-    /// Whole.
+    /// Intact.
     Sound,
-    /// A crash explains it; the next start repairs it.
+    /// Consistent with a crash; the next start repairs it.
     Repairable,
     /// Damaged: the node would refuse to start, or to use it.
     Damaged,
 }
 
-/// What was found about one file or directory.
+/// The result of checking one file or directory.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Finding {
-    /// Where.
+    /// The file or directory.
     pub path: PathBuf,
-    /// How it is.
+    /// Its condition.
     pub condition: Condition,
-    /// What it holds, or what is wrong with it.
+    /// A summary of its contents, or a description of the problem.
     pub detail: String,
 }
 
@@ -41,7 +41,7 @@ impl Finding {
     }
 }
 
-/// Checks the log in `dir`. A fault means that the check itself was not possible (in use, I/O error).
+/// Checks the log in `dir`. A fault means that the check could not run (directory in use, I/O error).
 pub fn check_log(dir: &Path) -> Result<Vec<Finding>, Fault> {
     let _lock = DirLock::take_shared(dir)?;
     let mut findings = Vec::new();
@@ -54,7 +54,7 @@ pub fn check_log(dir: &Path) -> Result<Vec<Finding>, Fault> {
         match recovered.read_segment(*segment, &bytes, is_last) {
             Ok(()) => findings.push(segment_finding(&path, &mut recovered)),
             Err(DamageAt { offset, damage }) => {
-                let detail = format!("damaged at byte {offset}: {damage}; what follows was not checked");
+                let detail = format!("damaged at byte {offset}: {damage}; the rest was not checked");
                 findings.push(Finding::new(&path, Condition::Damaged, detail));
                 return Ok(findings);
             }
@@ -82,7 +82,7 @@ fn segment_finding(path: &Path, recovered: &mut Recovered) -> Finding {
     )
 }
 
-/// Checks the snapshots in `dir`, every byte of them.
+/// Verifies every byte of the snapshots in `dir`.
 pub fn check_snapshots(dir: &Path) -> Result<Vec<Finding>, Fault> {
     let check = |path: &PathBuf| {
         if snapshot::is_unfinished(path) {
@@ -140,7 +140,7 @@ fn check_state(group: eunoe_types::GroupId, dir: &Path) -> Vec<Finding> {
     }
 }
 
-/// One finding for each rule that is broken.
+/// Returns one finding for each violated invariant.
 #[cfg(feature = "rocks")]
 fn violations(path: &Path, rows: u64, broken: Vec<eunoe_core::invariant::Invariant>) -> Vec<Finding> {
     let mut counts = std::collections::BTreeMap::<_, u64>::new();

@@ -1,4 +1,4 @@
-//! What the fuzzers call. Built only with the feature `fuzzing`.
+//! Entry points for the fuzzers. Built only with the feature `fuzzing`.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +9,7 @@ use crate::snapshot::{FileEntry, Manifest};
 
 pub use crate::segment::fuzzing::segment;
 
-/// Manifests, with and without the hash that every manifest ends with: a fuzzer finds no hash.
+/// Manifest decoders, with and without the trailing hash, because a fuzzer cannot guess a valid hash.
 pub const FORMS: &[Form] = &[
     ("manifest", |bytes| {
         let manifest = Manifest::decode(bytes).map_err(|_| DecodeError::Range)?;
@@ -24,7 +24,7 @@ pub const FORMS: &[Form] = &[
     }),
 ];
 
-/// The manifest of a snapshot with these files, by name.
+/// Builds the manifest of a snapshot with these files, keyed by name.
 pub fn manifest(meta: &[u8], files: &BTreeMap<String, Vec<u8>>) -> Manifest {
     let files = files.iter().map(|(name, content)| FileEntry {
         name: name.clone(),
@@ -37,5 +37,5 @@ pub fn manifest(meta: &[u8], files: &BTreeMap<String, Vec<u8>>) -> Manifest {
     }
 }
 
-/// Segment files, as they are and with the checksums that a script of frames needs.
+/// Segment readers, for raw files and for files built with valid checksums from a script of frames.
 pub const READERS: &[Reader] = crate::segment::fuzzing::READERS;

@@ -1,10 +1,12 @@
-//! Durability: the log that all groups of a node share, and one state store per group.
+//! Durable storage: the Raft log that all groups of a node share, and one state store per group.
 //!
-//! Two narrow traits, [`LogEngine`] and [`StateEngine`], each with a production engine and an in-memory twin
-//! that can lose, tear and fail writes, so that the code above runs unchanged in the simulator. Both engines
-//! of a trait pass the same [`conformance`] suite. Only this crate may name `rocksdb`.
+//! There are two narrow traits, [`LogEngine`] and [`StateEngine`]. Each has a production engine and an
+//! in-memory engine that can lose, tear and fail writes, so that the layers above run unchanged in the
+//! simulator. Both engines of a trait pass the same [`conformance`] suite. Only this crate may depend on
+//! `rocksdb`.
 //!
-//! Nothing here knows what a key or a message is: all bytes were sealed before they were proposed.
+//! This crate knows nothing about encryption keys or messages: all content is encrypted before it is
+//! proposed.
 
 #[cfg(any(test, feature = "conformance"))]
 pub mod conformance;

@@ -1,4 +1,4 @@
-//! The contract of the log that all groups of a node share.
+//! The contract of the Raft log that all groups of a node share.
 
 use bytes::Bytes;
 use eunoe_types::{Fault, GroupId};
@@ -12,40 +12,42 @@ pub struct LogRecord {
     pub data: Bytes,
 }
 
-/// Called once, on the writer's thread, when the write it came with is durable or has failed. It must not block.
+/// A callback that runs once, on the writer's thread, when its write is durable or has failed. It must not
+/// block.
 pub type Completion = Box<dyn FnOnce(Result<(), std::io::Error>) + Send>;
 
-/// What the log holds of one group.
+/// A summary of one group's log.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct GroupLog {
     /// The last saved vote, encoded.
     pub vote: Option<Bytes>,
-    /// The last saved committed position, encoded. It may be older than what was saved last before a crash.
+    /// The last saved committed position, encoded. After a crash it may be older than the last one saved.
     pub committed: Option<Bytes>,
     /// Index and encoded log id of the last purged entry.
     pub purged: Option<(u64, Bytes)>,
-    /// Index of the first entry held.
+    /// Index of the first stored entry.
     pub first: Option<u64>,
-    /// Index of the last entry held.
+    /// Index of the last stored entry.
     pub last: Option<u64>,
 }
 
-/// A log shared by all groups of a node.
+/// A Raft log shared by all groups of a node.
 ///
-/// One writer serialises all writes of all groups, gathers what waits into one batch, and syncs once per batch.
+/// One writer serialises the writes of all groups, collects the pending ones into a batch, and syncs once per
+/// batch.
 ///
 /// ### To ensure correctness
 ///
-/// - Writes of one group take effect, become durable and complete in the order of the calls; a completion says
-///   that everything before it is durable too, votes included.
+/// - Writes of one group take effect, become durable and complete in call order. A completion implies that
+///   all earlier writes are durable too, including votes.
 /// - When `append` returns, the records can be read.
 /// - A completion reports success only after the bytes are on stable storage.
-/// - After the first failed write every later write fails: the log is fail-stop, the node must end.
-/// - A crash leaves, per group, a prefix of the calls made, at least as long as the last completion said.
-/// - There is never a hole between `first` and `last`.
+/// - After the first failed write every later write fails: the log is fail-stop and the node must shut down.
+/// - A crash leaves, per group, a prefix of the calls that includes every completed call.
+/// - There is never a gap between `first` and `last`.
 /// - Damage that a crash cannot explain is a [`Fault`] when the log is opened or read, never a shorter log.
 pub trait LogEngine: Clone + Send + Sync + 'static {
-    /// What the log holds of `group` now, writes that are not yet durable included.
+    /// Returns the current summary of `group`, including writes that are not yet durable.
     fn group(&self, group: GroupId) -> GroupLog;
 
     /// Appends consecutive records after `last` (or after `purged`, or anywhere in an empty log).
@@ -54,32 +56,34 @@ pub trait LogEngine: Clone + Send + Sync + 'static {
     /// Drops the records after `index`; `None` drops all.
     fn truncate_after(&self, group: GroupId, index: Option<u64>, done: Completion);
 
-    /// Drops the records up to `index`, inclusive, and remembers `log_id` as the last purged one. Purging beyond
-    /// `last` (after a snapshot was installed) leaves an empty log that goes on after `index`.
+    /// Drops the records up to and including `index`, and stores `log_id` as the last purged one. Purging
+    /// beyond `last` (after a snapshot was installed) leaves an empty log that continues after `index`.
     fn purge(&self, group: GroupId, index: u64, log_id: Bytes, done: Completion);
 
     /// Saves the vote.
     fn save_vote(&self, group: GroupId, vote: Bytes, done: Completion);
 
-    /// Saves the committed position with the next batch; no sync is made for it.
+    /// Saves the committed position with the next batch, without triggering a sync.
     fn save_committed(&self, group: GroupId, committed: Bytes);
 
-    /// Reads records of `[from, to)`, at least one if there is any, then as many as fit `bytes_max`.
+    /// Reads records in `[from, to)`: at least one if any exists, then as many as fit in `bytes_max`.
     fn read(&self, group: GroupId, from: u64, to: u64, bytes_max: usize) -> Result<Vec<LogRecord>, Fault>;
 
-    /// Bytes of records of `group` that are not purged: what a snapshot and a purge would free.
+    /// Returns the size of the unpurged records of `group`, which a snapshot and a log purge would free.
     fn live_bytes(&self, group: GroupId) -> u64;
 
-    /// Bytes that the whole log takes on disk.
+    /// Returns the size of the whole log on disk.
     fn disk_bytes(&self) -> u64;
 
-    /// Has whatever is written after `done` was called go into files that do not exist before. `done` is called when the
-    /// calls before this one took effect.
+    /// Rotates the log files: all writes made after `done` is called go into new files. `done` is called once
+    /// all earlier calls have taken effect.
     fn renew(&self, done: Completion);
 
-    /// The numbers of the oldest and of the newest of the log's files. They only grow; one that was deleted never returns.
+    /// Returns the numbers of the oldest and the newest log file. Both only increase; the number of a deleted
+    /// file is never reused.
     fn files(&self) -> (u64, u64);
 
-    /// The group whose oldest record keeps the oldest part of the log from being freed, if more than one part exists.
+    /// Returns the group whose oldest record prevents the oldest log file from being freed, if there is more
+    /// than one file.
     fn pinning_group(&self) -> Option<GroupId>;
 }

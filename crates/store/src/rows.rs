@@ -1,30 +1,30 @@
-//! Rules of rows that every state engine shares.
+//! Row handling shared by all state engines.
 
 use eunoe_core::{Changes, Row, ScanRange};
 use eunoe_types::Fault;
 
-/// Where the applied position is kept; keys that begin with byte 0 belong to the store.
+/// Key of the applied position. Keys that start with byte 0 are reserved for the store.
 pub(crate) const APPLIED_KEY: &[u8] = b"\0applied";
 
 const FIRST_MACHINE_KEY: &[u8] = &[1];
 
-/// Refuses changes to the store's own keys: they would move the applied position.
+/// Rejects changes to reserved keys, which could alter the applied position.
 pub(crate) fn check_changes(changes: &Changes) -> Result<(), Fault> {
     match changes.first_key_value() {
-        Some((key, _)) if key.as_slice() < FIRST_MACHINE_KEY => {
-            Err(Fault::broken("a machine wrote a key that belongs to the store"))
-        }
+        Some((key, _)) if key.as_slice() < FIRST_MACHINE_KEY => Err(Fault::broken(
+            "a state machine wrote a key that is reserved for the store",
+        )),
         _ => Ok(()),
     }
 }
 
-/// The first key that a scan of `range` may see; `None` if the range is empty.
+/// Returns the first key that a scan of `range` may see, or `None` if the range is empty.
 pub(crate) fn first_key<'a>(range: &ScanRange<'a>) -> Option<&'a [u8]> {
     let first = range.from.max(FIRST_MACHINE_KEY);
     (first < range.to && range.rows_max > 0).then_some(first)
 }
 
-/// What a scan may still take. Its range is not empty.
+/// The rows and bytes that a scan of a non-empty range may still return.
 pub(crate) struct Room {
     rows: usize,
     bytes: usize,
@@ -38,7 +38,7 @@ impl Room {
         }
     }
 
-    /// Takes a row whose value has so many bytes, and says whether another one may follow.
+    /// Accounts for a row whose value has `bytes` bytes. Returns whether another row may follow.
     pub(crate) fn take(&mut self, bytes: usize) -> bool {
         self.rows = self.rows.saturating_sub(1);
         self.bytes = self.bytes.saturating_sub(bytes);
@@ -46,7 +46,7 @@ impl Room {
     }
 }
 
-/// Takes rows until one of the limits of `range` is reached.
+/// Collects rows until one of the limits of `range` is reached.
 pub(crate) fn take(
     range: &ScanRange<'_>,
     rows: impl Iterator<Item = Result<Row, Fault>>,

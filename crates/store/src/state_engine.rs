@@ -9,11 +9,12 @@ use eunoe_types::{Fault, GroupId};
 ///
 /// ### To ensure correctness
 ///
-/// - `commit` is atomic: all changes and the applied position, or nothing, is seen by any view and after any crash.
-/// - A crash may lose commits from the end, never from the middle: what is left is a prefix. Nothing is written to
-///   a write-ahead log; the Raft log replays what was lost.
-/// - After `flush` returned, all commits before it survive any crash.
-/// - Calls block; callers run them where blocking is allowed.
+/// - `commit` is atomic: any view, and the state after any crash, has either all changes and the applied
+///   position, or none of them.
+/// - A crash may lose the latest commits but always leaves a prefix. There is no write-ahead log; lost
+///   commits are replayed from the Raft log.
+/// - Once `flush` returns, all earlier commits survive any crash.
+/// - Calls block, so callers must run them where blocking is allowed.
 pub trait StateEngine: Send + Sync + 'static {
     /// A consistent view of committed state.
     type View<'a>: StateView
@@ -23,7 +24,7 @@ pub trait StateEngine: Send + Sync + 'static {
     /// Opens a view.
     fn view(&self) -> Self::View<'_>;
 
-    /// Commits `changes` together with `applied`, the caller's encoding of the position they bring the state to.
+    /// Commits `changes` together with `applied`, the caller's encoding of the resulting log position.
     fn commit(&self, changes: Changes, applied: &[u8]) -> Result<(), Fault>;
 
     /// The position of the last commit.
@@ -32,44 +33,49 @@ pub trait StateEngine: Send + Sync + 'static {
     /// Makes everything committed durable.
     fn flush(&self) -> Result<(), Fault>;
 
-    /// Writes a consistent copy of the state into the new directory `into`, and says what position it has, as it was encoded; nothing
-    /// if it has none. Others may commit meanwhile. The copy is made durable by whoever keeps it.
+    /// Writes a consistent copy of the state into the new directory `into` and returns its encoded applied
+    /// position, which is empty if it has none. Concurrent commits are allowed. The caller must make the copy
+    /// durable.
     fn checkpoint(&self, into: &Path) -> Result<Vec<u8>, Fault>;
 
-    /// Rewrites what is stored of the keys from `from` to `to`, without `to`, so that no file of the state has a value that
-    /// was replaced or deleted before the call. No view that was opened before may be in use.
+    /// Rewrites the keys in `[from, to)`, so that no state file contains a value that was overwritten or
+    /// deleted before the call. No view opened before the call may still be in use.
     fn rewrite(&self, from: &[u8], to: &[u8]) -> Result<(), Fault>;
 
-    /// Whether files are being put together now.
+    /// Whether a compaction is running.
     fn is_compacting(&self) -> Result<bool, Fault>;
 
-    /// Files that the state does not need: those of before go when nobody reads them, and of those that are being written some
-    /// will be needed.
+    /// Returns the files that are not part of the live state. Obsolete files are deleted once they have no
+    /// readers; some files that are still being written will become live.
     fn spare_files(&self) -> Result<Vec<PathBuf>, Fault>;
 
     /// Bytes on disk.
     fn disk_bytes(&self) -> u64;
 }
 
-/// Opens, replaces and removes the state stores of a node, one directory per group, sharing caches and limits.
+/// Opens, replaces and removes the state stores of a node. Each group has its own directory, and all share
+/// caches and limits.
 ///
 /// ### To ensure correctness
 ///
-/// - `replace` is atomic over crashes: after a restart the group has its old state or the new one, whole.
+/// - `replace` is crash-atomic: after a restart the group has either its complete old state or the complete
+///   new one.
 /// - No call for one group touches another group's directory.
 pub trait StateFactory: Send + Sync + 'static {
     /// The engine that it opens.
     type Engine: StateEngine;
 
-    /// Opens the state of `group`, creating an empty one, and finishes or undoes a `replace` that a crash cut short.
+    /// Opens the state of `group`, creating an empty one if necessary. Completes or rolls back a `replace`
+    /// that a crash interrupted.
     fn open(&self, group: GroupId) -> Result<Self::Engine, Fault>;
 
-    /// Closes `old` and puts the verified snapshot in `from` (a directory on the same filesystem, consumed) in its place.
+    /// Closes `old` and replaces it with the verified snapshot in `from`. The directory must be on the same
+    /// file system and is consumed.
     fn replace(&self, group: GroupId, old: Self::Engine, from: &Path) -> Result<Self::Engine, Fault>;
 
     /// The directory for the snapshots of `group`, on the same filesystem as its state.
     fn snapshot_dir(&self, group: GroupId) -> PathBuf;
 
-    /// Deletes everything of `group`.
+    /// Deletes all files of `group`.
     fn remove(&self, group: GroupId) -> Result<(), Fault>;
 }

@@ -1,14 +1,14 @@
-//! What the tests of several modules need.
+//! Helpers shared by the tests of several modules.
 
 use std::fs;
 use std::path::Path;
 
-/// Bytes as lower-case hex, to be compared with golden bytes that were computed elsewhere.
+/// Encodes bytes as lower-case hex, for comparison with independently computed golden bytes.
 pub(crate) fn hex(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
-/// The bytes that `text`, hex, stands for.
+/// Decodes hex.
 pub(crate) fn unhex(text: &str) -> Vec<u8> {
     let digits = |at: usize| u8::from_str_radix(&text[at..at + 2], 16).unwrap();
     (0..text.len()).step_by(2).map(digits).collect()

@@ -1,28 +1,29 @@
-//! The codec of stored forms and replicated commands: little-endian, length-prefixed, versioned by its users.
+//! The codec for on-disk formats and replicated commands: little-endian, length-prefixed, and versioned by
+//! its users.
 //!
-//! Every variable part carries its length (erasure.md R11), so two different lists of parts never encode to
-//! the same bytes. Decoding is total: any input gives a value or a [`DecodeError`], never a panic, and never
-//! an allocation larger than the input.
+//! Every variable-length part carries its length (docs/design/erasure.md, rule R11), so two different lists
+//! of parts never encode to the same bytes. Decoding is total: any input gives a value or a [`DecodeError`],
+//! never a panic, and never an allocation larger than the input.
 
 use bytes::Bytes;
 
-/// Why bytes are not a stored form.
+/// Why bytes cannot be decoded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum DecodeError {
     /// The input ended inside a value.
-    #[error("input ends too early")]
+    #[error("unexpected end of input")]
     Truncated,
-    /// A number does not fit, or is not in its shortest form.
+    /// A number overflows or does not use its shortest encoding.
     #[error("a number is malformed")]
     Number,
     /// A tag or version is not known.
     #[error("unknown tag or version {0}")]
     UnknownTag(u8),
-    /// A text is not UTF-8.
-    #[error("a text is not UTF-8")]
+    /// A string is not UTF-8.
+    #[error("a string is not UTF-8")]
     Text,
-    /// A value breaks a rule of its type.
-    #[error("a value is out of its range")]
+    /// A value violates a constraint of its type.
+    #[error("a value is out of range")]
     Range,
     /// Bytes are left after the last value.
     #[error("trailing bytes")]
@@ -36,25 +37,25 @@ pub struct Encoder {
 }
 
 impl Encoder {
-    /// An empty encoder.
+    /// Creates an empty encoder.
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// An empty encoder with room for `capacity` bytes.
+    /// Creates an empty encoder with `capacity` bytes preallocated.
     pub fn with_capacity(capacity: usize) -> Self {
         Self {
             out: Vec::with_capacity(capacity),
         }
     }
 
-    /// One byte: a version, a tag, a flag.
+    /// Writes one byte, such as a version, tag or flag.
     pub fn u8(&mut self, value: u8) -> &mut Self {
         self.out.push(value);
         self
     }
 
-    /// A number in 1 to 10 bytes, the fewer the smaller it is (LEB128).
+    /// Writes a number as LEB128, in 1 to 10 bytes.
     pub fn varint(&mut self, mut value: u64) -> &mut Self {
         while value >= 0x80 {
             self.out.push(value as u8 | 0x80);
@@ -64,29 +65,29 @@ impl Encoder {
         self
     }
 
-    /// Bytes whose number the reader knows.
+    /// Writes bytes whose length the reader knows.
     pub fn fixed(&mut self, bytes: &[u8]) -> &mut Self {
         self.out.extend_from_slice(bytes);
         self
     }
 
-    /// Bytes with their length before them.
+    /// Writes length-prefixed bytes.
     pub fn bytes(&mut self, bytes: &[u8]) -> &mut Self {
         self.varint(bytes.len() as u64);
         self.fixed(bytes)
     }
 
-    /// Text with its length before it.
+    /// Writes a length-prefixed string.
     pub fn text(&mut self, text: &str) -> &mut Self {
         self.bytes(text.as_bytes())
     }
 
-    /// What was written so far.
+    /// The bytes written so far.
     pub fn as_slice(&self) -> &[u8] {
         &self.out
     }
 
-    /// What was written.
+    /// Returns the encoded bytes.
     pub fn finish(self) -> Vec<u8> {
         self.out
     }
@@ -103,12 +104,12 @@ impl<'a> Decoder<'a> {
         Self { rest: input }
     }
 
-    /// One byte.
+    /// Reads one byte.
     pub fn u8(&mut self) -> Result<u8, DecodeError> {
         Ok(self.fixed(1)?[0])
     }
 
-    /// A flag: a byte that is 0 or 1.
+    /// Reads a flag: a byte that is 0 or 1.
     pub fn flag(&mut self) -> Result<bool, DecodeError> {
         match self.u8()? {
             0 => Ok(false),
@@ -117,7 +118,7 @@ impl<'a> Decoder<'a> {
         }
     }
 
-    /// A number written by [`Encoder::varint`]; longer forms of the same number are refused.
+    /// Reads a number written by [`Encoder::varint`]. Overlong encodings are rejected.
     pub fn varint(&mut self) -> Result<u64, DecodeError> {
         let mut value = 0u64;
         for shift in (0..64).step_by(7) {
@@ -139,12 +140,12 @@ impl<'a> Decoder<'a> {
         Err(DecodeError::Number)
     }
 
-    /// A number that fits 32 bits.
+    /// Reads a number that fits in 32 bits.
     pub fn varint_u32(&mut self) -> Result<u32, DecodeError> {
         u32::try_from(self.varint()?).map_err(|_| DecodeError::Number)
     }
 
-    /// A length or count that is at most `max`.
+    /// Reads a length or count of at most `max`.
     pub fn count(&mut self, max: usize) -> Result<usize, DecodeError> {
         let count = usize::try_from(self.varint()?).map_err(|_| DecodeError::Number)?;
         if count <= max {
@@ -154,14 +155,14 @@ impl<'a> Decoder<'a> {
         }
     }
 
-    /// A counted list of at most `max` items.
+    /// Reads a count-prefixed list of at most `max` items.
     pub fn list<T>(
         &mut self,
         max: usize,
         mut item: impl FnMut(&mut Self) -> Result<T, DecodeError>,
     ) -> Result<Vec<T>, DecodeError> {
         let count = self.count(max)?;
-        // Hardly more room than the input itself takes: what it says of its count may be wrong.
+        // Preallocate about as much as the input's size at most, because the stated count is untrusted.
         let room = self.rest.len().div_ceil(size_of::<T>().max(1));
         let mut items = Vec::with_capacity(count.min(room));
         for _ in 0..count {
@@ -170,32 +171,32 @@ impl<'a> Decoder<'a> {
         Ok(items)
     }
 
-    /// Exactly `count` bytes.
+    /// Reads exactly `count` bytes.
     pub fn fixed(&mut self, count: usize) -> Result<&'a [u8], DecodeError> {
         let (head, tail) = self.rest.split_at_checked(count).ok_or(DecodeError::Truncated)?;
         self.rest = tail;
         Ok(head)
     }
 
-    /// Exactly `N` bytes as an array.
+    /// Reads exactly `N` bytes as an array.
     pub fn array<const N: usize>(&mut self) -> Result<[u8; N], DecodeError> {
         let (head, tail) = self.rest.split_first_chunk::<N>().ok_or(DecodeError::Truncated)?;
         self.rest = tail;
         Ok(*head)
     }
 
-    /// Bytes written by [`Encoder::bytes`].
+    /// Reads bytes written by [`Encoder::bytes`].
     pub fn bytes(&mut self) -> Result<&'a [u8], DecodeError> {
         let count = usize::try_from(self.varint()?).map_err(|_| DecodeError::Number)?;
         self.fixed(count)
     }
 
-    /// Text written by [`Encoder::text`].
+    /// Reads a string written by [`Encoder::text`].
     pub fn text(&mut self) -> Result<&'a str, DecodeError> {
         std::str::from_utf8(self.bytes()?).map_err(|_| DecodeError::Text)
     }
 
-    /// All bytes that are left.
+    /// Reads all remaining bytes.
     pub fn rest(&mut self) -> &'a [u8] {
         std::mem::take(&mut self.rest)
     }
@@ -205,7 +206,7 @@ impl<'a> Decoder<'a> {
         self.rest.is_empty()
     }
 
-    /// Ends the reading: anything left is an error.
+    /// Finishes decoding. Trailing bytes are an error.
     pub fn finish(self) -> Result<(), DecodeError> {
         if self.rest.is_empty() {
             Ok(())
@@ -214,7 +215,7 @@ impl<'a> Decoder<'a> {
         }
     }
 
-    /// The part of `whole` that `part` (borrowed from it by this decoder) is, without copying.
+    /// Returns `part`, which this decoder borrowed from `whole`, as a zero-copy slice of `whole`.
     pub fn share(whole: &Bytes, part: &[u8]) -> Bytes {
         whole.slice_ref(part)
     }

@@ -1,65 +1,66 @@
-//! The three kinds of failure, never mixed.
+//! The three kinds of failure, which are never mixed.
 //!
-//! A *rejection* is a replicated answer and lives with the machine that gives it; an *error* says that one
-//! attempt failed and carries an [`ErrorCode`], a [`Retry`] and an [`Outcome`]; a [`Fault`] says that this
-//! node is unfit and must stop.
+//! A *rejection* is a replicated result, defined with the state machine that returns it. An *error* means
+//! that one attempt failed, and carries an [`ErrorCode`], a [`Retry`] and an [`Outcome`]. A [`Fault`] means
+//! that this node is faulted and must stop.
 
 use std::borrow::Cow;
 
 /// The stable classes of error, mapped to gRPC in one place (`server/src/grpc/status.rs`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum ErrorCode {
-    /// A field is missing, malformed or out of its limits.
+    /// A field is missing, malformed or out of range.
     InvalidArgument,
-    /// The caller did not prove who it is.
+    /// The caller is not authenticated.
     Unauthenticated,
     /// The caller may not do this.
     PermissionDenied,
-    /// There is no such thing, or none that this caller may know of.
+    /// The resource does not exist, or the caller may not know that it does.
     NotFound,
-    /// It exists already, with other content.
+    /// The resource already exists with different content.
     AlreadyExists,
-    /// The thing's state forbids this (closed, fenced, erased).
+    /// The resource's state forbids this (closed, fenced, erased).
     FailedPrecondition,
-    /// A concurrent change won; look again and decide.
+    /// A concurrent change won; read the state again before deciding.
     Aborted,
     /// A quota, limit or queue is full.
     ResourceExhausted,
-    /// Nobody can serve this right now.
+    /// No node can serve this right now.
     Unavailable,
     /// The deadline passed.
     DeadlineExceeded,
-    /// Stored bytes are not what was stored.
+    /// Stored data is corrupt.
     DataLoss,
     /// A bug.
     Internal,
 }
 
-/// What a caller should do with a failed attempt.
+/// How a caller should retry a failed attempt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Retry {
-    /// The same call fails again.
+    /// Do not retry: the same call would fail again.
     Never,
-    /// Repeat with the same request id: at most one of the attempts takes effect.
+    /// Retry with the same request id; at most one of the attempts takes effect.
     SameRequestId,
-    /// Repeat after a pause of this many milliseconds.
+    /// Retry after this many milliseconds.
     AfterMs(u64),
-    /// Ask another node.
+    /// Retry on another node.
     OtherNode,
 }
 
-/// Whether it is known that the attempt had no effect.
+/// Whether a failed attempt took effect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Outcome {
-    /// It had none.
+    /// It had no effect.
     NoEffect,
-    /// Some of it is done; the same call again goes on from there.
+    /// It was partly applied; repeating the call resumes it.
     Partial,
     /// It may have taken effect, now or later.
     Unknown,
 }
 
-/// This node is unfit (I/O error, failed checksum, broken invariant): it stops and says why.
+/// A fatal error on this node (I/O error, failed checksum, broken invariant). The node stops and reports the
+/// cause.
 #[derive(Debug, thiserror::Error)]
 #[error("{what}")]
 pub struct Fault {
@@ -69,7 +70,7 @@ pub struct Fault {
 }
 
 impl Fault {
-    /// Stored bytes, or a rule that always holds, are broken. `what` names the place, never the content.
+    /// Stored data is corrupt or an invariant is violated. `what` names the location, never the content.
     pub fn broken(what: impl Into<Cow<'static, str>>) -> Self {
         Self {
             what: what.into(),
@@ -77,7 +78,7 @@ impl Fault {
         }
     }
 
-    /// The system refused I/O. `what` is verb and object.
+    /// An I/O operation failed. `what` is a verb and its object.
     pub fn io(what: impl Into<Cow<'static, str>>, source: std::io::Error) -> Self {
         Self {
             what: what.into(),
@@ -88,7 +89,7 @@ impl Fault {
 
 impl From<crate::DecodeError> for Fault {
     fn from(error: crate::DecodeError) -> Self {
-        Self::broken(format!("stored form does not decode: {error}"))
+        Self::broken(format!("failed to decode stored data: {error}"))
     }
 }
 

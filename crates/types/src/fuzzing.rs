@@ -1,16 +1,19 @@
-//! What the fuzzers call, and how every crate names it. Built only with the feature `fuzzing`.
+//! Fuzzing entry points, and the types with which every crate declares its own. Built only with the feature
+//! `fuzzing`.
 
 pub use bytes::Bytes;
 
 use crate::{DecodeError, Decoder, Encoder, Role, TenantId};
 
-/// A form in which a value has one encoding: decodes bytes, and encodes what they mean.
+/// A fuzz target for a format in which each value has exactly one encoding. It decodes the bytes and
+/// re-encodes the value.
 pub type Form = (&'static str, fn(&Bytes) -> Result<Bytes, DecodeError>);
 
-/// What reads bytes whose meaning may be written in several ways; whether it takes them.
+/// A fuzz target for a format in which a value may have several encodings. It returns whether the bytes were
+/// accepted.
 pub type Reader = (&'static str, fn(&Bytes) -> bool);
 
-/// The forms of this crate.
+/// This crate's canonical formats.
 pub const FORMS: &[Form] = &[
     ("numbers", |bytes| {
         let (mut d, mut e) = (Decoder::new(bytes), Encoder::new());
@@ -30,12 +33,12 @@ pub const FORMS: &[Form] = &[
     }),
 ];
 
-/// The text that `bytes` are.
+/// Decodes `bytes` as UTF-8.
 pub fn text(bytes: &[u8]) -> Result<&str, DecodeError> {
     std::str::from_utf8(bytes).map_err(|_| DecodeError::Text)
 }
 
-/// Values of every kind, each after a byte that names its kind.
+/// Re-encodes values of every kind, each prefixed with a byte that selects its kind.
 fn values(bytes: &Bytes) -> Result<Bytes, DecodeError> {
     let (mut d, mut e) = (Decoder::new(bytes), Encoder::new());
     while !d.is_empty() {

@@ -1,4 +1,4 @@
-//! Identifiers. Random 16-byte ids are opaque; ids that lead to a person are never printed.
+//! Identifiers. Random 16-byte ids are opaque; ids that can be linked to a person are never printed.
 
 use std::fmt;
 
@@ -11,7 +11,7 @@ pub struct NodeId(pub u64);
 pub struct GroupId(pub u32);
 
 impl GroupId {
-    /// The group that knows keys and rules and never a message.
+    /// The control group, which stores keys and rules but never messages.
     pub const CONTROL: GroupId = GroupId(0);
 
     /// Whether this is the control group.
@@ -24,7 +24,7 @@ impl GroupId {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Seq(pub u64);
 
-/// Which life of the data this is: a restore from backup begins a new one.
+/// The incarnation of the data. Each restore from backup starts a new one.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Incarnation(pub u32);
 
@@ -69,7 +69,8 @@ macro_rules! printed_as_hex {
     ($name:ident) => {
         impl fmt::Display for $name {
             fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                // Every message that is shown says two of them, so that a call for each byte would be felt.
+                // Every returned message contains two ids, so a formatter call per byte would be measurably
+                // slow.
                 let mut digits = [0; 32];
                 for (pair, byte) in digits.chunks_exact_mut(2).zip(self.0) {
                     pair.copy_from_slice(&[HEX[usize::from(byte >> 4)], HEX[usize::from(byte & 15)]]);
@@ -96,15 +97,15 @@ macro_rules! never_printed {
 }
 
 id16!(
-    /// The logical identity of the data, constant over restores and part of every AAD.
+    /// The logical identity of the data. It survives restores and is part of every AAD.
     Realm
 );
 id16!(
-    /// The name of a key record: random, and after erasure a number that leads to nobody.
+    /// The id of a key record. It is random, and cannot be linked to a person after erasure.
     Kid
 );
 id16!(
-    /// A conversation. Its first byte is its virtual shard; the whole is also the kid of its CONV key.
+    /// A conversation. Its first byte is its virtual shard, and the whole id is also the kid of its CONV key.
     ConversationId
 );
 id16!(
@@ -120,8 +121,8 @@ id16!(
     BootId
 );
 id16!(
-    /// A request for erasure: a MAC of the request id, under the tenant's lookup key or, for the own requests of somebody who is to be
-    /// erased, under a key that dies with that person; random without a request id.
+    /// An erasure request: a MAC of the request id, or random without one. The MAC uses the tenant's lookup
+    /// key or, when subjects request their own erasure, a key that is erased with the subject.
     ErasureId
 );
 
@@ -134,7 +135,7 @@ printed_as_hex!(BootId);
 never_printed!(Kid);
 
 impl Kid {
-    /// The virtual shard of whatever this key's owner is principal of.
+    /// The virtual shard of the data whose principal is this key's owner.
     pub fn shard(&self) -> VirtualShard {
         VirtualShard(self.0[0])
     }
@@ -152,22 +153,23 @@ impl ConversationId {
     }
 }
 
-/// MAC of who asks for an erasure, under a key that dies with what is erased.
+/// A MAC of an erasure's requester, under a key that is erased with the erasure's target.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
 pub struct RequesterMac(pub [u8; 8]);
 never_printed!(RequesterMac);
 
-/// The controller on whose behalf messages are kept: 1 to 64 of `a-z`, `0-9`, `-`, starting with a letter or digit.
+/// The controller on whose behalf messages are kept: 1 to 64 of `a-z`, `0-9`, `-`, starting with a letter or
+/// digit.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct TenantId(Box<str>);
 
-/// Why a tenant name was refused.
+/// The error for an invalid tenant name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("a tenant is 1 to 64 characters of a-z, 0-9 and '-', starting with a letter or digit")]
 pub struct TenantIdError;
 
 impl TenantId {
-    /// Checks and takes a tenant name.
+    /// Validates a tenant name.
     pub fn new(name: &str) -> Result<Self, TenantIdError> {
         let allowed = |c: u8| c.is_ascii_lowercase() || c.is_ascii_digit() || c == b'-';
         let well_formed = (1..=crate::limits::TENANT_BYTES_MAX).contains(&name.len())

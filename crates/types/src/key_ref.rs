@@ -1,8 +1,9 @@
-//! The names of keys, and the ordered list of them that a content key is made from.
+//! Key references, and the ordered list of them from which a content key is derived.
 
 use crate::{DecodeError, Decoder, Encoder, Kid};
 
-/// What a key's death erases. The numbers are stored forms and never change.
+/// The kind of a key, which determines what its destruction erases. The numbers are stored on disk and never
+/// change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum KeyKind {
     /// A data subject.
@@ -13,19 +14,19 @@ pub enum KeyKind {
     Bucket = 3,
     /// A tenant.
     Tenant = 4,
-    /// A purpose. Reserved: no key of this kind is made yet.
+    /// A purpose. Reserved: no key of this kind is created yet.
     Purpose = 5,
-    /// A legal hold. Reserved: no key of this kind is made yet.
+    /// A legal hold. Reserved: no key of this kind is created yet.
     Hold = 6,
 }
 
 impl KeyKind {
-    /// The stored form.
+    /// The on-disk tag.
     pub fn tag(self) -> u8 {
         self as u8
     }
 
-    /// The kind of a stored form.
+    /// Decodes an on-disk tag.
     pub fn from_tag(tag: u8) -> Result<Self, DecodeError> {
         Ok(match tag {
             1 => Self::Subject,
@@ -39,26 +40,26 @@ impl KeyKind {
     }
 }
 
-/// One generation of one key, by name.
+/// A reference to one generation of one key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct KeyRef {
     /// The kind of key.
     pub kind: KeyKind,
     /// The key record's id.
     pub kid: Kid,
-    /// Which of the record's generations.
+    /// The generation of the key record.
     pub generation: u32,
 }
 
 impl KeyRef {
-    /// Appends the stored form.
+    /// Appends the encoding.
     pub fn encode(&self, e: &mut Encoder) {
         e.u8(self.kind.tag())
             .fixed(self.kid.as_bytes())
             .varint(u64::from(self.generation));
     }
 
-    /// Reads a stored form.
+    /// Decodes a key reference.
     pub fn decode(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
         Ok(Self {
             kind: KeyKind::from_tag(d.u8()?)?,
@@ -68,35 +69,35 @@ impl KeyRef {
     }
 }
 
-/// Why keys do not make a list.
+/// Why a list of keys is invalid.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum KeyRefsError {
     /// Fewer than 2 or more than 8.
-    #[error("a list of keys has 2 to 8 of them")]
+    #[error("a key list must have 2 to 8 keys")]
     Count,
     /// More than 4 subjects.
-    #[error("content has at most 4 owners")]
+    #[error("content can have at most 4 owners")]
     Owners,
-    /// The same subject twice, or two keys of a kind that comes once.
-    #[error("a key of one kind is repeated")]
+    /// The same subject appears twice, or there are two keys of a kind that may appear only once.
+    #[error("the key list repeats a subject or a kind of key")]
     Repeated,
 }
 
-/// The keys that must all live for content to be readable: owners (0 to 4), CONV, BUCKET, TENANT.
+/// The keys that must all exist for content to be readable: owners (0 to 4), CONV, BUCKET, TENANT.
 ///
 /// The order is canonical (by kind, owners by kid), so that one set of keys gives one content key.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct KeyRefs(Box<[KeyRef]>);
 
 impl KeyRefs {
-    /// Fewest keys of a list.
+    /// Minimum number of keys in a list.
     pub const MIN: usize = 2;
-    /// Most keys of a list.
+    /// Maximum number of keys in a list.
     pub const MAX: usize = 8;
-    /// Most subjects of a list.
+    /// Maximum number of subjects in a list.
     pub const OWNERS_MAX: usize = 4;
 
-    /// Brings the keys into order and checks them.
+    /// Sorts and validates the keys.
     pub fn new(refs: impl Into<Vec<KeyRef>>) -> Result<Self, KeyRefsError> {
         let mut refs = refs.into();
         refs.sort_unstable();
@@ -127,17 +128,17 @@ impl KeyRefs {
         &self.0
     }
 
-    /// The subjects among them.
+    /// The subject keys.
     pub fn owners(&self) -> impl Iterator<Item = &KeyRef> {
         self.0.iter().filter(|key| key.kind == KeyKind::Subject)
     }
 
-    /// Whether the list names this key, in any generation.
+    /// Whether the list contains any generation of this key.
     pub fn contains(&self, kid: Kid) -> bool {
         self.0.iter().any(|key| key.kid == kid)
     }
 
-    /// Appends the stored form.
+    /// Appends the encoding.
     pub fn encode(&self, e: &mut Encoder) {
         e.varint(self.0.len() as u64);
         for key in &self.0 {
@@ -145,7 +146,7 @@ impl KeyRefs {
         }
     }
 
-    /// Reads a stored form; only the canonical order is one.
+    /// Decodes a list, which must be in canonical order.
     pub fn decode(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
         let count = d.count(Self::MAX)?;
         let refs = (0..count)

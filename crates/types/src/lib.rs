@@ -1,8 +1,8 @@
-//! The vocabulary of Eunoe: ids, limits, error codes and the codec of stored forms.
+//! Eunoe's basic types: ids, limits, error codes and the codec for on-disk formats.
 //!
-//! Every other crate depends on this one; it depends on no other crate of the project and does no I/O.
-//! Ids that name a person's key (`Kid`) never show themselves through `Debug` or `Display`: logs, traces
-//! and errors must not link a line to a data subject.
+//! Every other crate depends on this one; it depends on no other crate of the project and does no I/O. The id
+//! of a person's key (`Kid`) is never exposed through `Debug` or `Display`, because logs, traces and errors
+//! must not link a line to a data subject.
 
 mod codec;
 mod error;

@@ -1,92 +1,94 @@
-//! Limits on everything a caller or a peer can make grow. Crossing one is a typed error.
+//! Limits on everything that a caller or a peer can grow. Exceeding one is a typed error.
 
-/// Bytes of all parts of one message.
+/// Maximum total bytes of the parts of one message.
 pub const MESSAGE_BYTES_MAX: usize = 256 * 1024;
-/// Parts of one message.
+/// Maximum parts per message.
 pub const PARTS_MAX: usize = 16;
-/// Owners named by one part's `about` beside the owner that the conversation's profile gives.
+/// Maximum owners in one part's `about`, in addition to the owner that the conversation's profile assigns.
 pub const ABOUT_MAX: usize = 3;
-/// Edits of one message.
+/// Maximum edits per message.
 pub const EDITS_MAX: u32 = 1_000;
-/// Bytes of one attachment.
+/// Maximum bytes per attachment.
 pub const ATTACHMENT_BYTES_MAX: usize = 64 * 1024 * 1024;
-/// Bytes of one chunk of an attachment, of a call and as it is stored.
+/// Maximum bytes per attachment chunk, both in a call and in storage.
 pub const CHUNK_BYTES_MAX: usize = 256 * 1024;
-/// Chunks of one attachment.
+/// Maximum chunks per attachment.
 pub const ATTACHMENT_CHUNKS_MAX: u32 = (ATTACHMENT_BYTES_MAX / CHUNK_BYTES_MAX) as u32;
-/// Bytes of an attachment's name.
+/// Maximum bytes of an attachment's name.
 pub const ATTACHMENT_NAME_BYTES_MAX: usize = 255;
-/// Bytes of a media type.
+/// Maximum bytes of a media type.
 pub const MEDIA_TYPE_BYTES_MAX: usize = 128;
-/// Messages of one AppendMessages call.
+/// Maximum messages per AppendMessages call.
 pub const BATCH_MESSAGES_MAX: usize = 1_000;
-/// Bytes of one AppendMessages call, and of one call of any kind.
+/// Maximum bytes of an AppendMessages call, and of any other call.
 pub const BATCH_BYTES_MAX: usize = 4 * 1024 * 1024;
-/// Bytes of a subject reference, request id or external reference.
+/// Maximum bytes of a subject reference, request id or external reference.
 pub const REFERENCE_BYTES_MAX: usize = 128;
-/// Bytes of a tenant's name.
+/// Maximum bytes of a tenant's name.
 pub const TENANT_BYTES_MAX: usize = 64;
-/// Bytes of a conversation's title.
+/// Maximum bytes of a conversation's title.
 pub const TITLE_BYTES_MAX: usize = 1_024;
-/// Participants of one conversation.
+/// Maximum participants per conversation.
 pub const PARTICIPANTS_MAX: usize = 256;
-/// Purposes of one conversation.
+/// Maximum purposes per conversation.
 pub const PURPOSES_MAX: usize = 16;
-/// Bytes of a purpose's name.
+/// Maximum bytes of a purpose's name.
 pub const PURPOSE_BYTES_MAX: usize = 64;
-/// Messages or conversations on one page.
+/// Maximum messages or conversations per page.
 pub const PAGE_MAX: usize = 1_000;
-/// Messages or conversations on a page when the caller names no size.
+/// Messages or conversations per page if the caller specifies no size.
 pub const PAGE_DEFAULT: usize = 50;
-/// Bytes of sealed messages, or of sealed rows of conversations, on one page: a page ends early rather than cross it.
+/// Maximum bytes of encrypted messages or conversation rows per page. A page ends early rather than exceed
+/// it.
 pub const PAGE_BYTES_MAX: usize = 4 * 1024 * 1024;
-/// Bytes of one replicated command.
+/// Maximum bytes of a replicated command.
 pub const COMMAND_BYTES_MAX: usize = 1024 * 1024;
-/// Operations batched into one replicated command.
+/// Maximum operations batched into one replicated command.
 pub const COMMAND_OPERATIONS_MAX: usize = 1_024;
-/// Voters of a group.
+/// Maximum voters per group.
 pub const VOTERS_MAX: usize = 7;
-/// Data groups of a cluster.
+/// Maximum data groups per cluster.
 pub const DATA_GROUPS_MAX: u32 = 64;
-/// Unacknowledged messages of one StreamAppend.
+/// Maximum unacknowledged messages per StreamAppend.
 pub const STREAM_IN_FLIGHT_MAX: usize = 1_024;
-/// Keys of one name that exist at once: the one in use, and those before it that are fenced.
+/// Maximum keys that exist for one name at the same time: the one in use, and earlier ones that are fenced.
 pub const INCARNATIONS_MAX: u32 = 4;
-/// Keys that one epoch erases.
+/// Maximum keys that one epoch erases.
 pub const EPOCH_ERASURES_MAX: usize = 512;
-/// Bits of a page's index in a key tree for each level: a page has 32 below it. It is a stored form and never changes.
+/// Bits of a page's index per level of a key tree, so a page has 32 children. It is part of the on-disk
+/// format and never changes.
 pub const TREE_ARITY_BITS: u32 = 5;
-/// Pages of the key trees that an epoch without erasures gives new keys, while all of them are to get one.
+/// Key-tree pages that an epoch without erasures re-keys during a full re-key.
 pub const EPOCH_PAGES_ALONG: usize = 256;
-/// Seconds that an erasure may be held back after its fence, so that it can be taken back: 30 days.
+/// Maximum seconds that an erasure can be on hold after its fence, so that it can be cancelled: 30 days.
 pub const HOLD_S_MAX: u32 = 30 * 24 * 3_600;
-/// Retention classes of a tenant, the default one included.
+/// Maximum retention classes per tenant, including the default class.
 pub const RETENTION_CLASSES_MAX: u8 = 16;
-/// Bytes of a retention class's name.
+/// Maximum bytes of a retention class's name.
 pub const RETENTION_CLASS_BYTES_MAX: usize = 64;
-/// Versions of the rule of one retention class.
+/// Maximum versions of one retention class's rule.
 pub const RETENTION_VERSIONS_MAX: u32 = 1_000;
-/// Days that a rule keeps anything at most: a hundred years.
+/// Maximum retention period in days: a hundred years.
 pub const RETENTION_DAYS_MAX: u32 = 36_525;
 /// Days that messages are kept in a class without a rule.
 pub const RETENTION_DAYS_DEFAULT: u32 = 365;
-/// Keys that one command fences because their time is over.
+/// Maximum expired keys that one command fences.
 pub const EXPIRE_KEYS_MAX: usize = 256;
-/// Dead keys that one operation names whose content is to be removed.
+/// Maximum erased keys whose ciphertext one operation schedules for purging.
 pub const PURGE_KEYS_MAX: usize = 512;
-/// Rows that one operation looks at to remove what dead keys sealed.
+/// Maximum rows that one operation scans to purge the ciphertext of erased keys.
 pub const PURGE_ROWS_MAX: usize = 1_024;
-/// Bytes of rows that it looks at; the last one may cross it.
+/// Maximum bytes of rows that one purge operation scans. The last row may exceed it.
 pub const PURGE_BYTES_MAX: usize = 1024 * 1024;
-/// Keys that one command fences below others, or takes back.
+/// Maximum dependent keys that one command fences or reinstates.
 pub const EXPAND_KEYS_MAX: usize = 256;
-/// Rows that one command deletes.
+/// Maximum rows that one sweep command deletes.
 pub const SWEEP_ROWS_MAX: usize = 2_048;
-/// Pages whose rows it looks for.
+/// Maximum pages whose rows one sweep command searches for.
 pub const SWEEP_PAGES_MAX: usize = 256;
-/// Seconds that a process may use keys for without hearing from the cluster.
+/// Maximum seconds that a process may use keys without contact with the cluster.
 pub const LEASE_S_MAX: u32 = 900;
-/// Holders that share one root: a share of more does not fit in every vault.
+/// Maximum holders of one root key. With more, a share would not fit in every vault.
 pub const ROOT_HOLDERS_MAX: usize = 8;
-/// Nodes of a cluster that may hold a root at once.
+/// Maximum nodes of a cluster that may hold a root key at the same time.
 pub const HOLDERS_MAX: usize = 1_024;

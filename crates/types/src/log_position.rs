@@ -1,4 +1,4 @@
-//! Where in a group's replicated log something stands.
+//! A position in a group's Raft log.
 
 /// Term and index of a log entry.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]

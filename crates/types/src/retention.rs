@@ -1,12 +1,12 @@
-//! The words of retention: what is kept together, and for how long.
+//! Retention types: how data is grouped, and how long it is kept.
 
 use crate::{Day, DecodeError, Decoder, Encoder, TimeMs, limits};
 
-/// A retention class of a tenant, by number. 0 is that of conversations which name none.
+/// A tenant's retention class, by number. Class 0 applies to conversations that specify none.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct RetentionClass(pub u8);
 
-/// What one key holds together: the messages of a day in the conversations of a class.
+/// The data that one bucket key covers: one day's messages in the conversations of one class.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Bucket {
     /// The class.
@@ -15,28 +15,30 @@ pub struct Bucket {
     pub day: Day,
 }
 
-/// How long a class keeps what is in it.
+/// The retention periods of a class.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RetentionPeriods {
-    /// Days that messages are kept after the day they were written on: 1 to [`limits::RETENTION_DAYS_MAX`].
+    /// Days that messages are kept after the day on which they were written: 1 to
+    /// [`limits::RETENTION_DAYS_MAX`].
     pub message_days: u32,
-    /// Days after which a closed conversation is erased, 0 for at once; none if only its messages expire.
+    /// Days after which a closed conversation is erased, 0 for immediately; `None` if only its messages
+    /// expire.
     pub closed_days: Option<u32>,
 }
 
 impl Bucket {
-    /// What its key is found by.
+    /// The name under which the bucket's key is looked up.
     pub fn name(self) -> [u8; 5] {
         let [a, b, c, d] = self.day.0.to_be_bytes();
         [self.class.0, a, b, c, d]
     }
 
-    /// Appends the stored form.
+    /// Appends the encoding.
     pub fn encode(self, e: &mut Encoder) {
         e.u8(self.class.0).varint(u64::from(self.day.0));
     }
 
-    /// Reads a stored form.
+    /// Decodes a bucket.
     pub fn decode(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
         Ok(Self {
             class: RetentionClass(d.u8()?),
@@ -46,13 +48,13 @@ impl Bucket {
 }
 
 impl RetentionPeriods {
-    /// What holds for whoever never set anything.
+    /// The periods that apply if no rule is set.
     pub const DEFAULT: Self = Self {
         message_days: limits::RETENTION_DAYS_DEFAULT,
         closed_days: Some(limits::RETENTION_DAYS_DEFAULT),
     };
 
-    /// Whether they are within the limits.
+    /// Whether the periods are within the limits.
     pub fn are_allowed(&self) -> bool {
         let days = 1..=limits::RETENTION_DAYS_MAX;
         days.contains(&self.message_days)
@@ -61,7 +63,7 @@ impl RetentionPeriods {
                 .is_none_or(|days| days <= limits::RETENTION_DAYS_MAX)
     }
 
-    /// Of each the longer one.
+    /// Returns the longer of each period.
     pub fn longest(self, other: Self) -> Self {
         Self {
             message_days: self.message_days.max(other.message_days),
@@ -72,17 +74,17 @@ impl RetentionPeriods {
         }
     }
 
-    /// When the messages of a day are over.
+    /// Returns when a day's messages expire.
     pub fn end_of_day(&self, day: Day) -> TimeMs {
         day.end().after_days(self.message_days)
     }
 
-    /// When a conversation is over that was closed then, if ever.
+    /// Returns when a conversation closed at this time expires, if ever.
     pub fn end_of_closed(&self, closed: TimeMs) -> Option<TimeMs> {
         self.closed_days.map(|days| closed.after_days(days))
     }
 
-    /// Appends the stored form.
+    /// Appends the encoding.
     pub fn encode(&self, e: &mut Encoder) {
         e.varint(u64::from(self.message_days));
         match self.closed_days {
@@ -91,7 +93,7 @@ impl RetentionPeriods {
         };
     }
 
-    /// Reads a stored form.
+    /// Decodes and validates the periods.
     pub fn decode(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
         let periods = Self {
             message_days: d.varint_u32()?,

@@ -1,21 +1,21 @@
-//! What a caller may be. One list for certificates, tokens, the table of methods and the command line.
+//! Caller roles. Certificates, tokens, the method table and the command line all use this list.
 
 use std::fmt;
 
 /// A caller's role.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Role {
-    /// Writes, and reads for purposes.
+    /// Writes, and reads for a stated purpose.
     Platform,
-    /// Reads the conversations given to it.
+    /// Reads the conversations assigned to it.
     Agent,
-    /// Reaches its own data only.
+    /// Accesses only its own data.
     Subject,
-    /// Cases and evidence, never content.
+    /// Accesses cases and evidence, never content.
     Dpo,
-    /// The audit service only.
+    /// Accesses only the audit service.
     Auditor,
-    /// The cluster service, never content.
+    /// Accesses the cluster service, never content.
     Operator,
 }
 
@@ -30,7 +30,7 @@ impl Role {
         Role::Operator,
     ];
 
-    /// Its name in certificates, tokens and contexts: lower case, never changed.
+    /// The role's name in certificates, tokens and contexts. It is lower case and never changes.
     pub fn name(self) -> &'static str {
         match self {
             Role::Platform => "platform",
@@ -42,16 +42,16 @@ impl Role {
         }
     }
 
-    /// The role of this name, in this spelling only.
+    /// Returns the role with exactly this name.
     pub fn from_name(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|role| role.name() == name)
     }
 
-    /// What it may do, in a line for people.
+    /// A one-line description of the role's permissions.
     pub fn about(self) -> &'static str {
         match self {
-            Role::Platform => "Writes, and reads for purposes",
-            Role::Agent => "Reads conversations given to it",
+            Role::Platform => "Writes, and reads for a stated purpose",
+            Role::Agent => "Reads conversations assigned to it",
             Role::Subject => "Its own data only",
             Role::Dpo => "Cases and evidence, never content",
             Role::Auditor => "The audit service only",

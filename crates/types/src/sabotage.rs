@@ -1,33 +1,33 @@
-//! Faults that are put in on purpose, so that a search for violations can prove that it would find them.
+//! Injected bugs, which prove that a search for violations would detect them.
 //!
-//! Each names a promise and the one place where it can be broken. Without the feature `sabotage`, which no build of
-//! a node has, [`is`] is false where it is compiled, and nothing of a fault is left.
+//! Each names a guarantee and the one place where it can be broken. Without the feature `sabotage`, which no
+//! node build enables, [`is`] is false at compile time and the bugs are compiled out.
 
-/// A promise that is broken on purpose.
+/// An injected bug that breaks one guarantee.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Sabotage {
     /// A leader answers a proposal before it is committed.
     AckBeforeCommit,
-    /// A read of a data group is served from what this node has, without asking a leader.
+    /// A read of a data group is served from local state, without contacting a leader.
     StaleRead,
-    /// The same of the control group, whose word says which keys may still be used.
+    /// A stale read of the control group, which determines which keys may still be used.
     SkipControlBarrier,
-    /// A key lease is granted or kept without a round of the voters.
+    /// A key lease is granted or retained without a quorum check.
     LeaseWithoutRound,
-    /// What follows from a fence is done when its entry is seen, and never for one that the state has already: after a
-    /// start, or with a snapshot.
+    /// A fence's effects run only when its entry is applied, and never for a fence that is already in the
+    /// state after a restart or a snapshot.
     EffectOnEntry,
-    /// A holder says that it keeps its share of a new root, and does not.
+    /// A holder reports that it stored its share of a new root key, but does not store it.
     UnkeptShareCounts,
-    /// Keys count as destroyed by the word of one holder.
+    /// Keys count as destroyed after a single holder's attestation.
     DestroyedEarly,
-    /// A node says that it destroyed its share before it did.
+    /// A node attests the destruction of its share before destroying it.
     WordBeforeDeed,
-    /// The root of an attempt at an epoch counts although the attempt was given up.
+    /// The root key of an aborted re-key attempt takes effect.
     StaleSwitch,
 }
 
-/// Whether `fault` was selected. Constantly false without the feature.
+/// Whether `fault` is selected. Always false without the feature.
 #[cfg(not(feature = "sabotage"))]
 #[inline(always)]
 pub const fn is(_fault: Sabotage) -> bool {
@@ -47,12 +47,12 @@ mod selected {
         static SELECTED: Cell<Option<Sabotage>> = const { Cell::new(None) };
     }
 
-    /// From now on everything that runs on this thread has `fault`, or none.
+    /// Selects the bug to inject on this thread, or none.
     pub fn select(fault: Option<Sabotage>) {
         SELECTED.set(fault);
     }
 
-    /// Whether `fault` was selected on this thread.
+    /// Whether `fault` is selected on this thread.
     pub fn is(fault: Sabotage) -> bool {
         SELECTED.get() == Some(fault)
     }

@@ -1,18 +1,18 @@
-//! How strongly a vault forgets.
+//! Vault classes: how reliably a vault destroys a secret.
 
 use std::fmt;
 use std::str::FromStr;
 
 use crate::{DecodeError, Decoder, Encoder};
 
-/// How strongly a vault forgets: the words of receipts.
+/// How reliably a vault destroys a secret, as stated in receipts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum VaultClass {
-    /// No claim: for tests and development.
+    /// No guarantee. For tests and development.
     Test = 1,
     /// Overwritten in place on a file system: NIST SP 800-88 *Clear* at best.
     File,
-    /// Another server deletes it, some time.
+    /// Deleted by another server, at an unspecified time.
     Delegated,
     /// A TPM's non-volatile memory.
     Tpm,
@@ -21,7 +21,7 @@ pub enum VaultClass {
 }
 
 impl VaultClass {
-    /// The word that receipts use.
+    /// The name used in receipts.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Test => "test",
@@ -36,7 +36,7 @@ impl VaultClass {
 impl FromStr for VaultClass {
     type Err = UnknownVaultClass;
 
-    /// Reads [`as_str`](Self::as_str).
+    /// Parses the output of [`as_str`](Self::as_str).
     fn from_str(name: &str) -> Result<Self, UnknownVaultClass> {
         Self::ALL
             .into_iter()
@@ -45,9 +45,9 @@ impl FromStr for VaultClass {
     }
 }
 
-/// A word that names no class of vaults.
+/// Error for a string that is not the name of a vault class.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("no class of vaults has this name")]
+#[error("unknown vault class")]
 pub struct UnknownVaultClass;
 
 impl fmt::Display for VaultClass {
@@ -59,12 +59,12 @@ impl fmt::Display for VaultClass {
 impl VaultClass {
     const ALL: [Self; 5] = [Self::Test, Self::File, Self::Delegated, Self::Tpm, Self::Hsm];
 
-    /// Appends it to `e`.
+    /// Appends the encoded class to `e`.
     pub fn encode(self, e: &mut Encoder) {
         e.u8(self as u8);
     }
 
-    /// Reads what [`encode`](Self::encode) wrote.
+    /// Decodes the output of [`encode`](Self::encode).
     pub fn decode(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
         let number = d.u8()?;
         let known = Self::ALL.into_iter().find(|class| *class as u8 == number);

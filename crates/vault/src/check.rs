@@ -1,31 +1,31 @@
-//! Checks the files of a vault whose node is stopped, and changes nothing. What is said names places, never what they hold.
+//! Read-only checks of the vault files of a stopped node. Findings name locations, never contents.
 
 use std::path::Path;
 
 use crate::VaultError;
 use crate::wrapped::CatalogFile;
 
-/// What a vault's file holds, and what is wrong with it.
+/// The result of checking a vault's file.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct VaultCheck {
-    /// Slots with a secret that can be read, or whose keys somebody else has.
+    /// The number of slots whose secret is readable, or whose key is in an external key backend.
     pub held: usize,
-    /// What is wrong.
+    /// The defects found.
     pub flaws: Vec<VaultFlaw>,
 }
 
-/// Something that is wrong with a vault's file.
+/// A defect in a vault's file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct VaultFlaw {
-    /// Where, in bytes from the beginning of the file.
+    /// The byte offset in the file.
     pub offset: u64,
-    /// What.
+    /// A description of the defect.
     pub what: String,
-    /// Whether the vault goes on without it, and writes it anew with its next change.
+    /// Whether the vault keeps working despite the defect, and repairs it with its next change.
     pub is_repairable: bool,
 }
 
-/// Checks what is beside the keys of a vault that keeps them elsewhere. Who keeps them is not asked.
+/// Checks the catalog of a vault whose keys are in an external backend. Does not contact the backend.
 pub fn check_catalog(path: &Path) -> Result<VaultCheck, VaultError> {
     let (held, _) = CatalogFile::peek(path)?.counts();
     Ok(VaultCheck {

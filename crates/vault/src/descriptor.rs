@@ -1,19 +1,19 @@
-//! What a vault says of itself.
+//! A vault's description of itself.
 
 use eunoe_types::VaultClass;
 
-/// What a vault is and what it stands on. Public: attestations carry it.
+/// A vault's kind and storage medium. It is not secret: attestations include it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct VaultDescriptor {
     /// The provider.
     pub kind: &'static str,
-    /// How strongly it forgets; [`VaultClass::Test`] where its medium was accepted against the rules.
+    /// How strongly the vault guarantees destruction. [`VaultClass::Test`] if an unsafe medium was accepted.
     pub class: VaultClass,
-    /// Tells one vault from another: random at its creation.
+    /// Identifies the vault. Chosen at random when the vault is created.
     pub id: [u8; 16],
-    /// Grows with every change, so that a vault put back from a copy shows.
+    /// Increases with every change, so that a rollback to a copy is detectable.
     pub counter: u64,
-    /// The medium, in words: file system and how it is written.
+    /// A description of the medium: the file system and how it is written.
     pub medium: String,
     /// Why the medium would have been refused, if it was accepted by `allow_unsafe_medium`.
     pub unsafe_medium: Option<String>,

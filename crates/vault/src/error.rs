@@ -1,131 +1,135 @@
-//! Why a vault refused or failed. No error carries a secret.
+//! Vault errors. None of them contains a secret.
 
 use std::io;
 use std::path::PathBuf;
 
 use crate::Slot;
 
-/// Why a vault did not do what it was asked.
+/// Why a vault operation failed.
 #[derive(Debug, thiserror::Error)]
 pub enum VaultError {
-    /// The medium may keep copies of what is overwritten.
-    #[error("the vault's medium cannot forget: {0}")]
+    /// The medium may retain copies of overwritten data.
+    #[error("the vault's medium cannot guarantee erasure: {0}")]
     Medium(String),
     /// Another process has the vault open.
     #[error("another process has the vault open")]
     InUse,
-    /// The vault's file is not one, or is damaged beyond its second copy.
+    /// The file is not a vault, or is damaged beyond what its redundant copy can repair.
     #[error("the vault is damaged: {0}")]
     Damaged(&'static str),
-    /// There is no file where the node's vault is.
+    /// There is no file at the node's vault path.
     #[error(
-        "there is no vault at {0}: is its volume mounted? If it is lost, restart no other node before you know how many are left"
+        "there is no vault at {0}: is its volume mounted? If the vault is lost, do not restart any other \
+         node until you know how many vaults are left"
     )]
     Missing(PathBuf),
-    /// The file was deleted or replaced while it was open, or its volume is gone. What is written to it goes with this process.
+    /// The file was deleted or replaced while it was open, or its volume is gone. Anything written to it is
+    /// lost when this process exits.
     #[error(
-        "the vault's file is not at {0} any more: it was deleted or replaced, and what this process still has of it ends with it"
+        "the vault's file is missing from {0}: it was deleted or replaced, and the copy that this process \
+         has open will be lost when the process exits"
     )]
     Gone(PathBuf),
-    /// The file is readable by others than its owner.
+    /// Users other than the owner can access the file.
     #[error("the vault's file is accessible to others: mode {0:o} instead of 600")]
     Permissions(u32),
-    /// The slot holds another secret.
-    #[error("slot {}.{} holds another secret", .0.epoch, .0.attempt)]
+    /// The slot already holds a different secret.
+    #[error("slot {}.{} holds a different secret", .0.epoch, .0.attempt)]
     Taken(Slot),
     /// The vault has no such slot.
     #[error("no slot {}.{}", .0.epoch, .0.attempt)]
     NotFound(Slot),
-    /// The slot is half destroyed or was changed: it gives nothing back.
-    #[error("slot {}.{} is dead", .0.epoch, .0.attempt)]
+    /// The slot is partly destroyed or was modified, so its secret is unrecoverable.
+    #[error("the secret in slot {}.{} is unrecoverable", .0.epoch, .0.attempt)]
     Dead(Slot),
-    /// All slots hold something.
+    /// All slots are occupied.
     #[error("the vault is full")]
     Full,
-    /// There is no secret in the secret.
+    /// The secret is empty.
     #[error("the secret is empty")]
     Empty,
-    /// The secret is larger than a slot takes.
+    /// The secret does not fit in a slot.
     #[error("the secret is too large for a slot")]
     TooLarge,
-    /// What was read back is not what was written.
-    #[error("the medium did not keep what was written")]
+    /// The data read back differs from the data written.
+    #[error("the data read back from the medium differs from the data written")]
     ReadBack,
-    /// A file with a PIN or certificates is empty, too large or not what it should be.
+    /// A PIN or certificate file is empty, too large or malformed.
     #[error("{file} {problem}")]
     BadFile {
-        /// Which one.
+        /// Which file.
         file: &'static str,
-        /// What is wrong with it.
+        /// The problem with it.
         problem: &'static str,
     },
-    /// The file with the token for the server of the keys is away, unreadable or empty, as while somebody writes it anew.
-    #[error("vault.token_file gives no token: {problem}")]
+    /// The key server's token file is missing, unreadable or empty, for example while it is being rewritten.
+    #[error("cannot read a token from vault.token_file: {problem}")]
     NoToken {
-        /// What is wrong with it.
+        /// The problem with the file.
         problem: String,
     },
-    /// The token refused the PIN. It is not shown again before the vault is opened anew: tokens lock themselves.
-    #[error("the token refused the PIN")]
+    /// The token rejected the PIN. The vault does not retry until it is reopened, because tokens lock after
+    /// repeated failures.
+    #[error("the token rejected the PIN")]
     Pin,
     /// The token or its library failed, or the session was lost.
     #[error("{what}: {problem}")]
     Token {
-        /// Verb and object.
+        /// The operation that failed.
         what: &'static str,
-        /// The library's word for it.
+        /// The library's error message.
         problem: String,
     },
-    /// The server of the keys answered with something else than what it was asked for.
-    #[error("{what}: the server answered {status}{}", cause(.status))]
+    /// The key server responded with an unexpected status.
+    #[error("{what}: the server responded with status {status}{}", cause(.status))]
     Refused {
-        /// Verb and object.
+        /// The operation that failed.
         what: &'static str,
         /// Its HTTP status.
         status: u16,
     },
-    /// The server's answer is not one: malformed, too long, or of another key.
-    #[error("{what}: the server's answer is malformed")]
+    /// The server's response is malformed, too long, or for another key.
+    #[error("{what}: the server's response is malformed")]
     Malformed {
-        /// Verb and object.
+        /// The operation that failed.
         what: &'static str,
     },
-    /// No answer came in time. What was asked may happen yet.
-    #[error("{what}: no answer in time")]
+    /// The call timed out. The operation may still take effect.
+    #[error("{what}: timed out")]
     TimedOut {
-        /// Verb and object.
+        /// The operation that failed.
         what: &'static str,
     },
-    /// The server of the keys was not reached.
-    #[error("{what}: the server was not reached")]
+    /// The key server is unreachable.
+    #[error("{what}: the server is unreachable")]
     Unreachable {
-        /// Verb and object.
+        /// The operation that failed.
         what: &'static str,
-        /// Why.
+        /// The underlying error.
         #[source]
         source: io::Error,
     },
-    /// A key was deleted and is there still.
-    #[error("the key of slot {}.{} outlived its deletion", .0.epoch, .0.attempt)]
+    /// A key still exists after it was deleted.
+    #[error("the key of slot {}.{} still exists after its deletion", .0.epoch, .0.attempt)]
     Undeleted(Slot),
     /// The vault's cipher or source of randomness failed.
     #[error(transparent)]
     Seal(#[from] eunoe_crypto::SealError),
-    /// The system refused.
+    /// A system call failed.
     #[error("{what}")]
     Io {
-        /// Verb and object.
+        /// The operation that failed.
         what: &'static str,
-        /// The system's answer.
+        /// The underlying error.
         #[source]
         source: io::Error,
     },
 }
 
 impl VaultError {
-    /// Whether the same may succeed later although the node is not started anew: who keeps the keys is away or busy, or
-    /// takes no token before there is a new one in its file, or slots wait for their end. All others say that something
-    /// is wrong here.
+    /// Whether a retry may succeed without restarting the node. That is the case if the key backend is
+    /// unreachable or busy, if it rejects the token until the token file is updated, or if slots are waiting
+    /// to expire. All other errors indicate a local problem.
     pub fn is_passing(&self) -> bool {
         if let Self::Refused { status, .. } = self {
             return is_of_token(*status) || *status == 429 || *status >= 500;
@@ -140,7 +144,7 @@ impl VaultError {
         )
     }
 
-    /// For `map_err`: names what failed.
+    /// For `map_err`: records which operation failed.
     pub(crate) fn io<E: Into<io::Error>>(what: &'static str) -> impl FnOnce(E) -> Self {
         move |source| Self::Io {
             what,
@@ -149,15 +153,15 @@ impl VaultError {
     }
 }
 
-/// Whether the server did not let the token do it.
+/// Whether the status means that the server rejected the token.
 fn is_of_token(status: u16) -> bool {
     matches!(status, 401 | 403)
 }
 
-/// What an operator can do about a status, if that is clear.
+/// A hint for the operator, if the status has a clear cause.
 fn cause(status: &u16) -> &'static str {
     if is_of_token(*status) {
-        ": the token in vault.token_file is wrong, has run out or may not do this"
+        ": the token in vault.token_file is wrong, has expired or lacks permission"
     } else {
         ""
     }

@@ -1,7 +1,8 @@
-//! Erasable vaults: the only places where an epoch's root outlives the process, built to forget.
+//! Erasable vaults: the only storage in which an epoch's root outlives the process, designed so that it can
+//! be destroyed.
 //!
-//! A vault keeps a few small secrets, each in a slot of its own, and can destroy one so that it is gone from
-//! the medium rather than only unlinked. Nothing else of Eunoe writes a root to a disk.
+//! A vault stores a few small secrets, each in its own slot. Destroying a secret removes it from the medium
+//! instead of only unlinking it. No other part of Eunoe writes a root to disk.
 
 mod check;
 mod descriptor;

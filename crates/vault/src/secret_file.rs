@@ -1,4 +1,4 @@
-//! Secrets that an operator puts into files: a PIN, a token.
+//! Reads secrets that an operator provides in files, such as a PIN or a token.
 
 use std::fs::File;
 use std::io::Read as _;
@@ -11,11 +11,11 @@ use crate::VaultError;
 
 const BYTES_MAX: usize = 4096;
 
-/// The one line of the file `what` at `path`, without the line's end.
+/// Reads the single line of the file at `path`, without its line ending. `what` names the file in errors.
 pub(crate) fn read_line(path: &Path, what: &'static str) -> Result<SecretBytes, VaultError> {
     let bad = |problem| VaultError::BadFile { file: what, problem };
     let file = File::open(path).map_err(VaultError::io(what))?;
-    // As large as it may get, so that it never moves and leaves a copy behind.
+    // Reserve the maximum size, so that no reallocation leaves a copy behind.
     let mut content = Zeroizing::new(Vec::with_capacity(BYTES_MAX + 1));
     file.take(BYTES_MAX as u64 + 1)
         .read_to_end(&mut content)
@@ -29,7 +29,7 @@ pub(crate) fn read_line(path: &Path, what: &'static str) -> Result<SecretBytes, 
         return Err(bad("is empty"));
     }
     if !line.iter().all(u8::is_ascii_graphic) {
-        return Err(bad("has more than one line of visible ASCII without spaces"));
+        return Err(bad("must contain a single line of visible ASCII without spaces"));
     }
     Ok(SecretBytes::from(line))
 }
@@ -64,7 +64,7 @@ mod tests {
             "s3crét".as_bytes(),
             &large,
         ] {
-            let error = read(content).expect_err("no line");
+            let error = read(content).expect_err("the content is invalid");
             assert!(matches!(error, VaultError::BadFile { .. }), "{error}");
             assert!(!format!("{error} {error:?}").contains("s3cr"));
         }

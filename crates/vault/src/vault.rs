@@ -5,21 +5,22 @@ use eunoe_types::TimeMs;
 
 use crate::{VaultDescriptor, VaultError};
 
-/// Secrets that a vault holds at once: current and next epoch, and what aborted attempts left, with room to spare.
+/// The maximum number of secrets in a vault. Enough for the current and next epoch and the leftovers of
+/// aborted attempts, with a margin.
 pub const SLOTS: usize = 16;
-/// Largest secret that a vault takes, in bytes; the smallest has one.
+/// The maximum size of a secret in bytes. The minimum is one byte.
 pub const SECRET_BYTES_MAX: usize = 2048;
 
-/// Where one secret lives: one attempt at one epoch. A slot is never reused for another content.
+/// The address of one secret: one attempt at one epoch. A slot is never reused for different content.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Slot {
     /// The epoch.
     pub epoch: u64,
-    /// Which attempt at it.
+    /// The attempt number.
     pub attempt: u32,
 }
 
-/// Refuses a secret that is no secret or too large, before anything is asked or written.
+/// Rejects an empty or oversized secret before any request or write.
 pub(crate) fn check_secret(secret: &SecretBytes) -> Result<(), VaultError> {
     if secret.is_empty() {
         return Err(VaultError::Empty);
@@ -30,54 +31,55 @@ pub(crate) fn check_secret(secret: &SecretBytes) -> Result<(), VaultError> {
     Ok(())
 }
 
-/// What is known of a destroyed secret.
+/// The outcome of destroying a secret.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Destroyed {
-    /// Nothing of it is left in the vault (or nothing ever was).
+    /// Nothing of the secret remains in the vault, or it was never there.
     Now,
-    /// The provider deletes later; until then the secret counts as alive.
+    /// The provider deletes it later. Until then the secret counts as recoverable.
     Pending {
         /// When it will be gone.
         until: TimeMs,
     },
 }
 
-/// A store for a few secrets that can forget one for good.
+/// A store for a few secrets that can destroy each of them permanently.
 ///
-/// The methods block, on a disk, a token or a network: call them on a blocking thread, never from an async
-/// task. A blocking trait is what token libraries offer, needs no runtime in the simulator, and costs nothing
-/// where a call comes once per epoch.
+/// The methods block on a disk, a token or a network. Call them on a blocking thread, never from an async
+/// task. The trait is blocking because token libraries are, because it then needs no runtime in the
+/// simulator, and because blocking costs nothing at one call per epoch.
 ///
 /// ### To ensure correctness
 ///
-/// - `put` returns only after the secret is durable and was read back. It never changes a slot that holds
-///   another secret, and repeating it with the same secret succeeds.
-/// - After `destroy` gave [`Destroyed::Now`], no copy of everything the vault's medium holds from then on
-///   gives the secret back. It is idempotent, and a crash in the middle leaves the slot either readable or
-///   dead, and listed until it is destroyed entirely.
-/// - `list` names every slot that may still hold something: it is what a node attests.
+/// - `put` returns only after the secret is durable and was read back. It never changes a slot that holds a
+///   different secret, and repeating it with the same secret succeeds.
+/// - After `destroy` returns [`Destroyed::Now`], the secret cannot be recovered from any later copy of the
+///   vault's whole medium. `destroy` is idempotent. A crash during it leaves the slot either readable or
+///   unrecoverable, and listed until it is fully destroyed.
+/// - `list` returns every slot that may still hold something. A node's attestation is based on it.
 pub trait ErasableVault: Send + Sync {
     /// What kind of vault this is, for attestations and status.
     fn descriptor(&self) -> VaultDescriptor;
 
-    /// Keeps `secret`, of 1 to [`SECRET_BYTES_MAX`] bytes, in `slot`.
+    /// Stores `secret`, of 1 to [`SECRET_BYTES_MAX`] bytes, in `slot`.
     fn put(&self, slot: Slot, secret: &SecretBytes) -> Result<(), VaultError>;
 
     /// The secret in `slot`.
     fn get(&self, slot: Slot) -> Result<SecretBytes, VaultError>;
 
-    /// Forgets the secret in `slot`.
+    /// Destroys the secret in `slot`.
     fn destroy(&self, slot: Slot) -> Result<Destroyed, VaultError>;
 
     /// All slots that may hold something, in order.
     fn list(&self) -> Result<Vec<Slot>, VaultError>;
 
-    /// Those of them, in order, that are [`Destroyed::Pending`] with nothing left here to delete: destroying them again
-    /// changes nothing.
+    /// The listed slots, in order, that are [`Destroyed::Pending`] with nothing left to delete. Destroying
+    /// them again has no effect.
     fn pending(&self) -> Result<Vec<Slot>, VaultError> {
         Ok(Vec::new())
     }
 
-    /// Says which time most nodes' clocks have reached: from then on nothing that is pending ends by this node's alone.
+    /// Reports the time that a majority of the nodes' clocks have reached. After the first call, this node's
+    /// clock alone cannot end a pending destruction.
     fn time_passed(&self, _time: TimeMs) {}
 }

@@ -1,6 +1,6 @@
-//! Both ends of C2SP tlog-witness over HTTP: a witness to run ([`Keeper`], [`serve`]) and a way to ask one
-//! ([`WitnessClient`]). What is cosigned, and what the messages say, is decided in `eunoe-evidence`; a witness's memory, its clock
-//! and its connections are here.
+//! Server and client for C2SP tlog-witness over HTTP: [`WitnessStore`] and [`serve`] run a witness, and
+//! [`WitnessClient`] calls one. `eunoe-evidence` defines the messages and decides what is cosigned; this
+//! crate provides the witness's storage, clock and connections.
 #![forbid(unsafe_code)]
 
 mod client;

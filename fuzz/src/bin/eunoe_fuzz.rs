@@ -1,4 +1,5 @@
-//! The coverage-guided fuzzer of one target. libFuzzer is its `main`: `scripts/fuzz.sh` builds and starts it.
+//! The coverage-guided fuzzer for one target. libFuzzer provides `main`, and `scripts/fuzz.sh` builds and
+//! starts it.
 #![no_main]
 
 use std::path::Path;

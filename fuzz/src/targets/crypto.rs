@@ -1,4 +1,4 @@
-//! Envelopes: whatever is changed of one, or of its place, it does not open.
+//! Envelopes: any change to an envelope or its AAD makes decryption fail.
 
 use std::sync::OnceLock;
 
@@ -13,13 +13,13 @@ use eunoe_types::{ConversationId, Day, Decoder, Kid, MessageId, Realm};
 pub(super) const READERS: &[Reader] = &[
     ("forged envelope", |bytes| {
         let opened = open(key(), &place(0), bytes).is_ok();
-        assert!(!opened, "an envelope that nobody sealed was opened");
+        assert!(!opened, "a forged envelope was decrypted");
         false
     }),
     ("changed envelope", changed),
 ];
 
-/// The same randomness every time: what is sealed here is kept nowhere.
+/// Constant entropy, which is safe because nothing encrypted here is stored.
 struct Fixed;
 
 impl Entropy for Fixed {
@@ -43,7 +43,7 @@ fn key() -> &'static ContentKey {
             (name(KeyKind::Conv, 1), &secret),
             (name(KeyKind::Tenant, 2), &secret),
         ];
-        ContentKey::derive(&arena, &keys).expect("two keys make a list")
+        ContentKey::derive(&arena, &keys).expect("two keys form a valid key list")
     })
 }
 
@@ -57,14 +57,15 @@ fn place(envelope: u8) -> MessageAad {
     }
 }
 
-/// Seals what follows three numbers, and changes a byte of the envelope or its place as they say.
+/// Reads three numbers and encrypts the rest of the input, then changes the AAD or a byte of the envelope as
+/// the numbers specify.
 fn changed(bytes: &Bytes) -> bool {
     let mut d = Decoder::new(bytes);
     let (Ok(elsewhere), Ok(at), Ok(change)) = (d.u8(), d.varint(), d.u8()) else {
         return false;
     };
     let content = d.rest();
-    let mut envelope = seal(key(), &place(0), content, &mut Fixed).expect("any content is sealed");
+    let mut envelope = seal(key(), &place(0), content, &mut Fixed).expect("any content can be encrypted");
     assert!(
         envelope.len() >= ENVELOPE_OVERHEAD + content.len(),
         "an envelope is shorter than its content"
@@ -79,12 +80,15 @@ fn changed(bytes: &Bytes) -> bool {
     };
     match open(key(), &place(elsewhere), &envelope) {
         Ok(opened) => {
-            assert!(untouched && elsewhere == 0, "a changed envelope was opened");
-            assert_eq!(opened.expose(), content, "another content was opened");
+            assert!(untouched && elsewhere == 0, "a modified envelope was decrypted");
+            assert_eq!(opened.expose(), content, "decryption returned different content");
             true
         }
         Err(_) => {
-            assert!(!untouched || elsewhere != 0, "an envelope does not open");
+            assert!(
+                !untouched || elsewhere != 0,
+                "an unmodified envelope failed to decrypt"
+            );
             false
         }
     }

@@ -1,4 +1,4 @@
-//! Whole files and directories, opened by what opens them in a node.
+//! Fuzzes whole files and directories, opened by the same code as in a node.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -13,9 +13,9 @@ use eunoe_types::fuzzing::Reader;
 use eunoe_types::{DecodeError, Decoder, GroupId};
 use eunoe_vault::{ErasableVault as _, FileVault, FileVaultOptions, Slot};
 
-/// Bytes of one vault block.
+/// The size of a vault block.
 const BLOCK_BYTES: usize = 4096;
-/// Files and patches of one input; more only takes longer.
+/// Maximum number of files or patches per input. More would only take longer.
 const PARTS_MAX: usize = 8;
 
 pub(super) const LOG: &[Reader] = &[
@@ -25,7 +25,7 @@ pub(super) const LOG: &[Reader] = &[
 
 pub(super) const VAULT: &[Reader] = &[("vault file", vault_file)];
 
-/// A folder in memory where there is one, else where temporary files are.
+/// A temporary directory, in memory if possible.
 fn folder() -> tempfile::TempDir {
     let memory = Path::new("/dev/shm");
     let made = if memory.is_dir() {
@@ -33,11 +33,11 @@ fn folder() -> tempfile::TempDir {
     } else {
         tempfile::tempdir()
     };
-    made.expect("a folder is made")
+    made.expect("a directory is created")
 }
 
-/// Segments, each a number, whether its frames need checksums, and its content. Checks the log, and opens it where the
-/// check says that a node would: both must agree.
+/// Builds a log from segments, each given as a number, a flag for adding frame checksums, and its content.
+/// Then checks the log and opens it: the check must predict whether a node can open it.
 fn log_directory(script: &Bytes) -> bool {
     let (folder, mut d) = (folder(), Decoder::new(script));
     let mut is_new = true;
@@ -65,25 +65,25 @@ fn log_directory(script: &Bytes) -> bool {
     assert_eq!(
         opened.is_ok(),
         sound || is_new,
-        "the check of a log and its opening disagree"
+        "checking the log and opening it disagree"
     );
     let Ok(log) = opened else { return false };
     for group in 0..4 {
         let held = log.group(GroupId(group));
         if let Some(last) = held.last {
             let records = log.read(GroupId(group), last, last.saturating_add(1), 1 << 20);
-            assert!(records.is_ok(), "a held record is not read");
+            assert!(records.is_ok(), "a stored record cannot be read");
         }
     }
     sound
 }
 
-/// A place in the manifest and what is changed there, then its own part and the snapshot's files. The files must be found
-/// sound exactly if nothing is changed.
+/// Builds a snapshot from a manifest offset, a change to apply there, the manifest's metadata and the
+/// snapshot's files. The check must report it as sound if and only if nothing was changed.
 fn snapshot_directory(script: &Bytes) -> bool {
     let (folder, mut d) = (folder(), Decoder::new(script));
     let snapshot = folder.path().join("1");
-    fs::create_dir_all(snapshot.join("state")).expect("a folder is made");
+    fs::create_dir_all(snapshot.join("state")).expect("a directory is created");
     let parts = (|| Ok::<_, DecodeError>((d.varint()?, d.u8()?, d.bytes()?)))();
     let Ok((at, change, meta)) = parts else {
         return false;
@@ -111,7 +111,7 @@ fn snapshot_directory(script: &Bytes) -> bool {
         .all(|finding| finding.condition == Condition::Sound);
     assert_eq!(
         sound, !changed,
-        "a changed snapshot is sound, or one that is not changed is none"
+        "a modified snapshot is reported as sound, or an unmodified one is not"
     );
     sound
 }
@@ -120,7 +120,7 @@ const OPTIONS: FileVaultOptions = FileVaultOptions {
     allow_unsafe_medium: true,
 };
 
-/// A vault's path and the bytes of a good one; made once per thread.
+/// A vault's path and the bytes of a valid vault, created once per thread.
 struct Vault {
     _folder: tempfile::TempDir,
     path: PathBuf,
@@ -131,11 +131,11 @@ impl Vault {
     fn make() -> Self {
         let folder = folder();
         let path = folder.path().join("vault");
-        let vault = FileVault::create(&path, OPTIONS, Box::new(OsEntropy)).expect("a vault is made");
+        let vault = FileVault::create(&path, OPTIONS, Box::new(OsEntropy)).expect("a vault is created");
         for epoch in 0..2 {
             vault
                 .put(Slot { epoch, attempt: 1 }, &SecretBytes::new(vec![7; 34]))
-                .expect("a secret is kept");
+                .expect("a secret is stored");
         }
         drop(vault);
         let good = fs::read(&path).expect("the vault is read");
@@ -152,8 +152,8 @@ impl Vault {
     }
 }
 
-/// Patches of headers and records, each a block's number, a place in it, whether the block's checksum is made good, and
-/// bytes.
+/// Patches a vault's headers and records. Each patch is a block number, an offset in it, a flag for repairing
+/// the block's checksum, and the bytes.
 fn vault_file(script: &Bytes) -> bool {
     thread_local! {
         static VAULT: Vault = Vault::make();
@@ -167,7 +167,7 @@ fn vault_file(script: &Bytes) -> bool {
             };
             let blocks = eunoe_vault::fuzzing::BLOCKS;
             let offset =
-                usize::try_from(blocks[usize::from(block) % blocks.len()]).expect("a place in a file");
+                usize::try_from(blocks[usize::from(block) % blocks.len()]).expect("a valid file offset");
             let block = &mut bytes[offset..offset + BLOCK_BYTES];
             let at = usize::try_from(at).unwrap_or(BLOCK_BYTES) % BLOCK_BYTES;
             let end = (at + patch.len()).min(BLOCK_BYTES);
@@ -188,7 +188,7 @@ fn vault_file(script: &Bytes) -> bool {
             let left = opened.list();
             assert!(
                 left.is_ok_and(|left| !left.contains(slot)),
-                "a destroyed slot is held"
+                "a destroyed slot is still listed"
             );
         }
         given

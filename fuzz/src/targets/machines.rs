@@ -1,5 +1,6 @@
-//! The machines: any commands that decode, in any order, and commands that do not. A machine may refuse, or call it a
-//! fault; it never panics, and what it leaves is the same however commands share transactions.
+//! Fuzzes the state machines with valid and invalid commands in any order. A machine may refuse a command or
+//! return a fault, but it never panics, and its state does not depend on how commands are grouped into
+//! transactions.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +11,7 @@ use eunoe_core::{Changes, Machine, Row, ScanRange, StateView, Txn};
 use eunoe_types::fuzzing::Reader;
 use eunoe_types::{Decoder, Fault, LogPosition};
 
-/// Commands of one input; more only takes longer.
+/// Maximum number of commands per input. More would only take longer.
 const COMMANDS_MAX: usize = 64;
 
 pub(super) const READERS: &[Reader] = &[
@@ -57,7 +58,8 @@ impl Rows {
     }
 }
 
-/// Applies the commands of a script, each with its length before it; whether all were applied, refused or not.
+/// Applies a script of length-prefixed commands. Returns whether all were applied without a fault; refusals
+/// count as applied.
 fn applies(machine: &impl Machine, script: &Bytes) -> bool {
     let mut d = Decoder::new(script);
     let commands: Vec<&[u8]> = std::iter::from_fn(|| d.bytes().ok()).take(COMMANDS_MAX).collect();
@@ -67,16 +69,18 @@ fn applies(machine: &impl Machine, script: &Bytes) -> bool {
         (Ok(one_by_one), Ok(together)) => {
             assert!(
                 one_by_one == together,
-                "what commands leave depends on their transactions"
+                "the state depends on how commands are grouped into transactions"
             );
             !commands.is_empty()
         }
         (Err(_), Err(_)) => false,
-        (Ok(_), Err(_)) | (Err(_), Ok(_)) => panic!("a fault depends on transactions"),
+        (Ok(_), Err(_)) | (Err(_), Ok(_)) => {
+            panic!("a fault depends on how commands are grouped into transactions")
+        }
     }
 }
 
-/// What a replica would hold and have said.
+/// The rows and replies that a replica would produce.
 fn run(machine: &impl Machine, commands: &[&[u8]], batch: usize) -> Result<(Rows, Vec<Vec<u8>>), Fault> {
     let (mut rows, mut replies) = (Rows::default(), Vec::new());
     for commands in commands.chunks(batch) {

@@ -1,4 +1,4 @@
-//! The Merkle tree: stored frontiers, and proofs that anyone may have written.
+//! Fuzzes the Merkle tree: stored frontiers and untrusted proofs.
 
 use bytes::Bytes;
 use eunoe_merkle::{
@@ -8,7 +8,7 @@ use eunoe_merkle::{
 use eunoe_types::fuzzing::{Form, Reader};
 use eunoe_types::{DecodeError, Decoder};
 
-/// Leaves of a tree that is built to be proved; more only takes longer.
+/// Maximum number of leaves in a generated tree. More would only take longer.
 const LEAVES_MAX: u64 = 40;
 
 pub(super) const FORMS: &[Form] = &[("frontier", |bytes| {
@@ -34,7 +34,7 @@ pub(super) const READERS: &[Reader] = &[
     ("consistency", |bytes| changed_proof(bytes, true)),
 ];
 
-/// Checks a proof all of whose parts are the input's.
+/// Verifies a proof taken entirely from the input.
 fn any_proof(bytes: &Bytes, verify: impl Fn([&Hash; 2], [u64; 2], &[Hash]) -> bool) -> bool {
     let mut d = Decoder::new(bytes);
     let parts = (|| Ok::<_, DecodeError>((d.varint()?, d.varint()?, d.array()?, d.array()?)))();
@@ -43,7 +43,7 @@ fn any_proof(bytes: &Bytes, verify: impl Fn([&Hash; 2], [u64; 2], &[Hash]) -> bo
     })
 }
 
-/// Makes a true proof, changes one bit of it or nothing, and checks it: only the true one passes.
+/// Builds a valid proof, optionally flips one bit, and verifies it. Only the unmodified proof may pass.
 fn changed_proof(bytes: &Bytes, consistency: bool) -> bool {
     let mut d = Decoder::new(bytes);
     let parts = (|| Ok::<_, DecodeError>((d.varint()?, d.varint()?, d.varint()?, d.u8()?)))();
@@ -60,7 +60,7 @@ fn changed_proof(bytes: &Bytes, consistency: bool) -> bool {
     } else {
         inclusion_proof(&leaves[..], index, size)
     };
-    let mut proof = made.expect("a proof of a leaf that is there");
+    let mut proof = made.expect("a proof for an existing leaf");
     let hashes = proof.len();
     let changed = usize::try_from(place).is_ok_and(|place| place < hashes);
     if changed {
@@ -73,6 +73,9 @@ fn changed_proof(bytes: &Bytes, consistency: bool) -> bool {
     } else {
         verify_inclusion(&leaves[end], index, size, &proof, &root).is_ok()
     };
-    assert_eq!(passes, !changed, "a proof passes exactly if it is the true one");
+    assert_eq!(
+        passes, !changed,
+        "a proof must pass if and only if it is unmodified"
+    );
     passes
 }

@@ -1,4 +1,4 @@
-//! The targets, and the cases that are more than one function of a crate.
+//! The list of targets, and the cases that need more than a single function of a crate.
 
 #[cfg(feature = "nodes")]
 mod crypto;
@@ -10,7 +10,7 @@ mod merkle;
 
 use crate::Target;
 
-/// What a target's seeds are mutated into by its short form, unless a case takes long.
+/// The default number of mutations in a target's short test. Targets with slow cases use fewer.
 const MUTATIONS: usize = 20_000;
 
 const fn target(
@@ -98,7 +98,7 @@ pub const TARGETS: &[Target] = &[
     ),
     #[cfg(feature = "nodes")]
     Target {
-        // Signatures of tokens are not forged.
+        // The fuzzer cannot forge a token's signature.
         refused: &["token"],
         ..target("identity", &[], eunoe_server::fuzzing::IDENTITIES)
     },

@@ -5,7 +5,7 @@ use std::process::ExitCode;
 
 fn main() -> ExitCode {
     let Some(mount_point) = std::env::args_os().nth(1) else {
-        eprintln!("eunoe-test-disk: where is the disk to be mounted?");
+        eprintln!("eunoe-test-disk: missing mount point argument");
         return ExitCode::FAILURE;
     };
     match eunoe_tests::disk::serve(Path::new(&mount_point)) {

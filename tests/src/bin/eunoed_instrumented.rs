@@ -1,5 +1,6 @@
-//! `eunoed` that writes all its keys to the file that `EUNOE_EXPORT_KEYS` names, and that ends or stops at the steps that
-//! are armed in the folder that `EUNOE_FAILPOINTS` names. For tests; never to be shipped.
+//! An `eunoed` for tests, which must never be shipped. It writes all its keys to the file named by
+//! `EUNOE_EXPORT_KEYS`, and is killed or stopped at the failpoints armed in the directory named by
+//! `EUNOE_FAILPOINTS`.
 
 use std::error::Error;
 use std::path::Path;

@@ -1,4 +1,4 @@
-//! What the admin listeners of nodes answer.
+//! Requests to the nodes' admin listeners.
 
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
@@ -6,38 +6,38 @@ use tokio::net::TcpStream;
 use super::{Cluster, files};
 
 impl Cluster {
-    /// What a node answers to Prometheus.
+    /// Fetches a node's Prometheus metrics.
     ///
     /// # Panics
     ///
-    /// If it does not.
+    /// If the node does not serve them.
     pub async fn metrics(&self, node: u64) -> String {
         let (head, body) = self.probe(node, "/metrics").await;
         assert!(head.starts_with("HTTP/1.0 200"), "{head}");
         body
     }
 
-    /// Whether a node says that it is ready, and what it says.
+    /// Returns whether a node reports that it is ready, and the response body.
     ///
     /// # Panics
     ///
-    /// If it does not answer.
+    /// If the node does not respond.
     pub async fn readiness(&self, node: u64) -> (bool, String) {
         let (head, body) = self.probe(node, "/readyz").await;
         (head.starts_with("HTTP/1.0 200"), body)
     }
 
-    /// Head and text of what a node's admin listener answers.
+    /// Like [`Self::admin_get`], with the body as text.
     async fn probe(&self, node: u64, path: &str) -> (String, String) {
         let (head, body) = self.ask_admin(node, path).await;
-        (head, String::from_utf8(body).expect("the answer is text"))
+        (head, String::from_utf8(body).expect("the response is UTF-8"))
     }
 
-    /// Head and body of what a node's admin listener answers.
+    /// Sends a GET request to a node's admin listener and returns the response's head and body.
     ///
     /// # Panics
     ///
-    /// If it does not answer.
+    /// If the node does not respond.
     pub async fn ask_admin(&self, node: u64, path: &str) -> (String, Vec<u8>) {
         let ready = files::ready(&self.dir());
         let mut of_ids = ready.ids.iter().zip(&ready.admin);
@@ -46,17 +46,17 @@ impl Cluster {
             .expect("the cluster has this node");
         let mut connection = TcpStream::connect(address)
             .await
-            .expect("a node has its admin listener");
+            .expect("connect to the admin listener");
         let request = format!("GET {path} HTTP/1.0\r\n\r\n");
         let sent = connection.write_all(request.as_bytes()).await;
-        sent.expect("a request is sent");
+        sent.expect("send the request");
         let mut answer = Vec::new();
         let read = connection.read_to_end(&mut answer).await;
-        read.expect("the answer ends");
+        read.expect("read the response");
         let mut between = answer.windows(4);
         let at = between
             .position(|bytes| bytes == b"\r\n\r\n")
-            .expect("the answer is HTTP");
+            .expect("the response is HTTP");
         let head = String::from_utf8_lossy(&answer[..at]).into_owned();
         (head, answer.split_off(at + 4))
     }

@@ -1,4 +1,4 @@
-//! What `eunoe dev` writes for scripts.
+//! The files that `eunoe dev` writes for scripts.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -16,14 +16,14 @@ pub(super) struct ContextFile {
     pub(super) nodes: Vec<NodeEndpoint>,
 }
 
-/// A certificate of `context.toml`.
+/// A certificate in `context.toml`.
 #[derive(Debug, Deserialize)]
 pub(super) struct Identity {
     pub(super) cert: PathBuf,
     pub(super) key: PathBuf,
 }
 
-/// A node of `context.toml`.
+/// A node in `context.toml`.
 #[derive(Debug, Deserialize)]
 pub(super) struct NodeEndpoint {
     pub(super) id: u64,
@@ -39,11 +39,11 @@ pub(super) struct Ready {
 }
 
 pub(super) fn context(dir: &Path) -> ContextFile {
-    let text = fs::read_to_string(dir.join("context.toml")).expect("the cluster has served");
-    toml::from_str(&text).expect("the context is of a known form")
+    let text = fs::read_to_string(dir.join("context.toml")).expect("read context.toml");
+    toml::from_str(&text).expect("parse context.toml")
 }
 
 pub(super) fn ready(dir: &Path) -> Ready {
-    let text = fs::read(dir.join("ready.json")).expect("the cluster has served");
-    serde_json::from_slice(&text).expect("ready.json is of a known form")
+    let text = fs::read(dir.join("ready.json")).expect("read ready.json");
+    serde_json::from_slice(&text).expect("parse ready.json")
 }

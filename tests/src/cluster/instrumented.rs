@@ -1,4 +1,4 @@
-//! A second `eunoed` for tests that must see its keys, or end and stop it at a step.
+//! The instrumented `eunoed`, for tests that need its keys or that kill or stop it at a failpoint.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -6,22 +6,23 @@ use std::process::Command;
 
 use super::{Cluster, programs};
 
-/// Name of the environment variable that names the folder in which steps are armed.
+/// The environment variable that names the directory in which failpoints are armed.
 pub const FAILPOINTS: &str = "EUNOE_FAILPOINTS";
 
-/// Builds the instrumented `eunoed`, beside the one that is not and without touching it; returns its file.
+/// Builds the instrumented `eunoed` next to the regular one, which is left untouched, and returns its path.
 ///
 /// # Panics
 ///
-/// If cargo does not build it.
+/// If the build fails.
 pub fn eunoed() -> PathBuf {
     let cargo = std::env::var("CARGO").unwrap_or_else(|_| "cargo".to_owned());
     let target = programs::build_folder();
     let target = target
         .parent()
-        .expect("a profile's folder is in the target folder");
+        .expect("the profile directory is inside the target directory");
     let built = Command::new(cargo)
-        // `--workspace --examples` selects the dependency features of the tests, so no dependency is compiled again.
+        // `--workspace --examples` selects the dependency features of the tests, so no dependency is compiled
+        // again.
         .args([
             "build",
             "--locked",
@@ -33,44 +34,45 @@ pub fn eunoed() -> PathBuf {
         .arg(target)
         .current_dir(crate::workspace_root())
         .status()
-        .expect("cargo runs");
-    assert!(built.success(), "the instrumented eunoed is not built");
+        .expect("run cargo");
+    assert!(built.success(), "failed to build the instrumented eunoed");
     target.join("debug/eunoed-instrumented")
 }
 
-/// Puts the time of day of all instrumented nodes so many days ahead of the machine's, from now on.
+/// Sets the wall clock of all instrumented nodes `days` days ahead of the machine's.
 ///
 /// # Panics
 ///
-/// If it cannot be written.
+/// If the offset file cannot be written.
 pub fn put_clocks_ahead(failpoints: &Path, days: u32) {
     let (file, new) = (failpoints.join("days-ahead"), failpoints.join("days-ahead.new"));
-    // Whole or not at all: the nodes look all the time.
-    fs::write(&new, days.to_string()).expect("the days are written");
-    fs::rename(&new, &file).expect("the days are there");
+    // Write atomically, because the nodes read the file continuously.
+    fs::write(&new, days.to_string()).expect("write the clock offset file");
+    fs::rename(&new, &file).expect("rename the clock offset file");
 }
 
-/// What becomes of a process at its step.
+/// What happens to a process when it reaches a failpoint.
 #[derive(Clone, Copy, Debug)]
 pub enum Fate {
     /// It is killed.
     Kill,
-    /// It stands still until it is sent on.
+    /// It is stopped until it receives SIGCONT.
     Stop,
 }
 
-/// A step that the process of a node was armed with.
+/// A failpoint armed for a node's process.
 pub struct Armed(PathBuf);
 
 impl Armed {
-    /// Whether the process has come there.
+    /// Whether the process has reached the failpoint.
     pub fn is_reached(&self) -> bool {
         !self.0.exists()
     }
 }
 
 impl Cluster {
-    /// Lets the process that a node has now end or stop when it comes to a step for the first time from now on.
+    /// Arms a failpoint: the node's current process is killed or stopped the next time that it reaches
+    /// `step`.
     ///
     /// # Panics
     ///
@@ -81,10 +83,10 @@ impl Cluster {
             Fate::Stop => "stop",
         };
         let file = failpoints.join(format!("{}-{step}", self.process(node).id()));
-        // Whole or not at all: the process looks whenever it comes to the step.
+        // Write atomically, because the process checks the file whenever it reaches the step.
         let new = file.with_extension("new");
-        fs::write(&new, word).expect("a step is written");
-        fs::rename(&new, &file).expect("a step is armed");
+        fs::write(&new, word).expect("write the failpoint file");
+        fs::rename(&new, &file).expect("rename the failpoint file");
         Armed(file)
     }
 }

@@ -1,4 +1,4 @@
-//! What `eunoe dev` starts in place of `eunoed`.
+//! The wrapper script that `eunoe dev` starts instead of `eunoed`.
 
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
@@ -6,7 +6,8 @@ use std::{fs, io};
 
 use super::{Setup, links};
 
-/// A script that runs `eunoed` with the configuration of `eunoe dev` and the tables of the test behind it.
+/// Writes a script that runs `eunoed` with the configuration from `eunoe dev`, followed by the test's extra
+/// tables.
 pub(super) fn write(folder: &Path, setup: &Setup) -> io::Result<PathBuf> {
     let (launcher, limits) = (folder.join("eunoed"), folder.join("limits.toml"));
     let more = format!("\n[limits]\n{}\n{}", setup.limits, setup.tables);
@@ -16,7 +17,7 @@ pub(super) fn write(folder: &Path, setup: &Setup) -> io::Result<PathBuf> {
     }
     let of_node = format!("'{}'/$(basename \"$2\").more", folder.display());
     let edit = if setup.cuttable { links::EDIT } else { "cat" };
-    // A test with an issuer of its own takes the place of the development cluster's.
+    // A test's own token issuer replaces the development cluster's.
     let issuer = if setup.tables.contains("[identity.oidc]") {
         "sed '/^\\[identity.oidc\\]/,/^$/d'"
     } else {
@@ -40,7 +41,7 @@ pub(super) fn write(folder: &Path, setup: &Setup) -> io::Result<PathBuf> {
     Ok(launcher)
 }
 
-/// A shell command that prints a node's configuration with its data where the test wants it.
+/// Returns a shell command that rewrites a node's configuration to use the data directory chosen by the test.
 fn move_data(setup: &Setup) -> String {
     let edits = setup.data.iter().map(|(node, to)| {
         let to = to.display();

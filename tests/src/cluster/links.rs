@@ -1,5 +1,5 @@
-//! Cables between nodes that a test can cut. Every node is known to the others by an address of this program, which
-//! passes their connections on and finds out who made each.
+//! Links between nodes that a test can cut. Nodes reach each other through a proxy in the test process, which
+//! forwards their connections and identifies the node that opened each.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -16,18 +16,19 @@ use tokio::task::JoinSet;
 
 use super::Cluster;
 
-/// A shell command that prints a node's configuration with the peers' ports on [`HERE`]; `listen.peer` stays.
+/// A shell command that prints a node's configuration with the peer addresses moved to [`PROXY_IP`].
+/// `listen.peer` is unchanged.
 pub(super) const EDIT: &str =
     "sed '/^\\[\\[members\\]\\]/,/^\\[[^[]/s/^peer = \"127.0.0.1:/peer = \"127.0.0.2:/'";
-/// Where this program listens, on the ports that the nodes have on 127.0.0.1.
+/// The address on which the proxy listens, using the ports that the nodes have on 127.0.0.1.
 const HERE: Ipv4Addr = Ipv4Addr::new(127, 0, 0, 2);
 const BUFFER_BYTES: usize = 64 << 10;
-/// The state of an open connection in the system's table.
+/// The state of an open connection in `/proc/net/tcp`.
 const ESTABLISHED: &str = "01";
-/// Between two looks for a configuration.
+/// Polling interval while waiting for a configuration file.
 const POLL: Duration = Duration::from_millis(20);
 
-/// What is read of a node's configuration.
+/// The part of a node's configuration that the proxy reads.
 #[derive(Deserialize)]
 struct Config {
     listen: Listen,
@@ -38,23 +39,24 @@ struct Listen {
     peer: SocketAddr,
 }
 
-/// What is wrong with the cables.
+/// The faults currently injected into the links.
 #[derive(Clone, Copy, Default)]
 struct Trouble {
-    /// Those of this node are cut.
+    /// The node whose links are cut.
     cut: Option<u64>,
-    /// Those of this node are long: so much later arrives what it sends, and what is sent to it.
+    /// The node whose links are slow, and the delay added in each direction.
     far: Option<(u64, Duration)>,
 }
 
-/// All cables of a cluster. They are gone when this is dropped.
+/// All links of a cluster. Dropping this closes them.
 pub(super) struct Links {
     trouble: watch::Sender<Trouble>,
     _tasks: JoinSet<()>,
 }
 
 impl Links {
-    /// Cables to the nodes 1 to `nodes` of the cluster in `dir`, each from when its configuration is there.
+    /// Creates proxies for nodes 1 to `nodes` of the cluster in `dir`. Each starts once its node's
+    /// configuration exists.
     pub(super) fn new(dir: PathBuf, nodes: u64) -> Self {
         let (trouble, _) = watch::channel(Trouble::default());
         let mut tasks = JoinSet::new();
@@ -67,14 +69,15 @@ impl Links {
         }
     }
 
-    /// Cuts the cables of one node and mends all others.
+    /// Cuts the links of one node and heals all others.
     fn cut(&self, node: Option<u64>) {
         self.trouble.send_modify(|trouble| trouble.cut = node);
     }
 }
 
 impl Cluster {
-    /// Cuts a node off from all others, in both directions: what they send to each other waits. Its clients reach it.
+    /// Partitions a node from all others in both directions. Traffic between them is held back. Clients can
+    /// still reach the node.
     ///
     /// # Panics
     ///
@@ -84,7 +87,7 @@ impl Cluster {
         links.cut(Some(node));
     }
 
-    /// Ends what [`Self::cut_off`] began; what waits arrives.
+    /// Ends the partition started by [`Self::cut_off`] and delivers the traffic that was held back.
     ///
     /// # Panics
     ///
@@ -94,7 +97,8 @@ impl Cluster {
         links.cut(None);
     }
 
-    /// Moves a node far away: from now on everything between it and the others takes so long in each direction.
+    /// Simulates a distant node: adds `delay` in each direction to all traffic between it and the other
+    /// nodes.
     ///
     /// # Panics
     ///
@@ -109,7 +113,7 @@ impl Cluster {
 async fn serve(dir: PathBuf, node: u64, trouble: watch::Sender<Trouble>) {
     let conf = dir.join("conf");
     let file = conf.join(format!("node-{node}.toml"));
-    // Until the cluster is dropped.
+    // Needs no timeout: the task is aborted when the cluster is dropped.
     let there = loop {
         if let Some(address) = peer_address(&file) {
             break address;
@@ -117,12 +121,12 @@ async fn serve(dir: PathBuf, node: u64, trouble: watch::Sender<Trouble>) {
         tokio::time::sleep(POLL).await;
     };
     let listener = TcpListener::bind((HERE, there.port())).await;
-    let listener = listener.expect("the port of a node is free on another address");
+    let listener = listener.expect("the node's port is free on the proxy address");
     let mut connections = JoinSet::new();
     loop {
-        let (stream, from) = listener.accept().await.expect("a connection is accepted");
+        let (stream, from) = listener.accept().await.expect("accept a connection");
         while connections.try_join_next().is_some() {}
-        // Whoever is gone already needs no connection.
+        // If the caller has already gone, there is nothing to forward.
         if let Some(caller) = caller(from, &conf) {
             connections.spawn(connect(stream, there, [caller, node], trouble.subscribe()));
         }
@@ -130,7 +134,7 @@ async fn serve(dir: PathBuf, node: u64, trouble: watch::Sender<Trouble>) {
 }
 
 impl Cluster {
-    /// Where a node listens for its peers.
+    /// The address on which a node listens for its peers.
     ///
     /// # Panics
     ///
@@ -140,27 +144,27 @@ impl Cluster {
         peer_address(&config).expect("a node that was started has a configuration")
     }
 
-    /// Which nodes have a connection to the peer listener of which node that runs, by the system's table of connections; none in the
-    /// place of whoever is no node.
+    /// The (caller, listener) pairs of all open connections to the peer listeners of running nodes, from
+    /// `/proc/net/tcp`. The caller is `None` if it is not a node.
     ///
     /// # Panics
     ///
-    /// If the system does not say.
+    /// If `/proc` cannot be read.
     pub fn connected_peers(&self) -> BTreeSet<(Option<u64>, u64)> {
         self.peer_connections().into_values().collect()
     }
 
-    /// The same, each connection by the address that it comes from.
+    /// Like [`Self::connected_peers`], with one entry per connection, keyed by its source address.
     ///
     /// # Panics
     ///
-    /// If the system does not say.
+    /// If `/proc` cannot be read.
     pub fn peer_connections(&self) -> BTreeMap<SocketAddr, (Option<u64>, u64)> {
         let conf = self.dir().join("conf");
         let listener = |node: u64| Some((peer_address(&conf.join(format!("node-{node}.toml")))?, node));
         let nodes = processes(&conf).into_keys();
         let listeners: BTreeMap<SocketAddr, u64> = nodes.filter_map(listener).collect();
-        let table = fs::read_to_string("/proc/net/tcp").expect("the system says its connections");
+        let table = fs::read_to_string("/proc/net/tcp").expect("read /proc/net/tcp");
         let connection = |row: &str| {
             let row: Vec<&str> = row.split_ascii_whitespace().collect();
             let node = *listeners.get(&address(row.get(1)?)?)?;
@@ -171,14 +175,15 @@ impl Cluster {
     }
 }
 
-/// An address as the system's table of connections writes it.
+/// Parses an address in the format of `/proc/net/tcp`.
 fn address(text: &str) -> Option<SocketAddr> {
     let (ip, port) = text.split_once(':')?;
     let ip = u32::from_str_radix(ip, 16).ok()?.to_ne_bytes();
     Some((ip, u16::from_str_radix(port, 16).ok()?).into())
 }
 
-/// Where the node of a configuration listens for its peers; none while there is no whole one.
+/// Reads the peer listener address from a configuration file. Returns `None` while the file is missing or
+/// incomplete.
 fn peer_address(file: &Path) -> Option<SocketAddr> {
     let text = fs::read_to_string(file).ok()?;
     let config: Config = toml::from_str(&text).ok()?;
@@ -187,12 +192,12 @@ fn peer_address(file: &Path) -> Option<SocketAddr> {
 
 async fn connect(stream: TcpStream, to: SocketAddr, ends: [u64; 2], trouble: watch::Receiver<Trouble>) {
     mended(&trouble, ends).await;
-    // A node that does not listen is shown by the end of the connection to it.
+    // If the node is not listening, the caller sees its connection close.
     let Ok(onward) = TcpStream::connect(to).await else {
         return;
     };
     for stream in [&stream, &onward] {
-        stream.set_nodelay(true).expect("a socket takes an option");
+        stream.set_nodelay(true).expect("set TCP_NODELAY");
     }
     let ((from_caller, to_caller), (from_node, to_node)) = (stream.into_split(), onward.into_split());
     tokio::join!(
@@ -207,13 +212,14 @@ async fn mended(trouble: &watch::Receiver<Trouble>, ends: [u64; 2]) {
     trouble.wait_for(is_whole).await.map(drop).unwrap_or_default();
 }
 
-/// How long what is sent now is under way.
+/// The delay to add to data that is sent now.
 fn delay(trouble: &watch::Receiver<Trouble>, ends: [u64; 2]) -> Option<Duration> {
     let far = trouble.borrow().far.filter(|(node, _)| ends.contains(node));
     far.map(|(_, delay)| delay)
 }
 
-/// What is under way while the cable is cut arrives when it is mended, as it does in a network; so does the end.
+/// Forwards one direction of a connection. As in a real network, data sent while the link is cut arrives once
+/// it is healed, and so does the close.
 async fn pass_on(
     mut from: OwnedReadHalf,
     mut to: OwnedWriteHalf,
@@ -227,14 +233,14 @@ async fn pass_on(
             tokio::time::sleep(delay).await;
         }
         mended(&trouble, ends).await;
-        // The end of `to` is seen by the other direction.
+        // The task for the other direction detects that `to` has closed.
         if read == 0 || to.write_all(&buffer[..read]).await.is_err() {
             return;
         }
     }
 }
 
-/// The node whose process has this end of a connection.
+/// The node whose process owns this end of a connection.
 fn caller(address: SocketAddr, conf: &Path) -> Option<u64> {
     let socket = format!("socket:[{}]", inode(address)?);
     let mut nodes = processes(conf).into_iter();
@@ -247,14 +253,14 @@ fn caller(address: SocketAddr, conf: &Path) -> Option<u64> {
     })
 }
 
-/// The number of the socket that is bound to an address, from the system's table of connections.
+/// Looks up the inode of the socket bound to an address in `/proc/net/tcp`.
 fn inode(address: SocketAddr) -> Option<String> {
     let SocketAddr::V4(address) = address else {
         return None;
     };
     let ip = u32::from_ne_bytes(address.ip().octets());
     let local = format!("{ip:08X}:{:04X}", address.port());
-    let table = fs::read_to_string("/proc/net/tcp").expect("the system says its connections");
+    let table = fs::read_to_string("/proc/net/tcp").expect("read /proc/net/tcp");
     let mut rows = table
         .lines()
         .map(|row| row.split_ascii_whitespace().collect::<Vec<_>>());
@@ -262,9 +268,9 @@ fn inode(address: SocketAddr) -> Option<String> {
     row.get(9).map(|inode| (*inode).to_owned())
 }
 
-/// The folders in `/proc` of the nodes that run with configurations in `conf`.
+/// The `/proc` directories of the running nodes whose configurations are in `conf`.
 pub(super) fn processes(conf: &Path) -> BTreeMap<u64, PathBuf> {
-    let entries = fs::read_dir("/proc").expect("the system says its processes");
+    let entries = fs::read_dir("/proc").expect("list /proc");
     let folders = entries.filter_map(|entry| Some(entry.ok()?.path()));
     let node_of = |folder: &PathBuf| {
         let line = fs::read(folder.join("cmdline")).ok()?;

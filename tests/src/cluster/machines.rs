@@ -1,6 +1,7 @@
-//! A machine for each node, as far as the network goes: each has a namespace of its own, and a bridge joins them. What the bridge
-//! sends to a node is lost, held up or cut off as a test wants it. That needs root, `ip` and `tc`, and no module of the kernel
-//! that a small one lacks: a queue without places loses what is put into it.
+//! Simulates one machine per node at the network level: each node has its own network namespace, and a bridge
+//! connects them. A test can drop, delay or cut off the traffic that the bridge sends to a node. This
+//! requires root, `ip` and `tc`, but no module that a minimal kernel lacks: packets are dropped by sending
+//! them to a zero-length queue.
 
 use std::fs;
 use std::process::{Command, Stdio};
@@ -11,34 +12,36 @@ use tokio::net::TcpStream;
 
 use super::{Cluster, TURN};
 
-/// Says that a test is in a network of its own already.
+/// Environment variable that is set when a test already runs in its own network namespace.
 const INSIDE: &str = "EUNOE_TEST_OWN_NETWORK";
-/// What the test program itself is known by to the nodes.
+/// The address at which the nodes see the test process.
 const HUB: &str = "10.77.0.254/24";
-/// The queue of a port in which nothing has a place.
+/// A port's zero-length queue, which drops every packet.
 const NOWHERE: &str = "flowid 1:2";
-/// So long it is counted what goes to a node, before it is held up.
+/// How long traffic to a node is measured before it is throttled.
 const COUNTED: Duration = Duration::from_secs(1);
-/// No link is made narrower: one that was idle just then would let nothing through.
+/// Minimum rate of a throttled link. Without it, a link that was idle during the measurement would let
+/// nothing through.
 const KBIT_MIN: u64 = 1_000;
 /// A port on which no machine listens.
 const CLOSED_PORT: u16 = 9;
-/// A packet without an answer was lost.
+/// A packet that gets no reply within this time counts as lost.
 const ANSWER_TIME: Duration = Duration::from_secs(1);
 
-/// Runs the test of this name once more, in a network in which nothing is but what it makes, and which ends with it. Says whether
-/// that is where this is already: then the test goes on, otherwise it is over.
+/// Re-runs the named test in a new, empty network namespace that is removed when the test ends. Returns true
+/// if this process is already inside that namespace, and the test should continue. Otherwise the test has
+/// already run, and the caller should return.
 ///
 /// # Panics
 ///
-/// If the test fails there, or whoever runs it may not make networks.
+/// If the test fails in the namespace, or the user is not allowed to create namespaces.
 pub async fn is_in_own_network(test: &str) -> bool {
     if std::env::var_os(INSIDE).is_some() {
         return true;
     }
     let _turn = TURN.lock().await;
-    let program = std::env::current_exe().expect("a test knows its own file");
-    // Names of namespaces are files in a folder that all share, unless it is hidden.
+    let program = std::env::current_exe().expect("get the path of the test executable");
+    // Namespace names are files in a directory shared by all processes, so mount a private one over it.
     let within =
         "mkdir -p /run/netns && mount -t tmpfs tmpfs /run/netns && ip link set lo up && exec \"$0\" \"$@\"";
     let status = tokio::process::Command::new("unshare")
@@ -49,10 +52,10 @@ pub async fn is_in_own_network(test: &str) -> bool {
         .kill_on_drop(true)
         .status()
         .await;
-    let status = status.expect("unshare runs");
+    let status = status.expect("run unshare");
     assert!(
         status.success(),
-        "{test} failed in a network of its own, which needs root"
+        "{test} failed in its own network namespace, which requires root"
     );
     false
 }
@@ -63,7 +66,7 @@ pub struct Machines {
 }
 
 impl Machines {
-    /// A bridge with so many machines.
+    /// Creates a bridge with `count` machines.
     pub(super) fn new(count: u64) -> Self {
         run("ip link add hub type bridge");
         run(&format!("ip address add {HUB} dev hub"));
@@ -75,7 +78,7 @@ impl Machines {
         machines
     }
 
-    /// One more, for the next node; its address.
+    /// Adds a machine for the next node and returns its address.
     pub(super) fn add(&self) -> String {
         let node = self.last.fetch_add(1, Ordering::Relaxed) + 1;
         let (name, address) = (namespace(node), address(node));
@@ -90,19 +93,20 @@ impl Machines {
         address
     }
 
-    /// Nothing that one node sends to another arrives there any more; what that one sends back does.
+    /// Drops all packets from `from` to `to`. The reverse direction still works.
     pub fn cut_one_way(&self, from: u64, to: u64) {
         lose(to, &format!("match ip src {}/32", address(from)));
     }
 
-    /// One of 32 packets to a node is lost, whoever sends it.
+    /// Drops one in 32 packets to a node, from any sender.
     pub fn lose_some(&self, node: u64) {
-        // By the number that a sender gives each packet. The first answer of a connection always has 0, and must come through.
+        // Match on the IP identification field. A connection's first reply always has id 0 and must get
+        // through.
         lose(node, "match u16 0x0007 0x001f at 4");
     }
 
-    /// What is sent to a node comes later: by 40 ms, or, where the kernel knows no such delay, through a link that takes four
-    /// fifths of what went to the node just before, so that packets wait there for up to 100 ms.
+    /// Delays traffic to a node by 40 ms. If the kernel lacks netem, throttles the link instead to four
+    /// fifths of the node's recent inbound rate, so that packets queue for up to 100 ms.
     pub async fn hold_up(&self, node: u64) {
         let queue = format!("tc qdisc add dev port{node} root");
         if succeeds(&format!("{queue} netem delay 40ms 10ms")) {
@@ -115,7 +119,8 @@ impl Machines {
         run(&format!("{queue} tbf rate {kbit}kbit burst 16kb latency 100ms"));
     }
 
-    /// How long a packet to a node's machine and the answer take, whatever the node does; a second if one of them is lost.
+    /// Round-trip time to a node's machine, regardless of the node's state. Returns one second if the packet
+    /// or its reply is lost.
     pub async fn round_trip(&self, node: u64) -> Duration {
         let (host, begun) = (address(node), Instant::now());
         let refused = TcpStream::connect((host.as_str(), CLOSED_PORT));
@@ -123,15 +128,15 @@ impl Machines {
         begun.elapsed()
     }
 
-    /// Pulls the cable of a machine: nobody reaches it, and it reaches nobody.
+    /// Disconnects a machine in both directions.
     pub fn unplug(&self, node: u64) {
         run(&format!("ip link set port{node} down"));
     }
 
-    /// Ends all that is wrong with what goes to a node.
+    /// Removes all faults from the link to a node.
     pub fn mend(&self, node: u64) {
         run(&format!("ip link set port{node} up"));
-        // There is none unless packets were lost or held up.
+        // The queueing discipline exists only if packets were dropped or delayed.
         succeeds(&format!("tc qdisc del dev port{node} root"));
     }
 }
@@ -152,27 +157,27 @@ pub(super) fn address(node: u64) -> String {
     format!("10.77.0.{node}")
 }
 
-/// The name of its namespace: what its configuration is called by, too.
+/// The name of a node's namespace, which is also the stem of its configuration file.
 fn namespace(node: u64) -> String {
     format!("node-{node}")
 }
 
-/// Bytes that went to a node so far.
+/// Bytes sent to a node so far.
 fn sent_to(node: u64) -> u64 {
-    let table = fs::read_to_string("/proc/net/dev").expect("the system counts what is sent");
+    let table = fs::read_to_string("/proc/net/dev").expect("read /proc/net/dev");
     sent_through(&format!("port{node}"), &table).expect("every node has a port")
 }
 
-/// Bytes that were sent through a port, by the system's table of them.
+/// Bytes sent through a port, according to the contents of `/proc/net/dev`.
 fn sent_through(port: &str, table: &str) -> Option<u64> {
     let row = table
         .lines()
         .find_map(|row| row.trim_start().strip_prefix(port)?.strip_prefix(':'))?;
-    // Eight numbers before it are of what came.
+    // The first eight columns are receive counters.
     row.split_ascii_whitespace().nth(8)?.parse().ok()
 }
 
-/// Loses what goes to a node and matches.
+/// Drops the packets to a node that match `filter`.
 fn lose(node: u64, what: &str) {
     let port = format!("dev port{node}");
     run(&format!("tc qdisc add {port} root handle 1: htb"));

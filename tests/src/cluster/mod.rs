@@ -1,4 +1,5 @@
-//! A cluster of real `eunoed` processes, started through `eunoe dev` and gone when the test ends, however it ends.
+//! A cluster of real `eunoed` processes. It is started through `eunoe dev` and removed when the test ends,
+//! whatever the outcome.
 
 mod admin;
 mod commands;
@@ -33,42 +34,43 @@ pub use usage::{Meter, Usage};
 
 use crate::wait::until_true;
 
-/// Clusters of one test program take turns: two at once would starve each other on a small machine.
+/// Serialises the clusters of one test binary. Two concurrent clusters would starve each other on a small
+/// machine.
 static TURN: Mutex<()> = Mutex::const_new(());
 
-/// Seconds that nodes have until they serve.
+/// Timeout in seconds for nodes to start serving.
 const SERVE_SECONDS: &str = "120";
 
-/// How a cluster is started.
+/// Options for starting a cluster.
 pub struct Setup {
-    /// Nodes.
+    /// Number of nodes.
     pub nodes: u64,
-    /// Where they stand, one for each; without any they stand where `eunoe dev` puts them.
+    /// The site of each node. If empty, `eunoe dev` chooses the sites.
     pub sites: &'static [&'static str],
-    /// Where nodes may stand.
+    /// The residency policy, which limits where nodes may be located.
     pub policy: &'static str,
     /// Lines of the `[limits]` table of every node's configuration.
     pub limits: &'static str,
-    /// More tables of every node's configuration.
+    /// Extra tables for every node's configuration.
     pub tables: String,
-    /// More tables of the configuration of some nodes.
+    /// Extra configuration tables for individual nodes.
     pub tables_of: BTreeMap<u64, String>,
-    /// More arguments of `eunoe dev`.
+    /// Extra arguments for `eunoe dev`.
     pub arguments: &'static [&'static str],
-    /// The program to run in place of `eunoed`.
+    /// The program to run as `eunoed`.
     pub eunoed: PathBuf,
-    /// More environment variables of the nodes.
+    /// Extra environment variables for the nodes.
     pub environment: Vec<(&'static str, PathBuf)>,
     /// Whether the links between the nodes can be cut: see [`Cluster::cut_off`].
     pub cuttable: bool,
     /// Whether each node has a machine of its own: see [`machines`].
     pub machines: bool,
-    /// Nodes that keep their data elsewhere, and where.
+    /// Custom data directories, by node.
     pub data: BTreeMap<u64, PathBuf>,
 }
 
 impl Default for Setup {
-    /// Three nodes as they come.
+    /// Three nodes with default settings.
     fn default() -> Self {
         Self {
             nodes: 3,
@@ -87,7 +89,7 @@ impl Default for Setup {
     }
 }
 
-/// A cluster that runs.
+/// A running cluster.
 pub struct Cluster {
     folder: TempDir,
     data: BTreeMap<u64, PathBuf>,
@@ -104,7 +106,7 @@ impl Cluster {
         Self::start_with(Setup::default()).await
     }
 
-    /// Starts nodes; returns when all of them serve.
+    /// Starts the nodes and waits until all of them serve.
     ///
     /// # Panics
     ///
@@ -114,8 +116,8 @@ impl Cluster {
         let folder = tempfile::Builder::new()
             .prefix("eunoe-test-")
             .tempdir()
-            .expect("a folder is made");
-        let launcher = launcher::write(folder.path(), &setup).expect("a script is written");
+            .expect("create a temporary directory");
+        let launcher = launcher::write(folder.path(), &setup).expect("write the launcher script");
         let mut environment = setup.environment;
         environment.push(("EUNOE_EUNOED", launcher));
         let mut cluster = Self {
@@ -143,12 +145,12 @@ impl Cluster {
         cluster
     }
 
-    /// The folder of `eunoe dev`.
+    /// The directory of `eunoe dev`.
     pub fn dir(&self) -> PathBuf {
         self.folder.path().join("cluster")
     }
 
-    /// What a node keeps.
+    /// A node's data directory.
     pub fn data_dir(&self, node: u64) -> PathBuf {
         let elsewhere = self.data.get(&node).cloned();
         elsewhere.unwrap_or_else(|| self.node_dir(node))
@@ -159,27 +161,27 @@ impl Cluster {
         self.dir().join(format!("conf/node-{node}.toml.limited"))
     }
 
-    /// What `eunoed fsck` says of the files of a stopped node: whether they are sound, and its findings.
+    /// Runs `eunoed fsck` on a stopped node. Returns whether its files are intact, and the findings.
     ///
     /// # Panics
     ///
-    /// If it does not run.
+    /// If `eunoed` cannot be run.
     pub async fn fsck(&self, node: u64) -> (bool, String) {
         commands::fsck(&self.config(node)).await
     }
 
-    /// The folder of a node; its log is there, and what it keeps unless that is elsewhere.
+    /// A node's directory. It contains the process log, and the data unless a custom data directory is set.
     pub fn node_dir(&self, node: u64) -> PathBuf {
         self.dir().join(format!("node-{node}"))
     }
 
-    /// The log of a node.
+    /// A node's process log.
     ///
     /// # Panics
     ///
     /// If there is none.
     pub fn log(&self, node: u64) -> String {
-        let log = fs::read(self.node_dir(node).join("eunoed.log")).expect("a node writes a log");
+        let log = fs::read(self.node_dir(node).join("eunoed.log")).expect("read the node's log");
         String::from_utf8_lossy(&log).into_owned()
     }
 
@@ -188,7 +190,7 @@ impl Cluster {
         self.processes.keys().copied().collect()
     }
 
-    /// The nodes that run.
+    /// The running nodes.
     pub fn alive(&self) -> Vec<u64> {
         let alive = self.processes.iter().filter(|(_, process)| process.is_alive());
         alive.map(|(node, _)| *node).collect()
@@ -203,19 +205,19 @@ impl Cluster {
         self.processes.get(&node).expect("the cluster has this node")
     }
 
-    /// Kills a node; returns when it is gone.
+    /// Kills a node and waits until its process is gone.
     pub async fn kill(&self, node: u64) {
         self.end(node, Signal::KILL).await;
     }
 
-    /// Kills all nodes, one after the other; returns when they are gone.
+    /// Kills all nodes one by one and waits until their processes are gone.
     pub async fn kill_all(&self) {
         for node in self.nodes() {
             self.kill(node).await;
         }
     }
 
-    /// Asks a node to end; returns when it has.
+    /// Sends SIGTERM to a node and waits until it has exited.
     pub async fn terminate(&self, node: u64) {
         self.end(node, Signal::TERM).await;
     }
@@ -223,10 +225,10 @@ impl Cluster {
     async fn end(&self, node: u64, signal: Signal) {
         let process = self.process(node);
         process.signal(signal);
-        until_true("a node ends after a signal", async || process.is_gone()).await;
+        until_true("the node exits after a signal", async || process.is_gone()).await;
     }
 
-    /// Starts nodes on the data that they have; returns when they serve.
+    /// Restarts nodes on their existing data and waits until they serve.
     pub async fn restart(&mut self, nodes: &[u64]) {
         let ids: Vec<String> = nodes.iter().map(u64::to_string).collect();
         let mut arguments = vec!["start-node"];
@@ -235,7 +237,8 @@ impl Cluster {
         self.find_processes();
     }
 
-    /// Starts nodes on the data that they have, which may wait for something before they serve.
+    /// Restarts nodes on their existing data without waiting until they serve, because they may be blocked on
+    /// something.
     pub async fn restart_waiting(&mut self, nodes: &[u64]) {
         let ids: Vec<String> = nodes.iter().map(u64::to_string).collect();
         let mut arguments = vec!["start-node", "--no-wait"];
@@ -244,8 +247,8 @@ impl Cluster {
         self.find_processes();
     }
 
-    /// Starts a stopped node as a child of this program, so that its exit code can be seen. What it logs is added to
-    /// its log. It is killed when the answer is dropped.
+    /// Starts a stopped node as a child of this process, so that its exit code can be observed. Its output is
+    /// appended to its log. It is killed when the returned child is dropped.
     ///
     /// # Panics
     ///
@@ -254,20 +257,20 @@ impl Cluster {
         let log = OpenOptions::new()
             .append(true)
             .open(self.node_dir(node).join("eunoed.log"))
-            .expect("a node writes a log");
+            .expect("open the node's log");
         let child = Command::new(programs::eunoed())
             .arg("--config")
             .arg(self.config(node))
             .stdin(Stdio::null())
-            .stderr(log.try_clone().expect("a file is opened twice"))
+            .stderr(log.try_clone().expect("clone the log file handle"))
             .stdout(log)
             .kill_on_drop(true)
             .spawn()
-            .expect("eunoed starts");
+            .expect("start eunoed");
         let pid = child.id().and_then(|pid| pid.try_into().ok());
-        let pid = pid.expect("a child that was not waited for has an id");
-        // It may have ended by now, with files that it does not take.
-        let process = Process::of_child(pid).expect("a child that was not waited for is known");
+        let pid = pid.expect("an unreaped child has a process id");
+        // The process may already have exited if it rejected its files.
+        let process = Process::of_child(pid).expect("an unreaped child is listed in /proc");
         (child, process)
     }
 
@@ -281,17 +284,17 @@ impl Cluster {
         added["id"].as_u64().expect("a new node has an id")
     }
 
-    /// A node that was removed is none any more.
+    /// Stops tracking a node that was removed from the cluster.
     pub fn forget(&mut self, node: u64) {
         self.processes.remove(&node);
     }
 
-    /// Stops all nodes; their data stays.
+    /// Stops all nodes and keeps their data.
     pub async fn stop(&self) {
         self.dev(&["stop"]).await;
     }
 
-    /// Starts all nodes after a stop; returns when they serve.
+    /// Starts all nodes after a stop and waits until they serve.
     pub async fn start_again(&mut self) {
         self.dev(&["--detach"]).await;
         self.find_processes();
@@ -337,7 +340,7 @@ impl Cluster {
         run_refused(self.eunoe(arguments)).await
     }
 
-    /// `eunoe` against this cluster.
+    /// Builds an `eunoe` command that targets this cluster.
     pub fn eunoe(&self, arguments: &[&str]) -> Command {
         let mut command = Command::new(programs::eunoe());
         command
@@ -350,7 +353,7 @@ impl Cluster {
         command
     }
 
-    /// What the SDK needs to act for a tenant in a role; `node` restricts it to one node.
+    /// Builds an SDK context for a role and a tenant. `node` restricts it to one node.
     ///
     /// # Panics
     ///
@@ -379,34 +382,34 @@ impl Cluster {
         context
     }
 
-    /// A client of all nodes for a tenant.
+    /// A tenant's client for all nodes.
     pub async fn client(&self, tenant: &str) -> Client {
         connect(self.context("platform", tenant, None)).await
     }
 
-    /// A client of one node for a tenant.
+    /// A tenant's client for one node.
     pub async fn client_of(&self, node: u64, tenant: &str) -> Client {
         connect(self.context("platform", tenant, Some(node))).await
     }
 
-    /// A client of one node for its operator.
+    /// An operator client for one node.
     pub async fn operator_of(&self, node: u64) -> Client {
         connect(self.context("operator", "", Some(node))).await
     }
 
-    /// The cluster as a node sees it.
+    /// The cluster status as one node reports it.
     ///
     /// # Panics
     ///
-    /// If the node does not say.
+    /// If the request fails.
     pub async fn status_of(&self, node: u64) -> GetStatusResponse {
         let operator = self.operator_of(node).await;
-        operator.cluster().status().await.expect("a node says its status")
+        operator.cluster().status().await.expect("get the node's status")
     }
 
-    /// Waits until a node knows that the cluster's rules have the newest version: a new cluster begins with the first.
+    /// Waits until a node reports the newest cluster version. A new cluster starts at the first version.
     pub async fn until_newest_rules(&self, node: u64) {
-        until_true("the cluster's rules have the newest version", async || {
+        until_true("the cluster version is the newest", async || {
             self.status_of(node).await.cluster_version == CLUSTER_VERSION
         })
         .await;
@@ -415,7 +418,7 @@ impl Cluster {
     fn find_processes(&mut self) {
         let ready = files::ready(&self.dir());
         for (id, pid) in ready.ids.into_iter().zip(ready.pids) {
-            // A node that has ended keeps the process that it was.
+            // Keep the old process entry for a node that has exited.
             if let Some(process) = Process::of(pid, self.folder.path()) {
                 self.processes.insert(id, process);
             }
@@ -428,7 +431,7 @@ impl Drop for Cluster {
         if std::thread::panicking() {
             self.show_logs();
         }
-        // A test has its result already, and nobody waits for nodes to hand over what they lead.
+        // The test already has its result, so do not wait for the nodes to transfer leadership.
         for process in self.processes.values() {
             process.signal(Signal::KILL);
         }
@@ -449,13 +452,13 @@ impl Drop for Cluster {
 }
 
 impl Cluster {
-    /// The ends of all logs, for whoever reads why a test failed.
+    /// Prints the end of each node's log, to help diagnose a failed test.
     fn show_logs(&self) {
         const LINES_SHOWN: usize = 15;
         for node in self.processes.keys() {
             let log = fs::read(self.node_dir(*node).join("eunoed.log")).unwrap_or_default();
             let log = String::from_utf8_lossy(&log);
-            // The consensus library tells of every task that ends.
+            // Skip openraft's lines: it logs every task that exits.
             let lines = log.lines().filter(|line| !line.contains("\"target\":\"openraft"));
             let lines: Vec<&str> = lines.collect();
             let end = lines.len().saturating_sub(LINES_SHOWN);
@@ -464,13 +467,13 @@ impl Cluster {
     }
 }
 
-/// Connects.
+/// Connects a client.
 ///
 /// # Panics
 ///
 /// If no node can be reached.
 pub async fn connect(mut context: Context) -> Client {
-    // Connecting keeps trying for so long, and a node may be starting.
+    // The client retries until this timeout, and a node may still be starting.
     context.timeouts.connect = crate::wait::PATIENCE;
     Client::connect(context).await.expect("a node can be reached")
 }

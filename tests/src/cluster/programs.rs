@@ -1,9 +1,9 @@
-//! Where the programs under test are.
+//! Paths of the programs under test.
 
 use std::path::PathBuf;
 
-/// `eunoe` of the build that this test belongs to; `eunoed` is beside it. The environment variable
-/// `EUNOE_TEST_PROGRAMS` names another folder.
+/// The `eunoe` of the build that this test belongs to. `eunoed` is in the same directory. The environment
+/// variable `EUNOE_TEST_PROGRAMS` overrides the directory.
 ///
 /// # Panics
 ///
@@ -21,7 +21,7 @@ pub fn eunoed() -> PathBuf {
     program("eunoed")
 }
 
-/// The program that serves disks for tests, which is built with them.
+/// The program that serves test disks, which is built with the tests.
 ///
 /// # Panics
 ///
@@ -30,11 +30,11 @@ pub fn disk() -> PathBuf {
     present(build_folder().join("eunoe-test-disk"))
 }
 
-/// The folder of the build's programs.
+/// The directory of the programs under test.
 ///
 /// # Panics
 ///
-/// If this test does not run from a build folder.
+/// If this test does not run from a build directory.
 pub fn folder() -> PathBuf {
     match std::env::var_os("EUNOE_TEST_PROGRAMS") {
         Some(folder) => PathBuf::from(folder),
@@ -42,15 +42,15 @@ pub fn folder() -> PathBuf {
     }
 }
 
-/// The folder of the build that this test is of.
+/// The build directory that this test belongs to.
 ///
 /// # Panics
 ///
-/// If this test does not run from a build folder.
+/// If this test does not run from a build directory.
 pub fn build_folder() -> PathBuf {
-    let test = std::env::current_exe().expect("a test knows its own file");
+    let test = std::env::current_exe().expect("get the path of the test executable");
     // <profile>/deps/<test>
-    let folder = test.ancestors().nth(2).expect("a test is in a build folder");
+    let folder = test.ancestors().nth(2).expect("the test is in a build directory");
     folder.to_owned()
 }
 

@@ -1,4 +1,4 @@
-//! What nodes take of their machines, as the system sees it.
+//! Resource usage of nodes, as reported by the operating system.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -9,18 +9,18 @@ use serde::Serialize;
 
 use super::{Cluster, links};
 
-/// What a node takes now.
+/// A node's current resource usage.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Usage {
-    /// Memory that is its own or that it shares, in bytes.
+    /// Resident memory in bytes, private and shared.
     pub memory_bytes: u64,
     /// Open files and connections.
     pub open_files: u64,
-    /// Bytes of its files; one that has two names counts once.
+    /// Total size of its files in bytes. A hard-linked file counts once.
     pub disk_bytes: u64,
 }
 
-/// Looks at the nodes of a cluster, without the cluster.
+/// Measures the nodes of a cluster without borrowing the [`Cluster`].
 #[derive(Clone, Debug)]
 pub struct Meter {
     cluster: PathBuf,
@@ -28,7 +28,7 @@ pub struct Meter {
 }
 
 impl Cluster {
-    /// Something that looks at what its nodes take.
+    /// Returns a meter for the resource usage of the nodes.
     pub fn meter(&self) -> Meter {
         Meter {
             cluster: self.dir(),
@@ -38,7 +38,7 @@ impl Cluster {
 }
 
 impl Meter {
-    /// What each node takes that runs.
+    /// The usage of each running node.
     pub fn read(&self) -> BTreeMap<u64, Usage> {
         let running = links::processes(&self.cluster.join("conf")).into_iter();
         let usages = running.filter_map(|(node, process)| {
@@ -54,7 +54,7 @@ impl Meter {
     }
 }
 
-/// Resident memory of the process with this folder in `/proc`; none if it has ended.
+/// Resident memory of the process with this `/proc` directory, or `None` if it has exited.
 fn memory(process: &Path) -> Option<u64> {
     let status = fs::read_to_string(process.join("status")).ok()?;
     let mut lines = status.lines();
@@ -63,7 +63,7 @@ fn memory(process: &Path) -> Option<u64> {
     Some(kib << 10)
 }
 
-/// What is in a folder. Files come and go meanwhile.
+/// Total size of the files under a directory. Files may appear and disappear during the scan.
 fn size(folder: &Path) -> u64 {
     let (mut folders, mut known, mut bytes) = (vec![folder.to_owned()], BTreeSet::new(), 0);
     while let Some(folder) = folders.pop() {
@@ -85,12 +85,12 @@ mod tests {
 
     #[test]
     fn a_file_with_two_names_counts_once() {
-        let folder = tempfile::tempdir().expect("a folder is made");
+        let folder = tempfile::tempdir().expect("create a temporary directory");
         let (one, below) = (folder.path().join("one"), folder.path().join("below"));
-        fs::create_dir(&below).expect("a folder is made");
-        fs::write(&one, [0; 100]).expect("a file is written");
-        fs::hard_link(&one, below.join("the same")).expect("a file has two names");
-        fs::write(below.join("another"), [0; 11]).expect("a file is written");
+        fs::create_dir(&below).expect("create a directory");
+        fs::write(&one, [0; 100]).expect("write a file");
+        fs::hard_link(&one, below.join("the same")).expect("create a hard link");
+        fs::write(below.join("another"), [0; 11]).expect("write a file");
         assert_eq!(size(folder.path()), 111);
     }
 

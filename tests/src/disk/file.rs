@@ -1,11 +1,12 @@
-//! One file of a disk: what everybody sees, what is durable, and the changes between the two.
+//! One file on a test disk: its visible contents, its durable contents, and the pending changes between the
+//! two.
 
 use crate::random::Random;
 
-/// What a disk writes whole or not at all.
+/// The unit that a disk writes atomically.
 pub(super) const SECTOR_BYTES: usize = 512;
 
-/// A change of a file.
+/// A change to a file.
 #[derive(Debug)]
 pub(super) enum Change {
     Write { offset: usize, bytes: Vec<u8> },
@@ -21,7 +22,7 @@ pub(super) struct File {
 }
 
 impl File {
-    /// What everybody sees.
+    /// The contents visible to readers.
     pub(super) fn bytes(&self) -> &[u8] {
         &self.live
     }
@@ -37,12 +38,12 @@ impl File {
         }
     }
 
-    /// What was not synced will never be durable.
+    /// Discards the unsynced changes, so that they never become durable.
     pub(super) fn forget_pending(&mut self) {
         self.pending.clear();
     }
 
-    /// The power fails: see [`super::model::Model::crash`].
+    /// Simulates a power failure: see [`super::model::Model::crash`].
     pub(super) fn crash(&mut self, some: Option<&mut Random>) {
         let pending = std::mem::take(&mut self.pending);
         if let Some(random) = some {
@@ -66,7 +67,7 @@ impl Change {
         }
     }
 
-    /// Any of its sectors, and not the others.
+    /// Applies a random subset of the write's sectors.
     fn tear(&self, to: &mut Vec<u8>, random: &mut Random) {
         let Self::Write { offset, bytes } = self else {
             return;

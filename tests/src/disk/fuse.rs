@@ -1,4 +1,5 @@
-//! The disk as the system sees it. Nothing is cached between the two, so that a crash leaves nothing behind.
+//! The FUSE interface of the test disk. Kernel caching is disabled, so no cached data survives a simulated
+//! crash.
 
 use std::ffi::OsStr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -14,12 +15,12 @@ use rustix::fs::{FallocateFlags, OFlags};
 use super::file::File;
 use super::model::{Content, Dir, Inode, Model};
 
-/// How long the system may remember a name or a size.
+/// How long the kernel may cache a name or a size.
 const NOT_AT_ALL: Duration = Duration::ZERO;
 const BLOCK_BYTES: u32 = 4096;
 const SECTOR_BYTES: u64 = 512;
 const NAME_BYTES_MAX: u32 = 255;
-/// What is said of the size of a disk that has no end.
+/// The size reported for a disk without a size limit.
 const ENDLESS_BYTES: u64 = 1 << 40;
 
 type Job = Box<dyn FnOnce(&mut Model) + Send>;
@@ -38,12 +39,12 @@ impl State {
         }
     }
 
-    /// From now on no change ends.
+    /// Blocks all further changes.
     pub(super) fn freeze(&mut self) {
         self.frozen.get_or_insert_default();
     }
 
-    /// What waited happens, in its order.
+    /// Applies the blocked changes in order.
     pub(super) fn thaw(&mut self) {
         for job in self.frozen.take().unwrap_or_default() {
             job(&mut self.model);
@@ -59,7 +60,7 @@ impl Served {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// A change; it waits while the disk is frozen.
+    /// Applies a change, or queues it while the disk is frozen.
     fn change(&self, job: impl FnOnce(&mut Model) + Send + 'static) {
         let mut state = self.lock();
         match &mut state.frozen {
@@ -334,7 +335,7 @@ impl Filesystem for Served {
     ) {
         let flags = FallocateFlags::from_bits_retain(mode.cast_unsigned());
         match flags {
-            // What stands behind the end is not counted.
+            // Space allocated beyond the end of the file is not counted.
             FallocateFlags::KEEP_SIZE => reply.ok(),
             flags if flags.is_empty() => {
                 self.change(move |model| answer(reply, model.allocate(ino.0, offset + length)));

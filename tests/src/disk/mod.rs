@@ -1,5 +1,5 @@
-//! A disk that fails when it is told to: it forgets what was not synced, lies about a sync or fails it, is full, or
-//! does not answer. A process of its own serves it in memory through FUSE, so that it outlives the nodes on it, and is
+//! A disk that fails on command: it can lose unsynced data, ignore or fail a sync, run out of space, or hang.
+//! A separate process serves it from memory through FUSE, so it outlives the nodes that use it and is
 //! unmounted however the test ends.
 
 mod file;
@@ -16,7 +16,7 @@ use tempfile::TempDir;
 
 use crate::cluster::programs;
 
-/// What the serving process says when it has done what it was told.
+/// The serving process's reply when it has executed a command.
 const DONE: &str = "done";
 
 /// A mounted disk, empty at first.
@@ -28,20 +28,20 @@ pub struct Disk {
 }
 
 impl Disk {
-    /// Mounts one.
+    /// Mounts a new disk.
     ///
     /// # Panics
     ///
-    /// If it cannot: FUSE is needed (`/dev/fuse`, and root or `fusermount3`).
+    /// If mounting fails. FUSE is required (`/dev/fuse`, and root or `fusermount3`).
     pub fn mount() -> Self {
         let folder = tempfile::Builder::new().prefix("eunoe-disk-").tempdir();
-        let folder = folder.expect("a folder is made");
+        let folder = folder.expect("create a temporary directory");
         let mut process = Command::new(programs::disk())
             .arg(folder.path())
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .spawn()
-            .expect("the program that serves disks starts");
+            .expect("start the disk server");
         let commands = process.stdin.take();
         let answers = process.stdout.take().expect("its output is a pipe");
         let mut disk = Self {
@@ -50,79 +50,80 @@ impl Disk {
             commands,
             answers: BufReader::new(answers),
         };
-        disk.expect_done("mount (is there /dev/fuse, and root or fusermount3?)");
+        disk.expect_done("mount (requires /dev/fuse, and root or fusermount3)");
         disk
     }
 
-    /// Where it is.
+    /// The mount point.
     pub fn path(&self) -> PathBuf {
         self.folder.path().to_owned()
     }
 
-    /// The power fails: all that was not synced is gone. Nothing may run on the disk.
+    /// Simulates a power failure that loses all unsynced data. No process may be using the disk.
     pub fn lose_unsynced(&mut self) {
         self.tell("crash");
     }
 
-    /// The power fails, and an arbitrary part of what was not synced is there all the same.
+    /// Simulates a power failure that an arbitrary part of the unsynced data survives.
     pub fn lose_some(&mut self, seed: u64) {
         self.tell(&format!("crash {seed}"));
     }
 
-    /// From now on it says that it has synced, and does not.
+    /// Makes all later syncs report success without syncing.
     pub fn ignore_syncs(&mut self) {
         self.tell("ignore-syncs");
     }
 
-    /// The next `count` syncs fail, and what they were for will never be durable.
+    /// Makes the next `count` syncs fail. The data that they cover never becomes durable.
     pub fn fail_syncs(&mut self, count: u64) {
         self.tell(&format!("fail-syncs {count}"));
     }
 
-    /// From now on so many bytes more find space.
+    /// Limits the free space to `bytes`.
     pub fn leave_free(&mut self, bytes: u64) {
         self.tell(&format!("leave-free {bytes}"));
     }
 
-    /// It is never full again.
+    /// Removes the space limit.
     pub fn make_space(&mut self) {
         self.tell("leave-free");
     }
 
-    /// From now on no change of it and no sync ends; it can be read.
+    /// Blocks all further changes and syncs. Reads still work.
     pub fn freeze(&mut self) {
         self.tell("freeze");
     }
 
-    /// Ends what [`Self::freeze`] began; what waited happens.
+    /// Undoes [`Self::freeze`] and executes the blocked operations.
     pub fn thaw(&mut self) {
         self.tell("thaw");
     }
 
     fn tell(&mut self, command: &str) {
         let commands = self.commands.as_mut().expect("the disk is mounted");
-        writeln!(commands, "{command}").expect("the disk is told what to do");
+        writeln!(commands, "{command}").expect("send a command to the disk server");
         self.expect_done(command);
     }
 
     fn expect_done(&mut self, what: &str) {
         let mut answer = String::new();
         let read = self.answers.read_line(&mut answer);
-        read.expect("the disk answers");
-        assert_eq!(answer.trim(), DONE, "the disk does not {what}");
+        read.expect("read the disk server's reply");
+        assert_eq!(answer.trim(), DONE, "disk command failed: {what}");
     }
 }
 
 impl Drop for Disk {
     fn drop(&mut self) {
-        // The end of its input makes the process unmount and end; if it died before, nobody else unmounts.
+        // Closing its input makes the process unmount and exit. If it died earlier, only the call below
+        // unmounts the disk.
         drop(self.commands.take());
         let _ended = self.process.wait();
         detach(self.folder.path());
     }
 }
 
-/// Unmounts even if somebody still uses the disk.
+/// Unmounts the disk even if it is still in use.
 fn detach(mount_point: &Path) {
     let quietly = |program: &str, arguments: &[&str]| {
         let mut command = Command::new(program);
@@ -130,6 +131,6 @@ fn detach(mount_point: &Path) {
         let status = command.stdout(Stdio::null()).stderr(Stdio::null()).status();
         status.is_ok_and(|status| status.success())
     };
-    // Who is not root may unmount what is theirs through the second.
+    // `fusermount3` lets a user other than root unmount their own mounts.
     let _unmounted = quietly("umount", &["-l"]) || quietly("fusermount3", &["-u", "-z"]);
 }

@@ -1,5 +1,6 @@
-//! What a disk shows, and what is left of it when its power fails: data since the last sync of a file and names since
-//! the last sync of their directory are gone, or some of them are.
+//! The model of a test disk: its visible contents, and what survives a power failure. A failure loses all or
+//! some of the data written since a file's last sync, and of the entries changed since their directory's last
+//! sync.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::{OsStr, OsString};
@@ -10,25 +11,26 @@ use rustix::io::Errno;
 use super::file::{Change, File};
 use crate::random::Random;
 
-/// The number of the root directory.
+/// The inode number of the root directory.
 pub(super) const ROOT: u64 = 1;
-/// What a file takes is a multiple of this.
+/// Files occupy space in multiples of this size.
 const BLOCK_BYTES: u64 = 4096;
 
 type Answer<T> = Result<T, Errno>;
 
-/// What the disk does that a good one would not.
+/// The faults that the disk simulates.
 #[derive(Debug, Default)]
 pub(super) struct Faults {
-    /// It says that it has synced, and has not.
+    /// Syncs report success but do nothing.
     pub(super) ignores_sync: bool,
-    /// So many syncs fail; what they were for is never durable, even if a later one succeeds.
+    /// Number of upcoming syncs that fail. The data that they cover never becomes durable, even if a later
+    /// sync succeeds.
     pub(super) failing_syncs: u64,
-    /// Bytes of all files together; a write beyond finds no space.
+    /// Limit on the total size of all files. A write beyond it fails with `ENOSPC`.
     pub(super) bytes_max: Option<u64>,
 }
 
-/// A name in a directory gets another meaning.
+/// A change to one directory entry.
 #[derive(Debug)]
 struct Naming {
     dir: u64,
@@ -36,7 +38,7 @@ struct Naming {
     to: Option<u64>,
 }
 
-/// A file's bytes, or a directory's names.
+/// A file's bytes, or a directory's entries.
 #[derive(Debug)]
 pub(super) enum Content {
     File(File),
@@ -59,7 +61,7 @@ pub(super) struct Inode {
 }
 
 impl Inode {
-    /// Bytes of a file; a directory has none.
+    /// The size of a file, or zero for a directory.
     pub(super) fn bytes(&self) -> u64 {
         match &self.content {
             Content::File(file) => file.bytes().len() as u64,
@@ -77,7 +79,7 @@ impl Inode {
 pub(super) struct Model {
     inodes: BTreeMap<u64, Inode>,
     next: u64,
-    /// Changes of names since the last syncs of their directories, in order; each happens as a whole.
+    /// Unsynced changes to directory entries, in order. Each inner list is applied atomically.
     namings: Vec<Vec<Naming>>,
     pub(super) faults: Faults,
 }
@@ -141,7 +143,7 @@ impl Model {
         self.dir(dir)?.live.get(name).copied().ok_or(Errno::NOENT)
     }
 
-    /// Names and numbers in a directory.
+    /// The names and inode numbers in a directory.
     pub(super) fn entries(&self, dir: u64) -> Answer<&BTreeMap<OsString, u64>> {
         Ok(&self.dir(dir)?.live)
     }
@@ -164,7 +166,7 @@ impl Model {
         self.name(vec![(dir, name, Some(number))])
     }
 
-    /// Takes a name away; a directory must be empty.
+    /// Removes a directory entry. If it names a directory, that must be empty.
     pub(super) fn remove(&mut self, dir: u64, name: &OsStr) -> Answer<()> {
         let number = self.find(dir, name)?;
         self.check_empty(number)?;
@@ -177,7 +179,7 @@ impl Model {
         let replaced = self.dir(to.0)?.live.get(to.1).copied();
         match replaced {
             Some(_) if !replace => return Err(Errno::EXIST),
-            // Two names of one file: the system wants nothing to happen.
+            // Both names link to the same file: POSIX requires a no-op.
             Some(replaced) if replaced == number => return Ok(()),
             Some(replaced) => self.check_empty(replaced)?,
             None => {}
@@ -248,7 +250,7 @@ impl Model {
         self.change(number, Change::Length(length))
     }
 
-    /// Makes a file at least so long.
+    /// Extends a file to at least `bytes` bytes.
     pub(super) fn allocate(&mut self, number: u64, bytes: u64) -> Answer<()> {
         if self.inode(number)?.bytes() >= bytes {
             return Ok(());
@@ -275,12 +277,12 @@ impl Model {
         }
     }
 
-    /// Bytes that all files take.
+    /// Space used by all files.
     pub(super) fn bytes(&self) -> u64 {
         self.inodes.values().map(|inode| blocks(inode.bytes())).sum()
     }
 
-    /// Makes durable what was written to a file, or named in a directory.
+    /// Makes a file's data or a directory's entries durable.
     pub(super) fn sync(&mut self, number: u64) -> Answer<()> {
         let is_dir = self.inode(number)?.is_dir();
         if self.faults.ignores_sync {
@@ -300,7 +302,7 @@ impl Model {
         Ok(())
     }
 
-    /// The names of one directory, and of those that a change of it also changed.
+    /// Syncs the entries of a directory, and of every directory that shares a pending change with it.
     fn sync_names(&mut self, dir: u64) -> Answer<()> {
         let mut dirs = BTreeSet::from([dir]);
         loop {
@@ -322,15 +324,16 @@ impl Model {
 
     fn make_durable(&mut self, namings: Vec<Vec<Naming>>) {
         for naming in namings.into_iter().flatten() {
-            // A directory that is gone needs no names.
+            // Skip directories that have been deleted.
             if let Ok(dir) = self.dir_mut(naming.dir) {
                 naming.apply(&mut dir.durable);
             }
         }
     }
 
-    /// The power fails: what was not synced is gone, or, with `some`, an arbitrary part of it was written in time: the
-    /// first changes of each file with any sectors of the next one, and the first changes of names.
+    /// Simulates a power failure. All unsynced changes are lost. With `partial`, a random part of them
+    /// survives: a prefix of each file's changes, any sectors of the next change, and a prefix of the
+    /// directory entry changes.
     pub(super) fn crash(&mut self, mut some: Option<Random>) {
         let mut namings = std::mem::take(&mut self.namings);
         if let Some(random) = &mut some {
@@ -369,7 +372,7 @@ impl Model {
         });
     }
 
-    /// Lets go of what no name means any more, now or after a crash, and nobody has open.
+    /// Frees the inodes that are not open and that no directory entry refers to, now or after a crash.
     fn forget_unreachable(&mut self) {
         let is_candidate = |inode: &Inode| inode.links == 0 && inode.handles == 0;
         if !self.inodes.values().any(is_candidate) {

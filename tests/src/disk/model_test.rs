@@ -9,7 +9,7 @@ fn file() -> Content {
     Content::File(File::default())
 }
 
-/// A disk with one durable file of the bytes `before`, and its number.
+/// Returns a disk with one durable file that contains `before`, and the file's inode number.
 fn with_file() -> (Model, u64) {
     let mut model = Model::new();
     let number = model.create(ROOT, name("file"), file(), 0o600).unwrap();
@@ -124,7 +124,7 @@ fn a_torn_write_is_torn_at_sectors_and_what_came_before_it_is_whole() {
         assert!(rest == b"before" || rest == [1; 100] || rest.is_empty());
         seen.insert(after.to_vec());
     }
-    // Nothing of it, one write, both, and parts of the second.
+    // The outcomes: neither write, the first, both, and parts of the second.
     assert!(seen.len() > 5, "{}", seen.len());
 }
 
@@ -134,7 +134,7 @@ fn a_sync_that_is_ignored_or_fails_keeps_nothing() {
     model.faults.failing_syncs = 1;
     model.write(number, 0, b"failed".to_vec()).unwrap();
     assert_eq!(model.sync(number), Err(Errno::IO));
-    // The system has forgotten that it was to be written.
+    // After the failed sync, the data is not marked as dirty any more.
     assert_eq!(model.sync(number), Ok(()));
     assert_eq!(content(&model, "file"), Ok(&b"failed"[..]));
     model.crash(None);

@@ -1,5 +1,5 @@
-//! The program that serves a disk: it mounts it, does what it is told on its standard input, a word a line, and
-//! unmounts it when that ends, which it also does when who started it is killed.
+//! The disk server. It mounts a disk, executes one command per line of standard input, and unmounts the disk
+//! when the input closes. That also happens if the parent process is killed.
 
 use std::io::{self, BufRead as _, Write as _};
 use std::path::Path;
@@ -11,18 +11,19 @@ use super::fuse::{Served, State};
 use super::{DONE, detach};
 use crate::random::Random;
 
-/// Serves a disk at `mount_point` until standard input ends.
+/// Serves a disk at `mount_point` until standard input closes.
 ///
 /// # Errors
 ///
-/// If it cannot be mounted, or is told what it does not know.
+/// If the disk cannot be mounted, or a command is unknown.
 pub fn serve(mount_point: &Path) -> io::Result<()> {
     let state = Arc::new(Mutex::new(State::new()));
     let mut config = Config::default();
     config.mount_options = vec![MountOption::FSName("eunoe-test-disk".into())];
     let session = fuser::spawn_mount(Served(state.clone()), mount_point, &config)?;
     let told = obey(&state);
-    // Nothing may wait for this process for ever; its end cuts off whoever still uses the disk.
+    // Detach first, so that nothing waits for this process indefinitely. Its exit disconnects any remaining
+    // users of the disk.
     detach(mount_point);
     drop(session);
     told

@@ -1,4 +1,4 @@
-//! A copy of all files of a stopped node, and what lies open in it.
+//! A copy of all files of a stopped node, and the unencrypted data in it.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -14,9 +14,9 @@ use tempfile::TempDir;
 
 use crate::scan::files_below;
 
-/// The table of keys' states: its rows are open to everybody.
+/// Row tag of the key state table, whose rows are not encrypted.
 const KEY_STATE: u8 = 0x26;
-/// The files of a node, in a folder of their own.
+/// A copy of a node's files in a temporary directory.
 pub struct Carried {
     folder: TempDir,
     realm: Realm,
@@ -25,43 +25,46 @@ pub struct Carried {
     evidence: Evidence,
 }
 
-/// What the control group says of a key.
+/// The control group's record of a key.
 #[derive(Clone, Copy, Debug)]
 pub struct Key {
-    /// What its death erases.
+    /// The kind of data that erasing the key makes unreadable.
     pub kind: KeyKind,
-    /// Where it is in its life.
+    /// Its lifecycle state.
     pub state: KeyState,
-    /// The leaf page that its record is in.
+    /// The leaf page that contains its record.
     pub page: PageId,
-    /// The key that it dies with.
+    /// The key whose erasure also erases this one.
     pub parent: Option<Kid>,
 }
 
 impl Carried {
-    /// Copies the files of a stopped node and reads everything of the control group: log, state and snapshots.
+    /// Copies the files of a stopped node and reads all of the control group's data: log, state and
+    /// snapshots.
     ///
     /// # Panics
     ///
-    /// If they cannot be read, or if the log does not begin with the realm: then it would not be everything.
+    /// If the files cannot be read, or if the log does not reach back to the realm's creation, because the
+    /// data would then be incomplete.
     pub fn from(node_dir: &Path) -> Self {
         let folder = tempfile::Builder::new()
             .prefix("eunoe-carried-")
             .tempdir()
-            .expect("a folder is made");
+            .expect("create a temporary directory");
         copy_dir(node_dir, folder.path());
         let mut evidence = Evidence::new();
         for segment in files_below(&folder.path().join("log")) {
-            evidence.add_file(&segment).expect("the copy of a log is read");
+            evidence.add_file(&segment).expect("read the copied log");
         }
         let mut states = Evidence::new();
         let added = states.add_states(folder.path());
-        added.expect("the copies of the states are opened");
-        assert_eq!(states.unread().next(), None, "a state does not open");
-        // So what a state has overwritten or deleted, and its files may hold still, is found too.
+        added.expect("open the copied states");
+        assert_eq!(states.unread().next(), None, "a state could not be opened");
+        // If the log covers the states, it also covers rows that a state has overwritten or deleted but that
+        // may remain in its files.
         assert!(
             evidence.sealed().includes(states.sealed()),
-            "a state has what no command brought"
+            "a state contains ciphertext that is in no logged command"
         );
         let (realm, levels, keys) = with_state(&folder.path().join("state"), read_open_rows);
         Self {
@@ -73,7 +76,7 @@ impl Carried {
         }
     }
 
-    /// Where the copy is.
+    /// The directory of the copy.
     pub fn folder(&self) -> &Path {
         self.folder.path()
     }
@@ -83,33 +86,33 @@ impl Carried {
         &self.keys
     }
 
-    /// Everything sealed that was found.
+    /// All ciphertext that was found.
     pub fn sealed(&self) -> &Sealed {
         self.evidence.sealed()
     }
 
-    /// What these roots open of everything that was found.
+    /// Decrypts as much of the ciphertext as these roots allow.
     pub fn reach(&self, roots: &[SecretKey]) -> Opened {
         let roots: Vec<&SecretKey> = roots.iter().collect();
         Opened::from_sealed(self.realm, self.levels, self.sealed(), &roots)
     }
 }
 
-/// The roots that the vaults of these nodes give together.
+/// The roots that can be reconstructed from the vaults of these nodes.
 ///
 /// # Panics
 ///
-/// If a vault does not open.
+/// If a vault cannot be opened.
 pub fn roots(carried: &[Carried]) -> Vec<SecretKey> {
     let mut evidence = Evidence::new();
     for node in carried {
         let added = evidence.add_vault(&node.folder().join("vault"));
-        added.expect("the copy of a vault is copied");
+        added.expect("add the copied vault");
     }
     assert_eq!(
         evidence.unread().next(),
         None,
-        "the copy of a vault does not open"
+        "a copied vault could not be opened"
     );
     evidence
         .roots()
@@ -119,50 +122,52 @@ pub fn roots(carried: &[Carried]) -> Vec<SecretKey> {
         .collect()
 }
 
-/// The sealed content of a conversation's messages, as a stopped node has it.
+/// The encrypted content of a conversation's messages, as stored on a stopped node.
 ///
 /// # Panics
 ///
 /// If the node's files cannot be read.
 pub fn envelopes(node_dir: &Path, data_groups: u32, id: ConversationId) -> Vec<Vec<u8>> {
-    let folder = tempfile::tempdir().expect("a folder is made");
+    let folder = tempfile::tempdir().expect("create a temporary directory");
     copy_dir(&node_dir.join("state"), folder.path());
-    let states = RocksStates::new(folder.path(), &RocksOptions::default()).expect("the copy is opened");
+    let states = RocksStates::new(folder.path(), &RocksOptions::default()).expect("open the copied states");
     let state = states
         .open(id.shard().group(data_groups))
-        .expect("the copy is opened");
+        .expect("open the data group's state");
     let all = (Seq(1), Seq(u64::MAX));
     let messages = data::messages(&state.view(), &id, all, false, usize::MAX, usize::MAX);
-    let messages = messages.expect("the messages are read").into_iter();
+    let messages = messages.expect("read the messages").into_iter();
     messages
         .flat_map(|(_, message)| message.sections)
         .map(|section| section.envelope)
         .collect()
 }
 
-/// Copies all files below a folder into another one.
+/// Copies all files under a directory into another directory.
 ///
 /// # Panics
 ///
-/// If they cannot be.
+/// If a file cannot be copied.
 pub fn copy_dir(from: &Path, to: &Path) {
     for file in files_below(from) {
-        let place = file.strip_prefix(from).expect("a file below its folder");
+        let place = file
+            .strip_prefix(from)
+            .expect("the file is under the source directory");
         copy(&file, &to.join(place));
     }
 }
 
 fn copy(from: &Path, to: &Path) {
-    let folder = to.parent().expect("a file is in a folder");
-    fs::create_dir_all(folder).expect("a folder is made");
-    fs::copy(from, to).expect("a file of a stopped node is copied");
+    let folder = to.parent().expect("the file has a parent directory");
+    fs::create_dir_all(folder).expect("create a directory");
+    fs::copy(from, to).expect("copy a file of a stopped node");
 }
 
 fn with_state<T>(root: &Path, read: impl FnOnce(&dyn StateView) -> T) -> T {
-    let states = RocksStates::new(root, &RocksOptions::default()).expect("the copy of a state is opened");
+    let states = RocksStates::new(root, &RocksOptions::default()).expect("open the copied states");
     let state = states
         .open(GroupId::CONTROL)
-        .expect("the copy of a state is opened");
+        .expect("open the control group's state");
     read(&state.view())
 }
 
@@ -174,22 +179,22 @@ fn rows_of(view: &dyn StateView, from: &[u8], to: &[u8]) -> Vec<Row> {
         rows_max: usize::MAX,
         bytes_max: usize::MAX,
     };
-    view.scan(&range).expect("the state is read")
+    view.scan(&range).expect("scan the state")
 }
 
 fn read_open_rows(view: &dyn StateView) -> (Realm, Levels, BTreeMap<Kid, Key>) {
     let genesis = control::genesis(view)
-        .expect("the state is read")
-        .expect("a realm");
-    let levels = Levels::new(genesis.levels).expect("a depth");
+        .expect("read the genesis row")
+        .expect("the realm exists");
+    let levels = Levels::new(genesis.levels).expect("valid key tree depth");
     let rows = rows_of(view, &[KEY_STATE], &[KEY_STATE + 1]);
     let keys = rows.iter().map(|(key, _)| {
-        let kid = Kid(key[1..].try_into().expect("a kid"));
+        let kid = Kid(key[1..].try_into().expect("valid key id"));
         let row = control::key_state(view, &kid)
-            .expect("the state is read")
-            .expect("a key");
+            .expect("read the key state")
+            .expect("the key exists");
         let key = Key {
-            kind: KeyKind::from_tag(row.kind).expect("a kind"),
+            kind: KeyKind::from_tag(row.kind).expect("valid key kind"),
             state: row.state,
             page: levels.leaf(&LeafName::Key(kid)),
             parent: row.parent,

@@ -1,5 +1,5 @@
-//! What somebody learns who carries a node's files away: every sealed page and row that was ever written there, and
-//! what roots open of them, each generation with each key that was found.
+//! Determines what a copy of a node's files reveals. It collects every encrypted page and row that was ever
+//! written there and decrypts what the given roots allow, trying each generation with each key found.
 
 mod files;
 

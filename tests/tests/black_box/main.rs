@@ -1,4 +1,4 @@
-//! What real `eunoed` processes promise, asked through the SDK and the command line.
+//! Tests the guarantees of real `eunoed` processes through the SDK and the command line.
 #![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
 
 mod chat;

@@ -1,5 +1,5 @@
-//! What is over by the rules of retention is erased, and what is erased leaves the files. The nodes are built for it: their
-//! clocks can be put ahead.
+//! Data whose retention period has expired is erased, and erased data is purged from the files. The nodes are
+//! instrumented, so that their clocks can be advanced.
 
 use std::io::Cursor;
 
@@ -22,7 +22,7 @@ use crate::erasure::{
 use crate::security::forensics::kid;
 use crate::transparency::receipts::{Desk, path};
 
-/// Data groups of a cluster of `eunoe dev`.
+/// Number of data groups in an `eunoe dev` cluster.
 const DATA_GROUPS: u32 = 4;
 
 async fn put(cluster: &Cluster, class: &str, message_days: u32, closed_days: Option<u32>) {
@@ -36,7 +36,7 @@ async fn put(cluster: &Cluster, class: &str, message_days: u32, closed_days: Opt
     assert_eq!(dpo.policies().put_retention(rule).await.unwrap().version, 1);
 }
 
-/// A conversation of a class; its id.
+/// Creates a conversation in a retention class and returns its id.
 async fn open(client: &Client, name: &str, class: &str) -> String {
     let mut request = input::support(name, visitor(name), PURPOSE);
     request.retention_class = class.to_owned();
@@ -52,9 +52,9 @@ async fn messages(client: &Client, id: &str) -> Vec<Message> {
     all
 }
 
-/// The erasures that the cluster began itself, once there are so many.
+/// Waits until the cluster has started `count` retention erasures, and returns them.
 async fn expired(client: &Client, count: usize) -> Vec<Erasure> {
-    until("what is over is being erased", async || {
+    until("the expired data is being erased", async || {
         let page = client
             .erasures()
             .list(0)
@@ -91,7 +91,8 @@ async fn e23_a_day_and_a_conversation_end_by_one_key_each_and_all_else_stays() {
     };
     assert_eq!(reason(&unknown.err().unwrap()), "NO_SUCH_RETENTION_CLASS");
 
-    // Two people's conversations of one class, on a day and ten days later, and one that is kept for long.
+    // Two people's conversations in one class, with messages on one day and ten days later, and a
+    // conversation with a long retention.
     let kept = talk(&client, "kept").await;
     let short = [
         open(&client, "anna", "short").await,
@@ -105,10 +106,10 @@ async fn e23_a_day_and_a_conversation_end_by_one_key_each_and_all_else_stays() {
         say(&client, id, name, "late").await.unwrap();
     }
 
-    // The early day was over before the late one began.
+    // The early day expired before the late one started.
     let day = expired(&client, 1).await.remove(0);
     assert!(day.kind() == ErasureKind::RetentionBucket);
-    assert_eq!(day.keys, 1, "one key, whatever was written under it");
+    assert_eq!(day.keys, 1, "one key covers everything written on that day");
     wait_for(&client, &day.id, ErasureState::Destroyed).await;
     for node in cluster.nodes() {
         let of_node = cluster.client_of(node, TENANT).await;
@@ -125,7 +126,7 @@ async fn e23_a_day_and_a_conversation_end_by_one_key_each_and_all_else_stays() {
     let (code, said) = desk.verify(&cluster, &receipt, None).await;
     assert!(code == Some(0) && said.contains("BUCKET"), "{said}");
 
-    // A conversation that ends when it is closed, with everything, and its neighbour of the same person that is open.
+    // A conversation that expires completely when it is closed, and another conversation that stays open.
     let (closing, staying) = (
         open(&client, "closing", "closing").await,
         talk(&client, "staying").await,
@@ -145,7 +146,8 @@ async fn e23_a_day_and_a_conversation_end_by_one_key_each_and_all_else_stays() {
     assert_intact(&client, &kept).await;
 }
 
-/// An edit of the only message of a conversation that adds a file, which was uploaded for the message or for any.
+/// Edits the only message of a conversation to add a file. With `of_message` the file is uploaded for that
+/// message, otherwise for any message.
 async fn add_file(client: &Client, id: &str, name: &str, of_message: bool) -> Result<String, ClientError> {
     let message = messages(client, id).await.remove(0);
     let header = AttachmentHeader {
@@ -193,7 +195,7 @@ async fn what_an_edit_adds_ends_with_the_day_of_its_message() {
         download.next().await
     };
     assert_eq!(read().await.unwrap().as_deref(), Some(&b"a photo"[..]));
-    // The message's day is over, and that of the edit is not.
+    // The message's day has expired, but the day of the edit has not.
     instrumented::put_clocks_ahead(failpoints.path(), 7);
     expired(&client, 1).await;
     assert_eq!(reason(&read().await.err().unwrap()), "ERASED");
@@ -220,7 +222,7 @@ async fn after_purged_the_bytes_are_in_no_file_of_any_node() {
     for node in cluster.nodes() {
         assert!(
             !dead.find_below(&cluster.node_dir(node)).0.is_empty(),
-            "the search finds what is there"
+            "the search missed the ciphertext before the erasure"
         );
     }
     let nodes = cluster.nodes();
@@ -229,7 +231,7 @@ async fn after_purged_the_bytes_are_in_no_file_of_any_node() {
     let client = cluster.client(TENANT).await;
     let erasure = erase(&client, subject("anna", true)).await;
     wait_for(&client, &erasure.id, ErasureState::Destroyed).await;
-    until_true("all nodes said that their files are free of it", async || {
+    until_true("all nodes attest that their files are purged", async || {
         let erasure = client.erasures().get(&erasure.id).await.unwrap();
         assert!(erasure.purge_time.is_none() || erasure.unpurged_nodes.is_empty());
         erasure.purge_time.is_some()
@@ -241,7 +243,7 @@ async fn after_purged_the_bytes_are_in_no_file_of_any_node() {
     cluster.stop().await;
     for node in cluster.nodes() {
         let (found, _) = dead.find_below(&cluster.node_dir(node));
-        assert_eq!(found, [], "node {node} has something of it");
+        assert_eq!(found, [], "node {node} still has erased ciphertext");
         assert!(!alive.find_below(&cluster.node_dir(node)).0.is_empty());
     }
 }

@@ -1,4 +1,4 @@
-//! The arrows between the crates are those of the architecture, and a forbidden one is seen.
+//! The dependencies between crates match the architecture, and a forbidden one is detected.
 
 use std::collections::BTreeSet;
 
@@ -22,27 +22,27 @@ fn every_row_of_the_law_is_about_a_member() {
         .iter()
         .filter(|(name, _)| !members.contains(*name))
         .collect();
-    assert!(gone.is_empty(), "rows about packages that are gone: {gone:?}");
+    assert!(gone.is_empty(), "rows for packages that do not exist: {gone:?}");
 }
 
 #[test]
 fn arrows_point_down() {
-    // A member's arrows lead to members of earlier rows, so no chain of arrows comes back.
+    // A member may depend only on members in earlier rows, so there can be no cycle.
     for (row, (name, arrows)) in ARROWS.iter().enumerate() {
         for arrow in *arrows {
             let target = ARROWS.iter().position(|(name, _)| name == arrow);
             assert!(
                 target.is_some_and(|target| target < row),
-                "{name} points up to {arrow}"
+                "{name} depends on {arrow}, which is not in an earlier row"
             );
         }
     }
 }
 
-/// Features for tests of tests: faults on purpose, steps at which a node ends, keys in a file.
+/// Test-only features: injected bugs, failpoints, and key export to a file.
 const DANGEROUS: [&str; 3] = ["sabotage", "failpoints", "export-keys"];
 
-/// Lines of a tree whose package has something built in that no node may have.
+/// The lines of `cargo tree` whose package has a feature that no production node may have.
 fn sabotaged(arguments: &[&str]) -> Vec<String> {
     let has = |line: &String| {
         let features = line.rsplit(' ').next().unwrap_or_default();
@@ -83,7 +83,7 @@ fn naming(package: &str, dependency: &str, req: &str, kind: Option<&str>) -> Vec
 #[test]
 fn forbidden_arrows_are_seen() {
     for (from, to, kind) in [
-        // Up, sideways, and around the one who owns the way.
+        // Upwards, sideways, and bypassing the crate that mediates access.
         ("eunoe-types", "eunoe-core", None),
         ("eunoe-core", "eunoe-crypto", None),
         ("eunoe-evidence", "eunoe-core", None),
@@ -93,24 +93,24 @@ fn forbidden_arrows_are_seen() {
         ("eunoe-cli", "eunoe-raft", None),
         ("eunoe-client", "eunoe-cli", Some("dev")),
         ("eunoe-tests", "eunoe-fuzz", None),
-        // Libraries that others own.
+        // Libraries that other crates own.
         ("eunoe-server", "openraft", None),
         ("eunoe-raft", "rocksdb", None),
         ("eunoe-vault", "sha2", Some("build")),
         ("eunoe-cli", "tonic", None),
         ("eunoe-server", "aws-lc-rs", None),
         ("eunoe-server", "ed25519-dalek", None),
-        // What a pure crate must not have.
+        // Libraries that a pure crate must not use.
         ("eunoe-core", "tokio", None),
         ("eunoe-custody", "getrandom", None),
         ("eunoe-types", "tracing", None),
-        // A package that nobody decided about.
+        // A package that the rules do not list.
         ("eunoe-extra", "thiserror", None),
     ] {
         assert_eq!(
             naming(from, to, "=1.0.0", kind).len(),
             1,
-            "{from} -> {to} was not seen"
+            "{from} -> {to} was not detected"
         );
     }
 }
@@ -145,9 +145,9 @@ fn a_loose_pin_is_seen() {
 fn metadata_is_read_as_cargo_writes_it() {
     let text = r#"{"packages":[{"name":"eunoe-core","version":"0.1.0","dependencies":
         [{"name":"openraft","req":"=0.10.0-alpha.37","kind":null,"optional":false}]}],"version":1}"#;
-    let metadata: Metadata = serde_json::from_str(text).expect("a known form");
+    let metadata: Metadata = serde_json::from_str(text).expect("valid metadata");
     assert_eq!(
         breaches(&metadata.packages),
-        ["eunoe-core is pure and names openraft"]
+        ["eunoe-core is pure but depends on openraft"]
     );
 }

@@ -1,4 +1,4 @@
-//! Files stay small, promises have a number, and nothing below the server reads a clock.
+//! Files stay small, to-do markers have an issue number, and no crate below the server reads a clock.
 
 use eunoe_tests::sources::{LINES_MAX, Source, breaches, of_this_workspace};
 
@@ -9,7 +9,7 @@ fn the_repository_keeps_its_rules() {
         sources
             .iter()
             .any(|source| source.path == "crates/core/src/lib.rs"),
-        "the search finds no source"
+        "no source files were found"
     );
     let found: Vec<String> = sources.iter().flat_map(breaches).collect();
     assert!(found.is_empty(), "{}", found.join("\n"));

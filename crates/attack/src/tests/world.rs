@@ -1,4 +1,4 @@
-//! What a small realm wrote: four keys, one message, its names, and as many epochs as a test wants.
+//! The data written by a small realm: four keys, one message, its names, and as many epochs as a test needs.
 
 use eunoe_core::control::{Command, EpochChunk, EpochRowOf, NewKey, NewRow, Page, PageName};
 use eunoe_core::data::{
@@ -28,10 +28,10 @@ const FILE: AttachmentId = AttachmentId([5; 16]);
 const MESSAGE: MessageId = MessageId([3; 16]);
 const DAY: Day = Day(20_000);
 
-/// A root with what was filed under it.
+/// A root with the pages and rows that it wraps.
 pub(super) struct Filed {
     pub(super) root: SecretKey,
-    /// The key of the leaf page that the subject's record is or was in.
+    /// The key of the leaf page that holds or held the subject's record.
     pub(super) leaf_key: SecretKey,
     pages: Vec<(PageId, Vec<u8>)>,
     rows: Vec<(PageId, RowTag, Vec<u8>)>,
@@ -40,7 +40,7 @@ pub(super) struct Filed {
 pub(super) struct World {
     keys: Vec<(KeyKind, Kid, SecretKey)>,
     arena: KeyArena,
-    /// What a log would hold: group and command.
+    /// The entries of a simulated Raft log, as group and command.
     log: Vec<(u32, Vec<u8>)>,
 }
 
@@ -68,7 +68,7 @@ impl World {
         (world, filed)
     }
 
-    /// The next epoch, which leaves these keys out.
+    /// Builds the next epoch, which drops the `erased` keys.
     pub(super) fn epoch(&mut self, generation: u32, erased: &[Kid]) -> Filed {
         let filed = self.file(generation, erased);
         let chunk = EpochChunk {
@@ -92,7 +92,7 @@ impl World {
         filed
     }
 
-    /// The realm's log as bytes of a segment, and what a state would say beside it.
+    /// Evidence made from the realm's log as a segment, plus the facts that a state would provide.
     pub(super) fn evidence(&self, roots: &[&Filed]) -> Evidence {
         let mut evidence = Evidence::new();
         evidence.realms.insert(REALM);
@@ -136,8 +136,8 @@ impl World {
         filed.pages.push((top, sealed.expect("seals")));
         for (kind, kid, key) in &self.keys {
             let leaf = levels().leaf(&LeafName::Key(*kid));
-            let (interior, slot) = leaf.parent().expect("is below another");
-            let (_, slot_of_interior) = interior.parent().expect("is below another");
+            let (interior, slot) = leaf.parent().expect("the page has a parent");
+            let (_, slot_of_interior) = interior.parent().expect("the page has a parent");
             let children = ChildKeys::generate(entropy).expect("randomness");
             let keys = PageKeys::derive(below_top.key(slot_of_interior));
             let sealed = keys.seal_page(REALM, interior, generation, &children, entropy);
@@ -258,7 +258,7 @@ impl World {
         self.log.push((1, encode_command([&encoded[..]].into_iter())));
     }
 
-    /// Uploads a file, and gives the message a text in place of its first one.
+    /// Uploads a file and edits the message's text.
     pub(super) fn attach_and_edit(&mut self) {
         let chunk = ChunkAad {
             realm: REALM,
@@ -306,7 +306,7 @@ impl World {
         }));
     }
 
-    /// The stored form of all four keys' refs, and what is sealed under them.
+    /// Returns the encoded references of all four keys, and `content` encrypted under them.
     fn sealed(&self, place: &impl Context, content: &[u8]) -> (Vec<u8>, Vec<u8>) {
         let refs = self.keys.iter().map(|(kind, kid, key)| {
             let key_ref = KeyRef {
@@ -331,7 +331,7 @@ impl World {
     }
 }
 
-/// An entry as a segment holds it; nothing here looks at its checksum.
+/// Encodes an entry as a segment frame. The checksum is zero, because nothing here checks it.
 pub(super) fn frame(group: u32, index: u64, command: &[u8]) -> Vec<u8> {
     let mut entry = Encoder::new();
     entry.u8(1).u8(1).varint(2).varint(1).varint(index).fixed(command);

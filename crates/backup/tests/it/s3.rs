@@ -1,4 +1,5 @@
-//! Sets in a bucket, on a server that speaks S3: moto, ended with the test. It shows what is asked of S3, not how durable S3 is.
+//! Backup sets in a bucket on moto, an S3-compatible server that stops with the test. This tests the requests
+//! made to S3, not its durability.
 
 use std::net::{TcpListener, TcpStream};
 use std::path::{Path, PathBuf};
@@ -13,7 +14,7 @@ use eunoe_types::{GroupId, Incarnation, NodeId, Realm, TimeMs};
 
 /// As in scripts/tools/moto.sh.
 const VERSION: &str = "5.2.5";
-/// Longer than a part of a large file.
+/// Larger than one part of a multipart upload.
 const LARGE: usize = 20 << 20;
 
 struct Moto {
@@ -40,7 +41,7 @@ impl Moto {
         };
         let begun = Instant::now();
         while TcpStream::connect(("127.0.0.1", port)).is_err() {
-            assert!(begun.elapsed() < Duration::from_secs(60), "moto does not listen");
+            assert!(begun.elapsed() < Duration::from_secs(60), "moto is not listening");
             std::thread::sleep(Duration::from_millis(50));
         }
         let made = ureq::put(format!("{}/eunoe", moto.endpoint)).send_empty();
@@ -71,7 +72,7 @@ fn program() -> PathBuf {
     let cache = cache("EUNOE_CACHE", "")
         .or_else(|| cache("XDG_CACHE_HOME", "eunoe"))
         .or_else(|| cache("HOME", ".cache/eunoe"))
-        .expect("a home");
+        .expect("a home directory");
     let program = cache.join(format!("moto-{VERSION}/bin/moto_server"));
     assert!(
         program.exists(),

@@ -1,4 +1,4 @@
-//! A set comes back as it was written, or not at all.
+//! A backup set is either fetched exactly as it was written, or rejected.
 
 use std::fs;
 use std::path::Path;
@@ -127,7 +127,7 @@ async fn a_set_without_a_whole_manifest_is_none_and_hides_no_other() {
         let found = world.destination().list(SetKind::Data).await.unwrap();
         assert!(found.len() == 2 && found[0].manifest.is_none());
         assert_eq!(found[1].manifest.as_ref().unwrap().1, good.sha256);
-        // The second time there is none at all.
+        // In the second round the manifest is missing entirely.
         fs::remove_file(&manifest).ok();
     }
 }
@@ -181,7 +181,7 @@ async fn a_removed_set_is_none_from_the_first_moment_on_and_a_repetition_ends_it
     );
     let there = world.destination();
     let folder = world.there().join("data").join(&old.name);
-    // What a removal that broke leaves: a folder goes with its last file.
+    // Simulate an interrupted removal. A directory is removed with its last file.
     let gone = files(&folder).remove(0);
     fs::remove_file(&gone).unwrap();
     drop(fs::remove_dir(gone.parent().unwrap()));
@@ -189,7 +189,7 @@ async fn a_removed_set_is_none_from_the_first_moment_on_and_a_repetition_ends_it
     let found = there.list(SetKind::Data).await.unwrap();
     assert!(found[1].manifest.is_none() && found[1].is_removed && !found[0].is_removed);
 
-    // And what a node leaves that was killed while it wrote.
+    // Add a file left by a node that was killed while writing.
     let half = files(&folder).remove(0).with_extension("sst#1");
     fs::write(half, "half of it").unwrap();
     let node = header(0).node;

@@ -1,4 +1,4 @@
-//! Every row decodes to what was encoded, in one form only, and no bytes make a decoder panic.
+//! Every row round-trips, has exactly one encoding, and no input makes a decoder panic.
 
 use eunoe_evidence::Grade;
 use eunoe_types::{

@@ -1,4 +1,4 @@
-//! What can be proposed to the control group. No root, no share, no key and no reference is ever in it.
+//! Commands of the control group. They never contain a root, a share, a key or a reference in plaintext.
 
 use eunoe_types::{DecodeError, Decoder, Encoder, ErasureId, NodeId, Realm, TimeMs, limits};
 
@@ -21,155 +21,158 @@ use super::row::{NodeRow, PageName};
 use crate::FORMAT;
 use crate::placement::Policy;
 
-/// Pages of one command.
+/// Maximum number of pages in one command.
 const PAGES_MAX: usize = 1_024;
 
-/// One command.
+/// A command of the control group.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Command<'a> {
     /// Stages interior pages of the key trees for a genesis.
     StagePages {
-        /// Which attempt at a genesis they belong to.
+        /// The genesis attempt that the pages belong to.
         attempt: u64,
         /// The pages.
         pages: Vec<Page<'a>>,
     },
-    /// Begins the realm, once.
+    /// Bootstraps the realm. Succeeds only once.
     Genesis(Genesis),
     /// Creates keys that do not exist yet. Each key has its own outcome.
     CreateKeys {
-        /// When, as the proposer saw it.
+        /// Time on the proposer's clock.
         time: TimeMs,
         /// The keys.
         keys: Vec<NewKey<'a>>,
     },
-    /// Admits a node under an id that was never used, at a site that the placement policy allows, if most nodes found its certificate
-    /// right.
+    /// Admits a node. Its id must be unused, the placement policy must allow its site, and a majority of the
+    /// nodes must have approved its certificate.
     AdmitNode {
-        /// When, as the proposer saw it.
+        /// Time on the proposer's clock.
         time: TimeMs,
         /// The node.
         node: NodeRow,
     },
-    /// The same, of a node that keeps shares of roots and nothing else.
+    /// Like [`AdmitNode`](Self::AdmitNode), for a recovery holder: a node that stores only root shares.
     AdmitRecovery {
-        /// When, as the proposer saw it.
+        /// Time on the proposer's clock.
         time: TimeMs,
         /// The node.
         node: NodeRow,
     },
-    /// Gives a node no share of roots that are made from now on: it is about to be removed.
+    /// Marks a node as leaving before its removal. It gets no share of new roots.
     LetLeave(NodeId),
-    /// Takes a node out for good.
+    /// Removes a node permanently.
     RemoveNode(NodeId),
-    /// Records that a process is about to be given the root, before it is given.
+    /// Records that a process is about to receive the root. Committed before the root is sent.
     GrantRoot {
         /// The process.
         process: Process,
         /// The root's epoch.
         epoch: u64,
     },
-    /// Raises the cluster version: from here on its commands may be used.
+    /// Raises the cluster version, which enables that version's commands.
     RaiseVersion(u32),
-    /// Fences a key, or records that a first person asks for it.
+    /// Fences a key, or records the first request of a two-person erasure.
     RequestErasure(RequestErasure),
-    /// Fences some more keys below a fenced one, or takes some more of an erasure back.
+    /// Fences the next batch of a fenced key's descendants, or reinstates the next batch of a cancelled
+    /// erasure's keys.
     ExpandErasure(ErasureId),
-    /// Begins an attempt at the next epoch; an earlier attempt is over with that.
+    /// Starts a re-key attempt and aborts any earlier one.
     BeginEpoch(BeginEpoch),
-    /// Stages a part of what the attempt made.
+    /// Stages part of the attempt's output.
     EpochChunk(EpochChunk<'a>),
     /// Makes the attempt's root the current one.
     SwitchEpoch(SwitchEpoch),
-    /// Gives the attempt up.
+    /// Aborts the attempt.
     AbortEpoch {
-        /// Which.
+        /// The attempt to abort.
         attempt: u32,
     },
-    /// A node says that it destroyed the roots before an epoch's.
+    /// A node attests that it destroyed all roots older than an epoch.
     AttestDestroyed(AttestDestroyed),
-    /// Deletes some rows of replaced leaf pages.
+    /// Deletes a batch of rows of replaced leaf pages.
     Sweep,
-    /// Takes an erasure back whose keys are all still there.
+    /// Cancels an erasure none of whose keys is erased yet.
     CancelErasure(CancelErasure),
-    /// Says what commits to the attempt's root, and who keeps shares of it.
+    /// Records the commitments to the attempt's root and the holders that store shares of it.
     ShareEpoch(ShareEpoch),
-    /// A node says that it found the attempt right.
+    /// A node attests that it verified the attempt.
     VerifyEpoch(VerifyEpoch),
-    /// The leader says that the lease of a process is over.
+    /// The leader attests that the lease of a process has expired.
     LeaseOver(LeaseOver),
-    /// Takes a removed node's shares and memory for gone, on evidence.
+    /// Treats a removed node's shares and memory as destroyed, based on evidence.
     Decommission(Decommission),
-    /// A node says that a share came back into its vault.
+    /// A node attests that a destroyed share reappeared in its vault.
     VaultRolledBack(VaultRolledBack),
-    /// Forbids everybody to hold a root, or allows it again.
+    /// Seals the cluster, so that no node may hold a root, or unseals it.
     Seal(bool),
-    /// A node says what others check its signatures with.
+    /// A node registers the public keys that verify its signatures.
     RegisterKeys(RegisterKeys),
-    /// Says that a set of files with a backup is complete and durable.
+    /// Records that a backup set is complete and durable.
     RecordBackup(RecordBackup),
-    /// Begins a new life of restored data, before there is any log.
+    /// Starts a new incarnation from restored data, before any Raft log exists.
     BeginIncarnation(BeginIncarnation),
-    /// Sets how long a class keeps what is in it.
+    /// Sets the retention periods of a class.
     PutRetention(PutRetention<'a>),
-    /// Fences keys whose time is over.
+    /// Fences expired keys.
     Expire(Expire),
-    /// A node says of how many dead keys its files are free.
+    /// A node attests how many erased keys its files are purged of.
     CleanFiles(CleanFiles),
-    /// Takes back that these erasures are purged, because the data of before was restored. It is applied before there is any log.
+    /// Marks these erasures as unpurged again, because older data was restored. Applied before any Raft log
+    /// exists.
     PurgeAgain(Vec<ErasureId>),
-    /// An operator wants the root of this epoch replaced.
+    /// Records an operator's request to rotate the root of this epoch.
     RotateRoot(u64),
-    /// Has the next epoch bring another key for the transparency log.
+    /// Makes the next re-key replace the transparency log's signing key.
     ReplaceLogKey,
-    /// Gives a node nothing any more, because where it stands is in doubt.
+    /// Suspends a node whose location is in doubt. It gets no data or keys.
     Suspend(Suspend),
-    /// Ends that.
+    /// Ends a suspension.
     Readmit(Readmit),
-    /// Has the transparency log sum up where nodes and copies of the data stand.
+    /// Appends a residency summary, which covers the locations of nodes and of copies of the data, to the
+    /// transparency log.
     SumUpPlaces(TimeMs),
-    /// Says whose law a node is under, beside where it stands.
+    /// Records the jurisdictions that a node is subject to, in addition to its site.
     Declare(Declare),
-    /// Says where on the ground a site is.
+    /// Records the coordinates of a site.
     RecordSite(RecordSite),
-    /// A node says how soon others answered it.
+    /// A node attests its round-trip times to other nodes.
     Measured(RoundTrips),
-    /// Says what leaves the cluster, and on what.
+    /// Records egress from the cluster and its legal basis.
     Outside(Outside),
-    /// Says which nodes are too far from most others.
+    /// Sets the limit on a node's distance from the majority of the other nodes.
     LimitDistance(LimitDistance),
-    /// Says that somebody has a document about where a node is.
+    /// Records the hash of a document about a node's location.
     Vouch(Vouch),
-    /// A node says that it found the certificate of a new one right.
+    /// A node approves the certificate of a joining node.
     JudgeNode(Judged),
 }
 
-/// The beginning of a realm.
+/// The command that bootstraps a realm.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Genesis {
     /// Identity of the data.
     pub realm: Realm,
-    /// Which attempt's pages it takes.
+    /// The attempt whose staged pages to use.
     pub attempt: u64,
     /// The names of all staged pages that it needs, in order.
     pub pages: Vec<PageName>,
     /// Depth of the key trees.
     pub levels: u8,
-    /// How the root is shared: every holder keeps its share already.
+    /// How the root is shared. Every holder has already stored its share.
     pub sharing: Sharing,
     /// Public commitments to the root.
     pub made: MadeRoot,
-    /// The process that made the root, and had it in memory.
+    /// The process that generated the root and so had it in memory.
     pub founder: Process,
-    /// Number of data groups, for ever.
+    /// Number of data groups. Never changes.
     pub data_groups: u32,
-    /// When, as the proposer saw it.
+    /// Time on the proposer's clock.
     pub time: TimeMs,
-    /// The first nodes.
+    /// The initial nodes.
     pub nodes: Vec<NodeRow>,
-    /// Where nodes may stand.
+    /// Where nodes may be located.
     pub policy: Policy,
-    /// Ed25519 public key that the transparency log's checkpoints are signed with.
+    /// Ed25519 public key that verifies the transparency log's checkpoints.
     pub log_key: [u8; 32],
 }
 
@@ -181,7 +184,7 @@ fn encode_ids(e: &mut Encoder, erasures: &[ErasureId]) {
 }
 
 impl<'a> Command<'a> {
-    /// The command's bytes.
+    /// Encodes the command.
     pub fn encode(&self) -> Vec<u8> {
         let mut e = Encoder::with_capacity(512);
         e.u8(FORMAT);
@@ -254,7 +257,7 @@ impl<'a> Command<'a> {
         e.finish()
     }
 
-    /// Reads a command.
+    /// Decodes a command.
     pub fn decode(bytes: &'a [u8]) -> Result<Self, DecodeError> {
         let mut d = Decoder::new(bytes);
         crate::known_format(&mut d)?;
@@ -346,7 +349,7 @@ impl Genesis {
         Ok(Self {
             realm: Realm(d.array()?),
             attempt: d.varint()?,
-            // Every name takes at least three bytes, so the input bounds the list.
+            // Every name occupies at least three bytes, so the input length bounds the list.
             pages: d.list(usize::MAX, PageName::decode)?,
             levels: d.u8()?,
             sharing: Sharing::decode(d)?,

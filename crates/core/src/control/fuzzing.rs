@@ -1,4 +1,4 @@
-//! The forms of the control group.
+//! Fuzz targets for the control group's encodings.
 
 use eunoe_types::fuzzing::Form;
 
@@ -14,7 +14,7 @@ use super::{
     RetentionRow, ReturnedRow, RootRow, SuspensionRow,
 };
 
-/// Every form with one encoding.
+/// Every type that has a canonical encoding.
 pub(crate) const FORMS: &[Form] = &[
     ("control command", |bytes| {
         Ok(Command::decode(bytes)?.encode().into())

@@ -26,7 +26,7 @@ pub(super) fn begin(txn: &mut Txn<'_>, new: &Genesis) -> Result<Answer, Fault> {
     if !new.sharing.is_sound() || new.made.sub_keys.len() != new.sharing.sub_keys() || !everybody_keeps {
         return Ok(Err(Rejection::BadSharing));
     }
-    // One that does not exist would never say that it destroyed anything.
+    // A holder that is not a node would never attest that it destroyed its share.
     let is_node = |id: &NodeId| new.nodes.iter().any(|node| node.id == *id);
     if !new.sharing.holders.iter().all(is_node) || !is_node(&new.founder.node) {
         return Ok(Err(Rejection::NoSuchNode));
@@ -75,7 +75,7 @@ pub(super) fn begin(txn: &mut Txn<'_>, new: &Genesis) -> Result<Answer, Fault> {
     txn.put(epoch_event_key(epoch.epoch), began.to_be_bytes().to_vec());
     placement::fix(txn, new.policy)?;
     for node in &new.nodes {
-        // A list that names an id twice admits the first of them.
+        // If the list contains an id twice, the first entry is admitted.
         let _admitted_or_known = admit(txn, node, new.time, None)?;
     }
     for node in &root.sharing.holders {
@@ -103,7 +103,7 @@ fn record_genesis(
         .record(txn)
 }
 
-/// Why the realm must not begin with these nodes, if it must not.
+/// Returns the rejection for the first genesis node that violates the policy, if any.
 pub(super) fn obstacle(new: &Genesis) -> Option<Rejection> {
     new.nodes
         .iter()

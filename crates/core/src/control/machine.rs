@@ -1,4 +1,4 @@
-//! `apply` of the control machine.
+//! Command dispatch for the control state machine.
 
 use eunoe_types::{Fault, LogPosition};
 
@@ -19,7 +19,7 @@ use super::transparency::apply::log_key;
 use super::version::raise;
 use crate::{Applied, Effect, Machine, Txn};
 
-/// The machine of the control group.
+/// The control group's state machine.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct ControlMachine;
 
@@ -71,7 +71,8 @@ impl Machine for ControlMachine {
             Command::Vouch(said) => documents::vouch(txn, said)?,
             Command::JudgeNode(said) => approval::judge(txn, said)?,
         };
-        // New keys change no rule, fence, epoch or member: each person who comes would wake everybody who watches those.
+        // Creating keys changes no rule, fence, epoch or member. Without this exception, every new subject
+        // would wake all tasks that watch those.
         let is_news = answer.is_ok() && !matches!(decoded, Command::CreateKeys { .. });
         let effects = if is_news {
             vec![Effect::ControlChanged]

@@ -1,6 +1,7 @@
-//! The machine of the control group: what genesis fixed, nodes, sealed key trees, the transparency log's events.
+//! The control group's state machine: genesis parameters, nodes, encrypted key trees and the transparency
+//! log's events.
 //!
-//! It knows keys only by random names and holds their records sealed; it never sees a message.
+//! It identifies keys only by random ids and stores their records encrypted. It never sees a message.
 
 mod backup;
 #[cfg(test)]

@@ -1,120 +1,120 @@
-//! What the control group answers.
+//! Replies of the control group.
 
 use eunoe_types::{DecodeError, Decoder, Encoder, ErasureId, limits};
 
 use crate::FORMAT;
 
-/// The answer to one command.
+/// The reply to one command.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Reply {
-    /// It took effect, now or before.
+    /// The command took effect, now or earlier.
     Done,
     /// One outcome for each key, in order.
     Keys(Vec<KeyOutcome>),
-    /// Refused, without any effect.
+    /// Rejected, with no effect.
     Rejected(Rejection),
-    /// The erasure that a request began, or that was under way.
+    /// The erasure that the request started, or that was already in progress.
     Erasure {
-        /// Its id.
+        /// The erasure's id.
         id: ErasureId,
-        /// Whether this request began it.
+        /// Whether this request started it.
         created: bool,
     },
 }
 
-/// What became of a key to create.
+/// The outcome of creating one key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum KeyOutcome {
-    /// It exists from here on.
+    /// The key was created.
     Created,
-    /// Something is filed under one of its names already: look it up again.
+    /// One of its ids or tags is already in use. Look the key up again.
     Exists,
-    /// Pages or names are not what they were when it was prepared: make it again.
+    /// Pages or names have changed since the key was prepared. Prepare it again.
     Stale,
-    /// An epoch is replacing one of its pages: seal it again in a moment.
+    /// A re-key is replacing one of its pages. Encrypt it again shortly.
     Frozen,
-    /// A key that it would die with is fenced or gone.
+    /// One of its ancestors is fenced or erased.
     ParentErased,
-    /// The day of the bucket is over by its class's rule: what would be put there would be gone at once.
+    /// The bucket's day has expired under its class's rule, so its contents would be erased immediately.
     DayOver,
 }
 
 /// Why a command had no effect. Deterministic, and the same on every replica.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Rejection {
-    /// The realm began already.
+    /// The realm is already bootstrapped.
     GenesisDone,
-    /// The realm has not begun.
+    /// The realm is not bootstrapped yet.
     NoGenesis,
     /// A page of the genesis was not staged by this attempt.
     PagesMissing,
-    /// The node id was used before; ids are never used again.
+    /// The node id is already taken. Ids are never reused.
     NodeIdUsed,
     /// There is no such node, or it was removed.
     NoSuchNode,
     /// The epoch is not the current one.
     WrongEpoch,
-    /// The version is older than the present one.
+    /// The version is older than the current one.
     WrongVersion,
     /// The request id was used for another request.
     RequestIdReused,
     /// There is no such key.
     NoSuchKey,
-    /// The key is erased already.
+    /// The key is already erased.
     KeyErased,
-    /// There is no such erasure, or nothing below its keys is left to fence.
+    /// There is no such erasure, or it has no descendants left to fence.
     NothingToExpand,
-    /// The attempt is not the one under way, or not the next.
+    /// The attempt is not the one in progress, or not the next one.
     WrongAttempt,
     /// The chunk is not the next one, or has rows of pages that the attempt does not replace.
     WrongChunk,
-    /// The attempt's chunks are not those that the switch names.
+    /// The attempt's chunks do not match the digest in the command.
     WrongDigest,
-    /// A key that is not fenced would be left out.
+    /// The re-key would erase a key that is not fenced.
     KeyNotFenced,
-    /// Too few nodes keep their shares of the new root.
+    /// Too few nodes store their shares of the new root.
     TooFewHolders,
-    /// The root cannot be shared so, or not with these nodes.
+    /// The threshold or the set of holders is invalid.
     BadSharing,
-    /// Too few nodes have looked at what the attempt staged.
+    /// Too few nodes have verified what the attempt staged.
     NotVerified,
-    /// The node is admitted still.
+    /// The node is still admitted.
     NodeAdmitted,
     /// An operator sealed the cluster.
     Sealed,
     /// There is no such erasure.
     NoSuchErasure,
-    /// A key of the erasure, or one that its target dies with, is erased or is going to be.
+    /// A key of the erasure, or an ancestor of its target, is erased or is going to be.
     TooLate,
-    /// A later erasure of the same name stands.
+    /// A later erasure of the same name is in effect.
     AskedAgain,
-    /// A tenant was made since it was looked up whether the erased one's name was used again.
+    /// A tenant was created after the proposer checked whether the erased tenant's name had been reused.
     TenantMade,
     /// A node's site is not well-formed.
     SiteMalformed,
     /// The placement policy does not allow a node's site.
     SiteOutside,
-    /// The node signs with other keys, for its life.
+    /// The node has registered different signing keys, which can never change.
     OtherKeys,
-    /// The node that is said to speak did not sign it, or has registered no key.
+    /// The named signer did not sign the attestation, or has no registered key.
     NotSigned,
-    /// So many keys are not erased.
+    /// The attestation counts more keys than are erased.
     KeyNotErased,
-    /// Too few nodes say what time it is.
+    /// The command contains the clock readings of too few nodes.
     TooFewClocks,
-    /// The class's rule has another version than the one that was to be followed.
+    /// The class's rule is not at the expected version.
     OtherVersion,
-    /// The tenant has as many classes, or the class as many versions, as there may be.
+    /// The tenant has the maximum number of classes, or the class the maximum number of versions.
     TooManyRules,
-    /// Another node is about to leave.
+    /// Another node is already marked as leaving.
     AnotherLeaves,
-    /// The lease of a process is none, or longer than one may be.
+    /// The lease length of a process is zero or exceeds the maximum.
     BadLease,
-    /// The lease of the process may not be over after that time.
+    /// The lease of the process may not have expired after the attested wait.
     LeaseNotOver,
-    /// Most other nodes say that the node is too far away.
+    /// A majority of the nodes report that the node is beyond the distance limit.
     NodeFar,
-    /// Too few nodes found the new node's certificate right in the last day.
+    /// Too few nodes approved the new node's certificate within the last day.
     NotJudged,
 }
 
@@ -200,7 +200,7 @@ impl KeyOutcome {
 }
 
 impl Reply {
-    /// The reply's bytes.
+    /// Encodes the reply.
     pub fn encode(&self) -> Vec<u8> {
         let mut e = Encoder::new();
         e.u8(FORMAT);
@@ -224,7 +224,7 @@ impl Reply {
         e.finish()
     }
 
-    /// Reads a reply.
+    /// Decodes a reply.
     pub fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
         let mut d = Decoder::new(bytes);
         crate::known_format(&mut d)?;
@@ -243,5 +243,5 @@ impl Reply {
     }
 }
 
-/// A command's answer: both sides are replies, a fault is not.
+/// The outcome of a command. Both variants become replies, unlike a fault.
 pub(super) type Answer = Result<Reply, Rejection>;

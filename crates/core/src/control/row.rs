@@ -6,50 +6,50 @@ use eunoe_types::{
 
 use crate::{FORMAT, known_format, table};
 
-/// Bytes of an address or site.
+/// Maximum length of an address or site, in bytes.
 const PLACE_BYTES_MAX: usize = 256;
 
-/// What genesis fixed.
+/// The parameters fixed at genesis.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GenesisRow {
     /// Identity of the data.
     pub realm: Realm,
-    /// Which life of the data this is.
+    /// The current incarnation.
     pub incarnation: Incarnation,
     /// Depth of the key trees.
     pub levels: u8,
     /// Number of data groups.
     pub data_groups: u32,
-    /// When the realm began.
+    /// When the realm was bootstrapped.
     pub created: TimeMs,
-    /// Ed25519 public key that the transparency log's checkpoints are signed with.
+    /// Ed25519 public key that verifies the transparency log's checkpoints.
     pub log_key: [u8; 32],
-    /// The former lives of the data.
+    /// The earlier incarnations.
     pub former: Vec<FormerLife>,
 }
 
-/// A life of the data that ended, as far as the one after it knows it.
+/// An earlier incarnation, as far as its successor knows it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FormerLife {
-    /// The last entry of the control group's log that is known of it. What came later there is not known here.
+    /// The last known index of its control log. Later entries are unknown to this incarnation.
     pub last: u64,
-    /// Which leaf of the transparency log says that the next life began.
+    /// Index of the transparency log leaf that records the start of the next incarnation.
     pub leaf: u64,
 }
 
-/// Where a node is in its life.
+/// The lifecycle state of a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum NodeState {
-    /// It may be talked to.
+    /// Peers may communicate with it.
     Admitted,
-    /// As that, but it is about to be removed: it is given no share of a root that is made now.
+    /// Admitted, but about to be removed. It receives no share of new roots.
     Leaving,
-    /// Gone for good.
+    /// Permanently removed.
     Removed,
 }
 
 impl NodeState {
-    /// Whether it may be talked to.
+    /// Whether peers may communicate with the node.
     pub fn is_admitted(self) -> bool {
         self != Self::Removed
     }
@@ -58,62 +58,62 @@ impl NodeState {
 /// A node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NodeRow {
-    /// Unique for ever.
+    /// The node's id, which is never reused.
     pub id: NodeId,
     /// Host and port for clients.
     pub client_address: String,
     /// Host and port for peers.
     pub peer_address: String,
-    /// SHA-256 of the public key that it must show.
+    /// SHA-256 of the public key that it must present.
     pub spki_sha256: [u8; 32],
-    /// Where it says it stands: a [`Site`](crate::placement::Site) in its one spelling.
+    /// Its claimed location: a [`Site`](crate::placement::Site) in canonical form.
     pub site: String,
-    /// Where it is in its life.
+    /// Its lifecycle state.
     pub state: NodeState,
 }
 
-/// Where a key is in its life.
+/// The lifecycle state of a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum KeyState {
     /// In use.
     Active,
-    /// Not to be used any more. The current root still leads to it.
+    /// Must not be used, although the current root can still unwrap it.
     Fenced {
-        /// By which erasure.
+        /// The erasure that fenced it.
         erasure: ErasureId,
-        /// Where the fence is in the log.
+        /// Raft log index of the fence.
         index: u64,
     },
-    /// The current root does not lead to it any more.
+    /// The current root cannot unwrap it.
     Erased {
-        /// The last epoch whose root did.
+        /// The last epoch whose root could unwrap it.
         epoch: u64,
     },
 }
 
-/// A key by its kid.
+/// The state of a key, indexed by kid.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct KeyStateRow {
-    /// What its death erases, as the crypto crate numbers it.
+    /// The kind of key, which determines what is erased with it, as numbered by the crypto crate.
     pub kind: u8,
     /// Its state.
     pub state: KeyState,
-    /// The key that it dies with: a subject's and a bucket's with their tenant, a conversation's with its principal
-    /// or, without one, with its tenant.
+    /// The key with which it is erased. For a subject or bucket, that is the tenant; for a conversation, the
+    /// principal, or the tenant if it has none.
     pub parent: Option<Kid>,
-    /// Public commitment to whom it belongs.
+    /// Public commitment to its owner.
     pub commit: [u8; 32],
     /// Public commitment to the key.
     pub key_commit: [u8; 32],
-    /// Which leaf of the transparency log says that it was created.
+    /// Index of the transparency log leaf that records its creation.
     pub created_leaf: u64,
-    /// What it holds together, if it is a bucket's.
+    /// For a bucket key: the bucket's class and day.
     pub bucket: Option<Bucket>,
 }
 
 impl GenesisRow {
-    /// Whether this life of the data has what the entry at `index` of the control group's log did in the life `incarnation`, as
-    /// far as it could by then.
+    /// Whether this incarnation's state includes the effect of the control log entry at `index` in
+    /// `incarnation`. Always true for the current incarnation, regardless of how far it has applied.
     pub fn knows(&self, incarnation: Incarnation, index: u64) -> bool {
         let life = usize::try_from(incarnation.0).unwrap_or(usize::MAX);
         let last = life.checked_sub(1).and_then(|life| self.former.get(life));
@@ -148,7 +148,7 @@ impl GenesisRow {
             data_groups: d.varint_u32()?,
             created: TimeMs(d.varint()?),
             log_key: d.array()?,
-            // Each takes a byte at least, so that the input bounds the list.
+            // Each entry occupies at least one byte, so the input length bounds the list.
             former: d.list(usize::MAX, |d| {
                 Ok(FormerLife {
                     last: d.varint()?,
@@ -162,7 +162,7 @@ impl GenesisRow {
 }
 
 impl NodeRow {
-    /// Whether it is the same node at the same place, whatever its state.
+    /// Whether both rows are equal apart from their state.
     pub(crate) fn is_as(&self, other: &Self) -> bool {
         let state = self.state;
         *self
@@ -273,7 +273,7 @@ impl KeyStateRow {
     }
 }
 
-/// A bucket, or that there is none.
+/// Encodes an optional bucket.
 pub(super) fn encode_bucket(e: &mut Encoder, bucket: Option<Bucket>) {
     match bucket {
         None => drop(e.u8(0)),
@@ -288,7 +288,7 @@ pub(super) fn optional_bucket(d: &mut Decoder<'_>) -> Result<Option<Bucket>, Dec
     })
 }
 
-/// A kid, or that there is none.
+/// Decodes an optional kid.
 pub(super) fn optional_kid(d: &mut Decoder<'_>) -> Result<Option<Kid>, DecodeError> {
     match d.u8()? {
         0 => Ok(None),
@@ -315,7 +315,7 @@ pub(super) fn leaf_row_key(tree: u8, page: u32, generation: u32, tag: &[u8; 16])
     [&leaf_rows_prefix(tree, page, generation), &tag[..]].concat()
 }
 
-/// What the rows of one generation of a leaf page begin with.
+/// Row key prefix of one generation of a leaf page.
 pub(super) fn leaf_rows_prefix(tree: u8, page: u32, generation: u32) -> Vec<u8> {
     table::key(
         table::LEAF_ROW,
@@ -334,12 +334,12 @@ pub(super) fn ram_set_key(epoch: u64, node: NodeId, boot: &BootId) -> Vec<u8> {
     )
 }
 
-/// All processes that were given the root of an epoch.
+/// Row key prefix of all processes that received the root of an epoch.
 pub(super) fn ram_set_prefix(epoch: u64) -> Vec<u8> {
     table::key(table::RAM_SET, &[&epoch.to_be_bytes()])
 }
 
-/// The node in a key of that table.
+/// Extracts the node from a row key of the root-grant table.
 pub(super) fn ram_set_node(key: &[u8]) -> Result<NodeId, DecodeError> {
     let node = key.get(9..17).and_then(|node| node.try_into().ok());
     Ok(NodeId(u64::from_be_bytes(node.ok_or(DecodeError::Truncated)?)))
@@ -349,22 +349,22 @@ pub(super) fn event_key(index: u64) -> Vec<u8> {
     table::key(table::EVENT, &[&index.to_be_bytes()])
 }
 
-/// A complete subtree of the transparency log.
+/// Row key of a complete subtree of the transparency log.
 pub(super) fn log_tree_key(level: u32, index: u64) -> Vec<u8> {
     table::key(table::LOG_TREE, &[&level.to_be_bytes(), &index.to_be_bytes()])
 }
 
-/// That a leaf is an event of the cluster, not of one key.
+/// Row key that marks a leaf as a cluster event, as opposed to an event about one key.
 pub(super) fn cluster_event_key(index: u64) -> Vec<u8> {
     table::key(table::CLUSTER_EVENT, &[&index.to_be_bytes()])
 }
 
-/// Which leaf began an epoch.
+/// Row key of the index of the leaf that started an epoch.
 pub(super) fn epoch_event_key(epoch: u64) -> Vec<u8> {
     table::key(table::EPOCH_EVENT, &[&epoch.to_be_bytes()])
 }
 
-/// Which leaf says that an erasure was fenced.
+/// Row key of the index of the leaf that records an erasure's fence.
 pub(super) fn fence_event_key(id: &ErasureId) -> Vec<u8> {
     table::key(table::FENCE_EVENT, &[id.as_bytes()])
 }
@@ -377,17 +377,17 @@ pub(super) fn version_key() -> Vec<u8> {
     table::key(table::VERSION, &[])
 }
 
-/// At most so many nodes are listed, removed ones included.
+/// Maximum number of nodes listed, including removed ones.
 pub(super) const NODES_MAX: usize = 10 * limits::PAGE_MAX;
 
 /// The name of an interior page of a key tree.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct PageName {
-    /// Tree, as the crypto crate numbers them.
+    /// The tree, as numbered by the crypto crate.
     pub tree: u8,
     /// Level, 0 at the top.
     pub level: u8,
-    /// Position on the level.
+    /// Position within the level.
     pub index: u32,
 }
 

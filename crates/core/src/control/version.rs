@@ -20,9 +20,9 @@ pub(super) fn raise(txn: &mut Txn<'_>, version: u32) -> Result<Answer, Fault> {
         return Ok(Err(Rejection::WrongVersion));
     }
     if version > CLUSTER_VERSION {
-        // An answer here would differ from that of newer replicas.
+        // Any reply here would differ from that of replicas on a newer release.
         return Err(Fault::broken(
-            "the cluster was raised to a version that this release does not know",
+            "the cluster version was raised to one that this release does not support",
         ));
     }
     txn.put(version_key(), version.to_be_bytes().to_vec());

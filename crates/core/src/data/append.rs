@@ -1,4 +1,5 @@
-//! Appending a message: dedup, order, place. Performance-critical path: runs on every replica for every message.
+//! Appending a message: deduplication, ordering and sequence numbers. Performance-critical: runs on every
+//! replica for every message.
 
 use eunoe_types::{ConversationId, Fault, KeyKind, Seq};
 
@@ -12,8 +13,8 @@ use super::revision_state::Standing;
 use super::row::{ConversationState, HeadRow, KeySetRow, MessageIdRow, MessageRow};
 use crate::Txn;
 
-/// How many of the newest key sets are compared with an inline one before it gets a number of its own. Sets repeat
-/// for a day, so the newest few find nearly every repetition; a missed one costs a row, never correctness.
+/// Number of recent key sets that an inline set is compared with before it gets a new number. Sets recur for
+/// a day, so the latest few catch nearly every duplicate. A miss costs a row but never affects correctness.
 const KEY_SETS_COMPARED: u32 = 8;
 
 pub(super) fn append(txn: &mut Txn<'_>, last: &mut LastHead, message: &Append<'_>) -> Result<Answer, Fault> {
@@ -38,7 +39,7 @@ pub(super) fn append(txn: &mut Txn<'_>, last: &mut LastHead, message: &Append<'_
     };
     let key_sets = key_set_numbers(txn, &message.conversation, &mut head, &message.sections)?;
     head.last_seq = seq;
-    // A clock that went back must not put a message in front of its predecessor in time.
+    // A clock that went back must not date a message before its predecessor.
     head.last_time = head.last_time.max(message.time);
     let sections = message
         .sections
@@ -72,7 +73,7 @@ pub(super) fn append(txn: &mut Txn<'_>, last: &mut LastHead, message: &Append<'_
     Ok(Ok(Reply::Appended(appended)))
 }
 
-/// Everything that can refuse a message is checked before the first write.
+/// Runs the checks that can reject a message, before the first write.
 fn check(txn: &Txn<'_>, message: &Append<'_>, head: &HeadRow) -> Result<Result<(), Rejection>, Fault> {
     if head.state != ConversationState::Open {
         return Ok(Err(Rejection::ConversationClosed));
@@ -106,8 +107,8 @@ fn check(txn: &Txn<'_>, message: &Append<'_>, head: &HeadRow) -> Result<Result<(
     )
 }
 
-/// Whether something was sealed under a key that has died since and whose content is being removed. Only what is new to the
-/// conversation, or comes after a removal in it, costs a look.
+/// Whether any section is encrypted under an erased key whose ciphertext is being purged. A lookup is needed
+/// only for key sets that are new to the conversation or predate a purge in it.
 pub(super) fn names_dead_key(
     txn: &Txn<'_>,
     conversation: &ConversationId,
@@ -144,7 +145,7 @@ fn author_number(
     }
 }
 
-/// The numbers of sections' key sets, new ones included; the caller writes the head.
+/// Returns the numbers of the sections' key sets, and stores new sets. The caller writes the head.
 pub(super) fn key_set_numbers(
     txn: &mut Txn<'_>,
     conversation: &ConversationId,
@@ -188,7 +189,7 @@ fn key_set_number(
         dead: false,
     };
     txn.put(KeySetRow::key(conversation, number), row.encode());
-    // Those that can die while the conversation lives must lead to it.
+    // Keys that can be erased while the conversation still exists need an index entry that points to it.
     let leading = |kind| matches!(kind, KeyKind::Subject | KeyKind::Bucket);
     for key in refs.as_slice().iter().filter(|key| leading(key.kind)) {
         note_owner(txn, conversation, &key.kid)?;

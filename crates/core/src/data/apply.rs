@@ -1,4 +1,5 @@
-//! `apply` of the data machine: conversations. Messages are in `append`.
+//! Command dispatch for the data state machine, and operations on conversations. Messages are handled in
+//! `append`.
 
 use eunoe_types::{ConversationId, Fault, Kid, LogPosition, Seq, TimeMs, limits};
 
@@ -11,11 +12,11 @@ use super::row::{ConversationRow, ConversationState, HeadRow, ParticipantRow, Su
 use super::{append, attach, purge, revise};
 use crate::{Applied, Effect, Machine, Txn};
 
-/// The machine of a data group.
+/// The state machine of a data group.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct DataMachine;
 
-/// An operation's answer: both sides are replies, a fault is not.
+/// The outcome of an operation. Both variants become replies, unlike a fault.
 pub(super) type Answer = Result<Reply, Rejection>;
 
 impl Machine for DataMachine {
@@ -54,7 +55,8 @@ impl Machine for DataMachine {
 }
 
 impl Operation<'_> {
-    /// The conversation that it changes for those who read it. What is purged could not be read before.
+    /// Returns the conversation that the operation changes for readers. A purge changes none, because the
+    /// purged data was already unreadable.
     fn conversation(&self) -> Option<ConversationId> {
         match self {
             Operation::Create(new) => Some(new.id),
@@ -69,7 +71,7 @@ impl Operation<'_> {
     }
 }
 
-/// Neighbouring operations on one conversation give one hint.
+/// Emits one hint for consecutive operations on the same conversation.
 fn note_change(effects: &mut Vec<Effect>, conversation: ConversationId) {
     let effect = Effect::ConversationChanged(conversation);
     if effects.last() != Some(&effect) {
@@ -113,14 +115,14 @@ fn create(txn: &mut Txn<'_>, new: &CreateConversation<'_>) -> Result<Answer, Fau
         state: ConversationState::Open,
     };
     for participant in &new.participants {
-        // The command's own limit keeps the list within PARTICIPANTS_MAX.
+        // The command's own limit keeps the list within `PARTICIPANTS_MAX`.
         let _number = participant_number(txn, &new.id, &mut head, participant)?;
     }
     txn.put(HeadRow::key(&new.id), head.encode());
     Ok(Ok(Reply::Created { new: true }))
 }
 
-/// The number of a participant who may be new; the caller writes the head.
+/// Returns a participant's number, and adds the participant if new. The caller writes the head.
 pub(super) fn participant_number(
     txn: &mut Txn<'_>,
     conversation: &ConversationId,
@@ -149,7 +151,7 @@ pub(super) fn participant_number(
     Ok(Ok(number))
 }
 
-/// Makes a conversation findable by an owner of its parts.
+/// Indexes a conversation by an owner of some of its parts.
 pub(super) fn note_owner(txn: &mut Txn<'_>, conversation: &ConversationId, owner: &Kid) -> Result<(), Fault> {
     let index = SubjectRow::key(owner, conversation);
     if !txn.contains(&index)? {
@@ -175,7 +177,7 @@ fn close(txn: &mut Txn<'_>, id: &ConversationId, time: TimeMs) -> Result<Answer,
     Ok(Ok(Reply::Closed { time: since }))
 }
 
-/// Makes a closed conversation findable by its time, unless nothing of it is left to expire.
+/// Indexes a closed conversation by its closing time, unless its key is already erased.
 fn list_closed(txn: &mut Txn<'_>, id: &ConversationId, time: TimeMs) -> Result<(), Fault> {
     let row = txn.decoded(&ConversationRow::key(id), ConversationRow::decode)?;
     let row = row.ok_or_else(|| Fault::broken("a head has no conversation"))?;

@@ -1,4 +1,5 @@
-//! Attachments: chunks come one after another, a message takes the whole, and what no message takes goes.
+//! Attachments: chunks are stored in order, a message then links the complete attachment, and unlinked
+//! uploads are dropped.
 
 use eunoe_types::{AttachmentId, ConversationId, DecodeError, Decoder, Encoder, Fault, Seq, TimeMs, limits};
 
@@ -12,40 +13,40 @@ use super::reply::{Rejection, Reply, Stored};
 use super::row::{ConversationState, HeadRow};
 use crate::Txn;
 
-/// A chunk of an attachment that is being uploaded.
+/// Stores a chunk of an attachment that is being uploaded.
 #[derive(Clone, Debug, PartialEq)]
 pub struct StoreChunk<'a> {
-    /// In which conversation.
+    /// The conversation.
     pub conversation: ConversationId,
-    /// Of which attachment.
+    /// The attachment.
     pub attachment: AttachmentId,
-    /// Which chunk, from 0.
+    /// The chunk number, from 0.
     pub number: u32,
-    /// Whether none comes after it.
+    /// Whether this is the last chunk.
     pub last: bool,
-    /// When, as the edge saw it.
+    /// Time on the edge's clock.
     pub time: TimeMs,
-    /// The sealed content.
+    /// The encrypted content.
     pub section: Section<'a>,
 }
 
-/// An upload to forget, if no message has taken it.
+/// Drops an upload, unless a message has linked it.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct DropUpload {
-    /// In which conversation.
+    /// The conversation.
     pub conversation: ConversationId,
-    /// Which.
+    /// The attachment.
     pub attachment: AttachmentId,
-    /// Not if a chunk of it came after this.
+    /// The upload is kept if a chunk arrived after this time.
     pub before: TimeMs,
 }
 
-/// An attachment that a message takes.
+/// A message's reference to an attachment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Taken {
-    /// Which.
+    /// The attachment.
     pub id: AttachmentId,
-    /// How many chunks it has: its size, which the message says, was read from the last one.
+    /// The expected number of chunks. The size stated in the message was read from the last one.
     pub chunks: u32,
 }
 
@@ -153,8 +154,8 @@ pub(super) fn store(txn: &mut Txn<'_>, chunk: &StoreChunk<'_>) -> Result<Answer,
     })))
 }
 
-/// The answer to a chunk that is there already: the same as then, unless the attachment ends elsewhere. Whether it has the same
-/// content is for those to see who have the keys.
+/// Returns the original reply for a chunk that is already stored, unless the retry ends the attachment at a
+/// different chunk. Comparing the content is left to callers that have the keys.
 fn repeated(chunk: &StoreChunk<'_>, row: &AttachmentRow) -> Answer {
     if chunk.last != row.is_last(chunk.number) {
         return Err(Rejection::RequestIdReused);
@@ -165,7 +166,7 @@ fn repeated(chunk: &StoreChunk<'_>, row: &AttachmentRow) -> Answer {
     }))
 }
 
-/// Everything that can refuse a chunk is checked before the first write.
+/// Runs the checks that can reject a chunk, before the first write.
 fn check(chunk: &StoreChunk<'_>, head: &HeadRow, known: Option<&AttachmentRow>) -> Result<(), Rejection> {
     if head.state != ConversationState::Open {
         return Err(Rejection::ConversationClosed);
@@ -176,7 +177,7 @@ fn check(chunk: &StoreChunk<'_>, head: &HeadRow, known: Option<&AttachmentRow>) 
     if chunk.number != known.map_or(0, |row| row.chunks) || chunk.number >= limits::ATTACHMENT_CHUNKS_MAX {
         return Err(Rejection::OutOfOrder);
     }
-    // All chunks have the key set of the first one.
+    // All chunks use the key set of the first one.
     let same_keys = known.is_none_or(|row| chunk.section.keys == KeySetRef::Number(row.key_set));
     match same_keys && chunk.section.is_known(head) {
         true => Ok(()),
@@ -194,7 +195,7 @@ pub(super) fn drop_upload(txn: &mut Txn<'_>, upload: &DropUpload) -> Result<Answ
     Ok(Ok(Reply::UploadDropped))
 }
 
-/// Whether a message may take attachments: they are whole, and no other message has them.
+/// Checks that a message may link these attachments: they are complete, and no other message has linked them.
 pub(super) fn may_take(
     txn: &Txn<'_>,
     conversation: &ConversationId,
@@ -213,7 +214,7 @@ pub(super) fn may_take(
     Ok(Ok(()))
 }
 
-/// Gives a message the attachments that it may take.
+/// Links attachments to a message. The caller has checked them with [`may_link`].
 pub(super) fn take(
     txn: &mut Txn<'_>,
     conversation: &ConversationId,
@@ -222,7 +223,7 @@ pub(super) fn take(
 ) -> Result<(), Fault> {
     for attachment in taken {
         let row = query::attachment(txn, conversation, &attachment.id)?;
-        let row = row.ok_or_else(|| Fault::broken("an attachment vanished"))?;
+        let row = row.ok_or_else(|| Fault::broken("an attachment is missing"))?;
         let row = AttachmentRow {
             message: Some(seq),
             ..row
@@ -233,7 +234,7 @@ pub(super) fn take(
     Ok(())
 }
 
-/// Removes an attachment with its chunks, of which there are few enough for one command.
+/// Removes an attachment and its chunks, which are few enough for one command.
 pub(super) fn remove(
     txn: &mut Txn<'_>,
     conversation: &ConversationId,

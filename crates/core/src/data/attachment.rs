@@ -1,35 +1,35 @@
-//! Rows of attachments: what is known of one, its chunks, and that no message has it yet.
+//! Attachment rows: metadata, chunks, and markers for uploads that no message has linked yet.
 
 use eunoe_types::{AttachmentId, ConversationId, DecodeError, Decoder, Encoder, Seq, TimeMs};
 
 use crate::{FORMAT, known_format, table};
 
-/// An attachment, whole or not.
+/// An attachment, complete or not.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct AttachmentRow {
-    /// Number of the key set that all its chunks are sealed under.
+    /// Number of the key set that encrypts all its chunks.
     pub key_set: u32,
-    /// Chunks that are there; their numbers count from 0.
+    /// Number of stored chunks. They are numbered from 0.
     pub chunks: u32,
-    /// Whether the last one is among them.
+    /// Whether the last chunk is stored.
     pub complete: bool,
-    /// The message that has it. Without one it is nobody's, and goes after a while.
+    /// The message that links it. An unlinked attachment is dropped after a while.
     pub message: Option<Seq>,
 }
 
-/// A piece of an attachment.
+/// A chunk of an attachment.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ChunkRow {
     /// Number of its key set.
     pub key_set: u32,
-    /// The sealed content.
+    /// The encrypted content.
     pub envelope: Vec<u8>,
 }
 
-/// That no message has an attachment yet.
+/// Marks an attachment that no message has linked yet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct UploadRow {
-    /// When its last chunk came.
+    /// When its latest chunk arrived.
     pub(super) time: TimeMs,
 }
 
@@ -69,7 +69,7 @@ impl AttachmentRow {
 }
 
 impl ChunkRow {
-    /// Chunks stand behind their attachment's row.
+    /// Row key of a chunk. Chunks sort after their attachment's row.
     pub(super) fn key(conversation: &ConversationId, id: &AttachmentId, number: u32) -> Vec<u8> {
         let number = number.to_be_bytes();
         table::key(

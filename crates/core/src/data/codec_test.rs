@@ -1,4 +1,4 @@
-//! Every row and command decodes to what was encoded, in one form only, and no bytes make a decoder panic.
+//! Every row and command round-trips, has exactly one encoding, and no input makes a decoder panic.
 
 use eunoe_types::{
     AttachmentId, ConversationId, Day, KeyKind, KeyRef, KeyRefs, Kid, MessageId, RetentionClass, Seq, TimeMs,
@@ -42,12 +42,12 @@ fn kind() -> impl Strategy<Value = ParticipantKind> {
     ])
 }
 
-/// Sealed bytes that outlive a command which borrows them.
+/// Ciphertext that outlives the command that borrows it.
 fn sealed() -> impl Strategy<Value = &'static [u8]> {
     select(vec![&b""[..], &[0], &[0x80; 127], &[0xff; 128], &[7; 20_000]])
 }
 
-/// A list of keys as messages have them.
+/// A list of key references, as used by messages.
 fn refs() -> impl Strategy<Value = KeyRefs> {
     let key = |kind| {
         (kid(), any::<u32>()).prop_map(move |(kid, generation)| KeyRef {
@@ -66,7 +66,7 @@ fn refs() -> impl Strategy<Value = KeyRefs> {
         .prop_map(|(mut keys, conversation, bucket, tenant)| {
             keys.dedup_by_key(|key| key.kid);
             keys.extend([conversation, bucket, tenant]);
-            KeyRefs::new(keys).expect("one of each kind, and few owners")
+            KeyRefs::new(keys).expect("the list has one key of each kind and few owners")
         })
 }
 

@@ -1,4 +1,4 @@
-//! What can be proposed to a data group. Everything in it is sealed, random or public.
+//! Commands of a data group. Everything in them is encrypted, random or public.
 
 use eunoe_types::{
     ConversationId, Day, DecodeError, Decoder, Encoder, KeyRefs, Kid, MessageId, RetentionClass, TimeMs,
@@ -13,35 +13,35 @@ use crate::FORMAT;
 /// One operation of a command.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Operation<'a> {
-    /// Creates a conversation, or finds it.
+    /// Creates a conversation, unless it already exists.
     Create(CreateConversation<'a>),
-    /// Appends a message, or finds it.
+    /// Appends a message, unless it already exists.
     Append(Append<'a>),
-    /// Ends a conversation: it can be read and refuses appends.
+    /// Closes a conversation: it stays readable but rejects appends.
     Close {
-        /// Which.
+        /// The conversation.
         conversation: ConversationId,
-        /// When, as the edge saw it.
+        /// Time on the edge's clock.
         time: TimeMs,
     },
-    /// Removes what dead keys sealed, as much of it as one operation may.
+    /// Removes ciphertext of erased keys, up to the budget of one operation.
     Purge(Purge),
-    /// Gives a message another content, or finds that it was done.
+    /// Replaces a message's content, unless this edit was already applied.
     Edit(Edit<'a>),
-    /// Takes a message's content away.
+    /// Removes a message's content.
     Redact(Redact),
-    /// Adds a chunk to an attachment, or finds it.
+    /// Adds a chunk to an attachment, unless it is already stored.
     StoreChunk(StoreChunk<'a>),
-    /// Forgets an attachment that no message took.
+    /// Drops an attachment that no message has linked.
     DropUpload(DropUpload),
 }
 
-/// Keys that are erased. All that ever were have numbers from 1, the same in every group.
+/// Erased keys to purge. All erased keys have sequence numbers from 1, which are the same in every group.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Purge {
-    /// The number of the first of these.
+    /// The sequence number of the first key.
     pub first: u64,
-    /// The keys, in the order of their numbers.
+    /// The keys, in sequence order.
     pub keys: Vec<Kid>,
 }
 
@@ -50,67 +50,67 @@ pub struct Purge {
 pub struct CreateConversation<'a> {
     /// Its id, which is the kid of its key.
     pub id: ConversationId,
-    /// Whose keys its parts need.
+    /// Determines whose keys encrypt its parts.
     pub profile: Profile,
     /// The kid of the principal (SUPPORT) or of the conversation (PEER).
     pub principal: Kid,
     /// The kid of the tenant's key.
     pub tenant: Kid,
-    /// When, as the edge saw it.
+    /// Time on the edge's clock.
     pub time: TimeMs,
-    /// How long it is kept.
+    /// Its retention class.
     pub retention: RetentionClass,
-    /// Names of purposes: the tenant's own words for its processing, not personal data.
+    /// Names of processing purposes, chosen by the tenant. Not personal data.
     pub purposes: Vec<&'a str>,
-    /// Title and external reference, sealed.
+    /// Title and external reference, encrypted.
     pub sealed: &'a [u8],
-    /// The first is the principal of a SUPPORT conversation.
+    /// The participants. In a SUPPORT conversation, the first is the principal.
     pub participants: Vec<NewParticipant<'a>>,
 }
 
-/// Somebody who takes part for the first time.
+/// A participant who joins the conversation.
 #[derive(Clone, Debug, PartialEq)]
 pub struct NewParticipant<'a> {
     /// The kid of the person's key.
     pub kid: Kid,
     /// The role.
     pub kind: ParticipantKind,
-    /// The person's reference, sealed under the person's own key.
+    /// The person's reference, encrypted under the person's own key.
     pub sealed: &'a [u8],
 }
 
 /// A message to append.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Append<'a> {
-    /// To which conversation.
+    /// The conversation.
     pub conversation: ConversationId,
     /// A MAC of the request id, or random.
     pub id: MessageId,
-    /// When, as the edge saw it; made monotone by apply.
+    /// Time on the edge's clock. `apply` makes it monotonic.
     pub time: TimeMs,
-    /// Who writes.
+    /// The author.
     pub author: ParticipantRef<'a>,
-    /// Number of the purpose among the conversation's.
+    /// Index into the conversation's purposes.
     pub purpose: u8,
-    /// Sealed content.
+    /// Encrypted content.
     pub sections: Vec<Section<'a>>,
-    /// Attachments that its parts name.
+    /// Attachments that its parts refer to.
     pub attachments: Vec<Taken>,
-    /// A message that must be in the conversation before this one: the one in front of it in a stream whose ack
-    /// is still open. It keeps a stream in order over retries and leader changes.
+    /// A message that must already be in the conversation: the preceding message of a stream, if that is not
+    /// acknowledged yet. This keeps a stream in order across retries and leader changes.
     pub after: Option<MessageId>,
 }
 
-/// Who writes.
+/// The author of a message.
 #[derive(Clone, Debug, PartialEq)]
 pub enum ParticipantRef<'a> {
     /// A participant that the proposer knows by number.
     Number(u32),
-    /// Somebody who may be new; one that takes part already keeps the number.
+    /// A participant who may be new. An existing participant keeps their number.
     New(NewParticipant<'a>),
 }
 
-/// Parts of a message that need the same keys, sealed together.
+/// Parts of a message that need the same keys, encrypted together.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Section<'a> {
     /// The keys that they need.
@@ -119,10 +119,11 @@ pub struct Section<'a> {
     pub envelope: &'a [u8],
 }
 
-/// The keys of a section: storage only; the expanded list entered the key derivation (erasure.md R11).
+/// The keys of a section. This affects only storage: key derivation uses the expanded list
+/// (docs/design/erasure.md, rule R11).
 #[derive(Clone, Debug, PartialEq)]
 pub enum KeySetRef {
-    /// A set that the conversation has already.
+    /// A set that the conversation already has.
     Number(u32),
     /// A set that may be new.
     Inline {
@@ -133,7 +134,7 @@ pub enum KeySetRef {
     },
 }
 
-/// Encodes one operation; commands are put together from these without decoding them again.
+/// Encodes one operation. Commands are assembled from encoded operations without decoding them again.
 pub fn encode_operation(operation: &Operation<'_>) -> Vec<u8> {
     let mut e = Encoder::with_capacity(256 + operation.envelope_bytes());
     match operation {
@@ -151,10 +152,10 @@ pub fn encode_operation(operation: &Operation<'_>) -> Vec<u8> {
     e.finish()
 }
 
-/// Puts encoded operations together to a command.
+/// Assembles encoded operations into a command.
 pub fn encode_command<'a>(operations: impl ExactSizeIterator<Item = &'a [u8]> + Clone) -> Vec<u8> {
     let bytes: usize = operations.clone().map(<[u8]>::len).sum();
-    // The version and the count take three.
+    // The version and the count need three bytes.
     let mut e = Encoder::with_capacity(3 + bytes);
     e.u8(FORMAT).varint(operations.len() as u64);
     operations.for_each(|operation| {
@@ -163,11 +164,11 @@ pub fn encode_command<'a>(operations: impl ExactSizeIterator<Item = &'a [u8]> + 
     e.finish()
 }
 
-/// Reads the operations of a command, in their order.
+/// Decodes the operations of a command, in order.
 ///
 /// # Errors
 ///
-/// If the bytes are not a command.
+/// If the bytes are not a valid command.
 pub fn decode_command(command: &[u8]) -> Result<Vec<Operation<'_>>, DecodeError> {
     let mut d = Decoder::new(command);
     crate::known_format(&mut d)?;
@@ -177,7 +178,7 @@ pub fn decode_command(command: &[u8]) -> Result<Vec<Operation<'_>>, DecodeError>
 }
 
 impl<'a> Operation<'a> {
-    /// Bytes of a message's envelopes, which are nearly all of it.
+    /// Returns the size of a message's envelopes, which make up nearly all of it.
     fn envelope_bytes(&self) -> usize {
         let Self::Append(message) = self else {
             return 0;
@@ -312,7 +313,7 @@ impl<'a> Append<'a> {
 }
 
 impl<'a> Section<'a> {
-    /// Whether the conversation has the key set, if it is named by number.
+    /// Whether the conversation has the key set. Always true for an inline set.
     pub(super) fn is_known(&self, head: &HeadRow) -> bool {
         match self.keys {
             KeySetRef::Number(number) => number < head.key_sets,

@@ -1,4 +1,4 @@
-//! The forms of a data group.
+//! Fuzz targets for a data group's encodings.
 
 use eunoe_types::fuzzing::Form;
 
@@ -13,7 +13,7 @@ use super::{
     encode_operation,
 };
 
-/// Every form with one encoding.
+/// Every type that has a canonical encoding.
 pub(crate) const FORMS: &[Form] = &[
     ("data command", |bytes| {
         let operations: Vec<Vec<u8>> = decode_command(bytes)?.iter().map(encode_operation).collect();

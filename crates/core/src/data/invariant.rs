@@ -1,4 +1,4 @@
-//! What holds in every state of a data group.
+//! Invariants of a data group's state.
 
 use eunoe_types::{AttachmentId, ConversationId, Fault, Kid, MessageId, Seq};
 
@@ -14,7 +14,7 @@ use crate::invariant::Invariant as Rule;
 use crate::invariant::checks::{Pass, Unchecked, beside, is_there, part};
 use crate::{StateView, table};
 
-/// Checks what one row says, and what other rows must say for it.
+/// Checks one row and its consistency with related rows.
 pub(crate) fn check_row(
     pass: &mut Pass,
     view: &dyn StateView,
@@ -117,13 +117,13 @@ fn head(pass: &mut Pass, view: &dyn StateView, id: &ConversationId, value: &[u8]
 
 fn closed(pass: &mut Pass, view: &dyn StateView, closed: &ClosedConversation) -> Result<(), Unchecked> {
     let state = head_of(view, &closed.id)?.map(|head| head.state);
-    // Without a head, that is what is wrong.
+    // A missing head is reported by a different invariant.
     let is_closed = state.is_none_or(|state| state == ConversationState::Closed(closed.time));
     pass.expect(is_closed, Rule::ClosedListed);
     Ok(())
 }
 
-/// Whether a numbered row is the first, or has the one of the number before.
+/// Whether a numbered row is the first, or its predecessor exists.
 fn follows(view: &dyn StateView, number: u32, key: impl Fn(u32) -> Vec<u8>) -> Result<bool, Fault> {
     match number.checked_sub(1) {
         Some(before) => is_there(view, &key(before)),
@@ -142,7 +142,7 @@ fn participant(
     let counted = head_of(view, id)?.is_some_and(|head| number < head.participants);
     let follows = follows(view, number, |before| ParticipantRow::key(id, before))?;
     let found = beside(view, &SubjectRow::key(&row.kid, id), SubjectRow::decode)?;
-    // Nothing leads from a key that is dead, once what it sealed is gone.
+    // An erased key loses its index entry once its ciphertext is purged.
     let found = found.map_or(row.sealed.is_empty(), |found| found.participant == Some(number));
     pass.expect(counted && follows && found, Rule::ParticipantsNumbered);
     Ok(())
@@ -171,7 +171,8 @@ fn key_set(
     Ok(())
 }
 
-/// Of something that is still sealed: if its key set is dead, it is being removed now.
+/// Checks a piece of stored ciphertext: if its key set is erased, the conversation must be being purged right
+/// now.
 fn sealed(pass: &mut Pass, view: &dyn StateView, id: &ConversationId, key_set: u32) -> Result<(), Unchecked> {
     let set = beside(view, &KeySetRow::key(id, key_set), KeySetRow::decode)?;
     if set.is_some_and(|set| set.dead) {
@@ -185,7 +186,7 @@ fn sealed(pass: &mut Pass, view: &dyn StateView, id: &ConversationId, key_set: u
     Ok(())
 }
 
-/// What a key set leads to was sealed under it.
+/// Checks that the edit or attachment indexed under a key set is encrypted under that set.
 fn later_use(
     pass: &mut Pass,
     view: &dyn StateView,
@@ -225,7 +226,7 @@ fn message(
         Seq(1) => beside(view, &ConversationRow::key(id), ConversationRow::decode)?.map(|row| row.created),
         Seq(later) => message_at(view, id, Seq(later - 1))?.map(|row| row.time),
     };
-    // Without a conversation, the head is what is wrong.
+    // A missing conversation is reported when the head is checked.
     let follows = before.is_some() || seq == Seq(1);
     pass.expect(in_range && follows, Rule::MessagesWithoutGap);
     pass.expect(before.is_none_or(|before| before <= row.time), Rule::TimesRise);
@@ -258,7 +259,7 @@ fn message(
     Ok(())
 }
 
-/// An attachment's own row, or with a number behind its id one of its chunks.
+/// Checks an attachment's own row or, if a number follows the id, one of its chunks.
 fn attachment(
     pass: &mut Pass,
     view: &dyn StateView,
@@ -332,7 +333,7 @@ fn revision(
 
 fn edit(pass: &mut Pass, view: &dyn StateView, id: &ConversationId, value: &[u8]) -> Result<(), Unchecked> {
     let edit = EditRow::decode(value)?;
-    // A message that was redacted since does not count its edits any more.
+    // A redacted message has no edit count.
     let made = message_at(view, id, edit.seq)?.is_some_and(|row| match row.standing {
         Standing::Original => false,
         Standing::Edited { number, .. } => (1..=number).contains(&edit.number),

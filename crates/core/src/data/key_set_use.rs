@@ -1,27 +1,28 @@
-//! What key sets sealed out of turn. Messages stand where their key sets came, and are found there when a key dies; edits and
-//! attachments may stand anywhere, so that a row leads to each of them from its key set.
+//! Out-of-order key-set references. Appended messages lie in a range that starts where their key set was
+//! added, and a purge finds them there. Edits and attachments can be anywhere, so each has an index row under
+//! its key set.
 
 use eunoe_types::{AttachmentId, ConversationId, DecodeError, Decoder, Seq};
 
 use crate::table;
 
-/// Something that a key set sealed, other than a message as it was appended.
+/// Something encrypted under a key set, other than a message as originally appended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum LaterUse {
-    /// The content that an edit gave to the message at this place.
+    /// The edited content of the message with this sequence number.
     Edit(Seq),
     /// The chunks of an attachment.
     Attachment(AttachmentId),
 }
 
 impl LaterUse {
-    /// What the keys of all uses of a set begin with.
+    /// Row key prefix of all uses of a key set.
     pub(super) fn prefix(conversation: &ConversationId, key_set: u32) -> Vec<u8> {
         let key_set = key_set.to_be_bytes();
         table::key(table::LATER_USE, &[conversation.as_bytes(), &key_set])
     }
 
-    /// The key of its row, which is empty.
+    /// Returns the row key. The row's value is empty.
     pub(super) fn key(self, conversation: &ConversationId, key_set: u32) -> Vec<u8> {
         let mut key = Self::prefix(conversation, key_set);
         match self {
@@ -31,7 +32,7 @@ impl LaterUse {
         key
     }
 
-    /// Reads a key: the lengths tell places from attachments.
+    /// Parses a row key. Its length distinguishes edits from attachments.
     pub(super) fn read(key: &[u8]) -> Result<(ConversationId, u32, Self), DecodeError> {
         let mut d = Decoder::new(key.get(1..).unwrap_or_default());
         let (conversation, key_set) = (ConversationId(d.array()?), u32::from_be_bytes(d.array()?));

@@ -1,4 +1,4 @@
-//! The head that the messages of a command change one after another.
+//! Write-back cache for the conversation head that consecutive appends in a command update.
 
 use eunoe_types::{ConversationId, Fault};
 
@@ -6,13 +6,13 @@ use super::query::head;
 use super::row::HeadRow;
 use crate::Txn;
 
-/// The head of the conversation that the last message went to. Most messages of a command follow another one of their
-/// conversation, so that it is written once, when something else may look at it.
+/// The head of the conversation that received the last message. Most messages in a command follow another one
+/// in the same conversation, so the head is written only when something else may read it.
 #[derive(Default)]
 pub(super) struct LastHead(Option<(ConversationId, HeadRow)>);
 
 impl LastHead {
-    /// The head of a conversation, with all messages so far.
+    /// Returns a conversation's head, including all appends so far.
     pub(super) fn read(&mut self, txn: &mut Txn<'_>, id: &ConversationId) -> Result<Option<HeadRow>, Fault> {
         if let Some((last, row)) = &self.0
             && last == id
@@ -23,12 +23,13 @@ impl LastHead {
         head(txn, id)
     }
 
-    /// Takes the changed head of the conversation that was read last.
+    /// Caches the updated head of the conversation that was read last.
     pub(super) fn keep(&mut self, id: ConversationId, row: HeadRow) {
         self.0 = Some((id, row));
     }
 
-    /// Writes what was kept: before anything but a message is applied, and at the end of the command.
+    /// Writes the cached head. Called before any operation other than an append, and at the end of the
+    /// command.
     pub(super) fn write(&mut self, txn: &mut Txn<'_>) {
         if let Some((id, row)) = self.0.take() {
             txn.put(HeadRow::key(&id), row.encode());

@@ -1,7 +1,8 @@
-//! The machine of a data group: conversations, sealed messages, dedup. It knows ciphertext and never a key.
+//! The state machine of a data group: conversations, encrypted messages and deduplication. It sees only
+//! ciphertext, never a key.
 //!
-//! Commands are lists of operations, because many messages share one log entry; each operation has its own
-//! reply and none depends on the fate of another, except by the predecessor that an append may name.
+//! A command is a list of operations, because many messages share one Raft log entry. Each operation has its
+//! own reply and is independent of the others, except that an append may name a required predecessor.
 
 mod append;
 mod apply;

@@ -1,9 +1,11 @@
-//! `apply` of purging: what dead keys sealed is removed, in bounded steps, and its place stays (erasure.md R13). Nothing
-//! depends on it for an erasure: without the keys nobody reads what is removed here.
+//! Purging: removes the ciphertext of erased keys in bounded steps and keeps the message positions
+//! (docs/design/erasure.md, rule R13). An erasure does not depend on it, because the ciphertext is already
+//! unreadable without the keys.
 //!
-//! A key that is dead gets a row first, by which whatever was sealed under it and arrives later is refused. So what there is
-//! of it becomes only less: key sets that name it are marked, then everything that names such a set is emptied. Where a
-//! conversation stands in the removal is stored, so that an operation may end anywhere and the next one goes on.
+//! An erased key first gets a row that rejects any later write encrypted under it, so its ciphertext can only
+//! shrink. The key sets that contain it are then marked, and everything encrypted under those sets is
+//! emptied. The position within a conversation is stored, so an operation can stop anywhere and the next one
+//! resumes there.
 
 use std::collections::BTreeMap;
 
@@ -21,14 +23,14 @@ use super::row::{
 };
 use crate::{Txn, table};
 
-/// What an operation may still look at.
+/// How much an operation may still read.
 struct Budget {
     rows: usize,
     bytes: usize,
 }
 
 impl Budget {
-    /// Takes a row of so many bytes.
+    /// Charges one row of this size.
     fn take(&mut self, bytes: usize) {
         self.rows = self.rows.saturating_sub(1);
         self.bytes = self.bytes.saturating_sub(bytes);
@@ -39,12 +41,12 @@ impl Budget {
     }
 }
 
-/// Whether a key is dead.
+/// Whether this group knows the key to be erased.
 pub(super) fn is_dead(txn: &Txn<'_>, kid: &Kid) -> Result<bool, Fault> {
     txn.contains(&dead_key(kid))
 }
 
-/// Removes what these keys sealed. Those of which all is gone already are passed over.
+/// Removes the ciphertext of these keys, skipping those that are already fully purged.
 pub(super) fn purge(txn: &mut Txn<'_>, dead: &Purge) -> Result<Answer, Fault> {
     let before = txn
         .decoded(&PurgeRow::key(), PurgeRow::decode)?
@@ -78,7 +80,7 @@ pub(super) fn purge(txn: &mut Txn<'_>, dead: &Purge) -> Result<Answer, Fault> {
     Ok(Ok(Reply::Purged { done: row.done }))
 }
 
-/// Goes through the conversations that have something of a key; says whether none is left.
+/// Purges each conversation that has ciphertext of a key. Returns whether all are done.
 fn purge_key(txn: &mut Txn<'_>, kid: &Kid, row: &mut PurgeRow, budget: &mut Budget) -> Result<bool, Fault> {
     loop {
         let own = ConversationId(kid.0);
@@ -102,7 +104,7 @@ fn purge_key(txn: &mut Txn<'_>, kid: &Kid, row: &mut PurgeRow, budget: &mut Budg
         }
         row.place = None;
         row.own_done |= conversation == own;
-        // What leads from the key to the conversation is what says that something is left.
+        // The index entry from the key to the conversation marks that ciphertext remains.
         txn.delete(SubjectRow::key(kid, &conversation));
     }
 }
@@ -112,12 +114,12 @@ fn next_of(txn: &Txn<'_>, kid: &Kid) -> Result<Option<ConversationId>, Fault> {
     let next = txn.scan_prefix(&prefix, None, 1)?.pop();
     let id = next.map(|(key, _)| key.last_chunk::<16>().map(|tail| ConversationId(*tail)));
     match id {
-        Some(None) => Err(Fault::broken("a subject row's key is short")),
+        Some(None) => Err(Fault::broken("the key of a subject row is truncated")),
         found => Ok(found.flatten()),
     }
 }
 
-/// Removes what a key sealed in one conversation; says whether all of it is gone.
+/// Removes a key's ciphertext from one conversation. Returns whether all of it is gone.
 fn purge_conversation(
     txn: &mut Txn<'_>,
     kid: &Kid,
@@ -125,7 +127,7 @@ fn purge_conversation(
     budget: &mut Budget,
 ) -> Result<bool, Fault> {
     let Some(mut head) = head(txn, &place.conversation)? else {
-        return Err(Fault::broken("a key leads to a conversation without a head"));
+        return Err(Fault::broken("a key refers to a conversation without a head"));
     };
     if place.set == 0 {
         empty_names(txn, kid, &place.conversation, &head)?;
@@ -136,7 +138,8 @@ fn purge_conversation(
     empty_messages(txn, place, budget)
 }
 
-/// Empties title, external reference and references of participants that the key sealed. There are few.
+/// Empties the title, external reference and participant references encrypted under the key. There are few of
+/// them.
 fn empty_names(txn: &mut Txn<'_>, kid: &Kid, id: &ConversationId, head: &HeadRow) -> Result<(), Fault> {
     let is_own = id.kid() == *kid;
     let key = ConversationRow::key(id);
@@ -173,8 +176,8 @@ fn empty_names(txn: &mut Txn<'_>, kid: &Kid, id: &ConversationId, head: &HeadRow
     Ok(())
 }
 
-/// Marks the key sets that name the key, empties what they sealed out of turn, and learns where their messages stand; says
-/// whether it is through with all of them.
+/// Marks the key sets that contain the key, empties their edits and attachments, and determines the range of
+/// their messages. Returns whether all sets are done.
 fn mark_sets(
     txn: &mut Txn<'_>,
     kid: &Kid,
@@ -211,7 +214,8 @@ fn key_set(txn: &Txn<'_>, id: &ConversationId, number: u32) -> Result<KeySetRow,
     row.ok_or_else(|| Fault::broken("a key set is missing"))
 }
 
-/// The last message that may name a set: the one that came with the first set of a time when it could not be named any more.
+/// Returns the last message that may use a set: the one that came with the first key set added after this set
+/// stopped being usable.
 fn last_use(txn: &Txn<'_>, id: &ConversationId, number: u32, head: &HeadRow) -> Result<Seq, Fault> {
     let (mut low, mut high) = (number + 1, head.key_sets);
     while low < high {
@@ -223,13 +227,13 @@ fn last_use(txn: &Txn<'_>, id: &ConversationId, number: u32, head: &HeadRow) -> 
         }
     }
     match low < head.key_sets {
-        // An edit or an attachment may have brought it, and no message have come since.
+        // An edit or attachment may have added that set, with no message since.
         true => Ok(key_set(txn, id, low)?.first.min(head.last_seq)),
         false => Ok(head.last_seq),
     }
 }
 
-/// Empties edits and attachments that a dead set sealed; says whether none is left.
+/// Empties the edits and attachments encrypted under an erased set. Returns whether all are done.
 fn empty_later_uses(
     txn: &mut Txn<'_>,
     id: &ConversationId,
@@ -255,7 +259,8 @@ fn empty_later_uses(
     Ok(true)
 }
 
-/// Empties the chunks of an attachment; says whether all are empty. Their rows stay, so that a repeated upload brings nothing back.
+/// Empties the chunks of an attachment and returns whether all are empty. Their rows stay, so that a retried
+/// upload cannot restore them.
 fn empty_chunks(
     txn: &mut Txn<'_>,
     id: &ConversationId,
@@ -263,7 +268,7 @@ fn empty_chunks(
     budget: &mut Budget,
 ) -> Result<bool, Fault> {
     let row = txn.decoded(&AttachmentRow::key(id, attachment), AttachmentRow::decode)?;
-    let row = row.ok_or_else(|| Fault::broken("a key set leads to no attachment"))?;
+    let row = row.ok_or_else(|| Fault::broken("a key set refers to a missing attachment"))?;
     for number in 0..row.chunks {
         if budget.is_spent() {
             return Ok(false);
@@ -271,7 +276,8 @@ fn empty_chunks(
         let key = ChunkRow::key(id, attachment, number);
         let chunk = txn.decoded(&key, ChunkRow::decode)?;
         let chunk = chunk.ok_or_else(|| Fault::broken("a chunk of an attachment is missing"))?;
-        // Those that an earlier operation emptied cost next to nothing, and must not keep this one from going on.
+        // Chunks that an earlier operation emptied are nearly free to read. Charging for them could stop this
+        // operation from making progress.
         if !chunk.envelope.is_empty() {
             txn.put(key, ChunkRow::encode(chunk.key_set, &[]));
             budget.take(chunk.envelope.len());
@@ -280,7 +286,7 @@ fn empty_chunks(
     Ok(true)
 }
 
-/// Empties what names dead sets; says whether nothing is left.
+/// Empties the message sections encrypted under erased sets. Returns whether all are done.
 fn empty_messages(txn: &mut Txn<'_>, place: &mut Place, budget: &mut Budget) -> Result<bool, Fault> {
     let mut dead = DeadSets::of(place.conversation);
     while place.messages.0 <= place.messages.1 {
@@ -293,7 +299,7 @@ fn empty_messages(txn: &mut Txn<'_>, place: &mut Place, budget: &mut Budget) -> 
     Ok(true)
 }
 
-/// Which key sets of a conversation are dead.
+/// Cache of which key sets of a conversation are erased.
 struct DeadSets {
     conversation: ConversationId,
     known: BTreeMap<u32, bool>,
@@ -317,7 +323,7 @@ impl DeadSets {
     }
 }
 
-/// Empties what a message names dead sets for, whatever edits it had, and says how many bytes it looked at.
+/// Empties the sections of a message that use erased sets, edited or not. Returns the number of bytes read.
 fn empty_place(txn: &mut Txn<'_>, seq: Seq, dead: &mut DeadSets) -> Result<usize, Fault> {
     let key = MessageRow::key(&dead.conversation, seq);
     let bytes = txn.get(&key)?;

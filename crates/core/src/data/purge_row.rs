@@ -1,33 +1,33 @@
-//! Rows of purging: dead keys, how far their content is removed, and conversations by the time that they were closed.
+//! Purge rows: erased keys, purge progress, and the index of conversations by closing time.
 
 use eunoe_types::{ConversationId, DecodeError, Decoder, Encoder, Kid, RetentionClass, Seq, TimeMs};
 
 use crate::{FORMAT, known_format, table};
 
-/// How far the removal of what dead keys sealed is.
+/// Progress of the purge.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct PurgeRow {
-    /// The number of the last dead key of which all is gone.
+    /// Sequence number of the last erased key that is fully purged.
     pub(super) done: u64,
-    /// Of the next one: whether the conversation is done that it is the key of, if it is one's.
+    /// If the next key is a conversation's key: whether that conversation is done.
     pub(super) own_done: bool,
-    /// The conversation in which its content is being removed.
+    /// The position in the conversation that is being purged of the next key.
     pub(super) place: Option<Place>,
 }
 
-/// How far one conversation is.
+/// Purge progress within one conversation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Place {
-    /// Which.
+    /// The conversation.
     pub(super) conversation: ConversationId,
-    /// The next key set to look at.
+    /// The next key set to check.
     pub(super) set: u32,
-    /// The next message to look at, and the last one; none to look at, if the second is smaller.
+    /// The next and the last message to check. The range is empty if the second is smaller.
     pub(super) messages: (Seq, Seq),
 }
 
 impl Place {
-    /// The beginning of a conversation.
+    /// Returns a cursor at the start of a conversation.
     pub(super) fn begin(conversation: ConversationId) -> Self {
         Self {
             conversation,
@@ -78,7 +78,7 @@ impl PurgeRow {
     }
 }
 
-/// That a key is dead.
+/// Row key that marks a key as erased.
 pub(super) fn dead_key(kid: &Kid) -> Vec<u8> {
     table::key(table::DEAD_KEY, &[kid.as_bytes()])
 }
@@ -88,9 +88,9 @@ pub(super) fn dead_key(kid: &Kid) -> Vec<u8> {
 pub struct ClosedConversation {
     /// The tenant's key.
     pub tenant: Kid,
-    /// How long it is kept.
+    /// Its retention class.
     pub retention: RetentionClass,
-    /// Since when it is closed.
+    /// When it was closed.
     pub time: TimeMs,
     /// Its id.
     pub id: ConversationId,

@@ -1,4 +1,4 @@
-//! Reads of a data group's state. Every read that can grow is bounded by the caller's limits.
+//! Queries on a data group's state. Every result that can grow is bounded by the caller's limits.
 
 use eunoe_types::{AttachmentId, ConversationId, Fault, Kid, MessageId, RetentionClass, Seq, TimeMs, limits};
 
@@ -9,17 +9,17 @@ use super::row::{ConversationRow, HeadRow, KeySetRow, MessageIdRow, MessageRow, 
 use crate::state_view::decoded;
 use crate::{ScanRange, StateView, table};
 
-/// The fixed part of a conversation.
+/// Returns the immutable part of a conversation.
 pub fn conversation(view: &dyn StateView, id: &ConversationId) -> Result<Option<ConversationRow>, Fault> {
     decoded(view, &ConversationRow::key(id), ConversationRow::decode)
 }
 
-/// The moving part of a conversation.
+/// Returns the mutable part of a conversation.
 pub fn head(view: &dyn StateView, id: &ConversationId) -> Result<Option<HeadRow>, Fault> {
     decoded(view, &HeadRow::key(id), HeadRow::decode)
 }
 
-/// One participant.
+/// Returns one participant.
 pub fn participant(
     view: &dyn StateView,
     id: &ConversationId,
@@ -28,7 +28,7 @@ pub fn participant(
     decoded(view, &ParticipantRow::key(id, number), ParticipantRow::decode)
 }
 
-/// All participants, in the order of their numbers.
+/// Returns all participants, ordered by number.
 pub fn participants(view: &dyn StateView, id: &ConversationId) -> Result<Vec<ParticipantRow>, Fault> {
     let prefix = table::key(table::PARTICIPANT, &[id.as_bytes()]);
     let rows = view.scan(&ScanRange {
@@ -43,7 +43,7 @@ pub fn participants(view: &dyn StateView, id: &ConversationId) -> Result<Vec<Par
         .collect()
 }
 
-/// The number under which somebody takes part.
+/// Returns the participant number of a kid.
 pub fn participant_number(
     view: &dyn StateView,
     id: &ConversationId,
@@ -53,22 +53,22 @@ pub fn participant_number(
     Ok(row.and_then(|row| row.participant))
 }
 
-/// Whether a kid takes part in a conversation or owns parts of it.
+/// Whether a kid participates in a conversation or owns parts of it.
 pub fn is_of(view: &dyn StateView, id: &ConversationId, kid: &Kid) -> Result<bool, Fault> {
     Ok(view.get(&SubjectRow::key(kid, id))?.is_some())
 }
 
-/// A key set by its number.
+/// Returns a key set by number.
 pub fn key_set(view: &dyn StateView, id: &ConversationId, number: u32) -> Result<Option<KeySetRow>, Fault> {
     decoded(view, &KeySetRow::key(id, number), KeySetRow::decode)
 }
 
-/// One message.
+/// Returns one message.
 pub fn message(view: &dyn StateView, id: &ConversationId, seq: Seq) -> Result<Option<MessageRow>, Fault> {
     decoded(view, &MessageRow::key(id, seq), MessageRow::decode)
 }
 
-/// The place of a message that is known by its id.
+/// Returns the sequence number of a message by id.
 pub fn message_seq(
     view: &dyn StateView,
     id: &ConversationId,
@@ -77,12 +77,12 @@ pub fn message_seq(
     Ok(decoded(view, &MessageIdRow::key(id, message), MessageIdRow::decode)?.map(|row| row.seq))
 }
 
-/// An edit that took effect, by the id of its request.
+/// Returns an applied edit by its request id.
 pub fn edit(view: &dyn StateView, id: &ConversationId, edit: &MessageId) -> Result<Option<EditRow>, Fault> {
     decoded(view, &EditRow::key(id, edit), EditRow::decode)
 }
 
-/// What is known of an attachment.
+/// Returns an attachment's metadata.
 pub fn attachment(
     view: &dyn StateView,
     conversation: &ConversationId,
@@ -91,7 +91,7 @@ pub fn attachment(
     decoded(view, &AttachmentRow::key(conversation, id), AttachmentRow::decode)
 }
 
-/// A chunk of an attachment.
+/// Returns a chunk of an attachment.
 pub fn chunk(
     view: &dyn StateView,
     conversation: &ConversationId,
@@ -101,17 +101,17 @@ pub fn chunk(
     decoded(view, &ChunkRow::key(conversation, id, number), ChunkRow::decode)
 }
 
-/// An attachment of a conversation.
+/// Identifies an attachment within a conversation.
 pub type AttachmentName = (ConversationId, AttachmentId);
 
-/// Attachments that no message has, after `after`, with the times of their last chunks.
+/// Returns unlinked attachments with the times of their latest chunks, starting after `after`.
 pub fn uploads(
     view: &dyn StateView,
     after: Option<&AttachmentName>,
     rows_max: usize,
 ) -> Result<Vec<(AttachmentName, TimeMs)>, Fault> {
     let table = table::key(table::UPLOAD, &[]);
-    // The first key after the one of `after`: the same with a byte appended.
+    // Appending a zero byte gives the first key after that of `after`.
     let from = after.map_or_else(
         || table.clone(),
         |(conversation, id)| [&UploadRow::key(conversation, id)[..], &[0]].concat(),
@@ -128,13 +128,15 @@ pub fn uploads(
         Some((ConversationId(*conversation), AttachmentId(id.try_into().ok()?)))
     };
     let uploads = rows.iter().map(|(key, row)| {
-        let name = named(key).ok_or_else(|| Fault::broken("an upload's key has another length"))?;
+        let name =
+            named(key).ok_or_else(|| Fault::broken("the row key of an upload has the wrong length"))?;
         Ok::<_, Fault>((name, UploadRow::decode(row)?.time))
     });
     uploads.collect()
 }
 
-/// Messages whose last change has a number after `after`, in the order of these changes, with the numbers.
+/// Returns the messages whose latest revision is after `after`, with their revision numbers, in revision
+/// order.
 pub fn revised(
     view: &dyn StateView,
     id: &ConversationId,
@@ -153,8 +155,8 @@ pub fn revised(
         .collect()
 }
 
-/// Messages from `from` to `to`, both included, in the order asked for. Ends early at `bytes_max`, but never before
-/// the first message.
+/// Returns the messages from `from` to `to` inclusive, in the requested direction. Stops early at
+/// `bytes_max`, but always includes the first message.
 pub fn messages(
     view: &dyn StateView,
     id: &ConversationId,
@@ -181,11 +183,12 @@ pub fn messages(
         Ok::<_, Fault>((page, bytes))
     };
     if backward {
-        // Sequence numbers have no gaps, so it is known where the page begins. Read forward it costs less: RocksDB has
-        // to search for the row before another one.
+        // Sequence numbers have no gaps, so the start of the page is known. Reading forward is cheaper,
+        // because RocksDB has to search for each previous row.
         let others = u64::try_from(rows_max).unwrap_or(u64::MAX).saturating_sub(1);
         let (mut page, bytes) = read(Seq(to.0.saturating_sub(others)).max(from), false)?;
-        // A page that its bytes end has other messages, for they are counted from the newest: it is read once more.
+        // If the byte limit cuts the page, it must be counted from the newest message, so the page is read
+        // again backward.
         if bytes < bytes_max && page.last().is_some_and(|(seq, _)| *seq == to) {
             page.reverse();
             return Ok(page);
@@ -194,8 +197,8 @@ pub fn messages(
     Ok(read(from, backward)?.0)
 }
 
-/// The first message at or after `time`; one past the last message if there is none. Times never go back in a
-/// conversation, so this is a binary search.
+/// Returns the first message at or after `time`, or one past the last message if there is none. Times never
+/// decrease in a conversation, so this is a binary search.
 pub fn seq_at_time(view: &dyn StateView, id: &ConversationId, time: TimeMs, last: Seq) -> Result<Seq, Fault> {
     let (mut low, mut high) = (1, last.0 + 1);
     while low < high {
@@ -211,7 +214,7 @@ pub fn seq_at_time(view: &dyn StateView, id: &ConversationId, time: TimeMs, last
     Ok(Seq(low))
 }
 
-/// Conversations with their last messages, in the order of their ids, after `after`.
+/// Returns conversations with their last sequence numbers, ordered by id and starting after `after`.
 pub fn conversation_heads(
     view: &dyn StateView,
     after: Option<&ConversationId>,
@@ -228,15 +231,15 @@ pub fn conversation_heads(
     })?;
     let head = |(key, row): &(Vec<u8>, Vec<u8>)| {
         let id = key.last_chunk::<16>().map(|tail| ConversationId(*tail));
-        let id = id.ok_or_else(|| Fault::broken("the key of a conversation's row is short"))?;
+        let id = id.ok_or_else(|| Fault::broken("the key of a conversation's row is truncated"))?;
         Ok((id, HeadRow::decode(row)?.last_seq))
     };
     rows.iter().map(head).collect()
 }
 
-/// All keys of a data group's rows in ranges of about the same size, so that its files can be rewritten in steps.
+/// Splits a data group's key space into ranges of similar size, so that its files can be rewritten in steps.
 pub fn key_ranges(steps: u8) -> Vec<(Vec<u8>, Vec<u8>)> {
-    // Ids are random, and messages and attachments have nearly all the bytes, in a proportion that nobody knows.
+    // Ids are random. Messages and attachments hold nearly all the bytes, in an unknown proportion.
     let step = u8::MAX / steps.max(1);
     let cut = |table| {
         let inside = (1..steps).map(move |number| vec![table, number * step]);
@@ -249,12 +252,12 @@ pub fn key_ranges(steps: u8) -> Vec<(Vec<u8>, Vec<u8>)> {
         .collect()
 }
 
-/// The number of the last dead key of which nothing is left here.
+/// Returns the sequence number of the last erased key that this group has fully purged.
 pub fn purged(view: &dyn StateView) -> Result<u64, Fault> {
     Ok(decoded(view, &PurgeRow::key(), PurgeRow::decode)?.map_or(0, |row| row.done))
 }
 
-/// The tenant and retention class after `after` that have closed conversations.
+/// Returns the next tenant and retention class after `after` that has closed conversations.
 pub fn next_closed_class(
     view: &dyn StateView,
     after: Option<(Kid, RetentionClass)>,
@@ -267,7 +270,8 @@ pub fn next_closed_class(
     Ok(next.map(|closed| (closed.tenant, closed.retention)))
 }
 
-/// Closed conversations of a tenant's class that are not erased, those first that were closed first, after `after`.
+/// Returns the closed, unerased conversations of a tenant's class, ordered by closing time and starting after
+/// `after`.
 pub fn closed(
     view: &dyn StateView,
     (tenant, class): (Kid, RetentionClass),
@@ -301,7 +305,8 @@ fn closed_between(
         .collect()
 }
 
-/// Conversations that a kid takes part in or owns parts of, in the order of their ids, after `after`.
+/// Returns the conversations that a kid participates in or owns parts of, ordered by id and starting after
+/// `after`.
 pub fn conversations_of(
     view: &dyn StateView,
     kid: &Kid,
@@ -309,7 +314,7 @@ pub fn conversations_of(
     rows_max: usize,
 ) -> Result<Vec<ConversationId>, Fault> {
     let prefix = table::key(table::SUBJECT, &[kid.as_bytes()]);
-    // The first key after the one of `after`: the same with a byte appended.
+    // Appending a zero byte gives the first key after that of `after`.
     let from = after.map_or_else(
         || prefix.clone(),
         |id| [&SubjectRow::key(kid, id)[..], &[0]].concat(),
@@ -324,6 +329,6 @@ pub fn conversations_of(
     let id_of = |key: &[u8]| key.last_chunk::<16>().map(|tail| ConversationId(*tail));
     let ids = rows
         .iter()
-        .map(|(key, _)| id_of(key).ok_or_else(|| Fault::broken("a subject row's key is short")));
+        .map(|(key, _)| id_of(key).ok_or_else(|| Fault::broken("the key of a subject row is truncated")));
     ids.collect()
 }

@@ -1,51 +1,52 @@
-//! What a data group answers, one reply for each operation.
+//! Replies of a data group, one per operation.
 
 use eunoe_types::{DecodeError, Decoder, Encoder, Seq, TimeMs, limits};
 
 use super::revision_state::RedactionReason;
 use crate::FORMAT;
 
-/// The answer to one operation.
+/// The reply to one operation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Reply {
-    /// The conversation is there.
+    /// The conversation exists.
     Created {
-        /// False when it was there before.
+        /// False if it already existed.
         new: bool,
     },
-    /// The message is in its place.
+    /// The message was appended.
     Appended(Appended),
-    /// An earlier operation had added a message under this id. Whether it said the same is for those to see who have the keys.
+    /// An earlier operation appended a message with this id. Comparing the content is left to callers that
+    /// have the keys.
     AppendedBefore {
-        /// Its place.
+        /// Its sequence number.
         seq: Seq,
     },
     /// The conversation is closed.
     Closed {
-        /// Since when.
+        /// When it was closed.
         time: TimeMs,
     },
-    /// What these dead keys sealed is gone.
+    /// Ciphertext of erased keys was purged.
     Purged {
-        /// The number of the last one of which all is gone.
+        /// Sequence number of the last key that is fully purged.
         done: u64,
     },
-    /// Refused, without any effect.
+    /// Rejected, with no effect.
     Rejected(Rejection),
-    /// The message has its new content.
+    /// The message was edited.
     Edited(Edited),
-    /// The message has no content any more.
+    /// The message's content was removed.
     Redacted(Redacted),
-    /// The chunk is in its place.
+    /// The chunk is stored.
     Stored(Stored),
-    /// The upload is gone, unless a message has it or it goes on.
+    /// The upload was dropped, unless a message has linked it or it is still receiving chunks.
     UploadDropped,
 }
 
-/// Where a message stands.
+/// The result of an append.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Appended {
-    /// Its place.
+    /// The message's sequence number.
     pub seq: Seq,
     /// Its time.
     pub time: TimeMs,
@@ -53,38 +54,38 @@ pub struct Appended {
     pub participant: u32,
     /// Numbers of its key sets, one for each section.
     pub key_sets: Vec<u32>,
-    /// Changes of the conversation's messages before it.
+    /// Number of revisions in the conversation before this append.
     pub revisions: u64,
 }
 
-/// What an edit came to.
+/// The result of an edit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Edited {
-    /// Which of the message's edits it was, from 1.
+    /// The edit's number within the message, from 1.
     pub number: u32,
-    /// When.
+    /// Time of the edit.
     pub time: TimeMs,
-    /// Whether an earlier operation had made it.
+    /// Whether an earlier operation had already applied it.
     pub replayed: bool,
 }
 
-/// What a redaction came to.
+/// The result of a redaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Redacted {
-    /// Why the content went: the reason of the first redaction.
+    /// The reason given in the first redaction.
     pub reason: RedactionReason,
-    /// When it went.
+    /// When the content was removed.
     pub time: TimeMs,
-    /// Whether an earlier operation had done it.
+    /// Whether an earlier operation had already applied it.
     pub replayed: bool,
 }
 
-/// Where a chunk is.
+/// The result of storing a chunk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Stored {
-    /// Number of its key set, which all chunks of the attachment have.
+    /// Number of the key set that all chunks of the attachment use.
     pub key_set: u32,
-    /// Whether an earlier operation had stored it.
+    /// Whether an earlier operation had already stored it.
     pub replayed: bool,
 }
 
@@ -93,29 +94,29 @@ pub struct Stored {
 pub enum Rejection {
     /// There is no such conversation.
     NoSuchConversation,
-    /// A conversation of this id has another principal, profile or tenant.
+    /// A conversation with this id has a different principal, profile or tenant.
     ConversationDiffers,
     /// The conversation is closed.
     ConversationClosed,
     /// The request id was used for something else.
     RequestIdReused,
-    /// The message that this one names as its predecessor is not there.
+    /// The required predecessor is missing.
     OutOfOrder,
-    /// A participant or key set has no such number.
+    /// There is no participant or key set with this number.
     UnknownNumber,
-    /// The conversation has as many participants as it may have.
+    /// The conversation has the maximum number of participants.
     TooManyParticipants,
-    /// It was sealed under a key that is dead, and whose content was removed.
+    /// The content is encrypted under an erased key whose ciphertext was purged.
     KeyErased,
     /// The conversation has no such message.
     NoSuchMessage,
-    /// The message has no content any more, and takes none.
+    /// The message is redacted and cannot be edited.
     MessageRedacted,
-    /// The message was edited since the edge saw it.
+    /// The message was edited after the edge read it.
     EditOvertaken,
-    /// There is no such attachment, or it is not whole.
+    /// There is no such attachment, or it is incomplete.
     NoSuchAttachment,
-    /// Another message has the attachment.
+    /// Another message has linked the attachment.
     AttachmentTaken,
 }
 

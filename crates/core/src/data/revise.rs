@@ -1,4 +1,4 @@
-//! Changing messages in their places: editing and redacting, what the operations say and what they do.
+//! Editing and redacting messages in place.
 
 use eunoe_types::{ConversationId, DecodeError, Decoder, Encoder, Fault, MessageId, Seq, TimeMs, limits};
 
@@ -13,35 +13,35 @@ use super::revision_state::{EditRow, RedactionReason, RevisionRow, Standing};
 use super::row::{ConversationState, HeadRow, MessageIdRow, MessageRow, StoredSection};
 use crate::Txn;
 
-/// A message's new content.
+/// Replaces a message's content.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Edit<'a> {
-    /// In which conversation.
+    /// The conversation.
     pub conversation: ConversationId,
-    /// Which message.
+    /// The message.
     pub message: MessageId,
     /// A MAC of the request id, or random.
     pub id: MessageId,
-    /// When, as the edge saw it; made monotone by apply.
+    /// Time on the edge's clock. `apply` makes it monotonic.
     pub time: TimeMs,
-    /// Which of the message's edits it is, from 1: its content was sealed for that place.
+    /// The edit's number within the message, from 1. The content was encrypted for this number.
     pub number: u32,
-    /// Sealed content.
+    /// Encrypted content.
     pub sections: Vec<Section<'a>>,
-    /// Attachments that its parts name: those that the message has and keeps, and new ones.
+    /// Attachments that its parts refer to: existing ones that the message keeps, and new ones.
     pub attachments: Vec<Taken>,
 }
 
-/// A message that loses its content.
+/// Removes a message's content.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Redact {
-    /// In which conversation.
+    /// The conversation.
     pub conversation: ConversationId,
-    /// Which message.
+    /// The message.
     pub seq: Seq,
-    /// When, as the edge saw it; made monotone by apply.
+    /// Time on the edge's clock. `apply` makes it monotonic.
     pub time: TimeMs,
-    /// Why.
+    /// The reason.
     pub reason: RedactionReason,
 }
 
@@ -102,7 +102,7 @@ pub(super) fn edit(txn: &mut Txn<'_>, edit: &Edit<'_>) -> Result<Answer, Fault> 
         return Ok(replay(seq, &known));
     }
     let row = message(txn, id, seq)?;
-    let row = row.ok_or_else(|| Fault::broken("a message id leads to no message"))?;
+    let row = row.ok_or_else(|| Fault::broken("a message id refers to a missing message"))?;
     if let Err(rejection) = check(edit, &head, &row) {
         return Ok(Err(rejection));
     }
@@ -147,8 +147,8 @@ pub(super) fn edit(txn: &mut Txn<'_>, edit: &Edit<'_>) -> Result<Answer, Fault> 
     })))
 }
 
-/// The answer to an edit that took effect before, whatever became of the message since: the same as then. Whether it said the
-/// same is for those to see who have the keys.
+/// Returns the original reply for an edit that was already applied, regardless of later changes to the
+/// message. Comparing the content is left to callers that have the keys.
 fn replay(seq: Seq, known: &EditRow) -> Answer {
     if known.seq != seq {
         return Err(Rejection::RequestIdReused);
@@ -160,7 +160,7 @@ fn replay(seq: Seq, known: &EditRow) -> Answer {
     }))
 }
 
-/// Everything that can refuse an edit is checked before the first write.
+/// Runs the checks that can reject an edit, before the first write.
 fn check(edit: &Edit<'_>, head: &HeadRow, row: &MessageRow) -> Result<(), Rejection> {
     if head.state != ConversationState::Open {
         return Err(Rejection::ConversationClosed);
@@ -226,8 +226,8 @@ fn next_revision(head: &mut HeadRow) -> u64 {
     head.revisions
 }
 
-/// Puts a message's new form in the place of the one before, makes its last change the one that tails find, and removes
-/// the attachments that it has no more.
+/// Replaces a message's row, moves its entry in the revision index that tails read, and removes the
+/// attachments that it dropped.
 fn replace(
     txn: &mut Txn<'_>,
     id: &ConversationId,
@@ -248,7 +248,7 @@ fn replace(
     if let Some(revision) = after.standing.revision() {
         txn.put(RevisionRow::key(id, revision), RevisionRow { seq }.encode());
     }
-    // Sections as they were appended are found by the message's place.
+    // Originally appended sections are found by sequence number and need no index row.
     let edited = |row: &MessageRow| match row.standing {
         Standing::Edited { .. } => row.sections.iter().map(|section| section.key_set).collect(),
         Standing::Original | Standing::Redacted { .. } => Vec::new(),

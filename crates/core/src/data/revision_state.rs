@@ -1,26 +1,26 @@
-//! What became of messages after their append: edited, redacted, or nothing; and the rows that tails and repeated
-//! requests find that by.
+//! The revision state of messages (original, edited or redacted), and the index rows that tails and retried
+//! requests use.
 
 use eunoe_types::{ConversationId, DecodeError, Decoder, Encoder, MessageId, Seq, TimeMs};
 
 use crate::{FORMAT, known_format, table};
 
-/// Why the content of a message was dropped.
+/// Why the content of a message was removed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
 pub enum RedactionReason {
-    /// Its author took it back.
+    /// Its author withdrew it.
     Withdrawn = 1,
-    /// It held what must not be here: a password, the number of a card.
+    /// It contained sensitive data, such as a password or a card number.
     Sensitive = 2,
-    /// It broke the rules of the place.
+    /// It violated the service's rules.
     Abuse = 3,
-    /// Another reason, which the tenant knows.
+    /// Another reason, known to the tenant.
     Other = 4,
 }
 
 impl RedactionReason {
-    /// The reason with this stored tag.
+    /// Returns the reason with this stored tag.
     pub fn from_tag(tag: u8) -> Result<Self, DecodeError> {
         match tag {
             1 => Ok(Self::Withdrawn),
@@ -32,34 +32,34 @@ impl RedactionReason {
     }
 }
 
-/// How a message stands to what was appended. Revisions of a conversation are counted together, so that a tail that
-/// knows the last one it told finds the later ones.
+/// How a message has changed since it was appended. Revisions are numbered per conversation, so a tail that
+/// knows the last one it delivered can find the later ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Standing {
-    /// As it was appended.
+    /// Unchanged.
     Original,
-    /// With another content.
+    /// The content was replaced.
     Edited {
-        /// How often it was edited.
+        /// Number of edits.
         number: u32,
-        /// When it was edited last.
+        /// Time of the latest edit.
         time: TimeMs,
-        /// Number of its last change among the conversation's.
+        /// The conversation's revision number of the latest change.
         revision: u64,
     },
-    /// Without its content, for good.
+    /// The content was permanently removed.
     Redacted {
-        /// Why.
+        /// The reason.
         reason: RedactionReason,
-        /// When.
+        /// Time of the redaction.
         time: TimeMs,
-        /// Number of its last change among the conversation's.
+        /// The conversation's revision number of the latest change.
         revision: u64,
     },
 }
 
 impl Standing {
-    /// How often the message was edited, as far as its content still says.
+    /// Returns the number of edits; 0 for a redacted message.
     pub fn edits(&self) -> u32 {
         match self {
             Self::Edited { number, .. } => *number,
@@ -67,7 +67,7 @@ impl Standing {
         }
     }
 
-    /// Number of the message's last change among the conversation's.
+    /// Returns the conversation's revision number of the message's latest change.
     pub fn revision(&self) -> Option<u64> {
         match self {
             Self::Original => None,
@@ -113,7 +113,7 @@ impl Standing {
     }
 }
 
-/// The message whose last change has a number. A message has one such row at most.
+/// Maps a revision number to the message whose latest change it is. Each message has at most one such row.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct RevisionRow {
     pub(super) seq: Seq,
@@ -124,7 +124,7 @@ impl RevisionRow {
         table::key(table::REVISION, &[id.as_bytes(), &revision.to_be_bytes()])
     }
 
-    /// The revision in a key of this table.
+    /// Extracts the revision number from a row key.
     pub(super) fn revision_of(key: &[u8]) -> Result<u64, DecodeError> {
         let tail = key.last_chunk::<8>().ok_or(DecodeError::Truncated)?;
         Ok(u64::from_be_bytes(*tail))
@@ -147,14 +147,14 @@ impl RevisionRow {
     }
 }
 
-/// An edit that took effect, by its id: what a repeated request is answered.
+/// An applied edit, indexed by request id, from which retries are answered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct EditRow {
-    /// Of which message.
+    /// The edited message.
     pub seq: Seq,
-    /// Which of the message's edits it was, from 1.
+    /// The edit's number within the message, from 1.
     pub number: u32,
-    /// When.
+    /// Time of the edit.
     pub time: TimeMs,
 }
 

@@ -1,4 +1,4 @@
-//! Rows of a data group: their keys, their versioned values, and nothing readable.
+//! Rows of a data group: their keys and versioned values. None contains plaintext.
 
 use eunoe_types::{
     AttachmentId, ConversationId, Day, DecodeError, Decoder, Encoder, KeyRefs, Kid, MessageId,
@@ -8,18 +8,18 @@ use eunoe_types::{
 use super::revision_state::Standing;
 use crate::{FORMAT, known_format, table};
 
-/// Whose keys the parts of a conversation need (erasure.md R7).
+/// Determines whose keys encrypt the parts of a conversation (docs/design/erasure.md, rule R7).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
 pub enum Profile {
     /// The principal owns every part.
     Support = 1,
-    /// The author owns his parts.
+    /// Authors own their parts.
     Peer = 2,
 }
 
 impl Profile {
-    /// The profile with this stored tag.
+    /// Returns the profile with this stored tag.
     pub fn from_tag(tag: u8) -> Result<Self, DecodeError> {
         match tag {
             1 => Ok(Self::Support),
@@ -29,20 +29,20 @@ impl Profile {
     }
 }
 
-/// In which role somebody takes part.
+/// The role of a participant.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
 pub enum ParticipantKind {
     /// The person served.
     Visitor = 1,
-    /// A person who serves.
+    /// A person who provides the service.
     Agent = 2,
     /// A program.
     Bot = 3,
 }
 
 impl ParticipantKind {
-    /// The kind with this stored tag.
+    /// Returns the kind with this stored tag.
     pub fn from_tag(tag: u8) -> Result<Self, DecodeError> {
         match tag {
             1 => Ok(Self::Visitor),
@@ -53,19 +53,19 @@ impl ParticipantKind {
     }
 }
 
-/// Where a conversation is in its life.
+/// The lifecycle state of a conversation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ConversationState {
-    /// Takes messages.
+    /// Accepts messages.
     Open,
-    /// Takes none, since this time.
+    /// Rejects messages since this time.
     Closed(TimeMs),
 }
 
-/// What creation fixed.
+/// The immutable part of a conversation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConversationRow {
-    /// Whose keys its parts need.
+    /// Determines whose keys encrypt its parts.
     pub profile: Profile,
     /// The kid of the principal (SUPPORT) or of the conversation (PEER).
     pub principal: Kid,
@@ -73,55 +73,58 @@ pub struct ConversationRow {
     pub tenant: Kid,
     /// When it was created.
     pub created: TimeMs,
-    /// How long it is kept.
+    /// Its retention class.
     pub retention: RetentionClass,
     /// Names of its purposes.
     pub purposes: Vec<String>,
-    /// Title and external reference, sealed; empty once a key of theirs is dead.
+    /// Title and external reference, encrypted. Empty once one of their keys is erased and purged.
     pub sealed: Vec<u8>,
 }
 
-/// What appends change; one small row, written once per batch however many messages it had.
+/// The mutable part of a conversation: one small row, written once per batch regardless of the number of
+/// messages.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HeadRow {
-    /// The last message, 0 without one.
+    /// Sequence number of the last message, or 0 if there is none.
     pub last_seq: Seq,
     /// The time of the last message, or of creation.
     pub last_time: TimeMs,
-    /// Participants so far; their numbers count from 0.
+    /// Number of participants. They are numbered from 0.
     pub participants: u32,
-    /// Key sets so far; their numbers count from 0.
+    /// Number of key sets. They are numbered from 0.
     pub key_sets: u32,
-    /// Which of them messages may name by their numbers.
+    /// The key sets that messages may refer to by number.
     pub usable: UsableKeySets,
-    /// Changes of messages so far; their numbers count from 1.
+    /// Number of message revisions. They are numbered from 1.
     pub revisions: u64,
     /// Open or closed.
     pub state: ConversationState,
 }
 
-/// Which key sets messages may name by their numbers: those of the newest day and of the one before it, as days came to the
-/// conversation. So the messages that name a set stand close together, whatever clocks say.
+/// The key sets that messages may refer to by number: those of the two newest days, in the order in which
+/// days appeared in the conversation. This keeps the messages that use a set close together, regardless of
+/// clocks.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct UsableKeySets {
     /// The newest day so far.
     pub newest: Day,
-    /// The set that came with it.
+    /// The first set of that day.
     pub newest_from: u32,
-    /// The first one that may be named.
+    /// The first usable set.
     pub from: u32,
-    /// Those before this one may be dead.
+    /// Sets before this one may be erased.
     pub dead_before: u32,
 }
 
-/// Somebody who takes part.
+/// A participant.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ParticipantRow {
     /// The kid of the person's key.
     pub kid: Kid,
     /// The role.
     pub kind: ParticipantKind,
-    /// The person's reference, sealed under the person's own key; empty once a key of it is dead.
+    /// The person's reference, encrypted under the person's own key. Empty once one of its keys is erased and
+    /// purged.
     pub sealed: Vec<u8>,
 }
 
@@ -132,11 +135,11 @@ pub struct KeySetRow {
     pub day: Day,
     /// The keys.
     pub refs: KeyRefs,
-    /// The message that it came with.
+    /// The message with which the set was added.
     pub first: Seq,
-    /// The first set that messages could name then.
+    /// The first set that was usable at that time.
     pub usable_from: u32,
-    /// Whether a key of it is dead and what it sealed is being removed, or gone.
+    /// Whether one of its keys is erased, and its ciphertext is being or has been purged.
     pub dead: bool,
 }
 
@@ -145,26 +148,26 @@ pub struct KeySetRow {
 pub struct MessageRow {
     /// Its id.
     pub id: MessageId,
-    /// Its time, never before the one in front of it.
+    /// Its time, which is never before its predecessor's.
     pub time: TimeMs,
     /// Number of its author.
     pub participant: u32,
     /// Number of its purpose.
     pub purpose: u8,
-    /// Its sealed sections; none once it was redacted.
+    /// Its encrypted sections; empty after redaction.
     pub sections: Vec<StoredSection>,
-    /// Attachments that its parts name.
+    /// Attachments that its parts refer to.
     pub attachments: Vec<AttachmentId>,
-    /// What became of it since it was appended.
+    /// Whether it is original, edited or redacted.
     pub standing: Standing,
 }
 
-/// Parts sealed together.
+/// Parts that are encrypted together.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StoredSection {
     /// Number of the key set.
     pub key_set: u32,
-    /// The envelope; empty once the set is dead.
+    /// The envelope; empty once its key set is erased and purged.
     pub envelope: Vec<u8>,
 }
 
@@ -247,7 +250,7 @@ impl HeadRow {
 }
 
 impl UsableKeySets {
-    /// Takes note of the set `number`, which is of this day.
+    /// Updates the usable range for the new set `number`, which belongs to `day`.
     pub(super) fn note(&mut self, number: u32, day: Day) {
         if day > self.newest {
             self.from = self.newest_from;
@@ -330,7 +333,7 @@ impl MessageRow {
         table::key(table::MESSAGE, &[id.as_bytes(), &seq.0.to_be_bytes()])
     }
 
-    /// The sequence number in a key of this table.
+    /// Extracts the sequence number from a row key.
     pub(super) fn seq_of(key: &[u8]) -> Result<Seq, DecodeError> {
         let tail = key.last_chunk::<8>().ok_or(DecodeError::Truncated)?;
         Ok(Seq(u64::from_be_bytes(*tail)))
@@ -345,7 +348,7 @@ impl MessageRow {
         attachments: &[AttachmentId],
         standing: &Standing,
     ) -> Vec<u8> {
-        // Envelopes are nearly all of it: a buffer that grows would copy them twice.
+        // Envelopes make up nearly all of the row, and growing the buffer would copy them twice.
         let sealed: usize = sections.clone().map(|(_, envelope)| envelope.len() + 8).sum();
         let mut e = Encoder::with_capacity(64 + sealed + attachments.len() * 16);
         e.u8(FORMAT)
@@ -365,7 +368,7 @@ impl MessageRow {
         e.finish()
     }
 
-    /// The stored form of a row that is there already.
+    /// Encodes an existing row.
     pub(super) fn to_bytes(&self) -> Vec<u8> {
         let sections = self.sections.iter();
         let sections = sections.map(|section| (section.key_set, section.envelope.as_slice()));
@@ -402,8 +405,8 @@ impl MessageRow {
     }
 }
 
-/// Dedup row and index of message ids in one. What the request said is not in it, not even as a hash: a short text could be
-/// guessed against that once it is erased.
+/// Serves both for deduplication and as the index of message ids. It holds nothing of the request's content,
+/// not even a hash, because guesses at a short text could be tested against a hash after erasure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct MessageIdRow {
     pub(super) seq: Seq,
@@ -431,10 +434,10 @@ impl MessageIdRow {
     }
 }
 
-/// That a kid takes part in, or owns parts of, a conversation.
+/// Records that a kid participates in, or owns parts of, a conversation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct SubjectRow {
-    /// The number as participant; none for somebody whom parts are only about.
+    /// The participant number, or `None` for a person whom parts are only about.
     pub(super) participant: Option<u32>,
 }
 

@@ -6,19 +6,19 @@ use eunoe_types::{DecodeError, Fault, GroupId};
 use super::Invariant;
 use crate::StateView;
 
-/// A walk over the rows of one group's state. It may begin each step on a newer state, never on an older one.
+/// A scan over the rows of one group's state. Each step may use a newer state, but never an older one.
 pub struct Pass {
     pub(super) group: GroupId,
-    /// The first key that was not looked at.
+    /// The first unchecked key.
     pub(super) next: Vec<u8>,
-    /// Leaves of the transparency log so far.
+    /// The tree of the transparency log leaves read so far.
     pub(crate) leaves: Frontier,
     pub(super) found: Vec<Invariant>,
 }
 
 /// Why a row was not checked.
 pub(crate) enum Unchecked {
-    /// It is not a row of its table.
+    /// The row is not valid for its table.
     Malformed,
     /// The store cannot be read.
     Fault(Fault),
@@ -36,7 +36,8 @@ impl From<Fault> for Unchecked {
     }
 }
 
-/// A row beside the one that is checked. One that does not decode is reported in its own turn, and is as good as none.
+/// Reads a row related to the one being checked. A row that does not decode counts as missing; it is reported
+/// when the scan reaches it.
 pub(crate) fn beside<T>(
     view: &dyn StateView,
     key: &[u8],
@@ -45,12 +46,12 @@ pub(crate) fn beside<T>(
     Ok(view.get(key)?.and_then(|bytes| decode(&bytes).ok()))
 }
 
-/// Whether there is a row under a key.
+/// Whether a row exists under a key.
 pub(crate) fn is_there(view: &dyn StateView, key: &[u8]) -> Result<bool, Fault> {
     Ok(view.get(key)?.is_some())
 }
 
-/// An id in a key, after the table's byte and `skip` more.
+/// Extracts `N` bytes from a row key, after the table byte and `skip` more.
 pub(crate) fn part<const N: usize>(key: &[u8], skip: usize) -> Result<[u8; N], DecodeError> {
     let rest = key.get(1 + skip..).and_then(<[u8]>::first_chunk::<N>);
     rest.copied().ok_or(DecodeError::Truncated)

@@ -1,17 +1,17 @@
-//! One value for a whole state.
+//! A digest of a group's whole state.
 
 use eunoe_merkle::{leaf_hash, node_hash};
 use eunoe_types::Fault;
 
 use crate::{ScanRange, StateView, table};
 
-/// Rows that are read at a time.
+/// Number of rows read per scan.
 const ROWS: usize = 1_024;
-/// Bytes of values that are read at a time.
+/// Bytes of values read per scan.
 const BYTES: usize = 1 << 20;
 
-/// A digest over all rows of a group, those of the store left out: replicas that applied the same have the same. Reads
-/// everything; for tests and tools.
+/// Returns a digest over all rows of a group, excluding the store's own. Replicas that applied the same
+/// entries have the same digest. Reads everything, so it is meant for tests and tools.
 pub fn digest(view: &dyn StateView) -> Result<[u8; 32], Fault> {
     let mut digest = [0; 32];
     let mut from = vec![table::FIRST];

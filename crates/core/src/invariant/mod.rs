@@ -1,7 +1,8 @@
-//! What holds in every state of a group, said once: for tests, for the offline check, and for nodes that run.
+//! Invariants of a group's state, defined once for tests, the offline check and running nodes.
 //!
-//! Each rule is checked row by row with a few look-ups around the row, so that a check may stop after any number of rows
-//! and go on later in a newer state. What it says names a rule and never a row: it may be logged and counted.
+//! Each invariant is checked row by row with a few related lookups, so a check can stop after any row and
+//! resume later on a newer state. Results name an invariant and never a row, so they are safe to log and
+//! count.
 
 pub(crate) mod checks;
 mod digest;
@@ -13,69 +14,73 @@ pub use checks::Pass;
 pub use digest::digest;
 pub use pass::Progress;
 
-/// A rule.
+/// An invariant.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Invariant {
-    /// Every row is of a table of its group, and decodes.
+    /// Every row belongs to a table of its group and decodes.
     RowsDecode,
-    /// A conversation has a head, and a head a conversation.
+    /// Every conversation has a head, and every head a conversation.
     ConversationHasHead,
     /// Messages are numbered from 1 to the head's last one, without gaps.
     MessagesWithoutGap,
-    /// Times do not go back from creation to the last message, whose time is the head's.
+    /// Times never decrease from creation to the last message, whose time equals the head's.
     TimesRise,
-    /// A message's id leads to it, and every id to its message.
+    /// Every message is indexed by its id, and every indexed id points to its message.
     MessageIdsLead,
-    /// Authors and key sets of messages are among those of the conversation.
+    /// The authors and key sets of messages exist in the conversation.
     NumbersInRange,
-    /// Participants are numbered from 0 to the head's count, and each is found by its kid.
+    /// Participants are numbered from 0 to the head's count, and each is indexed by kid.
     ParticipantsNumbered,
     /// Key sets are numbered from 0 to the head's count.
     KeySetsNumbered,
-    /// A closed conversation is found by its time, until its key is dead.
+    /// A closed conversation is indexed by closing time until its key is erased.
     ClosedListed,
-    /// Of what a dead key sealed nothing is left but where it is being removed, and nothing new comes.
+    /// Ciphertext of a purged key remains only in the conversation that is being purged, and no more is
+    /// added.
     DeadIsRemoved,
-    /// Every edit and attachment that is still sealed is found by its key set.
+    /// Every edit and attachment that still has ciphertext is indexed by its key set.
     LaterUsesListed,
-    /// A changed message is listed once, by the number of its last change, and every edit is one of its message.
+    /// A changed message is listed once, under its latest revision number, and every edit row matches its
+    /// message.
     RevisionsListed,
-    /// An attachment has all its chunks, and either one message that names it or a place among those that none has.
+    /// An attachment has all its chunks, and is either linked by one message or listed as an upload.
     AttachmentsWhole,
-    /// One genesis brought epoch, cluster version and placement policy, and nothing precedes it but staged pages.
+    /// Genesis created the epoch, cluster version and placement policy, and only staged pages precede it.
     GenesisWhole,
-    /// A node is filed under its id, and only one that is admitted is suspended.
+    /// A node is stored under its id, and only an admitted node can be suspended.
     NodesFiled,
-    /// The epoch and its attempts have numbers that could have come about.
+    /// The epoch and attempt numbers are consistent.
     EpochNumbers,
-    /// An epoch under preparation has a list of fenced keys, and exactly its pages are frozen or staged.
+    /// A pending epoch has a list of fenced keys, and exactly its pages are frozen or staged.
     EpochUnderPreparation,
-    /// Rows of leaf pages are of a generation that is in use, being prepared, or to be swept.
+    /// Rows of leaf pages belong to a generation that is current, pending, or waiting to be swept.
     PageGenerations,
-    /// A key's parent exists and knows it; below a key that is not in use, only what is still to be fenced is in use.
+    /// A key's parent exists and links to it. Under an inactive key, the only active keys are those still to
+    /// be fenced.
     KeyParents,
-    /// A fenced key is in the list of fences and has an erasure that is not over; an erased one has neither.
+    /// A fenced key is in the fence list and belongs to an unfinished erasure. An erased key has neither.
     KeyStates,
-    /// Rules of retention have versions without gaps; a bucket's key is listed until it is erased.
+    /// Retention rules have versions without gaps, and a bucket's key is listed until it is erased.
     BucketsListed,
-    /// Dead keys are numbered from 1, and what waits for files to be free of them is listed.
+    /// Erased keys are numbered from 1, and erasures that wait to be purged are listed.
     DeadListed,
     /// A tenant's erasures are numbered from 0, and each is listed once.
     ErasuresListed,
-    /// An erasure's counts and times belong to its state.
+    /// An erasure's counts and times match its state.
     ErasureLadder,
-    /// A root is shared soundly, the current one is kept by enough, and each attempt under way has one.
+    /// Every root's sharing is valid, enough holders store the current root, and an attempt in progress has a
+    /// root.
     RootsShared,
-    /// Of what is destroyed, nobody has enough shares, and no memory a root.
+    /// For destroyed keys, too few shares remain and no process has a root in memory.
     DestroyedByAll,
-    /// Whoever was granted a root is a node, and known to hold it.
+    /// Every recipient of a root is a node and is recorded as a holder.
     HoldersKnown,
-    /// The transparency log has no gaps, and its frontier is that of its leaves.
+    /// The transparency log has no gaps, and its frontier matches its leaves.
     TransparencyLog,
 }
 
 impl Invariant {
-    /// All of them.
+    /// All invariants.
     pub const ALL: &[Invariant] = &[
         Self::RowsDecode,
         Self::ConversationHasHead,
@@ -107,7 +112,7 @@ impl Invariant {
         Self::TransparencyLog,
     ];
 
-    /// Its name in metrics, logs and reports. Stable.
+    /// Returns the stable name used in metrics, logs and reports.
     pub fn name(self) -> &'static str {
         match self {
             Self::RowsDecode => "rows_decode",

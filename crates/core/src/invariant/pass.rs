@@ -1,4 +1,4 @@
-//! A walk over all rows of a group, in steps.
+//! An incremental scan that checks all rows of a group.
 
 use eunoe_merkle::Frontier;
 use eunoe_types::{Fault, GroupId};
@@ -7,22 +7,22 @@ use super::Invariant;
 use super::checks::{Pass, Unchecked};
 use crate::{Row, ScanRange, StateView, control, data, table};
 
-/// Bytes of values that one step reads at most, so that its view is short.
+/// Maximum bytes of values read in one step, which keeps its view short-lived.
 const STEP_BYTES_MAX: usize = 1 << 20;
 
-/// What a step did.
+/// The result of one step.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Progress {
-    /// Rows that it looked at.
+    /// Number of rows checked.
     pub rows: usize,
-    /// Rules that are broken, once for each row at which it was seen.
+    /// Violated invariants, once for each row at which a violation was found.
     pub broken: Vec<Invariant>,
-    /// Whether it reached the end.
+    /// Whether the scan reached the end.
     pub is_over: bool,
 }
 
 impl Pass {
-    /// A walk from the first row of a group.
+    /// Starts a scan at the first row of a group.
     pub fn new(group: GroupId) -> Self {
         Self {
             group,
@@ -32,7 +32,7 @@ impl Pass {
         }
     }
 
-    /// Looks at the next `rows_max` rows. A row that breaks a rule is no fault; a store that cannot be read is one.
+    /// Checks the next `rows_max` rows. A violation is not a fault, but an unreadable store is.
     pub fn step(&mut self, view: &dyn StateView, rows_max: usize) -> Result<Progress, Fault> {
         let rows = view.scan(&ScanRange {
             from: &self.next,
@@ -45,7 +45,7 @@ impl Pass {
             self.check(view, row)?;
         }
         if let Some((last, _)) = rows.last() {
-            // The first key after another is the same with a byte appended.
+            // Appending a zero byte gives the next possible key.
             self.next = [last, &[0][..]].concat();
         }
         Ok(Progress {
@@ -55,7 +55,7 @@ impl Pass {
         })
     }
 
-    /// Looks at all rows that are left; for a state that does not change meanwhile.
+    /// Checks all remaining rows. For a state that does not change in the meantime.
     pub fn finish(mut self, view: &dyn StateView) -> Result<Vec<Invariant>, Fault> {
         const STEP: usize = 1_024;
         let mut broken = Vec::new();
@@ -83,7 +83,7 @@ impl Pass {
         }
     }
 
-    /// Notes that a rule is broken, unless it holds.
+    /// Records a violation of `invariant` unless `holds` is true.
     pub(crate) fn expect(&mut self, holds: bool, invariant: Invariant) {
         if !holds {
             self.found.push(invariant);

@@ -1,8 +1,8 @@
-//! Decisions of the Commission that a country outside protects personal data as well as the Union (GDPR Art. 45, Directive
-//! 95/46/EC Art. 25(6)), and when each is valid.
+//! Adequacy decisions, in which the European Commission finds that a third country protects personal data as
+//! well as the Union does (GDPR Art. 45, Directive 95/46/EC Art. 25(6)), and their periods of validity.
 //!
-//! As with countries, what a row says is part of `apply`: one may be added or changed only with a new cluster version, unless
-//! what it changes lies in the future of every realm that exists.
+//! Like the country table, this table affects `apply`. A row may be added or changed only with a new cluster
+//! version, unless the change lies in the future for every existing realm.
 
 use std::fmt;
 
@@ -17,10 +17,10 @@ struct Decision {
     number: &'static str,
     country: &'static str,
     from: Date,
-    /// The first day without it: it expired, or the Court of Justice annulled it.
+    /// The first day on which it is invalid, because it expired or the Court of Justice annulled it.
     until: Option<Date>,
-    /// Whether it covers everybody there. Others cover some recipients alone, and where a machine stands does not show that
-    /// it is one of theirs.
+    /// Whether it covers all recipients in the country. Otherwise it covers only some, and a machine's
+    /// location does not show that it belongs to one of them.
     whole: bool,
 }
 
@@ -55,7 +55,7 @@ const DECISIONS: &[Decision] = &[
     whole("2011/61/EU", "IL", Date::new(2011, 1, 31), None),
     whole("2012/484/EU", "UY", Date::new(2012, 8, 21), None),
     whole("2013/65/EU", "NZ", Date::new(2012, 12, 19), None),
-    // Valid for four years at first; extended in June and in December of 2025.
+    // Initially valid for four years; extended in June and December 2025.
     whole(
         "2021/1772",
         "GB",
@@ -63,11 +63,11 @@ const DECISIONS: &[Decision] = &[
         Some(Date::new(2031, 12, 28)),
     ),
     whole("2026/179", "BR", Date::new(2026, 1, 26), None),
-    // Commercial organisations; those under the laws named in the decision.
+    // Commercial organisations, or those subject to the laws named in the decision.
     partial("2002/2/EC", "CA", Date::new(2001, 12, 20), None),
     partial("2019/419", "JP", Date::new(2019, 1, 23), None),
     partial("2022/254", "KR", Date::new(2021, 12, 17), None),
-    // Organisations that certified themselves. The first two were annulled (C-362/14, C-311/18).
+    // Self-certified organisations. The first two decisions were annulled (C-362/14, C-311/18).
     partial(
         "2000/520/EC",
         "US",
@@ -84,7 +84,7 @@ const DECISIONS: &[Decision] = &[
 ];
 
 impl Adequacy {
-    /// The decision of this number.
+    /// Returns the decision with this number.
     pub fn from_number(number: &str) -> Option<Self> {
         DECISIONS
             .iter()
@@ -92,7 +92,7 @@ impl Adequacy {
             .map(Self)
     }
 
-    /// All decisions that are registered, valid or not.
+    /// Returns all known decisions, valid or not.
     pub fn all() -> impl Iterator<Item = Self> {
         DECISIONS.iter().map(Self)
     }
@@ -102,7 +102,7 @@ impl Adequacy {
         self.0.number
     }
 
-    /// Whether it is about this country.
+    /// Whether the decision concerns this country.
     pub fn is_of(self, country: Country) -> bool {
         self.0.country == country.code()
     }
@@ -112,7 +112,7 @@ impl Adequacy {
         self.0.from
     }
 
-    /// The first day on which it is not valid any more, if there is one.
+    /// The first day on which it is invalid, if any.
     pub fn valid_until(self) -> Option<Date> {
         self.0.until
     }

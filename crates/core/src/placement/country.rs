@@ -1,13 +1,13 @@
-//! Countries and territories, by their codes of ISO 3166-1 alpha-2, and when Union or EEA law holds there.
+//! Countries and territories by ISO 3166-1 alpha-2 code, and when Union or EEA law applies there.
 //!
-//! What a row says is part of `apply`: replicas of one cluster must agree on it. A row may be added or changed
-//! only with a new cluster version, unless what it changes lies in the future of every realm that exists.
+//! These tables affect `apply`, so all replicas of a cluster must agree on them. A row may be added or
+//! changed only with a new cluster version, unless the change lies in the future for every existing realm.
 
 use std::fmt;
 
 use super::Date;
 
-/// All officially assigned codes. The code `EU`, which ISO reserves for the Union, is none of them: a place is
+/// All officially assigned codes. `EU`, which ISO reserves for the Union, is excluded, because a site must be
 /// in a country.
 const ASSIGNED: &str = "\
     AD AE AF AG AI AL AM AO AQ AR AS AT AU AW AX AZ BA BB BD BE BF BG BH BI BJ BL BM BN BO BQ BR BS BT BV BW BY BZ \
@@ -18,15 +18,15 @@ const ASSIGNED: &str = "\
     PY QA RE RO RS RU RW SA SB SC SD SE SG SH SI SJ SK SL SM SN SO SR SS ST SV SX SY SZ TC TD TF TG TH TJ TK TL TM \
     TN TO TR TT TV TW TZ UA UG UM US UY UZ VA VC VE VG VI VN VU WF WS YE YT ZA ZM ZW";
 
-/// Other spellings of a code: how the Union's own style guide writes Greece, and wrote the United Kingdom.
+/// Alternative codes from the Union's style guide, for Greece and the United Kingdom.
 const ALIASES: &[(&str, &str)] = &[("EL", "GR"), ("UK", "GB")];
 
-/// A country or territory that has a code of its own.
+/// A country or territory with its own code.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Country(&'static str);
 
 impl Country {
-    /// The country of a code in lower case, or of an alias of one (`el`, `uk`).
+    /// Parses a lower-case code or alias (`el`, `uk`).
     pub fn from_lower_case(code: &str) -> Option<Self> {
         if code.len() != 2 || !code.bytes().all(|byte| byte.is_ascii_lowercase()) {
             return None;
@@ -41,7 +41,7 @@ impl Country {
             .map(Self)
     }
 
-    /// The country of a code in capitals, which is no alias.
+    /// Parses an upper-case code. Aliases are not accepted.
     pub(crate) fn from_code(code: &str) -> Option<Self> {
         ASSIGNED
             .split_ascii_whitespace()
@@ -49,7 +49,7 @@ impl Country {
             .map(Self)
     }
 
-    /// Its code, in capitals; never an alias.
+    /// Returns the upper-case code, never an alias.
     pub fn code(self) -> &'static str {
         self.0
     }
@@ -67,16 +67,16 @@ impl fmt::Debug for Country {
     }
 }
 
-/// Whose law holds.
+/// A legal area.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Area {
-    /// The Union's, as in its member states.
+    /// Union law, as in the member states.
     Union,
-    /// The European Economic Area's, outside of the Union.
+    /// EEA law, outside the Union.
     Efta,
 }
 
-/// When an area's law holds under a code: from the first day on, until the day before the second.
+/// The period in which an area's law applies to a country code: `from` inclusive, `until` exclusive.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Span {
     pub(super) area: Area,
@@ -84,10 +84,10 @@ pub(super) struct Span {
     pub(super) until: Option<Date>,
 }
 
-/// The end of the transition period: until then Union law held in the United Kingdom, which left on 2020-01-31
-/// (Withdrawal Agreement, Art. 126 and 127).
+/// The end of the transition period. Until then Union law applied in the United Kingdom, which left on
+/// 2020-01-31 (Withdrawal Agreement, Art. 126 and 127).
 const TRANSITION_END: Date = Date::new(2021, 1, 1);
-/// The treaty of Lisbon, which first named these two apart from Guadeloupe.
+/// The Treaty of Lisbon, which first listed Saint Martin and Saint Barthélemy separately from Guadeloupe.
 const LISBON: Date = Date::new(2009, 12, 1);
 
 const fn since(area: Area, from: Date) -> Span {
@@ -106,7 +106,7 @@ const fn between(from: Date, until: Date) -> Span {
     }
 }
 
-/// From before 1970.
+/// Members since before 1970.
 const FOUNDING: Span = Span {
     area: Area::Union,
     from: None,
@@ -161,7 +161,7 @@ const SPANS: &[(&str, Span)] = &[
     ("YT", since(Area::Union, Date::new(2014, 1, 1))),
     // The Åland Islands: TFEU Art. 355(4), Protocol 2 of Finland's accession.
     ("AX", JOINED_1995),
-    // What was inside and is not: Greenland, Saint Barthélemy, the United Kingdom and Gibraltar with it.
+    // Former parts of the Union: Greenland, Saint Barthélemy, and the United Kingdom with Gibraltar.
     ("GL", between(Date::new(1973, 1, 1), Date::new(1985, 2, 1))),
     ("BL", between(LISBON, Date::new(2012, 1, 1))),
     ("GB", BRITISH),
@@ -171,8 +171,9 @@ const SPANS: &[(&str, Span)] = &[
     ("LI", EEA_1995),
 ];
 
-/// Territories of the states above where neither law holds: overseas countries and territories (TFEU Annex II),
-/// the Faroe Islands (Art. 355(5)(a)), Svalbard (EEA Agreement, Protocol 40). ISO gives Jan Mayen Svalbard's code.
+/// Territories of the states above where neither Union nor EEA law applies: overseas countries and
+/// territories (TFEU Annex II), the Faroe Islands (Art. 355(5)(a)) and Svalbard (EEA Agreement, Protocol 40).
+/// ISO assigns Svalbard's code to Jan Mayen as well.
 const TERRITORIES: &[(&str, &str)] = &[
     ("BL", "FR"),
     ("NC", "FR"),
@@ -191,7 +192,7 @@ const TERRITORIES: &[(&str, &str)] = &[
 ];
 
 impl Country {
-    /// When Union or EEA law holds here.
+    /// Returns the periods in which Union or EEA law applies here.
     pub(super) fn spans(self) -> impl Iterator<Item = Span> {
         SPANS
             .iter()
@@ -199,7 +200,7 @@ impl Country {
             .map(|(_, span)| *span)
     }
 
-    /// The state that this is a territory of, if that state's law is not the law here.
+    /// Returns the state that this territory belongs to, if that state's law does not apply here.
     pub(super) fn territory_of(self) -> Option<Country> {
         TERRITORIES
             .iter()

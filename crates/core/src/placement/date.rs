@@ -1,10 +1,10 @@
-//! Dates of the country table.
+//! Dates for the country table.
 
 use std::fmt;
 
 use eunoe_types::Day;
 
-/// A date of the Gregorian calendar, from 1970 on, as laws and treaties give it.
+/// A Gregorian date from 1970 on, as given in laws and treaties.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Date {
     year: u32,
@@ -17,9 +17,9 @@ impl Date {
         Self { year, month, day }
     }
 
-    /// The same as a number of days since the Unix epoch.
+    /// Converts the date to days since the Unix epoch.
     pub const fn day(self) -> Day {
-        // Years begin in March here, so that a leap day is the last of its year.
+        // Years start in March here, so that a leap day is the last day of its year.
         let (year, month) = if self.month > 2 {
             (self.year, self.month - 3)
         } else {
@@ -27,7 +27,7 @@ impl Date {
         };
         let leap_days = year / 4 - year / 100 + year / 400;
         let day_of_year = (153 * month + 2) / 5 + self.day - 1;
-        // From the first of March of year 0 until the epoch.
+        // The constant is the number of days from 1 March of year 0 to the Unix epoch.
         Day(365 * year + leap_days + day_of_year - 719_468)
     }
 }

@@ -1,7 +1,8 @@
-//! Where a node may stand: countries, sites and policies. Pure: the day comes as an argument.
+//! Where a node may be located: countries, sites and placement policies. All functions are pure and take the
+//! day as an argument.
 //!
-//! A verdict is taken on the country code of a site, by the table in `country.rs`, never by how a region is
-//! called. It judges what a site *says*; whether the node really stands there is not seen here.
+//! A site is allowed based on its country code and the table in `country.rs`, never on the name of a region.
+//! This checks only the *claimed* location, not whether the node is really there.
 
 mod adequacy;
 mod country;

@@ -1,4 +1,4 @@
-//! Which sites a cluster allows.
+//! Placement policies: which sites a cluster allows.
 
 use std::fmt;
 
@@ -7,21 +7,21 @@ use eunoe_types::{Day, DecodeError, Decoder, Encoder};
 use super::country::{Area, Span};
 use super::{Adequacy, Country, Date, Site, region};
 
-/// Where the nodes of a cluster may stand. It is part of what genesis fixes.
+/// Where the nodes of a cluster may be located. Fixed at genesis.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub enum Policy {
-    /// Where Union law holds as in a member state: the 27 members, their outermost regions and Åland. Overseas
-    /// countries and territories are outside.
+    /// Wherever Union law applies as in a member state: the 27 members, their outermost regions and Åland.
+    /// Overseas countries and territories are excluded.
     #[default]
     Eu27,
-    /// The same, and Iceland, Liechtenstein and Norway.
+    /// [`Eu27`](Self::Eu27) plus Iceland, Liechtenstein and Norway.
     Eea,
-    /// The same, and the country of an adequacy decision for as long as that is valid.
+    /// [`Eea`](Self::Eea) plus the country of an adequacy decision, while that decision is valid.
     EeaAdequate(Adequacy),
 }
 
 impl Policy {
-    /// The policy of this name, which is as [`Policy`] is displayed.
+    /// Parses a policy from its `Display` form.
     pub fn from_name(name: &str) -> Option<Self> {
         match name {
             "EU27" => Some(Self::Eu27),
@@ -60,7 +60,7 @@ impl Policy {
         }
     }
 
-    /// The decision that this policy allows a country by.
+    /// Returns the adequacy decision by which this policy allows a country.
     fn decision_on(self, country: Country) -> Option<Adequacy> {
         match self {
             Self::EeaAdequate(decision) if decision.is_of(country) => Some(decision),
@@ -79,47 +79,48 @@ impl fmt::Display for Policy {
     }
 }
 
-/// The rule that stops a site.
+/// The rule that a site violates.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Rule {
-    /// The policy's law never held in the country.
+    /// Union or EEA law, as the policy requires, never applied in the country.
     CountryOutside,
     /// The country is a territory of a state to which that state's law does not extend.
     TerritoryOutside {
         /// The state.
         of: Country,
     },
-    /// The law holds there from a later day on.
+    /// Union or EEA law applies there only from a later date.
     NotYet {
         /// The first day.
         from: Date,
     },
-    /// The law holds there no longer.
+    /// Union or EEA law has ceased to apply there.
     NoLonger {
-        /// The first day without it.
+        /// The first day on which it does not apply.
         since: Date,
     },
-    /// The adequacy decision that the policy names is valid from a later day on.
+    /// The policy's adequacy decision is valid only from a later date.
     AdequacyNotYet {
         /// The first day.
         from: Date,
     },
-    /// The adequacy decision that the policy names expired or was annulled.
+    /// The policy's adequacy decision expired or was annulled.
     AdequacyOver {
-        /// The first day without it.
+        /// The first day on which it is invalid.
         since: Date,
     },
-    /// The adequacy decision that the policy names covers some recipients alone; a site does not show who they are.
+    /// The policy's adequacy decision covers only some recipients, and a site does not show who the recipient
+    /// is.
     AdequacyPartial,
-    /// Place or facility is called like a cloud region of another country.
+    /// The place or facility has the name of a cloud region in another country.
     RegionElsewhere {
-        /// Where that region is.
+        /// The country of that region.
         country: Country,
     },
 }
 
 impl Rule {
-    /// Its name, which never changes.
+    /// Returns the rule's stable name.
     pub fn id(self) -> &'static str {
         match self {
             Self::CountryOutside => "COUNTRY_OUTSIDE",
@@ -133,7 +134,7 @@ impl Rule {
         }
     }
 
-    /// Whether the site was allowed before, and a date ended that.
+    /// Whether the site was allowed until a date that has passed.
     pub fn is_end(self) -> bool {
         matches!(self, Self::NoLonger { .. } | Self::AdequacyOver { .. })
     }
@@ -142,23 +143,25 @@ impl Rule {
 impl fmt::Display for Rule {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::CountryOutside => write!(f, "the country is outside"),
+            Self::CountryOutside => write!(f, "the country is outside the permitted area"),
             Self::TerritoryOutside { of } => {
-                write!(f, "it is a territory of {of} that is outside")
+                write!(f, "it is a territory of {of} outside the permitted area")
             }
-            Self::NotYet { from } => write!(f, "the country is inside from {from} on"),
-            Self::NoLonger { since } => write!(f, "the country is outside since {since}"),
-            Self::AdequacyNotYet { from } => write!(f, "the adequacy decision is valid from {from} on"),
+            Self::NotYet { from } => write!(f, "the country is in the permitted area only from {from}"),
+            Self::NoLonger { since } => {
+                write!(f, "the country has been outside the permitted area since {since}")
+            }
+            Self::AdequacyNotYet { from } => write!(f, "the adequacy decision is valid only from {from}"),
             Self::AdequacyOver { since } => {
-                write!(f, "the adequacy decision is not valid since {since}")
+                write!(f, "the adequacy decision has been invalid since {since}")
             }
             Self::AdequacyPartial => {
                 write!(
                     f,
-                    "the adequacy decision covers some recipients there, not the country"
+                    "the adequacy decision covers only some recipients, not the whole country"
                 )
             }
-            Self::RegionElsewhere { country } => write!(f, "the region that it names is in {country}"),
+            Self::RegionElsewhere { country } => write!(f, "the cloud region in its name is in {country}"),
         }
     }
 }
@@ -175,15 +178,15 @@ pub struct Refusal {
     pub policy: Policy,
     /// The site.
     pub site: Site,
-    /// The rule that stops it.
+    /// The violated rule.
     pub rule: Rule,
 }
 
-/// Whether `policy` allows `site` on `day` (UTC).
+/// Checks that `policy` allows `site` on `day` (UTC).
 ///
 /// # Errors
 ///
-/// The first rule that does not: of the country, then of the region's name.
+/// The first violated rule. The country is checked before the region name.
 pub fn verdict(policy: Policy, site: &Site, day: Day) -> Result<(), Refusal> {
     let elsewhere = region::elsewhere(site);
     judge(policy, site, day, elsewhere).map_err(|rule| Refusal {
@@ -193,19 +196,20 @@ pub fn verdict(policy: Policy, site: &Site, day: Day) -> Result<(), Refusal> {
     })
 }
 
-/// The same as `apply` answers it, which knows fewer names of regions.
+/// Like [`verdict`], but for `apply`, which knows fewer region names.
 pub(crate) fn allows_in_apply(policy: Policy, site: &Site, day: Day) -> bool {
     judge(policy, site, day, region::elsewhere_in_apply(site)).is_ok()
 }
 
-/// The first rule against a site that names a region `elsewhere`, or none.
+/// Returns the first rule that a site violates. `elsewhere` is the country of a foreign region in its name,
+/// if any.
 fn judge(policy: Policy, site: &Site, day: Day, elsewhere: Option<Country>) -> Result<(), Rule> {
     of_country(policy, site.country(), day)?;
     elsewhere.map_or(Ok(()), |country| Err(Rule::RegionElsewhere { country }))
 }
 
-/// The first day from `day` (UTC) on on which `policy` does not allow `site`, as far as laws and decisions have a known end: `day`
-/// itself if it does not allow it then.
+/// Returns the first day, from `day` (UTC) on, on which `policy` does not allow `site`, based on the known
+/// end dates of laws and decisions. That is `day` itself if the site is not allowed then.
 pub fn end(policy: Policy, site: &Site, day: Day) -> Option<Day> {
     let country = site.country();
     let by_law = country.spans().filter_map(|span| span.until);
@@ -215,8 +219,8 @@ pub fn end(policy: Policy, site: &Site, day: Day) -> Option<Day> {
     later.chain([day]).filter(is_end).min()
 }
 
-/// Whether personal data may be sent to a country on `day` (UTC) without more: where the law of the EEA holds, and where a decision of
-/// the Commission covers everybody.
+/// Whether personal data may be transferred to a country on `day` (UTC) without further safeguards: EEA law
+/// applies there, or an adequacy decision covers all recipients.
 pub fn is_covered(country: Country, day: Day) -> bool {
     let mut decisions = Adequacy::all().filter(|decision| decision.is_of(country));
     of_law(Policy::Eea, country, day).is_ok() || decisions.any(|decision| of_decision(decision, day).is_ok())

@@ -1,11 +1,12 @@
-//! Names of cloud regions that everybody knows, and where they are: a site must not name one of another country.
+//! Well-known cloud region names and their countries. A site must not name a region in another country.
 //!
-//! It catches a mistake, not a lie. Names are of AWS, Google, Microsoft, Oracle, IBM and Exoscale; whoever calls a
-//! place by another name is judged by its country code alone.
+//! This catches mistakes, not lies. The names are those of AWS, Google, Microsoft, Oracle, IBM and Exoscale.
+//! A site with any other name is checked only by its country code.
 
 use super::{Country, Site};
 
-/// What `apply` goes by. Replicas of two releases must answer the same, so that no row is added or changed: new ones are in [`MORE`].
+/// The regions that `apply` checks. Replicas on different releases must reply identically, so rows must not
+/// be added or changed. Add new ones to [`MORE`].
 const REGIONS: &[(&str, &str)] = &[
     ("at-vie-1", "at"),
     ("austriaeast", "at"),
@@ -64,16 +65,16 @@ const REGIONS: &[(&str, &str)] = &[
     ("westeurope", "nl"),
 ];
 
-/// What is looked at besides before anything is proposed, and in a handshake: by a node's own configuration, by certificates, and of
-/// nodes that an operator adds.
+/// Additional regions, checked only before a proposal and during handshakes: in a node's own configuration,
+/// in certificates, and for nodes that an operator adds.
 const MORE: &[(&str, &str)] = &[("eu-crissier-1", "ch"), ("eu-dcc-zurich-1", "ch")];
 
-/// The country of a region that the site names, if it is another one than the site's.
+/// Returns the country of a region in the site's name, if it differs from the site's country.
 pub(super) fn elsewhere(site: &Site) -> Option<Country> {
     named(site, &[REGIONS, MORE], |rest| is_letter(rest) || is_number(rest))
 }
 
-/// The same, as `apply` knows it.
+/// Like [`elsewhere`], with only the names that `apply` knows.
 pub(super) fn elsewhere_in_apply(site: &Site) -> Option<Country> {
     named(site, &[REGIONS], is_letter)
 }
@@ -92,13 +93,13 @@ fn named(site: &Site, tables: &[&[(&str, &str)]], is_zone: fn(&str) -> bool) -> 
         .find(|country| *country != site.country())
 }
 
-/// What follows a region's name in the name of one of its zones: `a` (AWS), `-a` (Google).
+/// Whether `rest` is a lettered zone suffix: `a` (AWS) or `-a` (Google).
 fn is_letter(rest: &str) -> bool {
     let letter = rest.strip_prefix('-').unwrap_or(rest);
     letter.len() == 1 && letter.bytes().all(|byte| byte.is_ascii_lowercase())
 }
 
-/// The same: `-1` (Microsoft, IBM).
+/// Whether `rest` is a numbered zone suffix: `-1` (Microsoft, IBM).
 fn is_number(rest: &str) -> bool {
     let number = rest.strip_prefix('-').unwrap_or_default();
     !number.is_empty() && number.bytes().all(|byte| byte.is_ascii_digit())

@@ -4,57 +4,56 @@ use std::fmt;
 
 use super::Country;
 
-/// Bytes of a place's or a facility's name.
+/// Maximum length of a place or facility name, in bytes.
 const SEGMENT_BYTES_MAX: usize = 28;
-/// Bytes of a site.
+/// Maximum length of a site, in bytes.
 pub const SITE_BYTES_MAX: usize = 2 + 1 + SEGMENT_BYTES_MAX + 1 + SEGMENT_BYTES_MAX;
 
-/// Where a node says that it stands.
+/// The location that a node declares.
 ///
-/// The first part is a country code of ISO 3166-1 in lower case, or an alias, which is read as the code (`el` as
-/// `gr`). Place and facility are 1 to 28 of `a-z`, `0-9` and `-`, and neither begin nor end with `-`. A site has one
-/// spelling, so two of them are the same exactly when their texts are.
+/// The first part is a lower-case ISO 3166-1 country code, or an alias, which is normalised to the code (`el`
+/// to `gr`). Place and facility are 1 to 28 characters from `a-z`, `0-9` and `-`, and neither start nor end
+/// with `-`. A site has one canonical spelling, so two sites are equal exactly when their texts are.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub struct Site {
     country: Country,
-    // In place, so that a site can be part of an identity that is copied; zeros after `len`.
+    // Stored inline, so that a site can be part of a `Copy` identity. Zero-padded after `len`.
     text: [u8; SITE_BYTES_MAX],
     len: u8,
 }
 
-/// Why a text is no site.
+/// The reason that a string is not a valid site.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{}", self.rule())]
 pub enum SiteError {
-    /// It has not three parts.
+    /// The string does not have three parts.
     Shape,
-    /// The first part is no country.
+    /// The first part is not a country code.
     Country,
-    /// Place or facility is not well-formed.
+    /// The place or facility is malformed.
     Name,
 }
 
 impl SiteError {
-    /// What is wrong.
+    /// Describes the rule that was violated.
     pub fn rule(self) -> &'static str {
         match self {
             Self::Shape => "must be <country>/<place>/<facility>, for example de/fra/fra1",
-            Self::Country => {
-                "must begin with the code of a country (ISO 3166-1, lower case): the name of a region is none"
-            }
+            Self::Country => "must start with a country code (ISO 3166-1, lower case), not a region name",
             Self::Name => {
-                "must name place and facility with 1 to 28 of a-z, 0-9 and '-' each, with no '-' at an end"
+                "must have a place and a facility of 1 to 28 characters each from a-z, 0-9 and '-', with \
+                 no leading or trailing '-'"
             }
         }
     }
 }
 
 impl Site {
-    /// Reads a site.
+    /// Parses a site.
     ///
     /// # Errors
     ///
-    /// If the text is not of the form above.
+    /// Fails if the text is not in the format described on [`Site`].
     pub fn parse(text: &str) -> Result<Self, SiteError> {
         let mut parts = text.split('/');
         let (Some(country), Some(place), Some(facility), None) =
@@ -81,9 +80,9 @@ impl Site {
         Ok(site)
     }
 
-    /// Its one spelling.
+    /// Returns the canonical spelling.
     pub fn as_str(&self) -> &str {
-        // It was made of text.
+        // The bytes were copied from strings, so they are valid UTF-8.
         std::str::from_utf8(&self.text[..usize::from(self.len)]).unwrap_or_default()
     }
 

@@ -1,4 +1,5 @@
-//! What the machines promise, tested from outside: the same commands give the same bytes, on every replica.
+//! Tests of the state machines through their public API: the same commands produce the same bytes on every
+//! replica.
 
 mod control;
 mod data;

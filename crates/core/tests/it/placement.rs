@@ -1,11 +1,11 @@
-//! Which sites are allowed on which day, row by row.
+//! Table-driven tests of which sites are allowed on which day.
 
 use eunoe_core::placement::{
     Adequacy, Country, Policy, Rule, SITE_BYTES_MAX, Site, SiteError, end, is_covered, verdict,
 };
 use eunoe_types::Day;
 
-/// Days since the epoch of the dates below.
+/// Test dates, as days since the Unix epoch.
 const D1984: Day = Day(5_113);
 const D1986: Day = Day(5_844);
 const D1994: Day = Day(8_766);
@@ -17,9 +17,10 @@ const D2020_12_31: Day = Day(18_627);
 const D2021: Day = Day(18_628);
 const TODAY: Day = Day(20_780);
 
-/// A site, a day, and the rules that stop it under `EU27` and `EEA`; empty when it is allowed.
+/// A site, a day, and the rules that reject it under `EU27` and `EEA`. An empty rule means that it is
+/// allowed.
 const VERDICTS: &[(&str, Day, &str, &str)] = &[
-    // The 27.
+    // The 27 member states.
     ("at/vie/a1", TODAY, "", ""),
     ("be/bru/a1", TODAY, "", ""),
     ("bg/sof/a1", TODAY, "", ""),
@@ -49,7 +50,7 @@ const VERDICTS: &[(&str, Day, &str, &str)] = &[
     ("sk/bts/a1", TODAY, "", ""),
     // An alias of Greece.
     ("el/ath/a1", TODAY, "", ""),
-    // Parts of member states with codes of their own.
+    // Parts of member states that have their own country codes.
     ("ax/mhq/a1", TODAY, "", ""),
     ("gf/cay/a1", TODAY, "", ""),
     ("gp/bt/a1", TODAY, "", ""),
@@ -57,7 +58,7 @@ const VERDICTS: &[(&str, Day, &str, &str)] = &[
     ("mq/fdf/a1", TODAY, "", ""),
     ("re/run/a1", TODAY, "", ""),
     ("yt/mam/a1", TODAY, "", ""),
-    // Territories of member states that are outside.
+    // Territories of member states that are outside the EU.
     ("aw/a/a1", TODAY, "TERRITORY_OUTSIDE", "TERRITORY_OUTSIDE"),
     ("bq/a/a1", TODAY, "TERRITORY_OUTSIDE", "TERRITORY_OUTSIDE"),
     ("cw/a/a1", TODAY, "TERRITORY_OUTSIDE", "TERRITORY_OUTSIDE"),
@@ -70,7 +71,7 @@ const VERDICTS: &[(&str, Day, &str, &str)] = &[
     ("wf/a/a1", TODAY, "TERRITORY_OUTSIDE", "TERRITORY_OUTSIDE"),
     ("bl/a/a1", TODAY, "NO_LONGER", "NO_LONGER"),
     ("gl/a/a1", TODAY, "NO_LONGER", "NO_LONGER"),
-    // The rest of the EEA, and what of Norway is not in it.
+    // The rest of the EEA, and the parts of Norway that are outside it.
     ("is/kef/a1", TODAY, "COUNTRY_OUTSIDE", ""),
     ("li/vdz/a1", TODAY, "COUNTRY_OUTSIDE", ""),
     ("no/osl/a1", TODAY, "COUNTRY_OUTSIDE", ""),
@@ -90,7 +91,7 @@ const VERDICTS: &[(&str, Day, &str, &str)] = &[
     ("ua/iev/a1", TODAY, "COUNTRY_OUTSIDE", "COUNTRY_OUTSIDE"),
     ("us/iad/a1", TODAY, "COUNTRY_OUTSIDE", "COUNTRY_OUTSIDE"),
     ("va/a/a1", TODAY, "COUNTRY_OUTSIDE", "COUNTRY_OUTSIDE"),
-    // The United Kingdom, its alias, and Gibraltar: until the transition ended.
+    // The United Kingdom, its alias, and Gibraltar are allowed until the end of the transition period.
     ("gb/lon/a1", TODAY, "NO_LONGER", "NO_LONGER"),
     ("uk/lon/a1", TODAY, "NO_LONGER", "NO_LONGER"),
     ("gi/a/a1", TODAY, "NO_LONGER", "NO_LONGER"),
@@ -110,7 +111,7 @@ const VERDICTS: &[(&str, Day, &str, &str)] = &[
     ("gl/a/a1", D1986, "NO_LONGER", "NO_LONGER"),
     ("bl/a/a1", D2010, "", ""),
     ("yt/mam/a1", D2010, "NOT_YET", "NOT_YET"),
-    // Regions that are elsewhere, whatever the country says.
+    // Cloud regions that are in a different country from the one declared.
     (
         "de/eu-central-2/az1",
         TODAY,
@@ -165,9 +166,10 @@ const VERDICTS: &[(&str, Day, &str, &str)] = &[
     ("nl/westeurope/1", TODAY, "", ""),
 ];
 
-/// A site, the adequacy decision that the policy names, a day, and the rule that stops it; empty when it is allowed.
+/// A site, the adequacy decision that the policy names, a day, and the rule that rejects the site. An empty
+/// rule means that it is allowed.
 const BY_DECISION: &[(&str, &str, Day, &str)] = &[
-    // One decision opens its own country, and none of the others.
+    // A decision allows its own country only.
     ("ch/zrh/zrh1", "2000/518/EC", TODAY, ""),
     ("ch/eu-central-2/az1", "2000/518/EC", TODAY, ""),
     ("ch/europe-west6/a", "2000/518/EC", TODAY, ""),
@@ -185,7 +187,7 @@ const BY_DECISION: &[(&str, &str, Day, &str)] = &[
     ("fo/tor/a1", "2010/146/EU", TODAY, ""),
     ("gl/goh/a1", "2010/146/EU", TODAY, "NO_LONGER"),
     ("br/gru/a1", "2026/179", TODAY, ""),
-    // Not before it was made, nor after it expired or was annulled.
+    // A decision does not apply before its adoption, or after it expired or was annulled.
     ("br/gru/a1", "2026/179", Day(20_478), "ADEQUACY_NOT_YET"),
     ("gb/lon/lon1", "2021/1772", Day(18_627), ""),
     ("gb/lon/lon1", "2021/1772", Day(18_628), "ADEQUACY_NOT_YET"),
@@ -194,14 +196,14 @@ const BY_DECISION: &[(&str, &str, Day, &str)] = &[
     ("gb/lon/lon1", "2021/1772", Day(22_641), "ADEQUACY_OVER"),
     ("us/iad/iad1", "2000/520/EC", TODAY, "ADEQUACY_OVER"),
     ("us/iad/iad1", "2016/1250", TODAY, "ADEQUACY_OVER"),
-    // Some cover those alone who certified themselves, or whom a law binds.
+    // Some decisions cover only self-certified recipients, or those bound by a specific law.
     ("us/iad/iad1", "2023/1795", TODAY, "ADEQUACY_PARTIAL"),
     ("us/iad/iad1", "2016/1250", Day(17_897), "ADEQUACY_PARTIAL"),
     ("ca/yul/yul1", "2002/2/EC", TODAY, "ADEQUACY_PARTIAL"),
     ("jp/nrt/nrt1", "2019/419", TODAY, "ADEQUACY_PARTIAL"),
 ];
 
-/// Texts that are no site.
+/// Strings that are not valid sites.
 const MALFORMED: &[(&str, SiteError)] = &[
     ("", SiteError::Shape),
     ("de", SiteError::Shape),
@@ -253,7 +255,7 @@ fn every_row_has_its_verdict() {
 #[test]
 fn an_adequacy_decision_opens_its_country_while_it_is_valid() {
     for (text, number, day, expected) in BY_DECISION {
-        let policy = Policy::from_name(&format!("EEA+ADEQUATE({number})")).expect("a policy");
+        let policy = Policy::from_name(&format!("EEA+ADEQUATE({number})")).expect("a valid policy");
         let site = Site::parse(text).unwrap_or_else(|error| panic!("{text}: {error}"));
         let rule = verdict(policy, &site, *day).map_or_else(|refusal| refusal.rule.id(), |()| "");
         assert_eq!(rule, *expected, "{text} under {policy} on day {}", day.0);
@@ -262,7 +264,7 @@ fn an_adequacy_decision_opens_its_country_while_it_is_valid() {
 
 #[test]
 fn the_end_of_a_site_is_known_before_it_comes() {
-    let british = Policy::from_name("EEA+ADEQUATE(2021/1772)").expect("a policy");
+    let british = Policy::from_name("EEA+ADEQUATE(2021/1772)").expect("a valid policy");
     let over = Day(22_641);
     for (site, policy, day, expected) in [
         ("de/fra/fra1", Policy::Eu27, TODAY, None),
@@ -273,7 +275,7 @@ fn the_end_of_a_site_is_known_before_it_comes() {
         ("de/fra/fra1", british, TODAY, None),
         ("us/iad/a1", british, TODAY, Some(TODAY)),
     ] {
-        let place = Site::parse(site).expect("a site");
+        let place = Site::parse(site).expect("a valid site");
         assert_eq!(end(policy, &place, day), expected, "{site} on day {}", day.0);
         let ended = expected.and_then(|end| verdict(policy, &place, end).err());
         assert_eq!(
@@ -290,13 +292,13 @@ fn data_may_go_where_the_law_or_a_whole_decision_covers_everybody() {
         ("no", TODAY, true),
         ("ch", TODAY, true),
         ("gb", TODAY, true),
-        // Between the end of the transition and the decision.
+        // Between the end of the transition period and the adequacy decision.
         ("gb", D2021, false),
         ("jp", TODAY, false),
         ("us", TODAY, false),
         ("in", TODAY, false),
     ] {
-        let country = Country::from_lower_case(code).expect("a country");
+        let country = Country::from_lower_case(code).expect("a valid country code");
         assert_eq!(is_covered(country, day), expected, "{code} on day {}", day.0);
     }
 }
@@ -322,14 +324,14 @@ fn of_all_codes_the_policies_allow_exactly_theirs() {
     let more: Vec<&str> = more.split(' ').filter(|code| !eu27.contains(code)).collect();
     assert_eq!(more, ["is", "li", "no"]);
     let sites = letters().filter(|code| Site::parse(&format!("{code}/a/a1")).is_ok());
-    // ISO 3166-1 has 249 codes; two aliases come with them.
+    // ISO 3166-1 has 249 codes, and there are two aliases.
     assert_eq!(sites.count(), 251);
 }
 
 #[test]
 fn a_site_has_one_spelling() {
-    let alias = Site::parse("el/ath/ath1").expect("a site");
-    assert_eq!(alias, Site::parse("gr/ath/ath1").expect("a site"));
+    let alias = Site::parse("el/ath/ath1").expect("a valid site");
+    assert_eq!(alias, Site::parse("gr/ath/ath1").expect("a valid site"));
     assert_eq!(alias.as_str(), "gr/ath/ath1");
     assert_eq!(
         (alias.country().code(), alias.place(), alias.facility()),
@@ -337,15 +339,15 @@ fn a_site_has_one_spelling() {
     );
     let longest = format!("de/{}/{}", "a".repeat(28), "b".repeat(28));
     assert_eq!(longest.len(), SITE_BYTES_MAX);
-    assert_eq!(Site::parse(&longest).expect("a site").as_str(), longest);
+    assert_eq!(Site::parse(&longest).expect("a valid site").as_str(), longest);
     assert_ne!(Site::parse("de/fra/fra1"), Site::parse("de/fra/fra11"));
 }
 
 #[test]
 fn a_refusal_names_site_country_policy_and_rule() {
     let refusal = |policy, site: &str| {
-        let site = Site::parse(site).expect("a site");
-        verdict(policy, &site, TODAY).expect_err("is refused")
+        let site = Site::parse(site).expect("a valid site");
+        verdict(policy, &site, TODAY).expect_err("the site is rejected")
     };
     let gone = refusal(Policy::Eu27, "gb/lon/lon1");
     assert!(matches!(gone.rule, Rule::NoLonger { since } if since.day() == D2021));
@@ -353,25 +355,25 @@ fn a_refusal_names_site_country_policy_and_rule() {
         (
             gone,
             "site gb/lon/lon1 (country GB) is not allowed by placement policy EU27: \
-             the country is outside since 2021-01-01 (rule NO_LONGER)",
+             the country has been outside the permitted area since 2021-01-01 (rule NO_LONGER)",
         ),
         (
             refusal(Policy::Eea, "nc/nou/nou1"),
             "site nc/nou/nou1 (country NC) is not allowed by placement policy EEA: \
-             it is a territory of FR that is outside (rule TERRITORY_OUTSIDE)",
+             it is a territory of FR outside the permitted area (rule TERRITORY_OUTSIDE)",
         ),
         (
             refusal(Policy::Eu27, "de/eu-central-2/a1"),
             "site de/eu-central-2/a1 (country DE) is not allowed by placement policy EU27: \
-             the region that it names is in CH (rule REGION_ELSEWHERE)",
+             the cloud region in its name is in CH (rule REGION_ELSEWHERE)",
         ),
         (
             refusal(
-                Policy::from_name("EEA+ADEQUATE(2016/1250)").expect("a policy"),
+                Policy::from_name("EEA+ADEQUATE(2016/1250)").expect("a valid policy"),
                 "us/iad/iad1",
             ),
             "site us/iad/iad1 (country US) is not allowed by placement policy EEA+ADEQUATE(2016/1250): \
-             the adequacy decision is not valid since 2020-07-16 (rule ADEQUACY_OVER)",
+             the adequacy decision has been invalid since 2020-07-16 (rule ADEQUACY_OVER)",
         ),
     ] {
         assert_eq!(refusal.to_string(), expected);

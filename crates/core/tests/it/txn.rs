@@ -1,4 +1,4 @@
-//! What a transaction reads is the store's rows with its own writes over them.
+//! A transaction reads the store's rows overlaid with its own writes.
 
 use std::collections::BTreeMap;
 
@@ -9,12 +9,12 @@ use proptest::sample::select;
 
 use crate::support::Rows;
 
-/// Keys that share prefixes, with the highest byte among their bytes.
+/// Keys that share prefixes and may contain the byte 0xff.
 fn key() -> impl Strategy<Value = Vec<u8>> {
     vec(select(vec![0x00, 0x01, 0x7f, 0xfe, 0xff]), 0..4).prop_map(|tail| [&[0x23][..], &tail].concat())
 }
 
-/// Rows of other tables on both sides.
+/// Stored rows, plus a row in each neighbouring table.
 fn stored() -> impl Strategy<Value = BTreeMap<Vec<u8>, Vec<u8>>> {
     proptest::collection::btree_map(key(), vec(any::<u8>(), 0..3), 0..12).prop_map(|mut rows| {
         rows.insert(vec![0x22, 0xff], vec![1]);

@@ -1,6 +1,7 @@
-//! Memory for keys that stay: never swapped, never in a core dump, between guard pages, wiped when freed.
+//! Memory for long-lived keys: never swapped, excluded from core dumps, surrounded by guard pages and wiped
+//! when freed.
 //!
-//! The only module of this crate with `unsafe`: it maps memory and hands out cells of it.
+//! This is the only module of this crate with `unsafe`. It maps memory and allocates cells from it.
 #![allow(unsafe_code)]
 
 use std::fmt;
@@ -15,41 +16,41 @@ use zeroize::Zeroize;
 
 use crate::SecretKey;
 
-/// Bytes of keys mapped at once. A multiple of every page size that Linux has on x86-64 and arm64.
+/// Bytes of key memory per mapping. A multiple of every Linux page size on x86-64 and arm64.
 const CHUNK_BYTES: usize = 64 * 1024;
 const CHUNK_KEYS: usize = CHUNK_BYTES / SecretKey::BYTES;
-/// Memory without access on either side of a chunk, so that an overrun stops the process.
+/// Inaccessible memory on either side of a chunk, so that an overrun stops the process.
 const GUARD_BYTES: usize = 64 * 1024;
 const MAPPED_BYTES: usize = CHUNK_BYTES + 2 * GUARD_BYTES;
 
-/// Why a key found no memory.
+/// Why memory for a key could not be allocated.
 #[derive(Debug, thiserror::Error)]
 pub enum ArenaError {
-    /// The system gave no memory.
+    /// The system could not map memory.
     #[error("mapping memory for keys")]
     Map(#[source] io::Error),
-    /// The system does not lock the memory, and locking was required.
+    /// Locking is required, but the system could not lock the memory.
     #[error("locking memory for keys (is the memory-lock limit too low?)")]
     Lock(#[source] io::Error),
-    /// The arena holds as many keys as it may.
+    /// The arena has reached its key limit.
     #[error("the key arena is full")]
     Full,
 }
 
-/// What to do when the system does not lock memory.
+/// What to do when the system cannot lock memory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Locking {
-    /// Refuse: a key might reach the swap device.
+    /// Fail, because a key might reach the swap device.
     Required,
-    /// Go on and say so in [`KeyArena::is_locked`]: for development and for the simulator.
+    /// Continue, and report it through [`KeyArena::is_locked`]. For development and the simulator.
     BestEffort,
 }
 
-/// A growing set of locked cells for keys. Clones share it, and count their keys together.
+/// A growable set of locked cells for keys. Clones share the memory and the key count.
 #[derive(Clone)]
 pub struct KeyArena(Arc<Account>);
 
-/// Keys that belong together.
+/// A group of keys that are counted together.
 struct Account {
     memory: Arc<Shared>,
     held: AtomicUsize,
@@ -67,15 +68,15 @@ struct State {
     all_locked: bool,
 }
 
-/// A key in the arena; dropping it wipes the cell and frees it.
+/// A key in the arena. Dropping it wipes and frees the cell.
 pub struct LockedKey {
     cell: Cell,
     account: Arc<Account>,
 }
 
 impl KeyArena {
-    /// An arena for at most `keys_max` keys. It maps its first chunk at once, so that a system that does not
-    /// lock memory shows at the start.
+    /// Creates an arena for at most `keys_max` keys. It maps its first chunk immediately, so that a failure
+    /// to lock memory shows at start-up.
     pub fn new(locking: Locking, keys_max: usize) -> Result<Self, ArenaError> {
         let mut state = State {
             chunks: Vec::new(),
@@ -95,17 +96,18 @@ impl KeyArena {
         Self(Arc::new(Account { memory, held }))
     }
 
-    /// The same memory; keys that are stored through what this returns, and through clones of it, are counted apart.
+    /// Returns a handle to the same memory with its own key count, which its clones share.
     pub fn apart(&self) -> Self {
         Self::over(Arc::clone(&self.0.memory))
     }
 
-    /// Keys stored through this handle or a clone of it that are not wiped yet, whoever holds them.
+    /// The number of keys stored through this handle or its clones that are not yet wiped, regardless of
+    /// their current owner.
     pub fn held(&self) -> usize {
         self.0.held.load(Ordering::Acquire)
     }
 
-    /// Copies `key` into a cell; the caller's copy is wiped where it is dropped.
+    /// Copies `key` into a cell. The caller's copy is wiped when it is dropped.
     pub fn store(&self, key: &SecretKey) -> Result<LockedKey, ArenaError> {
         #[cfg(feature = "export-keys")]
         super::export::key(key.expose());
@@ -118,8 +120,8 @@ impl KeyArena {
             state.grow(memory.locking)?;
         }
         let cell = state.free.pop().ok_or(ArenaError::Full)?;
-        // SAFETY: the cell came from the free list, so no LockedKey points to it; it is mapped readable and
-        // writable as long as the arena lives, which the new LockedKey keeps alive.
+        // SAFETY: the cell came from the free list, so no LockedKey points to it. It stays mapped readable
+        // and writable as long as the arena exists, and the new LockedKey keeps the arena alive.
         unsafe { (*cell.0.as_ptr()).expose_mut().copy_from_slice(key.expose()) };
         self.0.held.fetch_add(1, Ordering::AcqRel);
         Ok(LockedKey {
@@ -133,7 +135,7 @@ impl KeyArena {
         self.0.memory.lock().all_locked
     }
 
-    /// Keys in the memory now, however they are counted.
+    /// The number of keys in the memory, across all handles.
     pub fn used(&self) -> usize {
         self.0.memory.lock().used()
     }
@@ -141,7 +143,7 @@ impl KeyArena {
 
 impl Shared {
     fn lock(&self) -> MutexGuard<'_, State> {
-        // A panic under this lock leaves at worst a cell that is never reused.
+        // A panic under this lock at worst leaks one cell.
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -168,8 +170,8 @@ impl Deref for LockedKey {
     type Target = SecretKey;
 
     fn deref(&self) -> &SecretKey {
-        // SAFETY: the cell is mapped while `self.account` lives, holds 32 initialised bytes, and only this
-        // LockedKey points to it; nothing writes to it before `drop`.
+        // SAFETY: the cell is mapped while `self.account` exists, holds 32 initialised bytes, and only this
+        // LockedKey points to it. Nothing writes to it before `drop`.
         unsafe { self.cell.0.as_ref() }
     }
 }
@@ -202,7 +204,7 @@ impl fmt::Debug for KeyArena {
 #[derive(Clone, Copy)]
 struct Cell(NonNull<SecretKey>);
 
-// SAFETY: a cell is owned by one holder at a time; what it points to has no thread affinity.
+// SAFETY: a cell has one owner at a time, and the memory it points to has no thread affinity.
 unsafe impl Send for Cell {}
 // SAFETY: shared access to a cell only reads it (`LockedKey::deref`).
 unsafe impl Sync for Cell {}
@@ -244,7 +246,7 @@ impl Chunk {
     }
 
     fn keys(&self) -> *mut u8 {
-        // SAFETY: the guard is shorter than the mapping that `base` begins.
+        // SAFETY: the guard is shorter than the mapping that starts at `base`.
         unsafe { self.base.as_ptr().add(GUARD_BYTES) }
     }
 
@@ -277,7 +279,7 @@ mod tests {
     fn keys_keep_their_bytes_across_chunks_and_freed_cells_are_wiped_and_reused() {
         let arena = KeyArena::new(Locking::BestEffort, 3 * CHUNK_KEYS).expect("memory");
         let held: Vec<_> = (0..=CHUNK_KEYS)
-            .map(|i| arena.store(&key(i as u8)).expect("room"))
+            .map(|i| arena.store(&key(i as u8)).expect("the arena has capacity"))
             .collect();
         assert!(
             held.iter()
@@ -287,7 +289,7 @@ mod tests {
         let freed = held[1].cell;
         drop(held);
         assert_eq!(arena.used(), 0);
-        // SAFETY: the arena lives and nothing else uses the freed cell in this test.
+        // SAFETY: the arena still exists, and nothing else uses the freed cell in this test.
         assert_eq!(unsafe { freed.0.as_ref() }.expose(), &[0; 32]);
     }
 
@@ -296,10 +298,10 @@ mod tests {
         let arena = KeyArena::new(Locking::BestEffort, 3).expect("memory");
         let (one, other) = (arena.apart(), arena.apart());
         let held = [
-            one.store(&key(1)).expect("room"),
-            one.store(&key(2)).expect("room"),
+            one.store(&key(1)).expect("the arena has capacity"),
+            one.store(&key(2)).expect("the arena has capacity"),
         ];
-        let beside = other.store(&key(3)).expect("room");
+        let beside = other.store(&key(3)).expect("the arena has capacity");
         assert_eq!((arena.held(), one.held(), other.held()), (0, 2, 1));
         assert_eq!(arena.used(), 3);
         assert!(matches!(one.store(&key(4)), Err(ArenaError::Full)));
@@ -312,7 +314,7 @@ mod tests {
     #[test]
     fn a_full_arena_says_so() {
         let arena = KeyArena::new(Locking::BestEffort, 1).expect("memory");
-        let held = arena.store(&key(1)).expect("room");
+        let held = arena.store(&key(1)).expect("the arena has capacity");
         assert!(matches!(arena.store(&key(2)), Err(ArenaError::Full)));
         drop(held);
         assert!(arena.store(&key(2)).is_ok());
@@ -323,7 +325,7 @@ mod tests {
         let held = KeyArena::new(Locking::BestEffort, 8)
             .expect("memory")
             .store(&key(9))
-            .expect("room");
+            .expect("the arena has capacity");
         assert_eq!(
             std::thread::spawn(move || *held.expose()).join().expect("reads"),
             [9; 32]
@@ -332,10 +334,10 @@ mod tests {
 
     #[test]
     fn key_memory_is_locked_kept_out_of_dumps_and_guarded() {
-        // The default limit of 8 MiB allows one chunk everywhere that tests run.
+        // The default memory-lock limit of 8 MiB allows one chunk wherever the tests run.
         let arena = KeyArena::new(Locking::Required, 8).expect("locked memory");
         assert!(arena.is_locked());
-        let held = arena.store(&key(3)).expect("room");
+        let held = arena.store(&key(3)).expect("the arena has capacity");
         let address = held.cell.0.as_ptr() as usize;
         let (chunk, flags) = mapping_at(address);
         assert!(flags.contains("lo") && flags.contains("dd"), "{flags}");
@@ -343,7 +345,7 @@ mod tests {
         assert!(guard <= chunk - GUARD_BYTES && !flags.contains("rd"), "{flags}");
     }
 
-    /// Where the mapping at `address` begins, and the kernel's flags of it (`/proc/self/smaps`).
+    /// The start address and kernel flags of the mapping that contains `address` (from `/proc/self/smaps`).
     fn mapping_at(address: usize) -> (usize, String) {
         let smaps = std::fs::read_to_string("/proc/self/smaps").expect("procfs");
         let mut inside = None;

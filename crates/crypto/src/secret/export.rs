@@ -1,6 +1,7 @@
-//! Writes every key that this process ever held to a file, so that a test can look for it in all other files.
+//! Writes every key that this process ever held to a file, so that a test can search all other files for it.
 //!
-//! Only with the feature `export-keys`, which no program of a release has: a key on a disk cannot be forgotten.
+//! Built only with the feature `export-keys`, which no release binary enables, because a key written to disk
+//! cannot be erased.
 
 use std::collections::BTreeSet;
 use std::fs::{File, OpenOptions};
@@ -9,7 +10,7 @@ use std::sync::{Mutex, OnceLock, PoisonError};
 
 use super::SecretKey;
 
-/// Names the file; without it nothing is written.
+/// The environment variable that names the file. If it is unset, nothing is written.
 const FILE: &str = "EUNOE_EXPORT_KEYS";
 
 struct Export {
@@ -17,18 +18,18 @@ struct Export {
     written: BTreeSet<[u8; SecretKey::BYTES]>,
 }
 
-/// Adds a key to the end of the file, once, as it is.
+/// Appends a key's raw bytes to the file, unless they were already written.
 ///
 /// # Panics
 ///
-/// If it cannot be written: a test that misses keys would prove nothing.
+/// If the write fails, because a test that misses keys would prove nothing.
 pub(super) fn key(key: &[u8; SecretKey::BYTES]) {
     static EXPORT: OnceLock<Option<Mutex<Export>>> = OnceLock::new();
     let Some(export) = EXPORT.get_or_init(open) else {
         return;
     };
     let mut export = export.lock().unwrap_or_else(PoisonError::into_inner);
-    // A key that was wiped before it was dropped is none.
+    // Skip a key that was wiped before it was dropped.
     if *key != [0; SecretKey::BYTES] && export.written.insert(*key) {
         export.file.write_all(key).expect("the export file is written");
     }

@@ -7,12 +7,12 @@ use zeroize::optimization_barrier;
 
 /// Bytes that are wiped when dropped.
 ///
-/// There is no way to make it grow: a growing vector leaves its old bytes behind.
+/// The buffer cannot grow, because a vector that reallocates leaves its old bytes behind.
 #[derive(Default)]
 pub struct SecretBytes(Vec<u8>);
 
 impl SecretBytes {
-    /// Takes bytes over; their buffer, spare room included, is wiped on drop.
+    /// Takes ownership of `bytes`. The buffer, including spare capacity, is wiped on drop.
     pub fn new(bytes: Vec<u8>) -> Self {
         Self(bytes)
     }
@@ -22,22 +22,22 @@ impl SecretBytes {
         &self.0
     }
 
-    /// How many there are.
+    /// The length in bytes.
     pub fn len(&self) -> usize {
         self.0.len()
     }
 
-    /// Whether there are none.
+    /// Whether the length is zero.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// Whether both are the same, in constant time for one length.
+    /// Compares for equality, in constant time for a given length.
     pub fn matches(&self, other: &Self) -> bool {
         self.0.ct_eq(&other.0).into()
     }
 
-    /// Forgets all but the first `len` bytes; the rest is wiped on drop.
+    /// Keeps only the first `len` bytes. The rest is wiped on drop.
     pub(crate) fn truncate(&mut self, len: usize) {
         self.0.truncate(len);
     }
@@ -61,12 +61,12 @@ impl Drop for SecretBytes {
     }
 }
 
-/// Writes zeros over the whole buffer at once, and not byte by byte as `zeroize` does.
+/// Zeroes the whole buffer in bulk, instead of byte by byte as `zeroize` does.
 fn wipe(bytes: &mut Vec<u8>) {
     bytes.fill(0);
-    // The spare room, too. The buffer has it already, so that nothing is moved.
+    // Also zero the spare capacity. This does not reallocate.
     bytes.resize(bytes.capacity(), 0);
-    // Nobody reads the zeros: without this the compiler would leave them out.
+    // The zeros are never read, so the compiler would remove the writes without this barrier.
     optimization_barrier(bytes.as_slice());
 }
 

@@ -1,4 +1,4 @@
-//! A key of 32 bytes on its way; a key that stays lives in the [`KeyArena`](crate::KeyArena).
+//! A short-lived 32-byte key. Long-lived keys are stored in the [`KeyArena`](crate::KeyArena).
 
 use std::fmt;
 
@@ -9,22 +9,22 @@ use crate::{Entropy, EntropyError};
 
 /// 32 secret bytes, wiped when dropped.
 ///
-/// It has no `Clone` and no `==`: a copy is asked for by name, and a comparison takes constant time.
+/// It implements neither `Clone` nor `==`, so that copies are explicit and comparisons run in constant time.
 #[repr(transparent)]
 pub struct SecretKey([u8; SecretKey::BYTES]);
 
 impl SecretKey {
-    /// Bytes of a key.
+    /// The length of a key in bytes.
     pub const BYTES: usize = 32;
 
-    /// A fresh random key.
+    /// Generates a random key.
     pub fn generate(entropy: &mut dyn Entropy) -> Result<Self, EntropyError> {
         let mut key = Self([0; Self::BYTES]);
         entropy.fill(&mut key.0)?;
         Ok(key)
     }
 
-    /// A copy of `bytes`, which the caller wipes.
+    /// Copies `bytes`. The caller must wipe the original.
     pub const fn from_bytes(bytes: &[u8; Self::BYTES]) -> Self {
         Self(*bytes)
     }
@@ -34,17 +34,17 @@ impl SecretKey {
         &self.0
     }
 
-    /// The bytes, to be filled in.
+    /// The bytes, for writing.
     pub(crate) fn expose_mut(&mut self) -> &mut [u8; Self::BYTES] {
         &mut self.0
     }
 
-    /// Whether both are the same, in constant time.
+    /// Compares for equality in constant time.
     pub fn matches(&self, other: &Self) -> bool {
         self.0.ct_eq(&other.0).into()
     }
 
-    /// A second copy.
+    /// Returns an explicit copy.
     pub fn duplicate(&self) -> Self {
         Self(self.0)
     }

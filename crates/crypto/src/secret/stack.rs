@@ -1,21 +1,22 @@
-//! What keys leave behind on the stack: a key that is moved is copied, and the place where it was is not wiped.
+//! Stack wiping. Moving a key copies it, and does not wipe the old location.
 
 use std::cell::Cell;
 use std::hint::black_box;
 
 use zeroize::Zeroize as _;
 
-/// Deeper than any function here that moves keys.
+/// More stack than any function in this crate that moves keys uses.
 const DEPTH_BYTES: usize = 16 * 1024;
 
 thread_local! {
-    /// Whether somebody further up will wipe what is used here.
+    /// Whether a caller further up the stack will do the wiping.
     static IS_LEFT_TO_CALLER: Cell<bool> = const { Cell::new(false) };
 }
 
-/// Does `work` and then wipes the stack that it used. What it returns must hold its keys elsewhere.
+/// Runs `work` and then wipes the stack that it used. The return value must store its keys off the stack.
 ///
-/// Within `work` nothing else wipes it: whoever opens hundreds of small contents one after another does all of it in one.
+/// Nested calls within `work` do not wipe. To open hundreds of small values in a row, wrap them all in one
+/// call.
 pub fn wiped_after<T>(work: impl FnOnce() -> T) -> T {
     if IS_LEFT_TO_CALLER.get() {
         return work();
@@ -24,7 +25,7 @@ pub fn wiped_after<T>(work: impl FnOnce() -> T) -> T {
     apart(work)
 }
 
-/// Wipes when it is dropped, which it is after a panic, too.
+/// Wipes the stack on drop, including during a panic.
 struct Wiper;
 
 impl Wiper {
@@ -41,7 +42,7 @@ impl Drop for Wiper {
     }
 }
 
-/// Has a frame of its own below the caller's, where [`wipe`] will have its own, too.
+/// Runs `work` in its own frame below the caller's, which is where [`wipe`] will have its frame.
 #[inline(never)]
 fn apart<T>(work: impl FnOnce() -> T) -> T {
     work()
@@ -49,7 +50,7 @@ fn apart<T>(work: impl FnOnce() -> T) -> T {
 
 #[inline(never)]
 fn wipe() {
-    // Words, because each is a write that the compiler must not join with others.
+    // Use `u64` instead of bytes, because each element is a separate write that the compiler must not merge.
     let mut room = [0u64; DEPTH_BYTES / size_of::<u64>()];
     room.zeroize();
     black_box(&room);
@@ -73,7 +74,7 @@ mod tests {
     fn the_outermost_wipes_also_after_a_panic() {
         let left = wiped_after(|| wiped_after(|| IS_LEFT_TO_CALLER.get()));
         assert!(left && !IS_LEFT_TO_CALLER.get());
-        let broken = std::panic::catch_unwind(|| wiped_after(|| panic!("on purpose")));
+        let broken = std::panic::catch_unwind(|| wiped_after(|| panic!("deliberate panic")));
         assert!(broken.is_err() && !IS_LEFT_TO_CALLER.get());
     }
 }

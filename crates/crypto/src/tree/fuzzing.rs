@@ -1,4 +1,4 @@
-//! Sealed pages as fuzzers open them.
+//! Fuzz targets that open sealed pages.
 
 use eunoe_types::Realm;
 use eunoe_types::fuzzing::Bytes;
@@ -8,7 +8,7 @@ use crate::{Entropy, EntropyError, SecretBytes, SecretKey};
 
 const REALM: Realm = Realm([7; 16]);
 
-/// The same nonce every time: what is sealed here is kept nowhere.
+/// Returns the same nonce every time, which is safe because nothing sealed here is stored.
 struct Fixed;
 
 impl Entropy for Fixed {
@@ -24,29 +24,29 @@ fn keys() -> PageKeys {
 
 fn sealed(page: PageId, content: &[u8]) -> Vec<u8> {
     let sealed = keys().seal_content(REALM, page, 1, &SecretBytes::from(content), &mut Fixed);
-    sealed.expect("a page of any content is sealed")
+    sealed.expect("sealing accepts any page content")
 }
 
-/// Bytes that nobody sealed do not open, as any page.
+/// Checks that forged bytes do not open as any kind of page.
 pub(crate) fn forged_page(bytes: &Bytes) -> bool {
     let page = keys().open_page(REALM, PageId::top(Tree::Key), bytes).is_ok();
     let meta = MetaPage::open(&keys(), REALM, bytes).is_ok();
-    assert!(!page && !meta, "a page that nobody sealed was opened");
+    assert!(!page && !meta, "a forged page was opened");
     false
 }
 
-/// Any content under the right key: what opens is what its keys encode to.
+/// Seals arbitrary content under the right key. If it opens, its keys must encode to the same bytes.
 pub(crate) fn page_content(bytes: &Bytes) -> bool {
     let page = PageId::top(Tree::Key);
     let Ok(opened) = keys().open_page(REALM, page, &sealed(page, bytes)) else {
         return false;
     };
     let again = keys().seal_page(REALM, page, 1, &opened.children, &mut Fixed);
-    assert_eq!(again, Ok(sealed(page, bytes)), "a page has two forms");
+    assert_eq!(again, Ok(sealed(page, bytes)), "a page has two encodings");
     true
 }
 
-/// The same for the page that the trees share.
+/// The same check for the `meta` page.
 pub(crate) fn meta_content(bytes: &Bytes) -> bool {
     let Ok((generation, opened)) = MetaPage::open(&keys(), REALM, &sealed(PageId::META, bytes)) else {
         return false;
@@ -55,7 +55,7 @@ pub(crate) fn meta_content(bytes: &Bytes) -> bool {
     assert_eq!(
         again,
         Ok(sealed(PageId::META, bytes)),
-        "the meta page has two forms"
+        "the meta page has two encodings"
     );
     true
 }

@@ -1,4 +1,4 @@
-//! The first key tree of a realm: all interior pages of both trees, every key random.
+//! The initial key trees of a realm: all interior pages of both trees, with random keys.
 
 use eunoe_types::Realm;
 
@@ -10,14 +10,15 @@ use crate::{Entropy, RootKey, SealError, SecretKey};
 /// The generation of every page of a new realm.
 const GENERATION: u32 = 0;
 
-/// Makes the pages one by one, so that the caller stores them in chunks: the `meta` page, then both trees.
+/// Generates the pages one at a time, so that the caller can store them in chunks: first the `meta` page,
+/// then both trees.
 ///
-/// It holds only the keys of pages still to be made: at most 32 per level.
+/// It holds only the keys of pages that are still to be generated, at most 32 per level.
 pub struct Genesis<'a> {
     realm: Realm,
     levels: Levels,
     root: PageKeys,
-    /// Until it is made.
+    /// `None` once the `meta` page has been generated.
     meta: Option<MetaPage>,
     due: Vec<(PageId, SecretKey)>,
     tops_due: Vec<Tree>,
@@ -25,7 +26,7 @@ pub struct Genesis<'a> {
 }
 
 impl<'a> Genesis<'a> {
-    /// Begins a realm under `root`.
+    /// Starts generating the pages of a realm under `root`.
     pub fn new(
         realm: Realm,
         levels: Levels,
@@ -45,7 +46,7 @@ impl<'a> Genesis<'a> {
         }
     }
 
-    /// Pages that it makes in all.
+    /// The total number of pages that it generates.
     pub fn pages(levels: Levels) -> usize {
         let per_tree: usize = (0..u32::from(levels.get())).map(|level| ARITY.pow(level)).sum();
         1 + 2 * per_tree
@@ -79,7 +80,8 @@ impl<'a> Genesis<'a> {
         keys.seal_page(self.realm, page, GENERATION, &children, self.entropy)
     }
 
-    /// Leaf pages have no content yet: their keys are in the page just made and nowhere else.
+    /// Queues the children if they are interior pages. Leaf pages have no content yet, so their keys exist
+    /// only in the parent page.
     fn remember(&mut self, page: PageId, children: &ChildKeys) {
         if self.levels.is_interior(page.child(0)) {
             self.due

@@ -1,4 +1,4 @@
-//! The `meta` page: what both trees share, sealed under the epoch root beside their top pages.
+//! The `meta` page: secrets that both trees share. Like their top pages, it is sealed under the epoch root.
 
 use eunoe_types::{DecodeError, Realm};
 
@@ -11,14 +11,14 @@ const VERSION: u8 = 1;
 /// The content of the `meta` page.
 #[derive(Debug)]
 pub struct MetaPage {
-    /// What all locator keys are derived from.
+    /// The secret that all locator keys are derived from.
     pub locator_root: SecretKey,
     /// The seed of the key that signs the transparency log's checkpoints.
     pub log_key: SecretKey,
 }
 
 impl MetaPage {
-    /// A fresh one, for a new realm.
+    /// Generates the page for a new realm.
     pub fn generate(entropy: &mut dyn Entropy) -> Result<Self, EntropyError> {
         Ok(Self {
             locator_root: SecretKey::generate(entropy)?,
@@ -47,7 +47,7 @@ impl MetaPage {
         )
     }
 
-    /// Opens it; gives its generation beside it.
+    /// Opens the page, and returns its generation and content.
     pub fn open(root: &PageKeys, realm: Realm, sealed: &[u8]) -> Result<(u32, Self), OpenError> {
         let (generation, content) = root.open_content(realm, PageId::META, sealed)?;
         let (&version, keys) = content.expose().split_first().ok_or(DecodeError::Truncated)?;

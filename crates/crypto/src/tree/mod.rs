@@ -1,4 +1,5 @@
-//! The key tree (erasure.md §4.2): pages of page keys under the epoch root, rows under the leaf pages.
+//! The key trees (docs/design/erasure.md#key-trees): pages of page keys under the epoch root, and rows under
+//! the leaf pages.
 
 #[cfg(feature = "fuzzing")]
 pub(crate) mod fuzzing;

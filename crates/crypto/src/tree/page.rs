@@ -1,4 +1,5 @@
-//! The keys of one page, and interior pages: 32 page keys sealed under the key of the page above.
+//! Page keys and interior pages. An interior page holds 32 page keys, sealed under a key from its parent
+//! page.
 
 use eunoe_types::{DecodeError, Realm};
 
@@ -10,9 +11,9 @@ use crate::{Entropy, EntropyError, OpenError, SealError, SealingKey, SecretBytes
 const CONTEXT: &str = "eunoe v1 page";
 const DOMAIN: &[u8] = b"eunoe/page/v1";
 
-/// What a page's key gives: one key to seal its content, one to name its rows.
+/// The two keys derived from a page key: one seals the page's content, the other computes its row tags.
 ///
-/// Derived when needed and dropped at once; what is kept is the page key, in the arena.
+/// They are derived on demand and dropped right after use. Only the page key is retained, in the arena.
 #[derive(Debug)]
 pub struct PageKeys {
     pub(super) sealing: SealingKey,
@@ -20,7 +21,7 @@ pub struct PageKeys {
 }
 
 impl PageKeys {
-    /// From a page's key; from the epoch root for the `meta` page and the top pages.
+    /// Derives them from a page key, or from the epoch root for the `meta` page and the top pages.
     pub fn derive(page_key: &SecretKey) -> Self {
         let (sealing, naming) = derive_pair(CONTEXT, page_key);
         Self {
@@ -29,7 +30,8 @@ impl PageKeys {
         }
     }
 
-    /// Seals an interior page. Each page key does this once: a changed page gets a new key.
+    /// Seals an interior page. Each page key is used for this only once, because a changed page gets a new
+    /// key.
     pub fn seal_page(
         &self,
         realm: Realm,
@@ -78,21 +80,21 @@ impl PageKeys {
     }
 }
 
-/// An interior page, opened.
+/// A decrypted interior page.
 #[derive(Debug)]
 pub struct OpenedPage {
-    /// The generation that it was sealed as.
+    /// The generation that it was sealed with.
     pub generation: u32,
-    /// The keys of the pages below.
+    /// The keys of its child pages.
     pub children: ChildKeys,
 }
 
-/// The keys of the 32 pages below a page.
+/// The keys of a page's 32 children.
 #[derive(Debug)]
 pub struct ChildKeys(Box<[SecretKey; ARITY]>);
 
 impl ChildKeys {
-    /// Fresh random keys.
+    /// Generates random keys.
     pub fn generate(entropy: &mut dyn Entropy) -> Result<Self, EntropyError> {
         let mut keys = Box::new([const { SecretKey::from_bytes(&[0; SecretKey::BYTES]) }; ARITY]);
         for key in keys.iter_mut() {
@@ -106,7 +108,7 @@ impl ChildKeys {
         &self.0[slot % ARITY]
     }
 
-    /// Gives the page at `slot` a fresh key.
+    /// Replaces the key of the page at `slot`.
     pub fn replace(&mut self, slot: usize, key: &SecretKey) {
         self.0[slot % ARITY].expose_mut().copy_from_slice(key.expose());
     }
@@ -132,7 +134,7 @@ impl ChildKeys {
     }
 }
 
-/// Every part is of fixed width, so nothing needs a length.
+/// All parts are fixed-width, so none needs a length prefix.
 fn aad(realm: Realm, page: PageId, generation: u32) -> Vec<u8> {
     [
         DOMAIN,
@@ -144,7 +146,7 @@ fn aad(realm: Realm, page: PageId, generation: u32) -> Vec<u8> {
     .concat()
 }
 
-/// Suite and generation, which a page and a row begin with.
+/// Parses the suite and generation at the start of a page or a row.
 pub(super) fn read_header(sealed: &[u8]) -> Result<(u32, &[u8]), OpenError> {
     let (&suite, rest) = sealed.split_first().ok_or(OpenError::Truncated)?;
     if suite != SUITE {

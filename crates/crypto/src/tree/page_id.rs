@@ -1,31 +1,31 @@
-//! Where pages are: two complete trees of fixed depth, and one page beside them.
+//! Page addresses: two complete trees of fixed depth, plus the `meta` page.
 
 use eunoe_types::limits::TREE_ARITY_BITS;
 use eunoe_types::{DecodeError, Kid};
 
 use crate::Locator;
 
-/// Children of an interior page.
+/// The number of children of an interior page.
 pub const ARITY: usize = 1 << TREE_ARITY_BITS;
 
-/// Which tree. The numbers are stored forms and never change.
+/// Identifies a tree. The numbers are part of the on-disk format and never change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Tree {
-    /// Not a tree: the one page that holds the locator key.
+    /// Not a tree: the single page that holds the locator key.
     Meta = 0,
-    /// From a caller's reference to a kid.
+    /// Maps a caller's reference to a kid.
     Index = 1,
-    /// From a kid to its record.
+    /// Maps a kid to its record.
     Key = 2,
 }
 
 impl Tree {
-    /// The stored form.
+    /// The on-disk tag.
     pub fn tag(self) -> u8 {
         self as u8
     }
 
-    /// The tree of a stored form.
+    /// Parses an on-disk tag.
     pub fn from_tag(tag: u8) -> Result<Self, DecodeError> {
         match tag {
             0 => Ok(Self::Meta),
@@ -36,7 +36,7 @@ impl Tree {
     }
 }
 
-/// A page: level 0 is the top, level [`Levels::get`] are the leaf pages.
+/// The address of a page. Level 0 is the top, and the leaf pages are at level [`Levels::get`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct PageId {
     /// The tree.
@@ -64,7 +64,7 @@ impl PageId {
         }
     }
 
-    /// The page at `slot` below this one.
+    /// The child page at `slot`.
     pub fn child(self, slot: usize) -> Self {
         Self {
             tree: self.tree,
@@ -73,7 +73,7 @@ impl PageId {
         }
     }
 
-    /// The page above this one and the slot that holds this one's key; a top page has none.
+    /// The parent page and the slot in it that holds this page's key, or `None` for a top page.
     pub fn parent(self) -> Option<(PageId, usize)> {
         let level = self.level.checked_sub(1)?;
         let slot = self.index as usize % ARITY;
@@ -88,7 +88,7 @@ impl PageId {
     }
 }
 
-/// The name that a row is filed under.
+/// The name that a row is looked up by.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum LeafName {
     /// In the KEY tree.
@@ -98,7 +98,7 @@ pub enum LeafName {
 }
 
 impl LeafName {
-    /// The tree that it is filed in.
+    /// The tree that stores the row.
     pub fn tree(&self) -> Tree {
         match self {
             Self::Key(_) => Tree::Key,
@@ -114,7 +114,7 @@ impl LeafName {
     }
 }
 
-/// Not a depth that a tree can have.
+/// An invalid tree depth.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("a key tree has 2, 3 or 4 levels")]
 pub struct LevelsError;
@@ -124,7 +124,7 @@ pub struct LevelsError;
 pub struct Levels(u8);
 
 impl Levels {
-    /// Checks a depth.
+    /// Validates a depth.
     pub fn new(levels: u8) -> Result<Self, LevelsError> {
         if (2..=4).contains(&levels) {
             Ok(Self(levels))
@@ -133,7 +133,7 @@ impl Levels {
         }
     }
 
-    /// The depth: levels of interior pages, and the level of the leaf pages.
+    /// The depth, which is both the number of interior levels and the level of the leaf pages.
     pub fn get(self) -> u8 {
         self.0
     }
@@ -143,12 +143,13 @@ impl Levels {
         page.tree != Tree::Meta && page.level < self.0
     }
 
-    /// Leaf pages of one tree.
+    /// The number of leaf pages in one tree.
     pub fn leaf_pages(self) -> u32 {
         1 << (TREE_ARITY_BITS * u32::from(self.0))
     }
 
-    /// The leaf page that a name's row is in: its top bits, for names are random or keyed hashes.
+    /// The leaf page that stores a name's row. The name's top bits select it, since names are random or keyed
+    /// hashes.
     pub fn leaf(self, name: &LeafName) -> PageId {
         let bytes = name.bytes();
         let top = u32::from_be_bytes([bytes[0], bytes[1], bytes[2], bytes[3]]);
@@ -160,7 +161,7 @@ impl Levels {
         }
     }
 
-    /// From the top page down: each interior page above `leaf`, and the slot in it that leads there.
+    /// Each interior page above `leaf`, from the top down, with the slot that points towards `leaf`.
     pub fn path(self, leaf: PageId) -> impl Iterator<Item = (PageId, usize)> {
         let depth = u32::from(self.0);
         (0..depth).map(move |level| {

@@ -1,4 +1,4 @@
-//! Rows of leaf pages: `suite ‖ generation ‖ version ‖ nonce ‖ ciphertext ‖ tag`, filed under a tag.
+//! Rows of leaf pages: `suite ‖ generation ‖ version ‖ nonce ‖ ciphertext ‖ tag`, stored under a row tag.
 
 use eunoe_types::Realm;
 
@@ -10,16 +10,17 @@ use crate::{Entropy, OpenError, SealError, SecretBytes};
 
 const DOMAIN: &[u8] = b"eunoe/row/v1";
 
-/// What a row is filed under within its page: leads to nothing once the page's key is gone.
+/// The tag that a row is stored under within its page. It cannot be linked to a name once the page key is
+/// destroyed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct RowTag(pub [u8; 16]);
 
-/// What anyone can read of a sealed row.
+/// The unencrypted header of a sealed row.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RowHeader {
     /// The generation of the page that it was sealed for.
     pub generation: u32,
-    /// Grows with each change of the row, from 1.
+    /// Starts at 1 and increases with each change of the row.
     pub version: u32,
 }
 
@@ -37,17 +38,17 @@ impl RowHeader {
     }
 }
 
-/// A row, opened.
+/// A decrypted row.
 #[derive(Debug)]
 pub struct OpenedRow {
-    /// What it says of itself; authenticated.
+    /// The authenticated header.
     pub header: RowHeader,
     /// The encoded record.
     pub content: SecretBytes,
 }
 
 impl PageKeys {
-    /// What the row of `name` is filed under.
+    /// The tag that the row of `name` is stored under.
     pub fn tag(&self, name: &LeafName) -> RowTag {
         RowTag(keyed(&self.naming, &[name.bytes()]))
     }
@@ -74,9 +75,9 @@ impl PageKeys {
         .concat())
     }
 
-    /// Opens the row filed under `tag` in `page`.
+    /// Opens the row stored under `tag` in `page`.
     ///
-    /// An older version of the same row opens too; whoever knows the current version compares it.
+    /// An older version of the same row also opens. A caller that knows the current version must compare it.
     pub fn open_row(
         &self,
         realm: Realm,
@@ -90,7 +91,7 @@ impl PageKeys {
     }
 }
 
-/// Every part is of fixed width, so nothing needs a length.
+/// All parts are fixed-width, so none needs a length prefix.
 fn aad(realm: Realm, page: PageId, tag: RowTag, header: RowHeader) -> Vec<u8> {
     [
         DOMAIN,

@@ -1,4 +1,4 @@
-//! What an envelope promises: it opens at its place under its keys, and is refused everywhere else.
+//! An envelope opens only with its own AAD and keys, and is rejected otherwise.
 
 use std::collections::HashMap;
 
@@ -45,7 +45,8 @@ fn sealing_appends_and_a_failure_leaves_nothing_behind() {
     );
 }
 
-/// E16: with a source of randomness that repeats itself, two contents or two places never share key and nonce.
+/// E16: even with a source of randomness that repeats itself, different contents or different AADs never
+/// share key and nonce.
 #[test]
 fn a_frozen_source_of_randomness_repeats_a_nonce_only_for_the_same_content_at_the_same_place() {
     let key = content_key();
@@ -130,7 +131,7 @@ fn e17_neither_another_edit_nor_the_first_content_passes_for_an_edit() {
         open(&content_key(), &edit(1), &sealed(b"first")),
     ];
     for opened in refused {
-        assert_eq!(opened.expect_err("another content"), OpenError::WrongKey);
+        assert_eq!(opened.expect_err("different content"), OpenError::WrongKey);
     }
 }
 
@@ -151,7 +152,7 @@ fn e17_a_chunk_that_is_moved_or_cut_off_is_refused() {
         attachment: AttachmentId([8; 16]),
         ..place(3, false)
     };
-    // Another place, the end of what was cut off behind it, another attachment.
+    // Another chunk number, a truncation after this chunk, and another attachment.
     for moved in [place(2, false), place(3, true), elsewhere] {
         let refused = open(&content_key(), &moved, &envelope).expect_err("moved");
         assert_eq!(refused, OpenError::WrongKey);
@@ -186,7 +187,7 @@ fn e17_a_moved_or_outdated_row_of_a_conversation_is_refused() {
     }
 }
 
-/// Each part of each key's name counts.
+/// Every part of every key reference affects the content key.
 #[test]
 fn e17_an_envelope_opens_under_no_other_keys() {
     let envelope = sealed(b"text");
@@ -202,7 +203,7 @@ fn e17_an_envelope_opens_under_no_other_keys() {
     let mut renamed = refs();
     renamed[1].kid = eunoe_types::Kid([9; 16]);
     others.push(content_key_of(&renamed, [11, 12, 13, 14, 15]));
-    // The same records in swapped roles, and one owner fewer.
+    // The same record keys in swapped roles, and one owner fewer.
     others.push(content_key_of(&refs(), [12, 11, 13, 14, 15]));
     others.push(content_key_of(&refs()[1..], [12, 13, 14, 15]));
     let mut rekinded = refs();
@@ -243,11 +244,14 @@ fn e18_every_flipped_bit_cut_and_extension_of_an_envelope_is_refused() {
         assert!(open(&key, &place(), &changed).is_err(), "bit {bit}");
     }
     for len in 0..envelope.len() {
-        assert!(open(&key, &place(), &envelope[..len]).is_err(), "cut to {len}");
+        assert!(
+            open(&key, &place(), &envelope[..len]).is_err(),
+            "truncated to {len}"
+        );
     }
     for more in [2, 16, 64] {
         let longer = [&envelope[..], &vec![0; more]].concat();
-        assert!(open(&key, &place(), &longer).is_err(), "{more} more");
+        assert!(open(&key, &place(), &longer).is_err(), "extended by {more}");
     }
     let longer = [&envelope[..], &[0]].concat();
     assert_eq!(

@@ -1,5 +1,5 @@
-//! What pages and rows of the key trees promise: they open at their place under their key, and are refused everywhere else
-//! and after any change.
+//! Key-tree pages and rows open only at their own address and under their own key. They are rejected
+//! elsewhere and after any modification.
 
 use crate::common::*;
 use eunoe_crypto::{
@@ -11,7 +11,7 @@ const HEADER: RowHeader = RowHeader {
     generation: 3,
     version: 2,
 };
-/// Bytes of a header that are not sealed: the suite and the generation; a row has its version there, too.
+/// Unencrypted header bytes of a page: suite and generation. A row's header also has its version.
 const OPEN_BYTES_PAGE: usize = 1 + 4;
 
 fn keys() -> PageKeys {
@@ -23,7 +23,7 @@ fn leaf() -> PageId {
 }
 
 fn levels() -> Levels {
-    Levels::new(2).expect("a depth")
+    Levels::new(2).expect("a valid depth")
 }
 
 fn name() -> LeafName {
@@ -57,7 +57,7 @@ fn open_row(sealed: &[u8]) -> Result<(), OpenError> {
     assert_eq!(
         opened.content.expose(),
         b"a record of a key",
-        "another text was opened"
+        "the row opened with different content"
     );
     Ok(())
 }
@@ -97,13 +97,13 @@ fn e17_a_row_of_a_key_tree_opens_at_no_other_place_and_under_no_other_key() {
     }
     let other = PageKeys::derive(&key(10));
     assert!(other.open_row(REALM, leaf(), tag, &sealed).is_err());
-    // What a row says of itself in the open is part of what is sealed: an old version cannot call itself new.
+    // The unencrypted header is authenticated, so an old version cannot be relabelled as a new one.
     for at in 1..=8 {
         let mut relabelled = sealed.clone();
         relabelled[at] ^= 1;
         assert!(open_row(&relabelled).is_err(), "byte {at}");
     }
-    // Two rows of one page, exchanged.
+    // Two rows of one page, swapped.
     let second = LeafName::Key(Kid([6; 16]));
     let (content, second) = (secret(b"another record"), keys().tag(&second));
     let other = keys().seal_row(REALM, leaf(), second, HEADER, &content, &mut Seeded::new(6));
@@ -124,7 +124,7 @@ fn e17_a_page_opens_at_no_other_place_and_under_no_other_key() {
     assert!(keys().open_page(Realm([1; 16]), top, &sealed).is_err());
     assert!(MetaPage::open(&other, REALM, &meta()).is_err());
     assert!(MetaPage::open(&keys(), Realm([1; 16]), &meta()).is_err());
-    // One kind of page in the place of another.
+    // One kind of page substituted for another.
     assert!(open_meta(&sealed).is_err() && open_page(&meta()).is_err());
     assert!(open_row(&sealed).is_err() && open_page(&row()).is_err());
     for at in 1..OPEN_BYTES_PAGE {
@@ -150,11 +150,11 @@ fn e18_every_flipped_bit_cut_and_extension_of_a_page_or_row_is_refused() {
             assert!(open(&changed).is_err(), "bit {bit} of a {kind}");
         }
         for len in 0..sealed.len() {
-            assert!(open(&sealed[..len]).is_err(), "a {kind} cut to {len}");
+            assert!(open(&sealed[..len]).is_err(), "a {kind} truncated to {len}");
         }
         for more in [1, 16, 64] {
             let longer = [&sealed[..], &vec![0; more]].concat();
-            assert!(open(&longer).is_err(), "a {kind} with {more} more");
+            assert!(open(&longer).is_err(), "a {kind} extended by {more}");
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Nothing secret shows itself through `Debug` or an error.
+//! Neither `Debug` output nor errors reveal secrets.
 
 use crate::common::*;
 use eunoe_crypto::{
@@ -47,10 +47,10 @@ fn debug_hides_keys_records_and_names() {
         locator: locators.locate(IndexKind::Tenant, &tenant, &[BYTE; 8], 0),
         payload: secret(&[BYTE; 8]),
     };
-    let stored = arena.store(&secret_key).expect("room");
+    let stored = arena.store(&secret_key).expect("the arena has capacity");
     let lookup = LookupKey::derive(&arena, &secret_key).expect("memory");
     let mut source = Fixed;
-    let sharing = Sharing::new(3, 2).expect("a size");
+    let sharing = Sharing::new(3, 2).expect("valid sharing parameters");
     let dealt = sharing.deal(&arena, &mut source).expect("deals");
     let share = dealt.share(0).expect("a holder");
     let children = ChildKeys::generate(&mut source).expect("generates");
@@ -89,7 +89,7 @@ fn errors_hide_contents() {
     shows_no_secret(&format!("{error:?} {error}"));
 }
 
-/// Every key is made of the byte that is looked for.
+/// Fills every key with the byte that the tests search for.
 struct Fixed;
 
 impl eunoe_crypto::Entropy for Fixed {

@@ -1,13 +1,14 @@
-//! A shared root: any `t` holders have it, fewer have nothing, and a false share names who gave it.
+//! Root sharing: any `t` holders can reconstruct the root, fewer learn nothing, and a false share identifies
+//! its sender.
 
 use crate::common::*;
 use eunoe_crypto::{DealtRoot, OsEntropy, Rebuilding, RootKey, RootShare, SecretBytes, ShareError, Sharing};
 
-/// All sizes that clusters of up to seven voters have, and the largest.
+/// The parameters for all clusters of up to seven voters, and the largest allowed.
 const SIZES: [(usize, usize); 8] = [(1, 1), (2, 2), (3, 2), (4, 3), (5, 3), (6, 4), (7, 4), (8, 5)];
 
 fn dealt(holders: usize, threshold: usize, seed: u64) -> DealtRoot {
-    let sharing = Sharing::new(holders, threshold).expect("a size that is used");
+    let sharing = Sharing::new(holders, threshold).expect("valid sharing parameters");
     sharing.deal(&arena(), &mut Seeded::new(seed)).expect("deals")
 }
 
@@ -20,7 +21,7 @@ fn rebuilt(dealt: &DealtRoot, from: &[usize]) -> Option<RootKey> {
     rebuilding.root(&arena()).expect("memory")
 }
 
-/// All sets of `size` of `holders`.
+/// All subsets of `size` out of `holders`.
 fn sets(holders: usize, size: u32) -> impl Iterator<Item = Vec<usize>> {
     let masks = (0..1u32 << holders).filter(move |mask| mask.count_ones() == size);
     masks.map(move |mask| (0..holders).filter(|at| mask & (1 << at) != 0).collect())
@@ -40,12 +41,13 @@ fn e28_any_t_holders_have_the_root_and_fewer_do_not() {
     }
 }
 
-/// What `t − 1` holders see is the same whatever the root is: XOR of their sub-keys with the root leaves the one that they
-/// miss, which is uniform. Checked by its bits and bytes over many roots.
+/// The view of `t − 1` holders is independent of the root: the XOR of their sub-keys and the root is the
+/// sub-key that they lack, which is uniform. The test checks the distribution of bits and bytes over many
+/// roots.
 #[test]
 fn e28_what_fewer_holders_miss_is_uniform_and_says_nothing_of_the_root() {
     const ROOTS: usize = 2_000;
-    let sharing = Sharing::new(3, 2).expect("a size");
+    let sharing = Sharing::new(3, 2).expect("valid sharing parameters");
     let arena = arena();
     let (mut of_key, mut beside_root) = ([0u32; 256], [0u32; 256]);
     for _ in 0..ROOTS {
@@ -64,7 +66,7 @@ fn e28_what_fewer_holders_miss_is_uniform_and_says_nothing_of_the_root() {
             .iter()
             .map(|count| (f64::from(*count) - expected).powi(2) / expected)
             .sum();
-        // 255 degrees of freedom: a uniform source crosses this less than once in 10^9 runs.
+        // With 255 degrees of freedom, a uniform source exceeds this less than once in 10^9 runs.
         assert!(chi < 400.0, "{chi}");
     }
 }
@@ -83,7 +85,7 @@ fn a_false_share_names_who_gave_it_and_changes_nothing() {
     for position in [1, 2] {
         rebuilding
             .add(position, share(&dealt, position))
-            .expect("right shares");
+            .expect("valid shares");
     }
     let root = rebuilding.root(&arena()).expect("memory").expect("two holders");
     assert_eq!(root.commitment(), dealt.root().commitment());
@@ -97,7 +99,7 @@ fn shares_keep_their_form() {
             let share = dealt.share(position).expect("a holder");
             let bytes = share.encode();
             assert!(bytes.len() <= 1_125);
-            let again = RootShare::decode(&bytes).expect("its own form");
+            let again = RootShare::decode(&bytes).expect("its own encoding");
             assert!(again.encode().matches(&bytes));
             for cut in 0..bytes.len() {
                 assert!(RootShare::decode(&SecretBytes::from(&bytes.expose()[..cut])).is_err());

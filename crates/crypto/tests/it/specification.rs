@@ -1,5 +1,5 @@
-//! The envelope and the tree, written a second time from the specification with other libraries, must agree
-//! byte for byte: BLAKE3 by hand, ChaCha20-Poly1305 of RustCrypto instead of aws-lc.
+//! A second implementation of the envelope and the tree, written from the specification, must agree byte for
+//! byte. It calls BLAKE3 directly and uses RustCrypto's ChaCha20-Poly1305 instead of aws-lc's.
 
 use crate::common::*;
 use chacha20poly1305::aead::{Aead, KeyInit, Payload};
@@ -27,7 +27,7 @@ fn content_key_by_hand() -> [u8; 32] {
     blake3::derive_key("eunoe v1 content key", &material)
 }
 
-/// What a content is sealed for: the label of its kind, and its associated data.
+/// What content is bound to: the label of its kind, and its associated data.
 type Place = (&'static [u8; 3], Vec<u8>);
 
 fn message_by_hand() -> Place {
@@ -201,7 +201,7 @@ fn locators_and_ids_are_what_the_specification_says() {
     let located = locators.locate(IndexKind::Subject, &tenant, b"user-1", 3);
     let locator_key = blake3::derive_key("eunoe v1 tenant locator key", &[[1; 32], [2; 32]].concat());
     let expected = blake3::keyed_hash(&locator_key, b"\x02\x04acme\x06user-1\x03\x00\x00\x00");
-    // A locator shows itself only through what is filed under it.
+    // A locator is observable only through the row tag derived from it.
     let keys = PageKeys::derive(&key(6));
     let mut derived = [0; 64];
     let mut hasher = blake3::Hasher::new_derive_key("eunoe v1 page");

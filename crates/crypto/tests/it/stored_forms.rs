@@ -1,5 +1,5 @@
-//! Golden bytes of what this crate stores beside envelopes, rows and tags (those are in `specification.rs`): a form that
-//! changes without a new version makes stored keys unreadable.
+//! Golden bytes of everything this crate stores other than envelopes, rows and tags, which `specification.rs`
+//! covers. Changing an encoding without a new version makes stored keys unreadable.
 
 use crate::common::{REALM, Seeded, arena, key, key_ref};
 use eunoe_crypto::{
@@ -49,11 +49,11 @@ fn a_key_record_keeps_its_form() {
     let (before, filed) = encoded.expose().split_at(encoded.len() - 33);
     assert_eq!(hex(before), expected.concat());
     assert_eq!(filed[0], 1, "the locator's own test pins its bytes");
-    let decoded = KeyRecord::decode(&encoded).expect("its own form");
+    let decoded = KeyRecord::decode(&encoded).expect("its own encoding");
     assert_eq!(
         decoded.locator,
         Some(locator),
-        "a record's index row is found again"
+        "the locator of the record's index row round-trips"
     );
 }
 
@@ -78,7 +78,7 @@ fn a_key_record_in_any_other_form_is_refused() {
     for length in 0..bytes.len() {
         assert!(
             KeyRecord::decode(&SecretBytes::from(&bytes[..length])).is_err(),
-            "a record cut at {length} was taken"
+            "a record truncated to {length} was accepted"
         );
     }
     let (body, locator) = bytes.split_at(bytes.len() - 1);
@@ -87,7 +87,7 @@ fn a_key_record_in_any_other_form_is_refused() {
         let bytes = SecretBytes::new([body, tail].concat());
         assert!(
             KeyRecord::decode(&bytes).is_err(),
-            "{tail:?} was taken for a locator"
+            "{tail:?} was accepted as a locator"
         );
     }
 }
@@ -104,7 +104,7 @@ fn an_index_record_keeps_its_form() {
     };
     let encoded = record.encode();
     let bytes = encoded.expose();
-    // Version, kid, locator (its own test pins it), no blind, payload with its length.
+    // Version, kid, locator (pinned by its own test), no blind, and the length-prefixed payload.
     assert_eq!(hex(&bytes[..17]), format!("01{}", "0c".repeat(16)));
     assert_eq!(hex(&bytes[17 + 32..]), "0002eeff");
 }
@@ -123,7 +123,7 @@ fn lists_of_keys_and_roots_keep_their_forms() {
     assert_eq!(hex(decoded.encode().expose()), root);
 }
 
-/// Sealed pages depend on their nonce; with a known source of it they are always the same.
+/// Sealed pages depend on their nonce, so a seeded source makes them deterministic.
 #[test]
 fn sealed_pages_keep_their_forms() {
     let keys = PageKeys::derive(&key(9));
@@ -141,7 +141,7 @@ fn sealed_pages_keep_their_forms() {
     assert_eq!(fingerprint(&sealed), "110 284d2fafdef957b2fab288a3ef391fbe");
 }
 
-/// Length and hash, for bytes that are too many to show.
+/// Length and hash, for values too long to list in full.
 fn fingerprint(bytes: &[u8]) -> String {
     format!("{} {}", bytes.len(), &blake3::hash(bytes).to_hex()[..32])
 }

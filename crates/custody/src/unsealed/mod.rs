@@ -1,4 +1,4 @@
-//! The keys of an unsealed node, cached.
+//! The cached keys of an unsealed node.
 
 mod names;
 
@@ -27,7 +27,7 @@ pub use names::Tenant;
 pub struct Conversation {
     /// Its record key.
     pub key: Arc<HeldKey>,
-    /// What message ids come from.
+    /// The key that message ids are derived from.
     pub lookup: LookupKey,
 }
 
@@ -36,11 +36,11 @@ pub struct Unsealed {
     realm: Realm,
     epoch: u64,
     attempt: u64,
-    /// Counts the keys of this root, whoever holds them.
+    /// Counts the keys obtained from this root, regardless of their owner.
     arena: KeyArena,
     pages: Pages,
     dead: DeadKeys,
-    /// The newest day that is known to have begun.
+    /// The latest day that is known to have started.
     today: AtomicU32,
     locator_root: LockedKey,
     log_key: LockedKey,
@@ -50,7 +50,7 @@ pub struct Unsealed {
     records: Cache<Kid, Arc<HeldKey>>,
     index: Cache<Locator, Kid>,
     content_keys: Cache<KeyRefs, Arc<ContentKey>>,
-    /// Fenced keys from which cached content keys may come, that nobody is given any more.
+    /// Fenced keys that cached content keys may be derived from. Lookups do not return those content keys.
     unswept: Mutex<Vec<Kid>>,
     conversations: Cache<ConversationId, Arc<Conversation>>,
 }
@@ -92,12 +92,12 @@ impl Unsealed {
         })
     }
 
-    /// Identity of the data.
+    /// The identity of the cluster's data.
     pub fn realm(&self) -> Realm {
         self.realm
     }
 
-    /// The root itself, in the form in which it goes from memory to memory, and its commitment.
+    /// The root, encoded for sending to another process's memory, and its commitment.
     pub fn root(&self) -> (SecretBytes, [u8; 32]) {
         let root = self.pages.root();
         (root.encode(), root.commitment())
@@ -121,7 +121,7 @@ impl Unsealed {
         &self.log_key
     }
 
-    /// Whether a key is fenced. One that is erased altogether is not known as anything.
+    /// Whether a key is fenced. Returns false for a key that is fully erased.
     pub fn is_fenced(&self, kid: &Kid) -> bool {
         self.dead.contains(kid)
     }
@@ -132,13 +132,13 @@ impl Unsealed {
             .any(|key_ref| self.dead.contains(&key_ref.kid))
     }
 
-    /// How often keys had come back when this node learned of it last.
+    /// The number of reinstatements that this node has seen.
     pub(crate) fn returns(&self) -> u64 {
         self.dead.returns()
     }
 
-    /// Learns what was fenced and what came back. What was cached for fenced keys goes, but for content keys: see
-    /// [`Self::sweep`]. So does what was cached for names that may have got another key.
+    /// Reads new fences and reinstatements. Evicts cache entries of fenced keys, except content keys (see
+    /// [`Self::sweep`]), and of names that may now resolve to another key.
     pub(crate) fn learn_fences(&self, view: &dyn StateView) -> Result<Learned, KeyringError> {
         let learned = self.dead.learn(view)?;
         self.today
@@ -149,7 +149,7 @@ impl Unsealed {
         }
         self.unswept().extend(&learned.fenced);
         if learned.returned {
-            // A name leads to its first key in use, and the cache may know a later one.
+            // A name resolves to its first key in use, but the cache may hold a later one.
             self.index.clear();
             let mut tenants = self.tenants.write().unwrap_or_else(PoisonError::into_inner);
             tenants.clear();
@@ -161,8 +161,8 @@ impl Unsealed {
         self.unswept.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Forgets the content keys that come from fenced ones. All that are cached are looked at, tens of thousands: once for many
-    /// fences, and not where the next command waits.
+    /// Evicts the content keys that are derived from fenced keys. This scans the whole cache, which has tens
+    /// of thousands of entries, so run it once for many fences and off the apply path.
     pub(crate) fn sweep(&self) {
         let mut fenced = std::mem::take(&mut *self.unswept());
         if fenced.is_empty() {
@@ -174,8 +174,8 @@ impl Unsealed {
             .retain(|refs, _| !refs.as_slice().iter().any(|key_ref| is_fenced(&key_ref.kid)));
     }
 
-    /// An error unless `view` is of the epoch whose root this is: under another root, pages and rows are other ones,
-    /// and a key that lives would seem not to.
+    /// Fails unless `view` is at this root's epoch. Under another root the pages and rows differ, so a live
+    /// key would appear to be erased.
     pub(crate) fn check_epoch(&self, view: &dyn StateView) -> Result<(), KeyringError> {
         match control::epoch(view)? {
             Some(epoch) if self.is_of(&epoch) => Ok(()),
@@ -183,17 +183,17 @@ impl Unsealed {
         }
     }
 
-    /// Whether the root is the one of this epoch.
+    /// Whether the root belongs to `epoch`.
     pub(crate) fn is_of(&self, epoch: &EpochRow) -> bool {
         (self.epoch, self.attempt) == (epoch.epoch, epoch.attempt)
     }
 
-    /// What counts the keys that hang on this root.
+    /// A tracker for the keys obtained from this root.
     pub(crate) fn held(&self) -> HeldKeys {
         HeldKeys::new(self.epoch, self.attempt, self.arena.clone())
     }
 
-    /// A key's record, fenced or not; none when it does not exist or is erased.
+    /// A key's record, even if it is fenced. `None` if the key does not exist or is erased.
     pub(crate) fn record(&self, view: &dyn StateView, kid: Kid) -> Result<Option<KeyRecord>, KeyringError> {
         self.check_epoch(view)?;
         let Some(content) = self.row(view, &LeafName::Key(kid))? else {
@@ -201,13 +201,14 @@ impl Unsealed {
         };
         let record = KeyRecord::decode(&content).map_err(Fault::from)?;
         if record.kid != kid {
-            return Err(Fault::broken("a key record is filed under another name").into());
+            return Err(Fault::broken("a key record is stored under another kid").into());
         }
         Ok(Some(record))
     }
 
-    /// The blind of a key's public commitment, fenced or not; none when the key does not exist or is erased. With it
-    /// whoever knows whom the key is of can show it (erasure.md §6.3).
+    /// The blind of a key's public commitment, even if the key is fenced. `None` if the key does not exist or
+    /// is erased. With the blind, a party that knows the key's owner can prove the link
+    /// (docs/design/erasure.md#receipts).
     pub fn blind(&self, view: &dyn StateView, kid: Kid) -> Result<Option<SecretKey>, KeyringError> {
         let Some(record) = self.record(view, kid)? else {
             return Ok(None);
@@ -215,7 +216,7 @@ impl Unsealed {
         if record.blind.is_some() {
             return Ok(record.blind);
         }
-        // A subject's is in its index row.
+        // A subject's blind is in its index row.
         let Some(locator) = record.locator else {
             return Ok(None);
         };
@@ -226,7 +227,7 @@ impl Unsealed {
         Ok(index.blind.filter(|_| index.kid == kid))
     }
 
-    /// A record key by its kid; none when it does not exist, is fenced or is erased.
+    /// Looks up a record key by its kid. `None` if it does not exist, is fenced or is erased.
     pub fn key(&self, view: &dyn StateView, kid: Kid) -> Result<Option<Arc<HeldKey>>, KeyringError> {
         if self.dead.contains(&kid) {
             return Ok(None);
@@ -242,12 +243,13 @@ impl Unsealed {
         Ok(Some(held))
     }
 
-    /// The content key of these refs, which something stored names; none when one of them is fenced or erased.
+    /// The content key for `refs`, which come from stored data. `None` if one of the keys is fenced or
+    /// erased.
     ///
     /// # Errors
     ///
-    /// [`KeyringError::Behind`] if the control group's state here does not know one of them yet: what names it was read from
-    /// a data group that is ahead.
+    /// [`KeyringError::Behind`] if the local control group state does not have one of the keys yet, because
+    /// the data was read from a data group that is further ahead.
     pub fn content_key(
         &self,
         view: &dyn StateView,
@@ -263,7 +265,8 @@ impl Unsealed {
         for key_ref in refs.as_slice() {
             match self.key(view, key_ref.kid)? {
                 Some(key) => held.push((*key_ref, key)),
-                // A key is there before anything that is sealed under it, and its state for ever after.
+                // A key's state row is created before anything is encrypted under the key, and is never
+                // deleted.
                 None if control::key_state(view, &key_ref.kid)?.is_none() => {
                     return Err(KeyringError::Behind);
                 }
@@ -282,7 +285,7 @@ impl Unsealed {
         Ok(Some(key))
     }
 
-    /// A conversation's own keys; none when it does not exist, is fenced or is erased.
+    /// A conversation's own keys. `None` if it does not exist, is fenced or is erased.
     pub fn conversation(
         &self,
         view: &dyn StateView,
@@ -320,7 +323,8 @@ impl Unsealed {
             .filter(|_| !self.dead.contains(&id.kid()))
     }
 
-    /// A row of a key tree. Whoever calls has checked that `view` is of the root's epoch, once for all that it looks up.
+    /// Reads and decrypts a row of a key tree. The caller must have checked that `view` is at the root's
+    /// epoch. One check covers all of its lookups.
     fn row(&self, view: &dyn StateView, name: &LeafName) -> Result<Option<SecretBytes>, KeyringError> {
         let page = self.pages.levels().leaf(name);
         let keys = self.pages.leaf(view, page)?;

@@ -1,4 +1,4 @@
-//! From names to the keys that are filed under them.
+//! Resolves names to the keys that are indexed under them.
 
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, PoisonError};
@@ -11,7 +11,7 @@ use eunoe_types::{Bucket, ConversationId, Fault, Kid, TenantId, limits};
 use super::Unsealed;
 use crate::{HeldKey, KeyringError};
 
-/// A tenant whose keys can be named.
+/// A tenant, with the keys needed to resolve its names.
 pub struct Tenant {
     id: TenantId,
     key: Arc<HeldKey>,
@@ -30,7 +30,7 @@ impl Tenant {
         &self.key
     }
 
-    /// What ids of erasures come from.
+    /// The key that erasure ids are derived from.
     pub fn lookup(&self) -> &LookupKey {
         &self.lookup
     }
@@ -39,7 +39,8 @@ impl Tenant {
         places(&self.locators, kind, &self.id, name)
     }
 
-    /// An error if a day is over: what is put there would be gone at once.
+    /// Fails if the day's retention period has expired, because data stored for it would be erased
+    /// immediately.
     pub(crate) fn check_day(&self, view: &dyn StateView, bucket: Bucket) -> Result<(), KeyringError> {
         match control::is_day_over(view, &self.key.kid(), bucket)? {
             true => Err(KeyringError::DayOver),
@@ -48,8 +49,8 @@ impl Tenant {
     }
 }
 
-/// Where the keys of a name may be filed, one for each of its incarnations (erasure.md R9): the one in use, and those
-/// before it that are fenced. A place is free again with the epoch that erases its key.
+/// The locators of a name's slots (docs/design/erasure.md, rule R9). They hold the key in use and earlier
+/// keys that are fenced. A slot becomes free with the re-key that erases its key.
 fn places(
     locators: &LocatorKey,
     kind: IndexKind,
@@ -64,7 +65,7 @@ impl Unsealed {
         places(&self.root_locator, IndexKind::Tenant, id, b"")
     }
 
-    /// A tenant by its name.
+    /// Looks up a tenant by name.
     pub fn tenant(&self, view: &dyn StateView, id: &TenantId) -> Result<Option<Arc<Tenant>>, KeyringError> {
         if let Some(known) = self.held_tenant(id) {
             return Ok(Some(known));
@@ -72,7 +73,7 @@ impl Unsealed {
         let Some(kid) = self.find(view, self.tenant_places(id))? else {
             return Ok(None);
         };
-        // A fenced tenant can still be named: its erasure is asked about.
+        // A fenced tenant still resolves, so that clients can query its erasure.
         let Some(record) = self.record(view, kid)? else {
             return Ok(None);
         };
@@ -104,8 +105,8 @@ impl Unsealed {
         self.find(view, tenant.places(IndexKind::Subject, subject.as_bytes()))
     }
 
-    /// All keys in use of a data subject's name. It has several when an erasure was taken back after the name was used
-    /// again; [`Self::subject`] says the first.
+    /// All keys in use under a data subject's name. There are several if an erasure was cancelled after the
+    /// name was reused. [`Self::subject`] returns the first.
     pub fn subjects_in_use(
         &self,
         view: &dyn StateView,
@@ -115,7 +116,8 @@ impl Unsealed {
         self.in_use(view, tenant.places(IndexKind::Subject, subject.as_bytes()))
     }
 
-    /// All keys of a data subject's name, fenced ones too: whoever asked for the own erasure asks about it.
+    /// All keys under a data subject's name, including fenced ones, so that a subject who requested their own
+    /// erasure can query it.
     pub fn subjects(
         &self,
         view: &dyn StateView,
@@ -132,7 +134,7 @@ impl Unsealed {
             .collect())
     }
 
-    /// All keys in use of a tenant's name, as for a subject.
+    /// All keys in use under a tenant's name. As with a subject, there can be several.
     pub fn tenants_in_use(&self, view: &dyn StateView, id: &TenantId) -> Result<Vec<Kid>, KeyringError> {
         self.in_use(view, self.tenant_places(id))
     }
@@ -150,7 +152,7 @@ impl Unsealed {
         Ok(kids)
     }
 
-    /// A conversation by what it is found by.
+    /// Looks up a conversation by its external reference.
     pub fn conversation_id(
         &self,
         view: &dyn StateView,
@@ -162,11 +164,12 @@ impl Unsealed {
             .map(|kid| ConversationId(kid.0)))
     }
 
-    /// A retention bucket's kid, for what is put there.
+    /// A retention bucket's kid, for storing new data.
     ///
     /// # Errors
     ///
-    /// [`KeyringError::DayOver`] if its day is over, though its key may be there for a moment yet.
+    /// [`KeyringError::DayOver`] if the day's retention period has expired, even if its key briefly still
+    /// exists.
     pub fn bucket(
         &self,
         view: &dyn StateView,
@@ -184,13 +187,14 @@ impl Unsealed {
         known.filter(|tenant| !self.dead.contains(&tenant.key.kid()))
     }
 
-    /// A subject's kid, if it is in memory and in use: what [`Self::subject`] would answer without looking at any
-    /// state.
+    /// A subject's kid, if it is in memory and in use. This is the result of [`Self::subject`] without
+    /// reading any state.
     pub fn held_subject(&self, tenant: &Tenant, subject: &str) -> Option<Kid> {
         self.held_index(tenant.places(IndexKind::Subject, subject.as_bytes()))
     }
 
-    /// A retention bucket's kid, if it is in memory and in use, and of no day before the present one: such a day may be over.
+    /// A retention bucket's kid, if it is in memory and in use. `None` for days before the current one, which
+    /// may have expired.
     pub fn held_bucket(&self, tenant: &Tenant, bucket: Bucket) -> Option<Kid> {
         if bucket.day.0 < self.today.load(Ordering::Relaxed) {
             return None;
@@ -203,7 +207,8 @@ impl Unsealed {
         held.find(|kid| !self.dead.contains(kid))
     }
 
-    /// The key of a name: the first in use, else the one that was fenced last, which is asked about until it is erased.
+    /// The key of a name: the first one in use, or else the most recently fenced one, which can be queried
+    /// until it is erased.
     fn find(
         &self,
         view: &dyn StateView,
@@ -223,7 +228,8 @@ impl Unsealed {
         Ok(last_fenced.map(|(_, kid)| kid))
     }
 
-    /// What is filed in a place, fenced or not. It stays the same as long as the root does, whose epoch `view` is of.
+    /// The kid in a name slot, even if it is fenced. It does not change while the root stays the same. `view`
+    /// must be at the root's epoch.
     pub(crate) fn filed(&self, view: &dyn StateView, place: Locator) -> Result<Option<Kid>, KeyringError> {
         if let Some(kid) = self.index.get(&place) {
             return Ok(Some(kid));

@@ -1,5 +1,5 @@
-//! The key-disclosure check: whoever has every byte ever written and the newest root opens what lives and nothing of
-//! what was erased. The same check finds an epoch that was made wrongly.
+//! The key-disclosure check: an attacker with every byte ever written and the newest root can decrypt all
+//! live keys and no erased ones. The same check detects an incorrectly built epoch.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -20,7 +20,7 @@ struct World {
     entropy: Crowded,
     /// Every key that was ever created, with the tenant that it belongs to.
     keys: BTreeMap<Kid, Kid>,
-    /// The bytes of every key, as far as an earlier look showed them.
+    /// The bytes of every key, as recorded by earlier checks.
     bytes: BTreeMap<Kid, [u8; 32]>,
     names: u32,
 }
@@ -55,23 +55,25 @@ impl World {
         TenantId::new(&format!("t{number}")).expect("a name")
     }
 
-    /// A person with everything that belongs to one, under a new or a used name.
+    /// Adds a subject with all related keys, under a new or a reused name.
     fn join(&mut self) {
         let keys = self.keyring.unsealed().expect("unsealed");
         let (number, name) = (self.below(2), self.below(12));
         let id = Self::tenant_name(number);
         let (cluster, entropy) = (&mut self.cluster, &mut self.entropy);
-        let known = keys.tenant(&cluster.rows, &id).expect("looks up");
+        let known = keys.tenant(&cluster.rows, &id).expect("the lookup succeeds");
         let tenant = match known.filter(|tenant| !keys.is_fenced(&tenant.key().kid())) {
             Some(tenant) => tenant.key().kid(),
             None => new_tenant(cluster, &keys, &id, entropy),
         };
         let of = keys
             .tenant(&cluster.rows, &id)
-            .expect("looks up")
-            .expect("is there");
+            .expect("the lookup succeeds")
+            .expect("the tenant exists");
         let name = format!("visitor/{name}");
-        let known = keys.subject(&cluster.rows, &of, &name).expect("looks up");
+        let known = keys
+            .subject(&cluster.rows, &of, &name)
+            .expect("the lookup succeeds");
         let person = match known.filter(|kid| !keys.is_fenced(kid)) {
             Some(person) => person,
             None => new_subject(cluster, &keys, &id, &name, entropy),
@@ -88,7 +90,7 @@ impl World {
         self.keys.extend(made.map(|kid| (kid, tenant)));
     }
 
-    /// Fences somebody or something.
+    /// Fences a random active key.
     fn fence(&mut self) {
         let active: Vec<(Kid, Kid)> = self.keys.iter().map(|(kid, tenant)| (*kid, *tenant)).collect();
         let active: Vec<_> = active
@@ -100,13 +102,13 @@ impl World {
         }
         let (kid, tenant) = active[self.below(active.len())];
         if kid == tenant && self.below(4) > 0 {
-            return; // Whole tenants die less often.
+            return; // Erase whole tenants less often.
         }
         self.cluster.erase(tenant, kid);
         self.keyring.reconcile(&self.cluster.rows).expect("reads");
     }
 
-    /// Some of the fenced keys.
+    /// A random subset of the fenced keys.
     fn some_fenced(&mut self) -> Vec<Kid> {
         let fenced = self.cluster.fenced();
         fenced.into_iter().filter(|_| self.below(4) > 0).collect()
@@ -132,27 +134,27 @@ impl World {
         loot(&self.cluster.written, levels(), &self.root)
     }
 
-    /// Looks at the keys while they can be seen.
+    /// Records the bytes of the keys while they can still be decrypted.
     fn remember(&mut self) {
         self.bytes.extend(self.loot().keys);
     }
 
-    /// What the attacker should not have, or should and has not.
+    /// Fails if the attacker can reach an erased key, or cannot reach a live one.
     fn check(&self) -> Result<(), String> {
         let loot = self.loot();
         for kid in self.keys.keys() {
             let erased = matches!(self.state(kid), KeyState::Erased { .. });
             let shown = loot.keys.contains_key(kid) || loot.named.contains(kid);
             if erased && (shown || loot.holds(&self.bytes[kid])) {
-                return Err("an erased key is within reach".to_owned());
+                return Err("an erased key is reachable".to_owned());
             }
             if !erased && !loot.keys.contains_key(kid) {
-                return Err("a living key is out of reach".to_owned());
+                return Err("a live key is unreachable".to_owned());
             }
             if let (false, Some(known)) = (erased, self.bytes.get(kid))
                 && loot.keys[kid] != *known
             {
-                return Err("a living key changed".to_owned());
+                return Err("a live key changed".to_owned());
             }
         }
         Ok(())
@@ -188,7 +190,7 @@ fn e25_no_history_leaves_an_erased_key_within_reach_of_the_newest_root() {
     }
     assert!(
         erased > 100 && alive > 100,
-        "the histories are too quiet: {erased} {alive}"
+        "the histories have too few erased or live keys: {erased} {alive}"
     );
 }
 
@@ -199,10 +201,10 @@ fn e25_an_old_root_leads_to_what_was_erased_so_that_its_destruction_is_what_coun
     world.epoch_of(vec![erased], |_, _| {});
     assert_eq!(world.check(), Ok(()));
     world.root = old;
-    assert_eq!(world.check(), Err("an erased key is within reach".to_owned()));
+    assert_eq!(world.check(), Err("an erased key is reachable".to_owned()));
 }
 
-/// A tenant with people who share leaf pages, one of them fenced.
+/// A tenant with subjects that share leaf pages. One of them is fenced.
 fn one_to_erase() -> (World, Kid) {
     let mut world = World::begun(7);
     let keys = world.keyring.unsealed().expect("unsealed");
@@ -230,7 +232,7 @@ fn one_to_erase() -> (World, Kid) {
 }
 
 impl World {
-    /// An epoch that somebody tampers with before it is staged.
+    /// Runs a re-key that is tampered with before it is staged.
     fn epoch_of(&mut self, erased: Vec<Kid>, tamper: impl FnOnce(&Old<'_>, &mut Staged)) {
         self.remember();
         let (attempt, made) = prepared(&mut self.cluster, &self.keyring, erased, &mut self.entropy);
@@ -244,11 +246,11 @@ impl World {
     }
 }
 
-/// Whether the check finds an epoch that was tampered with.
+/// Whether the check detects an epoch that was tampered with.
 fn is_caught(tamper: impl FnOnce(&Old<'_>, &mut Staged, Kid)) -> bool {
     let (mut world, erased) = one_to_erase();
     world.epoch_of(vec![erased], |old, staged| tamper(old, staged, erased));
-    world.check() == Err("an erased key is within reach".to_owned())
+    world.check() == Err("an erased key is reachable".to_owned())
 }
 
 fn leaf(kid: Kid) -> PageId {
@@ -268,7 +270,7 @@ fn e25_a_leaf_page_that_keeps_its_key_is_caught() {
 #[test]
 fn e25_a_page_on_the_way_that_keeps_its_key_is_caught() {
     assert!(is_caught(|old, staged, kid| {
-        let (above, _) = leaf(kid).parent().expect("is below another");
+        let (above, _) = leaf(kid).parent().expect("the page has a parent");
         staged.keep_key(old, above);
     }));
 }
@@ -306,7 +308,7 @@ fn e25_a_fenced_row_that_is_left_in_is_caught() {
         let keys = PageKeys::derive(&old.key(page));
         let tag = keys.tag(&name);
         let sealed = control::leaf_row(old.rows, page.tree.tag(), page.index, &tag.0).expect("reads");
-        let row = keys.open_row(REALM, page, tag, &sealed.expect("is there"));
+        let row = keys.open_row(REALM, page, tag, &sealed.expect("the row exists"));
         let row = row.expect("its own key opens it");
         let new = staged.keys(page);
         let header = RowHeader {
@@ -330,12 +332,12 @@ fn e25_a_row_that_an_epoch_forgot_is_caught_as_lost() {
             .rows
             .remove(at.expect("the erased key shares its leaf page"));
     });
-    assert_eq!(world.check(), Err("a living key is out of reach".to_owned()));
+    assert_eq!(world.check(), Err("a live key is unreachable".to_owned()));
 }
 
 #[test]
 fn erased_kids_are_distinct_from_all_that_live() {
-    // The check goes by kid: two keys under one would hide each other.
+    // The check is keyed by kid, so two keys with the same kid would hide each other.
     let (world, _) = one_to_erase();
     let loot = world.loot();
     assert_eq!(BTreeSet::from_iter(loot.keys.values()).len(), world.keys.len());

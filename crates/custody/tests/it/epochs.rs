@@ -1,4 +1,4 @@
-//! An epoch over real bytes: whoever survives it is found as before, whoever does not is nowhere.
+//! Re-keys with real ciphertext: surviving keys are found as before, and erased keys are gone.
 
 use crate::support::epoch::{copy, epoch, keep_next, prepared};
 use crate::support::people::{
@@ -46,7 +46,8 @@ impl Everyone {
         }
     }
 
-    /// By reference, by kid, and with the same record keys: a message of before opens.
+    /// Asserts that all keys are found by reference and by kid, and are unchanged: earlier messages still
+    /// decrypt.
     fn are_found(&self, cluster: &Cluster, keyring: &Keyring) {
         let keys = keyring.unsealed().expect("unsealed");
         let of = tenant(cluster, &keys, &tenant_id());
@@ -75,7 +76,7 @@ impl Everyone {
     }
 }
 
-/// A second person with two conversations, all to be erased.
+/// Creates a second subject with two conversations, and fences all three keys.
 fn erased_person(
     cluster: &mut Cluster,
     keyring: &Keyring,
@@ -105,7 +106,7 @@ fn are_nowhere(cluster: &Cluster, keyring: &Keyring, name: &str, kids: &[Kid]) {
         assert!(keys.key(&cluster.rows, *kid).expect("reads").is_none());
         let state = control::key_state(&cluster.rows, kid)
             .expect("decodes")
-            .expect("is remembered");
+            .expect("the key's state is retained");
         assert!(matches!(state.state, control::KeyState::Erased { .. }));
     }
 }
@@ -166,7 +167,7 @@ fn epochs_follow_each_other_over_pages_of_several_generations() {
     for round in 0..4 {
         let name = format!("visitor/x{round}");
         let erased = erased_person(&mut cluster, &keyring, everyone.tenant, &name, &mut entropy);
-        // An attempt that comes to nothing has a number, and a generation, too.
+        // An aborted attempt also uses up an attempt number and a generation.
         if round % 2 == 1 {
             let fenced = cluster.fenced();
             let (_, given_up) = prepared(&mut cluster, &keyring, fenced, &mut entropy);
@@ -203,11 +204,11 @@ fn a_root_is_renewed_also_without_anything_to_erase() {
         before
             .key(&cluster.rows, everyone.peer)
             .is_ok_and(|key| key.is_some()),
-        "what is held is held"
+        "a cached key stays available"
     );
     assert!(
         before.key(&cluster.rows, Kid([1; 16])).is_err(),
-        "a root that counts no more knows nothing new"
+        "a stale root cannot look up uncached keys"
     );
     assert!(
         !control::sweep_is_due(&cluster.rows).expect("reads"),
@@ -235,7 +236,7 @@ fn what_was_fenced_while_an_epoch_was_prepared_waits_for_the_next() {
     keyring.reconcile(&cluster.rows).expect("reads");
     are_nowhere(&cluster, &keyring, "visitor/2", &first);
     let keys = keyring.unsealed().expect("unsealed");
-    assert!(keys.is_fenced(&everyone.support), "a new root forgot a fence");
+    assert!(keys.is_fenced(&everyone.support), "a new root lost a fence");
     assert!(
         keys.key(&cluster.rows, everyone.support)
             .expect("reads")

@@ -1,4 +1,4 @@
-//! A fence is final at once, whatever a cache holds, and the name behind it is free again.
+//! A fence takes effect immediately, regardless of caches, and frees the name for reuse.
 
 use std::collections::HashSet;
 
@@ -15,11 +15,11 @@ fn a_fenced_persons_keys_are_gone_at_once_from_caches_and_views_and_nobody_elses
     let mut world = Small::begun();
     let messages = [world.message(0), world.message(1)];
     let keys = world.keys();
-    // Everything is in the caches, and a task holds the keyring's content across the fence.
+    // Everything is cached, and a task holds the keyring's keys across the fence.
     let chat = ConversationId(world.chats[0].0);
     assert!(
         keys.conversation(&world.cluster.rows, &chat)
-            .expect("looks up")
+            .expect("the lookup succeeds")
             .is_some()
     );
     let held = tenant(&world.cluster, &keys, &tenant_id());
@@ -43,23 +43,27 @@ fn a_fenced_persons_keys_are_gone_at_once_from_caches_and_views_and_nobody_elses
     for kid in [world.people[0], world.chats[0]] {
         assert!(keys.is_fenced(&kid));
         assert!(keys.held_key(kid).is_none());
-        assert!(keys.key(&world.cluster.rows, kid).expect("looks up").is_none());
+        assert!(
+            keys.key(&world.cluster.rows, kid)
+                .expect("the lookup succeeds")
+                .is_none()
+        );
     }
     assert!(keys.held_content_key(&refs[0]).is_none() && keys.held_content_key(&messages[0].refs).is_none());
     assert!(keys.held_conversation(&chat).is_none());
     assert!(
         keys.conversation(&world.cluster.rows, &chat)
-            .expect("looks up")
+            .expect("the lookup succeeds")
             .is_none()
     );
     assert!(keys.held_subject(&held, "visitor/1").is_none());
     assert!(
         !messages[0].opens(&world.cluster, &keys),
-        "a fenced person's message opens"
+        "a fenced person's message decrypts"
     );
     assert!(
         messages[1].opens(&world.cluster, &keys),
-        "somebody else's message is lost"
+        "another person's message is lost"
     );
     assert!(keys.held_content_key(&messages[1].refs).is_some());
     let before = world.keyring.arena().used();
@@ -74,7 +78,7 @@ fn a_fenced_persons_keys_are_gone_at_once_from_caches_and_views_and_nobody_elses
     assert_eq!(world.keyring.arena().used(), left);
     assert!(!keys.is_fenced(&world.people[1]) && !keys.is_fenced(&world.tenant));
 
-    // A process that starts now and never had any of it.
+    // A process that starts after the fence, with empty caches.
     let later = keyring(&world.cluster, &world.root);
     let keys = later.unsealed().expect("unsealed");
     assert!(keys.is_fenced(&world.people[0]));
@@ -96,7 +100,7 @@ fn a_name_is_free_again_after_the_fence_and_leads_to_the_new_key_before_and_afte
     assert_eq!(
         world.subject("visitor/1"),
         Some(old),
-        "what is being erased can still be asked about"
+        "a key that is being erased can still be queried"
     );
 
     let keys = world.keys();
@@ -123,7 +127,7 @@ fn a_name_is_free_again_after_the_fence_and_leads_to_the_new_key_before_and_afte
     assert!(again.opens(&world.cluster, &keys) && !message.opens(&world.cluster, &keys));
     let taken = tenant(&world.cluster, &keys, &tenant_id());
     let taken = keys.new_subject(&world.cluster.rows, &taken, "visitor/1", NOW, &mut world.entropy);
-    let taken = taken.expect("looks up").err();
+    let taken = taken.expect("the lookup succeeds").err();
     assert_eq!(taken, Some(new), "the new key is in use");
 
     let fenced = world.cluster.fenced();
@@ -132,8 +136,16 @@ fn a_name_is_free_again_after_the_fence_and_leads_to_the_new_key_before_and_afte
     let keys = world.keys();
     assert_eq!(world.subject("visitor/1"), Some(new));
     assert!(again.opens(&world.cluster, &keys) && !message.opens(&world.cluster, &keys));
-    assert!(keys.key(&world.cluster.rows, old).expect("looks up").is_none());
-    assert!(keys.key(&world.cluster.rows, new).expect("looks up").is_some());
+    assert!(
+        keys.key(&world.cluster.rows, old)
+            .expect("the lookup succeeds")
+            .is_none()
+    );
+    assert!(
+        keys.key(&world.cluster.rows, new)
+            .expect("the lookup succeeds")
+            .is_some()
+    );
     world.cluster.sweep();
     assert_eq!(index_rows(&world.cluster).len(), rows_before.len());
 }
@@ -154,7 +166,7 @@ fn nothing_that_is_proposed_for_a_name_that_came_again_says_which_key_it_had_bef
         keys: vec![new.as_new_key()],
     }
     .encode();
-    // Who it dies with is all that it has in common with what was there.
+    // The parent key is all that the command has in common with earlier rows.
     let parent = world.tenant.as_bytes();
     let at = command.windows(16).position(|part| part == parent);
     let (head, tail) = command.split_at(at.expect("the parent is named"));
@@ -196,10 +208,10 @@ fn a_name_that_is_erased_as_often_as_there_are_places_waits_for_the_epoch() {
     assert_eq!(
         world.subject("visitor/1"),
         Some(last),
-        "the last erasure is asked about"
+        "the latest erasure can be queried"
     );
 
-    // The second place is free with the epoch, and only that.
+    // The re-key frees the second slot only.
     epoch(
         &mut world.cluster,
         &world.keyring,
@@ -207,7 +219,7 @@ fn a_name_that_is_erased_as_often_as_there_are_places_waits_for_the_epoch() {
         &mut world.entropy,
     );
     assert_eq!(world.subject("visitor/1"), Some(last));
-    let again = create(&mut world).expect("prepares").expect("a place is free");
+    let again = create(&mut world).expect("prepares").expect("a slot is free");
     assert_eq!(world.cluster.create(&again), KeyOutcome::Created);
     assert_eq!(world.subject("visitor/1"), Some(again.kid));
     let fenced = world.cluster.fenced();
@@ -225,7 +237,7 @@ fn a_key_that_was_prepared_before_an_epoch_does_not_become_a_second_one_of_its_n
         let keys = world.keys();
         let of = tenant(&world.cluster, &keys, &tenant_id());
         let key = keys.new_subject(&world.cluster.rows, &of, "visitor/1", NOW, &mut world.entropy);
-        key.expect("prepares").expect("a place is free")
+        key.expect("prepares").expect("a slot is free")
     };
     let late = create(&mut world);
     let fenced = world.cluster.fenced();
@@ -259,11 +271,11 @@ fn a_person_with_more_conversations_than_one_command_fences_loses_all_of_them() 
     world.keyring.reconcile(&world.cluster.rows).expect("reads");
     assert!(
         !keys.is_fenced(&last),
-        "the children follow some at a time, in the order of their names"
+        "children are fenced in batches, in kid order"
     );
     assert!(
         !message.opens(&world.cluster, &keys),
-        "the person's own key is fenced first of all"
+        "the person's own key is fenced first"
     );
     let fenced = |keys: &Unsealed| chats.iter().filter(|chat| keys.is_fenced(chat)).count();
     let first = fenced(&keys);
@@ -273,20 +285,20 @@ fn a_person_with_more_conversations_than_one_command_fences_loses_all_of_them() 
     assert_eq!(fenced(&keys), chats.len());
     assert_eq!(world.cluster.fenced().len(), chats.len() + 1);
 
-    // One epoch does not take so many; the rest stays fenced until the next.
+    // One re-key cannot erase this many keys. The rest stay fenced until the next.
     for left in [chats.len() + 1 - limits::EPOCH_ERASURES_MAX, 0] {
         let erased = world.cluster.fenced();
         epoch(&mut world.cluster, &world.keyring, erased, &mut world.entropy);
         assert_eq!(world.cluster.fenced().len(), left);
         for chat in &chats {
             let key = world.keys().key(&world.cluster.rows, *chat);
-            assert!(key.expect("looks up").is_none());
+            assert!(key.expect("the lookup succeeds").is_none());
         }
     }
     let keys = world.keys();
     assert!(
         other.opens(&world.cluster, &keys),
-        "somebody else's message is lost"
+        "another person's message is lost"
     );
 }
 

@@ -1,4 +1,5 @@
-//! The keyring over a real control machine: what it created it finds, what it sealed it opens, and no other root does.
+//! The keyring against a real control machine: it finds the keys it created and decrypts what it encrypted,
+//! and no other root can.
 
 use crate::support::people::bucket;
 use crate::support::{Cluster, NOW, REALM, Seeded, arena, keyring, other_root, tenant_id};
@@ -22,7 +23,7 @@ fn create_all(cluster: &mut Cluster, keys: &Unsealed, entropy: &mut Seeded) -> N
     assert_eq!(cluster.create(&tenant), KeyOutcome::Created);
     let tenant = keys
         .tenant(&cluster.rows, &tenant_id())
-        .expect("looks up")
+        .expect("the lookup succeeds")
         .expect("was created");
 
     let visitor = keys
@@ -57,12 +58,12 @@ fn create_all(cluster: &mut Cluster, keys: &Unsealed, entropy: &mut Seeded) -> N
 fn refs_of(cluster: &Cluster, keys: &Unsealed, names: &Names) -> KeyRefs {
     let tenant = keys
         .tenant(&cluster.rows, &tenant_id())
-        .expect("looks up")
-        .expect("is there");
+        .expect("the lookup succeeds")
+        .expect("it exists");
     let newest = |kid| {
         keys.key(&cluster.rows, kid)
-            .expect("looks up")
-            .expect("is there")
+            .expect("the lookup succeeds")
+            .expect("it exists")
             .newest()
     };
     let refs = vec![
@@ -90,12 +91,14 @@ fn a_day_that_is_over_takes_nothing_though_its_key_is_there() {
     let ring = keyring(&cluster, &root);
     let keys = ring.unsealed().expect("unsealed");
     let names = create_all(&mut cluster, &keys, &mut Seeded(2));
-    let tenant = keys.tenant(&cluster.rows, &tenant_id()).expect("looks up");
-    let tenant = tenant.expect("is there");
+    let tenant = keys
+        .tenant(&cluster.rows, &tenant_id())
+        .expect("the lookup succeeds");
+    let tenant = tenant.expect("it exists");
     let find = |cluster: &Cluster| keys.bucket(&cluster.rows, &tenant, bucket(20_000));
-    assert_eq!(find(&cluster).expect("looks up"), Some(names.bucket));
+    assert_eq!(find(&cluster).expect("the lookup succeeds"), Some(names.bucket));
     assert_eq!(keys.held_bucket(&tenant, bucket(20_000)), Some(names.bucket));
-    // By most of the clocks, without a key to expire.
+    // Advance the time on a majority of clocks, without expiring a key.
     let end = Day(20_000).end().after_days(limits::RETENTION_DAYS_DEFAULT);
     let said = Command::Expire(Expire {
         clocks: (1..=2).map(|node| (NodeId(node), end)).collect(),
@@ -107,8 +110,12 @@ fn a_day_that_is_over_takes_nothing_though_its_key_is_there() {
     assert!(matches!(find(&cluster), Err(KeyringError::DayOver)));
     let new = keys.new_bucket(&cluster.rows, &tenant, bucket(20_000), NOW, &mut Seeded(3));
     assert!(matches!(new, Err(KeyringError::DayOver)));
-    // What was put there is read until its key is erased.
-    assert!(keys.key(&cluster.rows, names.bucket).expect("looks up").is_some());
+    // Data already in the bucket stays readable until its key is erased.
+    assert!(
+        keys.key(&cluster.rows, names.bucket)
+            .expect("the lookup succeeds")
+            .is_some()
+    );
 }
 
 #[test]
@@ -120,29 +127,29 @@ fn what_was_created_is_found_by_its_name_and_survives_a_restart() {
     // Another process with the same root and an empty cache.
     let second = keyring(
         &cluster,
-        &RootKey::decode(&arena(), &root.encode()).expect("its own form"),
+        &RootKey::decode(&arena(), &root.encode()).expect("its own encoding"),
     );
     let keys = second.unsealed().expect("unsealed");
     let tenant = keys
         .tenant(&cluster.rows, &tenant_id())
-        .expect("looks up")
-        .expect("is there");
+        .expect("the lookup succeeds")
+        .expect("it exists");
     let found = keys
         .subject(&cluster.rows, &tenant, "visitor/7")
-        .expect("looks up");
+        .expect("the lookup succeeds");
     assert_eq!(found, Some(names.visitor));
     let found = keys
         .bucket(&cluster.rows, &tenant, bucket(20_000))
-        .expect("looks up");
+        .expect("the lookup succeeds");
     assert_eq!(found, Some(names.bucket));
     let found = keys
         .conversation_id(&cluster.rows, &tenant, b"ticket-1")
-        .expect("looks up");
+        .expect("the lookup succeeds");
     assert_eq!(found, Some(names.conversation));
     assert_eq!(
         names.conversation.shard(),
         names.visitor.shard(),
-        "a conversation is where its principal is"
+        "a conversation is on its principal's shard"
     );
     assert_eq!(
         refs_of(&cluster, &keys, &names).as_slice()[0].kind,
@@ -157,28 +164,32 @@ fn an_unknown_name_has_no_key() {
     let keys = keyring.unsealed().expect("unsealed");
     assert!(
         keys.tenant(&cluster.rows, &tenant_id())
-            .expect("looks up")
+            .expect("the lookup succeeds")
             .is_none()
     );
     create_all(&mut cluster, &keys, &mut Seeded(2));
     let tenant = keys
         .tenant(&cluster.rows, &tenant_id())
-        .expect("looks up")
-        .expect("is there");
+        .expect("the lookup succeeds")
+        .expect("it exists");
     assert_eq!(
         keys.subject(&cluster.rows, &tenant, "visitor/8")
-            .expect("looks up"),
+            .expect("the lookup succeeds"),
         None
     );
     assert_eq!(
         keys.conversation_id(&cluster.rows, &tenant, b"visitor/7")
-            .expect("looks up"),
+            .expect("the lookup succeeds"),
         None
     );
-    assert!(keys.key(&cluster.rows, Kid([1; 16])).expect("looks up").is_none());
+    assert!(
+        keys.key(&cluster.rows, Kid([1; 16]))
+            .expect("the lookup succeeds")
+            .is_none()
+    );
     assert!(
         keys.conversation(&cluster.rows, &ConversationId([1; 16]))
-            .expect("looks up")
+            .expect("the lookup succeeds")
             .is_none()
     );
 }
@@ -191,13 +202,17 @@ fn two_creations_under_one_name_give_one_key() {
     let names = create_all(&mut cluster, &keys, &mut Seeded(2));
     let tenant = keys
         .tenant(&cluster.rows, &tenant_id())
-        .expect("looks up")
-        .expect("is there");
+        .expect("the lookup succeeds")
+        .expect("it exists");
     let taken = keys
         .new_subject(&cluster.rows, &tenant, "visitor/7", NOW, &mut Seeded(3))
         .expect("prepares");
-    assert_eq!(taken.err(), Some(names.visitor), "a name in use was given away");
-    // Two nodes prepare at once, before either key is there.
+    assert_eq!(
+        taken.err(),
+        Some(names.visitor),
+        "a name in use was assigned again"
+    );
+    // Two nodes prepare concurrently, before either key exists.
     let prepare = |seed| {
         keys.new_subject(&cluster.rows, &tenant, "visitor/8", NOW, &mut Seeded(seed))
             .expect("prepares")
@@ -207,14 +222,19 @@ fn two_creations_under_one_name_give_one_key() {
     assert_ne!(late.kid, first.kid);
     assert_eq!(cluster.create(&first), KeyOutcome::Created);
     assert_eq!(cluster.create(&late), KeyOutcome::Exists);
-    let found = |name| keys.subject(&cluster.rows, &tenant, name).expect("looks up");
+    let found = |name| {
+        keys.subject(&cluster.rows, &tenant, name)
+            .expect("the lookup succeeds")
+    };
     assert_eq!(
         (found("visitor/7"), found("visitor/8")),
         (Some(names.visitor), Some(first.kid))
     );
     assert!(
-        keys.key(&cluster.rows, late.kid).expect("looks up").is_none(),
-        "the later key was never made"
+        keys.key(&cluster.rows, late.kid)
+            .expect("the lookup succeeds")
+            .is_none(),
+        "the later key was never created"
     );
 }
 
@@ -265,11 +285,11 @@ fn a_ref_to_a_key_that_the_state_does_not_know_yet_is_none_to_an_erased_one() {
         let refs = KeyRefs::new(refs).expect("a list in order");
         keys.content_key(&cluster.rows, &refs)
     };
-    // What names it came from a group that is ahead.
+    // The reference came from a data group that is further ahead.
     let unknown = changed(|key_ref| key_ref.kid = Kid([1; 16]));
     assert!(matches!(unknown, Err(KeyringError::Behind)));
     let no_generation = changed(|key_ref| key_ref.generation += 1);
-    assert!(no_generation.expect("looks up").is_none());
+    assert!(no_generation.expect("the lookup succeeds").is_none());
 }
 
 #[test]
@@ -287,7 +307,7 @@ fn a_sealed_keyring_gives_nothing_and_can_be_unsealed_again() {
     let keys = keyring.unsealed().expect("unsealed");
     assert!(
         keys.tenant(&cluster.rows, &tenant_id())
-            .expect("looks up")
+            .expect("the lookup succeeds")
             .is_some()
     );
 }
@@ -324,7 +344,7 @@ fn another_root_opens_nothing_even_under_a_forged_commitment() {
     assert_eq!(
         control::epoch(&cluster.rows)
             .expect("decodes")
-            .expect("is there")
+            .expect("it exists")
             .root_commit,
         other.commitment()
     );
@@ -334,13 +354,13 @@ fn another_root_opens_nothing_even_under_a_forged_commitment() {
         Err(KeyringError::Fault(_))
     ));
     assert!(sealed.unsealed().is_err());
-    // And a row of the true tree is no row of another realm's.
+    // A row of the real tree does not exist in another realm's tree.
     let (foreign, foreign_root) = Cluster::begun(5);
     let keyring = keyring(&foreign, &foreign_root);
     let keys = keyring.unsealed().expect("unsealed");
     assert!(
         keys.key(&foreign.rows, names.visitor)
-            .expect("looks up")
+            .expect("the lookup succeeds")
             .is_none()
     );
 }

@@ -1,4 +1,4 @@
-//! Keys are given only under a lease and only under the root that counts.
+//! The keyring returns keys only under a lease, and only under the current root.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -13,9 +13,9 @@ use eunoe_crypto::RootKey;
 use eunoe_custody::{Keyring, KeyringError, Reconciled};
 use eunoe_types::{ConversationId, TenantId};
 
-/// Brings a root of the first epoch, or of an attempt at the next one, to a keyring that has a lease.
+/// Stores a root of the first epoch, or of an attempt at the next one, in a keyring that has a lease.
 fn keep_root(keyring: &Keyring, root: RootKey) {
-    let held = keyring.expect_root(0).expect("is taken");
+    let held = keyring.expect_root(0).expect("the root is accepted");
     keyring.keep_next(root, held).expect("has a lease");
 }
 
@@ -32,7 +32,7 @@ fn a_lease_begins_expired_and_without_one_no_key_is_given() {
     keyring.lease().renew(900, 50);
     assert!(
         matches!(keyring.unsealed(), Err(KeyringError::LeaseOver)),
-        "a lease counts from when it was asked for"
+        "a lease runs from the time it was requested"
     );
     keyring.lease().renew(900, 200);
     assert!(keyring.unsealed().is_ok());
@@ -42,7 +42,7 @@ fn a_lease_begins_expired_and_without_one_no_key_is_given() {
     clock.0.store(1_100, Ordering::Relaxed);
     assert!(matches!(keyring.unsealed(), Err(KeyringError::LeaseOver)));
     keyring.lease().renew(1_100, 1);
-    assert!(keyring.unsealed().is_ok(), "the cluster was heard again");
+    assert!(keyring.unsealed().is_ok(), "the lease was renewed");
 }
 
 #[test]
@@ -65,7 +65,7 @@ fn a_next_root_that_comes_after_the_lease_is_not_kept_and_one_from_before_counts
     let clock = Arc::new(Clock::default());
     let keyring = keyring_under(clock.clone());
     keyring.lease().renew(0, 100);
-    let on_its_way = keyring.expect_root(0).expect("is taken");
+    let on_its_way = keyring.expect_root(0).expect("the root is accepted");
     clock.0.store(100, Ordering::Relaxed);
     let late = keyring.keep_next(other_root(1), on_its_way);
     assert!(matches!(late, Err(KeyringError::LeaseOver)));
@@ -73,7 +73,7 @@ fn a_next_root_that_comes_after_the_lease_is_not_kept_and_one_from_before_counts
     keyring.lease().renew(100, 100);
     keep_root(&keyring, other_root(1));
     clock.0.store(200, Ordering::Relaxed);
-    // There is no current root beside it, and it has to be wiped all the same.
+    // The next root must be wiped even though there is no current root.
     assert!(!keyring.holds_root() && !keyring.is_wiped());
     keyring.seal();
     assert!(keyring.is_empty());
@@ -83,7 +83,7 @@ fn a_next_root_that_comes_after_the_lease_is_not_kept_and_one_from_before_counts
 fn under_the_state_of_another_epoch_a_key_is_never_said_not_to_exist() {
     let mut world = Small::begun();
     let message = world.message(1);
-    // This keyring does not hear of the epoch in time; it has nothing in its caches.
+    // This keyring misses the re-key, and its caches are empty.
     let late = keyring(&world.cluster, &world.root);
     let keys = late.unsealed().expect("unsealed");
     let before = world.cluster.rows.clone();
@@ -108,7 +108,7 @@ fn under_the_state_of_another_epoch_a_key_is_never_said_not_to_exist() {
         )
         .err()
     ));
-    // And the other way round: the new root over state that is behind.
+    // The reverse case: the new root with outdated state.
     let ahead = world.keys();
     assert!(stale(ahead.key(&before, world.people[1]).err()));
 
@@ -133,7 +133,7 @@ fn a_keyring_without_the_root_that_counts_seals_itself() {
         );
         assert!(matches!(keyring.unsealed(), Err(KeyringError::Sealed)));
         assert!(!keyring.holds_root());
-        // Whatever is fenced now, nobody here learns it.
+        // Without keys, the keyring does not read new fences.
         assert_eq!(
             keyring.reconcile(&world.cluster.rows).expect("reads"),
             Reconciled::Unlearned
@@ -144,7 +144,7 @@ fn a_keyring_without_the_root_that_counts_seals_itself() {
         ));
         keyring
             .unseal(&world.cluster.rows, &root)
-            .expect("the root that counts");
+            .expect("the current root");
         assert!(keyring.unsealed().is_ok());
     }
 }
@@ -194,7 +194,7 @@ fn keys_of_a_former_root_count_as_held_until_the_last_user_is_done() {
     let at = |world: &Small| {
         control::epoch(&world.cluster.rows)
             .expect("reads")
-            .expect("begun")
+            .expect("genesis is applied")
     };
     assert!(world.keyring.former_is_gone(&at(&world)));
     let in_hand = world.keys();
@@ -202,12 +202,12 @@ fn keys_of_a_former_root_count_as_held_until_the_last_user_is_done() {
     let first = at(&world);
     assert!(
         !world.keyring.former_is_gone(&first),
-        "work under way has the former keys"
+        "work in progress holds the previous keys"
     );
     drop(in_hand);
     assert!(world.keyring.former_is_gone(&first));
     epoch(&mut world.cluster, &world.keyring, Vec::new(), &mut world.entropy);
-    // Whoever still asks about the first epoch would wait for ever: it has to look at the state again.
+    // A caller that keeps waiting on the first epoch would wait indefinitely. It must read the state again.
     assert!(!world.keyring.former_is_gone(&first));
     assert!(world.keyring.former_is_gone(&at(&world)));
 }
@@ -215,21 +215,24 @@ fn keys_of_a_former_root_count_as_held_until_the_last_user_is_done() {
 #[test]
 fn a_root_that_was_expected_before_an_epoch_keeps_its_node_from_speaking_and_none_follows() {
     let mut world = Small::begun();
-    let asked = world.keyring.expect_root(0).expect("is taken");
+    let asked = world.keyring.expect_root(0).expect("the root is accepted");
     epoch(&mut world.cluster, &world.keyring, Vec::new(), &mut world.entropy);
     let present = control::epoch(&world.cluster.rows)
         .expect("decodes")
-        .expect("begun");
+        .expect("genesis is applied");
     world.keyring.refuse_before(&present);
     assert!(
         !world.keyring.former_is_gone(&present),
-        "a root of before may be on its way"
+        "an earlier root may be in flight"
     );
     assert!(
         matches!(world.keyring.expect_root(0), Err(KeyringError::StaleRoot)),
-        "a root of before is taken after the node began to speak"
+        "an earlier root is accepted after the node started to attest"
     );
-    let current = world.keyring.expect_root(1).expect("the current one is taken");
+    let current = world
+        .keyring
+        .expect_root(1)
+        .expect("the current root is accepted");
     drop(asked);
     assert!(world.keyring.former_is_gone(&present));
     drop(current);
@@ -245,9 +248,9 @@ fn a_sealed_keyring_does_not_keep_the_root_of_an_attempt_that_is_over() {
     epoch(&mut world.cluster, &world.keyring, Vec::new(), &mut world.entropy);
     let present = control::epoch(&world.cluster.rows)
         .expect("decodes")
-        .expect("begun");
+        .expect("genesis is applied");
     late.reconcile(&world.cluster.rows).expect("reads");
-    assert!(!late.former_is_gone(&present), "it is in memory still");
+    assert!(!late.former_is_gone(&present), "the root is still in memory");
     late.refuse_before(&present);
     assert!(late.former_is_gone(&present));
 }
@@ -255,15 +258,18 @@ fn a_sealed_keyring_does_not_keep_the_root_of_an_attempt_that_is_over() {
 #[test]
 fn a_keyring_that_retired_takes_no_root_and_is_empty_when_all_work_is_done() {
     let world = Small::begun();
-    let (in_hand, on_its_way) = (world.keys(), world.keyring.expect_root(0).expect("is taken"));
+    let (in_hand, on_its_way) = (
+        world.keys(),
+        world.keyring.expect_root(0).expect("the root is accepted"),
+    );
     world.keyring.retire();
     assert!(matches!(
         world.keyring.expect_root(7),
         Err(KeyringError::StaleRoot)
     ));
-    assert!(!world.keyring.is_empty(), "work under way has keys");
+    assert!(!world.keyring.is_empty(), "work in progress holds keys");
     drop(in_hand);
-    assert!(!world.keyring.is_empty(), "a root is on its way");
+    assert!(!world.keyring.is_empty(), "a root is in flight");
     drop(on_its_way);
     assert!(world.keyring.is_empty());
 }

@@ -1,4 +1,5 @@
-//! Keys that come back when their erasure is taken back: known by state, whatever a keyring saw of it.
+//! Keys are reinstated when their erasure is cancelled. A keyring derives this from the state, regardless of
+//! which steps it observed.
 
 use crate::support::epoch::epoch;
 use crate::support::people::{Message, new_conversation, new_subject, tenant};
@@ -31,18 +32,18 @@ fn what_is_taken_back_opens_again_and_is_found_in_caches_and_by_new_processes() 
     let chat = ConversationId(world.chats[0].0);
     assert!(
         keys.conversation(&world.cluster.rows, &chat)
-            .expect("looks up")
+            .expect("the lookup succeeds")
             .is_some()
     );
     assert_eq!(world.subject("visitor/1"), Some(world.people[0]));
     let of = tenant(&world.cluster, &keys, &tenant_id());
     let taken = keys.new_subject(&world.cluster.rows, &of, "visitor/1", NOW, &mut world.entropy);
-    let taken = taken.expect("looks up").err();
+    let taken = taken.expect("the lookup succeeds").err();
     assert_eq!(taken, Some(world.people[0]), "the name has its key again");
 
     let later = keyring(&world.cluster, &world.root);
     assert!(message.opens(&world.cluster, &later.unsealed().expect("unsealed")));
-    // It lives on in the next epoch.
+    // The key survives the next re-key.
     epoch(&mut world.cluster, &world.keyring, Vec::new(), &mut world.entropy);
     assert!(message.opens(&world.cluster, &world.keys()));
     assert_eq!(world.subject("visitor/1"), Some(world.people[0]));
@@ -56,7 +57,7 @@ fn a_keyring_that_missed_some_returns_reads_what_is_fenced_anew() {
     let first = world.cluster.erase(world.tenant, world.people[0]);
     let second = world.cluster.erase(world.tenant, world.people[1]);
     assert_eq!(world.follow(), Reconciled::Fenced);
-    // Both come back, and one is fenced again by another erasure, before the keyring looks.
+    // Both are reinstated, and another erasure fences one again, before the keyring reconciles.
     world.cluster.cancel(first);
     world.cluster.cancel(second);
     world.cluster.erase(world.tenant, world.chats[1]);
@@ -104,7 +105,10 @@ fn a_large_tenant_comes_back_key_by_key() {
     world.follow();
     world.cluster.cancel(erasure);
     world.follow();
-    assert!(!keys.is_fenced(&world.tenant), "what all hangs on comes first");
+    assert!(
+        !keys.is_fenced(&world.tenant),
+        "the parent key is reinstated first"
+    );
     let fenced = |all: &[Kid]| all.iter().filter(|kid| keys.is_fenced(kid)).count();
     let left = fenced(&chats);
     assert!(0 < left && left < chats.len());
@@ -134,7 +138,7 @@ fn a_name_that_came_again_leads_to_the_key_that_came_back_and_both_are_known() {
     assert_eq!(keys.held_subject(&held, "visitor/1"), Some(new));
     let in_use = |world: &Small| {
         let found = keys.subjects_in_use(&world.cluster.rows, &held, "visitor/1");
-        found.expect("looks up")
+        found.expect("the lookup succeeds")
     };
     assert_eq!(in_use(&world), [new]);
     world.cluster.cancel(erasure);
@@ -168,11 +172,11 @@ fn a_key_that_was_prepared_before_a_return_does_not_become_a_second_one_of_its_n
     let of = tenant(&world.cluster, &keys, &tenant_id());
     let prepare = |world: &mut Small| {
         let key = keys.new_subject(&world.cluster.rows, &of, "visitor/1", NOW, &mut world.entropy);
-        key.expect("prepares").expect("a place is free")
+        key.expect("prepares").expect("a slot is free")
     };
     let early = prepare(&mut world);
     world.cluster.cancel(erasure);
-    // The state has changed, and this keyring has not followed it yet.
+    // The state has changed, and this keyring has not reconciled yet.
     let late = prepare(&mut world);
     for key in [early, late] {
         assert_eq!(world.cluster.create(&key), KeyOutcome::Stale);

@@ -1,4 +1,4 @@
-//! Two realms share nothing, and nothing that can be printed, proposed or stored shows a key.
+//! Two realms share no key material, and no key appears in anything that is printed, proposed or stored.
 
 use crate::support::{Cluster, NOW, Rows, Seeded, genesis, keyring, tenant_id};
 use eunoe_core::control::Command;
@@ -38,7 +38,7 @@ fn the_root_is_in_no_command_and_in_no_row() {
     let holds = |bytes: &[u8]| bytes.windows(raw.len()).any(|part| part == raw);
     assert!(
         holds(&[b"before", raw, b"after"].concat()),
-        "the search finds what is there"
+        "the search finds a value that is present"
     );
     assert!(!prepared.commands.iter().any(|command| holds(command)));
     let (cluster, _) = Cluster::begun(1);
@@ -58,8 +58,8 @@ fn names_of_people_and_conversations_are_in_no_row() {
     cluster.create(&tenant);
     let tenant = keys
         .tenant(&cluster.rows, &tenant_id())
-        .expect("looks up")
-        .expect("is there");
+        .expect("the lookup succeeds")
+        .expect("the tenant exists");
     let subject = keys
         .new_subject(&cluster.rows, &tenant, "visitor/canary", NOW, &mut entropy)
         .expect("prepares")
@@ -86,7 +86,10 @@ fn names_of_people_and_conversations_are_in_no_row() {
     };
     assert!(!found(&cluster.rows, b"canary"));
     cluster.rows.0.insert(vec![0xff], b"a canary".to_vec());
-    assert!(found(&cluster.rows, b"canary"), "the search finds what is there");
+    assert!(
+        found(&cluster.rows, b"canary"),
+        "the search finds a value that is present"
+    );
 }
 
 #[test]
@@ -101,11 +104,11 @@ fn debug_prints_no_key_bytes() {
     cluster.create(&prepared);
     let tenant = keys
         .tenant(&cluster.rows, &tenant_id())
-        .expect("looks up")
-        .expect("is there");
+        .expect("the lookup succeeds")
+        .expect("the tenant exists");
     let printed = format!("{root:?} {:?}", tenant.key());
 
-    // The bytes as Debug of an array would print them, and as hex.
+    // Search for the bytes both in an array's `Debug` format and as hex.
     let raw = &root.encode().expose()[2..].to_vec();
     let kid = prepared.kid.0.to_vec();
     for secret in [raw, &kid] {

@@ -1,4 +1,4 @@
-//! A root is put together from any shares that are enough, and a false one names whose it is.
+//! Any sufficient set of shares reconstructs a root, and a false share identifies its holder.
 
 use crate::support::{Seeded, arena};
 use eunoe_core::control::{MadeRoot, RootRow, Sharing};
@@ -6,11 +6,11 @@ use eunoe_crypto::{DealtRoot, SecretBytes, ShareError};
 use eunoe_custody::{Gathering, KeyringError, RefusedShare, dealing, made_root, share_among};
 use eunoe_types::NodeId;
 
-/// A root that 2, 5 and 7 share, and the row of it.
+/// A root shared among nodes 2, 5 and 7, and its row.
 fn shared(seed: u64) -> (DealtRoot, RootRow) {
     let sharing = share_among([7, 2, 5].map(NodeId), 3);
     let dealt = dealing(&sharing)
-        .expect("is sound")
+        .expect("valid sharing parameters")
         .deal(&arena(), &mut Seeded(seed));
     let dealt = dealt.expect("deals");
     let row = RootRow {
@@ -23,7 +23,9 @@ fn shared(seed: u64) -> (DealtRoot, RootRow) {
 }
 
 fn gathering(row: &RootRow) -> Gathering {
-    Gathering::new(row).expect("is shared soundly").expect("is made")
+    Gathering::new(row)
+        .expect("valid sharing parameters")
+        .expect("the root was generated")
 }
 
 fn share(dealt: &DealtRoot, position: usize) -> SecretBytes {
@@ -100,7 +102,7 @@ fn a_false_share_is_refused_with_whose_it_is_and_spoils_nothing() {
     assert_eq!(
         gathering.add(NodeId(3), &share(&dealt, 0)),
         refused(ShareError::Foreign),
-        "no holder at all"
+        "the node is not a holder"
     );
     let cut = share(&dealt, 0).expose()[1..].to_vec();
     assert_eq!(
@@ -122,7 +124,7 @@ fn a_false_share_is_refused_with_whose_it_is_and_spoils_nothing() {
 #[test]
 fn commitments_that_contradict_each_other_give_no_root() {
     let (dealt, mut row) = shared(1);
-    row.made.as_mut().expect("is made").root_commit[0] ^= 1;
+    row.made.as_mut().expect("the root was generated").root_commit[0] ^= 1;
     let mut gathering = gathering(&row);
     for (holder, position) in [(2, 0), (5, 1)] {
         assert_eq!(gathering.add(NodeId(holder), &share(&dealt, position)), Ok(()));
@@ -133,7 +135,7 @@ fn commitments_that_contradict_each_other_give_no_root() {
 #[test]
 fn of_a_root_that_was_not_made_nothing_is_gathered() {
     let (_, mut row) = shared(1);
-    row.made.as_mut().expect("is made").sub_keys.pop();
+    row.made.as_mut().expect("the root was generated").sub_keys.pop();
     assert!(Gathering::new(&row).is_err(), "a sub-key has no commitment");
     row.made = None;
     assert!(Gathering::new(&row).expect("reads").is_none());

@@ -1,4 +1,4 @@
-//! A second look at an epoch finds it right if it was prepared by the rules, and says of every other one what is wrong.
+//! Verification accepts a correctly prepared epoch, and reports the defect in any other.
 
 use crate::support::epoch::{Staged, copy, made, prepared, sharing};
 use crate::support::people::{new_subject, new_tenant};
@@ -12,10 +12,10 @@ use eunoe_crypto::{
 use eunoe_custody::{EpochPlan, Keyring, VerifyError, dealing};
 use eunoe_types::Kid;
 
-const ROWS_DIFFER: &str = "a leaf page would lose, change or keep a row";
-const KEYS_DIFFER: &str = "a page has the key of another one, or a lost one";
+const ROWS_DIFFER: &str = "a leaf page would lose or change a row, or retain an erased one";
+const KEYS_DIFFER: &str = "a page reuses an old key or has lost its key";
 
-/// A tenant with people who share leaf pages, one of them fenced.
+/// A tenant with subjects that share leaf pages. One of them is fenced.
 struct World {
     cluster: Cluster,
     keyring: Keyring,
@@ -62,19 +62,19 @@ impl World {
         }
     }
 
-    /// What somebody who has this root finds in what is staged.
+    /// Verifies the staged attempt with this root.
     fn look(&self, root: &RootKey) -> Result<Option<SecretKey>, VerifyError> {
         let keys = self.keyring.unsealed().expect("unsealed");
         let epoch = control::epoch(&self.cluster.rows)
             .expect("decodes")
-            .expect("begun");
+            .expect("genesis is applied");
         keys.verify_epoch(&self.cluster.rows, &epoch, root)
     }
 
-    /// The leaf pages of a tree that the attempt under way replaces.
+    /// The first leaf page of a tree that the current attempt replaces.
     fn replaced(&self, tree: Tree) -> PageId {
         let list = control::pending_epoch(&self.cluster.rows).expect("decodes");
-        let pages = list.expect("is under way").pages;
+        let pages = list.expect("an attempt is in progress").pages;
         let (_, index) = pages
             .iter()
             .find(|(tag, _)| *tag == tree.tag())
@@ -91,7 +91,7 @@ fn leaf(kid: Kid) -> PageId {
     levels().leaf(&LeafName::Key(kid))
 }
 
-/// What is wrong about an attempt that erases one person, once somebody tampered with it.
+/// Prepares an attempt that erases one subject, tampers with it, and returns the result of verification.
 fn found(tamper: impl FnOnce(&World, &mut Staged)) -> Result<(), &'static str> {
     found_in(World::begun(), tamper)
 }
@@ -103,11 +103,11 @@ fn found_in(mut world: World, tamper: impl FnOnce(&World, &mut Staged)) -> Resul
     match world.look(&staged.root) {
         Ok(_) => Ok(()),
         Err(VerifyError::Wrong(what)) => Err(what),
-        Err(VerifyError::Keyring(error)) => panic!("cannot look: {error}"),
+        Err(VerifyError::Keyring(error)) => panic!("cannot verify: {error}"),
     }
 }
 
-/// The staged rows of a leaf page, by their places.
+/// The indices of a leaf page's staged rows.
 fn places(staged: &Staged, page: PageId) -> Vec<usize> {
     let is_of =
         |(tree, index, ..): &(u8, u32, [u8; 16], Vec<u8>)| (*tree, *index) == (page.tree.tag(), page.index);
@@ -123,7 +123,7 @@ fn opened(staged: &mut Staged, page: PageId, at: usize) -> OpenedRow {
         .expect("its own key opens it")
 }
 
-/// Files the content of `from` at the place of `at`, with another header if there is one.
+/// Replaces the staged row at index `at` with the content of `from` under `header`, keeping the row's tag.
 fn file(staged: &mut Staged, page: PageId, at: usize, from: &OpenedRow, header: RowHeader) {
     let keys = staged.keys(page);
     let tag = RowTag(staged.rows[at].2);
@@ -131,7 +131,7 @@ fn file(staged: &mut Staged, page: PageId, at: usize, from: &OpenedRow, header: 
     staged.rows[at].3 = sealed.expect("seals");
 }
 
-/// Files a row in its own place, with another header.
+/// Rewrites one row in place with a modified header.
 fn file_anew(world: &World, staged: &mut Staged, change: impl FnOnce(&mut RowHeader)) {
     let page = leaf(world.erased);
     let at = places(staged, page)[0];
@@ -155,7 +155,7 @@ fn an_epoch_by_the_rules_is_found_right_and_its_root_is_that_of_any_two_holders(
                 .cluster
                 .rebuilt(&prepared.dealt, &pair)
                 .expect("two are enough");
-            world.look(&root).expect("is right");
+            world.look(&root).expect("the attempt is valid");
         }
         assert!(world.cluster.rebuilt(&prepared.dealt, &[2]).is_none());
     }
@@ -197,7 +197,7 @@ fn a_row_of_an_erased_key_that_is_left_in_is_found_in_both_trees() {
                 }
             };
             let named = rows.find_map(|row| name_of_erased(&row).map(|name| (name, row)));
-            let (name, row) = named.expect("is there");
+            let (name, row) = named.expect("the row exists");
             let tag = staged.keys(page).tag(&name);
             staged.rows.push((tree.tag(), page.index, tag.0, Vec::new()));
             let header = RowHeader {
@@ -215,7 +215,7 @@ fn a_page_that_keeps_its_key_is_found_on_every_level() {
     for above in [false, true] {
         let kept = found(|world, staged| {
             let page = leaf(world.erased);
-            let (parent, _) = page.parent().expect("is below another");
+            let (parent, _) = page.parent().expect("the page has a parent");
             staged.keep_key(&world.old(), if above { parent } else { page });
         });
         assert_eq!(kept, Err(KEYS_DIFFER));
@@ -225,8 +225,8 @@ fn a_page_that_keeps_its_key_is_found_on_every_level() {
 #[test]
 fn a_page_that_lost_its_key_or_has_that_of_another_is_found() {
     let beside = |world: &World| {
-        let (above, slot) = leaf(world.erased).parent().expect("is below another");
-        // One that shares nothing with what is replaced.
+        let (above, slot) = leaf(world.erased).parent().expect("the page has a parent");
+        // `slot ^ 1` is a sibling that is unrelated to the replaced pages.
         (above, slot ^ 1, slot)
     };
     let lost = found(|world, staged| {
@@ -237,7 +237,8 @@ fn a_page_that_lost_its_key_or_has_that_of_another_is_found() {
     });
     assert_eq!(lost, Err(KEYS_DIFFER));
 
-    // A replaced page under the key of the one beside it, which the old root leads to; all is sealed under it.
+    // Give a replaced page its sibling's key, which the old root can unwrap, and encrypt all its rows under
+    // that key.
     let foreign = found(|world, staged| {
         let (above, other, slot) = beside(world);
         let page = above.child(slot);
@@ -271,11 +272,15 @@ fn a_shared_page_with_other_keys_or_of_another_attempt_is_found() {
             let sealed = meta.seal(&root, REALM, staged.attempt + later, &mut Seeded(6));
             *staged.staged_page(PageId::META) = sealed.expect("seals");
         });
-        assert_eq!(other, Err("the shared page is another one"));
+        assert_eq!(
+            other,
+            Err("the meta page has the wrong locator root or generation")
+        );
     }
 }
 
-/// The log's key changes once somebody may know it, and then must. Which one it is, those who look are told.
+/// The transparency log's signing key must change once it may have been exposed. Verification returns the new
+/// key.
 #[test]
 fn a_log_key_that_stays_though_it_is_known_is_found() {
     let known = || {
@@ -293,7 +298,10 @@ fn a_log_key_that_stays_though_it_is_known_is_found() {
     let brought = made.log_key.as_ref().expect("another key").duplicate();
     let staged = Staged::of(attempt, made);
     staged.stage(&mut world.cluster);
-    let found = world.look(&staged.root).expect("is right").expect("another key");
+    let found = world
+        .look(&staged.root)
+        .expect("the attempt is valid")
+        .expect("another key");
     assert!(found.matches(&brought) && !found.matches(&before));
 
     let stays = found_in(known(), |world, staged| {
@@ -304,13 +312,16 @@ fn a_log_key_that_stays_though_it_is_known_is_found() {
         let sealed = meta.seal(&root, REALM, staged.attempt, &mut Seeded(6));
         *staged.staged_page(PageId::META) = sealed.expect("seals");
     });
-    assert_eq!(stays, Err("the log's key would stay"));
+    assert_eq!(
+        stays,
+        Err("the transparency log's signing key would not be replaced")
+    );
 }
 
 #[test]
 fn pages_are_those_of_the_attempt_no_more_and_no_less() {
     let extra = found(|world, staged| {
-        let (above, _) = leaf(world.erased).parent().expect("is below another");
+        let (above, _) = leaf(world.erased).parent().expect("the page has a parent");
         let name = |index| PageName {
             tree: above.tree.tag(),
             level: above.level,
@@ -318,12 +329,12 @@ fn pages_are_those_of_the_attempt_no_more_and_no_less() {
         };
         let other = above.index ^ 1;
         let sealed = control::page(&world.cluster.rows, name(other)).expect("reads");
-        staged.pages.push((name(other), sealed.expect("is there")));
+        staged.pages.push((name(other), sealed.expect("the page exists")));
     });
-    assert_eq!(extra, Err("it would replace pages that it does not name"));
+    assert_eq!(extra, Err("it would replace pages that it does not list"));
 
     let missing = found(|world, staged| {
-        let (above, _) = leaf(world.erased).parent().expect("is below another");
+        let (above, _) = leaf(world.erased).parent().expect("the page has a parent");
         let is_it = |name: &PageName| {
             (name.tree, name.level, name.index) == (above.tree.tag(), above.level, above.index)
         };
@@ -332,7 +343,7 @@ fn pages_are_those_of_the_attempt_no_more_and_no_less() {
     assert_eq!(missing, Err("a page is missing"));
 
     let damaged = found(|_, staged| staged.staged_page(PageId::top(Tree::Key))[40] ^= 1);
-    assert_eq!(damaged, Err("a page does not open"));
+    assert_eq!(damaged, Err("a page cannot be decrypted"));
 }
 
 #[test]
@@ -346,7 +357,7 @@ fn contents_that_changed_places_or_versions_are_found() {
         file(staged, page, one, &rows[1], rows[1].header);
         file(staged, page, other, &rows[0], rows[0].header);
     });
-    assert_eq!(swapped, Err("a row is filed under another name"));
+    assert_eq!(swapped, Err("a row is stored under the wrong tag"));
 
     let newer = found(|world, staged| {
         file_anew(world, staged, |header| header.version += 1);
@@ -357,7 +368,7 @@ fn contents_that_changed_places_or_versions_are_found() {
         let at = places(staged, leaf(world.erased))[0];
         staged.rows[at].3[40] ^= 1;
     });
-    assert_eq!(damaged, Err("a row does not open"));
+    assert_eq!(damaged, Err("a row cannot be decrypted"));
 }
 
 #[test]
@@ -372,14 +383,14 @@ fn what_another_attempt_made_is_found() {
                 .seal_page(REALM, top, staged.attempt + 1, &children, &mut Seeded(5));
         *staged.staged_page(top) = sealed.expect("seals");
     });
-    assert_eq!(page, Err("a page is of another attempt"));
+    assert_eq!(page, Err("a page belongs to another attempt"));
 
     let row = found(|world, staged| {
         file_anew(world, staged, |header| header.generation += 1);
     });
-    assert_eq!(row, Err("a row is of another generation"));
+    assert_eq!(row, Err("a row belongs to another generation"));
 
-    // All that the attempt before this one staged, under its root.
+    // Stage the whole output of the previous attempt, and verify it under that attempt's root.
     let mut world = World::begun();
     let before = world.prepared();
     world.prepared();
@@ -387,7 +398,9 @@ fn what_another_attempt_made_is_found() {
     let looked = world.look(&before.root);
     assert!(matches!(
         looked,
-        Err(VerifyError::Wrong("the shared page is another one"))
+        Err(VerifyError::Wrong(
+            "the meta page has the wrong locator root or generation"
+        ))
     ));
 }
 
@@ -405,10 +418,10 @@ fn a_root_that_stays_or_is_another_one_is_found() {
             staged.put(top, &children);
         }
     });
-    assert_eq!(stays, Err("its root is the present one"));
+    assert_eq!(stays, Err("its root is the current root"));
     assert_eq!(
         found(|_, staged| staged.root = other_root(99)),
-        Err("the shared page does not open")
+        Err("the meta page cannot be decrypted")
     );
 }
 
@@ -421,7 +434,7 @@ fn a_key_that_is_erased_without_its_pages_is_found() {
     };
     let attempt = world.cluster.begin(&plan);
     let keys = world.keyring.unsealed().expect("unsealed");
-    let dealing = dealing(&sharing()).expect("is sound");
+    let dealing = dealing(&sharing()).expect("valid sharing parameters");
     let made = keys.prepare_epoch(
         &world.cluster.rows,
         &plan,
@@ -443,6 +456,6 @@ fn without_an_attempt_there_is_nothing_to_look_at() {
     let world = World::begun();
     assert!(matches!(
         world.look(&other_root(1)),
-        Err(VerifyError::Wrong("there is none under way"))
+        Err(VerifyError::Wrong("no attempt is in progress"))
     ));
 }

@@ -1,10 +1,12 @@
-//! Canonical JSON, the form of the log's leaves: a subset of RFC 8785 in which each value has one spelling.
+//! Canonical JSON, the encoding of the log's leaves: a subset of RFC 8785 in which each value has exactly one
+//! encoding.
 //!
-//! * Objects, lists, texts, numbers, `true` and `false`; no `null`, nothing between the tokens.
+//! * Values are objects, lists, strings, numbers, `true` and `false`. There is no `null` and no whitespace
+//!   between tokens.
 //! * Numbers are decimals without sign, point, exponent or leading zeros, at most [`JSON_NUMBER_MAX`].
-//! * Texts and names are printable ASCII without `"` and `\`, so nothing is ever escaped. Names are not empty, and
-//!   those of an object rise strictly in byte order.
-//! * Bytes are texts of padded standard base64 with no trailing bits.
+//! * Strings and field names are printable ASCII without `"` and `\`, so nothing is ever escaped. Field names
+//!   are non-empty and in strictly ascending byte order.
+//! * Bytes are strings of padded standard base64 with no trailing bits.
 
 mod read;
 
@@ -12,63 +14,63 @@ use std::fmt;
 
 use crate::encoding::decode_base64;
 
-/// Bytes of a document at most: a log entry's.
+/// Maximum size of a document in bytes, the same as for a log entry.
 pub const JSON_BYTES_MAX: usize = crate::tile::ENTRY_BYTES_MAX;
 
-/// Objects and lists inside of each other at most, the outermost object included.
+/// Maximum nesting depth of objects and lists, including the outermost object.
 pub const JSON_DEPTH_MAX: usize = 8;
 
-/// The largest number: what a double holds exactly (RFC 8785 §3.2.2.3).
+/// The largest number, limited to the integers that a double represents exactly (RFC 8785 §3.2.2.3).
 pub const JSON_NUMBER_MAX: u64 = (1 << 53) - 1;
 
-/// Why bytes are not canonical JSON, or a field is not what was asked for.
+/// Why bytes are not canonical JSON, or a field is not as expected.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum JsonError {
-    /// More than [`JSON_BYTES_MAX`] bytes, or than the limit of what it is read as.
+    /// The input exceeds [`JSON_BYTES_MAX`] or the limit of the format being parsed.
     #[error("JSON longer than the limit")]
     TooLong,
-    /// Something else than a value, or than what follows one; a blank, `null` or a sign among them.
+    /// An unexpected token, such as whitespace, `null` or a sign.
     #[error("byte {at} of the JSON is not what canonical JSON has there")]
     Syntax {
-        /// From 0.
+        /// The zero-based byte offset.
         at: usize,
     },
-    /// A leading zero, or above [`JSON_NUMBER_MAX`].
+    /// A number has a leading zero or exceeds [`JSON_NUMBER_MAX`].
     #[error("the number at byte {at} of the JSON has a leading zero or is too large")]
     Number {
-        /// Where it ends, from 0.
+        /// The zero-based byte offset of its end.
         at: usize,
     },
-    /// A text or a name with an escape, or with a character that is not printable ASCII.
+    /// A string or field name contains an escape or a character that is not printable ASCII.
     #[error("byte {at} of the JSON is not printable ASCII that stands for itself")]
     Text {
-        /// From 0.
+        /// The zero-based byte offset.
         at: usize,
     },
-    /// A name that is empty, repeated, or below the one before it.
+    /// A field name is empty, repeated or out of order.
     #[error("the field {name:?} is repeated or out of order")]
     Order {
         /// The name.
         name: String,
     },
-    /// More than [`JSON_DEPTH_MAX`] objects and lists inside of each other.
+    /// Objects and lists are nested deeper than [`JSON_DEPTH_MAX`].
     #[error("JSON nested deeper than the limit")]
     Depth,
     /// A field is missing.
     #[error("no field {name:?}")]
     Missing {
-        /// The name that was asked for.
+        /// The field's name.
         name: String,
     },
-    /// A field has another type.
+    /// A field has the wrong type.
     #[error("the field {name:?} is not {wanted}")]
     Type {
-        /// The name that was asked for.
+        /// The field's name.
         name: String,
-        /// What it should be.
+        /// The expected type.
         wanted: &'static str,
     },
-    /// A field that nobody asked for.
+    /// A field is not expected.
     #[error("an unknown field {name:?}")]
     Unknown {
         /// Its name.
@@ -76,7 +78,7 @@ pub enum JsonError {
     },
 }
 
-/// A value. Its bytes are its [`fmt::Display`].
+/// A JSON value. [`fmt::Display`] gives its encoding.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Value<'a> {
     /// `true` or `false`.
@@ -85,26 +87,26 @@ pub enum Value<'a> {
     Number(u64),
     /// Printable ASCII without `"` and `\`.
     Text(&'a str),
-    /// Values.
+    /// A list of values.
     List(Vec<Value<'a>>),
-    /// Fields.
+    /// An object.
     Object(Object<'a>),
 }
 
-/// An object: what a leaf is. Its bytes are its [`fmt::Display`], and no others parse to it.
+/// A JSON object, such as a leaf. [`fmt::Display`] gives its only valid encoding.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Object<'a> {
-    /// In the order of their names.
+    /// Sorted by name.
     fields: Vec<(&'a str, Value<'a>)>,
 }
 
 impl<'a> Object<'a> {
-    /// Reads a document, which is an object.
+    /// Parses a document, which must be an object.
     pub fn parse(bytes: &'a [u8]) -> Result<Self, JsonError> {
         read::document(bytes, JSON_BYTES_MAX)
     }
 
-    /// Reads a document that is no log entry and has a limit of its own.
+    /// Parses a document that is not a log entry and has its own size limit.
     pub(crate) fn parse_within(bytes: &'a [u8], bytes_max: usize) -> Result<Self, JsonError> {
         read::document(bytes, bytes_max)
     }
@@ -113,7 +115,7 @@ impl<'a> Object<'a> {
         self.fields.iter().map(|(name, value)| (*name, value))
     }
 
-    /// An object of fields that are in the order of their names already.
+    /// Creates an object from fields that are already sorted by name.
     pub(crate) fn of_sorted(fields: Vec<(&'a str, Value<'a>)>) -> Self {
         Self { fields }
     }
@@ -124,7 +126,7 @@ impl<'a> Object<'a> {
         place.ok().map(|place| &self.fields[place].1)
     }
 
-    /// A field of `true` or `false`.
+    /// Reads a boolean field.
     pub fn flag(&self, name: &str) -> Result<bool, JsonError> {
         self.typed(name, "true or false", |value| match value {
             Value::Flag(flag) => Some(*flag),
@@ -132,55 +134,55 @@ impl<'a> Object<'a> {
         })
     }
 
-    /// A field of a number.
+    /// Reads a number field.
     pub fn number(&self, name: &str) -> Result<u64, JsonError> {
         self.typed(name, "a number", Value::as_number)
     }
 
-    /// A field of a text.
+    /// Reads a string field.
     pub fn text(&self, name: &str) -> Result<&'a str, JsonError> {
         self.typed(name, "a text", Value::as_text)
     }
 
-    /// A field of bytes.
+    /// Reads a base64 field.
     pub fn bytes(&self, name: &str) -> Result<Vec<u8>, JsonError> {
         self.typed(name, "canonical base64", |value| {
             value.as_text().and_then(decode_base64)
         })
     }
 
-    /// A field of `N` bytes.
+    /// Reads a base64 field of `N` bytes.
     pub fn array<const N: usize>(&self, name: &str) -> Result<[u8; N], JsonError> {
         self.typed(name, "canonical base64 of its length", |value| {
             value.as_text().and_then(decode_base64)?.try_into().ok()
         })
     }
 
-    /// A field of a list of numbers.
+    /// Reads a field that is a list of numbers.
     pub fn numbers(&self, name: &str) -> Result<Vec<u64>, JsonError> {
         self.typed(name, "a list of numbers", |value| {
             value.as_list()?.iter().map(Value::as_number).collect()
         })
     }
 
-    /// A field of a list of objects.
+    /// Reads a field that is a list of objects.
     pub fn objects(&self, name: &str) -> Result<Vec<&Object<'a>>, JsonError> {
         self.typed(name, "a list of objects", |value| {
             value.as_list()?.iter().map(Value::as_object).collect()
         })
     }
 
-    /// A field of a list of any values.
+    /// Reads a field that is a list of any values.
     pub fn list(&self, name: &str) -> Result<&[Value<'a>], JsonError> {
         self.typed(name, "a list", Value::as_list)
     }
 
-    /// A field of an object.
+    /// Reads an object field.
     pub fn object(&self, name: &str) -> Result<&Object<'a>, JsonError> {
         self.typed(name, "an object", Value::as_object)
     }
 
-    /// Checks that there are no fields but these.
+    /// Checks that the object has no fields other than these.
     pub fn expect_only(&self, names: &[&str]) -> Result<(), JsonError> {
         let unknown = self.fields.iter().find(|(name, _)| !names.contains(name));
         unknown.map_or(Ok(()), |(name, _)| {
@@ -215,7 +217,7 @@ impl<'a> Value<'a> {
         }
     }
 
-    /// The text, if it is one.
+    /// The string, if it is one.
     pub fn as_text(&self) -> Option<&'a str> {
         match self {
             Self::Text(text) => Some(text),

@@ -1,4 +1,4 @@
-//! The reader: one pass, one byte of looking ahead, a bound on its own depth.
+//! The parser: single pass, one byte of lookahead, bounded recursion depth.
 
 use super::{JSON_DEPTH_MAX, JSON_NUMBER_MAX, JsonError, Object, Value};
 
@@ -21,7 +21,7 @@ struct Reader<'a> {
 }
 
 impl<'a> Reader<'a> {
-    /// A value `depth` objects and lists deep, if it is one of them.
+    /// Parses a value. `depth` is its nesting depth if it is an object or a list.
     fn value(&mut self, depth: usize) -> Result<Value<'a>, JsonError> {
         match self.peek() {
             Some(b'{') => Ok(Value::Object(self.object(depth)?)),
@@ -59,7 +59,7 @@ impl<'a> Reader<'a> {
         Ok(values)
     }
 
-    /// Items with commas between them, inside of a pair of brackets.
+    /// Parses comma-separated items between a pair of brackets.
     fn items(
         &mut self,
         [open, close]: &[u8; 2],

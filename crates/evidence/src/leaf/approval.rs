@@ -1,12 +1,13 @@
-//! That a node found the certificate of a new one right, by its word.
+//! A node's signed approval of a joining node's certificate.
 
 use super::{Signed, Statement};
 use crate::json::{JsonError, Object};
 
-/// Milliseconds for which such a word counts: whoever is to be admitted is, within a day.
+/// How long an approval is valid, in milliseconds. The candidate must be admitted within one day.
 pub const VERDICT_MS: u64 = 24 * 3_600_000;
 
-/// A node's word: a certificate with this key names this node at this site, and its authorities vouch for it.
+/// A node's attestation that a certificate with this key names the candidate at this site and chains to the
+/// node's trusted CAs.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Judged {
     pub(crate) node: u64,

@@ -1,14 +1,14 @@
-//! A holder's own word that it destroyed.
+//! A share holder's attestation of destruction.
 
 use super::{Process, Signed, Statement, VaultClass, process, wrong};
 use crate::json::{JsonError, Object};
 
-/// A holder's word: its vault and its memory hold no share and no root that is older than an epoch, or none at all for
-/// good.
+/// A holder's attestation that its vault and memory contain no share or root key older than an epoch, or
+/// permanently none at all.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Attestation {
     pub(crate) process: Process,
-    /// The epoch; none for good.
+    /// The epoch, or `None` if the holder has retired permanently.
     pub(crate) epoch: Option<u64>,
     pub(crate) vault: VaultClass,
     pub(crate) signed: Signed,
@@ -32,7 +32,7 @@ impl Attestation {
         })
     }
 
-    /// Whether the holder says that nothing leads to keys of `epoch` and before any more.
+    /// Whether the holder attests that it has nothing that can unwrap keys of `epoch` or earlier.
     pub(crate) fn is_beyond(&self, epoch: u64) -> bool {
         self.epoch.is_none_or(|before| before > epoch)
     }

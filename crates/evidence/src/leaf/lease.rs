@@ -1,21 +1,21 @@
-//! How long a process has keys in memory that nobody hears of.
+//! How long an unreachable process can keep keys in memory.
 
 use super::{Process, process};
 use crate::json::{JsonError, Object};
 
-/// How much slower than the clock that waits another one may be: a hundredth (A5).
+/// Tolerated clock drift: another clock may run slower than the waiting one by one part in 100 (A5).
 const RATE_PART: u64 = 100;
-/// How long a process may take to wipe what it has once its lease is over; one that cannot ends itself.
+/// How long a process may take to wipe its keys after its lease expires. A process that cannot do so exits.
 const WIPE_MS: u64 = 2_000;
 
-/// Milliseconds after which the memory of a process has no key any more, if its leases last at most `lease_ms` and none was
-/// granted meanwhile.
+/// Returns the milliseconds after which a process holds no keys in memory, if its leases last at most
+/// `lease_ms` and none was granted in the meantime.
 pub fn dark_after_ms(lease_ms: u64) -> u64 {
     let slow = lease_ms / RATE_PART;
     lease_ms.saturating_add(slow).saturating_add(WIPE_MS)
 }
 
-/// A process that was given a root, and how long its leases last at most.
+/// A process that was granted a root key, and the maximum duration of its leases.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Leased {
     pub(crate) process: Process,
@@ -30,8 +30,8 @@ impl Leased {
         })
     }
 
-    /// Whether its memory has no key any more, if a process of its node was waited for so long. Another one than this is a
-    /// later one: what this had in memory went with it.
+    /// Whether the process holds no keys after a wait of `waited_ms` for a process of its node. If
+    /// `waited_for` is a different process, it is a later one, and this one's memory was lost when it exited.
     pub(crate) fn is_dark(&self, waited_for: Process, waited_ms: u64) -> bool {
         let wanted = if waited_for == self.process {
             self.lease_ms

@@ -1,4 +1,4 @@
-//! The log's entries about keys, roots and holders, each with exactly the fields of its type.
+//! Transparency log entries about keys, root keys and share holders. Each has exactly the fields of its type.
 
 mod approval;
 mod attestation;
@@ -20,16 +20,16 @@ pub(crate) use round_trips::{Answered, RoundTrips};
 pub(crate) use signature::Signed;
 pub use signature::{AttestationError, Statement, attested_message};
 
-/// A run of a node's process.
+/// One run of a node's process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Process {
     /// The node.
     pub node: u64,
-    /// Which of its runs.
+    /// The boot id of the run.
     pub boot: [u8; 16],
 }
 
-/// What sort of thing a key is of.
+/// The kind of a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Kind {
     /// A data subject.
@@ -42,14 +42,14 @@ pub enum Kind {
     Tenant,
 }
 
-/// How well a vault can forget. The weakest is the least.
+/// How reliably a vault can destroy a share. Ordered from weakest to strongest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum VaultClass {
-    /// Not made to keep anything.
+    /// For tests; not meant to store anything durably.
     Test,
     /// A file that is overwritten in place.
     File,
-    /// Somebody else's key service.
+    /// A third party's key service.
     Delegated,
     /// A trusted platform module.
     Tpm,
@@ -57,25 +57,25 @@ pub enum VaultClass {
     Hsm,
 }
 
-/// What an operator recorded of a node that did not say itself that it destroyed.
+/// An operator's evidence for a node that did not attest destruction itself.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Evidence {
-    /// What it is: `medium-destroyed`, `vault-reset` or `provider-statement`.
+    /// The kind of evidence: `medium-destroyed`, `vault-reset` or `provider-statement`.
     pub kind: String,
-    /// Who answers for it, by his own name for himself.
+    /// The self-declared name of the responsible operator.
     pub recorded_by: String,
-    /// SHA-256 of what he keeps and can be asked for.
+    /// SHA-256 of the document that the operator keeps and can be asked to produce.
     pub sha256: [u8; 32],
 }
 
-/// How a root is shared: `threshold` of `holders` have it together.
+/// How a root key is shared: any `threshold` of `holders` can reconstruct it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Sharing {
     pub(crate) holders: Vec<u64>,
     pub(crate) threshold: u64,
 }
 
-/// A root that came to count: the first one's, or that of a switch.
+/// A root key that took effect at genesis or at an epoch switch.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Root {
     pub(crate) epoch: u64,
@@ -83,7 +83,7 @@ pub(crate) struct Root {
     pub(crate) root_commit: [u8; 32],
 }
 
-/// A key that came to be, or that was left out of an epoch.
+/// A key that was created, or erased by omitting it from an epoch.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct KeyLeaf {
     pub(crate) c: [u8; 32],
@@ -91,7 +91,7 @@ pub(crate) struct KeyLeaf {
     pub(crate) epoch: u64,
 }
 
-/// An entry, as far as receipts and monitors ask.
+/// A log entry, with the fields that receipts and monitors need.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Leaf {
     Genesis {
@@ -107,14 +107,14 @@ pub(crate) enum Leaf {
     EraseFenced {
         c: [u8; 32],
         request: [u8; 16],
-        /// What commits to a number that only the requester has.
+        /// The commitment to a nonce that only the requester has.
         nonce: Option<[u8; 32]>,
     },
     EraseCancelled {
         c: [u8; 32],
         request: [u8; 16],
     },
-    /// A rule of the tenant whose key this is.
+    /// A retention rule of the tenant that owns this key.
     Retention {
         c: [u8; 32],
     },
@@ -122,13 +122,14 @@ pub(crate) enum Leaf {
         key: KeyLeaf,
         request: [u8; 16],
     },
-    /// `memory` had the root of the epoch before; so many keys were left out until now.
+    /// `memory` lists the processes that had the previous epoch's root key. `dead` is the number of keys
+    /// erased so far.
     EpochSwitch {
         root: Root,
         dead: u64,
         memory: Vec<Leased>,
     },
-    /// `memory` had the root of the attempt.
+    /// `memory` lists the processes that had the attempt's root key.
     EpochAborted {
         epoch: u64,
         sharing: Sharing,
@@ -138,9 +139,9 @@ pub(crate) enum Leaf {
         epoch: u64,
         given: Leased,
     },
-    /// Of one epoch, or of all for good.
+    /// An attestation for one epoch, or permanently for all.
     Attested(Attestation),
-    /// By the word of the node that waited.
+    /// Attested by the node that waited.
     LeaseExpired {
         by: u64,
         epoch: u64,
@@ -148,7 +149,7 @@ pub(crate) enum Leaf {
         waited_ms: u64,
         signed: Signed,
     },
-    /// Not the node's word.
+    /// Recorded by an operator, not attested by the node.
     Decommissioned {
         node: u64,
         evidence: Evidence,
@@ -162,18 +163,19 @@ pub(crate) enum Leaf {
     EpochDestroyed {
         destroyed_before: u64,
         full_before: u64,
-        /// Keys made before this epoch may hang on what a decommissioned node never spoke of.
+        /// Keys created before this epoch may be wrapped by key material whose destruction a decommissioned
+        /// node never attested.
         silent_before: u64,
-        /// The same, where the words of others are not enough.
+        /// Like `unattested_before`, where the other nodes' attestations are insufficient.
         on_evidence_before: u64,
     },
-    /// Nothing that the first `settled` keys sealed is in the node's files, by its word.
+    /// The node attests that its files contain no ciphertext of the first `settled` erased keys.
     FilesClean {
         node: u64,
         settled: u64,
         signed: Signed,
     },
-    /// The same of `dead` keys and all nodes.
+    /// No node's files contain ciphertext of the first `dead` erased keys.
     FilesPurged {
         dead: u64,
         nodes: Vec<u64>,
@@ -181,7 +183,7 @@ pub(crate) enum Leaf {
     NodeAdmitted {
         node: u64,
     },
-    /// The data was restored: from here on the log is of this life of it.
+    /// The data was restored, and later entries belong to this incarnation.
     Restored {
         life: u64,
     },
@@ -193,20 +195,20 @@ pub(crate) enum Leaf {
         epoch: u64,
         signed: Signed,
     },
-    /// From here on a new version of the cluster's rules holds.
+    /// A new version of the cluster's rules applies from this entry on.
     VersionRaised {
         version: u64,
     },
-    /// All pages of the key trees got new keys after the epoch `since`.
+    /// All pages of the key trees were re-keyed after the epoch `since`.
     PagesReplaced {
         epoch: u64,
         since: u64,
     },
-    /// What bounds how far away others are from a node.
+    /// Round-trip times, which bound the distance from a node to its peers.
     RoundTrips(RoundTrips),
-    /// A node speaks for the certificate of a new one.
+    /// A node approves the certificate of a joining node.
     Judged(Judged),
-    /// Of a type that says nothing of the above, or of one that is not known here.
+    /// An entry of an unrelated or unknown type.
     Other {
         is_known: bool,
     },
@@ -220,7 +222,7 @@ impl Kind {
             .find_map(|(kind, other)| (tag == other).then_some(kind))
     }
 
-    /// As receipts write it.
+    /// The name used in receipts.
     pub fn name(self) -> &'static str {
         match self {
             Self::Subject => "SUBJECT",
@@ -237,7 +239,7 @@ impl Kind {
 }
 
 impl VaultClass {
-    /// As leaves and receipts write it.
+    /// The name used in leaves and receipts.
     pub fn name(self) -> &'static str {
         match self {
             Self::Test => "test",
@@ -255,7 +257,7 @@ impl VaultClass {
 }
 
 impl Leaf {
-    /// The node that signed the entry, if one did.
+    /// Returns the node that signed the entry and its signature, if a node signed it.
     pub(crate) fn speaker(&self) -> Option<(u64, &Signed)> {
         match self {
             Self::Attested(said) => Some((said.process.node, &said.signed)),

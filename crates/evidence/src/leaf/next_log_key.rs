@@ -1,9 +1,9 @@
-//! That the log's checkpoints are signed by another key from an entry on: the key before it says so.
+//! Log key rotation: an entry, signed by the previous key, from which a new key signs the checkpoints.
 
 use super::{Signed, Statement};
 use crate::json::{JsonError, Object};
 
-/// The key that follows another one, which signed this.
+/// The next log key, with the previous key's signature.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct NextLogKey {
     pub(crate) key: [u8; 32],

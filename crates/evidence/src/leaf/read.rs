@@ -1,4 +1,4 @@
-//! Reading entries: each has exactly the fields of its type.
+//! Parses entries. Each must have exactly the fields of its type.
 
 use super::{
     Attestation, Evidence, Judged, KeyLeaf, Kind, Leaf, Leased, NextLogKey, Process, Root, RoundTrips,
@@ -10,7 +10,7 @@ use crate::tile::ENTRY_BYTES_MAX;
 const PREFIX: &str = "eunoe/";
 const VERSION: &str = "@v1";
 
-/// The type's name without what all types share: `holder-attest` of `eunoe/holder-attest@v1`.
+/// Returns the type name without the common prefix and version: `holder-attest` for `eunoe/holder-attest@v1`.
 pub(crate) fn role_of<'a>(object: &Object<'a>) -> Result<&'a str, JsonError> {
     let role = object.text("t")?.strip_prefix(PREFIX);
     let role = role.and_then(|role| role.strip_suffix(VERSION));
@@ -23,7 +23,7 @@ pub(super) fn wrong(name: &str, wanted: &'static str) -> JsonError {
 }
 
 impl Leaf {
-    /// Reads an entry. Types that are not known are no error, but a known one with other fields than its own is.
+    /// Parses an entry. An unknown type is not an error, but a known type with the wrong fields is.
     pub(crate) fn parse(entry: &[u8]) -> Result<Self, JsonError> {
         if entry.len() > ENTRY_BYTES_MAX {
             return Err(JsonError::TooLong);
@@ -179,7 +179,7 @@ fn of_node(role: &str, leaf: &Object<'_>) -> Result<Leaf, JsonError> {
     })
 }
 
-/// What is said of a node's vault, keys and files.
+/// Parses entries about a node's vault, keys and files.
 fn of_files(role: &str, leaf: &Object<'_>) -> Result<Leaf, JsonError> {
     Ok(match role {
         "decommissioned" => {
@@ -227,7 +227,7 @@ fn of_files(role: &str, leaf: &Object<'_>) -> Result<Leaf, JsonError> {
     })
 }
 
-/// What is said of the cluster's rules, and of what concerns no erasure.
+/// Parses entries about the cluster's rules, and entries unrelated to erasure.
 fn of_rules(role: &str, leaf: &Object<'_>) -> Result<Leaf, JsonError> {
     Ok(match role {
         "version-raised" => {
@@ -292,7 +292,8 @@ fn root(leaf: &Object<'_>) -> Result<Root, JsonError> {
     })
 }
 
-/// Distinct holders in their order, and a threshold that no two groups of them reach without each other.
+/// Parses distinct, ascending holders and a majority threshold, which no two disjoint groups of holders can
+/// both reach.
 fn sharing(leaf: &Object<'_>) -> Result<Sharing, JsonError> {
     let holders = leaf.numbers("holders")?;
     if holders.is_empty() || !holders.is_sorted_by(|before, node| before < node) {
@@ -325,7 +326,7 @@ pub(super) fn process(leaf: &Object<'_>) -> Result<Process, JsonError> {
 }
 
 impl Object<'_> {
-    /// The same object without a field.
+    /// Returns a copy of the object without a field.
     pub(super) fn without(&self, name: &str) -> Self {
         let fields = self.fields().filter(|(other, _)| *other != name);
         Self::of_sorted(fields.map(|(name, value)| (name, Value::clone(value))).collect())

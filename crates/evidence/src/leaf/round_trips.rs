@@ -1,19 +1,19 @@
-//! How soon others answered a node, by its word.
+//! Round-trip times from a node to its peers, as attested by that node.
 
 use super::{Signed, Statement, wrong};
 use crate::json::{JsonError, Object};
 
-/// How soon a node answered, in microseconds.
+/// A peer's round-trip times, in microseconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Answered {
     pub(crate) peer: u64,
-    /// With what only the holder of its key has.
+    /// Time for the response that only the holder of the peer's key can give.
     pub(crate) micros: u64,
-    /// With what only the holder of its data has; none if it did not.
+    /// Time for the response that only a holder of the peer's data can give, or `None` if there was none.
     pub(crate) data_micros: Option<u64>,
 }
 
-/// A node's word: these answered it, each so many microseconds after they were asked.
+/// A node's attestation of the round-trip time to each of these peers, in microseconds.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct RoundTrips {
     pub(crate) node: u64,

@@ -1,39 +1,40 @@
-//! Entries that somebody signed: what is signed, and the check of it. `apply` and auditors look at the same bytes.
+//! Signed entries: the signed message and its verification. `apply` and auditors verify the same bytes.
 
 use ed25519_dalek::{SIGNATURE_LENGTH, Signature, VerifyingKey};
 
 use super::role_of;
 use crate::json::{JsonError, Object};
 
-/// What is signed: an entry of the log, or words about an epoch that become none.
+/// The type of a signed statement: a log entry, or a statement about an epoch that is not logged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Statement {
-    /// A holder has nothing older than an epoch.
+    /// A holder has no share or root key older than an epoch.
     Destroyed,
-    /// A holder has nothing, for good.
+    /// A holder permanently has no share or root key.
     Retired,
-    /// The log's key names the one that follows it.
+    /// The log key names its successor.
     NextLogKey,
-    /// A node's keys, for its life. The first of them signs.
+    /// A node's permanent keys, signed with the first of them.
     Keys,
-    /// Whoever leads waited for the end of a process's lease.
+    /// The leader waited until a process's lease expired.
     LeaseOver,
-    /// A share came back into a node's vault, and was destroyed again.
+    /// A share reappeared in a node's vault and was destroyed again.
     RolledBack,
-    /// A node's files are free of so many erased keys.
+    /// A node's files are purged of a given number of erased keys.
     Clean,
-    /// A holder found an attempt at an epoch right.
+    /// A holder verified a re-key attempt.
     Verified,
-    /// Others answered a node so soon.
+    /// A node measured round-trip times to its peers.
     RoundTrips,
-    /// A node found the certificate of a new one right.
+    /// A node approved the certificate of a joining node.
     Judged,
-    /// What a node is given of a root is to be sealed to these keys. Said between nodes alone: it is no entry.
+    /// Root key material for a node must be encrypted to these keys. Exchanged only between nodes and never
+    /// logged.
     HandOver,
 }
 
 impl Statement {
-    /// Those that are said in the form of an entry.
+    /// The statements that are encoded as entries.
     const ALL: [Self; 10] = [
         Self::Destroyed,
         Self::Retired,
@@ -47,7 +48,7 @@ impl Statement {
         Self::Judged,
     ];
 
-    /// The type of its entry, without what all types share.
+    /// The entry's type name, without the common prefix and version.
     pub fn role(self) -> &'static str {
         match self {
             Self::Destroyed => "holder-attest",
@@ -64,13 +65,13 @@ impl Statement {
         }
     }
 
-    /// The signed message: `leaf` is the statement's entry without the field `sig`.
+    /// Returns the signed message. `leaf` is the statement's entry without the field `sig`.
     pub fn message(self, realm: &[u8; 16], leaf: &[u8]) -> Vec<u8> {
         [b"eunoe/", self.role().as_bytes(), b"/v1\0", realm, leaf].concat()
     }
 
-    /// Checks that a key signed this, in this realm. Ed25519 is checked strictly, as everywhere: the same bytes have the same
-    /// verdict on every machine.
+    /// Verifies that a key signed this statement in this realm. Ed25519 is verified strictly, as everywhere,
+    /// so the same bytes give the same result on every machine.
     pub fn verify(
         self,
         (realm, leaf): (&[u8; 16], &[u8]),
@@ -78,36 +79,37 @@ impl Statement {
         signature: &[u8; SIGNATURE_LENGTH],
     ) -> Result<(), AttestationError> {
         let key = VerifyingKey::from_bytes(key).map_err(|_| AttestationError::Key)?;
-        // A key of small order is refused here too.
+        // This also rejects a key of small order.
         key.verify_strict(&self.message(realm, leaf), &Signature::from_bytes(signature))
             .map_err(|_| AttestationError::Signature)
     }
 }
 
-/// Why a signed word does not count as that of the one who is said to have signed it.
+/// Why an attestation is not accepted as coming from its claimed signer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum AttestationError {
-    /// No key of his is known.
+    /// The signer's key is unknown.
     #[error("no earlier entry says what the key is")]
     NoKey,
-    /// The key is no point of the curve, or one for which a signature proves nothing.
+    /// The key is not a curve point, or is one for which a signature proves nothing.
     #[error("the key is none")]
     Key,
-    /// It was not made by this key over this entry.
+    /// The signature was not made by this key over this entry.
     #[error("the signature is not of the key")]
     Signature,
-    /// The node has another key, for its life.
+    /// The node already has a different key, and its key never changes.
     #[error("the node has another key already")]
     OtherKey,
     /// Another node has this key.
     #[error("another node has the same key")]
     SharedKey,
-    /// It may have been said in a former life of the data, of epochs and keys that have the same numbers.
+    /// The attestation may date from an earlier incarnation, whose epochs and keys had the same numbers.
     #[error("the node is one of a former life of the data")]
     FormerLife,
 }
 
-/// What is signed: the type, the realm, and the entry as it is without `sig`; none if nobody signs entries of its type.
+/// Returns the signed message: the type, the realm, and the entry without `sig`. Returns `None` if entries of
+/// this type are not signed.
 pub fn attested_message(realm: &[u8; 16], leaf: &Object<'_>) -> Option<Vec<u8>> {
     let statement = statement(leaf)?;
     Some(statement.message(realm, leaf.without("sig").to_string().as_bytes()))
@@ -118,7 +120,7 @@ fn statement(leaf: &Object<'_>) -> Option<Statement> {
     Statement::ALL.into_iter().find(|known| known.role() == role)
 }
 
-/// The signature of an entry, and what it is over.
+/// An entry's signature and the bytes that it covers.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Signed {
     statement: Statement,
@@ -136,7 +138,7 @@ impl Signed {
         })
     }
 
-    /// Checks that a key signed this, in this realm.
+    /// Verifies that a key signed the entry in this realm.
     pub(crate) fn verify(&self, realm: &[u8; 16], key: Option<&[u8; 32]>) -> Result<(), AttestationError> {
         let key = key.ok_or(AttestationError::NoKey)?;
         self.statement

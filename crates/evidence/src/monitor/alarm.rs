@@ -1,4 +1,4 @@
-//! What cannot be true about a log.
+//! Contradictions that a monitor finds in a log.
 
 use std::fmt;
 
@@ -7,12 +7,12 @@ use crate::json::JsonError;
 use crate::leaf::AttestationError;
 use crate::log_keys::LogKeyError;
 
-/// What is wrong about an entry.
+/// A problem with an entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Alarm {
-    /// The entry.
+    /// The entry's index.
     pub index: u64,
-    /// What is wrong.
+    /// The problem.
     pub problem: Problem,
 }
 
@@ -22,33 +22,33 @@ impl fmt::Display for Alarm {
     }
 }
 
-/// What an entry contradicts.
+/// The ways in which an entry can be invalid or contradict the log.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Problem {
-    /// Not canonical JSON, or a known type with other fields than its own.
+    /// The entry is not canonical JSON, or has a known type with the wrong fields.
     #[error("{0}")]
     Malformed(JsonError),
-    /// The log does not begin with its genesis.
+    /// The log does not start with a genesis entry.
     #[error("the log has not begun with its genesis")]
     NoGenesis,
-    /// It begins twice.
+    /// The log has a second genesis entry.
     #[error("a second genesis")]
     SecondGenesis,
-    /// The genesis is of another realm than the log's name.
+    /// The genesis entry's realm differs from the log's origin.
     #[error("a genesis of another realm than the log is named after")]
     OtherRealm,
-    /// An epoch is skipped, repeated or over.
+    /// An epoch is skipped, repeated or already over.
     #[error("epoch {said} where {wanted} is due")]
     WrongEpoch {
-        /// What the entry says.
+        /// The value in the entry.
         said: u64,
-        /// What follows from the entries before it.
+        /// The value derived from earlier entries.
         wanted: u64,
     },
-    /// Somebody who does not have the log's key names another one.
+    /// A new log key was introduced without the current key's signature.
     #[error(transparent)]
     LogKey(LogKeyError),
-    /// A key was made twice.
+    /// A key was created twice.
     #[error("the key of commitment {} is made for the second time", encode_hex(.0))]
     CreatedTwice([u8; 32]),
     /// An erased key is in use again.
@@ -57,161 +57,162 @@ pub enum Problem {
     /// A key is erased twice.
     #[error("the key of commitment {} is erased for the second time", encode_hex(.0))]
     ErasedTwice([u8; 32]),
-    /// A key is erased by no erasure that was fenced and not taken back.
+    /// A key is erased without an erasure request that is fenced and not cancelled.
     #[error("the key of commitment {} is erased, and nobody asked for that", encode_hex(.0))]
     NotAskedFor([u8; 32]),
-    /// A key that was never made is fenced or erased.
+    /// A key that was never created is fenced or erased.
     #[error("the key of commitment {} was never made", encode_hex(.0))]
     NeverCreated([u8; 32]),
-    /// Another key is erased than was made.
+    /// The erased key differs from the one that was created.
     #[error("another key of commitment {} is erased than was made", encode_hex(.0))]
     OtherKey([u8; 32]),
-    /// A key that was made before is made again, under a commitment to somebody else.
+    /// An existing key is created again, under a commitment to a different owner.
     #[error("the key of commitment {} was made before, under another one", encode_hex(.0))]
     SameKey([u8; 32]),
-    /// An epoch has the root of an earlier one: whoever destroyed his share of that has it still.
+    /// An epoch reuses an earlier root key, so a holder that destroyed its old share still has one.
     #[error("epoch {epoch} has a root that counted before, which nobody can have destroyed then")]
     SameRoot {
         /// The later epoch.
         epoch: u64,
     },
-    /// Rules come back that were replaced.
+    /// The rules version is not higher than the current one.
     #[error("version {said} of the rules where {version} holds already")]
     NotRaised {
-        /// What the entry says.
+        /// The value in the entry.
         said: u64,
-        /// What follows from the entries before it.
+        /// The value derived from earlier entries.
         version: u64,
     },
-    /// Destruction is stated that the entries do not show.
+    /// The entry claims destruction that earlier entries do not support.
     #[error(
         "keys before epoch {said} are called destroyed, but the entries show that only of those before {shown}"
     )]
     EarlyDestroyed {
-        /// What the entry says.
+        /// The value in the entry.
         said: u64,
-        /// What follows from the entries before it.
+        /// The value derived from earlier entries.
         shown: u64,
     },
-    /// The same by the word of all.
+    /// The entry claims destruction attested by all nodes, which earlier entries do not support.
     #[error(
         "keys before epoch {said} are called destroyed by all, but the entries show that only of those before {shown}"
     )]
     EarlyFull {
-        /// What the entry says.
+        /// The value in the entry.
         said: u64,
-        /// What follows from the entries before it.
+        /// The value derived from earlier entries.
         shown: u64,
     },
-    /// A summary is silent about nodes that evidence speaks for.
+    /// A summary omits that it relies on an operator's evidence for some nodes.
     #[error(
         "keys made before epoch {shown} rest on evidence for a node that did not speak, but only before {said} it is said"
     )]
     HiddenEvidence {
-        /// What the entry says.
+        /// The value in the entry.
         said: u64,
-        /// What follows from the entries before it.
+        /// The value derived from earlier entries.
         shown: u64,
     },
-    /// The log is not the one that was seen before: two are shown.
+    /// The log differs from the one seen earlier, so two logs are being served.
     #[error(
         "the first {size} entries are others than those of a checkpoint that was seen: the log is forked"
     )]
     Forked {
-        /// Of so many entries.
+        /// The size of the conflicting tree.
         size: u64,
     },
-    /// The data was restored from before the last checkpoint that was seen.
+    /// The data was restored from a backup older than the last checkpoint seen.
     #[error(
         "life {life} of the data goes on after entry {size} of the one before, of which {seen} were seen: what those after it \
          say, erasures among it, has to be done again"
     )]
     Lost {
-        /// The life that begins.
+        /// The new incarnation.
         life: u64,
-        /// With so many entries of the one before.
+        /// The number of entries carried over from the previous incarnation.
         size: u64,
-        /// So many of that were seen.
+        /// The number of entries of the previous incarnation that the monitor saw.
         seen: u64,
     },
-    /// A life of the data is skipped or repeated.
+    /// An incarnation is skipped or repeated.
     #[error("life {said} of the data begins where {wanted} is due")]
     WrongLife {
-        /// What the entry says.
+        /// The value in the entry.
         said: u64,
-        /// What follows from the entries before it.
+        /// The value derived from earlier entries.
         wanted: u64,
     },
-    /// Files are called free of what erased keys sealed, and a node did not say it of its own.
+    /// The entry claims that all files are purged of the erased keys, but a node did not attest this for its
+    /// files.
     #[error(
         "all files are called free of the first {keys} erased keys, and node {node} did not say so of its own"
     )]
     EarlyPurged {
-        /// Who did not.
+        /// The node that did not attest.
         node: u64,
-        /// Of how many.
+        /// The number of erased keys.
         keys: u64,
     },
-    /// Another number of erased keys than the entries have.
+    /// The number of erased keys does not match the entries.
     #[error("{said} keys are said to be erased until here, and the entries show {shown}")]
     WrongCount {
-        /// What the entry says.
+        /// The value in the entry.
         said: u64,
-        /// What follows from the entries before it.
+        /// The value derived from earlier entries.
         shown: u64,
     },
-    /// A node's word whose key is not in the log.
+    /// An attestation comes from a node whose key is not in the log.
     #[error("node {node} speaks, and nothing says what its key is")]
     AttestedWithoutKey {
-        /// Who is said to have said it.
+        /// The claimed signer.
         node: u64,
     },
-    /// A node's word that it did not sign.
+    /// An attestation was not signed by its node.
     #[error("a word of node {node}: {error}")]
     Forged {
-        /// Who is said to have said it.
+        /// The claimed signer.
         node: u64,
-        /// What is wrong.
+        /// The cause.
         error: AttestationError,
     },
-    /// A holder's word about an epoch that has not begun.
+    /// A holder attests for an epoch that has not started.
     #[error("node {node} attests for an epoch that has not begun")]
     AttestedAhead {
-        /// Who said it.
+        /// The signer.
         node: u64,
     },
-    /// The end of a lease that was not waited for long enough, or that the process did not have.
+    /// A lease is reported as expired, but the wait was too short or the process had no such lease.
     #[error("the end of a lease that node {node} did not have, or that was not waited for long enough")]
     NoSuchLease {
-        /// Whose.
+        /// The lease's node.
         node: u64,
     },
-    /// A root is given to a node that is not admitted.
+    /// A root key is granted to a node that is not admitted.
     #[error("node {node} is given a root or a share and is not admitted")]
     NotAdmitted {
-        /// To whom.
+        /// The recipient.
         node: u64,
     },
-    /// A root is given to a node that said that it holds none for good.
+    /// A root key is granted to a node that attested its permanent retirement.
     #[error("node {node} is given a root or a share after it ceased to hold any for good")]
     Retired {
-        /// To whom.
+        /// The recipient.
         node: u64,
     },
-    /// A list of who had a root leaves somebody out.
+    /// The list of processes that had a root key omits a node.
     #[error("node {node} was given the root of epoch {epoch}, and is not in the list of those who were")]
     Unnamed {
-        /// Who.
+        /// The omitted node.
         node: u64,
-        /// The root's epoch.
+        /// The root key's epoch.
         epoch: u64,
     },
-    /// A destroyed share came back.
+    /// A destroyed share reappeared.
     #[error("a share of epoch {epoch} came back in the vault of node {node}")]
     VaultRolledBack {
-        /// Where.
+        /// The node whose vault was rolled back.
         node: u64,
-        /// Of which epoch.
+        /// The share's epoch.
         epoch: u64,
     },
 }

@@ -1,8 +1,9 @@
-//! What entries committed to: what comes back under another name is still the same.
+//! A set of commitments, for detecting a key that reappears under another name.
 
 use std::collections::BTreeSet;
 
-/// The first bytes of commitments, which are as good as random. Whoever made two begin alike on purpose would accuse himself.
+/// The prefixes of commitments, which are effectively random. A log that forced a prefix collision would only
+/// raise an alarm against itself.
 #[derive(Default)]
 pub(super) struct Commitments(BTreeSet<[u8; 8]>);
 
@@ -12,7 +13,7 @@ fn short(commitment: &[u8; 32]) -> [u8; 8] {
 }
 
 impl Commitments {
-    /// Adds one, and says whether it is new.
+    /// Adds a commitment and returns whether it is new.
     pub(super) fn add(&mut self, commitment: &[u8; 32]) -> bool {
         self.0.insert(short(commitment))
     }

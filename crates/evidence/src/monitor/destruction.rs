@@ -1,8 +1,9 @@
-//! What is left of old roots, as the entries show it: which keys nobody can reach any more.
+//! Destruction status according to the entries: what remains of old root keys, and which keys are
+//! unrecoverable.
 //!
-//! A key hangs on every root that ever led to it: those of all epochs up to its last, and those of attempts until then.
-//! Looking at its last epoch alone would not do: holders of an older root may have been replaced before they destroyed
-//! their shares, and still rebuild that one.
+//! A key depends on every root key that could ever unwrap it: those of all epochs up to its last, and those
+//! of the attempts until then. Checking only its last epoch is not enough, because the holders of an older
+//! root key may have been replaced before they destroyed their shares, and could still reconstruct it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,40 +12,42 @@ use super::{MonitorError, Problem};
 use crate::json::JSON_NUMBER_MAX;
 use crate::leaf::{Leased, Process, Root, Sharing, dark_after_ms};
 
-/// Nodes at most, those that are gone included.
+/// Maximum number of nodes, including removed ones.
 pub const MONITOR_NODES_MAX: usize = 100_000;
 
-/// Roots at most of which somebody may have a share.
+/// Maximum number of root keys of which a share may still exist.
 pub const MONITOR_ROOTS_MAX: usize = 100_000;
 
-/// Epochs at most; each takes about 12 bytes.
+/// Maximum number of epochs; each uses about 12 bytes.
 pub const MONITOR_EPOCHS_MAX: usize = 1 << 27;
 
-/// Processes at most that were given the roots of the current epoch and the next.
+/// Maximum number of processes granted the root keys of the current and the next epoch.
 pub const MONITOR_PROCESSES_MAX: usize = 1_000_000;
 
-/// In the place of an epoch: no share and no root of any.
+/// Sentinel epoch: the node has no share or root key of any epoch.
 const NONE: u64 = u64::MAX;
 
-/// A node, and what may be left with it.
+/// A node and the key material that it may still have.
 pub(super) struct Node {
     pub(super) is_admitted: bool,
-    /// The oldest epoch to whose keys a share leads that its vault may have, by its own word.
+    /// The oldest epoch whose keys a share in its vault may help to unwrap, according to its attestations.
     share: u64,
-    /// The oldest epoch to whose keys a root leads that its memory may have, by its own word.
+    /// The oldest epoch whose keys a root key in its memory may unwrap, according to its attestations.
     memory: u64,
-    /// The same, as it follows from the end of its lease.
+    /// Like `memory`, according to lease expiry.
     dark: u64,
-    /// The run of its process that spoke or was given a root last.
+    /// The boot id of its last process to attest or be granted a root key.
     boot: [u8; 16],
-    /// How long the leases last at most of the one that was given a root last.
+    /// The maximum lease duration of its last process to be granted a root key.
     lease_ms: u64,
     is_retired: bool,
-    /// Keys made before these epochs may hang on what it never spoke of: at all, and where others' words are not enough.
+    /// Keys created before these epochs may be wrapped by key material whose destruction it never attested.
+    /// The first applies in general, the second where the other nodes' attestations are insufficient.
     unsaid_before: (u64, u64),
-    /// From which epoch on no key does: all pages of the key trees have had new ones since.
+    /// The epoch from which no key is wrapped by that material, because all pages of the key trees have been
+    /// re-keyed.
     free_of: Option<u64>,
-    /// Of how many erased keys its files are free, by its word.
+    /// The number of erased keys of which it attested that its files are purged.
     clean: u64,
 }
 
@@ -62,8 +65,9 @@ impl Node {
         clean: 0,
     };
 
-    /// Keys made before these epochs hang on what it never spoke of. The first version of the rules took keys that were made later
-    /// for free of it, although they are filed in pages of before.
+    /// Returns the epochs before which created keys depend on material whose destruction the node never
+    /// attested. Version 1 of the rules treats later keys as unaffected, although they are stored in older
+    /// pages.
     fn silent_before(&self, version: u64) -> (u64, u64) {
         if version < 2 {
             return self.unsaid_before;
@@ -84,23 +88,23 @@ impl Node {
     }
 }
 
-/// A root of which somebody may have a share.
+/// A root key of which a share may still exist.
 struct SharedRoot {
-    /// The newest epoch whose keys it leads to.
+    /// The newest epoch whose keys it can unwrap.
     leads_to: u64,
     sharing: Sharing,
 }
 
-/// All roots and all nodes.
+/// The destruction status of all root keys and nodes.
 #[derive(Default)]
 pub(super) struct Standing {
     nodes: BTreeMap<u64, Node>,
     roots: Vec<SharedRoot>,
-    /// What commits to the root of each epoch that ever began.
+    /// The commitments to the root keys of all epochs that have started.
     begun: Commitments,
-    /// Epochs with processes that were given their roots, as single entries say.
+    /// Pairs of an epoch and a process granted its root key, according to individual grant entries.
     granted: BTreeSet<(u64, Process)>,
-    /// Which version of the rules holds; 0 for the first.
+    /// The current version of the rules; 0 for the first.
     version: u64,
 }
 
@@ -112,7 +116,8 @@ impl Standing {
         Ok(self.nodes.entry(node).or_insert(Node::NEW))
     }
 
-    /// An epoch begins under a root, which must be new: who destroyed his share of an old one would have it still.
+    /// Starts an epoch. Its root key must be new, or a holder that destroyed its old share would still have
+    /// one.
     pub(super) fn begin(&mut self, root: &Root) -> Result<Option<Problem>, MonitorError> {
         if self.begun.count() >= MONITOR_EPOCHS_MAX {
             return Err(MonitorError::TooMany("epochs"));
@@ -122,14 +127,15 @@ impl Standing {
         Ok((!is_new).then_some(Problem::SameRoot { epoch }))
     }
 
-    /// The rules have a later version. Under an earlier one less has to be shown.
+    /// Raises the rules version. It must increase, because earlier versions require less proof.
     pub(super) fn raise(&mut self, said: u64) -> Option<Problem> {
         let version = self.version;
         self.version = version.max(said);
         (said <= version).then_some(Problem::NotRaised { said, version })
     }
 
-    /// Holders were given shares of a root, of which `since` is the oldest epoch that they led to when they got them.
+    /// Records that holders received shares of a root key. `since` is the oldest epoch whose keys the shares
+    /// could unwrap at that time.
     pub(super) fn share(&mut self, leads_to: u64, since: u64, sharing: Sharing) -> Result<(), MonitorError> {
         for holder in &sharing.holders {
             let node = self.node(*holder)?;
@@ -145,8 +151,8 @@ impl Standing {
         Ok(())
     }
 
-    /// Holders of a root of an epoch that should not have been given any. Those who got it by a single entry were judged
-    /// then: one may have ceased to hold any since.
+    /// Reports holders of an epoch's root key that are not eligible. Holders with an individual grant entry
+    /// were checked at that entry, and may have retired since.
     pub(super) fn unfit(&self, epoch: u64, sharing: &Sharing) -> Vec<Problem> {
         let was_given = |node: u64| {
             self.granted
@@ -158,7 +164,8 @@ impl Standing {
         unasked.filter_map(judge).collect()
     }
 
-    /// A process is given a root of an epoch, which leads to the keys of another.
+    /// Records that a process was granted the root key of `epoch`, which can unwrap the keys of
+    /// `unwraps_epoch`.
     pub(super) fn grant(
         &mut self,
         epoch: u64,
@@ -172,15 +179,17 @@ impl Standing {
         let node = self.node(process.node)?;
         node.memory = node.memory.min(leads_to);
         node.dark = node.dark.min(leads_to);
-        // As in `apply`: a process has one length for its life, and a shorter one that it names later takes nothing back.
+        // As in `apply`: a process has one lease duration, and a shorter one that it reports later does not
+        // reduce it.
         let is_same = node.boot == process.boot;
         let known_ms = if is_same { node.lease_ms } else { 0 };
         (node.boot, node.lease_ms) = (process.boot, known_ms.max(lease_ms));
         Ok(node.may_be_given(process.node))
     }
 
-    /// Nodes that were given the root of an epoch and are not in the list of them. The list has the run of each that was given
-    /// a root last: what an earlier run had in memory went with it.
+    /// Reports nodes that were granted an epoch's root key but are missing from `listed`. The list has each
+    /// node's last process to be granted a root key, because an earlier process's memory was lost when it
+    /// exited.
     pub(super) fn unnamed(&self, epoch: u64, listed: &[Leased]) -> Vec<Problem> {
         let listed: BTreeSet<u64> = listed.iter().map(|given| given.process.node).collect();
         let given = self.granted.iter().filter(|(of, _)| *of == epoch);
@@ -191,7 +200,8 @@ impl Standing {
             .collect()
     }
 
-    /// Processes had a root that leads to the keys of `epoch`, whether or not a single entry said so.
+    /// Records that these processes had a root key that can unwrap the keys of `epoch`, with or without a
+    /// grant entry.
     pub(super) fn remember(&mut self, epoch: u64, listed: &[Leased]) -> Result<(), MonitorError> {
         for given in listed {
             let node = self.node(given.process.node)?;
@@ -203,12 +213,12 @@ impl Standing {
         Ok(())
     }
 
-    /// The lists of those who were given roots up to an epoch are complete.
+    /// Drops the grants up to an epoch, whose lists of recipients are complete.
     pub(super) fn forget_grants(&mut self, epoch: u64) {
         self.granted.retain(|(of, _)| *of > epoch);
     }
 
-    /// A node said that it has nothing older than an epoch.
+    /// Records a node's attestation that it has nothing older than an epoch.
     pub(super) fn attest(&mut self, epoch: u64, process: Process) {
         if let Some(node) = self.nodes.get_mut(&process.node) {
             node.share = node.share.max(epoch);
@@ -218,7 +228,7 @@ impl Standing {
         }
     }
 
-    /// A node has nothing for good.
+    /// Records that a node permanently holds no key material.
     pub(super) fn retire(&mut self, node: u64) {
         if let Some(node) = self.nodes.get_mut(&node) {
             (node.share, node.memory, node.dark) = (NONE, NONE, NONE);
@@ -226,7 +236,7 @@ impl Standing {
         }
     }
 
-    /// Evidence speaks for a node that may have had roots until `now`.
+    /// Records an operator's evidence for a node that may have had root keys until epoch `now`.
     pub(super) fn decommission(&mut self, id: u64, now: u64) {
         let given = self.granted.iter().filter(|(_, process)| process.node == id);
         let silent = given.map(|(epoch, _)| epoch + 1).max().unwrap_or(now.max(1));
@@ -248,7 +258,8 @@ impl Standing {
         }
     }
 
-    /// All pages have had new keys since an epoch, which nodes that had no root of after it do not know.
+    /// Records that all pages were re-keyed after epoch `since`. Nodes without a later root key do not know
+    /// the new page keys.
     pub(super) fn replace_pages(&mut self, epoch: u64, since: u64) {
         for node in self.nodes.values_mut() {
             if (1..=since + 1).contains(&node.unsaid_before.0) {
@@ -257,8 +268,9 @@ impl Standing {
         }
     }
 
-    /// The lease of a process is over: its memory has nothing older than an epoch. False if it was not the last process of
-    /// its node that was given a root, or was not waited for as long as its leases last.
+    /// Records that a process's lease expired, so its memory has nothing older than an epoch. Returns false
+    /// if it is not the node's last process to be granted a root key, or if the wait was shorter than its
+    /// leases.
     pub(super) fn expire(&mut self, epoch: u64, process: Process, waited_ms: u64) -> bool {
         match self.nodes.get_mut(&process.node) {
             Some(node) if node.boot == process.boot && waited_ms >= dark_after_ms(node.lease_ms) => {
@@ -269,7 +281,7 @@ impl Standing {
         }
     }
 
-    /// Holders of a root that may have their shares of it.
+    /// Counts the holders that may still have their share of a root key.
     fn keeping(&self, root: &SharedRoot) -> u64 {
         let may_have = |node: &&u64| {
             self.nodes
@@ -279,15 +291,15 @@ impl Standing {
         root.sharing.holders.iter().filter(may_have).count() as u64
     }
 
-    /// Lets go of roots that nobody has a share of.
+    /// Drops root keys of which no share remains.
     fn drop_forgotten(&mut self) {
         let mut roots = std::mem::take(&mut self.roots);
         roots.retain(|root| self.keeping(root) > 0);
         self.roots = roots;
     }
 
-    /// Keys whose last epoch is before this one are destroyed: too few shares are left of every root that led to them, and
-    /// no memory has one.
+    /// Keys whose last epoch is before this one are destroyed: too few shares remain of every root key that
+    /// could unwrap them, and no process has such a root key in memory.
     pub(super) fn destroyed_before(&self) -> u64 {
         let open = self
             .roots
@@ -298,20 +310,21 @@ impl Standing {
         all.min().unwrap_or_default()
     }
 
-    /// Keys whose last epoch is before this one are destroyed by the word of all.
+    /// Keys whose last epoch is before this one are destroyed, with attestations from all nodes.
     pub(super) fn full_before(&self) -> u64 {
         let words = self.nodes.values().map(|node| node.share.min(node.memory));
         words.min().unwrap_or_default()
     }
 
-    /// A node said of how many erased keys its files are free.
+    /// Records a node's attestation that its files are purged of this many erased keys.
     pub(super) fn clean(&mut self, node: u64, keys: u64) -> Result<(), MonitorError> {
         let node = self.node(node)?;
         node.clean = node.clean.max(keys);
         Ok(())
     }
 
-    /// Nodes whose files are called free of so many erased keys and that did not say so, or that are left out.
+    /// Reports admitted nodes that did not attest a purge of this many erased keys, or that are missing from
+    /// `listed`.
     pub(super) fn unpurged(&self, keys: u64, listed: &[u64]) -> Vec<Problem> {
         let admitted = self.nodes.iter().filter(|(_, node)| node.is_admitted);
         let left_out = admitted.filter(|(id, node)| node.clean < keys || !listed.contains(id));
@@ -320,7 +333,7 @@ impl Standing {
             .collect()
     }
 
-    /// What a summary does not say of nodes that evidence speaks for.
+    /// Reports a summary that understates its reliance on an operator's evidence.
     pub(super) fn hidden(&self, said: (u64, u64)) -> Option<Problem> {
         let unsaid = self.nodes.values().map(|node| node.silent_before(self.version));
         let shown = unsaid.fold((0, 0), |most, of| (most.0.max(of.0), most.1.max(of.1)));
@@ -329,7 +342,7 @@ impl Standing {
         Some(Problem::HiddenEvidence { said, shown })
     }
 
-    /// What a summary says beyond what the entries show.
+    /// Reports a summary that claims more destruction than the entries support.
     pub(super) fn early(&self, destroyed_before: u64, full_before: u64) -> Vec<Problem> {
         let mut problems = Vec::new();
         let (said, shown) = (destroyed_before, self.destroyed_before());

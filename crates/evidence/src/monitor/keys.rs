@@ -1,4 +1,4 @@
-//! The lives of keys: made once, left out once, and never seen again.
+//! Tracks the key lifecycle: a key is created once, erased once, and never appears again.
 
 use std::collections::BTreeMap;
 
@@ -6,19 +6,19 @@ use super::commitments::Commitments;
 use super::{MonitorError, Problem};
 use crate::leaf::KeyLeaf;
 
-/// Keys at most that live at once; each takes about 110 bytes.
+/// Maximum number of live keys; each uses about 110 bytes.
 pub const MONITOR_KEYS_MAX: usize = 1 << 27;
 
-/// Keys at most that were left out; each takes about 24 bytes.
+/// Maximum number of erased keys; each uses about 24 bytes.
 pub const MONITOR_ERASED_MAX: usize = 1 << 30;
 
 /// Keys by their commitments `c`.
 #[derive(Default)]
 pub(super) struct Keys {
-    /// With `kc`.
+    /// Maps `c` to `kc`.
     live: BTreeMap<[u8; 32], [u8; 32]>,
     erased: Commitments,
-    /// `kc` of every key that ever was: under another `c` it is the same key.
+    /// The `kc` of every key ever created, to detect the same key under a different `c`.
     known: Commitments,
     erased_count: u64,
 }
@@ -32,13 +32,13 @@ impl Keys {
         self.erased_count
     }
 
-    /// Whether another number of keys is said to be left out.
+    /// Checks the stated number of erased keys.
     pub(super) fn miscounted(&self, said: u64) -> Option<Problem> {
         let shown = self.erased_count;
         (said != shown).then_some(Problem::WrongCount { said, shown })
     }
 
-    /// A key is made.
+    /// Records the creation of a key.
     pub(super) fn create(&mut self, key: &KeyLeaf) -> Result<Option<Problem>, MonitorError> {
         let is_full = self.known.count() >= MONITOR_KEYS_MAX + MONITOR_ERASED_MAX;
         if is_full || self.live.len() >= MONITOR_KEYS_MAX {
@@ -55,7 +55,7 @@ impl Keys {
         })
     }
 
-    /// A key is left out.
+    /// Records the erasure of a key.
     pub(super) fn erase(&mut self, key: &KeyLeaf) -> Result<Option<Problem>, MonitorError> {
         if self.erased.count() >= MONITOR_ERASED_MAX {
             return Err(MonitorError::TooMany("erased keys"));
@@ -67,13 +67,13 @@ impl Keys {
             None => Some(Problem::NeverCreated(key.c)),
         };
         self.erased.add(&key.c);
-        // New only where another key is erased than was made.
+        // The commitment is new only if the erased key differs from the created one.
         self.known.add(&key.kc);
         self.erased_count += 1;
         Ok(problem)
     }
 
-    /// A key is spoken of as one that is there.
+    /// Checks that a key which an entry refers to is live.
     pub(super) fn name(&self, c: &[u8; 32]) -> Option<Problem> {
         if self.live.contains_key(c) {
             None

@@ -1,4 +1,4 @@
-//! Trees that were seen earlier. A log that does not contain them is forked, or its data was restored from before them.
+//! Trees seen earlier. A log that does not contain them has forked, or was restored from an older backup.
 
 use std::collections::BTreeMap;
 
@@ -6,16 +6,16 @@ use eunoe_merkle::Hash;
 
 use super::{MonitorError, Problem};
 
-/// Trees at most that a monitor remembers.
+/// Maximum number of trees that a monitor remembers.
 pub const MONITOR_TREES_MAX: usize = 100_000;
 
-/// A tree of a life of the data.
+/// A tree's root hash and the incarnation it belongs to.
 struct Tree {
     life: u64,
     root: Hash,
 }
 
-/// Trees by their sizes.
+/// Trees by size.
 #[derive(Default)]
 pub(super) struct Seen {
     trees: BTreeMap<u64, Vec<Tree>>,
@@ -32,7 +32,8 @@ impl Seen {
         Ok(())
     }
 
-    /// Whether another tree of this size was seen; `root` is asked for if one of this size was.
+    /// Reports a fork if a different tree of this size was seen. `root` is called only if any tree of this
+    /// size was seen.
     pub(super) fn contradicts(&self, size: u64, root: impl FnOnce() -> Hash) -> Option<Problem> {
         let trees = self.trees.get(&size)?;
         let root = root();
@@ -40,7 +41,8 @@ impl Seen {
         is_other.then_some(Problem::Forked { size })
     }
 
-    /// A later life began after so many entries. What was seen of those before it beyond that is not part of it.
+    /// Starts a new incarnation after `size` entries. Larger trees of earlier incarnations are not part of it
+    /// and are reported as lost.
     pub(super) fn begin(&mut self, life: u64, size: u64) -> Option<Problem> {
         let later = self.trees.range_mut(size.saturating_add(1)..);
         let mut lost = None;
@@ -54,7 +56,7 @@ impl Seen {
         lost.map(|seen| Problem::Lost { life, size, seen })
     }
 
-    /// The size of the largest tree that was seen.
+    /// The size of the largest tree seen.
     pub(super) fn largest(&self) -> u64 {
         let known = self.trees.iter().filter(|(_, trees)| !trees.is_empty());
         known.map(|(size, _)| *size).max().unwrap_or_default()

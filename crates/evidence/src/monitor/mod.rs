@@ -1,9 +1,9 @@
-//! Watching a whole log: whether its entries can all be true, and whether it says more than they show.
+//! Monitors a whole log: checks that its entries are consistent and that it claims no more than they support.
 //!
-//! A monitor is given every entry in its order, and keeps what is alive: keys that were made and not left out, with their
-//! commitments; roots of which somebody may have a share; nodes. Of a key that was left out it keeps two times eight bytes, and of
-//! each root eight, because it could not notice otherwise that one comes back. Everything has a limit; the tree itself takes a
-//! hash for each of its levels.
+//! A monitor receives every entry in order and tracks the live state: keys that are created and not erased,
+//! with their commitments; root keys of which a share may still exist; and nodes. To detect reuse, it also
+//! keeps two 8-byte prefixes per erased key and one per root key. Every collection has a limit; the Merkle
+//! tree needs one hash per level.
 
 mod alarm;
 mod commitments;
@@ -30,71 +30,72 @@ use destruction::Standing;
 use keys::Keys;
 use known_trees::Seen;
 
-/// Why a log cannot be watched on.
+/// Why monitoring cannot continue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum MonitorError {
-    /// The origin is not `eunoe/` and a realm.
-    #[error("a log whose name does not say its realm")]
+    /// The origin is not `eunoe/` followed by a realm.
+    #[error("the log's origin does not identify its realm")]
     Origin,
-    /// An entry was left out, or given twice.
-    #[error("entry {wanted} is next, and not {given}")]
+    /// An entry was skipped or repeated.
+    #[error("expected entry {wanted}, got {given}")]
     Next {
-        /// The index that is next.
+        /// The expected index.
         wanted: u64,
-        /// The one that was given.
+        /// The index that was given.
         given: u64,
     },
-    /// A checkpoint of other entries than were given.
-    #[error("a checkpoint of other entries than were read")]
+    /// The checkpoint does not match the entries that were read.
+    #[error("the checkpoint does not match the entries that were read")]
     OtherEntries,
-    /// A log that is shorter than it was.
+    /// The log is shorter than one seen earlier.
     #[error(
-        "the log is shorter than the {0} entries that were seen: an old copy, or one that hides what follows"
+        "the log is shorter than the {0} entries seen earlier: the copy is out of date or hides later \
+         entries"
     )]
     Shorter(u64),
-    /// The log's name says another life of its data than its entries.
-    #[error("the log is named after life {named} of its data, and its entries show {shown}")]
+    /// The log's origin and its entries specify different incarnations.
+    #[error("the log's origin specifies incarnation {named}, but its entries show {shown}")]
     OtherLife {
-        /// By its origin.
+        /// The incarnation in the origin.
         named: u64,
-        /// As its entries say.
+        /// The incarnation according to the entries.
         shown: u64,
     },
-    /// More keys, roots or nodes than the limit.
-    #[error("more {0} than the limit")]
+    /// The number of keys, root keys or nodes exceeds its limit.
+    #[error("the number of {0} exceeds the limit")]
     TooMany(&'static str),
 }
 
-/// What a monitor knows after the entries so far.
+/// The monitor's state after the entries so far.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct MonitorSummary {
-    /// Entries.
+    /// The number of entries.
     pub size: u64,
-    /// The epoch; none before the first entry.
+    /// The current epoch, or `None` before the first entry.
     pub epoch: Option<u64>,
-    /// Keys that were made and not left out.
+    /// The number of keys that are created and not erased.
     pub keys: u64,
-    /// Keys that were left out.
+    /// The number of erased keys.
     pub erased: u64,
-    /// Keys whose last epoch is before this one can be reached by nobody, as the entries show.
+    /// According to the entries, keys whose last epoch is before this one are unrecoverable.
     pub destroyed_before: u64,
-    /// The same by the word of all.
+    /// Like `destroyed_before`, with attestations from all nodes.
     pub full_before: u64,
-    /// Entries of types that are not known here.
+    /// The number of entries of unknown types.
     pub unknown: u64,
 }
 
-/// A log that is watched.
+/// A monitor for one log.
 pub struct Monitor {
     origin: String,
     realm: [u8; 16],
     tree: Frontier,
-    /// The life of the data that the entries have come to.
+    /// The current incarnation, according to the entries.
     life: u64,
     seen: Seen,
     epoch: Option<u64>,
     keys: Keys,
-    /// Erasures that were asked for and not taken back.
+    /// Erasures that were requested and not cancelled.
     requests: BTreeSet<[u8; 16]>,
     standing: Standing,
     log_keys: LogKeys,
@@ -103,7 +104,7 @@ pub struct Monitor {
 }
 
 impl Monitor {
-    /// Begins to watch a log, from its first entry on.
+    /// Starts monitoring a log from its first entry.
     pub fn new(origin: &str) -> Result<Self, MonitorError> {
         Ok(Self {
             origin: origin.to_owned(),
@@ -121,9 +122,9 @@ impl Monitor {
         })
     }
 
-    /// Makes the entries that follow have to be those of a checkpoint that was seen earlier, of this log or of that of an earlier
-    /// life of the data. As many can be remembered as were seen: a life that began with less than the last one is still held to
-    /// the others.
+    /// Requires the entries that follow to match a checkpoint seen earlier, from this log or from an earlier
+    /// incarnation's. Every checkpoint seen can be added, so an incarnation restored from before the latest
+    /// one is still checked against the others.
     pub fn remember(&mut self, seen: &Checkpoint) -> Result<(), MonitorError> {
         let (realm, life) = decode_life(seen.origin()).ok_or(MonitorError::Origin)?;
         if realm != self.realm {
@@ -132,7 +133,8 @@ impl Monitor {
         self.seen.add(life, seen.size(), *seen.root())
     }
 
-    /// Checks that the entries so far are those of a checkpoint, and no fewer than were seen. Who signed it is for a policy to say.
+    /// Checks that the entries so far match a checkpoint and are no fewer than seen earlier. Verifying its
+    /// signatures is left to a policy.
     pub fn reach(&self, checkpoint: &Checkpoint) -> Result<(), MonitorError> {
         let (_, named) = decode_life(checkpoint.origin())
             .filter(|_| checkpoint.origin() == self.origin)
@@ -153,7 +155,7 @@ impl Monitor {
         }
     }
 
-    /// Takes the entry at `index`, which is the next one, and says what is wrong about it.
+    /// Processes the entry at `index`, which must be the next one, and returns its alarms.
     pub fn feed(&mut self, index: u64, entry: &[u8]) -> Result<Vec<Alarm>, MonitorError> {
         let wanted = self.tree.size();
         if index != wanted {
@@ -174,12 +176,12 @@ impl Monitor {
         Ok(problems.into_iter().map(alarm).collect())
     }
 
-    /// The root of the tree of the entries so far.
+    /// The root hash of the entries so far.
     pub fn root(&self) -> Hash {
         self.tree.root()
     }
 
-    /// What is known so far.
+    /// Summarises the entries so far.
     pub fn summary(&self) -> MonitorSummary {
         MonitorSummary {
             size: self.tree.size(),
@@ -197,7 +199,7 @@ impl Monitor {
             problems.push(Problem::NoGenesis);
         }
         if let Some(problem) = self.foreign_word(&leaf) {
-            // What a node did not say itself counts for nothing.
+            // An entry that its node did not sign has no effect.
             problems.push(problem);
             return Ok(());
         }
@@ -262,7 +264,7 @@ impl Monitor {
         Ok(())
     }
 
-    /// A key is left out of the next epoch.
+    /// Handles the erasure of a key, which is omitted from the next epoch.
     fn erase(
         &mut self,
         key: &KeyLeaf,
@@ -277,7 +279,7 @@ impl Monitor {
         Ok(())
     }
 
-    /// Somebody says that the lease of a process is over.
+    /// Handles an attestation that a process's lease has expired.
     fn expire(&mut self, epoch: u64, process: Process, waited_ms: u64, problems: &mut Vec<Problem>) {
         let is_ahead = self.epoch.is_none_or(|now| epoch > now);
         if is_ahead || !self.standing.expire(epoch, process, waited_ms) {
@@ -285,7 +287,7 @@ impl Monitor {
         }
     }
 
-    /// Somebody asked for an erasure.
+    /// Handles an erasure request.
     fn fence(
         &mut self,
         c: &[u8; 32],
@@ -300,7 +302,7 @@ impl Monitor {
         Ok(())
     }
 
-    /// What is wrong about the signature of an entry that a node should have signed.
+    /// Verifies the signature of an entry that a node must sign, and returns the problem, if any.
     fn foreign_word(&mut self, leaf: &Leaf) -> Option<Problem> {
         let (node, signed) = leaf.speaker()?;
         let checked = self.node_keys.check(&self.realm, node, leaf, signed);
@@ -314,7 +316,7 @@ impl Monitor {
         })
     }
 
-    /// Another life of the data begins.
+    /// Starts a new incarnation.
     fn restore(&mut self, life: u64, problems: &mut Vec<Problem>) {
         let wanted = self.life + 1;
         if life != wanted {
@@ -325,7 +327,7 @@ impl Monitor {
         problems.extend(self.seen.begin(life, self.tree.size()));
     }
 
-    /// Checks an epoch that an entry names, which is the current one or the next.
+    /// Checks the epoch in an entry, which must be the current or the next one.
     fn expect_epoch(&self, said: u64, ahead: u64, problems: &mut Vec<Problem>) {
         if let Some(now) = self.epoch
             && said != now + ahead
@@ -350,7 +352,7 @@ impl Monitor {
         }
         self.epoch = Some(root.epoch);
         problems.extend(self.standing.begin(&root)?);
-        // Its nodes are admitted in the entries that follow.
+        // The first holders are admitted by the entries that follow.
         self.standing.share(root.epoch, root.epoch, root.sharing)
     }
 
@@ -371,7 +373,7 @@ impl Monitor {
         self.standing.share(root.epoch, before, root.sharing)
     }
 
-    /// The root of an attempt leads to everything that was alive before it.
+    /// Handles an aborted attempt, whose root key can unwrap every key that was live before it.
     fn abort(
         &mut self,
         epoch: u64,
@@ -386,7 +388,7 @@ impl Monitor {
         self.standing.share(before, before, sharing)
     }
 
-    /// A root is granted for the current epoch, or by an attempt at the next one.
+    /// Handles a root key grant, for the current epoch or for an attempt at the next one.
     fn grant(&mut self, epoch: u64, given: Leased, problems: &mut Vec<Problem>) -> Result<(), MonitorError> {
         let now = self.epoch.unwrap_or(epoch);
         if epoch < now || epoch > now + 1 {
@@ -399,7 +401,7 @@ impl Monitor {
         Ok(())
     }
 
-    /// A word of an epoch that has not begun counts for nothing.
+    /// Handles a holder's attestation. One for an epoch that has not started has no effect.
     fn attest(&mut self, said: &Attestation, problems: &mut Vec<Problem>) {
         let node = said.process.node;
         match said.epoch {

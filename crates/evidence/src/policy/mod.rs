@@ -1,4 +1,4 @@
-//! Whom a verifier trusts: logs, cosigners, and how many of which must have seen a checkpoint (tlog-policy).
+//! A verifier's trust policy: logs, cosigners, and the quorum that must cosign a checkpoint (tlog-policy).
 
 mod parse;
 
@@ -9,137 +9,138 @@ use crate::key::{KeyError, KeyName, VerifierKey};
 use crate::log_keys::LogKeys;
 use crate::note::{SignatureLine, UntrustedNote};
 
-/// Bytes of a policy file at most.
+/// Maximum size of a policy file in bytes.
 pub const POLICY_BYTES_MAX: usize = 64 * 1024;
 
-/// `log` lines at most; the spec asks for 32.
+/// Maximum number of `log` lines; the spec requires at least 32.
 pub const LOGS_MAX: usize = 32;
 
-/// `witness` lines at most; the spec asks for 32.
+/// Maximum number of `witness` lines; the spec requires at least 32.
 pub const WITNESSES_MAX: usize = 64;
 
-/// `group` lines at most; the spec asks for 32.
+/// Maximum number of `group` lines; the spec requires at least 32.
 pub const GROUPS_MAX: usize = 32;
 
-/// The line by which a policy takes no operator's evidence in the place of a node's own word. To other programs, which know no
-/// receipts, it is a comment.
+/// The line that makes a policy reject an operator's evidence in place of a node's attestation. Other
+/// programs, which do not handle receipts, treat it as a comment.
 pub const OWN_WORDS_LINE: &str = "# eunoe: own words only";
 
-/// Why a file is not a policy.
+/// Why a policy file is invalid.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum PolicyError {
     /// More than [`POLICY_BYTES_MAX`] bytes.
-    #[error("a policy longer than the limit")]
+    #[error("the policy exceeds the size limit")]
     TooLong,
-    /// Not UTF-8, with a control character other than tab and newline, or without a newline at its end.
-    #[error("a policy that is not UTF-8, has a control character or ends in the middle of a line")]
+    /// The file is not UTF-8, contains a control character other than tab and newline, or has no final
+    /// newline.
+    #[error("the policy is not UTF-8, contains a control character or has no final newline")]
     NotText,
-    /// A line breaks a rule.
+    /// A line is invalid.
     #[error("line {line} of the policy: {error}")]
     Line {
-        /// From 1.
+        /// The line number, from 1.
         line: usize,
-        /// The rule.
+        /// The cause.
         error: PolicyLineError,
     },
     /// No `quorum` line.
-    #[error("a policy without a quorum line")]
+    #[error("the policy has no quorum line")]
     NoQuorum,
 }
 
-/// Why a line of a policy was refused.
+/// Why a policy line was rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum PolicyLineError {
-    /// It begins with another word than `log`, `witness`, `group` and `quorum`.
-    #[error("an unknown keyword")]
+    /// The keyword is not `log`, `witness`, `group` or `quorum`.
+    #[error("unknown keyword")]
     Keyword,
-    /// It has fewer or more words than its keyword asks for.
-    #[error("too few words, or too many")]
+    /// The line has the wrong number of arguments for its keyword.
+    #[error("wrong number of arguments")]
     Words,
-    /// The key.
+    /// The key is invalid.
     #[error(transparent)]
     Key(#[from] KeyError),
-    /// A log's key that is not of type 0x01, or a witness's that is not of type 0x04.
-    #[error("a key of another signature type than its role's")]
+    /// A log key is not of type 0x01, or a witness key is not of type 0x04.
+    #[error("the key has the wrong signature type for its role")]
     KeyType,
-    /// A public key that an earlier line has, under whatever name and in whatever role.
-    #[error("a public key for the second time")]
+    /// An earlier line has the same public key, under any name or role.
+    #[error("duplicate public key")]
     KeyTwice,
-    /// A name that an earlier line defines, or `none`.
-    #[error("a name that is taken")]
+    /// The name is `none` or is defined by an earlier line.
+    #[error("the name is already in use")]
     NameTaken,
-    /// A name that no earlier line defines.
-    #[error("a name that no earlier line defines")]
+    /// No earlier line defines the name.
+    #[error("the name is not defined by an earlier line")]
     NameUnknown,
-    /// A name that is a member of a group already: it would count twice.
-    #[error("a name that is a member already")]
+    /// The name is already a member of a group, and would count twice.
+    #[error("the name is already a member of a group")]
     MemberTwice,
-    /// Not `any`, `all` or a canonical decimal from 1 to the number of members.
-    #[error("a threshold that is not any, all, or from 1 to the number of members")]
+    /// The threshold is not `any`, `all` or a canonical decimal from 1 to the number of members.
+    #[error("the threshold must be any, all, or from 1 to the number of members")]
     Threshold,
-    /// The second `quorum` line.
-    #[error("a second quorum line")]
+    /// There is a second `quorum` line.
+    #[error("duplicate quorum line")]
     SecondQuorum,
-    /// More logs, witnesses or groups than the limit.
-    #[error("more lines of this kind than the limit")]
+    /// The number of logs, witnesses or groups exceeds its limit.
+    #[error("too many lines of this kind")]
     TooMany,
 }
 
 /// Why a policy does not trust a checkpoint.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Refused {
-    /// No log of the policy has this origin.
-    #[error("a checkpoint of a log that the policy does not name")]
+    /// No log in the policy has this origin.
+    #[error("the checkpoint belongs to a log that is not in the policy")]
     UnknownLog,
-    /// The log's entries lead from no key of the policy to the one that signs such a checkpoint.
-    #[error("the log's key is not one that followed the policy's")]
+    /// The log's entries contain no chain from a key in the policy to the checkpoint's signing key.
+    #[error("the log's key is not a successor of the policy's key")]
     OtherKey,
-    /// A signature is wrong or doubled, or none is known.
+    /// A signature is invalid or duplicated, or none is from a known key.
     #[error(transparent)]
     Signatures(#[from] UntrustedNote),
     /// The log itself did not sign.
-    #[error("a checkpoint that its log did not sign")]
+    #[error("the checkpoint is not signed by its log")]
     NoLogSignature,
-    /// Somebody signed whom the policy does not name, where nobody else may have.
-    #[error("signed by {0} too, whom the policy does not name, or not with this key")]
+    /// The checkpoint has a signature from a key outside the policy, where none is allowed.
+    #[error("also signed by {0}, which is not in the policy or has a different key there")]
     Stranger(KeyName),
-    /// Too few cosigned.
+    /// There are too few cosignatures.
     #[error("the quorum {quorum} is not reached: cosigned by {cosigners:?}")]
     Quorum {
         /// The quorum's name in the policy.
         quorum: String,
-        /// The policy's names of those who cosigned.
+        /// The cosigners' names in the policy.
         cosigners: Vec<String>,
     },
 }
 
-/// Who signed a checkpoint that a policy trusts.
+/// The signers of a checkpoint that a policy trusts.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Agreement {
     /// The log's key, named after its origin.
     pub log: VerifierKey,
-    /// All known cosigners that signed, needed for the quorum or not, in the order of their lines.
+    /// All known cosigners that signed, whether or not the quorum needs them, in policy order.
     pub cosigners: Vec<Cosigned>,
 }
 
 /// A cosigner that signed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Cosigned {
-    /// The policy's name for it.
+    /// Its name in the policy.
     pub name: String,
-    /// When it says that it signed, in seconds since the Epoch. Whether that is in the future is for the caller, who
-    /// has a clock, to judge.
+    /// Its timestamp, in seconds since the Unix epoch. The caller, which has a clock, must check whether it
+    /// is in the future.
     pub time_s: u64,
 }
 
-/// Logs, cosigners and a quorum. Nodes and external witnesses are both cosigners: groups tell them apart.
+/// Logs, cosigners and a quorum. Nodes and external witnesses are both cosigners; groups distinguish them.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Policy {
     logs: Vec<Log>,
     witnesses: Vec<WitnessKey>,
-    /// Witnesses and groups in the order of their lines; groups refer to earlier ones by place.
+    /// Witnesses and groups in line order. Groups refer to earlier definitions by index.
     defined: Vec<Defined>,
-    /// The place of the quorum in `defined`; None if nobody has to cosign.
+    /// The index of the quorum in `definitions`, or `None` if no cosignature is required.
     quorum: Option<usize>,
     own_words_only: bool,
     sha256: [u8; 32],
@@ -166,7 +167,7 @@ struct Defined {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum DefinedKind {
-    /// A place in `witnesses`.
+    /// An index into `witnesses`.
     Witness(usize),
     Group {
         threshold: usize,
@@ -175,8 +176,8 @@ enum DefinedKind {
 }
 
 impl Policy {
-    /// Reads a file. Whether it is the policy that was agreed on is for [`Policy::sha256`] to say: a changed threshold
-    /// is a policy too.
+    /// Parses a policy file. Use [`Policy::sha256`] to check that it is the agreed policy, because a file
+    /// with an altered threshold also parses.
     pub fn parse(bytes: &[u8]) -> Result<Self, PolicyError> {
         parse::policy(bytes, Sha256::digest(bytes).into())
     }
@@ -186,25 +187,25 @@ impl Policy {
         &self.sha256
     }
 
-    /// Whether it has [`OWN_WORDS_LINE`].
+    /// Whether the policy contains [`OWN_WORDS_LINE`].
     pub fn takes_own_words_only(&self) -> bool {
         self.own_words_only
     }
 
-    /// The keys of the logs, and where they are.
+    /// The keys and URLs of the logs.
     pub fn logs(&self) -> impl Iterator<Item = (&VerifierKey, Option<&str>)> {
         self.logs.iter().map(|log| (&log.key, log.url.as_deref()))
     }
 
-    /// The policy's names for cosigners, their keys, and where they take checkpoints.
+    /// The names, keys and submission URLs of the cosigners.
     pub fn witnesses(&self) -> impl Iterator<Item = (&str, &VerifierKey, Option<&str>)> {
         self.witnesses
             .iter()
             .map(|witness| (&*witness.name, &witness.key, witness.url.as_deref()))
     }
 
-    /// Checks that a log of the policy signed, that every signature of a known key is right, and that the quorum
-    /// cosigned.
+    /// Checks that a log in the policy signed the checkpoint, that every signature from a known key is valid,
+    /// and that the quorum cosigned.
     pub fn verify(&self, checkpoint: &SignedCheckpoint) -> Result<Agreement, Refused> {
         let origin = checkpoint.checkpoint().origin();
         let of_origin = |key: &&VerifierKey| key.name().as_str() == origin;
@@ -215,8 +216,9 @@ impl Policy {
         self.verify_by(checkpoint, logs)
     }
 
-    /// The same for whoever has read all entries of the checkpoint's tree, and has the keys that they name: the policy's may
-    /// have been followed by another one. Then that one signs, and the policy's does not any more.
+    /// Like [`verify`](Self::verify), for a caller that has read all entries of the checkpoint's tree and has
+    /// the log keys that they list. If the policy's key has been replaced, only its current successor is
+    /// accepted.
     pub fn verify_log(&self, checkpoint: &SignedCheckpoint, keys: &LogKeys) -> Result<Agreement, Refused> {
         let said = checkpoint.checkpoint();
         let Some(key) = keys.of(said) else {
@@ -229,8 +231,9 @@ impl Policy {
         }
     }
 
-    /// [`verify`](Self::verify) for a checkpoint that has no copy to compare it with: nobody may have signed it whom the policy does
-    /// not name. A changed bit can make a cosigner's line that of such a stranger, and would go unnoticed where others are enough.
+    /// Like [`verify`](Self::verify), but also rejects signatures from keys outside the policy. Use it for a
+    /// checkpoint that has no copy to compare with: a flipped bit can turn a cosigner's line into that of an
+    /// unknown key, which goes unnoticed if the others reach the quorum.
     pub fn verify_exactly(&self, checkpoint: &SignedCheckpoint) -> Result<Agreement, Refused> {
         let agreement = self.verify(checkpoint)?;
         let is_known = |line: &SignatureLine| {
@@ -282,7 +285,8 @@ impl Policy {
             .collect()
     }
 
-    /// Whether the witness or group at a place cosigned. Groups refer to earlier places only, so one pass is enough.
+    /// Whether the witness or group at `index` cosigned. Groups refer only to earlier indexes, so one pass is
+    /// enough.
     fn reached(&self, place: usize, times: &[Option<u64>]) -> bool {
         let mut reached: Vec<bool> = Vec::with_capacity(self.defined.len());
         for defined in &self.defined {

@@ -1,4 +1,4 @@
-//! Reading a policy file, line by line (tlog-policy, *Policy file syntax and structure*).
+//! Parses a policy file line by line (tlog-policy, *Policy file syntax and structure*).
 
 use super::{
     Defined, DefinedKind, GROUPS_MAX, LOGS_MAX, Log, OWN_WORDS_LINE, POLICY_BYTES_MAX, Policy, PolicyError,
@@ -7,7 +7,7 @@ use super::{
 use crate::encoding::decimal;
 use crate::key::{SignatureType, VerifierKey};
 
-/// The name of the quorum that asks for no cosignature.
+/// The name of the quorum that requires no cosignature.
 const NONE: &str = "none";
 
 type LineResult<T = ()> = Result<T, PolicyLineError>;
@@ -34,13 +34,13 @@ pub(super) fn policy(bytes: &[u8], sha256: [u8; 32]) -> Result<Policy, PolicyErr
     })
 }
 
-/// What the lines so far say.
+/// The parser state after the lines so far.
 #[derive(Default)]
 struct File {
     logs: Vec<Log>,
     witnesses: Vec<WitnessKey>,
     defined: Vec<Defined>,
-    /// Places in `defined` that are members of a group.
+    /// The indexes in `definitions` that are members of a group.
     members: Vec<usize>,
     quorum: Option<Option<usize>>,
     own_words_only: bool,
@@ -120,7 +120,7 @@ impl File {
         }
     }
 
-    /// A key that no earlier line has: one secret in two places would count twice, or speak in two roles.
+    /// Parses a key that no earlier line has. A repeated key would count twice or act in two roles.
     fn new_key(&self, key: &str, kind: SignatureType) -> LineResult<VerifierKey> {
         let key = VerifierKey::parse(key)?;
         if key.signature_type() != kind {

@@ -1,49 +1,55 @@
-//! What a receipt rests on, and no proof can replace. The texts belong to the version of the format.
+//! The assumptions behind a receipt, which no proof can replace. They are part of the version of the receipt
+//! format.
 
-/// Something that a receipt takes for granted.
+/// An assumption that a receipt relies on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Assumption {
-    /// What receipts call it.
+    /// Its id in receipts.
     pub id: &'static str,
-    /// What nobody can know from the receipt.
+    /// What the receipt cannot prove.
     pub text: &'static str,
 }
 
-/// All of them, in the order of their ids.
+/// All assumptions, ordered by id.
 pub const ASSUMPTIONS: [Assumption; 10] = [
     assumption(
         "A1",
-        "that the holders that said so really destroyed their shares; the strength says what kind of vault it was at worst",
+        "that the holders that attested really destroyed their shares; the strength gives the weakest \
+         class of vault involved",
     ),
     assumption(
         "A2",
-        "that nobody had copied so many vaults of one epoch before, by snapshots of disks or machines, that the root can be rebuilt",
+        "that no one had copied enough vaults of one epoch, through disk or machine snapshots, to \
+         reconstruct the root key",
     ),
     assumption(
         "A3",
-        "that nobody had taken an image of a node's memory before, by a snapshot or a migration of its machine, a debugger or a device",
+        "that no one had captured a node's memory, through a machine snapshot or migration, a debugger or \
+         a device",
     ),
     assumption(
         "A4",
-        "that the programs that ran are those that were published and audited",
+        "that the programs that ran are the published and audited ones",
     ),
     assumption(
         "A5",
-        "that the clocks that leases were waited for with go wrong by one per cent at most",
+        "that the clocks used to wait for lease expiry drift by at most one per cent",
     ),
     assumption("A6", "that the random numbers and the cryptography are sound"),
     assumption(
         "A7",
-        "that copies which clients, their exports and screenshots hold are gone; they are outside of the store",
+        "that copies held by clients, including exports and screenshots, are gone; they are outside the \
+         store",
     ),
-    assumption("A8", "that the data was sealed whenever it was stored"),
+    assumption("A8", "that the data was encrypted whenever it was stored"),
     assumption(
         "A9",
-        "that at least one outside witness is honest, so that everybody was shown the same log",
+        "that at least one external witness is honest, so that all parties were shown the same log",
     ),
     assumption(
         "A10",
-        "where it says PURGED, that each node looked right at its own files: nobody else can, and a deleted file is not overwritten",
+        "for PURGED, that each node checked its own files correctly: no other party can, and a deleted \
+         file is not overwritten",
     ),
 ];
 

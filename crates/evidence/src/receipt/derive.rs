@@ -1,7 +1,7 @@
-//! What entries of the log say together about an erasure: P1 to P3, from the entries alone.
+//! Derives the facts of an erasure (clauses P1 to P3) from the log entries alone.
 #![expect(
     clippy::wildcard_enum_match_arm,
-    reason = "each clause asks for one type of entry out of many"
+    reason = "each clause matches one entry type out of many"
 )]
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -11,24 +11,26 @@ use crate::encoding::decode_life;
 use crate::leaf::{Evidence, KeyLeaf, Kind, Leaf, Leased, Root, VaultClass};
 use crate::node_keys::NodeKeys;
 
-/// What follows from the entries.
+/// The facts derived from the entries.
 pub(super) struct Derived {
     pub(super) facts: ReceiptFacts,
-    /// Nodes whose own word counts.
+    /// Nodes with an applicable attestation.
     pub(super) attested: BTreeSet<u64>,
-    /// Nodes that did not speak, and what an operator recorded of them instead.
+    /// Nodes that did not attest, with the operator's evidence for them.
     pub(super) decommissioned: BTreeMap<u64, Evidence>,
-    /// Nodes that had the root in memory and of which only a lease says that they have it no more.
+    /// Nodes that had the root key in memory, and for which only lease expiry shows that it is gone.
     pub(super) by_lease: BTreeSet<u64>,
-    /// Holders that said nothing and may have their shares still.
+    /// Holders that did not attest and may still have their shares.
     pub(super) silent: BTreeSet<u64>,
-    /// Nodes whose files have nothing of it, by their own words: all that there were, or none.
+    /// Nodes that attested that their files are purged of the key's ciphertext: either all nodes at the time,
+    /// or none.
     pub(super) purged: BTreeSet<u64>,
-    /// What commits to the requester's number, if the fence has it.
+    /// The commitment to the requester's nonce, if the fence has one.
     pub(super) nonce: Option<[u8; 32]>,
 }
 
-/// Derives P1 to P3, and what each receipt of these entries says, which are of the log `origin`.
+/// Checks P1 to P3 and derives the facts that any receipt with these entries must state. The entries belong
+/// to the log `origin`.
 pub(super) fn derive(origin: &str, request: &[u8; 16], entries: &[ReceiptEntry]) -> Result<Derived, Failed> {
     let (realm, life) = decode_life(origin).ok_or(Failed::Origin)?;
     let entries = Entries::read(&realm, entries)?;
@@ -61,7 +63,7 @@ pub(super) fn derive(origin: &str, request: &[u8; 16], entries: &[ReceiptEntry])
         key_commit: erased.key.kc,
         epoch: erased.epoch,
         grade: last.min(older),
-        // Where all who count are gone on evidence, no vault said anything.
+        // If all relevant holders are covered by evidence, no attestation gives a vault class.
         strength: classes.min().copied().unwrap_or(VaultClass::Test),
         is_purged: !purged.is_empty(),
     };
@@ -71,7 +73,7 @@ pub(super) fn derive(origin: &str, request: &[u8; 16], entries: &[ReceiptEntry])
         .filter(|node| !destroyed.is_said_of(*node));
     let silent = silent.collect();
     let mut decommissioned = destroyed.decommissioned;
-    // Who spoke of the last root may have been silent about an older one.
+    // A node that attested for the last root key may not have attested for an older one.
     decommissioned.retain(|node, _| older == Grade::Evidence || !destroyed.attested.contains_key(node));
     if facts.grade == Grade::Evidence && decommissioned.is_empty() {
         return Err(Failed::Unnamed);
@@ -87,34 +89,34 @@ pub(super) fn derive(origin: &str, request: &[u8; 16], entries: &[ReceiptEntry])
     })
 }
 
-/// Entries in the log's order, with their indexes.
+/// Entries in log order, with their indexes.
 struct Entries(Vec<(u64, Leaf)>);
 
-/// P1.
+/// The facts established by P1.
 struct Erased<'a> {
     key: &'a KeyLeaf,
     kind: Kind,
     epoch: u64,
-    /// The first epoch in which it lived.
+    /// The epoch in which the key was created.
     created: u64,
-    /// Where in the log the next epoch began.
+    /// The log index at which the next epoch started.
     switched: u64,
-    /// How many keys were left out until then, this one among them.
+    /// The number of keys erased up to that point, including this one.
     dead: u64,
-    /// All processes that had the root of the key's last epoch.
+    /// All processes that had the root key of the key's last epoch.
     memory: &'a [Leased],
     nonce: Option<[u8; 32]>,
 }
 
-/// Who destroyed what led to the keys of an epoch.
+/// The nodes that destroyed the material that could unwrap an epoch's keys.
 struct Destroyed {
-    /// By their own word, with the weakest vault that they named.
+    /// Nodes that attested, with the weakest vault class that each reported.
     attested: BTreeMap<u64, VaultClass>,
-    /// On evidence that an operator recorded.
+    /// Nodes covered by an operator's evidence.
     decommissioned: BTreeMap<u64, Evidence>,
 }
 
-/// Who had the root in memory and did not say that it is gone.
+/// Nodes that had the root key in memory and did not attest that it is gone.
 #[derive(Default)]
 struct Memory {
     by_lease: BTreeSet<u64>,
@@ -128,7 +130,8 @@ impl Destroyed {
 }
 
 impl Entries {
-    /// Reads entries, and checks every word of a node: whatever it is for, a false one has no place in a receipt.
+    /// Parses the entries and verifies every node's attestation. An invalid one rejects the receipt even if
+    /// it is not needed.
     fn read(realm: &[u8; 16], entries: &[ReceiptEntry]) -> Result<Self, Failed> {
         let mut keys = NodeKeys::default();
         let mut read = Vec::with_capacity(entries.len());
@@ -150,8 +153,8 @@ impl Entries {
         Ok(Self(read))
     }
 
-    /// The log's name says which life of its data it is of, and each after the first began with an entry: no receipt can leave one
-    /// out to have words count that were said before it.
+    /// Checks that the entries include every restore. The origin gives the incarnation, and each after the
+    /// first starts with an entry, so a receipt cannot omit one to make earlier attestations count.
     fn check_lives(&self, last: u64) -> Result<(), Failed> {
         let begun = self.0.iter().filter_map(|(_, leaf)| match leaf {
             Leaf::Restored { life } => Some(*life),
@@ -163,7 +166,7 @@ impl Entries {
         }
     }
 
-    /// What one entry says and no other one does.
+    /// Returns the result of `select` if exactly one entry matches.
     fn only<'a, T>(&'a self, said: impl Fn(u64, &'a Leaf) -> Option<T>) -> Option<T> {
         let mut found = self.0.iter().filter_map(|(index, leaf)| said(*index, leaf));
         found.next().filter(|_| found.next().is_none())
@@ -174,27 +177,25 @@ impl Entries {
             Leaf::KeyErased { key, request } => Some((at, key, request)),
             _ => None,
         });
-        let (erased_at, key, of) = erased.ok_or(Failed::NotErased(
-            "no entry, or more than one, says that a key was left out",
-        ))?;
+        let (erased_at, key, of) =
+            erased.ok_or(Failed::NotErased("expected exactly one entry that erases a key"))?;
         if of != request {
-            return Err(Failed::NotErased("the key was left out for another erasure"));
+            return Err(Failed::NotErased(
+                "the key was erased by a different erasure request",
+            ));
         }
         let nonce = self.fenced(key, request)?;
         let created = self.only(|at, leaf| match leaf {
             Leaf::KeyCreated { key, kind } => Some((at, key, *kind)),
             _ => None,
         });
-        let (created_at, created, kind) = created.ok_or(Failed::NotErased(
-            "no entry, or more than one, says that a key was made",
-        ))?;
+        let (created_at, created, kind) =
+            created.ok_or(Failed::NotErased("expected exactly one entry that creates a key"))?;
         if (created.c, created.kc) != (key.c, key.kc) {
-            return Err(Failed::NotErased(
-                "the key that was made is another than the one that was left out",
-            ));
+            return Err(Failed::NotErased("the created key differs from the erased key"));
         }
         if created_at > erased_at || created.epoch > key.epoch {
-            return Err(Failed::NotErased("the key was left out before it was made"));
+            return Err(Failed::NotErased("the key was erased before it was created"));
         }
         let switch = self.only(|at, leaf| match leaf {
             Leaf::EpochSwitch { root, dead, memory } if Some(root.epoch) == key.epoch.checked_add(1) => {
@@ -203,11 +204,11 @@ impl Entries {
             _ => None,
         });
         let (switched, dead, memory) = switch.ok_or(Failed::NotErased(
-            "no entry, or more than one, begins the epoch without the key",
+            "expected exactly one entry that starts the epoch without the key",
         ))?;
         if switched < erased_at {
             return Err(Failed::NotErased(
-                "the epoch without the key began before the key was left out",
+                "the epoch without the key started before the key was erased",
             ));
         }
         Ok(Erased {
@@ -222,7 +223,8 @@ impl Entries {
         })
     }
 
-    /// A fence, where there is one, is that of this erasure. Returns what it has of the requester.
+    /// Checks that the fence, if there is one, belongs to this erasure. Returns its commitment to the
+    /// requester's nonce.
     fn fenced(&self, key: &KeyLeaf, request: &[u8; 16]) -> Result<Option<[u8; 32]>, Failed> {
         let mut fences = self.0.iter().filter_map(|(_, leaf)| match leaf {
             Leaf::EraseFenced { c, request, nonce } => Some((c, request, nonce)),
@@ -232,12 +234,12 @@ impl Entries {
             (None, _) => Ok(None),
             (Some((c, of, nonce)), None) if (c, of) == (&key.c, request) => Ok(*nonce),
             (Some(_), _) => Err(Failed::NotErased(
-                "a fence is that of another key or erasure, or there are two",
+                "a fence belongs to a different key or erasure, or there are two fences",
             )),
         }
     }
 
-    /// How the root of an epoch is shared, as the entry that made it says.
+    /// Returns how an epoch's root key is shared, according to the entry that introduced it.
     fn root(&self, epoch: u64) -> Result<&Root, Failed> {
         let root = self.only(|_, leaf| match leaf {
             Leaf::Genesis { root, .. } | Leaf::EpochSwitch { root, .. } if root.epoch == epoch => Some(root),
@@ -246,7 +248,8 @@ impl Entries {
         root.ok_or(Failed::NoRoot(epoch))
     }
 
-    /// P2: no root counts twice. Whoever destroyed his share of it would have it still, as one of the later epoch.
+    /// P2: no root key is used twice. Otherwise a holder that destroyed its share would still have it for the
+    /// later epoch.
     fn check_roots(&self) -> Result<(), Failed> {
         let mut known = BTreeMap::new();
         for (_, leaf) in &self.0 {
@@ -260,8 +263,9 @@ impl Entries {
         Ok(())
     }
 
-    /// Who said, after the epoch without the key began, that nothing older is left; or said for good, whenever it was: he
-    /// spoke of every epoch, and is given nothing after it.
+    /// Collects the nodes that attested, after the epoch without the key started, that they have nothing
+    /// older. A permanent retirement counts at any time, because it covers every epoch and the node receives
+    /// nothing afterwards.
     fn destroyed(&self, epoch: u64, switched: u64) -> Result<Destroyed, Failed> {
         let mut attested = BTreeMap::new();
         let mut decommissioned = BTreeMap::new();
@@ -283,12 +287,13 @@ impl Entries {
         })
     }
 
-    /// P2 of the root of the key's last epoch. Says whether the holders' own words are enough.
+    /// Checks P2 for the root key of the key's last epoch. Returns whether the holders' attestations alone
+    /// are sufficient.
     fn check_holders(&self, root: &Root, destroyed: &Destroyed) -> Result<bool, Failed> {
         let holders = &root.sharing.holders;
         let count = holders.len() as u64;
         let said = holders.iter().filter(|node| destroyed.is_said_of(**node)).count() as u64;
-        // The threshold is at most their number.
+        // The threshold is at most the number of holders.
         let wanted = count - root.sharing.threshold + 1;
         if said < wanted {
             return Err(Failed::TooFewHolders {
@@ -302,8 +307,9 @@ impl Entries {
         Ok(holders.iter().filter(own).count() as u64 >= wanted)
     }
 
-    /// P2 of older roots, and of attempts: the log's own summary, which a monitor recomputes. Returns the best
-    /// grade that it leaves: a decommissioned node that was silent takes one away, and two where evidence was needed.
+    /// Checks P2 for older root keys and attempts, using the log's own summary, which a monitor recomputes.
+    /// Returns the best possible grade: a decommissioned node that never attested lowers it by one level, or
+    /// by two if its evidence was needed.
     fn check_older(&self, erased: &Erased<'_>) -> Result<Grade, Failed> {
         let later = self.0.iter().filter(|(at, _)| *at > erased.switched);
         let summaries = later.filter_map(|(_, leaf)| match leaf {
@@ -326,8 +332,8 @@ impl Entries {
         summaries.max().ok_or(Failed::OlderRoots(erased.epoch))
     }
 
-    /// P6: the nodes of a summary that says that all files are free of so many keys, if each of them said it before. A restore
-    /// may bring back what they were free of.
+    /// P6: returns the nodes of a purge summary that covers the key, if each of them attested its purge
+    /// beforehand. A restore resets this, because it may bring back purged ciphertext.
     fn purged(&self, erased: &Erased<'_>) -> BTreeSet<u64> {
         let (mut said, mut purged) = (BTreeSet::new(), BTreeSet::new());
         for (_, leaf) in self.0.iter().filter(|(at, _)| *at > erased.switched) {
@@ -350,7 +356,8 @@ impl Entries {
         purged
     }
 
-    /// P3. A lease comes before evidence: a clock that was waited for is more than a paper.
+    /// Checks P3. Lease expiry takes precedence over evidence, because an elapsed wait is stronger than a
+    /// document.
     fn check_memory(&self, erased: &Erased<'_>, destroyed: &Destroyed) -> Result<Memory, Failed> {
         let mut memory = Memory::default();
         for given in erased.memory {

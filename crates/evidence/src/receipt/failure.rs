@@ -1,4 +1,4 @@
-//! The clause that a receipt fails, and how.
+//! Receipt verification errors and the clauses that they violate.
 
 use std::fmt;
 
@@ -8,32 +8,32 @@ use crate::json::JsonError;
 use crate::leaf::AttestationError;
 use crate::policy::Refused;
 
-/// What is checked, by the names of the published procedure (docs/audit.md).
+/// The clauses of the published verification procedure (docs/audit.md).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Clause {
-    /// The receipt was made for this policy.
+    /// The receipt was issued for this policy.
     V1,
-    /// Each entry is in the log, and has the form of its type.
+    /// Each entry is in the log and has the fields of its type.
     V2,
-    /// All proofs are of the same checkpoint.
+    /// All proofs refer to the same checkpoint.
     V3,
-    /// What the receipt says beside its entries follows from them.
+    /// The receipt's other fields follow from its entries.
     V4,
-    /// Each holder signed its word.
+    /// Each holder signed its attestation.
     V5,
     /// The ticket opens the commitment, and the fence commits to the nonce.
     V6,
-    /// The key was made, and left out of an epoch.
+    /// The key was created and later omitted from an epoch.
     P1,
-    /// Too few shares are left of any root that led to it.
+    /// Too few shares remain of every root key that could unwrap it.
     P2,
-    /// No process has such a root in memory.
+    /// No process has such a root key in memory.
     P3,
     /// The policy trusts the checkpoint.
     P4,
-    /// Nodes spoke for themselves, or the policy takes an operator's evidence for them.
+    /// The nodes attested, or the policy accepts an operator's evidence for them.
     P5,
-    /// Nodes' files have nothing of what the key sealed.
+    /// The nodes' files contain no ciphertext of the key.
     P6,
 }
 
@@ -63,108 +63,113 @@ impl fmt::Display for Clause {
     }
 }
 
-/// Why a receipt proves nothing.
+/// Why a receipt is not valid.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Failed {
-    /// The policy that was given is another than the one that the receipt names.
-    #[error("the receipt was made for another policy")]
+    /// The given policy differs from the one that the receipt names.
+    #[error("the receipt was issued for a different policy")]
     OtherPolicy,
-    /// The checkpoint is of another log.
-    #[error("the checkpoint is of another log than the receipt")]
+    /// The checkpoint belongs to a different log.
+    #[error("the checkpoint and the receipt belong to different logs")]
     Origin,
     /// An entry is not in the checkpoint's tree.
     #[error("entry {index} is not in the log: {error}")]
     Inclusion {
         /// Its index in the log.
         index: u64,
-        /// What the check says.
+        /// The cause.
         error: VerifyError,
     },
-    /// An entry has not the fields of its type.
-    #[error("entry {index} has not the form of its type: {error}")]
+    /// An entry does not have the fields of its type.
+    #[error("entry {index} is malformed for its type: {error}")]
     Entry {
         /// Its index in the log.
         index: u64,
-        /// What is wrong.
+        /// The cause.
         error: JsonError,
     },
-    /// The entries that began the later lives of the data are not there, or are others.
-    #[error("the log is of life {0} of its data, and the receipt has other entries about restores")]
+    /// The entries that start the later incarnations are missing or wrong.
+    #[error("the log belongs to incarnation {0}, but the receipt's restore entries do not match")]
     Lives(u64),
-    /// Two proofs have two checkpoints.
-    #[error("the proof of entry {0} is of another checkpoint than the first one's")]
+    /// The proofs refer to different checkpoints.
+    #[error("the proof of entry {0} refers to a different checkpoint from the first proof")]
     OtherCheckpoint(u64),
-    /// A field of the receipt says something else than its entries.
-    #[error("the receipt's {0} is not what its entries say")]
+    /// A field of the receipt does not match its entries.
+    #[error("the receipt's {0} does not match its entries")]
     Overstated(&'static str),
-    /// A holder's word is not its own.
-    #[error("the word of node {node} in entry {index}: {error}")]
+    /// An attestation is not authentic.
+    #[error("invalid attestation of node {node} in entry {index}: {error}")]
     Attestation {
         /// Its index in the log.
         index: u64,
-        /// Who is said to have said it.
+        /// The claimed signer.
         node: u64,
-        /// What is wrong.
+        /// The cause.
         error: AttestationError,
     },
-    /// The ticket is of another erasure or does not open the commitment.
-    #[error("the ticket's {0} is not the receipt's")]
+    /// The ticket belongs to a different erasure or does not open the commitment.
+    #[error("the ticket's {0} does not match the receipt")]
     Ticket(&'static str),
-    /// The erasure was asked for with another nonce, or with none.
-    #[error("the erasure was not asked for with this nonce")]
+    /// The erasure was requested with a different nonce, or with none.
+    #[error("the erasure was not requested with this nonce")]
     Nonce,
     /// P1 does not hold.
     #[error("{0}")]
     NotErased(&'static str),
-    /// No entry says who held the root of the key's last epoch.
-    #[error("no entry, or more than one, says who held the root of epoch {0}")]
+    /// No entry lists the holders of the root key of the key's last epoch.
+    #[error("expected exactly one entry that lists the holders of the root key of epoch {0}")]
     NoRoot(u64),
-    /// Too few holders destroyed.
+    /// Too few holders destroyed their shares.
     #[error(
-        "{destroyed} of the {holders} holders of epoch {epoch}'s root destroyed their shares; it takes {wanted}"
+        "{destroyed} of the {holders} holders of epoch {epoch}'s root key destroyed their shares; {wanted} \
+         are required"
     )]
     TooFewHolders {
         /// The key's last epoch.
         epoch: u64,
-        /// Holders of its root.
+        /// The number of holders of its root key.
         holders: u64,
-        /// Those that destroyed.
+        /// The number that destroyed their shares.
         destroyed: u64,
-        /// How many leave too few.
+        /// The number that must do so to prevent reconstruction.
         wanted: u64,
     },
-    /// A root counts twice: whoever destroyed his share of it has it still.
-    #[error("epoch {epoch} has the root of epoch {before}, which nobody can have destroyed then")]
+    /// A root key is used twice, so a holder that destroyed its share still has it.
+    #[error(
+        "epoch {epoch} reuses the root key of epoch {before}, which therefore cannot have been destroyed"
+    )]
     SameRoot {
         /// The later epoch.
         epoch: u64,
-        /// The one that had the root first.
+        /// The epoch that used the root key first.
         before: u64,
     },
-    /// Nothing is said of older roots.
-    #[error("no entry after the switch says that all roots up to epoch {0} are destroyed")]
+    /// No summary covers the older root keys.
+    #[error("no entry after the epoch switch states that all root keys up to epoch {0} are destroyed")]
     OlderRoots(u64),
-    /// It takes evidence, and none is shown.
-    #[error("it takes evidence that older roots are destroyed, and no entry names any")]
+    /// Evidence is required, but the receipt includes none.
+    #[error("the destruction of older root keys relies on evidence, but no entry records any")]
     Unnamed,
-    /// A process may have the root still.
-    #[error("nothing says that node {0} has the root in memory no more")]
+    /// A process may still have the root key.
+    #[error("no entry shows that the root key is gone from the memory of node {0}")]
     InMemory(u64),
-    /// The key is destroyed, and more was asked for.
+    /// The key is destroyed, but a purge was required as well.
     #[error(
-        "the key is destroyed, but not all nodes say in this receipt that their files have nothing of what it sealed"
+        "the key is destroyed, but not all nodes attest in this receipt that their files are purged of its \
+         ciphertext"
     )]
     NotPurged,
-    /// It takes an operator's word for a node's, and the policy does not.
+    /// The receipt relies on an operator's evidence for a node, which the policy does not accept.
     #[error(
-        "node {node} did not speak; there is only {recorded_by}'s evidence of kind {kind}, and the policy takes own words only"
+        "node {node} did not attest; there is only {recorded_by}'s evidence of kind {kind}, and the policy \
+         accepts only attestations"
     )]
     OnEvidence {
-        /// Who did not speak.
+        /// The node that did not attest.
         node: u64,
-        /// What the evidence is.
+        /// The kind of evidence.
         kind: String,
-        /// Who answers for it.
+        /// The responsible operator.
         recorded_by: String,
     },
     /// The policy does not trust the checkpoint.
@@ -173,7 +178,7 @@ pub enum Failed {
 }
 
 impl Failed {
-    /// Which clause.
+    /// Returns the clause that failed.
     pub fn clause(&self) -> Clause {
         match self {
             Self::OtherPolicy => Clause::V1,

@@ -1,4 +1,5 @@
-//! A receipt's bytes: one canonical JSON document. Entries and proofs are base64, because canonical JSON escapes nothing.
+//! The encoding of a receipt: one canonical JSON document. Entries and proofs are base64, because canonical
+//! JSON has no escapes.
 
 use std::fmt;
 
@@ -12,9 +13,9 @@ use crate::leaf::{Kind, VaultClass, role_of};
 use crate::proof::Proof;
 
 const FORMAT: &str = "eunoe/erasure-receipt@v1";
-/// That the key is destroyed.
+/// Status: the key is destroyed.
 const DESTROYED: &str = "DESTROYED";
-/// That, and nodes' files have nothing left of what it sealed.
+/// Status: the key is destroyed, and the nodes' files contain none of its ciphertext.
 const PURGED: &str = "PURGED";
 
 const FIELDS: [&str; 15] = [
@@ -59,7 +60,7 @@ impl ReceiptEntry {
 }
 
 impl Receipt {
-    /// Reads a receipt, and checks its form only.
+    /// Parses a receipt without verifying it.
     pub fn parse(bytes: &[u8]) -> Result<Self, ReceiptError> {
         if bytes.len() > RECEIPT_BYTES_MAX {
             return Err(ReceiptError::TooLong);
@@ -128,7 +129,7 @@ fn facts(receipt: &Object<'_>) -> Result<ReceiptFacts, ReceiptError> {
     })
 }
 
-/// The document. Its fields are written in the order of their names.
+/// Writes the document, with its fields sorted by name.
 impl fmt::Display for Receipt {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let ids: Vec<String> = ASSUMPTIONS

@@ -1,8 +1,8 @@
-//! Receipts of erasures: entries of the log that together say that a key is destroyed, each with its proof, and what
-//! follows from them.
+//! Erasure receipts: the log entries that together show that a key is destroyed, each with its proof, and the
+//! facts derived from them.
 //!
-//! Whatever a receipt says beside its entries follows from the entries alone, so that whoever makes one cannot overstate:
-//! [`Receipt::assemble`] derives it and [`verify`] derives it again.
+//! All other fields of a receipt follow from the entries alone, so the issuer cannot overstate them:
+//! [`Receipt::assemble`] derives them and [`verify`] derives them again.
 
 mod assumptions;
 mod derive;
@@ -21,13 +21,13 @@ pub use failure::{Clause, Failed};
 pub use ticket::{TICKET_BYTES_MAX, Ticket, TicketError, subject_commitment};
 pub use verdict::{Kept, Verdict, nonce_commitment, verify};
 
-/// Bytes of a receipt at most.
+/// Maximum size of a receipt in bytes.
 pub const RECEIPT_BYTES_MAX: usize = 1024 * 1024;
 
-/// Entries of a receipt at most.
+/// Maximum number of entries in a receipt.
 pub const RECEIPT_ENTRIES_MAX: usize = 512;
 
-/// Types of entries that a receipt may have. Others say nothing about an erasure.
+/// The entry types allowed in a receipt. Other types are irrelevant to an erasure.
 const ROLES: [&str; 14] = [
     "decommissioned",
     "epoch-destroyed",
@@ -45,72 +45,73 @@ const ROLES: [&str; 14] = [
     "restored",
 ];
 
-/// Why something is not a receipt.
+/// Why a receipt is malformed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ReceiptError {
-    /// Not canonical JSON, or without a field, or with one too many.
+    /// The document is not canonical JSON, or has a missing or unexpected field.
     #[error(transparent)]
     Json(#[from] JsonError),
-    /// A field has a value that no receipt of this version has there.
-    #[error("the field {0:?} is not what a receipt has there")]
+    /// A field has a value that this version of the format does not allow.
+    #[error("the receipt's field {0:?} has an invalid value")]
     Field(&'static str),
-    /// The origin is not `eunoe/` and the realm.
-    #[error("an origin that does not name the realm")]
+    /// The origin is not `eunoe/` followed by the realm.
+    #[error("the origin does not identify the realm")]
     Realm,
-    /// No entry, or more than [`RECEIPT_ENTRIES_MAX`].
-    #[error("no entry, or more than the limit")]
+    /// There are no entries, or more than [`RECEIPT_ENTRIES_MAX`].
+    #[error("the receipt has no entries or too many")]
     Count,
-    /// An entry is there twice, or before one that is earlier in the log.
-    #[error("entry {0} of the log is doubled or out of order")]
+    /// An entry is duplicated or out of log order.
+    #[error("entry {0} of the log is duplicated or out of order")]
     Order(u64),
-    /// An entry is of a type that a receipt has no use for, or is not what its role says.
-    #[error("entry {0} of the log has another type than its role, or one that says nothing about an erasure")]
+    /// An entry's type is not allowed in a receipt or does not match its role.
+    #[error("the type of log entry {0} does not match its role or is irrelevant to an erasure")]
     Role(u64),
-    /// An entry has not the fields of its type.
+    /// An entry does not have the fields of its type.
     #[error("entry {index} of the log: {error}")]
     Entry {
         /// Its index in the log.
         index: u64,
-        /// What is wrong.
+        /// The cause.
         error: JsonError,
     },
-    /// A proof has not the form of one.
+    /// A proof is malformed.
     #[error("the proof of the receipt's entry {place}: {error}")]
     Proof {
-        /// Its place in the receipt, from 0.
+        /// Its zero-based position in the receipt.
         place: usize,
-        /// What is wrong.
+        /// The cause.
         error: ProofError,
     },
     /// More than [`RECEIPT_BYTES_MAX`] bytes.
-    #[error("a receipt longer than the limit")]
+    #[error("the receipt exceeds the size limit")]
     TooLong,
 }
 
-/// Why entries make no receipt.
+/// Why a receipt cannot be assembled from the entries.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum AssembleError {
-    /// They have not the form.
+    /// The entries are malformed.
     #[error(transparent)]
     Form(#[from] ReceiptError),
-    /// They do not say enough.
+    /// The entries do not prove the erasure.
     #[error(transparent)]
     Failed(#[from] Failed),
 }
 
-/// Who said that he destroyed.
+/// The kind of evidence that supports a destruction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Grade {
-    /// Too few spoke for themselves: it takes what an operator recorded of others.
+    /// Too few nodes attested, so the receipt relies on an operator's evidence for others.
     Evidence,
-    /// So many holders, by their own word, that the others cannot rebuild the root; the memory of the rest ended with its lease.
+    /// Enough holders attested that the others cannot reconstruct the root key. Lease expiry covers the
+    /// memory of the rest.
     Threshold,
-    /// All who ever held a share or the root, by their own word.
+    /// Every node that ever held a share or the root key attested.
     Full,
 }
 
 impl Grade {
-    /// As receipts write it.
+    /// The name used in receipts.
     pub fn name(self) -> &'static str {
         match self {
             Self::Evidence => "evidence",
@@ -126,24 +127,24 @@ impl Grade {
     }
 }
 
-/// What a receipt's entries say together.
+/// The facts that follow from a receipt's entries.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ReceiptFacts {
-    /// The erasure.
+    /// The erasure's id.
     pub request: [u8; 16],
-    /// What sort of thing the key was of.
+    /// The kind of key.
     pub kind: Kind,
-    /// `c`: a commitment to whose it was.
+    /// `c`: a commitment to the key's owner.
     pub commit: [u8; 32],
     /// `kc`: a commitment to the key.
     pub key_commit: [u8; 32],
-    /// The last epoch in which the key lived.
+    /// The last epoch in which the key was live.
     pub epoch: u64,
-    /// Who said that he destroyed.
+    /// The evidence that supports the destruction.
     pub grade: Grade,
-    /// The weakest vault among the holders that count.
+    /// The weakest vault class among the holders that attested.
     pub strength: VaultClass,
-    /// Whether all nodes say that their files have nothing of what the key sealed.
+    /// Whether all nodes attest that their files contain no ciphertext of the key.
     pub is_purged: bool,
 }
 
@@ -161,18 +162,18 @@ impl ReceiptEntry {
         &self.leaf
     }
 
-    /// Its type's name, without prefix and version.
+    /// Its type name, without prefix and version.
     pub fn role(&self) -> &'static str {
         self.role
     }
 
-    /// That it is in the log.
+    /// Its inclusion proof.
     pub fn proof(&self) -> &Proof {
         &self.proof
     }
 }
 
-/// A receipt. Its bytes are its [`std::fmt::Display`], and no others parse to it.
+/// An erasure receipt. [`std::fmt::Display`] gives its only valid encoding.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Receipt {
     origin: String,
@@ -183,9 +184,9 @@ pub struct Receipt {
 }
 
 impl Receipt {
-    /// Makes a receipt of an erasure from entries of the log with their proofs, in any order. All proofs are of the same
-    /// checkpoint of the log `origin`, which is `eunoe/` and the realm; `policy_sha256` is of the policy that the receipt
-    /// is made for.
+    /// Assembles an erasure receipt from log entries with their proofs, in any order. All proofs must refer
+    /// to the same checkpoint of the log `origin`, which is `eunoe/` followed by the realm. `policy_sha256`
+    /// is the hash of the policy that the receipt is issued for.
     pub fn assemble(
         origin: &str,
         policy_sha256: [u8; 32],
@@ -225,12 +226,12 @@ impl Receipt {
         &self.realm
     }
 
-    /// The SHA-256 of the policy that the receipt was made for.
+    /// The SHA-256 of the policy that the receipt was issued for.
     pub fn policy_sha256(&self) -> &[u8; 32] {
         &self.policy_sha256
     }
 
-    /// What it says. Before [`verify`] that is only a claim.
+    /// The stated facts, which are only claims until [`verify`] succeeds.
     pub fn facts(&self) -> &ReceiptFacts {
         &self.facts
     }
@@ -241,7 +242,7 @@ impl Receipt {
     }
 }
 
-/// Each entry once, in the log's order: so a receipt has one spelling.
+/// Checks that each entry appears once and in log order, so that a receipt has exactly one encoding.
 fn check_order(entries: &[ReceiptEntry]) -> Result<(), ReceiptError> {
     if entries.is_empty() || entries.len() > RECEIPT_ENTRIES_MAX {
         return Err(ReceiptError::Count);

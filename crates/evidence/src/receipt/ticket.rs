@@ -1,5 +1,5 @@
-//! What the requester keeps: whom an erasure was about. With it, and with nothing else, a receipt's commitment can be
-//! recomputed. It is personal data.
+//! The erasure ticket, which the requester keeps. It identifies whose data was erased and is the only way to
+//! recompute a receipt's commitment. It is personal data.
 
 use std::fmt;
 
@@ -8,29 +8,30 @@ use sha2::{Digest as _, Sha256};
 use crate::encoding::encode_base64;
 use crate::json::{JsonError, Object};
 
-/// Bytes of a ticket at most.
+/// Maximum size of a ticket in bytes.
 pub const TICKET_BYTES_MAX: usize = 16 * 1024;
 
 const FORMAT: &str = "eunoe/erasure-ticket@v1";
 
-/// Why something is not a ticket.
+/// Why a ticket is malformed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum TicketError {
-    /// Not canonical JSON, or without a field, or with one too many.
+    /// The document is not canonical JSON, or has a missing or unexpected field.
     #[error(transparent)]
     Json(#[from] JsonError),
-    /// Of another format.
-    #[error("a ticket of another version, or none")]
+    /// The format identifier is wrong.
+    #[error("not a ticket, or an unsupported version")]
     Format,
-    /// A tenant's name that a ticket cannot hold.
-    #[error("a tenant's name with another character than printable ASCII, or with a quote or a backslash")]
+    /// The tenant name cannot be encoded in a ticket.
+    #[error("the tenant name contains a quote, a backslash or a character that is not printable ASCII")]
     Tenant,
     /// More than [`TICKET_BYTES_MAX`] bytes.
-    #[error("a ticket longer than the limit")]
+    #[error("the ticket exceeds the size limit")]
     TooLong,
 }
 
-/// A ticket. Its bytes are its [`fmt::Display`], and no others parse to it. Its `Debug` names nobody.
+/// An erasure ticket. [`fmt::Display`] gives its only valid encoding. Its `Debug` output contains no personal
+/// data.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Ticket {
     request: [u8; 16],
@@ -41,7 +42,7 @@ pub struct Ticket {
     blind: [u8; 32],
 }
 
-/// `c`: a commitment to whom or what a key is of. Nobody can test a guess without `blind`.
+/// Computes `c`, the commitment to a key's owner. A guess cannot be tested without `blind`.
 pub fn subject_commitment(
     realm: &[u8; 16],
     kid: &[u8; 16],
@@ -64,7 +65,8 @@ pub fn subject_commitment(
 }
 
 impl Ticket {
-    /// A ticket of an erasure: `reference` is what the tenant calls the subject, and empty for what has no such name.
+    /// Creates an erasure ticket. `reference` is the tenant's name for the subject, or empty for a target
+    /// without such a name.
     pub fn new(
         request: [u8; 16],
         commit: [u8; 32],
@@ -91,7 +93,7 @@ impl Ticket {
         Ok(ticket)
     }
 
-    /// Reads a ticket, and checks its form only.
+    /// Parses a ticket without verifying it.
     pub fn parse(bytes: &[u8]) -> Result<Self, TicketError> {
         if bytes.len() > TICKET_BYTES_MAX {
             return Err(TicketError::TooLong);
@@ -119,27 +121,27 @@ impl Ticket {
         )
     }
 
-    /// The erasure.
+    /// The erasure's id.
     pub fn request(&self) -> &[u8; 16] {
         &self.request
     }
 
-    /// The commitment that it says it opens.
+    /// The commitment that the ticket claims to open.
     pub fn commit(&self) -> &[u8; 32] {
         &self.commit
     }
 
-    /// The tenant that asked.
+    /// The tenant that requested the erasure.
     pub fn tenant(&self) -> &str {
         &self.tenant
     }
 
-    /// What the tenant calls the subject.
+    /// The tenant's name for the subject.
     pub fn reference(&self) -> &[u8] {
         &self.reference
     }
 
-    /// The commitment that it opens in a realm.
+    /// Computes the commitment that the ticket opens in a realm.
     pub fn opens(&self, realm: &[u8; 16]) -> [u8; 32] {
         subject_commitment(realm, &self.kid, &self.blind, &self.tenant, &self.reference)
     }

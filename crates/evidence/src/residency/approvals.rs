@@ -1,20 +1,21 @@
-//! By whose verdicts nodes were admitted: those that found their certificates right, and signed that.
+//! Admission approvals: the nodes that validated a joining node's certificate and signed an approval.
 
 use super::history::{Contradiction, NodeHistory, Residency, Wrong};
 use crate::json::Object;
 use crate::leaf::{Judged, VERDICT_MS};
 
-/// Who spoke for a node before it was admitted.
+/// The nodes that approved a node before its admission.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Verdicts {
-    /// The nodes, in the order of their ids.
+    /// The approvers, ordered by id.
     pub by: Vec<u64>,
-    /// How many nodes could have, as the log counts them: all but those that keep shares of the root and nothing else.
+    /// The number of eligible approvers according to the log: all nodes except those that only hold root key
+    /// shares.
     pub of: u64,
 }
 
 impl Residency {
-    /// A node speaks for a new one. What a suspended node says counts for nothing.
+    /// Records a node's approval of a joining node. A suspended node's approval has no effect.
     pub(super) fn judge(&mut self, entry: &Object<'_>) -> Result<(), Wrong> {
         let said = Judged::read(entry)?;
         let judge = self.admitted(entry)?;
@@ -25,8 +26,9 @@ impl Residency {
         Ok(())
     }
 
-    /// The words by which a new node is admitted, which have done their service then. From the first one on it takes them: only
-    /// whoever begins a new life of the data has nobody who could speak for him.
+    /// Checks and consumes the approvals for a joining node. Once the log contains one approval, every
+    /// admission requires them, except for the first node of a new incarnation, which has no possible
+    /// approvers.
     pub(super) fn approve(
         &mut self,
         (id, new): (u64, &NodeHistory),

@@ -1,4 +1,5 @@
-//! What entries say together about nodes and copies of the data. They have been checked to be in the log, all of them.
+//! Derives the history of nodes and data copies from the entries. The entries are already verified to be in
+//! the log and complete.
 
 use std::collections::BTreeMap;
 
@@ -7,151 +8,154 @@ use crate::distance::Coordinates;
 use crate::json::{JsonError, Object};
 use crate::leaf::{Judged, role_of};
 
-/// Where a cluster's nodes and copies of its data stood and stand, as its log says.
+/// The past and present locations of a cluster's nodes and data copies, according to its log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Residency {
-    /// Where nodes may stand: the name of the placement policy.
+    /// The name of the placement policy, which limits where nodes may be located.
     pub placement: String,
-    /// Up to when nothing is missing, in milliseconds since 1970, by the clock of the node that asked for the summary.
+    /// The time up to which the report is complete, in milliseconds since the Unix epoch, by the clock of the
+    /// node that requested the summary.
     pub until_ms: u64,
     /// Every node that was ever admitted.
     pub nodes: BTreeMap<u64, NodeHistory>,
-    /// Where sites are, by the last record of each.
+    /// The location of each site, according to its latest record.
     pub sites: BTreeMap<String, SiteRecord>,
-    /// How far away nodes were from each other at most.
+    /// Upper bounds on the distances between nodes.
     pub distances: Vec<Distance>,
-    /// How many kilometres from most others are too far for a node, since when; none if none are.
+    /// The maximum distance in kilometres between a node and most others, and when it was set; `None` if
+    /// there is no limit.
     pub distance_limit: Option<(u64, u64)>,
-    /// Every place outside of the nodes that was ever given a copy.
+    /// Every external sink that ever received a copy.
     pub sinks: Vec<Sink>,
-    /// How often the data began a new life from a backup.
+    /// The number of restores from backup.
     pub restored: u64,
-    /// On what clients of countries might read, in the order of the log.
+    /// The legal instruments under which clients in each country may read, in log order.
     pub transfers: Vec<Transfer>,
-    /// How often clients read, by the countries that their certificates and tokens named, as far as that is enough to name no
-    /// person.
+    /// Client read counts by the country in their certificates and tokens, where the count is large enough
+    /// not to identify a person.
     pub reads: BTreeMap<String, u64>,
-    /// Whether it took verdicts to admit a node by then.
+    /// Whether admission requires approvals at this point in the log.
     pub(super) takes_verdicts: bool,
 }
 
-/// On what clients of a country may read, from then on.
+/// The legal instrument under which clients in a country may read.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Transfer {
-    /// Which country.
+    /// The country.
     pub country: String,
-    /// On what.
+    /// The legal instrument.
     pub instrument: String,
-    /// SHA-256 of it.
+    /// SHA-256 of the instrument.
     pub evidence: [u8; 32],
-    /// Since when.
+    /// When it took effect.
     pub time_ms: u64,
 }
 
-/// A node's stay in a cluster.
+/// A node's membership history.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NodeHistory {
-    /// Where its certificate says that it stands.
+    /// The site in its certificate.
     pub site: String,
-    /// SHA-256 of the key that it must show.
+    /// SHA-256 of the public key that it must present.
     pub spki_sha256: [u8; 32],
-    /// When it was admitted, in milliseconds since 1970.
+    /// When it was admitted, in milliseconds since the Unix epoch.
     pub admitted_ms: u64,
-    /// By whose verdicts; none if it took none: it began the cluster or a new life of its data, or came before verdicts were asked
-    /// for.
+    /// The approvals for its admission. `None` if none were required: it bootstrapped the cluster or a new
+    /// incarnation, or joined before approvals were required.
     pub verdicts: Option<Verdicts>,
-    /// Whether it was removed for good. The log does not say when, only in which order.
+    /// Whether it was permanently removed. The log records the order of removals, but not their time.
     pub is_removed: bool,
-    /// What was said of it beside its site, the newest last.
+    /// Jurisdiction claims about it, oldest first.
     pub claims: Vec<Claims>,
-    /// Documents of others about where it is, the newest last.
+    /// Third-party documents about its location, oldest first.
     pub documents: Vec<Document>,
-    /// Each time that it was suspended.
+    /// Its suspensions.
     pub suspensions: Vec<Suspended>,
-    /// What it says of nodes that are not admitted yet.
+    /// Its approvals of nodes that are not yet admitted.
     pub(super) said: BTreeMap<u64, Judged>,
 }
 
-/// That an operator has somebody's document about where a node is.
+/// A record that an operator has a third-party document about a node's location.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Document {
-    /// Whose: `provider`, `network` or `hardware`.
+    /// The source: `provider`, `network` or `hardware`.
     pub kind: String,
-    /// Its SHA-256: ask for it, and look at it with a tool of its kind.
-    pub evidence: [u8; 32],
-    /// Since when.
-    pub time_ms: u64,
-}
-
-/// Whose law a node is under, as its operator says.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Claims {
-    /// The country of whoever operates it.
-    pub operator: String,
-    /// The country of the provider of its machine.
-    pub provider: String,
-    /// SHA-256 of what shows it.
-    pub evidence: [u8; 32],
-    /// When it was said.
-    pub time_ms: u64,
-}
-
-/// A time in which a node was given nothing.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Suspended {
-    /// Why.
-    pub reason: String,
-    /// SHA-256 of what shows it.
-    pub evidence: [u8; 32],
-    /// Since when.
-    pub from_ms: u64,
-    /// Until when, and the SHA-256 of what showed that it stands where it says; none while it lasts.
-    pub until: Option<(u64, [u8; 32])>,
-}
-
-/// Where a site is, as an operator recorded it.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct SiteRecord {
-    /// Its place on the ground.
-    pub coordinates: Coordinates,
-    /// SHA-256 of what shows it.
+    /// The document's SHA-256. Request the document and check it with a suitable tool.
     pub evidence: [u8; 32],
     /// When it was recorded.
     pub time_ms: u64,
 }
 
-/// A place outside of the nodes.
+/// A node's jurisdiction, as claimed by its operator.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Sink {
-    /// What it is for.
-    pub kind: String,
-    /// Where it stands, as the configuration says.
-    pub site: String,
-    /// When it was given something first.
+pub struct Claims {
+    /// The operator's country.
+    pub operator: String,
+    /// The country of the machine's provider.
+    pub provider: String,
+    /// SHA-256 of the supporting evidence.
+    pub evidence: [u8; 32],
+    /// When the claim was recorded.
     pub time_ms: u64,
 }
 
-/// Why entries cannot all be true.
+/// A period during which a node was suspended and received nothing.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Suspended {
+    /// The reason.
+    pub reason: String,
+    /// SHA-256 of the supporting evidence.
+    pub evidence: [u8; 32],
+    /// When the suspension started.
+    pub from_ms: u64,
+    /// When it ended, and the SHA-256 of the evidence that confirmed the node's location; `None` while it
+    /// lasts.
+    pub until: Option<(u64, [u8; 32])>,
+}
+
+/// A site's location, as recorded by an operator.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SiteRecord {
+    /// Its coordinates.
+    pub coordinates: Coordinates,
+    /// SHA-256 of the supporting evidence.
+    pub evidence: [u8; 32],
+    /// When it was recorded.
+    pub time_ms: u64,
+}
+
+/// A destination for data outside the nodes.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Sink {
+    /// Its purpose.
+    pub kind: String,
+    /// Its site, according to the configuration.
+    pub site: String,
+    /// When it first received data.
+    pub time_ms: u64,
+}
+
+/// How a report's entries contradict each other.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Contradiction {
-    /// It is about a node that was not admitted, or is removed.
-    #[error("node {0} is not admitted then")]
+    /// An entry refers to a node that is not admitted or was removed.
+    #[error("node {0} is not admitted at that point")]
     NotAdmitted(u64),
-    /// A node was admitted under an id that another one had.
-    #[error("node {0} is admitted for the second time, as another one")]
+    /// A node was admitted with another node's id.
+    #[error("the id of node {0} is reused for a different node")]
     IdUsedAgain(u64),
-    /// A node was suspended twice, or admitted again without that.
-    #[error("node {0} was suspended already, or was not suspended")]
+    /// A node was suspended twice, or readmitted without being suspended.
+    #[error("node {0} is suspended twice, or readmitted without being suspended")]
     Suspension(u64),
-    /// A node was admitted for which most others did not speak.
-    #[error("node {0} is admitted, and most others did not find its certificate right")]
+    /// A node was admitted without approval from a majority of the others.
+    #[error("node {0} was admitted although a majority of the other nodes did not approve its certificate")]
     NotJudged(u64),
-    /// There is no policy, or a second one.
-    #[error("there is not exactly one placement policy")]
+    /// There is no placement policy, or more than one.
+    #[error("expected exactly one placement policy")]
     Policy,
 }
 
-/// Why an entry is none of a report.
+/// Why an entry is not valid in a report.
 pub(super) enum Wrong {
     Form(JsonError),
     Untrue(Contradiction),
@@ -214,7 +218,7 @@ impl Residency {
                 entry.expect_only(&["node", "t"])?;
                 self.admitted(entry)?;
             }
-            // Its form and its signature are looked at with what is signed with it.
+            // Its fields and signature are verified together with the entries that this key signs.
             "node-keys" => {
                 self.admitted(entry)?;
             }
@@ -252,7 +256,7 @@ impl Residency {
         Ok(())
     }
 
-    /// What an entry says that is about no node.
+    /// Applies an entry that is not about a node.
     fn take_other(&mut self, role: &str, entry: &Object<'_>) -> Result<(), Wrong> {
         match role {
             "distance-limit" => {
@@ -282,14 +286,14 @@ impl Residency {
                 self.restored += 1;
             }
             _ => {
-                let (name, wanted) = ("t".to_owned(), "a type that says where something stands");
+                let (name, wanted) = ("t".to_owned(), "a residency entry type");
                 return Err(JsonError::Type { name, wanted }.into());
             }
         }
         Ok(())
     }
 
-    /// The node that an entry is about, which must be admitted.
+    /// Returns the node that an entry refers to, which must be admitted.
     pub(super) fn admitted(&mut self, entry: &Object<'_>) -> Result<&mut NodeHistory, Wrong> {
         let id = entry.number("node")?;
         let node = self.nodes.get_mut(&id).filter(|node| !node.is_removed);
@@ -316,7 +320,7 @@ impl Residency {
             self.nodes.insert(id, node);
             return Ok(());
         };
-        // It was about to leave, and stays after all.
+        // The node was marked as leaving and is staying after all.
         let is_same = (&known.site, known.spki_sha256) == (&node.site, node.spki_sha256);
         if is_same && !known.is_removed {
             Ok(())
@@ -372,7 +376,7 @@ impl Residency {
 }
 
 impl NodeHistory {
-    /// Whether it is suspended at the end of the report.
+    /// Whether the node is suspended at the end of the report.
     pub fn is_suspended(&self) -> bool {
         self.suspensions.last().is_some_and(|last| last.until.is_none())
     }

@@ -1,4 +1,4 @@
-//! How far away nodes were from each other at most, as they measured and signed it.
+//! Upper bounds on the distances between nodes, from their signed round-trip measurements.
 
 use std::collections::BTreeSet;
 
@@ -7,93 +7,99 @@ use crate::distance::reach_km;
 use crate::leaf::{Answered, Leaf, RoundTrips};
 use crate::node_keys::NodeKeys;
 
-/// Milliseconds after which a word is none about now. A node says every day what it measured, whether or not it is the same.
+/// The age in milliseconds after which a measurement is stale. A node attests its measurements daily, even if
+/// they are unchanged.
 const NEW_MS: u64 = 2 * 24 * 3_600_000;
 
-/// What a node measured of another one: whoever answered with that one's key was so near, and so was its data.
+/// One node's measurement of a peer, which bounds the distance to the holder of the peer's key and to its
+/// data.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Distance {
-    /// Who asked.
+    /// The measuring node.
     pub by: u64,
-    /// Who answered.
+    /// The responding node.
     pub peer: u64,
-    /// Microseconds from the question to the answer.
+    /// The round-trip time in microseconds.
     pub round_trip_us: u64,
-    /// When `by` said so, in milliseconds since 1970.
+    /// When `by` attested the measurement, in milliseconds since the Unix epoch.
     pub time_ms: u64,
-    /// From how many kilometres away the answer came at most.
+    /// The maximum distance of the responder, in kilometres.
     pub within_km: u64,
-    /// The same of the answer that showed that the node has the cluster's data, too; none if there was no such answer.
+    /// The bound for the response that also proved possession of the cluster's data; `None` if there was no
+    /// such response.
     pub data: Option<DataDistance>,
-    /// How many kilometres there are at least between the sites of the two, by the records of them; none if one has no record.
+    /// The minimum distance in kilometres between the two nodes' recorded sites; `None` if either has no
+    /// record.
     pub apart_km: Option<u64>,
 }
 
-/// From how far away rows were shown that all nodes have.
+/// The distance bound for a proof of possession of rows that all nodes store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DataDistance {
-    /// Microseconds from the question to the answer.
+    /// The round-trip time in microseconds.
     pub round_trip_us: u64,
-    /// From how many kilometres away the answer came at most.
+    /// The maximum distance of the responder, in kilometres.
     pub within_km: u64,
 }
 
-/// Why measurements do not show what is asked of them.
+/// Why the measurements do not prove the required distance.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum NotShown {
-    /// An answer was there before light could have been.
+    /// A response arrived faster than light could travel between the sites.
     #[error(
-        "node {peer} answered node {by} sooner than light goes between their sites: one of the two, or whoever has its key, is \
-         elsewhere, or the record of a site is wrong"
+        "node {peer} responded to node {by} faster than light travels between their sites: one of the \
+         nodes, or a holder of its key, is elsewhere, or a site record is wrong"
     )]
     TooNear {
-        /// Who asked.
+        /// The measuring node.
         by: u64,
-        /// Who answered.
+        /// The responding node.
         peer: u64,
     },
-    /// No other node that is in no doubt had an answer so soon.
+    /// No other active node measured a short enough round trip.
     #[error("no other node shows that node {node} is within {km} km of it")]
     TooFar {
-        /// Which node.
+        /// The node.
         node: u64,
-        /// What was asked for.
+        /// The required distance.
         km: u64,
     },
-    /// The node's key is near, or what has it, and nothing shows that its data is there too.
+    /// The node's key is within the distance, but nothing shows that its data is too.
     #[error(
-        "no other node shows that the data of node {node} is within {km} km of it, where the node's key is"
+        "no other node shows that the data of node {node} is within {km} km of it, although the node's key \
+         is"
     )]
     DataTooFar {
-        /// Which node.
+        /// The node.
         node: u64,
-        /// What was asked for.
+        /// The required distance.
         km: u64,
     },
-    /// Both are near some node, and nothing says how far these are from each other.
+    /// Each of two nodes is close to some node, but nothing bounds the distance between their groups.
     #[error(
-        "nodes {one} and {other} do not hang together through nodes that are shown to be within {km} km of each other"
+        "nodes {one} and {other} are not connected by a chain of nodes shown to be within {km} km of each \
+         other"
     )]
     Apart {
         /// The first node.
         one: u64,
-        /// One that does not hang together with it.
+        /// A node that is not connected to it.
         other: u64,
-        /// What was asked for.
+        /// The required distance.
         km: u64,
     },
 }
 
 impl Distance {
-    /// Whether the answer was there before light could have been, if both nodes are where the records of their sites say.
+    /// Whether the response arrived faster than light could travel between the two nodes' recorded sites.
     pub fn is_too_near(&self) -> bool {
         self.apart_km.is_some_and(|apart| apart > self.within_km)
     }
 }
 
 impl Residency {
-    /// Whether each node that is part of the cluster, and not suspended, is within `km` kilometres of another one, with its key and
-    /// with its data, all of them hang together through such pairs, and none is nearer than its site can be.
+    /// Checks that each member that is not suspended has its key and its data within `km` kilometres of
+    /// another, that such pairs connect all of them, and that none is closer than its site allows.
     pub fn require_within(&self, km: u64) -> Result<(), NotShown> {
         let is_good = |id: &u64| {
             let node = self.nodes.get(id);
@@ -106,7 +112,7 @@ impl Residency {
         if let Some(Distance { by, peer, .. }) = known.iter().find(|one| one.is_too_near()) {
             return Err(NotShown::TooNear { by: *by, peer: *peer });
         }
-        // What a node says of itself shows nothing, and neither does what was so before somebody moved it.
+        // Ignore a node's measurements of itself, and stale ones, which may predate a relocation.
         known.retain(|one| one.by != one.peer && self.until_ms.abs_diff(one.time_ms) <= NEW_MS);
         let is_shown = |node: &u64| known.iter().any(|one| one.peer == *node && one.within_km <= km);
         if let Some(node) = self.nodes.keys().find(|node| is_good(node) && !is_shown(node)) {
@@ -158,7 +164,7 @@ impl Residency {
     }
 }
 
-/// The nodes that a node hangs together with through these pairs, itself among them.
+/// Returns the nodes that these pairs connect to `node`, including itself.
 fn together_with(node: u64, pairs: &[&Distance]) -> BTreeSet<u64> {
     let mut together = BTreeSet::from([node]);
     loop {
@@ -174,7 +180,7 @@ fn together_with(node: u64, pairs: &[&Distance]) -> BTreeSet<u64> {
     }
 }
 
-/// What `words` say, if the nodes signed them: `entries` have their keys.
+/// Verifies the signatures of `measurements` with the node keys in `entries`, and returns the distances.
 pub(super) fn distances(
     realm: &[u8; 16],
     residency: &Residency,

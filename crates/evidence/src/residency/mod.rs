@@ -1,9 +1,10 @@
-//! Reports of where a cluster's nodes and copies of its data stand: every entry of the log that says so, and the one that sums
-//! them up, with its proof.
+//! Residency reports, which record where a cluster's nodes and data copies are located. A report contains
+//! every residency entry of the log, and the summary entry with its proof.
 //!
-//! The summary has the count of those entries and the root of a tree of them alone. So one proof is enough for all, and none can
-//! be left out, changed or added; what a report says follows from its entries. The same summary has the root of a tree of what nodes
-//! measured last, which changes too often to be among them.
+//! The summary contains the number of those entries and the root hash of a tree of only those entries. One
+//! proof therefore covers them all, and none can be omitted, changed or added; a report's claims follow from
+//! its entries. The summary also contains the root hash of a tree of the nodes' latest measurements, which
+//! change too often to be among the entries.
 
 mod approvals;
 mod history;
@@ -26,15 +27,16 @@ pub use history::{
 };
 pub use measurements::{DataDistance, Distance, NotShown};
 
-/// Bytes of a report at most: enough for as many entries as it may have, whatever they are.
+/// Maximum size of a report in bytes: enough for the maximum number of entries of any type.
 pub const RESIDENCY_BYTES_MAX: usize = 24 * 1024 * 1024;
 
-/// Entries of a report at most, without the summary. A report has all that there ever were: of three nodes with a new document every
-/// six hours they are 4,380 in a year.
+/// Maximum number of entries in a report, excluding the summary. A report contains the full history: three
+/// nodes that each record a document every six hours add 4,380 entries a year.
 pub const RESIDENCY_ENTRIES_MAX: usize = 65_536;
 
-/// Seconds by which a summary may seem later than the newest cosignature of its log. Its time is by the clock of the node that
-/// asked for it, and the cosigners' clocks may be behind that one. Clocks that somebody looks after differ by less.
+/// Seconds by which a summary's time may exceed the newest cosignature of its log. The time comes from the
+/// node that requested the summary, and the cosigners' clocks may be behind. Properly maintained clocks
+/// differ by less.
 const CLOCK_SKEW_S: u64 = 300;
 
 const FORMAT: &str = "eunoe/residency-report@v1";
@@ -48,116 +50,122 @@ const FIELDS: [&str; 7] = [
     "summary",
 ];
 
-/// What a way to know a place shows, and what it does not.
+/// One kind of location evidence, with what it does and does not prove.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Layer {
     /// Its name in reports.
     pub id: &'static str,
-    /// What it shows where a report has it; for those that no report has, that nothing follows from them.
+    /// What it proves if a report includes it. For a layer that no report includes, this states that nothing
+    /// follows from it.
     pub shows: &'static str,
-    /// What it does not show.
+    /// What it does not prove.
     pub not: &'static str,
 }
 
-/// All ways, also those that reports of this version have nothing of.
+/// All layers, including those that reports of this version do not use.
 pub const LAYERS: [Layer; 8] = [
     Layer {
         id: "site",
-        shows: "which place the node's certificate names, and with it who answers for that: whoever signed the certificate",
+        shows: "which site the node's certificate names, and therefore who is responsible for that claim: \
+             the certificate's issuer",
         not: "that the machine is there",
     },
     Layer {
         id: "verdicts",
-        shows: "which nodes had checked that certificate when the node was admitted, each with its own authorities and its own clock",
-        not: "that whoever signed the certificate was right",
+        shows: "which nodes checked that certificate when the node was admitted, each with its own CAs and \
+             its own clock",
+        not: "that the certificate's issuer was right",
     },
     Layer {
         id: "evidence",
-        shows: "on which document somebody decided, by its SHA-256: ask the operator for it and compare",
+        shows: "which document a decision was based on, by its SHA-256: request it from the operator and \
+             compare",
         not: "that the document is true",
     },
     Layer {
         id: "claims",
-        shows: "whose law the operator says that he and his provider are under",
+        shows: "which jurisdictions the operator claims for itself and its provider",
         not: "that no other state can compel either of them",
     },
     Layer {
         id: "coordinates",
-        shows: "where on the ground the operator says that a site is",
+        shows: "the coordinates that the operator claims for a site",
         not: "that there is a data centre there, or a node in it",
     },
     Layer {
         id: "distance",
-        shows: "from how far away at most the holder of a node's key answered another node: nothing is faster than light",
-        not: "that the data is where the key is, or that the node that asked is where it says",
+        shows: "the maximum distance from which the holder of a node's key responded to another node, \
+             bounded by the speed of light",
+        not: "that the data is where the key is, or that the measuring node is where it claims to be",
     },
     Layer {
         id: "possession",
-        shows: "from how far away at most whoever answered with the node's key had rows that only the cluster's nodes have, drawn at \
-                random",
+        shows: "the maximum distance from which the holder of a node's key proved possession of randomly \
+             chosen rows that only the cluster's nodes have",
         not: "that there is no other copy elsewhere, or that messages are where those rows are",
     },
     Layer {
         id: "documents",
-        shows: "which documents of the provider, of the network and of its hardware the operator says that he has about a node, by their \
-                SHA-256",
-        not: "what they say, or that somebody looked: ask for them, and read them with a tool of their kind",
+        shows: "which provider, network and hardware documents the operator claims to have about a node, \
+             by their SHA-256",
+        not: "what they contain, or that anyone reviewed them: request them and check them with a suitable \
+             tool",
     },
 ];
 
-/// Why something is no report, or proves nothing.
+/// Why a report is malformed or invalid.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ResidencyError {
-    /// Not canonical JSON, or with other fields than its own.
+    /// The document is not canonical JSON or has the wrong fields.
     #[error(transparent)]
     Json(#[from] JsonError),
-    /// A field has a value that no report of this version has there.
-    #[error("the field {0:?} is not what a residency report has there")]
+    /// A field has a value that this version of the format does not allow.
+    #[error("the residency report's field {0:?} has an invalid value")]
     Field(&'static str),
     /// More than [`RESIDENCY_ENTRIES_MAX`] entries, or longer than [`RESIDENCY_BYTES_MAX`].
-    #[error("a report longer than the limit")]
+    #[error("the report exceeds the size limit")]
     TooLong,
-    /// The proof has not the form of one.
+    /// The proof is malformed.
     #[error("the proof of the summary: {0}")]
     Proof(ProofError),
-    /// The report was made for another policy than the one that it is checked with.
-    #[error("the report was made for another policy")]
+    /// The report was issued for a different policy from the one used to verify it.
+    #[error("the report was issued for a different policy")]
     OtherPolicy,
-    /// The checkpoint is of another log.
-    #[error("the checkpoint is of another log than the report")]
+    /// The checkpoint belongs to a different log.
+    #[error("the checkpoint and the report belong to different logs")]
     Origin,
     /// The summary is not in the log.
     #[error("the summary is not in the log: {0}")]
     Inclusion(VerifyError),
     /// An entry is missing, changed or added.
-    #[error("the entries are not those that the summary is of: one is missing, changed or added")]
+    #[error("the entries do not match the summary: one is missing, changed or added")]
     OtherEntries,
-    /// An entry is not of a type that says where something stands, or has not the fields of its type.
+    /// An entry is not a residency entry, or does not have the fields of its type.
     #[error("entry {place} of the report: {error}")]
     Entry {
-        /// Its place in the report, from 0; what was measured comes last.
+        /// Its zero-based position in the report; measurements come last.
         place: usize,
-        /// What is wrong.
+        /// The cause.
         error: JsonError,
     },
-    /// A node did not sign what it is said to have measured, or its keys.
-    #[error("what node {node} is said to say: {error}")]
+    /// A node's signature over its measurements or its keys is invalid.
+    #[error("invalid attestation of node {node}: {error}")]
     Word {
-        /// Which node.
+        /// The node.
         node: u64,
-        /// What is wrong.
+        /// The cause.
         error: AttestationError,
     },
-    /// The entries cannot all be true.
+    /// The entries contradict each other.
     #[error("entry {place} of the report: {error}")]
     Contradiction {
-        /// Its place in the report, from 0.
+        /// The entry's zero-based position in the report.
         place: usize,
-        /// What is wrong.
+        /// The cause.
         error: Contradiction,
     },
-    /// The summary claims to know what was said after all cosigners had signed.
-    #[error("the summary is of a later time than all signatures of its log")]
+    /// The summary claims to be complete up to a time after all cosignatures.
+    #[error("the summary's time is later than all cosignatures of its log")]
     Later,
     /// The policy does not trust the checkpoint.
     #[error(transparent)]
@@ -165,7 +173,7 @@ pub enum ResidencyError {
 }
 
 impl ResidencyError {
-    /// What was being checked.
+    /// Returns the name of the check that failed.
     pub fn clause(&self) -> &'static str {
         match self {
             Self::Json(_) | Self::Field(_) | Self::TooLong | Self::Proof(_) => "form",
@@ -183,7 +191,7 @@ impl ResidencyError {
     }
 }
 
-/// A report. Its bytes are its [`fmt::Display`], and no others parse to it.
+/// A residency report. [`fmt::Display`] gives its only valid encoding.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ResidencyReport {
     origin: String,
@@ -195,12 +203,12 @@ pub struct ResidencyReport {
 }
 
 impl ResidencyReport {
-    /// Makes a report of all entries that say where something stands, in the log's order, of what each node measured last, in the
-    /// order of their ids, and of the entry that sums them up.
+    /// Assembles a report from all residency entries in log order, each node's latest measurements ordered by
+    /// node id, and the summary entry.
     ///
     /// # Errors
     ///
-    /// If they are not what [`verify`](Self::verify) accepts, whoever signed the checkpoint, and when.
+    /// Fails if [`verify`](Self::verify) would reject them, ignoring the checkpoint's signers and timestamps.
     pub fn assemble(
         policy_sha256: [u8; 32],
         (entries, measured): (Vec<Vec<u8>>, Vec<Vec<u8>>),
@@ -222,7 +230,7 @@ impl ResidencyReport {
         Ok(report)
     }
 
-    /// Reads a report, and checks its form only.
+    /// Parses a report without verifying it.
     pub fn parse(bytes: &[u8]) -> Result<Self, ResidencyError> {
         let report = Object::parse_within(bytes, RESIDENCY_BYTES_MAX)?;
         report.expect_only(&FIELDS)?;
@@ -246,8 +254,9 @@ impl ResidencyReport {
         &self.origin
     }
 
-    /// Checks the report, and says what follows from it. The policy comes from another channel than the report. If nobody
-    /// cosigned, the time up to which it is complete is the word of the node that asked for the summary.
+    /// Verifies the report and returns the derived history. The policy must come through a different channel
+    /// from the report. Without a cosignature, the time up to which the report is complete is only a claim of
+    /// the node that requested the summary.
     pub fn verify(&self, policy: &Policy) -> Result<(Residency, Agreement), ResidencyError> {
         if self.policy_sha256 != *policy.sha256() {
             return Err(ResidencyError::OtherPolicy);
@@ -262,7 +271,8 @@ impl ResidencyReport {
         Ok((residency, agreement))
     }
 
-    /// What the entries say together, if they are all that the summary is of, and that is in the log.
+    /// Derives the history, after checking that the entries match the summary and that the summary is in the
+    /// log.
     fn history(&self) -> Result<Residency, ResidencyError> {
         if self.proof.checkpoint().checkpoint().origin() != self.origin {
             return Err(ResidencyError::Origin);
@@ -276,7 +286,7 @@ impl ResidencyReport {
             return Err(ResidencyError::Field("summary"));
         }
         let root = |entries: &[Vec<u8>]| root_of(entries.iter().map(|entry| leaf_hash(entry)));
-        // Where nothing was measured, the summary says nothing of it.
+        // The summary omits this field if there are no measurements.
         let measured = summary.get("measured").map(|_| summary.array("measured"));
         let wanted = (!self.measured.is_empty()).then(|| root(&self.measured));
         let is_whole = summary.number("count")? == self.entries.len() as u64;
@@ -291,7 +301,7 @@ impl ResidencyReport {
     }
 }
 
-/// How often clients of countries read. Where nobody did, the summary says nothing of it.
+/// Reads the client read counts by country. The summary omits them if there were no reads.
 fn read_reads(summary: &Object<'_>) -> Result<BTreeMap<String, u64>, ResidencyError> {
     if summary.get("readers").is_none() && summary.get("reads").is_none() {
         return Ok(BTreeMap::new());
@@ -314,7 +324,7 @@ fn read_entries(report: &Object<'_>, name: &'static str) -> Result<Vec<Vec<u8>>,
     entries.ok_or(ResidencyError::Field(name))
 }
 
-/// The document. Its fields are written in the order of their names.
+/// Writes the document, with its fields sorted by name.
 impl fmt::Display for ResidencyReport {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let list = |entries: &[Vec<u8>]| {

@@ -1,29 +1,29 @@
-//! The bytes of tiles: hashes one after the other, entries each behind its length (tlog-tiles).
+//! The encoding of tiles: concatenated hashes, or length-prefixed entries (tlog-tiles).
 
 use eunoe_merkle::{Hash, HashSource, ProveError, subtree_at};
 
 use super::id::{TileId, TileKind, shift};
 
-/// Bytes of a log entry at most: what its length prefix can say.
+/// Maximum size of a log entry in bytes, as limited by its length prefix.
 pub const ENTRY_BYTES_MAX: usize = u16::MAX as usize;
 
 const HASH_BYTES: usize = 32;
 
-/// Why bytes are not a tile's content.
+/// Why a tile's content is invalid.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum TileContentError {
-    /// Hashes were asked of an entry bundle, or entries of a tile of hashes.
-    #[error("content of the other kind of tile")]
+    /// An entry bundle was decoded as hashes, or a hash tile as entries.
+    #[error("wrong kind of tile")]
     Kind,
-    /// Not as many hashes or entries as the tile is wide, or bytes after the last.
-    #[error("content of another width than its tile's")]
+    /// The number of hashes or entries differs from the tile's width, or there are trailing bytes.
+    #[error("the content does not match the tile's width")]
     Width,
     /// More than [`ENTRY_BYTES_MAX`] bytes.
-    #[error("an entry that is too long")]
+    #[error("an entry is too long")]
     EntryTooLong,
 }
 
-/// Reads a tile of hashes.
+/// Decodes a hash tile.
 pub fn decode_hashes(tile: &TileId, bytes: &[u8]) -> Result<Vec<Hash>, TileContentError> {
     if tile.kind() == TileKind::Entries {
         return Err(TileContentError::Kind);
@@ -36,12 +36,12 @@ pub fn decode_hashes(tile: &TileId, bytes: &[u8]) -> Result<Vec<Hash>, TileConte
     }
 }
 
-/// The bytes of a tile of hashes.
+/// Encodes a hash tile.
 pub fn encode_hashes(hashes: &[Hash]) -> Vec<u8> {
     hashes.concat()
 }
 
-/// Reads an entry bundle: for each entry its length as two bytes, the higher first, and its bytes.
+/// Decodes an entry bundle, in which each entry is prefixed with its length as two big-endian bytes.
 pub fn decode_entries<'a>(tile: &TileId, bytes: &'a [u8]) -> Result<Vec<&'a [u8]>, TileContentError> {
     if tile.kind() != TileKind::Entries {
         return Err(TileContentError::Kind);
@@ -62,7 +62,7 @@ pub fn decode_entries<'a>(tile: &TileId, bytes: &'a [u8]) -> Result<Vec<&'a [u8]
     }
 }
 
-/// The bytes of an entry bundle.
+/// Encodes an entry bundle.
 pub fn encode_entries<E: AsRef<[u8]>>(entries: &[E]) -> Result<Vec<u8>, TileContentError> {
     let mut bytes = Vec::new();
     for entry in entries.iter().map(AsRef::as_ref) {
@@ -73,8 +73,8 @@ pub fn encode_entries<E: AsRef<[u8]>>(entries: &[E]) -> Result<Vec<u8>, TileCont
     Ok(bytes)
 }
 
-/// The hashes that belong in a tile, from a source that has at least the leaves below them. A tile of entries has
-/// the hashes of its leaves.
+/// Computes a tile's hashes from a source that has at least the leaves below them. For an entry bundle, these
+/// are its leaf hashes.
 pub fn tile_hashes<S: HashSource + ?Sized>(
     source: &S,
     tile: &TileId,

@@ -4,38 +4,38 @@ use std::fmt;
 
 use crate::encoding::{SIZE_MAX, decimal};
 
-/// Hashes of a full tile of hashes, entries of a full bundle.
+/// The number of hashes in a full hash tile, and of entries in a full bundle.
 pub const TILE_WIDTH: u16 = 256;
 
-/// The highest level with hashes in a tree of fewer than 2^63 leaves. Paths may have levels up to 63; no log has such
-/// tiles, and they are refused.
+/// The highest level with hashes in a tree of fewer than 2^63 leaves. Paths may have levels up to 63, but no
+/// log has such tiles and they are rejected.
 pub const TILE_LEVEL_MAX: u8 = 7;
 
-/// The logarithm of [`TILE_WIDTH`]: a hash of level L stands for 2^(8·L) leaves.
+/// The base-2 logarithm of [`TILE_WIDTH`]: a hash at level L covers 2^(8·L) leaves.
 const HEIGHT: u32 = 8;
 /// The longest path: `tile/entries`, six groups of an index below 2^55, `.p/255`.
 const PATH_BYTES_MAX: usize = 64;
 
-/// Why a path names no tile.
+/// Why a tile path is invalid.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum TilePathError {
-    /// Not `tile/<L>/<N>[.p/<W>]`, or not in its one spelling.
-    #[error("not the canonical path of a tile")]
+    /// The path is not a canonical `tile/<L>/<N>[.p/<W>]`.
+    #[error("not a canonical tile path")]
     Form,
     /// No tree of fewer than 2^63 leaves has this tile.
-    #[error("a tile that no tree has")]
+    #[error("the tile is out of range")]
     Range,
 }
 
-/// What a tile holds.
+/// The kind of content in a tile.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum TileKind {
     /// Hashes of complete subtrees of 2^(8·level) leaves.
     Hashes {
-        /// 0 to [`TILE_LEVEL_MAX`]; hashes of level 0 are those of leaves.
+        /// 0 to [`TILE_LEVEL_MAX`]; level 0 contains leaf hashes.
         level: u8,
     },
-    /// The entries whose hashes are those of the tile of level 0 with the same index and width: an entry bundle.
+    /// An entry bundle: the entries whose hashes are in the level 0 tile with the same index and width.
     Entries,
 }
 
@@ -48,7 +48,7 @@ impl TileKind {
     }
 }
 
-/// A tile. Its path, below the log's prefix, is its [`fmt::Display`].
+/// Identifies a tile. [`fmt::Display`] gives its path relative to the log's prefix.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct TileId {
     kind: TileKind,
@@ -57,8 +57,8 @@ pub struct TileId {
 }
 
 impl TileId {
-    /// The tile number `index` of its kind, with 1 to [`TILE_WIDTH`] hashes or entries; fewer than that is a partial
-    /// tile.
+    /// Identifies tile number `index` of its kind, with 1 to [`TILE_WIDTH`] hashes or entries. A tile with
+    /// fewer than the maximum is partial.
     pub fn new(kind: TileKind, index: u64, width: u16) -> Result<Self, TilePathError> {
         let level = kind.level();
         if level > TILE_LEVEL_MAX || width == 0 || width > TILE_WIDTH {
@@ -73,15 +73,15 @@ impl TileId {
         }
     }
 
-    /// The tile in which a tree of `size` leaves has the hash or entry number `position` of `kind`, as wide as it is
-    /// in that tree. None if the tree does not have it.
+    /// Returns the tile that contains hash or entry number `position` of `kind` in a tree of `size` leaves,
+    /// with its width in that tree. Returns `None` if the position is outside the tree.
     pub fn holding(kind: TileKind, position: u64, size: u64) -> Option<Self> {
         let level = kind.level();
         let total = (level <= TILE_LEVEL_MAX && size <= SIZE_MAX).then(|| size >> shift(level))?;
         (position < total).then(|| Self::of_total(kind, position / u64::from(TILE_WIDTH), total))
     }
 
-    /// Reads a path, such as `tile/0/x001/x234/067.p/8`.
+    /// Parses a path, such as `tile/0/x001/x234/067.p/8`.
     pub fn parse(path: &str) -> Result<Self, TilePathError> {
         if path.len() > PATH_BYTES_MAX {
             return Err(TilePathError::Form);
@@ -99,7 +99,7 @@ impl TileId {
             None => (rest, TILE_WIDTH),
         };
         let tile = Self::new(kind, index_of(index)?, width)?;
-        // Leading groups of zeros are another spelling.
+        // Leading groups of zeros are not canonical.
         if tile.to_string() == path {
             Ok(tile)
         } else {
@@ -107,27 +107,28 @@ impl TileId {
         }
     }
 
-    /// What it holds.
+    /// The kind of content.
     pub fn kind(&self) -> TileKind {
         self.kind
     }
 
-    /// Its number among those of its kind.
+    /// Its index among the tiles of its kind.
     pub fn index(&self) -> u64 {
         self.index
     }
 
-    /// Hashes or entries in it.
+    /// The number of hashes or entries in it.
     pub fn width(&self) -> u16 {
         self.width
     }
 
-    /// The number, among all hashes or entries of its kind, of the first in it.
+    /// The position of its first item among all hashes or entries of its kind.
     pub fn first(&self) -> u64 {
         self.index * u64::from(TILE_WIDTH)
     }
 
-    /// The tile number `index` in a tree that has `total` hashes of this kind, more than the tile's first.
+    /// Returns tile number `index` of a tree with `total` hashes of this kind. `total` must exceed the tile's
+    /// first position.
     fn of_total(kind: TileKind, index: u64, total: u64) -> Self {
         let width = (total - index * u64::from(TILE_WIDTH)).min(TILE_WIDTH.into());
         // At most 256.
@@ -159,8 +160,9 @@ impl fmt::Display for TileId {
     }
 }
 
-/// The tiles, of hashes and entries, that a tree of `new` leaves has and the tree of `old` has not, each as wide as
-/// in the new tree. A log that has published these after the last of its checkpoints may publish the next.
+/// Returns the hash tiles and entry bundles that a tree of `new` leaves has and the tree of `old` leaves
+/// lacks, with their widths in the new tree. A log may publish its next checkpoint once it has published
+/// these.
 pub fn tiles_between(old: u64, new: u64) -> impl Iterator<Item = TileId> {
     let levels = (0..=TILE_LEVEL_MAX).map(|level| TileKind::Hashes { level });
     levels.chain([TileKind::Entries]).flat_map(move |kind| {
@@ -178,12 +180,12 @@ pub fn tiles_between(old: u64, new: u64) -> impl Iterator<Item = TileId> {
     })
 }
 
-/// The logarithm of the leaves that a hash of this level stands for.
+/// The base-2 logarithm of the number of leaves that a hash at this level covers.
 pub(super) fn shift(level: u8) -> u32 {
     u32::from(level) * HEIGHT
 }
 
-/// A level, which may be one that no tree has; [`TileId::new`] tells.
+/// Parses a level. [`TileId::new`] checks its range.
 fn level_of(text: &str) -> Result<u8, TilePathError> {
     decimal(text)
         .and_then(|level| u8::try_from(level).ok())
@@ -197,7 +199,7 @@ fn partial_width_of(text: &str) -> Result<u16, TilePathError> {
         .ok_or(TilePathError::Form)
 }
 
-/// An index of three-digit groups, all but the last with an `x` before it.
+/// Parses an index made of three-digit groups, each but the last prefixed with `x`.
 fn index_of(text: &str) -> Result<u64, TilePathError> {
     let mut groups = text.split('/').peekable();
     let mut index = 0_u64;

@@ -1,4 +1,4 @@
-//! The log as static files: which tiles there are and what is in them (tlog-tiles).
+//! The log as static files: the set of tiles and their contents (tlog-tiles).
 
 mod content;
 mod id;

@@ -1,4 +1,4 @@
-//! A Merkle tree that is read from tiles, by a server from its files or by a verifier from what it downloaded.
+//! A Merkle tree backed by tiles: a server's files, or a verifier's downloads.
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -7,15 +7,16 @@ use eunoe_merkle::{Hash, HashSource, root_of};
 
 use super::id::{TILE_LEVEL_MAX, TILE_WIDTH, TileId, TileKind};
 
-/// Hashes of a tile that stand below one hash of the next level: a subtree of this height and up is in the next tile.
+/// The number of tree levels that a tile spans. A subtree of this height or more is in the next tile level.
 const HEIGHT: u32 = TILE_WIDTH.ilog2();
 
-/// Where tiles of hashes are read from.
+/// A source of hash tiles.
 pub trait TileSource {
-    /// What reading may fail with.
+    /// The read error.
     type Error;
 
-    /// The hashes of a tile, decoded. More than its width is fine: once a tile is full, a log may have no partial one.
+    /// Returns a tile's decoded hashes. It may return more than the width, because a log may drop a partial
+    /// tile once the tile is full.
     fn hashes(&self, tile: &TileId) -> Result<Vec<Hash>, Self::Error>;
 }
 
@@ -23,31 +24,31 @@ pub trait TileSource {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum TileTreeError<E> {
     /// The hash is not in the tree.
-    #[error("outside of the tree")]
+    #[error("the hash is outside the tree")]
     Range,
-    /// The source has a tile of fewer hashes than the tree's size asks for.
-    #[error("a tile with too few hashes: {0}")]
+    /// The source's tile has fewer hashes than the tree size requires.
+    #[error("the tile has too few hashes: {0}")]
     Width(TileId),
     /// The source failed.
     #[error(transparent)]
     Source(E),
 }
 
-/// The tree of `size` leaves in tiles: proofs read at most one or two tiles of each level.
+/// A tree of `size` leaves backed by tiles. A proof reads at most two tiles per level.
 ///
-/// The hashes are believed as they come. A proof that is made from them is worth what its check against a signed root
-/// says, and nothing before that.
+/// The hashes are not verified. A proof built from them means nothing until it is checked against a signed
+/// root hash.
 pub struct TiledTree<'a, S: ?Sized> {
     source: &'a S,
     size: u64,
-    /// The tile of each level that was read last; a proof asks for it again and again.
+    /// The last tile read at each level, cached because a proof uses it repeatedly.
     last: RefCell<[Option<ReadTile>; TILE_LEVEL_MAX as usize + 1]>,
 }
 
 type ReadTile = (TileId, Rc<[Hash]>);
 
 impl<'a, S: TileSource + ?Sized> TiledTree<'a, S> {
-    /// The tree of `size` leaves.
+    /// Creates the tree of `size` leaves.
     pub fn new(source: &'a S, size: u64) -> Self {
         Self {
             source,
@@ -56,13 +57,13 @@ impl<'a, S: TileSource + ?Sized> TiledTree<'a, S> {
         }
     }
 
-    /// The hashes from number `first` on of a level, `count` of them, which one tile holds.
+    /// Returns `count` hashes of a level, starting at `first`. They must all be in one tile.
     fn hashes(&self, level: u8, first: u64, count: usize) -> Result<Vec<Hash>, TileTreeError<S::Error>> {
         let last = first + (count as u64 - 1);
         let tile =
             TileId::holding(TileKind::Hashes { level }, last, self.size).ok_or(TileTreeError::Range)?;
         let hashes = self.tile(level, tile)?;
-        // The tile is no further than its last hash.
+        // The tile does not start after the requested hashes.
         let place = usize::try_from(first - tile.first()).map_err(|_| TileTreeError::Range)?;
         let found = hashes.get(place..place + count);
         found.map(<[Hash]>::to_vec).ok_or(TileTreeError::Width(tile))

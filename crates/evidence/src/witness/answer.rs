@@ -1,47 +1,49 @@
-//! What a witness answers.
+//! A witness's response.
 
 use crate::encoding::decimal;
 use crate::note::{NOTE_BYTES_MAX, NoteError, SignatureLine, parse_lines};
 
-/// The media type of a conflict's body.
+/// The media type of a conflict response's body.
 pub const SIZE_CONTENT_TYPE: &str = "text/x.tlog.size";
 
-/// Why an answer says nothing.
+/// Why a response is invalid.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum AnswerError {
-    /// A status that the protocol does not have.
-    #[error("status {0}, which witnesses do not answer with")]
+    /// The protocol does not define this status.
+    #[error("unexpected status {0}")]
     Status(u16),
     /// The body is not a list of signature lines.
     #[error("not a list of cosignatures: {0}")]
     Cosignatures(#[from] NoteError),
-    /// The body is not a tree size and a newline.
-    #[error("a conflict without a canonical tree size")]
+    /// The body is not a tree size followed by a newline.
+    #[error("the conflict response has no canonical tree size")]
     Size,
 }
 
-/// The answer to an `add-checkpoint` request.
+/// The response to an `add-checkpoint` request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum WitnessAnswer {
-    /// 200: lines to add to the checkpoint, once they have been checked.
+    /// 200: lines to add to the checkpoint after verifying them.
     Cosigned(Vec<SignatureLine>),
-    /// 400: the request has another form, or an old size above the new one.
+    /// 400: the request is malformed, or its old size exceeds the new size.
     BadRequest,
     /// 403: no key that the witness trusts for this log signed the checkpoint.
     Forbidden,
     /// 404: the witness does not know the log.
     NotFound,
-    /// 409: the old size is not that of the last cosigned tree, or that tree has the same size and another root.
+    /// 409: the old size is not that of the last cosigned tree, or that tree has the same size and a
+    /// different root hash.
     Conflict {
-        /// Leaves of the tree that the witness cosigned last.
+        /// The size of the last tree that the witness cosigned.
         size: u64,
     },
-    /// 422: the consistency proof is wrong.
+    /// 422: the consistency proof is invalid.
     Unprocessable,
 }
 
 impl WitnessAnswer {
-    /// Reads an answer of an HTTP status and a body. Bodies of refusals without content are not looked at.
+    /// Parses a response from its HTTP status and body. The body is ignored for rejections that carry no
+    /// data.
     pub fn parse(status: u16, body: &[u8]) -> Result<Self, AnswerError> {
         match status {
             200 => Ok(Self::Cosigned(parse_cosignatures(body)?)),
@@ -70,7 +72,7 @@ impl WitnessAnswer {
         }
     }
 
-    /// Its body. That of a conflict has the type [`SIZE_CONTENT_TYPE`].
+    /// Its body. For a conflict, the media type is [`SIZE_CONTENT_TYPE`].
     pub fn body(&self) -> String {
         match self {
             Self::Cosigned(lines) => lines.iter().map(|line| format!("{line}\n")).collect(),

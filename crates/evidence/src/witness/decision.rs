@@ -1,4 +1,4 @@
-//! Whether a witness cosigns. A decision without memory: the last tree head comes in, the next goes out.
+//! Decides whether a witness cosigns. The decision is stateless: it maps the last tree head to the next.
 
 use eunoe_merkle::{Hash, VerifyError, empty_root};
 
@@ -9,17 +9,17 @@ use crate::key::{KeyError, SignatureType, VerifierKey};
 use crate::note::{SignatureLine, UntrustedNote};
 use crate::signer::{Cosigner, SignError};
 
-/// What a witness remembers of a log: the largest tree that it cosigned.
+/// A witness's state for one log: the largest tree that it cosigned.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TreeHead {
-    /// Leaves.
+    /// The number of leaves.
     pub size: u64,
-    /// The root.
+    /// The root hash.
     pub root: Hash,
 }
 
 impl TreeHead {
-    /// The head of a log of which nothing has been cosigned.
+    /// The head of a log for which nothing has been cosigned.
     pub fn empty() -> Self {
         Self {
             size: 0,
@@ -28,34 +28,34 @@ impl TreeHead {
     }
 }
 
-/// Why a witness does not cosign, in the order in which it is checked.
+/// Why a witness does not cosign, in the order of the checks.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Refusal {
     /// No key is trusted for this origin.
-    #[error("the log is not known")]
+    #[error("unknown log")]
     UnknownOrigin,
-    /// No trusted key of the log signed, or a trusted key's signature is wrong.
-    #[error("the log's signature: {0}")]
+    /// No trusted key of the log signed, or a trusted key's signature is invalid.
+    #[error("the log's signature is not trusted: {0}")]
     Signature(#[from] UntrustedNote),
-    /// The request's old size is above the checkpoint's.
-    #[error("an old size above the checkpoint's")]
+    /// The request's old size exceeds the checkpoint's size.
+    #[error("the old size exceeds the checkpoint's size")]
     OldSize,
-    /// The request begins at another size than the one that was cosigned last.
-    #[error("the tree that was cosigned last has {0} leaves")]
+    /// The request's old size differs from the last cosigned size.
+    #[error("the last cosigned tree has {0} leaves")]
     OtherSize(u64),
-    /// Two roots of one size: the log forked.
-    #[error("another root than the one that was cosigned for {0} leaves")]
+    /// There are two root hashes for one size, so the log has forked.
+    #[error("the root hash differs from the one cosigned for {0} leaves")]
     Forked(u64),
-    /// The new tree does not begin with the old one, or the proof is wrong.
-    #[error("not shown to continue what was cosigned: {0}")]
+    /// The old tree is not a prefix of the new one, or the proof is invalid.
+    #[error("consistency with the last cosigned tree is not proved: {0}")]
     Inconsistent(VerifyError),
-    /// The time that was given is out of range.
+    /// The given time is out of range.
     #[error(transparent)]
     Sign(#[from] SignError),
 }
 
 impl Refusal {
-    /// What the one who asked is told. None if the fault is not his.
+    /// Returns the response for the requester, or `None` if the error is not the requester's fault.
     pub fn answer(&self) -> Option<WitnessAnswer> {
         match self {
             Self::UnknownOrigin => Some(WitnessAnswer::NotFound),
@@ -68,16 +68,16 @@ impl Refusal {
     }
 }
 
-/// What a witness does when it cosigns.
+/// The result of cosigning.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Witnessed {
-    /// What it must have on disk, in place of what it had, before anybody sees the cosignature.
+    /// The new head, which must replace the old one on disk before the cosignature is released.
     pub head: TreeHead,
     /// The cosignature.
     pub cosignature: SignatureLine,
 }
 
-/// A witness, or a node that cosigns its own cluster's log: the logs that it knows and its key.
+/// A witness, or a node that cosigns its own cluster's log, with its known logs and its key.
 #[derive(Debug)]
 pub struct Witness {
     logs: Vec<VerifierKey>,
@@ -85,8 +85,8 @@ pub struct Witness {
 }
 
 impl Witness {
-    /// A witness of the logs with these keys, each named after its log's origin. If a log has several, the last one counts.
-    /// Keys of cosigners, and the witness's own, are no keys of logs.
+    /// Creates a witness for the logs with these keys, each named after its log's origin. If a log has
+    /// several keys, the last is used. Cosignature keys and the witness's own key are rejected as log keys.
     pub fn new(logs: Vec<VerifierKey>, cosigner: Cosigner) -> Result<Self, KeyError> {
         let is_log = |key: &VerifierKey| {
             key.signature_type() == SignatureType::Ed25519
@@ -104,17 +104,17 @@ impl Witness {
         &self.cosigner
     }
 
-    /// The one key that is trusted for a log. Whoever was removed from the log's cluster may still have the key before: with that
-    /// he could have a tree of his own cosigned, which the log can never continue.
+    /// Returns the only key trusted for a log. A node removed from the log's cluster may still have the
+    /// previous key, and could use it to get its own tree cosigned, which the log could never extend.
     pub fn log_key(&self, origin: &str) -> Option<&VerifierKey> {
         self.logs.iter().rfind(|key| key.name().as_str() == origin)
     }
 
-    /// Decides about a request at `time_s` (seconds since the Epoch), where `last` is what was cosigned last for the
-    /// checkpoint's origin, [`TreeHead::empty`] if nothing was.
+    /// Decides a request at `time_s` (seconds since the Unix epoch). `last` is the last cosigned head for the
+    /// checkpoint's origin, or [`TreeHead::empty`] if there is none.
     ///
-    /// Reading `last` and storing [`Witnessed::head`] must be one atomic step: two decisions upon one `last` would
-    /// let the log roll back.
+    /// Reading `last` and storing [`Witnessed::head`] must be atomic, because two decisions based on the same
+    /// `last` would let the log roll back.
     pub fn decide(
         &self,
         request: &AddCheckpoint,

@@ -1,5 +1,5 @@
-//! Asking for cosignatures and giving them (tlog-witness, `add-checkpoint`). Whoever carries the messages, keeps the
-//! state and knows the time is elsewhere.
+//! Requesting and issuing cosignatures (tlog-witness, `add-checkpoint`). The caller provides transport,
+//! storage and the clock.
 
 mod answer;
 mod decision;

@@ -1,4 +1,4 @@
-//! What a log sends to a witness.
+//! The request that a log sends to a witness.
 
 use std::fmt;
 
@@ -9,33 +9,33 @@ use crate::encoding::{SIZE_MAX, decimal};
 use crate::note::NOTE_BYTES_MAX;
 use crate::proof::{PROOF_HASHES_MAX, parse_hashes, split_head, write_hashes};
 
-/// The old size and hashes, each with its newline, are shorter than this.
+/// Upper bound for the old size and hash lines, including newlines.
 const HEAD_BYTES_MAX: usize = 32 + 45 * PROOF_HASHES_MAX;
 
-/// Bytes of a request at most.
+/// Maximum size of a request in bytes.
 pub const ADD_CHECKPOINT_BYTES_MAX: usize = HEAD_BYTES_MAX + NOTE_BYTES_MAX;
 
 /// Why bytes are not a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum AddCheckpointError {
-    /// Longer than any request.
-    #[error("a request longer than the limit")]
+    /// The input is longer than any valid request.
+    #[error("the request exceeds the size limit")]
     TooLong,
     /// No `old` line with a canonical decimal.
-    #[error("a request whose old size line is not canonical")]
+    #[error("the request's old size line is not canonical")]
     OldSize,
     /// A line is not the canonical base64 of a hash, or there are more than [`PROOF_HASHES_MAX`].
-    #[error("a request with a line that is not canonical, or with too many")]
+    #[error("the request has a non-canonical hash line or too many hashes")]
     Hash,
     /// No empty line before the checkpoint.
-    #[error("a request without an empty line before its checkpoint")]
+    #[error("the request has no empty line before its checkpoint")]
     NoSeparator,
-    /// What follows is not a checkpoint.
+    /// The checkpoint is malformed.
     #[error(transparent)]
     Checkpoint(#[from] CheckpointError),
 }
 
-/// The body of an `add-checkpoint` request. Its bytes are its [`fmt::Display`], and no others parse to it.
+/// The body of an `add-checkpoint` request. [`fmt::Display`] gives its only valid encoding.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AddCheckpoint {
     old_size: u64,
@@ -44,8 +44,8 @@ pub struct AddCheckpoint {
 }
 
 impl AddCheckpoint {
-    /// A request for a cosignature on `checkpoint`, with the consistency proof from the tree of `old_size` leaves
-    /// that the witness cosigned last: none for 0 leaves, nor for as many as the checkpoint has.
+    /// Creates a request to cosign `checkpoint`, with the consistency proof from the witness's last cosigned
+    /// tree of `old_size` leaves. The proof is empty if `old_size` is 0 or equals the checkpoint's size.
     pub fn new(
         old_size: u64,
         proof: Vec<Hash>,
@@ -64,7 +64,7 @@ impl AddCheckpoint {
         })
     }
 
-    /// Reads a body, and checks its form only.
+    /// Parses a request body without verifying it.
     pub fn parse(bytes: &[u8]) -> Result<Self, AddCheckpointError> {
         if bytes.len() > ADD_CHECKPOINT_BYTES_MAX {
             return Err(AddCheckpointError::TooLong);
@@ -77,17 +77,17 @@ impl AddCheckpoint {
         Self::new(old_size, proof, SignedCheckpoint::parse(checkpoint)?)
     }
 
-    /// Leaves of the tree that the witness is believed to have cosigned last.
+    /// The size of the tree that the witness is believed to have cosigned last.
     pub fn old_size(&self) -> u64 {
         self.old_size
     }
 
-    /// The consistency proof from there.
+    /// The consistency proof from that tree.
     pub fn proof(&self) -> &[Hash] {
         &self.proof
     }
 
-    /// What is to be cosigned.
+    /// The checkpoint to cosign.
     pub fn checkpoint(&self) -> &SignedCheckpoint {
         &self.checkpoint
     }

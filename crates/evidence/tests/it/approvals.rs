@@ -1,4 +1,5 @@
-//! A node is admitted by the verdicts of most others. A report names them, and holds only if they are enough.
+//! A node is admitted with approvals from a majority of the others. A report lists the approvers, and is
+//! valid only if there are enough.
 
 use eunoe_evidence::{AttestationError, Contradiction, Problem, ResidencyError, VERDICT_MS, Verdicts};
 
@@ -7,10 +8,10 @@ use crate::monitors::watched;
 use crate::residency::{admitted, report, shown, suspended};
 
 const SITE: &str = "fr/par/par1";
-/// When node 4 is admitted.
+/// The time at which node 4 is admitted.
 const ADMITTED: u64 = 4;
 
-/// What node `judge` is said to say of a certificate of node 4, with the key of `signer`.
+/// Builds an approval of node 4's certificate in the name of `approver`, signed with the key of `signer`.
 fn judged_by(signer: u64, judge: u64, (key, site, time): (u8, &str, u64)) -> String {
     let (certificate, spki) = (base64(&[0xce; 32]), base64(&[key; 32]));
     let head = format!(r#"{{"candidate":4,"certificate":"{certificate}","node":{judge},"#);
@@ -23,7 +24,7 @@ fn judged(judge: u64) -> String {
     judged_by(judge, judge, (4, SITE, ADMITTED))
 }
 
-/// The admission of a node for which more than half of so many had to speak.
+/// Builds the admission of a node that needs approval from more than half of `approvers` nodes.
 fn admitted_of(judges: u64, node: u64) -> String {
     admitted(node, SITE).replace(r#"{"node""#, &format!(r#"{{"judges":{judges},"node""#))
 }
@@ -32,7 +33,7 @@ fn removed(node: u64) -> String {
     format!(r#"{{"node":{node},"t":"eunoe/node-removed@v1"}}"#)
 }
 
-/// Three nodes with their keys, and what was said then.
+/// Three nodes with their keys, followed by `later_entries`.
 fn after(said: Vec<String>) -> Vec<String> {
     let mut entries = vec![r#"{"policy":"EU27","t":"eunoe/policy@v1"}"#.to_owned()];
     entries.extend((1..=3).map(|node| admitted(node, "de/fra/fra1")));
@@ -54,8 +55,8 @@ fn a_report_names_those_who_spoke_for_a_node() {
         of: 3,
     };
     assert_eq!(residency.nodes[&4].verdicts, Some(verdicts));
-    assert_eq!(residency.nodes[&1].verdicts, None, "it began the cluster");
-    // As long as nobody was ever asked for a verdict, it takes none.
+    assert_eq!(residency.nodes[&1].verdicts, None, "it bootstrapped the cluster");
+    // No approval is required until the log contains one.
     let residency = shown(&report(&after(vec![admitted(4, SITE)])).unwrap());
     assert_eq!(residency.nodes[&4].verdicts, None);
 }
@@ -85,7 +86,7 @@ fn a_node_for_which_too_few_spoke_fails_the_report() {
             vec![judged(1), judged(2), removed(2), admission()],
         ),
         (
-            "nobody was asked any more",
+            "admitted without requiring approvals",
             vec![judged(1), judged(2), admitted(4, SITE)],
         ),
     ] {
@@ -111,7 +112,7 @@ fn a_verdict_is_the_word_of_its_node() {
             error: signature
         }
     );
-    // A monitor says so, too, and nothing of an honest one.
+    // A monitor also detects the forgery, and raises no alarm for a genuine approval.
     let (monitor, problems) = watched(&Story::in_full().and(judged(1)));
     assert_eq!((problems, monitor.summary().unknown), (Vec::new(), 0));
     let (_, problems) = watched(&Story::in_full().and(forged));

@@ -1,5 +1,5 @@
-//! Each bit of what a verifier is given either counts, or is in a line that says nothing (README, *What a flipped bit
-//! does*).
+//! Each bit of a verifier's input either affects the result or is in an ignored line (README, *What a flipped
+//! bit does*).
 
 use std::ops::Range;
 
@@ -12,7 +12,7 @@ use crate::world::{
     signed, signed_by,
 };
 
-/// `bytes` with each bit flipped in turn, and which bit it was.
+/// Yields each bit index together with a copy of `bytes` in which that bit is flipped.
 fn flips(bytes: &[u8]) -> impl Iterator<Item = (usize, Vec<u8>)> {
     (0..bytes.len() * 8).map(|bit| {
         let mut flipped = bytes.to_vec();
@@ -21,14 +21,14 @@ fn flips(bytes: &[u8]) -> impl Iterator<Item = (usize, Vec<u8>)> {
     })
 }
 
-/// Where a line of a checkpoint that begins so has its name, its blank and its key id: a flip there makes it an
-/// unknown key's. The id is five and a third characters of base64; the sixth has bits of the signature too.
+/// Returns the range of the name, space and key id in the signature line for `name`. A flip there makes the
+/// key unknown. The id is five and a third base64 characters; the sixth also contains signature bits.
 fn named_by(text: &str, name: &str) -> Range<usize> {
     let start = text.find(&format!("\u{2014} {name} ")).unwrap() + "\u{2014} ".len();
     start..start + name.len() + 1 + 6
 }
 
-/// The verdict on a checkpoint without some lines.
+/// Returns the verdict on a checkpoint with only these cosigners.
 fn verdict_of(cosigners: &[&str]) -> Result<Agreement, Refused> {
     policy().verify(&signed_by(&checkpoint(SIZE), cosigners))
 }
@@ -38,14 +38,14 @@ fn every_bit_of_a_checkpoint_counts() {
     let (policy, text) = (policy(), signed().to_string());
     for (bit, flipped) in flips(text.as_bytes()) {
         let verdict = SignedCheckpoint::parse(&flipped).map(|flipped| policy.verify(&flipped));
-        // With two of three nodes and the only witness there is nobody too many.
+        // With two of three nodes and the only witness, no cosignature is redundant.
         assert!(!matches!(verdict, Ok(Ok(_))), "bit {bit}: {verdict:?}");
     }
 }
 
 #[test]
 fn bits_that_count_for_nothing_make_a_line_unknown() {
-    // One node too many, and a witness that the policy does not know.
+    // One redundant node, and a witness that is not in the policy.
     let mut spare = signed_by(&checkpoint(SIZE), &["n1", "n2", "n3", "w"]);
     let unknown =
         eunoe_evidence::Cosigner::from_seed(crate::world::name("unknown.example"), &[9; 32]).unwrap();
@@ -103,7 +103,7 @@ fn every_bit_of_a_leaf_counts() {
     for (bit, flipped) in flips(&leaf(INDEX)) {
         let verdict = proof.verify(&policy, &flipped);
         assert!(matches!(verdict, Err(Unproved::Inclusion(_))), "bit {bit}");
-        // And where it is a document, it is another one.
+        // If the result still parses, it is a different document.
         if let Ok(object) = Object::parse(&flipped) {
             assert_eq!(object.to_string().into_bytes(), flipped, "bit {bit}");
         }
@@ -113,7 +113,7 @@ fn every_bit_of_a_leaf_counts() {
 #[test]
 fn every_bit_of_a_policy_counts() {
     let (policy, text) = (policy(), policy_text());
-    // The newline is the comment's too: without it the next line is part of it.
+    // The newline belongs to the comment, because without it the next line becomes part of the comment.
     let comment = 0..=text.find('\n').unwrap();
     for (bit, flipped) in flips(text.as_bytes()) {
         let Ok(flipped) = Policy::parse(&flipped) else {
@@ -122,7 +122,7 @@ fn every_bit_of_a_policy_counts() {
         assert_ne!(flipped.sha256(), policy.sha256(), "bit {bit}");
         let at = bit / 8;
         let threshold = text.find("nodes 2").unwrap() + "nodes ".len();
-        // All that parses: a comment, a threshold from 1 to 3.
+        // The only changes that still parse are in the comment, or give a threshold from 1 to 3.
         assert!(comment.contains(&at) || at == threshold, "bit {bit}: {flipped:?}");
     }
 }

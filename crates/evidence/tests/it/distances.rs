@@ -1,4 +1,4 @@
-//! What nodes measured of each other bounds how far apart they are, and contradicts what cannot be.
+//! Round-trip measurements bound the distances between nodes and disprove impossible locations.
 
 use eunoe_evidence::{AttestationError, NotShown, Residency, ResidencyError, ResidencyReport};
 
@@ -29,12 +29,12 @@ fn entries() -> Vec<String> {
     entries
 }
 
-/// What node 1 measured of the others.
+/// Node 1's measurements of the others.
 fn near_and_far(dublin_us: u64) -> Vec<String> {
     vec![answered(1, &[(2, 400), (3, dublin_us)]), answered(2, &[(1, 400)])]
 }
 
-/// A report whose summary has the root of `summed`.
+/// Builds a report whose summary has the root hash of `summarised`.
 fn report(
     entries: &[String],
     summed: &[String],
@@ -70,7 +70,7 @@ fn r1_an_answer_that_is_there_before_light_could_be_convicts_a_claim() {
     let convicted = NotShown::TooNear { by: 1, peer: 3 };
     assert_eq!(residency.require_within(100_000), Err(convicted));
 
-    // A slow answer speaks against nobody, and shows little.
+    // A slow response disproves no claim and gives only a weak bound.
     let residency = shown(&entries(), &near_and_far(20_000));
     assert!(!residency.distances.iter().any(|one| one.is_too_near()));
     assert_eq!(residency.require_within(3_000), Ok(()));
@@ -123,7 +123,7 @@ fn where_nothing_was_measured_nothing_is_shown() {
     let nobody = NotShown::TooFar { node: 1, km: 20_000 };
     assert_eq!(residency.require_within(20_000), Err(nobody));
 
-    // Without a record of a site there is a bound, and nothing to hold it against.
+    // Without a site record there is a bound, but nothing to compare it with.
     let without: Vec<String> = entries().into_iter().take(7).collect();
     let residency = shown(&without, &near_and_far(3_000));
     assert_eq!(residency.distances[1].apart_km, None);
@@ -141,7 +141,7 @@ fn neither_a_nodes_own_word_nor_an_old_one_shows_that_it_is_near() {
     entries.push(suspended(3, 50));
     let mut residency = shown(&entries, &words);
     assert_eq!(residency.require_within(60), Ok(()));
-    // Nodes say it every day: if they ceased to, they may have been moved since.
+    // Nodes attest daily. If they have stopped, they may have been moved since.
     residency.until_ms += 3 * 24 * 3_600_000;
     assert_eq!(residency.require_within(60), Err(nobody));
 }
@@ -179,7 +179,7 @@ fn a_measurement_is_the_word_of_its_node_and_none_is_missing() {
         wrong(answered(4, &[(3, 1)])),
         ResidencyError::Word { node, error }
     );
-    // Another word is no measurement, whoever signed it.
+    // An attestation of another type is not a measurement, regardless of its signer.
     let keys = wrong(node_keys(1, &attest_key(1)));
     assert_eq!(keys, ResidencyError::Field("measured"));
 }

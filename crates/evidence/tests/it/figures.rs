@@ -1,5 +1,5 @@
-//! The figures of the auditor's guide. Sizes are those of the test vectors. How long a check takes is printed, as a multiple of one
-//! signature's in the same run, and asserted nowhere: machines and builds differ.
+//! The figures in the auditor's guide. Sizes come from the test vectors. Verification time is printed as a
+//! multiple of one signature check in the same run, and is not asserted, because machines and builds differ.
 
 use std::time::{Duration, Instant};
 
@@ -9,7 +9,7 @@ use crate::log_fixture::{REALM, Story, policy};
 
 const GUIDE: &str = include_str!("../../../../docs/audit/receipts.md");
 
-/// As people write it: 20,135.
+/// Formats a number with a thousands separator: 20,135.
 fn written(number: usize) -> String {
     match number / 1_000 {
         0 => number.to_string(),
@@ -35,17 +35,17 @@ fn the_guide_has_the_sizes_of_the_test_vectors() {
     ] {
         println!("{what}: {} bytes", written(bytes));
         let line = GUIDE.lines().find(|line| line.starts_with(&format!("| {what}")));
-        let line = line.unwrap_or_else(|| panic!("the guide does not speak of {what}"));
+        let line = line.unwrap_or_else(|| panic!("the guide does not mention {what}"));
         let ends = format!("| {} |", written(bytes));
         assert!(
             line.ends_with(&ends),
-            "{line} has not the size {}",
+            "{line} does not give the size {}",
             written(bytes)
         );
     }
 }
 
-/// The middle of many runs.
+/// Returns the median of many runs.
 fn time(mut work: impl FnMut()) -> Duration {
     let mut times: Vec<Duration> = (0..99)
         .map(|_| {

@@ -1,5 +1,5 @@
-//! Bytes that other teams can test with, and that no release may write differently. Ed25519 draws nothing, so seeds
-//! (`world.rs`) and times give every byte.
+//! Golden files that other teams can test against and that no release may change. Ed25519 is deterministic,
+//! so the seeds (`world.rs`) and timestamps determine every byte.
 
 use eunoe_evidence::{AddCheckpoint, Kept, Object, Policy, Proof, Receipt, SignedCheckpoint, Ticket, verify};
 

@@ -1,4 +1,4 @@
-//! A leaf has one spelling, and its fields the types that are asked for.
+//! A leaf has exactly one encoding, and its fields are type-checked.
 
 use eunoe_evidence::{JSON_NUMBER_MAX, JsonError, Object};
 use proptest::prelude::*;

@@ -1,4 +1,4 @@
-//! No bytes make a reader panic, and what it reads it writes the same.
+//! No input makes a parser panic, and every parsed value re-encodes to the same bytes.
 
 use std::fmt::Display;
 
@@ -16,7 +16,7 @@ fn is_canonical<T: Display, E>(bytes: &[u8], parsed: Result<T, E>) -> bool {
     })
 }
 
-/// Gives bytes to every reader.
+/// Passes the bytes to every parser.
 fn read_all(bytes: &[u8]) {
     is_canonical(bytes, Note::parse(bytes));
     is_canonical(bytes, SignedCheckpoint::parse(bytes));

@@ -1,5 +1,5 @@
-//! A log in which a key is made and erased, and receipts of that, written by hand: nothing of the crate's receipts is used
-//! to make them.
+//! A log fixture in which a key is created and erased, and its receipts. They are built without the crate's
+//! receipt code.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -18,7 +18,7 @@ pub(crate) const OLD_ROOT: [u8; 32] = [12; 32];
 pub(crate) const NEW_ROOT: [u8; 32] = [13; 32];
 pub(crate) const KID: [u8; 16] = [14; 16];
 pub(crate) const BLIND: [u8; 32] = [15; 32];
-/// What the requester made himself.
+/// The nonce that the requester generated.
 pub(crate) const NONCE: [u8; 32] = [16; 32];
 pub(crate) const TENANT: &str = "acme";
 pub(crate) const REFERENCE: &[u8] = b"visitor 4711";
@@ -40,7 +40,7 @@ pub(crate) fn boot(node: u64) -> [u8; 16] {
     [u8::try_from(node).unwrap(); 16]
 }
 
-/// The key that a node attests with.
+/// Returns a node's attestation key.
 pub(crate) fn attest_key(node: u64) -> SigningKey {
     SigningKey::from_bytes(&[100 + u8::try_from(node).unwrap(); 32])
 }
@@ -52,13 +52,14 @@ pub(crate) fn granted(epoch: u64, node: u64) -> String {
     )
 }
 
-/// What commits to the key of a commitment: each has one of its own.
+/// Returns the key commitment for `c`. Each `c` has a distinct key.
 pub(crate) fn key_commit(c: &[u8; 32]) -> String {
     let key = if *c == commit() { KEY } else { *c };
     base64(&sha256(&[b"eunoe/key-commit/v1\0", &key]))
 }
 
-/// What commits to the root of an epoch: each has one of its own, from [`OLD_ROOT`] and [`NEW_ROOT`] on.
+/// Returns the commitment to an epoch's root key. Each epoch has a distinct one, starting with [`OLD_ROOT`]
+/// and [`NEW_ROOT`].
 pub(crate) fn root_commit(epoch: u64) -> String {
     let root = [OLD_ROOT[0] + u8::try_from(epoch).unwrap(); 32];
     base64(&sha256(&[b"eunoe/root-commit/v1\0", &root]))
@@ -99,7 +100,7 @@ fn processes(nodes: &[u64]) -> String {
     nodes.iter().map(process).collect::<Vec<_>>().join(",")
 }
 
-/// An entry that begins and ends so, with the signature between.
+/// Builds an entry from `head` and `tail`, with the signature between them.
 pub(crate) fn signed(key: &SigningKey, role: &str, head: &str, tail: &str) -> String {
     let domain = format!("eunoe/{role}/v1\0");
     let message = [domain.as_bytes(), &REALM, format!("{head}{tail}").as_bytes()].concat();
@@ -107,7 +108,7 @@ pub(crate) fn signed(key: &SigningKey, role: &str, head: &str, tail: &str) -> St
     format!(r#"{head}"sig":"{sig}",{tail}"#)
 }
 
-/// A node's word, with a key that may be its own.
+/// Builds a node's attestation, signed with `key`, which need not be the node's.
 pub(crate) fn attested_by(key: &SigningKey, node: u64, epoch: Option<u64>, vault: &str) -> String {
     let boot = base64(&boot(node));
     let (head, role) = match epoch {
@@ -125,7 +126,7 @@ pub(crate) fn attested(node: u64, epoch: u64) -> String {
     attested_by(&attest_key(node), node, Some(epoch), "file")
 }
 
-/// Node 1 leads, and waited for the end of a lease of 30 seconds: no longer than it must.
+/// Node 1 is the leader and waited the minimum time for a 30-second lease to expire.
 pub(crate) fn expired(node: u64, epoch: u64) -> String {
     expired_after(node, epoch, 32_300)
 }
@@ -134,7 +135,7 @@ pub(crate) fn expired_after(node: u64, epoch: u64, waited_ms: u64) -> String {
     expired_by(&attest_key(1), node, epoch, waited_ms)
 }
 
-/// Node 1 is said to have waited, with a key that may be its own.
+/// Builds the claim that node 1 waited, signed with `key`, which need not be node 1's.
 pub(crate) fn expired_by(key: &SigningKey, node: u64, epoch: u64, waited_ms: u64) -> String {
     let boot = base64(&boot(node));
     let head = format!(r#"{{"boot":"{boot}","by":1,"epoch":{epoch},"node":{node},"#);
@@ -149,7 +150,7 @@ pub(crate) fn rolled_back(node: u64, epoch: u64) -> String {
     signed(&attest_key(node), "vault-rollback-detected", &head, tail)
 }
 
-/// The log's key after the one of this seed.
+/// Builds the entry in which the log key from seed `before` names the key from seed `next`.
 pub(crate) fn next_log_key(epoch: u64, before: u8, next: u8) -> String {
     let (before, next) = (
         SigningKey::from_bytes(&[before; 32]),
@@ -163,7 +164,7 @@ pub(crate) fn next_log_key(epoch: u64, before: u8, next: u8) -> String {
     signed(&before, "log-key", &head, tail)
 }
 
-/// A node's word that its files are free of so many erased keys.
+/// Builds a node's attestation that its files are purged of `settled` erased keys.
 pub(crate) fn clean_by(key: &SigningKey, node: u64, settled: u64) -> String {
     let head = format!(r#"{{"clean":{settled},"node":{node},"settled":{settled},"#);
     signed(key, "files-clean", &head, r#""t":"eunoe/files-clean@v1"}"#)
@@ -173,7 +174,8 @@ pub(crate) fn clean(node: u64, settled: u64) -> String {
     clean_by(&attest_key(node), node, settled)
 }
 
-/// A node's word that others answered it after so many microseconds, and had shown their data after so many.
+/// Builds a node's attestation of round trips: the peer, the microseconds to its response, and the
+/// microseconds to its proof of data possession.
 pub(crate) fn measured_by(key: &SigningKey, node: u64, answers: &[(u64, u64, u64)]) -> String {
     let list = |of: fn(&(u64, u64, u64)) -> u64| {
         let numbers: Vec<String> = answers.iter().map(|answer| of(answer).to_string()).collect();
@@ -185,7 +187,7 @@ pub(crate) fn measured_by(key: &SigningKey, node: u64, answers: &[(u64, u64, u64
     signed(key, "round-trips", &head, tail)
 }
 
-/// The same of nodes whose data is where their key is.
+/// Like `measured_by`, for peers whose data is where their key is.
 pub(crate) fn answered_by(key: &SigningKey, node: u64, answers: &[(u64, u64)]) -> String {
     let answers = answers.iter().map(|(peer, micros)| (*peer, *micros, *micros));
     measured_by(key, node, &answers.collect::<Vec<_>>())
@@ -199,7 +201,7 @@ pub(crate) fn purged(dead: u64, nodes: &str) -> String {
     format!(r#"{{"dead":{dead},"nodes":{nodes},"t":"eunoe/files-purged@v1"}}"#)
 }
 
-/// Another life of the data begins.
+/// Builds the entry that starts a new incarnation.
 pub(crate) fn restored(life: u64) -> String {
     let sha256 = base64(&[1; 32]);
     format!(
@@ -211,7 +213,8 @@ pub(crate) fn destroyed(before: u64, full: u64) -> String {
     format!(r#"{{"destroyed_before":{before},"full_before":{full},"t":"eunoe/epoch-destroyed@v1"}}"#)
 }
 
-/// A summary that tells of nodes that never spoke of keys made before an epoch, and where it took evidence.
+/// Adds to a summary the epochs before which created keys are affected by nodes that never attested, and
+/// before which they rely on evidence.
 pub(crate) fn unsaid(summary: &str, silent: u64, evidence: u64) -> String {
     let said = format!(r#","on_evidence_before":{evidence},"silent_before":{silent},"t""#);
     summary.replace(r#","t""#, &said)
@@ -235,12 +238,13 @@ pub(crate) fn node_keys_by(signer: &SigningKey, node: u64, attest: &SigningKey) 
     signed(signer, "node-keys", &head, r#""t":"eunoe/node-keys@v1"}"#)
 }
 
-/// The log's entries by short names, in their order.
+/// The log's entries in order, each with a short name.
 #[derive(Clone)]
 pub(crate) struct Story(pub(crate) Vec<(String, String)>);
 
 impl Story {
-    /// A key of epoch 0 is erased. Nodes 1 to 3 hold the root, two of them suffice; node 4 serves.
+    /// A key of epoch 0 is erased. Nodes 1 to 3 hold shares of the root key with a threshold of two; node 4
+    /// only serves.
     pub(crate) fn until_switch() -> Self {
         let mut story = Self(Vec::new());
         let (log, realm) = (base64(log_key().verifier().public_key()), base64(&REALM));
@@ -273,7 +277,7 @@ impl Story {
         story
     }
 
-    /// Two holders destroyed; leases of the others are over.
+    /// Two holders destroyed their shares, and the other nodes' leases expired.
     pub(crate) fn at_threshold() -> Self {
         let mut story = Self::until_switch();
         story.add("attest1", attested(1, 1));
@@ -284,7 +288,7 @@ impl Story {
         story
     }
 
-    /// All destroyed.
+    /// All nodes attested destruction.
     pub(crate) fn in_full() -> Self {
         let mut story = Self::until_switch();
         (1..=4).for_each(|node| story.add(&format!("attest{node}"), attested(node, 1)));
@@ -292,7 +296,7 @@ impl Story {
         story
     }
 
-    /// All destroyed, and their files are free of it.
+    /// All nodes attested destruction and purged their files.
     pub(crate) fn until_purged() -> Self {
         let mut story = Self::in_full();
         (1..=4).for_each(|node| story.add(&format!("clean{node}"), clean(node, 1)));
@@ -353,7 +357,7 @@ impl Story {
         SignedCheckpoint::new(checkpoint, lines).unwrap()
     }
 
-    /// What a receipt has of the log, with proofs.
+    /// Returns the log entries that belong in a receipt, with their proofs.
     pub(crate) fn entries(&self, signed: &SignedCheckpoint) -> Vec<(Vec<u8>, Proof)> {
         let leaves = self.leaves();
         let hashes: Vec<Hash> = leaves.iter().map(|leaf| leaf_hash(leaf)).collect();
@@ -378,13 +382,13 @@ impl Story {
             .collect()
     }
 
-    /// A receipt that says this grade.
+    /// Builds a receipt that states this grade.
     pub(crate) fn receipt(&self, grade: &str) -> String {
         receipt(grade, &self.entries(&self.signed(&["n1", "n3", "w"])))
     }
 }
 
-/// A receipt of entries, whether or not they say enough.
+/// Builds a receipt from entries, whether or not they are sufficient.
 pub(crate) fn receipt(grade: &str, entries: &[(Vec<u8>, Proof)]) -> String {
     receipt_of("DESTROYED", grade, entries)
 }
@@ -416,7 +420,7 @@ pub(crate) fn receipt_of(status: &str, grade: &str, entries: &[(Vec<u8>, Proof)]
     )
 }
 
-/// The entries of a receipt and their proofs, found in its text by nothing of the crate's.
+/// Extracts a receipt's entries and proofs from its text without using the crate.
 pub(crate) fn unpacked(receipt: &str) -> Vec<(Vec<u8>, String)> {
     let field = |entry: &str, name: &str| {
         let rest = entry.split_once(&format!("\"{name}\":\"")).unwrap().1;

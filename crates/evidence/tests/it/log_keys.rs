@@ -1,4 +1,4 @@
-//! A log whose key changes is followed by whoever trusts an earlier key, and by nobody else.
+//! After a log key rotation, only verifiers that trust an earlier key in the chain accept the log.
 
 use eunoe_evidence::{
     AuditedLog, LogAudit, LogError, LogKeyError, Monitor, Problem, Refused, SignedCheckpoint, encode_entries,
@@ -8,7 +8,7 @@ use crate::log_fixture::{ORIGIN, Story, log_key, log_key_of, next_log_key, polic
 
 const COSIGNERS: [&str; 3] = ["n1", "n3", "w"];
 
-/// The key changes twice: at the switch, and once more.
+/// The key changes twice: at the epoch switch, and once more afterwards.
 fn changed_twice() -> Story {
     let story = Story::until_switch();
     story.and(next_log_key(1, 1, 21)).and(next_log_key(2, 21, 22))
@@ -20,7 +20,7 @@ fn audited(story: &Story, signed: &SignedCheckpoint) -> Result<AuditedLog, LogEr
     audit.finish()
 }
 
-/// Whether the policy, which names the first key, trusts a log that the key of this seed signs.
+/// Whether the policy, which lists the first key, trusts the log when it is signed by the key from this seed.
 fn trusts(story: &Story, seed: u8) -> Result<(), Refused> {
     let signed = story.signed_by(&log_key_of(seed), &COSIGNERS);
     let log = audited(story, &signed).unwrap();
@@ -37,7 +37,7 @@ fn who_trusts_a_key_trusts_those_that_it_leads_to_once_they_sign() {
             if seed == signing {
                 assert_eq!(verdict, Ok(()));
             } else {
-                // Also one that signed before: a node that was removed may have it.
+                // This includes a previous key, which a removed node may still have.
                 assert_eq!(verdict, Err(Refused::NoLogSignature), "{seed} for {signing}");
             }
         }
@@ -53,14 +53,14 @@ fn the_keys_lead_in_one_direction_and_the_quorum_counts_as_ever() {
         log.keys().of(signed.checkpoint()).as_ref(),
         Some(log_key_of(22).verifier())
     );
-    // By itself, the policy does not know the key.
+    // The policy alone does not list the key.
     assert_eq!(policy().verify(&signed), Err(Refused::NoLogSignature));
     let few = story.signed_by(&log_key_of(22), &["n1", "w"]);
     assert!(matches!(
         policy().verify_log(&few, log.keys()),
         Err(Refused::Quorum { .. })
     ));
-    // Who trusts a later key only does not trust what was signed before it.
+    // A verifier that trusts only a later key rejects checkpoints signed before it.
     let later = crate::log_fixture::policy_text().replace(
         &log_key().verifier().to_string(),
         &log_key_of(22).verifier().to_string(),
@@ -71,7 +71,7 @@ fn the_keys_lead_in_one_direction_and_the_quorum_counts_as_ever() {
     let signed = before.signed(&COSIGNERS);
     let log = audited(&before, &signed).unwrap();
     assert_eq!(later.verify_log(&signed, log.keys()), Err(Refused::OtherKey));
-    // The entries of this log say nothing of another one.
+    // This log's entries give no key for a different log.
     assert_eq!(log.keys().of(&crate::world::checkpoint(30)), None);
 }
 
@@ -82,7 +82,7 @@ fn who_signed_a_second_history_is_known_by_any_key_of_the_log() {
     let log = audited(&story, &signed).unwrap();
     let other = Story::until_switch().and(next_log_key(1, 1, 24));
     for (seed, is_of_log) in [(1, true), (21, true), (22, true), (24, false)] {
-        // Nobody cosigned it.
+        // The fork has no cosignatures.
         let shown = other.signed_by(&log_key_of(seed), &[]);
         assert_eq!(log.keys().have_signed(&shown), is_of_log, "{seed}");
     }

@@ -1,4 +1,4 @@
-//! The formats, their strictness, and what other people's programs say of the same bytes.
+//! Tests of the formats, their strictness, and their interoperability with third-party programs.
 #![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
 
 mod approvals;

@@ -1,5 +1,5 @@
-//! A monitor is silent about a log that can be true, and names what cannot; a surfaced key convicts whoever called it
-//! destroyed.
+//! A monitor raises no alarm for a consistent log and reports each contradiction. A leaked key disproves a
+//! destruction claim.
 
 use eunoe_evidence::{
     AttestationError, Checkpoint, Monitor, MonitorError, Problem, Surfaced, Suspicion, surfaced_bytes,
@@ -86,7 +86,7 @@ fn keys_live_once() {
 fn no_key_comes_back_under_another_commitment() {
     let other = [3; 32];
     let again = |epoch| created(&other, epoch).replace(&key_commit(&other), &key_commit(&commit()));
-    // While it lives, and once it was erased.
+    // While the key is live, and after its erasure.
     for story in [
         Story::in_full().before("fenced", again(0)),
         Story::in_full().and(again(1)),
@@ -95,7 +95,7 @@ fn no_key_comes_back_under_another_commitment() {
     }
 }
 
-/// Holders would destroy their shares of it as the earlier epoch's, and keep them as the later one's.
+/// Holders would destroy their shares for the earlier epoch and keep the same shares for the later one.
 #[test]
 fn no_root_counts_twice() {
     let again = |epoch| {
@@ -113,7 +113,7 @@ fn no_root_counts_twice() {
 #[test]
 fn destruction_is_not_stated_early() {
     let early = |shown| Problem::EarlyDestroyed { said: 1, shown };
-    // One holder of three, no holder at all, a memory that nobody speaks of.
+    // One holder of three, no holder at all, and a process whose memory is unaccounted for.
     let story = Story::at_threshold;
     assert_eq!(problems(&story().put("attest2", expired(2, 1))), [early(0)]);
     let alone = story()
@@ -122,16 +122,16 @@ fn destruction_is_not_stated_early() {
     assert_eq!(problems(&alone), [early(0)]);
     assert_eq!(problems(&story().without("lease4")), [early(0)]);
     assert_eq!(problems(&story().before("attest2", destroyed(1, 0))), [early(0)]);
-    // All are said to have spoken, and one did not.
+    // The summary claims that all nodes attested, but one did not.
     let full = story().put("summary", destroyed(1, 1));
     assert_eq!(problems(&full), [Problem::EarlyFull { said: 1, shown: 0 }]);
-    // The epoch that is in use.
+    // The current epoch.
     let ahead = Story::in_full().and(destroyed(2, 1));
     assert_eq!(problems(&ahead), [Problem::EarlyDestroyed { said: 2, shown: 1 }]);
 }
 
-/// Node 3 stays silent about epoch 0; epoch 1 is shared by others, of whom all destroy. Epoch 0's root has two silent holders
-/// then, who can rebuild it.
+/// Node 3 does not attest for epoch 0. Epoch 1 has different holders, which all destroy their shares. Two
+/// holders of epoch 0's root key have then not attested, and can reconstruct it.
 #[test]
 fn replaced_holders_of_an_older_root_are_not_forgotten() {
     let mut story = Story::until_switch().put("switch", switched(1, "[1,4]", &[1, 2, 3, 4]));
@@ -145,7 +145,8 @@ fn replaced_holders_of_an_older_root_are_not_forgotten() {
     for node in [2, 3] {
         story.add("lease", expired(node, 2));
     }
-    // Both holders of epoch 1's root have destroyed, but two of three of epoch 0's have not.
+    // Both holders of epoch 1's root key have destroyed their shares, but two of the three holders of epoch
+    // 0's have not.
     let (monitor, quiet) = watched(&story);
     assert_eq!((quiet, monitor.summary().destroyed_before), (Vec::new(), 0));
     let stated = story.clone().and(destroyed(2, 0));
@@ -153,7 +154,7 @@ fn replaced_holders_of_an_older_root_are_not_forgotten() {
     let gone = story.and(decommissioned(2));
     let told = gone.clone().and(unsaid(&destroyed(2, 0), 3, 3));
     assert_eq!(problems(&told), []);
-    // Nobody learns that it took evidence, or that a node was silent.
+    // The summary hides that it relies on evidence, or that a node did not attest.
     let hidden = |said| [Problem::HiddenEvidence { said, shown: 3 }];
     assert_eq!(problems(&gone.clone().and(destroyed(2, 0))), hidden(0));
     assert_eq!(problems(&gone.and(unsaid(&destroyed(2, 0), 3, 2))), hidden(2));
@@ -172,12 +173,12 @@ fn rules_that_were_replaced_do_not_come_back() {
 
 #[test]
 fn an_attempt_that_came_to_nothing_leads_to_what_was_alive() {
-    // The attempt's holders were others, and two of them say nothing.
+    // The attempt had different holders, and two nodes do not attest.
     let attempt = aborted(1, "[2,3]", &[1, 2, 3, 4]);
     let story = Story::at_threshold().before("new1", attempt);
     let (monitor, problems) = watched(&story.clone().without("summary"));
     assert_eq!(problems, []);
-    // Of two, both are needed, and node 2 destroyed.
+    // Both of the two shares are needed, and node 2 destroyed its share.
     assert_eq!(monitor.summary().destroyed_before, 1);
     let silent = story.put("attest2", expired(2, 1)).put("attest1", attested(1, 1));
     assert_eq!(watched(&silent).0.summary().destroyed_before, 0);
@@ -190,7 +191,7 @@ fn files_are_not_called_purged_early() {
     let early = |node| Problem::EarlyPurged { node, keys: 1 };
     assert_eq!(problems(&story().without("clean2")), [early(2)]);
     assert_eq!(problems(&story().put("clean2", clean(2, 0))), [early(2)]);
-    // A node that is admitted is left out.
+    // An admitted node is omitted.
     assert_eq!(problems(&story().put("purged", purged(1, "[1,2,3]"))), [early(4)]);
 }
 
@@ -211,7 +212,7 @@ fn words_are_signed_and_in_time() {
         problems(&story.clone().and(attested(2, 2))),
         [Problem::AttestedAhead { node: 2 }]
     );
-    // A false word counts for nothing.
+    // A forged attestation has no effect.
     let stated = Story::at_threshold().put("attest2", attested_by(&attest_key(1), 2, Some(1), "file"));
     let stated = stated.before("summary", expired(2, 1));
     assert!(problems(&stated).contains(&Problem::EarlyDestroyed { said: 1, shown: 0 }));
@@ -219,14 +220,14 @@ fn words_are_signed_and_in_time() {
         problems(&story.clone().and(expired(9, 1))),
         [Problem::NoSuchLease { node: 9 }]
     );
-    // Not at all, and a moment less than its lease can last.
+    // No wait at all, and a wait just shorter than the lease can last.
     for waited_ms in [0, 32_299] {
         assert_eq!(
             problems(&story.clone().and(expired_after(4, 1, waited_ms))),
             [Problem::NoSuchLease { node: 4 }]
         );
     }
-    // Its process named a longer one before, which it may still have.
+    // The process reported a longer lease earlier, which it may still hold.
     let patient = granted(1, 4).replace("30000", "60000");
     let shortened = story.clone().and(patient).and(granted(1, 4));
     assert_eq!(
@@ -234,7 +235,7 @@ fn words_are_signed_and_in_time() {
         [Problem::NoSuchLease { node: 4 }]
     );
     assert_eq!(problems(&shortened.and(expired_after(4, 1, 62_600))), []);
-    // Somebody else says that node 1 waited.
+    // Another node signs the claim that node 1 waited.
     let forged = expired_by(&attest_key(2), 4, 1, 32_300);
     assert_eq!(problems(&story.and(forged)), [Problem::Forged { node: 1, error }]);
 }
@@ -247,12 +248,12 @@ fn a_node_has_one_key_for_life() {
     let error = AttestationError::OtherKey;
     let replaced = story().and(node_keys(2, &attest_key(3)));
     assert_eq!(problems(&replaced), [Problem::Forged { node: 2, error }]);
-    // The word of the one who has that key is not the node's.
+    // An attestation signed with that key does not count as the node's.
     let spoken = Story::until_switch()
         .and(node_keys(2, &attest_key(3)))
         .and(attested_by(&attest_key(3), 2, Some(1), "file"));
     assert_eq!(problems(&spoken).len(), 2);
-    // Nobody registers a key that he does not have.
+    // A key cannot be registered without its secret.
     let error = AttestationError::Signature;
     let foreign = story().and(node_keys_by(&attest_key(1), 9, &attest_key(9)));
     assert_eq!(problems(&foreign), [Problem::Forged { node: 9, error }]);
@@ -306,7 +307,7 @@ fn epochs_follow_each_other() {
     ));
 }
 
-/// Reads a story as the log `origin`, with checkpoints that were seen before.
+/// Monitors a fixture as the log `origin`, with checkpoints that were seen earlier.
 fn watched_after(origin: &str, seen: &[&Checkpoint], story: &Story) -> (Monitor, Vec<Problem>) {
     let mut monitor = Monitor::new(origin).unwrap();
     seen.iter().for_each(|seen| monitor.remember(seen).unwrap());
@@ -335,7 +336,7 @@ fn a_fork_is_noticed() {
         (quiet, monitor.reach(&Story::in_full().checkpoint())),
         (Vec::new(), Ok(()))
     );
-    // One of the entries is another than it was. The rest is watched as before.
+    // One entry has changed. Monitoring continues for the rest.
     let other = Story::in_full()
         .put("fenced", for_another_reason())
         .and(granted(1, 9));
@@ -345,7 +346,7 @@ fn a_fork_is_noticed() {
         forked,
         [Problem::Forked { size }, Problem::NotAdmitted { node: 9 }]
     );
-    // A checkpoint of other entries, of fewer, of another log.
+    // Checkpoints of different entries, of fewer entries, and of a different log.
     let (mut monitor, _) = watched(&Story::in_full());
     let size = Story::in_full().0.len() as u64;
     let forked = Checkpoint::new(ORIGIN, size, [1; 32], Vec::new()).unwrap();
@@ -361,13 +362,13 @@ fn a_fork_is_noticed() {
             given: 0
         })
     );
-    // What was longer hides something.
+    // A log that is shorter than before hides entries.
     let longer = Story::in_full().checkpoint();
     let (monitor, _) = watched_after(ORIGIN, &[&longer], &Story::until_switch());
     assert_eq!(monitor.reach(&seen), Err(MonitorError::Shorter(longer.size())));
 }
 
-/// Data that was restored goes on in a log with another name, which begins with that of before.
+/// Restored data continues in a log with a new origin, which has the previous log as its prefix.
 #[test]
 fn a_monitor_follows_to_the_next_life_of_the_data() {
     let next = format!("{ORIGIN}/2");
@@ -376,11 +377,11 @@ fn a_monitor_follows_to_the_next_life_of_the_data() {
         let checkpoint = story.checkpoint();
         Checkpoint::new(&next, checkpoint.size(), *checkpoint.root(), Vec::new()).unwrap()
     };
-    // All that was seen is in it.
+    // The new log contains everything that was seen.
     let whole = Story::in_full().and(restored(2));
     let (monitor, quiet) = watched_after(&next, &[&first, &last], &whole);
     assert_eq!((quiet, monitor.reach(&as_next(&whole))), (Vec::new(), Ok(())));
-    // It was saved before the last checkpoint that was seen, and is held to the first one.
+    // The backup predates the last checkpoint seen, and is still checked against the first.
     let early = Story::until_switch().and(restored(2));
     let (monitor, lost) = watched_after(&next, &[&first, &last], &early);
     let (size, seen) = (first.size(), last.size());
@@ -388,7 +389,7 @@ fn a_monitor_follows_to_the_next_life_of_the_data() {
     assert_eq!(monitor.reach(&as_next(&early)), Ok(()));
     let (_, forked) = watched_after(&next, &[&first], &early.put("fenced", for_another_reason()));
     assert_eq!(forked, [Problem::Forked { size }]);
-    // A life that nobody speaks of, or that is skipped.
+    // An incarnation without a restore entry, and one that is skipped.
     let (monitor, _) = watched_after(&next, &[], &Story::in_full());
     assert_eq!(
         monitor.reach(&as_next(&Story::in_full())),
@@ -396,7 +397,7 @@ fn a_monitor_follows_to_the_next_life_of_the_data() {
     );
     let (_, skipped) = watched_after(&next, &[], &Story::in_full().and(restored(3)));
     assert_eq!(skipped, [Problem::WrongLife { said: 3, wanted: 2 }]);
-    // What a node of before said of an epoch is none about the one that has its number now.
+    // An old-cluster node's attestation does not apply to the new epoch with the same number.
     let again = Story::until_switch().and(restored(2)).and(attested(1, 1));
     let (node, error) = (1, AttestationError::FormerLife);
     assert_eq!(
@@ -439,7 +440,7 @@ fn p6_a_surfaced_key_or_root_convicts() {
 #[test]
 fn p6_what_is_in_use_or_unknown_convicts_nobody() {
     let story = Story::at_threshold();
-    // The current root; a key that nobody called destroyed yet; bytes that nothing commits to.
+    // The current root key, a key not yet claimed as destroyed, and bytes that no entry commits to.
     assert_eq!(suspect(&story, &NEW_ROOT), (true, None));
     assert_eq!(suspect(&Story::until_switch(), &KEY), (true, None));
     assert_eq!(suspect(&story, &[0; 32]), (false, None));

@@ -1,4 +1,4 @@
-//! Notes and checkpoints: examples of the specs, a public log, and what is refused.
+//! Notes and checkpoints: examples from the specs, a public log, and rejected inputs.
 
 use eunoe_evidence::{
     Checkpoint, CheckpointError, ConsistencyError, KeyError, KeyName, Note, NoteError, SIZE_MAX, SignError,
@@ -9,7 +9,8 @@ use crate::world::{
     OLD_SIZE, ORIGIN, SIZE, TIME_S, checkpoint, consistency, cosigner, log_key, name, signed, signed_by,
 };
 
-/// A checkpoint of the log arche2025h1 of the static CT API's staging, cosigned by public witnesses on 2026-05-23.
+/// A checkpoint of arche2025h1, a staging log of the static CT API, cosigned by public witnesses on
+/// 2026-05-23.
 const PUBLIC: &str = include_str!("golden/public-log-checkpoint");
 const PUBLIC_LOG: &str =
     "arche2025h1.staging.ct.transparency.dev+ba2f06c0+AU0vHmlGCS/PdN8b2OaGmKprLI8HKM+dJ472xgFYh15f";
@@ -29,7 +30,7 @@ fn a_public_logs_checkpoint_verifies() {
         signed.verify(&keys).unwrap(),
         [Signed { key: 0, time_s: None }, Signed { key: 1, time_s }]
     );
-    // With another size the same signatures say nothing.
+    // The same signatures are invalid for a different size.
     let other = PUBLIC.replace("1432088532", "1432088533");
     let other = SignedCheckpoint::parse(other.as_bytes()).unwrap();
     assert!(matches!(
@@ -83,7 +84,7 @@ fn names_and_keys_have_one_form() {
         (&good.replace("+c74f", "+0c74f"), KeyError::Id),
         (&good.replace("Peter", "peter"), KeyError::Id),
         (&good.replace("10TW", "10T="), KeyError::Base64),
-        // Go's: a wrong length and an unknown type, with the right id.
+        // From Go's tests: a wrong length and an unknown type, with the correct id.
         (
             "PeterNeumann+cc469956+ARpc2QcUPDhMQegwxbzhKqiBfsVkmqq/LDE4izWy10TWBADKEY==",
             KeyError::Base64,
@@ -98,7 +99,7 @@ fn names_and_keys_have_one_form() {
     ] {
         assert_eq!(VerifierKey::parse(bad), Err(error), "{bad}");
     }
-    // The neutral element verifies what nobody signed.
+    // With the identity element as key, forged signatures would verify.
     let mut weak = [0; 32];
     weak[0] = 1;
     let kind = log_key().verifier().signature_type();
@@ -162,7 +163,7 @@ fn only_known_keys_say_something() {
         signed.verify(&[log.clone(), log.clone()]),
         Err(UntrustedNote::AmbiguousKey(log.name().clone()))
     );
-    // The same secret under another name or type is another key.
+    // The same secret under a different name or type is a different key.
     let other = VerifierKey::new(name("other"), log.signature_type(), log.public_key()).unwrap();
     assert_eq!(signed.verify(&[other]), Err(UntrustedNote::Unsigned));
     let retyped = VerifierKey::new(log.name().clone(), node.signature_type(), log.public_key()).unwrap();
@@ -180,7 +181,7 @@ fn a_known_key_signs_once_and_right() {
         twice.verify(&[node.verifier().clone()]),
         Err(UntrustedNote::Duplicate(name_of_node.clone()))
     );
-    // Adding takes the place of the one before.
+    // Adding a line replaces the key's previous line.
     let mut replaced = signed();
     replaced
         .add(node.cosign(&checkpoint(SIZE), TIME_S + 1).unwrap())
@@ -190,7 +191,7 @@ fn a_known_key_signs_once_and_right() {
         replaced.verify(&[node.verifier().clone()]),
         Ok(vec![Signed { key: 0, time_s }])
     );
-    // A cosignature for another tree; the log's own is right.
+    // The cosignature is for a different tree; the log's own signature is valid.
     let mut foreign = signed_by(&checkpoint(SIZE), &[]);
     foreign
         .add(node.cosign(&checkpoint(OLD_SIZE), TIME_S).unwrap())

@@ -1,4 +1,4 @@
-//! Whom a policy trusts, and which files are policies.
+//! Policy evaluation and policy file parsing.
 
 use eunoe_evidence::{
     Checkpoint, Cosigner, KeyError, LogKey, Policy, PolicyError, PolicyLineError, Refused, SignedCheckpoint,
@@ -38,7 +38,7 @@ fn a_quorum_is_two_nodes_and_the_witness() {
     }
 }
 
-/// The lines that the auditor's guide has for a witness, behind those of a cluster that knows none.
+/// Appends the witness lines from the auditor's guide to the policy of a cluster that has no witness.
 #[test]
 fn a_witness_counts_beside_the_nodes_and_not_in_their_place() {
     let guide = include_str!("../../../../docs/audit/witnesses.md").lines();
@@ -113,14 +113,14 @@ fn a_policy_says_where_to_ask() {
     assert_eq!(none.verify(&signed()).unwrap().cosigners, []);
 }
 
-/// Replaces a part of the good policy and expects the line to be refused.
+/// Replaces part of the valid policy and expects the line to be rejected.
 fn replaced(from: &str, to: &str, line: usize, error: PolicyLineError) {
     let bad = policy_text().replace(from, to);
     let parsed = Policy::parse(bad.as_bytes());
     assert_eq!(parsed, Err(PolicyError::Line { line, error }), "{bad}");
 }
 
-/// Adds lines to the good policy, which has ten, and expects one of them to be refused.
+/// Appends lines to the valid policy, which has ten, and expects one of them to be rejected.
 fn added(lines: &str, line: usize, error: PolicyLineError) {
     replaced("quorum both\n", &format!("quorum both\n{lines}"), line, error);
 }
@@ -177,7 +177,7 @@ fn keys_have_one_role() {
     added(&format!("witness n4 {log}\n"), 11, PolicyLineError::KeyType);
     added(&format!("log {node}\n"), 11, PolicyLineError::KeyType);
     added("log x+y+z\n", 11, PolicyLineError::Key(KeyError::Base64));
-    // The node's secret under another name, and as a log's.
+    // The node's secret under a different name, and as a log key.
     let seed = &[2; 32];
     let other = Cosigner::from_seed(name("other.example"), seed).unwrap();
     added(

@@ -1,4 +1,4 @@
-//! A proof proves one leaf, in one tree, to one policy.
+//! A proof is valid for one leaf, one tree and one policy.
 
 use eunoe_evidence::merkle::{VerifyError, inclusion_proof};
 use eunoe_evidence::{CheckpointError, Policy, Proof, ProofError, Refused, SignedCheckpoint, Unproved};
@@ -21,7 +21,7 @@ fn another_leaf_or_tree_is_not_proved() {
         let refused = proof().verify(&policy, &entry);
         assert_eq!(refused, Err(Unproved::Inclusion(VerifyError::Root)));
     }
-    // The path of one leaf under the number of another, or under another checkpoint of the same log.
+    // One leaf's path with another leaf's index, or with another checkpoint of the same log.
     let moved = Proof::new(INDEX - 1, proof().hashes().to_vec(), signed()).unwrap();
     assert!(matches!(
         moved.verify(&policy, &leaf(INDEX)),

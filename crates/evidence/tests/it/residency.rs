@@ -1,4 +1,4 @@
-//! A residency report shows all that the log says about places, and nothing if any of it is missing or changed.
+//! A residency report shows all of the log's residency entries, and is invalid if any is missing or changed.
 
 use eunoe_evidence::merkle::{inclusion_proof, leaf_hash, root_of};
 use eunoe_evidence::{
@@ -29,7 +29,7 @@ fn readmitted(node: u64, time: u64) -> String {
     format!(r#"{{"evidence":"{evidence}","node":{node},"t":"eunoe/node-readmitted@v1","time":{time}}}"#)
 }
 
-/// Two nodes of which one was in doubt, and then left, and a place for backups.
+/// Two nodes, one of which was suspended and then removed, and a backup sink.
 fn entries() -> Vec<String> {
     let evidence = base64(&[7; 32]);
     vec![
@@ -47,12 +47,12 @@ fn entries() -> Vec<String> {
     ]
 }
 
-/// A log with these entries among others, and one that sums up `summed`.
+/// Builds a log with these entries among others, and a summary of `summarised`.
 fn log(entries: &[String], summed: &[String]) -> Story {
     log_until(entries, summed, 60)
 }
 
-/// The same, with the time that the summary names.
+/// Like `log`, with the given summary time.
 fn log_until(entries: &[String], summed: &[String], time: u64) -> Story {
     let (count, root) = (summed.len(), base64(&root(summed)));
     let summary = format!(r#"{{"count":{count},"root":"{root}","t":"eunoe/residency@v1","time":{time}}}"#);
@@ -63,7 +63,7 @@ pub(crate) fn root(entries: &[String]) -> [u8; 32] {
     root_of(entries.iter().map(|entry| leaf_hash(entry.as_bytes())))
 }
 
-/// A log with these entries, and the one that sums them up last but one.
+/// Builds a log with these entries and with the summary as its second-to-last entry.
 pub(crate) fn log_with(entries: &[String], summary: String) -> Story {
     let mut story = Story::until_switch();
     for entry in entries {
@@ -77,7 +77,7 @@ fn assembled(story: &Story, shown: &[String]) -> Result<ResidencyReport, Residen
     assembled_with(story, shown, &[])
 }
 
-/// The same, with what nodes measured.
+/// Like `assembled`, with the nodes' measurements.
 pub(crate) fn assembled_with(
     story: &Story,
     shown: &[String],
@@ -87,7 +87,7 @@ pub(crate) fn assembled_with(
     let hashes: Vec<_> = leaves.iter().map(|leaf| leaf_hash(leaf)).collect();
     let index = leaves.len() - 2;
     let path = inclusion_proof(&hashes[..], index as u64, leaves.len() as u64).unwrap();
-    // One cosigner more than the policy asks for.
+    // One more cosigner than the policy requires.
     let signed = story.signed(&["n1", "n2", "n3", "w"]);
     let proof = Proof::new(index as u64, path, signed).unwrap();
     let [shown, measured] = [shown, measured].map(|entries| {
@@ -208,7 +208,7 @@ fn nobody_knows_what_comes_after_the_log_was_signed() {
         let report = assembled(&log_until(&all, &all, time_s * 1_000), &all).unwrap();
         report.verify(&policy()).map(|(residency, _)| residency.until_ms)
     };
-    // Clocks differ a little.
+    // A small clock skew is tolerated.
     let latest = TIME_S + 300;
     assert_eq!(until(latest), Ok(latest * 1_000));
     assert_eq!(until(latest + 1), Err(ResidencyError::Later));
@@ -258,7 +258,7 @@ fn entries_that_contradict_each_other_make_no_report() {
         contradiction(&|entries| drop(entries.remove(0))),
         Contradiction::Policy
     );
-    // And what says nothing about a place has no place in it.
+    // An entry that is not a residency entry is rejected.
     let mut other = entries();
     other.push(r#"{"t":"eunoe/sealed@v1"}"#.to_owned());
     assert!(matches!(

@@ -1,4 +1,4 @@
-//! Tiles have the paths and the content of the spec, and proofs can be made of them.
+//! Tile paths and contents follow the spec, and proofs can be built from tiles.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -26,7 +26,7 @@ pub(crate) struct Files {
 }
 
 impl Files {
-    /// What a log publishes that grew in these steps.
+    /// Returns the files that a log publishes when it grows in these steps.
     pub(crate) fn of(leaves: &[Hash], steps: &[u64]) -> Self {
         let mut files = Self::default();
         let mut old = 0;
@@ -163,7 +163,7 @@ fn a_tree_has_the_tiles_of_the_spec() {
     assert_eq!(tiles_between(0, 0).count(), 0);
     assert_eq!(tiles_between(7, 7).count(), 0);
     assert_eq!(tiles_between(7, 3).count(), 0);
-    // The largest tree of all has tiles of every level.
+    // The largest possible tree has tiles at every level.
     let levels: BTreeSet<_> = tiles_between(SIZE_MAX - 1, SIZE_MAX)
         .map(|tile| tile.kind())
         .collect();
@@ -240,7 +240,7 @@ fn tiles_give_the_proofs_that_leaves_give() {
     }
 }
 
-/// Answers with as many hashes as it was told, whatever is asked for.
+/// Returns a fixed number of hashes for every tile.
 struct Always(usize);
 
 impl TileSource for Always {
@@ -262,7 +262,7 @@ fn tiles_that_are_missing_or_narrow_are_named() {
         TiledTree::new(&Always(43), 300).leaf(257),
         Err(TileTreeError::Width(tile))
     );
-    // A full tile in place of the partial one will do.
+    // A full tile is accepted in place of the partial one.
     assert_eq!(TiledTree::new(&Always(256), 300).leaf(257), Ok([0; 32]));
     let tree = TiledTree::new(&missing, 300);
     assert_eq!(tree.leaf(300), Err(TileTreeError::Range));
@@ -286,7 +286,7 @@ fn tiles_that_are_missing_or_narrow_are_named() {
 fn any_tile() -> impl Strategy<Value = TileId> {
     let kind = prop_oneof![Just(TileKind::Entries), (0..=TILE_LEVEL_MAX).prop_map(hashes)];
     (kind, any::<u64>(), 0..64_u32, 1..=256_u16)
-        .prop_filter_map("a tile that no tree has", |(kind, index, shift, width)| {
+        .prop_filter_map("the tile is out of range", |(kind, index, shift, width)| {
             TileId::new(kind, index >> shift, width).ok()
         })
 }

@@ -1,4 +1,5 @@
-//! A witness cosigns what continues what it cosigned, and says why it does not.
+//! A witness cosigns checkpoints that are consistent with its last one, and gives a reason for each
+//! rejection.
 
 use eunoe_evidence::merkle::VerifyError;
 use eunoe_evidence::{
@@ -41,7 +42,7 @@ fn growth_is_cosigned() {
     }
 }
 
-/// The same origin and size, other leaves.
+/// A checkpoint with the same origin and size but different leaves.
 fn forked(size: u64) -> Checkpoint {
     Checkpoint::new(ORIGIN, size, [7; 32], Vec::new()).unwrap()
 }
@@ -69,17 +70,17 @@ fn all_else_is_refused_with_its_status() {
             old,
             WitnessAnswer::BadRequest,
         ),
-        // It asks from 0 to learn where the witness is, or has fallen behind, or the witness has.
+        // The log starts from 0 to learn the witness's size, the log is behind, or the witness is behind.
         (ask(0, &new), old, conflict(OLD_SIZE)),
         (ask(OLD_SIZE, &new), head(SIZE), conflict(SIZE)),
         (ask(OLD_SIZE, &new), TreeHead::empty(), conflict(0)),
-        // Two trees of one size.
+        // Two trees of the same size.
         (
             with(OLD_SIZE, Vec::new(), signed_by(&forked(OLD_SIZE), &[])),
             old,
             conflict(OLD_SIZE),
         ),
-        // A larger tree that is none of the old one's.
+        // A larger tree that does not extend the old one.
         (
             with(OLD_SIZE, consistency(), signed_by(&forked(SIZE), &[])),
             old,
@@ -150,7 +151,7 @@ fn answers_are_read_as_they_are_written() {
     let long = vec![b'x'; 256 * 1024 + 1];
     let error = AnswerError::Cosignatures(NoteError::TooLong);
     assert_eq!(WitnessAnswer::parse(200, &long), Err(error));
-    // What a foreign witness writes about a refusal is its own affair.
+    // The body of a third-party witness's rejection is ignored.
     assert_eq!(
         WitnessAnswer::parse(422, b"bad proof"),
         Ok(WitnessAnswer::Unprocessable)
@@ -193,7 +194,7 @@ fn of_two_keys_of_a_log_the_last_one_counts() {
         witness.decide(&request, &head(OLD_SIZE), TIME_S)
     };
     assert!(decide(&next).is_ok());
-    // Whoever was removed may have this one still.
+    // A removed node may still have this key.
     let refusal = decide(&log_key()).unwrap_err();
     assert_eq!(refusal.answer(), Some(WitnessAnswer::Forbidden));
 }

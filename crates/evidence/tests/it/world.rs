@@ -1,4 +1,4 @@
-//! A small log with a log key, three nodes and a witness, the same on every run.
+//! A small deterministic log with a log key, three nodes and a witness.
 
 use eunoe_evidence::merkle::{Frontier, Hash, inclusion_proof, leaf_hash};
 use eunoe_evidence::{
@@ -6,16 +6,16 @@ use eunoe_evidence::{
 };
 
 pub(crate) const ORIGIN: &str = "eunoe.example/cluster/7f3a";
-/// Leaves: more than a tile has.
+/// The number of leaves: more than one tile holds.
 pub(crate) const SIZE: u64 = 300;
-/// The tree that was cosigned before.
+/// The size of the previously cosigned tree.
 pub(crate) const OLD_SIZE: u64 = 259;
-/// The leaf that is proved.
+/// The index of the leaf that is proved.
 pub(crate) const INDEX: u64 = 257;
-/// Seconds since the Epoch.
+/// Seconds since the Unix epoch.
 pub(crate) const TIME_S: u64 = 1_795_305_600;
 
-/// Names in the policy.
+/// The cosigners' names in the policy.
 pub(crate) const COSIGNERS: [&str; 4] = ["n1", "n2", "n3", "w"];
 
 pub(crate) fn name(name: &str) -> KeyName {
@@ -49,7 +49,7 @@ pub(crate) fn checkpoint(size: u64) -> Checkpoint {
     Checkpoint::new(ORIGIN, size, frontier.root(), Vec::new()).unwrap()
 }
 
-/// Signed by the log and cosigned by these.
+/// Signs a checkpoint with the log key and these cosigners.
 pub(crate) fn signed_by(checkpoint: &Checkpoint, cosigners: &[&str]) -> SignedCheckpoint {
     let mut lines = vec![log_key().sign(checkpoint).unwrap()];
     lines.extend(
@@ -60,7 +60,7 @@ pub(crate) fn signed_by(checkpoint: &Checkpoint, cosigners: &[&str]) -> SignedCh
     SignedCheckpoint::new(checkpoint.clone(), lines).unwrap()
 }
 
-/// Signed by the log and cosigned by just enough.
+/// A checkpoint signed by the log and by a minimal quorum.
 pub(crate) fn signed() -> SignedCheckpoint {
     signed_by(&checkpoint(SIZE), &["n1", "n3", "w"])
 }

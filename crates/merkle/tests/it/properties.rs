@@ -1,4 +1,4 @@
-//! Every tree proves what is in it and nothing else.
+//! Property tests: proofs verify for a tree's contents and for nothing else.
 
 use std::convert::Infallible;
 
@@ -12,7 +12,7 @@ fn leaves(count: u64) -> Vec<Hash> {
     (0..count).map(|index| leaf_hash(&index.to_le_bytes())).collect()
 }
 
-/// RFC 6962 §2.1 word for word, to compare with.
+/// A literal implementation of RFC 6962 §2.1, used as the reference.
 fn by_definition(leaves: &[Hash]) -> Hash {
     match leaves {
         [one] => *one,
@@ -23,7 +23,7 @@ fn by_definition(leaves: &[Hash]) -> Hash {
     }
 }
 
-/// Keeps complete subtrees, and only the last leaf itself.
+/// A source that provides complete subtrees, so that only the last leaf is read individually.
 struct Subtrees(Vec<Hash>);
 
 impl HashSource for Subtrees {
@@ -46,7 +46,7 @@ fn every_leaf_of_every_small_tree_is_proven_and_at_no_other_place() {
         let root = by_definition(&leaves[..size as usize]);
         assert_eq!(root_at(&leaves[..], size), Ok(root));
         for index in 0..size {
-            let proof = inclusion_proof(&leaves[..], index, size).expect("in the tree");
+            let proof = inclusion_proof(&leaves[..], index, size).expect("the index is in the tree");
             let leaf = &leaves[index as usize];
             assert_eq!(verify_inclusion(leaf, index, size, &proof, &root), Ok(()));
             for other in (0..size).filter(|other| *other != index) {
@@ -63,7 +63,7 @@ fn every_small_tree_is_consistent_with_its_past_and_with_no_other() {
     let roots: Vec<Hash> = (1..=40).map(|size| by_definition(&leaves[..size])).collect();
     for new in 1..=40u64 {
         for old in 1..=new {
-            let proof = consistency_proof(&leaves[..], old, new).expect("a past of it");
+            let proof = consistency_proof(&leaves[..], old, new).expect("the old size is in range");
             let (old_root, new_root) = (&roots[old as usize - 1], &roots[new as usize - 1]);
             assert_eq!(verify_consistency(old, new, old_root, new_root, &proof), Ok(()));
             let other = leaf_hash(b"forged");
@@ -84,7 +84,7 @@ proptest! {
         let mut frontier = Frontier::new();
         for leaf in leaves(count) {
             frontier.append(leaf);
-            frontier = Frontier::decode(&frontier.encode()).expect("its own form");
+            frontier = Frontier::decode(&frontier.encode()).expect("an encoded frontier decodes");
         }
         prop_assert_eq!(frontier.size(), count);
         prop_assert_eq!(Ok(frontier.root()), root_at(&leaves(count)[..], count));
@@ -95,9 +95,9 @@ proptest! {
         let leaves = leaves(new);
         let at = (new as f64 * part) as u64;
         let source = Subtrees(leaves.clone());
-        let inclusion = inclusion_proof(&source, at, new).expect("in the tree");
+        let inclusion = inclusion_proof(&source, at, new).expect("the index is in the tree");
         prop_assert_eq!(Ok(inclusion), inclusion_proof(&leaves[..], at, new));
-        let consistency = consistency_proof(&source, at + 1, new).expect("a past of it");
+        let consistency = consistency_proof(&source, at + 1, new).expect("the old size is in range");
         prop_assert_eq!(Ok(consistency), consistency_proof(&leaves[..], at + 1, new));
     }
 
@@ -107,7 +107,7 @@ proptest! {
         let root = by_definition(&leaves);
         let index = (size as f64 * part) as u64;
         let leaf = &leaves[index as usize];
-        let proof = inclusion_proof(&leaves[..], index, size).expect("in the tree");
+        let proof = inclusion_proof(&leaves[..], index, size).expect("the index is in the tree");
         let mut flipped = proof.clone();
         let bit = bit.index(proof.len() * 256);
         flipped[bit / 256][bit % 256 / 8] ^= 1 << (bit % 8);

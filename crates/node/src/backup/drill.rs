@@ -1,5 +1,5 @@
-//! A rehearsed restore: the newest sets are fetched and laid out as a restore would, every byte and every row is checked, and
-//! the key trees are opened with the root of now. Nothing of the cluster is touched.
+//! The restore drill. It fetches the newest backup sets and lays them out as a restore would, checks every
+//! byte and row, and unwraps the key trees with the current root. It does not modify the cluster.
 
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
@@ -21,44 +21,47 @@ use tokio_util::sync::CancellationToken;
 use super::{Backups, api_error, opens};
 use crate::api_error::{ApiError, ApiResult};
 
-/// Rows that are checked together.
+/// Number of rows checked per step.
 const ROWS: usize = 1_024;
-/// Free space that a drill leaves to the node: for its log, and for a snapshot and compactions meanwhile.
+/// Free space that a drill leaves for the node's Raft log, and for a snapshot and compactions during the
+/// drill.
 const ROOM_BYTES: u64 = 1 << 30;
-/// How often it is looked at while sets are fetched.
+/// How often free space is checked while backup sets are fetched.
 const ROOM_INTERVAL: Duration = Duration::from_millis(500);
 
-/// What a drill has shown.
+/// The results of a drill.
 #[derive(Clone, Debug, Default)]
 pub struct Drilled {
-    /// The sets that a restore would take, each with the SHA-256 of its manifest.
+    /// The backup sets that a restore would use, each with the SHA-256 of its manifest.
     pub sets: Vec<(SetManifest, [u8; 32])>,
-    /// Rows whose checksums and rules were checked.
+    /// Rows whose checksums and invariants were checked.
     pub rows: u64,
-    /// Conversations whose keys were opened.
+    /// Conversations whose keys were unwrapped.
     pub keys_opened: u64,
     /// Conversations in the data.
     pub conversations: u64,
     /// Messages in the data.
     pub messages: u64,
-    /// Conversations that were erased since the data was saved.
+    /// Conversations that were erased after the data was backed up.
     pub erased: u64,
-    /// How long it took, in milliseconds.
+    /// Duration in milliseconds.
     pub took_ms: u64,
 }
 
 impl Backups {
-    /// Rehearses a restore of the newest sets. `read` counts bytes. It harms nothing else: it takes no space that the node may
-    /// need, holds no key for longer than it looks at a page, and what it cannot do is an error and no fault.
+    /// Rehearses a restore of the newest backup sets. `read` counts bytes. A drill does not affect the node:
+    /// it leaves the space that the node may need, holds keys for only one page at a time, and reports
+    /// failures as errors, never as faults.
     ///
     /// # Errors
     ///
-    /// FAILED_PRECONDITION with the reason why a restore of them would be refused, `NO_SPACE` if they do not fit beside the node's
-    /// own files, or `DRILL_BROKE`; DATA_LOSS if they are damaged; ABORTED `DRILL_UNDER_WAY` if this node is at one.
+    /// FAILED_PRECONDITION with the reason why a restore would be refused, `NO_SPACE` if the backup sets do
+    /// not fit in addition to the node's own files, or `DRILL_BROKE`; DATA_LOSS if they are damaged; ABORTED
+    /// `DRILL_UNDER_WAY` if this node is already running a drill.
     pub async fn drill(&self, read: &AtomicU64) -> ApiResult<Drilled> {
         let begun = Instant::now();
         let Ok(turn) = Arc::clone(&self.drilling).try_lock_owned() else {
-            let message = "this node rehearses a restore already; ask again when it is through";
+            let message = "this node is already running a restore drill; retry when it has finished";
             return Err(ApiError {
                 retry: Retry::AfterMs(5_000),
                 ..ApiError::new(ErrorCode::Aborted, "DRILL_UNDER_WAY", message)
@@ -85,7 +88,7 @@ impl Backups {
         scratch: Scratch,
         read: &AtomicU64,
     ) -> ApiResult<Drilled> {
-        // What a drill that broke left behind goes first.
+        // First remove the leftovers of an aborted drill.
         let scratch = blocking(move || remove_fetched(&scratch.dir).map(|()| scratch)).await??;
         let bytes = sets.iter().map(|(set, _)| set.bytes()).sum();
         let fetched = match scratch.has_room(bytes) {
@@ -96,7 +99,7 @@ impl Backups {
             Err(error) => Err(error),
         };
         let keyring = Arc::clone(&self.parts.keyring);
-        // Nobody waits for a drill whose caller went away.
+        // Cancel the drill if its caller goes away.
         let asked = CancellationToken::new();
         let (is_over, _asks) = (asked.clone(), asked.drop_guard());
         let look = move || {
@@ -104,7 +107,8 @@ impl Backups {
                 true => Err(ApiError::stopping()),
                 false => scratch.has_room(0),
             };
-            // Ends with what was fetched removed, also if that was in vain.
+            // The closure owns `scratch`, so the fetched files are removed when it returns, even if the fetch
+            // failed.
             look(&scratch.dir.join("state"), fetched?, &keyring, &go_on)
         };
         blocking(look).await?
@@ -127,7 +131,7 @@ impl Backups {
         Ok(snapshots)
     }
 
-    /// The data and the key trees that a restore would take, if it would take any.
+    /// Returns the backup sets of data and key trees that a restore would use, if there are any.
     async fn newest(&self) -> ApiResult<Vec<(SetManifest, [u8; 32])>> {
         let found = self.list().await?;
         let complete = |wanted: SetKind| {
@@ -141,7 +145,8 @@ impl Backups {
         if keys.0.header.epoch != self.epoch()? {
             return Err(ApiError::precondition(
                 "KEYS_OUTDATED",
-                "the newest key trees in the destination are of a former epoch: a restore would refuse them",
+                "the newest key trees in the destination are from an earlier epoch: a restore would refuse \
+                 them",
             ));
         }
         let genesis = self.control().with_view(control::genesis)??;
@@ -155,7 +160,7 @@ impl Backups {
     }
 }
 
-/// The folder of one drill. It goes with this.
+/// The directory of one drill. It is removed on drop.
 struct Scratch {
     dir: PathBuf,
     free_bytes: fn(&Path) -> Option<u64>,
@@ -163,22 +168,23 @@ struct Scratch {
 }
 
 impl Scratch {
-    /// Whether so many bytes more leave the node the space that it may need. A file system that does not say counts as having it.
+    /// Checks that writing `bytes` more leaves the node the space that it may need. Passes if the file system
+    /// does not report its free space.
     fn has_room(&self, bytes: u64) -> ApiResult<()> {
-        // While they are looked at, tables may be written anew.
+        // Allow twice the size, because tables may be rewritten during the check.
         let needed = bytes.saturating_mul(2).saturating_add(ROOM_BYTES);
         let parent = self.dir.parent().unwrap_or(&self.dir);
         match (self.free_bytes)(parent) {
             Some(free) if free < needed => Err(ApiError::precondition(
                 "NO_SPACE",
-                "the disk of this node has no space for a copy of the backup beside what the node itself may need; nothing was \
-                 harmed. Make space, or ask another node",
+                "this node's disk has no space for a copy of the backup in addition to what the node \
+                 itself may need; nothing was changed. Free some space, or use another node",
             )),
             _ => Ok(()),
         }
     }
 
-    /// Ends when the node may soon need the space.
+    /// Completes when free space falls below the node's reserve.
     async fn is_short(&self) -> ApiError {
         loop {
             sleep(ROOM_INTERVAL).await;
@@ -192,26 +198,27 @@ impl Scratch {
 impl Drop for Scratch {
     fn drop(&mut self) {
         if let Err(fault) = remove_fetched(&self.dir) {
-            tracing::warn!(%fault, "the next drill removes it, or the next start of the node");
+            tracing::warn!(%fault, "failed to remove a drill's files; the next drill or restart of the node removes them");
         }
     }
 }
 
-/// Removes what a drill has fetched into `dir`.
+/// Removes the files that a drill fetched into `dir`.
 pub(crate) fn remove_fetched(dir: &Path) -> Result<(), Fault> {
     match std::fs::remove_dir_all(dir) {
         Err(error) if error.kind() != ErrorKind::NotFound => {
-            Err(Fault::io("remove what a drill has fetched", error))
+            Err(Fault::io("remove the files fetched by a drill", error))
         }
         _ => Ok(()),
     }
 }
 
-/// Whether `dir` has something that a drill has fetched: old data, also of people who were erased since.
+/// Whether `dir` contains files fetched by a drill. They are old data, possibly of people who have since been
+/// erased.
 pub(crate) fn has_fetched(dir: &Path) -> bool {
     match std::fs::read_dir(dir) {
         Ok(mut entries) => entries.next().is_some(),
-        // What cannot be looked at may be there.
+        // If the directory cannot be read, assume that it contains files.
         Err(error) => !matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory),
     }
 }
@@ -221,17 +228,18 @@ async fn blocking<T: Send + 'static>(run: impl FnOnce() -> T + Send + 'static) -
     done.map_err(|_| ApiError::internal("a drill panicked"))
 }
 
-/// A drill works on copies: what is wrong with them, or with the place for them, says nothing about this node.
+/// Converts a fault into an error. A drill works on copies, so a problem with them or their directory does
+/// not mean that this node is faulty.
 fn only_an_error(error: ApiError) -> ApiError {
     let Some(fault) = &error.fault else { return error };
-    tracing::error!(%fault, "a drill broke off; nothing else is touched by that");
+    tracing::error!(%fault, "a drill failed; nothing else is affected");
     ApiError::precondition(
         "DRILL_BROKE",
-        "the drill broke off, and nothing else did; the node's log says why",
+        "the drill failed and nothing else was affected; see the node's log for the cause",
     )
 }
 
-/// The node's own databases have most of the memory, files and bandwidth.
+/// Small limits, so that the node's own databases keep most of the memory, files and bandwidth.
 fn options() -> RocksOptions {
     RocksOptions {
         cache_bytes: 32 << 20,
@@ -244,7 +252,7 @@ fn options() -> RocksOptions {
     }
 }
 
-/// Opens everything as a node would, and reads it.
+/// Opens all states as a node would, and verifies them.
 fn look(
     root: &Path,
     snapshots: Vec<(GroupId, Snapshot)>,
@@ -269,13 +277,13 @@ fn look(
     Ok(seen)
 }
 
-/// A copy that does not open says nothing about this node.
+/// Reports a backup that cannot be opened. That is not a fault of this node.
 fn damaged(fault: Fault) -> ApiError {
-    tracing::error!(%fault, "a backup does not open");
+    tracing::error!(%fault, "cannot open a backup");
     ApiError::new(
         ErrorCode::DataLoss,
         "BACKUP_DAMAGED",
-        "a backup does not open; the node's log says why",
+        "cannot open a backup; see the node's log for the cause",
     )
 }
 
@@ -301,7 +309,7 @@ fn check_rows(
     }
 }
 
-/// Opens the key of every conversation in the exported trees.
+/// Unwraps the key of every conversation from the exported key trees.
 fn open_keys(
     engine: &RocksState,
     control: &RocksState,
@@ -313,7 +321,7 @@ fn open_keys(
     let mut after = None;
     loop {
         go_on()?;
-        // For one page only: a node must be able to forget its keys when its lease is over.
+        // Hold the keys for only one page, so that the node can drop them when its lease expires.
         let keys = keyring.unsealed()?;
         let page = data::conversation_heads(&view, after.as_ref(), ROWS).map_err(damaged)?;
         let Some((last, _)) = page.last() else {
@@ -327,11 +335,11 @@ fn open_keys(
                 Ok(Some(_)) => seen.keys_opened += 1,
                 Ok(None) if is_known(&control, id)? => seen.erased += 1,
                 Ok(None) => {
-                    let message = "the data has conversations of which the key trees know nothing";
+                    let message = "the data contains conversations that are missing from the key trees";
                     return Err(ApiError::new(ErrorCode::DataLoss, "BACKUP_KEYS_MISSING", message));
                 }
                 Err(KeyringError::StaleRoot | KeyringError::Sealed | KeyringError::LeaseOver) => {
-                    let message = "an epoch began during the drill; ask again";
+                    let message = "an epoch started during the drill; retry";
                     return Err(ApiError::unavailable("EPOCH_BEGINS", message));
                 }
                 Err(error) => return Err(error.into()),
@@ -360,7 +368,10 @@ mod tests {
         remove_fetched(&dir).expect("removed");
         assert!(!has_fetched(&dir) && !dir.exists());
         remove_fetched(&dir).expect("nothing to remove");
-        fs::write(&dir, "no directory").expect("written");
-        assert!(!has_fetched(&dir), "a file in the way is no copy");
+        fs::write(&dir, "not a directory").expect("written");
+        assert!(
+            !has_fetched(&dir),
+            "a regular file at that path is not a fetched copy"
+        );
     }
 }

@@ -1,5 +1,6 @@
-//! The key trees of each epoch go to the backup destination before shares of the root before are destroyed (erasure.md R20):
-//! until then a restore has a former root and its trees, from then on the current one and its trees, and never neither.
+//! Exports each epoch's key trees to the backup destination before shares of the previous root are destroyed
+//! (docs/design/erasure.md, rule R20). A restore therefore always has a root and its trees: a former one
+//! before the export, and the current one after it.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,24 +14,24 @@ use crate::context::Shared;
 use crate::error::NodeError;
 use crate::groups::news;
 
-/// How often the leader looks although nothing seems to have changed.
+/// How often the leader polls without a change notification.
 const INTERVAL: Duration = Duration::from_secs(2);
-/// The pause after a destination did not do what it was asked.
+/// Delay after a failed export.
 const RETRY_PAUSE: Duration = Duration::from_secs(5);
-/// For so long at most the next epoch waits for an export.
+/// Maximum time that the next re-key waits for an export.
 const EPOCH_WAITS: Duration = Duration::from_secs(30);
-/// From one such wait to the next.
+/// Minimum interval between two such waits.
 const WAITS_APART: Duration = Duration::from_secs(300);
-/// Where drills put what they fetch, in the data directory.
+/// The directory, within the data directory, for files that drills fetch.
 pub(super) const DRILL_DIR: &str = "drill";
 
-/// Whether a drill's copy of old data is on this node's disk. There are no drills without a destination.
+/// Returns whether a drill's copy of old data is on this node's disk. Drills require a destination.
 pub(crate) fn has_old_copy(shared: &Shared) -> bool {
     let config = &shared.config;
     config.backup.is_some() && has_fetched(&config.data_dir.join(DRILL_DIR))
 }
 
-/// Exports the key trees of each epoch, whenever this node leads the control group. Ends with the node.
+/// Exports each epoch's key trees whenever this node leads the control group. Runs until the node shuts down.
 pub async fn export(shared: Arc<Shared>, backups: Arc<Backups>) -> Result<(), NodeError> {
     let control = shared.groups()?.control().clone();
     let mut changed = shared.custodian.watch();
@@ -45,8 +46,8 @@ pub async fn export(shared: Arc<Shared>, backups: Arc<Backups>) -> Result<(), No
                     }
                     tracing::error!(
                         reason = error.reason,
-                        "the key trees of this epoch are not exported: {}; no share of a former root is destroyed before \
-                         they are, and erasures stay REKEYED",
+                        "failed to export this epoch's key trees: {}; no share of a former root is \
+                         destroyed until they are exported, and erasures stay REKEYED",
                         error.message
                     );
                     tokio::time::sleep(RETRY_PAUSE).await;
@@ -58,17 +59,18 @@ pub async fn export(shared: Arc<Shared>, backups: Arc<Backups>) -> Result<(), No
     }
 }
 
-/// Whether the next epoch waits for the export of the key trees of this one. Vaults keep a former share until those of the current epoch
-/// are outside, so that no erasure would end where epochs are always faster than exports.
+/// Decides whether the next re-key waits for the export of the current key trees. Vaults retain a former
+/// share until the current epoch's trees are exported, so no erasure would complete if re-keys always
+/// outpaced exports.
 #[derive(Default)]
 pub(crate) struct Exports {
-    /// When an epoch began to wait last.
+    /// When the last wait started.
     waited: Option<Instant>,
 }
 
 impl Exports {
-    /// An epoch waits now and then, and for [`EPOCH_WAITS`] at most: a large tenant takes thousands of them, and a destination may be
-    /// away.
+    /// Returns whether the next re-key should wait. It waits only occasionally, and for at most
+    /// [`EXPORT_WAIT_MAX`]: erasing a large tenant takes thousands of re-keys, and a destination may be down.
     pub(crate) fn are_awaited(&mut self, shared: &Shared) -> Result<bool, NodeError> {
         if shared.config.backup.is_none() || shared.groups()?.control().with_view(is_exported)?? {
             return Ok(false);
@@ -80,11 +82,13 @@ impl Exports {
     }
 }
 
-/// From which epoch on a share of a former root is kept; none if no such share is: the key trees of the current epoch are
-/// exported, or no destination is configured. A share that this node said to be destroyed came back, and goes in any case.
+/// Returns the oldest epoch whose share of a former root may be retained. `None` if none is retained, because
+/// the current key trees are exported or no destination is configured. A share that this node attested as
+/// destroyed has reappeared through a rollback and is always destroyed.
 pub(crate) fn keeps_from(shared: &Shared) -> Result<Option<u64>, NodeError> {
     let has_destination = shared.config.backup.is_some();
-    // A recovery holder is there for restores alone, and saves nothing itself: its configuration may lack what the others have.
+    // A recovery holder exists only for restores and exports nothing itself, so its configuration may lack
+    // the destination that the other nodes have.
     if !has_destination && !shared.config.recovery {
         return Ok(None);
     }
@@ -97,7 +101,7 @@ pub(crate) fn keeps_from(shared: &Shared) -> Result<Option<u64>, NodeError> {
     Ok(said??)
 }
 
-/// Whether the key trees of the current epoch are outside of the cluster.
+/// Returns whether the current epoch's key trees have been exported.
 pub fn is_exported(view: &dyn StateView) -> Result<bool, Fault> {
     Ok(!control::awaits_export(view, true)?)
 }

@@ -1,7 +1,8 @@
-//! Backups of a cluster that runs: sets that this node writes to the destination, and what is there (erasure.md §4.10).
+//! Backups of a running cluster: writing backup sets to the destination and listing them
+//! (docs/design/erasure.md#backup-and-restore).
 //!
-//! Every node has the state of every group, so that one of them writes a whole set. Data goes first: whatever it is sealed
-//! under is in the key trees that follow.
+//! Every node has the state of every group, so one node writes a whole backup set. Data is saved first, so
+//! that every key it is encrypted under is in the key trees saved after it.
 
 mod drill;
 pub mod key_export;
@@ -30,34 +31,34 @@ use crate::residency::policy::allowed;
 pub use drill::Drilled;
 pub(crate) use drill::{has_fetched, remove_fetched};
 
-/// A majority answers at once, or there is none.
+/// A majority either responds promptly or does not exist.
 const BARRIER_TIMEOUT: Duration = Duration::from_secs(10);
-/// How long the making of one group's snapshot may take: it hashes the whole state.
+/// Time limit for building one group's snapshot, which hashes the whole state.
 const SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(600);
-/// How far a node's clock is followed that was put back.
+/// The largest backward clock step that backup timestamps compensate for.
 const CLOCK_BACK_MS_MAX: u64 = 60_000;
-/// An epoch may begin while its key trees are being saved, but not each time.
+/// Attempts to save the key trees. A new epoch may start during one attempt, but is unlikely to during all.
 const ATTEMPTS: u32 = 5;
 
-/// What backups are made of.
+/// The dependencies of the backup service.
 pub struct BackupParts {
     /// This node.
     pub node: NodeId,
     /// Identity of the data.
     pub realm: Realm,
-    /// The groups, for what is in them.
+    /// The groups, for reading their state.
     pub groups: Arc<Groups>,
-    /// The same, for their snapshots.
+    /// The Raft node, for the groups' snapshots.
     pub raft: RaftNode,
-    /// The keys of now, for drills.
+    /// The current keys, for drills.
     pub keyring: Arc<Keyring>,
-    /// Where the destination stands.
+    /// Where the destination is located.
     pub site: Site,
-    /// What it is.
+    /// The destination.
     pub place: Place,
-    /// Where drills may put what they fetch.
+    /// The directory into which drills fetch.
     pub scratch: PathBuf,
-    /// Says how many bytes may be written at a place.
+    /// Returns the free space at a path, in bytes.
     pub free_bytes: fn(&Path) -> Option<u64>,
 }
 
@@ -65,17 +66,18 @@ pub struct BackupParts {
 pub struct Backups {
     parts: BackupParts,
     destination: Destination,
-    /// An operator's backup. The export of an epoch's key trees does not wait for it: erasures wait for that.
+    /// Allows one operator backup at a time. The export of an epoch's key trees does not take this lock,
+    /// because erasures wait for that export.
     turn: Mutex<()>,
-    /// One set of key trees at a time, so that no two have one name.
+    /// Allows one backup set of key trees at a time, so that their names are unique.
     saving_keys: Mutex<()>,
-    /// One drill at a time.
+    /// Allows one drill at a time.
     drilling: Arc<Mutex<()>>,
 }
 
-/// A set that was made.
+/// A backup set that was created.
 pub struct MadeSet {
-    /// What it is of.
+    /// Its header.
     pub header: Header,
     /// Its name and hash.
     pub written: Written,
@@ -101,8 +103,9 @@ impl Backups {
     ///
     /// # Errors
     ///
-    /// FAILED_PRECONDITION `PLACEMENT` if the policy does not allow the destination's site; ABORTED `BACKUP_UNDER_WAY` if this
-    /// node is making one; UNAVAILABLE `BACKUP_DESTINATION` if the destination does not do what it is asked.
+    /// FAILED_PRECONDITION `PLACEMENT` if the policy does not allow the destination's site; ABORTED
+    /// `BACKUP_UNDER_WAY` if this node is already creating a backup; UNAVAILABLE `BACKUP_DESTINATION` if a
+    /// request to the destination fails.
     pub async fn create(&self, written: &AtomicU64) -> ApiResult<Vec<MadeSet>> {
         let Ok(_turn) = self.turn.try_lock() else {
             return Err(ApiError {
@@ -110,14 +113,14 @@ impl Backups {
                 ..ApiError::new(
                     ErrorCode::Aborted,
                     "BACKUP_UNDER_WAY",
-                    "this node is writing to the backup destination; ask again when it is through",
+                    "this node is already writing to the backup destination; retry when it has finished",
                 )
             });
         };
         self.check_site()?;
         let data = self.save_data(written).await?;
         let keys = self.save_keys(written).await;
-        let keys = keys.map_err(|error| error.halfway("the data is saved, and the key trees are not"))?;
+        let keys = keys.map_err(|error| error.halfway("the data was saved but the key trees were not"))?;
         Ok(vec![data, keys])
     }
 
@@ -127,7 +130,7 @@ impl Backups {
         self.save_keys(&AtomicU64::new(0)).await
     }
 
-    /// All sets, the newest first, data before keys.
+    /// Lists all backup sets, data before keys, newest first.
     pub async fn list(&self) -> ApiResult<Vec<(SetKind, Found)>> {
         let mut all = Vec::new();
         for kind in SetKind::ALL {
@@ -137,11 +140,15 @@ impl Backups {
         Ok(all)
     }
 
-    /// `apply` refuses what is outside, too; this says which rule it is, before a byte leaves.
+    /// Checks the destination's site against the placement policy before any byte is sent, and names the
+    /// violated rule. `apply` also rejects a disallowed site.
     fn check_site(&self) -> ApiResult<()> {
         let policy = self.control().with_view(control::placement_policy)??;
         let Some(policy) = policy else {
-            return Err(ApiError::unavailable("NO_REALM", "the realm has not begun yet"));
+            return Err(ApiError::unavailable(
+                "NO_REALM",
+                "the realm is not bootstrapped yet",
+            ));
         };
         allowed(policy, &self.parts.site).map_err(|refusal| {
             let message = format!("the backup destination: {refusal}");
@@ -154,7 +161,7 @@ impl Backups {
         for group in self.parts.groups.data() {
             kept.push((group.id(), self.snapshot(group).await?));
         }
-        // What the snapshots name was known to the control group before they were made.
+        // Everything that the snapshots refer to was committed in the control group before they were built.
         self.control().read_barrier(BARRIER_TIMEOUT).await?;
         let index = self.control().applied().unwrap_or_default().index;
         let epoch = self.epoch()?;
@@ -166,14 +173,14 @@ impl Backups {
         for _ in 0..ATTEMPTS {
             let before = self.epoch()?;
             let kept = self.snapshot(self.control()).await?;
-            // Epochs only rise: the snapshot is of the one that was before and is after it.
+            // Epochs only increase, so if the epoch is the same before and after, the snapshot belongs to it.
             if self.epoch()? == before {
                 let index = kept.index();
                 let kept = [(GroupId::CONTROL, kept)];
                 return self.write(SetKind::Keys, (before, index), &kept, written).await;
             }
         }
-        let message = "epochs begin too fast for their key trees to be saved; ask again";
+        let message = "epochs are starting too quickly for their key trees to be saved; retry";
         Err(ApiError::unavailable("EPOCH_BEGINS", message))
     }
 
@@ -182,13 +189,13 @@ impl Backups {
         Ok(epoch.map_or(0, |epoch| epoch.epoch))
     }
 
-    /// Everything that was acknowledged before this call, and what came meanwhile.
+    /// Returns a snapshot with everything acknowledged before this call, and possibly more.
     async fn snapshot(&self, group: &GroupHandle) -> ApiResult<KeptSnapshot> {
         group.read_barrier(BARRIER_TIMEOUT).await?;
         let made = self.parts.raft.snapshot(group.id(), SNAPSHOT_TIMEOUT).await;
         made.map_err(|error| match error {
             ReadError::Timeout => {
-                ApiError::unavailable("SNAPSHOT_LATE", "a snapshot was not made in time; ask again")
+                ApiError::unavailable("SNAPSHOT_LATE", "a snapshot was not built in time; retry")
             }
             error @ (ReadError::Overloaded | ReadError::Stopped) => error.into(),
         })
@@ -231,13 +238,15 @@ impl Backups {
             "a backup set is complete"
         );
         let recorded = self.record(header, &written).await;
-        recorded.map_err(|error| error.halfway("a set is complete, and the log does not name it"))?;
+        recorded
+            .map_err(|error| error.halfway("a backup set is complete but was not recorded in the log"))?;
         Ok(MadeSet { header, written })
     }
 
-    /// The time of a new set. It is later than that of all which this node began, also if its clock was put back a little: an unfinished
-    /// one with a later one behind it is taken for abandoned. No date is more than that in the future, because whoever restores asks
-    /// again for the erasures since.
+    /// Returns the timestamp for a new backup set. It is later than that of every set this node started, even
+    /// after a small backward clock step, because an unfinished set followed by a later one counts as
+    /// abandoned. It is never more than that step in the future, because a restore repeats the erasures
+    /// requested since the timestamp.
     async fn time_of(&self, kind: SetKind) -> ApiResult<TimeMs> {
         let now = env::now();
         let latest = self.destination.latest_by(self.parts.node, kind).await;
@@ -246,7 +255,7 @@ impl Backups {
         Ok(now.max(TimeMs(after.unwrap_or_default())))
     }
 
-    /// Says in the log that a set is complete.
+    /// Records a complete backup set in the control group's log.
     async fn record(&self, header: Header, written: &Written) -> ApiResult<()> {
         let command = Command::RecordBackup(RecordBackup {
             kind: header.kind,
@@ -266,27 +275,27 @@ impl Backups {
                 ))
             }
             Reply::Rejected(_) | Reply::Keys(_) | Reply::Erasure { .. } => {
-                Err(ApiError::internal("the log did not take a backup"))
+                Err(ApiError::internal("the log did not accept a backup record"))
             }
         }
     }
 }
 
-/// Whether data is sealed under no key that these key trees lack. A life of the realm that was begun from older trees knows nothing of
-/// what the one before did after them.
+/// Whether these key trees contain every key that the data is encrypted under. An incarnation restored from
+/// older key trees has no record of what its predecessor did after them.
 pub fn opens(keys: &Header, data: &Header, genesis: &GenesisRow) -> bool {
     let knows = |set: &Header| (set.incarnation, set.control_index);
     knows(data) <= knows(keys) && genesis.knows(data.incarnation, data.control_index)
 }
 
-/// What a caller is told; what the destination said is for the node's own log.
+/// Converts a backup error for the caller. The destination's own message goes only to the node's log.
 fn api_error(error: BackupError) -> ApiError {
     match error {
         BackupError::Fault(fault) => fault.into(),
         BackupError::Refused(why) => ApiError::new(ErrorCode::DataLoss, "BACKUP_DAMAGED", why),
         BackupError::Destination(error) => {
-            tracing::warn!(%error, "the backup destination does not do what it is asked");
-            let message = "the backup destination does not do what it is asked; the node's log says why";
+            tracing::warn!(%error, "a request to the backup destination failed");
+            let message = "a request to the backup destination failed; see the node's log for the cause";
             ApiError::unavailable("BACKUP_DESTINATION", message)
         }
     }

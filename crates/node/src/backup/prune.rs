@@ -1,5 +1,5 @@
-//! Which sets nobody will restore from: older data than an operator keeps, key trees whose root is destroyed, and what a backup
-//! that broke left behind. What a restore would take now is never among them.
+//! Prunes backup sets that will never be restored: data older than the operator keeps, key trees whose root
+//! is destroyed, and leftovers of aborted backups. The sets that a restore would use now are never pruned.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -14,12 +14,12 @@ use crate::api_error::{ApiError, ApiResult};
 use crate::env;
 
 impl Backups {
-    /// Removes sets that are of no use, and leaves the `keep` newest ones of the others. `removed` counts them. A repetition goes
-    /// on with what is left.
+    /// Removes unusable backup sets and keeps the `keep` newest of the others. `removed` counts the removed
+    /// ones. A retry continues with those that remain.
     ///
     /// # Errors
     ///
-    /// FAILED_PRECONDITION `NO_BACKUP` if there is nothing that a restore could take: then nothing is removed.
+    /// FAILED_PRECONDITION `NO_BACKUP` if there is no restorable backup, in which case nothing is removed.
     pub async fn prune(&self, keep: usize, removed: &AtomicU64) -> ApiResult<()> {
         loop {
             let read = |view: &dyn eunoe_core::StateView| {
@@ -33,7 +33,8 @@ impl Backups {
             let useless = useless.ok_or_else(|| {
                 ApiError::precondition(
                     "NO_BACKUP",
-                    "the destination has no data with key trees that a restore would take: nothing is removed before it has",
+                    "the destination has no restorable data with key trees; nothing is removed until it \
+                     does",
                 )
             })?;
             if useless.is_empty() {
@@ -41,15 +42,16 @@ impl Backups {
             }
             for (kind, name) in useless {
                 self.destination.remove(kind, name).await.map_err(api_error)?;
-                tracing::info!(set = kind.name(), name, "a backup set is removed");
+                tracing::info!(set = kind.name(), name, "removed a backup set");
                 removed.fetch_add(1, Ordering::Relaxed);
             }
         }
     }
 }
 
-/// The sets that may go; none at all if there is nothing to restore from. `exported` is the epoch whose key trees the control group
-/// knows to be saved: vaults have its root or a later one, and that of none before.
+/// Returns the backup sets that can be removed, or `None` if there is nothing to restore from. `exported` is
+/// the epoch whose key trees the control group has recorded as saved. Vaults hold its root or a later one,
+/// but no earlier one.
 fn useless<'a>(
     found: &'a [(SetKind, Found)],
     genesis: &GenesisRow,
@@ -89,8 +91,9 @@ fn useless<'a>(
     Some(useless.map(|(kind, set)| (*kind, set.name.as_str())).collect())
 }
 
-/// Whether nobody writes an unfinished set any more: its node began a later one of the kind, and writes one at a time. One that is of a
-/// time to come says nothing: the node's clock was put back since. What has no set's name is none.
+/// Whether an unfinished backup set is abandoned: its node, which writes one at a time, started a later one
+/// of the same kind. A set dated in the future is no evidence, because the node's clock has since been set
+/// back. An entry without a valid set name is never abandoned.
 fn is_abandoned(found: &[(SetKind, Found)], kind: SetKind, name: &str, now: TimeMs) -> bool {
     let of_kind = found.iter().filter(|(other, _)| *other == kind);
     let mut begun = of_kind.filter_map(|(_, set)| Header::of_name(&set.name));

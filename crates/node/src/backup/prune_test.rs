@@ -1,10 +1,10 @@
-//! What is kept is what a restore would take.
+//! Pruning keeps the backup sets that a restore would use.
 
 use eunoe_types::{Incarnation, NodeId, Realm};
 
 use super::*;
 
-/// The first entry of the control group's log that the former life did not hand on.
+/// The first entry of the control group's log that was not inherited from the previous incarnation.
 const LOST: u64 = 51;
 const NOW: u64 = 100;
 
@@ -59,7 +59,7 @@ fn genesis() -> GenesisRow {
     }
 }
 
-/// When the sets that may go were made.
+/// Returns the kind and creation time of each prunable backup set.
 fn gone(found: &[(SetKind, Found)], exported: u64, keep: usize) -> Option<Vec<(SetKind, u64)>> {
     let gone = useless(found, &genesis(), exported, keep, TimeMs(NOW))?;
     let created = |name: &str| name.split('-').next().and_then(|time| time.parse().ok());
@@ -93,7 +93,8 @@ fn the_newest_stay_and_keys_whose_root_is_destroyed_go() {
 
 #[test]
 fn the_only_sets_that_could_be_restored_stay_whatever_is_newer() {
-    // The trees of epoch 8 were written and not recorded, and the newest data needs keys that were saved nowhere.
+    // The key trees of epoch 8 were written but not recorded, and the newest data needs keys that were never
+    // saved.
     let found = [
         set(Data, 60, (2, 8, 95)),
         set(Data, 40, (2, 7, 80)),
@@ -102,7 +103,7 @@ fn the_only_sets_that_could_be_restored_stay_whatever_is_newer() {
         set(Keys, 41, (2, 7, 81)),
     ];
     assert_eq!(gone(&found, 7, 1).expect("some"), [(Data, 20)]);
-    // Of a former life only what this one knows of can be restored.
+    // Data from an earlier incarnation is restorable only as far as the current one inherited it.
     let of_before = [set(Data, 20, (1, 5, LOST)), set(Keys, 41, (2, 7, 81))];
     assert_eq!(gone(&of_before, 7, 1), None);
     let of_before = [set(Data, 20, (1, 5, LOST - 1)), set(Keys, 41, (2, 7, 81))];
@@ -135,7 +136,7 @@ fn a_set_that_may_still_be_written_is_left_alone() {
         unfinished(30, 2, false),
         unfinished(45, 1, false),
         unfinished(46, 3, true),
-        // The clock of node 4 was put back while it was ahead.
+        // The clock of node 4 was ahead and was then set back.
         unfinished(50, 4, false),
         unfinished(NOW + 1, 4, false),
     ]);

@@ -7,11 +7,12 @@ use crate::backup::{BackupParts, Backups, has_fetched, remove_fetched};
 use crate::error::NodeError;
 use crate::node::Core;
 
-/// Opens the destination, if the configuration has one.
+/// Opens the backup destination, if one is configured.
 pub fn open(core: &Core) -> Result<Option<Arc<Backups>>, NodeError> {
     let shared = &core.shared;
     let scratch = shared.config.data_dir.join(DRILL_DIR);
-    // The node ended in a drill, maybe with a destination that it does not have any more.
+    // The node stopped during a drill, possibly with a destination that has since been removed from its
+    // configuration.
     if has_fetched(&scratch) {
         remove_fetched(&scratch)?;
     }

@@ -1,18 +1,18 @@
-//! Whether a node stopped because a disk is full. The system's reason may have been lost on the way: RocksDB keeps that of its
-//! background work to itself.
+//! Detects whether a node stopped because a disk is full. The operating system's error may have been lost,
+//! because RocksDB does not report the cause of background failures.
 
 use std::path::{Path, PathBuf};
 
 use crate::data_dir::{LOG_DIR, STATE_DIR};
 
-/// What the system says when there is no space.
+/// The operating system's message for a full disk.
 const NO_SPACE: &str = "No space left on device";
-/// A log's next segment, or a table that a compaction writes, takes about so much.
+/// Approximate size of the next Raft log segment, or of a table that a compaction writes.
 const NEEDED_BYTES: u64 = 32 << 20;
 
-/// What to say, after `why` it stopped, of a node whose disk is full.
+/// Returns the advice to append to `why`, the reason that the node stopped, if a disk is full.
 pub fn full_disk(data_dir: &Path, why: &str) -> Option<String> {
-    // Log and states may be on disks of their own.
+    // The Raft log and the states may be on separate disks.
     let places = [
         data_dir.to_owned(),
         data_dir.join(LOG_DIR),
@@ -24,14 +24,14 @@ pub fn full_disk(data_dir: &Path, why: &str) -> Option<String> {
     let (free, place): (u64, PathBuf) = fullest.min()?;
     (free < NEEDED_BYTES || why.contains(NO_SPACE)).then(|| {
         format!(
-            "the disk of {} is full ({free} bytes are free): make space or enlarge it, and start the node again; \
-             it has lost nothing that it acknowledged",
+            "the disk of {} is full ({free} bytes are free): free up space or enlarge it, and restart the \
+             node; no acknowledged data is lost",
             place.display()
         )
     })
 }
 
-/// Bytes that this process could write; none if the file system does not say.
+/// Returns the bytes available to this process, or `None` if the file system does not report them.
 pub(super) fn free_bytes(path: &Path) -> Option<u64> {
     let found = rustix::fs::statvfs(path).ok()?;
     (found.f_blocks > 0).then(|| found.f_bavail.saturating_mul(found.f_frsize))
@@ -50,6 +50,6 @@ mod tests {
         )
         .unwrap();
         assert!(said.contains(&place.path().display().to_string()), "{said}");
-        assert!(free_bytes(Path::new("/proc/self/no-such-folder")).is_none());
+        assert!(free_bytes(Path::new("/proc/self/no-such-directory")).is_none());
     }
 }

@@ -1,4 +1,4 @@
-//! Appending: from a checked message to sealed sections, to an operation, to an ack.
+//! The append path: encrypts a validated message into sections, submits the operation, and builds the ack.
 
 use std::sync::Arc;
 
@@ -26,38 +26,38 @@ use crate::telemetry::metrics;
 pub struct MessageInput {
     /// The conversation.
     pub conversation: ConversationId,
-    /// Chosen by the caller; none means that the caller cannot repeat.
+    /// The caller's idempotency key. Without one the caller cannot retry safely.
     pub request_id: Option<String>,
-    /// Who writes.
+    /// The author.
     pub author: Person,
-    /// What.
+    /// The content.
     pub parts: Vec<PartInput>,
-    /// What for.
+    /// The purpose of processing.
     pub purpose: String,
 }
 
-/// That a message is durable and in its place.
+/// Confirms that a message is durable and has its position.
 #[derive(Clone, Copy, Debug)]
 pub struct Ack {
     /// Its conversation.
     pub conversation: ConversationId,
     /// Its id.
     pub id: MessageId,
-    /// Its place.
+    /// Its sequence number.
     pub seq: Seq,
     /// Its time.
     pub time: TimeMs,
     /// Resume point after it.
     pub position: Position,
-    /// Whether an earlier call had added it.
+    /// Whether an earlier call had already appended it.
     pub replayed: bool,
-    /// Whether a key of it is erased already: it is in its place and unreadable.
+    /// Whether one of its keys is already erased. The message keeps its position but is unreadable.
     pub erased: bool,
-    /// Whether it has lost its content since an earlier call added it.
+    /// Whether it has been redacted since an earlier call appended it.
     pub redacted: bool,
 }
 
-/// A sealed message that is not in the log yet.
+/// An encrypted message that is not in the Raft log yet.
 pub(crate) struct Sealed {
     pub(crate) known: Arc<Known>,
     pub(crate) id: MessageId,
@@ -71,7 +71,7 @@ pub(crate) struct Sealed {
 struct Author {
     kid: Kid,
     kind: ParticipantKind,
-    /// The sealed reference, unless the author has a number already.
+    /// The encrypted reference, unless the author already has a participant number.
     sealed: Option<Vec<u8>>,
 }
 
@@ -84,7 +84,7 @@ impl Edge {
             Ok(sealed) => sealed,
             Err(error) => return self.stored_before(&message, error).await,
         };
-        // Waiting for a majority may take long.
+        // Release the tenant first: waiting for a majority may take a long time.
         drop(tenant);
         let submitted = self
             .inner
@@ -95,7 +95,7 @@ impl Edge {
             .map_err(|rejection| refused(&rejection))
     }
 
-    /// Seals a message for its place. Keys that it needs are made.
+    /// Encrypts a message, bound to its AAD, and creates any keys that it needs.
     pub(crate) async fn seal_message(
         &self,
         tenant: &Tenant,
@@ -107,7 +107,8 @@ impl Edge {
         let purpose = known.purpose(&message.purpose)?;
         let keys = self.keys_of_conversation(&known.id).await?;
         if let Profile::Support = known.profile {
-            // Before a key is made for anybody: once its principal is erased, it takes nothing for good (R6).
+            // Check this before creating any key: once its principal is erased, the conversation permanently
+            // rejects messages (docs/design/erasure.md, rule R6).
             self.newest_of_principal(known.principal).await?;
         }
         let author_kid = self.inner.keys.subject(tenant, &message.author.subject).await?;
@@ -152,14 +153,15 @@ impl Edge {
         })
     }
 
-    /// Waits for the reply to a sealed message. A rejection is an answer, not an error.
+    /// Waits for the reply to an encrypted message. A rejection is returned as a result, not as an error.
     pub(crate) async fn acknowledge(
         &self,
         message: &MessageInput,
         sealed: &Sealed,
         submitted: Submitted,
     ) -> ApiResult<Result<Ack, data::Rejection>> {
-        // Side by side, so that an ack that needs a barrier waits for one round, not for two.
+        // Run the fence barrier concurrently, so that an ack that needs one waits for one round instead of
+        // two.
         let reply = self.inner.keys.beside_fences(submitted).await;
         let reply = reply.unwrap_or(Err(SubmitError::Unknown))?;
         if let data::Reply::Rejected(rejection) = reply {
@@ -177,7 +179,7 @@ impl Edge {
         Ok(Ok(self.ack(sealed, &appended).await?))
     }
 
-    /// Hands in a sealed message, waiting for room.
+    /// Submits an encrypted message, waiting for capacity.
     pub(crate) async fn submit(&self, sealed: &Sealed, after: Option<MessageId>) -> ApiResult<Submitted> {
         self.hand_in(&sealed.known.id, sealed.operation(after)).await
     }
@@ -220,13 +222,13 @@ impl Edge {
 }
 
 impl Sealed {
-    /// Bytes of the sealed content.
+    /// Size of the encrypted content in bytes.
     fn bytes(&self) -> u64 {
         let sizes = self.sections.iter().map(|section| section.envelope.len() as u64);
         sizes.sum()
     }
 
-    /// The operation, with what this node knows by number.
+    /// Encodes the operation, using numbers for the references that this node has cached.
     pub(crate) fn operation(&self, after: Option<MessageId>) -> Vec<u8> {
         let numbers = self.known.numbers();
         let author = match (&self.author.sealed, numbers.participant(&self.author.kid)) {

@@ -1,5 +1,6 @@
-//! What this node remembers of conversations: the facts that creation fixed, and the numbers of participants and
-//! key sets, so that an append needs no read. All of it is committed and never changes; nothing of it is readable.
+//! Per-node conversation cache, so that an append needs no read. It holds the attributes fixed at creation
+//! and the numbers of participants and key sets. All cached data is committed and immutable, and none of it
+//! is plaintext content.
 
 use std::collections::{HashMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -13,10 +14,10 @@ use eunoe_types::{ConversationId, Fault, Kid, RetentionClass};
 use super::Edge;
 use crate::api_error::{ApiError, ApiResult};
 
-/// Newest key sets that are remembered of one conversation.
+/// Number of most recent key sets cached per conversation.
 const KEY_SETS: usize = 8;
 
-/// A conversation that this node has seen.
+/// A cached conversation.
 pub(crate) struct Known {
     pub(crate) id: ConversationId,
     pub(crate) profile: Profile,
@@ -27,7 +28,7 @@ pub(crate) struct Known {
     numbers: Mutex<Numbers>,
 }
 
-/// Numbers that appends refer to.
+/// The participant and key-set numbers that appends refer to.
 #[derive(Default)]
 pub(crate) struct Numbers {
     participants: HashMap<Kid, u32>,
@@ -35,12 +36,12 @@ pub(crate) struct Numbers {
 }
 
 impl Numbers {
-    /// The number of somebody who takes part.
+    /// Returns a participant's number.
     pub(crate) fn participant(&self, kid: &Kid) -> Option<u32> {
         self.participants.get(kid).copied()
     }
 
-    /// The number of a key set.
+    /// Returns a key set's number.
     pub(crate) fn key_set(&self, refs: &KeyRefs) -> Option<u32> {
         self.key_sets
             .iter()
@@ -59,12 +60,12 @@ impl Numbers {
 }
 
 impl Known {
-    /// The kid of the tenant's key.
+    /// Returns the kid of the tenant's key.
     pub(crate) fn tenant(&self) -> Kid {
         self.tenant
     }
 
-    /// The place of a purpose among the conversation's.
+    /// Returns the index of a purpose in the conversation's list.
     pub(crate) fn purpose(&self, name: &str) -> ApiResult<u8> {
         let place = self.purposes.iter().position(|known| known == name);
         place.and_then(|place| u8::try_from(place).ok()).ok_or_else(|| {
@@ -77,11 +78,11 @@ impl Known {
     }
 
     pub(crate) fn numbers(&self) -> MutexGuard<'_, Numbers> {
-        // Numbers are learned one by one and stay right whatever panicked between two of them.
+        // Numbers are inserted one at a time, so they remain valid after a panic between two inserts.
         self.numbers.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Takes the numbers from a reply.
+    /// Caches the numbers in an append reply.
     pub(crate) fn learn<'a>(
         &self,
         author: Kid,
@@ -95,7 +96,7 @@ impl Known {
     }
 }
 
-/// Remembered conversations.
+/// The conversation cache.
 pub(super) struct Cache {
     known: quick_cache::sync::Cache<ConversationId, Arc<Known>>,
 }
@@ -107,19 +108,20 @@ impl Cache {
         }
     }
 
-    /// Forgets a conversation whose numbers turned out to be wrong.
+    /// Evicts a conversation whose cached numbers proved wrong.
     pub(crate) fn forget(&self, id: &ConversationId) {
         self.known.remove(id);
     }
 }
 
-/// What is told of a conversation that is not there, or not for the caller: one must not be told from the other.
+/// The error for a conversation that does not exist or that the caller may not access. The two cases must be
+/// indistinguishable.
 pub(super) fn absent(field: &'static str) -> ApiError {
     ApiError::not_found(field, "no such conversation")
 }
 
 impl Edge {
-    /// A conversation of `tenant`.
+    /// Returns a conversation of `tenant`.
     pub(crate) async fn conversation(
         &self,
         tenant: &Tenant,
@@ -130,7 +132,7 @@ impl Edge {
             Some(known) => Some(known),
             None => self.load(id).await?,
         };
-        // Whose it is stays unsaid: somebody else's conversation is as absent as none.
+        // Report another tenant's conversation as not found, so that its existence is not revealed.
         known
             .filter(|known| known.tenant == tenant.key().kid())
             .ok_or_else(|| absent(field))

@@ -1,6 +1,7 @@
-//! The forms of what is sealed: parts of messages, a conversation's title, a participant's reference.
+//! Plaintext encodings of encrypted content: message parts, a conversation's title and a participant's
+//! reference.
 //!
-//! These bytes exist in memory only, and in envelopes. Their versions are stored forms all the same.
+//! These bytes exist only in memory and inside envelopes, but they are still a versioned on-disk format.
 
 use eunoe_crypto::{ContentKey, Context, Entropy, KeyRefs, SealError, SecretBytes, seal};
 use eunoe_types::{AttachmentId, DecodeError, Decoder, Encoder, limits};
@@ -8,7 +9,7 @@ use zeroize::Zeroizing;
 
 const FORMAT: u8 = 1;
 
-/// Rows of a conversation that are sealed beside its messages (the number enters their associated data).
+/// Type of an encrypted conversation row other than a message. The value is part of the row's AAD.
 pub(super) const ROW_CONVERSATION: u8 = 1;
 /// See [`ROW_CONVERSATION`].
 pub(super) const ROW_PARTICIPANT: u8 = 2;
@@ -31,17 +32,18 @@ pub enum PartContent {
     Attachment {
         /// Its id.
         id: AttachmentId,
-        /// Its name, as people see it.
+        /// Its display name.
         name: String,
         /// Its media type.
         content_type: String,
-        /// Its bytes; 0 in a request, which need not know.
+        /// Its size in bytes. 0 in a request, where the caller need not know it.
         size: u64,
     },
 }
 
 impl PartContent {
-    /// Whether both say the same. The size of an attachment need not be said.
+    /// Returns whether both have the same content. Attachment sizes are ignored, because a request may omit
+    /// them.
     pub(crate) fn is_same(&self, other: &Self) -> bool {
         match (self, other) {
             (
@@ -66,14 +68,14 @@ impl PartContent {
 /// A part of a message.
 #[derive(Clone, PartialEq, Eq)]
 pub struct PartInput {
-    /// What it says.
+    /// The content.
     pub content: PartContent,
-    /// Further subjects that it is about.
+    /// Additional subjects that the part is about.
     pub about: Vec<String>,
 }
 
 impl PartInput {
-    /// Bytes that its form has at most, with its place before it.
+    /// Upper bound on the encoded size in bytes, including the index prefix.
     fn room(&self) -> usize {
         let content = match &self.content {
             PartContent::Text(text) => text.len(),
@@ -87,7 +89,7 @@ impl PartInput {
         content + about + 64
     }
 
-    /// The part's own form: what envelopes hold.
+    /// Encodes the part as it is stored in an envelope.
     fn encode(&self, e: &mut Encoder) {
         match &self.content {
             PartContent::Text(text) => e.u8(1).text(text),
@@ -132,9 +134,9 @@ impl PartInput {
     }
 }
 
-/// The content of a section: parts with their places in the message.
+/// Encodes a section: its parts, each with its index in the message.
 pub(super) fn encode_section(parts: &[(u8, &PartInput)]) -> SecretBytes {
-    // A buffer that grows leaves what was said in memory that nobody wipes.
+    // Preallocate: a buffer that grows leaves plaintext in memory that is never zeroised.
     let room: usize = parts.iter().map(|(_, part)| part.room()).sum();
     let mut e = Encoder::with_capacity(8 + room);
     e.u8(FORMAT).varint(parts.len() as u64);
@@ -142,7 +144,7 @@ pub(super) fn encode_section(parts: &[(u8, &PartInput)]) -> SecretBytes {
     SecretBytes::new(e.finish())
 }
 
-/// Reads the content of a section.
+/// Decodes a section.
 pub(super) fn decode_section(content: &SecretBytes) -> Result<Vec<(u8, PartInput)>, DecodeError> {
     let mut d = opened(content)?;
     let parts = d.list(limits::PARTS_MAX, |d| Ok((d.u8()?, PartInput::decode(d)?)))?;
@@ -160,14 +162,14 @@ pub struct Naming {
 }
 
 impl Naming {
-    /// The form to be sealed.
+    /// Encodes the plaintext for encryption.
     pub fn encode(&self) -> Zeroizing<Vec<u8>> {
         let mut e = Encoder::with_capacity(8 + self.title.len() + self.external_ref.len());
         e.u8(FORMAT).text(&self.title).text(&self.external_ref);
         Zeroizing::new(e.finish())
     }
 
-    /// Reads what was sealed.
+    /// Decodes decrypted content.
     pub fn decode(content: &SecretBytes) -> Result<Self, DecodeError> {
         let mut d = opened(content)?;
         let naming = Self {
@@ -179,14 +181,14 @@ impl Naming {
     }
 }
 
-/// A participant's reference, to be sealed.
+/// Encodes a participant's reference for encryption.
 pub(super) fn encode_reference(subject: &str) -> Zeroizing<Vec<u8>> {
     let mut e = Encoder::with_capacity(4 + subject.len());
     e.u8(FORMAT).text(subject);
     Zeroizing::new(e.finish())
 }
 
-/// Reads a participant's reference.
+/// Decodes a participant's reference.
 pub(super) fn decode_reference(content: &SecretBytes) -> Result<String, DecodeError> {
     let mut d = opened(content)?;
     let subject = d.text()?.to_owned();
@@ -202,7 +204,7 @@ fn opened(content: &SecretBytes) -> Result<Decoder<'_>, DecodeError> {
     }
 }
 
-/// A sealed row that names its own keys.
+/// Encrypts a row and prefixes it with its key references.
 pub(super) fn seal_row(
     key: &ContentKey,
     place: &impl Context,
@@ -215,7 +217,7 @@ pub(super) fn seal_row(
     Ok(e.finish())
 }
 
-/// Keys and envelope of a sealed row.
+/// Splits an encrypted row into its key references and its envelope.
 pub(super) fn split_row(sealed: &[u8]) -> Result<(KeyRefs, &[u8]), DecodeError> {
     let mut d = Decoder::new(sealed);
     let refs = KeyRefs::decode(&mut d)?;
@@ -232,7 +234,7 @@ mod tests {
         bytes.iter().map(|byte| format!("{byte:02x}")).collect()
     }
 
-    /// Golden bytes: what is sealed today must be readable for as long as its keys live.
+    /// Golden bytes: content encrypted today must remain readable for as long as its keys exist.
     #[test]
     fn sealed_contents_keep_their_forms() {
         let text = PartInput {
@@ -268,7 +270,7 @@ mod tests {
              02030707070707070707070707070707070700\
              03040606060606060606060606060606060602c3a903612f62ac0200"
         );
-        let parts = decode_section(&section).expect("it was encoded");
+        let parts = decode_section(&section).expect("the section decodes");
         assert_eq!(parts.len(), 4);
         assert!(matches!(&parts[0].1.content, PartContent::Text(text) if text == "hé"));
         let naming = Naming {

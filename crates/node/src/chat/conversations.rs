@@ -1,4 +1,4 @@
-//! Conversations: created once per name, listed by the people in them, closed for good.
+//! Conversations: created once per name, listed by participant, and closed permanently.
 
 use eunoe_core::control;
 use eunoe_core::data::{
@@ -16,24 +16,24 @@ use crate::api_error::{ApiError, ApiResult};
 use crate::env;
 use crate::groups::SubmitError;
 
-/// Conversations that may be looked at for one page, those that are left out included.
+/// Maximum conversations scanned for one page, including those filtered out.
 const LOOKED_AT_MAX: usize = 4_000;
 
-/// A conversation to create, checked against the limits.
+/// A conversation to create, already validated against the limits.
 pub struct NewConversation {
-    /// Whose keys its parts need.
+    /// Determines whose keys encrypt its parts.
     pub profile: Profile,
     /// May be empty.
     pub external_ref: String,
-    /// What it is found by when there is no external reference.
+    /// Identifies the conversation if there is no external reference.
     pub request_id: String,
     /// May be empty.
     pub title: String,
-    /// The first is the principal of a SUPPORT conversation. Nobody is named twice.
+    /// The participants, without duplicates. The first is the principal of a SUPPORT conversation.
     pub participants: Vec<Person>,
-    /// What messages may be stored and read for.
+    /// The purposes for which messages may be stored and read.
     pub purposes: Vec<String>,
-    /// How long it is kept: the name of a class.
+    /// The name of its retention class.
     pub retention_class: String,
 }
 
@@ -45,9 +45,9 @@ pub struct ConversationView {
     pub profile: Profile,
     /// Title and external reference.
     pub naming: Opened<Naming>,
-    /// In the order of their first appearance.
+    /// In order of first appearance.
     pub participants: Vec<ParticipantView>,
-    /// Open, or closed since.
+    /// Open, or closed with the time of closing.
     pub state: ConversationState,
     /// Purposes.
     pub purposes: Vec<String>,
@@ -55,11 +55,11 @@ pub struct ConversationView {
     pub retention_class: String,
     /// When it was created.
     pub created: TimeMs,
-    /// The last message.
+    /// Sequence number of the last message.
     pub head: Seq,
 }
 
-/// The name under which an external reference is filed: the first byte keeps it apart from request ids.
+/// Returns the lookup name for an external reference. The first byte distinguishes it from request ids.
 pub(crate) fn by_external_ref(reference: &str) -> Vec<u8> {
     [&[0], reference.as_bytes()].concat()
 }
@@ -68,19 +68,19 @@ fn by_request_id(request_id: &str) -> Vec<u8> {
     [&[1], request_id.as_bytes()].concat()
 }
 
-/// What the state gets of a new conversation: when it was created, and what is sealed.
+/// The creation time and encrypted fields of a new conversation, as stored in the state.
 struct SealedNew {
     time: TimeMs,
     /// Title and external reference.
     naming: Vec<u8>,
-    /// The participants' references, in their order.
+    /// The participants' references, in order.
     references: Vec<Vec<u8>>,
 }
 
-/// Rows of a conversation, still sealed.
+/// The rows of a conversation, still encrypted.
 type Rows = (ConversationRow, HeadRow, Vec<ParticipantRow>);
 
-/// What grows with what callers wrote, sealed: at least as much as an answer has of it.
+/// Returns the encrypted size of the caller-supplied fields, an upper bound on their size in a response.
 fn bytes_of((row, _, participants): &Rows) -> usize {
     let purposes: usize = row.purposes.iter().map(String::len).sum();
     let people: usize = participants.iter().map(|person| person.sealed.len()).sum();
@@ -88,7 +88,7 @@ fn bytes_of((row, _, participants): &Rows) -> usize {
 }
 
 impl Edge {
-    /// Creates a conversation, or finds it; says whether it was created.
+    /// Creates a conversation or finds the existing one. Also returns whether it was created.
     pub async fn create_conversation(
         &self,
         tenant: &TenantId,
@@ -96,7 +96,7 @@ impl Edge {
     ) -> ApiResult<(ConversationView, bool)> {
         self.inner.quota.take(tenant, 1)?;
         let tenant = self.inner.keys.tenant(tenant).await?;
-        // Before a key is made for anybody.
+        // Resolve the class before any subject key is created.
         let retention = self.retention_class(&tenant, &new.retention_class).await?;
         let subjects = new
             .participants
@@ -118,10 +118,10 @@ impl Edge {
             return Err(refused(&data::Rejection::ConversationDiffers));
         }
         let (operation, sealed) = self.creation(&tenant, &id, (&new, retention), &kids).await?;
-        // Waiting for a majority may take long.
+        // Release the keys first: waiting for a quorum may take a long time.
         drop(tenant);
         let carried_out = self.carry_out(&id, operation);
-        // Side by side, as for a message's ack.
+        // Run the fence barrier in parallel, as for a message's ack.
         let reply = self.inner.keys.beside_fences(carried_out).await?;
         let Reply::Created { new: is_new } = reply else {
             return Err(refusal(&reply));
@@ -182,8 +182,8 @@ impl Edge {
         Ok((operation, sealed))
     }
 
-    /// A conversation that was created just now, as [`Self::view`] would show it. The caller has said all that is in it; what was
-    /// sealed under a key that is fenced by now is erased.
+    /// Builds the view of a newly created conversation from the request, as [`Self::view`] would return it.
+    /// Fields encrypted under a key that has since been fenced are reported as erased.
     async fn view_of_new(
         &self,
         id: ConversationId,
@@ -215,13 +215,13 @@ impl Edge {
         })
     }
 
-    /// Has an operation done, and gives its answer.
+    /// Submits an operation and waits for its reply.
     pub(crate) async fn carry_out(&self, id: &ConversationId, operation: Vec<u8>) -> ApiResult<Reply> {
         let submitted = self.hand_in(id, operation).await?;
         Ok(submitted.await.unwrap_or(Err(SubmitError::Unknown))?)
     }
 
-    /// One conversation.
+    /// Returns one conversation.
     pub async fn get_conversation(
         &self,
         tenant: &TenantId,
@@ -245,7 +245,7 @@ impl Edge {
         let now = env::now();
         let passed = self.inner.groups.control().with_view(control::newest_time)??;
         if now.after_days(1) < passed {
-            // What is kept for some days from now on would end days too early.
+            // Retention periods counted from this time would expire days too early.
             return Err(ApiError::clock_behind());
         }
         let operation = Operation::Close {
@@ -260,9 +260,9 @@ impl Edge {
         self.view(&known.id).await.map_err(ApiError::after_the_effect)
     }
 
-    /// Conversations that a subject takes part in, or that have parts about the subject, after a token. Those
-    /// without the purpose, and those that `reader` may not read, are left out. A page ends early rather than have more bytes
-    /// than one of messages. Says the token of the next page.
+    /// Lists the conversations that a subject participates in or that have parts about the subject, starting
+    /// after a token. Omits those that lack the purpose and those that `reader` may not read. A page ends
+    /// early if it would exceed the byte limit of a message page. Also returns the next page's token.
     pub async fn list_conversations(
         &self,
         tenant: &TenantId,
@@ -290,7 +290,7 @@ impl Edge {
             let rows = self.rows(&id)?;
             if rows.0.purposes.iter().any(|known| known == purpose) && self.may_read(&tenant, reader, &id)? {
                 bytes += bytes_of(&rows);
-                // The next page begins with it: the cursor is still at the one before.
+                // The next page starts with this conversation: the cursor is still at the previous one.
                 if bytes > limits::PAGE_BYTES_MAX && !page.is_empty() {
                     return Ok((page, cursor.map(encode_conversation)));
                 }
@@ -301,7 +301,7 @@ impl Edge {
         Ok((page, cursor.map(encode_conversation)))
     }
 
-    /// The ids of a subject's conversations are spread over the groups: the smallest next one of all.
+    /// Returns the subject's smallest conversation id after `after`. The ids are spread over all data groups.
     fn next_conversation(
         &self,
         kid: &Kid,
@@ -321,7 +321,7 @@ impl Edge {
         Ok(())
     }
 
-    /// A conversation as it is now, for the answer to whoever changed it.
+    /// Returns a conversation's current state, for the response to the caller that changed it.
     async fn view(&self, id: &ConversationId) -> ApiResult<ConversationView> {
         self.barriers(id).await?;
         self.open_conversation(id, self.rows(id)?)
@@ -362,10 +362,10 @@ impl Edge {
     }
 }
 
-/// Why an operation did not get the reply that it is for: it was rejected, or the reply is another one's.
+/// Converts an unexpected reply into an error: the operation was rejected, or the reply has the wrong type.
 pub(super) fn refusal(reply: &Reply) -> ApiError {
     if let Reply::Rejected(rejection) = reply {
         return refused(rejection);
     }
-    ApiError::internal("an operation was answered with another reply")
+    ApiError::internal("unexpected reply to an operation")
 }

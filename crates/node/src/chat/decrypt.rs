@@ -1,5 +1,5 @@
-//! Opening what was read. The caller has passed the control barrier; a part whose key is gone keeps its place and
-//! shows nothing.
+//! Decryption of rows that were read. The caller must have passed the control barrier. A part whose key is
+//! erased keeps its index and has no content.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -12,17 +12,17 @@ use super::Edge;
 use super::content::{self, PartContent, ROW_PARTICIPANT};
 use crate::api_error::ApiResult;
 
-/// Something that may have been erased.
+/// A value that may have been erased.
 #[derive(Clone, PartialEq, Eq)]
 pub enum Opened<T> {
     /// Readable.
     Ok(T),
-    /// A key it needs is gone.
+    /// A required key is erased.
     Erased,
 }
 
 impl<T> Opened<T> {
-    /// The readable content.
+    /// Returns the content if it is readable.
     pub fn ok(self) -> Option<T> {
         match self {
             Self::Ok(content) => Some(content),
@@ -38,7 +38,7 @@ impl<T> Opened<T> {
     }
 }
 
-/// Somebody who takes part.
+/// A participant.
 #[derive(Clone)]
 pub struct ParticipantView {
     /// The reference.
@@ -49,9 +49,9 @@ pub struct ParticipantView {
 
 /// A part of a message.
 pub struct PartView {
-    /// What it says.
+    /// The content.
     pub content: Opened<PartContent>,
-    /// Whom else it is about.
+    /// Additional subjects that the part is about.
     pub about: Vec<String>,
 }
 
@@ -59,20 +59,20 @@ pub struct PartView {
 pub struct MessageView {
     /// Its id.
     pub id: MessageId,
-    /// Its place.
+    /// Its sequence number.
     pub seq: Seq,
     /// Its time.
     pub time: TimeMs,
-    /// Who wrote it.
+    /// Its author.
     pub author: ParticipantView,
-    /// Its parts. A message with nothing readable shows none.
+    /// Its parts. Empty if none is readable.
     pub parts: Vec<PartView>,
-    /// What became of it since it was appended.
+    /// Its revision state: original, edited or redacted.
     pub standing: Standing,
 }
 
-/// What was read of a group's state, still sealed. A page has few authors and key sets, and asks for them with each
-/// message: maps without hashes are quicker.
+/// Rows read from a group's state, still encrypted. A page has few authors and key sets and looks them up for
+/// each message, so B-tree maps are faster than hash maps.
 #[derive(Default)]
 pub(crate) struct SealedPage {
     pub(crate) messages: Vec<(Seq, MessageRow)>,
@@ -80,15 +80,15 @@ pub(crate) struct SealedPage {
     pub(crate) key_sets: BTreeMap<u32, KeySetRow>,
 }
 
-/// What opens the sections of a key set; a page looks it up once for each of its sets.
+/// Decrypts the sections of one key set. A page looks it up once per key set.
 struct Opener {
     day: Day,
-    /// None if one of the keys is gone.
+    /// `None` if one of the keys is erased.
     key: Option<Arc<ContentKey>>,
 }
 
 impl Edge {
-    /// Opens a page.
+    /// Decrypts a page.
     pub(crate) fn open_page(&self, id: &ConversationId, page: SealedPage) -> ApiResult<Vec<MessageView>> {
         let mut authors = BTreeMap::new();
         for (number, row) in &page.participants {
@@ -121,7 +121,7 @@ impl Edge {
         Ok(messages)
     }
 
-    /// A participant's reference.
+    /// Decrypts a participant's reference.
     pub(crate) fn open_participant(
         &self,
         id: &ConversationId,
@@ -135,7 +135,7 @@ impl Edge {
         })
     }
 
-    /// A sealed row of a conversation.
+    /// Decrypts a conversation row.
     pub(crate) fn open_row(
         &self,
         id: &ConversationId,
@@ -143,7 +143,7 @@ impl Edge {
         sealed: &[u8],
     ) -> ApiResult<Opened<SecretBytes>> {
         if sealed.is_empty() {
-            // As with a message's envelope.
+            // The row was purged, as a message's envelope can be.
             return Ok(Opened::Erased);
         }
         let (refs, envelope) = content::split_row(sealed).map_err(Fault::from)?;
@@ -156,7 +156,7 @@ impl Edge {
     }
 }
 
-/// The parts of a message, those that are gone included.
+/// Decrypts the parts of a message, with placeholders for erased parts.
 fn open_parts(
     realm: Realm,
     id: &ConversationId,
@@ -167,7 +167,8 @@ fn open_parts(
     let mut some_erased = false;
     for (number, section) in (0u8..).zip(&row.sections) {
         if section.envelope.is_empty() {
-            // A key of it is dead and it was removed, which this node may learn before it learns of the key.
+            // The section was purged because one of its keys is erased. This node may apply the purge before
+            // the erasure.
             some_erased = true;
             continue;
         }
@@ -218,13 +219,14 @@ fn open_parts(
         .map(|part| part.unwrap_or_else(erased))
         .collect();
     if some_erased && all_opened && !parts.is_empty() {
-        // The last parts of the message are erased; how many they were died with them.
+        // The message's last parts are erased, and so is their count.
         parts.push(erased());
     }
     Ok(parts)
 }
 
-/// The key is there and does not open it: stored bytes are damaged, never a reason to show less in silence.
+/// The fault for ciphertext that fails to decrypt although its key is present. The stored bytes are corrupt,
+/// which must never be hidden by returning less content.
 pub(super) fn unopened(error: eunoe_crypto::OpenError) -> Fault {
-    Fault::broken(format!("a sealed content does not open: {error}"))
+    Fault::broken(format!("failed to decrypt stored content: {error}"))
 }

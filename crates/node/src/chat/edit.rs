@@ -1,4 +1,5 @@
-//! Changing messages in their places: an edit is sealed for its place among the message's edits, a redaction needs no key.
+//! In-place edits and redactions. An edit's AAD includes its number among the message's edits. A redaction
+//! needs no key.
 
 use eunoe_core::data::{
     self, Edit, KeySetRow, MessageRow, Operation, Profile, Redact, RedactionReason, Reply, Standing, Taken,
@@ -18,52 +19,52 @@ use super::{ConversationName, Edge, MessageRef, Person, Reader};
 use crate::api_error::{ApiError, ApiResult};
 use crate::env;
 
-/// Attempts to make an edit that another one of the same message overtakes.
+/// Maximum attempts of an edit that races with other edits of the same message.
 const ATTEMPTS: usize = 8;
 
-/// A message's new content, checked against the limits.
+/// A message's new content, already validated against the limits.
 pub struct EditInput {
-    /// Chosen by the caller; none means that the caller cannot repeat.
+    /// Chosen by the caller. Without one, the caller cannot retry idempotently.
     pub request_id: Option<String>,
-    /// Who edits.
+    /// The author of the edit.
     pub author: Person,
-    /// All of the new content.
+    /// The complete new content.
     pub parts: Vec<PartInput>,
 }
 
-/// That an edit is durable and in effect.
+/// Acknowledges that an edit is durable and in effect.
 #[derive(Clone, Copy, Debug)]
 pub struct Edited {
     /// The message's id.
     pub id: MessageId,
-    /// Its place.
+    /// Its sequence number.
     pub seq: Seq,
-    /// Which of its edits this is, from 1.
+    /// The edit's number, starting at 1.
     pub number: u32,
-    /// When.
+    /// The time of the edit.
     pub time: TimeMs,
-    /// Whether an earlier call had made it.
+    /// Whether an earlier call already applied it.
     pub replayed: bool,
-    /// Whether a key of it is erased already.
+    /// Whether one of its keys is already erased.
     pub erased: bool,
 }
 
-/// That a message has no content any more.
+/// Acknowledges that a message's content was removed.
 #[derive(Clone, Copy, Debug)]
 pub struct Redacted {
     /// The message's id.
     pub id: MessageId,
-    /// Its place.
+    /// Its sequence number.
     pub seq: Seq,
-    /// Why it went first.
+    /// The reason for the first redaction.
     pub reason: RedactionReason,
-    /// When it went.
+    /// The time of the redaction.
     pub time: TimeMs,
-    /// Whether it was gone before.
+    /// Whether the message was already redacted.
     pub replayed: bool,
 }
 
-/// A message as it is before an edit.
+/// A message's state before an edit.
 pub(crate) struct Former {
     seq: Seq,
     row: MessageRow,
@@ -73,7 +74,7 @@ pub(crate) struct Former {
 }
 
 impl Former {
-    /// The day and the bucket of its content.
+    /// Returns the day and the retention bucket of its content.
     pub(crate) fn bucket(&self) -> Option<(Day, Kid)> {
         self.keys.iter().find_map(|(day, refs)| {
             let mut refs = refs.as_slice().iter();
@@ -82,7 +83,7 @@ impl Former {
         })
     }
 
-    /// Why it has no bucket.
+    /// Returns the error that explains why it has no bucket.
     pub(crate) fn without_bucket(&self) -> ApiError {
         match self.row.standing {
             Standing::Redacted { .. } => refused(&data::Rejection::MessageRedacted),
@@ -92,7 +93,7 @@ impl Former {
 }
 
 impl Edge {
-    /// Gives a message another content.
+    /// Replaces a message's content.
     pub async fn edit(
         &self,
         tenant: &TenantId,
@@ -115,7 +116,7 @@ impl Edge {
             let (sections, attachments) = self
                 .seal_edit(&tenant, &known, &keys, &former, &input.parts)
                 .await?;
-            // Waiting for a majority may take long.
+            // Release the keys first: waiting for a quorum may take a long time.
             drop((tenant, keys));
             let number = former.row.standing.edits() + 1;
             let operation = {
@@ -159,7 +160,7 @@ impl Edge {
         Err(refused(&data::Rejection::EditOvertaken))
     }
 
-    /// Takes a message's content away.
+    /// Removes a message's content.
     pub async fn redact(
         &self,
         tenant: &TenantId,
@@ -190,7 +191,7 @@ impl Edge {
         })
     }
 
-    /// A message as this node knows it: pass the barriers before.
+    /// Reads a message from this node's state. Pass the barriers first.
     fn found(&self, id: &ConversationId, message: &MessageRef) -> ApiResult<(Seq, MessageRow)> {
         let found = self.inner.groups.of(id).with_view(|view| {
             let seq = match message {
@@ -222,7 +223,8 @@ impl Edge {
         })
     }
 
-    /// What an edit came to that took effect before, whatever became of the message since.
+    /// Returns the result of an edit that has already taken effect, regardless of later changes to the
+    /// message.
     fn made(
         &self,
         conversation: &ConversationId,
@@ -259,7 +261,8 @@ impl Edge {
         }))
     }
 
-    /// The same of an edit that another call of its request made while this one was under way.
+    /// Like `applied_edit`, for an edit that another call with the same request id applied while this call
+    /// was in progress.
     async fn made_meanwhile(
         &self,
         conversation: &ConversationId,
@@ -270,10 +273,10 @@ impl Edge {
         self.barriers(conversation).await?;
         let former = self.former(conversation, message)?;
         let made = self.made(conversation, &former, id, input)?;
-        made.ok_or_else(|| Fault::broken("an edit vanished").into())
+        made.ok_or_else(|| Fault::broken("an edit is missing from the state").into())
     }
 
-    /// Whether every key of a message's content lives.
+    /// Returns whether all keys of a message's content are still usable.
     fn is_whole(&self, former: &Former) -> ApiResult<bool> {
         for (_, refs) in &former.keys {
             if self.inner.keys.content_key(refs)?.is_none() {
@@ -290,7 +293,7 @@ impl Edge {
         if !self.is_whole(former)? {
             return Err(ApiError::erased());
         }
-        // Several, if an erasure was taken back after the name was used again.
+        // There are several if an erasure was cancelled after the name was reused.
         let authors = self.inner.keys.subjects_in_use(tenant, &author.subject)?;
         if !authors.contains(&former.author) {
             return Err(ApiError {
@@ -298,21 +301,24 @@ impl Edge {
                 ..ApiError::new(
                     ErrorCode::PermissionDenied,
                     "NOT_THE_AUTHOR",
-                    "a message is edited by its author only",
+                    "only the author may edit a message",
                 )
             });
         }
         if former.row.standing.edits() >= limits::EDITS_MAX {
             return Err(ApiError {
                 field: Some("message".into()),
-                ..ApiError::precondition("TOO_MANY_EDITS", "the message was edited as often as one may be")
+                ..ApiError::precondition(
+                    "TOO_MANY_EDITS",
+                    "the message has reached the maximum number of edits",
+                )
             });
         }
         Ok(())
     }
 
-    /// Seals a new content for the message's next edit. It stays in the retention bucket of the first one: an edit keeps
-    /// nothing for longer.
+    /// Encrypts new content for the message's next edit. It stays in the original content's retention bucket,
+    /// so an edit never extends retention.
     async fn seal_edit(
         &self,
         tenant: &Tenant,

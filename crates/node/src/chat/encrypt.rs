@@ -1,4 +1,5 @@
-//! Sealing what a conversation keeps: whose keys a content needs, and the envelopes for its places.
+//! Encryption of conversation content: selects the keys that the content needs and builds envelopes bound to
+//! their AAD.
 
 use std::sync::Arc;
 
@@ -12,7 +13,7 @@ use super::content::{self, PartInput, ROW_PARTICIPANT};
 use super::{Edge, Opened, Person, with_nonces};
 use crate::api_error::{ApiError, ApiResult};
 
-/// Parts sealed together.
+/// Parts that are encrypted together.
 pub(crate) struct SealedSection {
     pub(crate) refs: KeyRefs,
     day: Day,
@@ -26,8 +27,9 @@ pub(crate) struct OpenSection<'a> {
 }
 
 impl Edge {
-    /// Whether a fence overtook sections that are stored: if not, none was answered before this call that makes them
-    /// unreadable. An error says that they are stored and that nobody here knows (ADR 0007).
+    /// Returns whether a fence has made stored sections unreadable. If not, no such fence was acknowledged
+    /// before this call. An error means that the sections are stored and this node cannot determine the
+    /// answer (ADR 0007).
     pub(crate) async fn is_erased_meanwhile(&self, sections: &[SealedSection]) -> ApiResult<bool> {
         self.inner
             .keys
@@ -43,7 +45,8 @@ impl Edge {
         Ok(false)
     }
 
-    /// What this node has sealed in a row, unless a fence that it knows overtook it.
+    /// Returns the plaintext of a row that this node encrypted, unless a known fence has made the row
+    /// unreadable.
     pub(crate) fn unless_erased<T>(&self, sealed: &[u8], plain: T) -> ApiResult<Opened<T>> {
         let (refs, _envelope) = content::split_row(sealed).map_err(Fault::from)?;
         Ok(match self.inner.keys.content_key(&refs)? {
@@ -52,7 +55,7 @@ impl Edge {
         })
     }
 
-    /// A conversation's keys. They may have been made on another node a moment ago.
+    /// Returns a conversation's keys. They may have just been created on another node.
     pub(crate) async fn keys_of_conversation(&self, id: &ConversationId) -> ApiResult<Arc<Conversation>> {
         if let Some(keys) = self.inner.keys.of_conversation(id)? {
             return Ok(keys);
@@ -61,12 +64,12 @@ impl Edge {
         self.inner.keys.of_conversation(id)?.ok_or_else(ApiError::erased)
     }
 
-    /// The ref of a key's newest generation.
+    /// Returns the reference to a key's newest generation.
     pub(crate) fn newest(&self, kid: Kid) -> ApiResult<KeyRef> {
         Ok(self.inner.keys.key(kid)?.ok_or_else(ApiError::erased)?.newest())
     }
 
-    /// A principal's key may have been made on another node a moment ago.
+    /// Like `newest`, for a principal's key, which may have just been created on another node.
     pub(crate) async fn newest_of_principal(&self, kid: Kid) -> ApiResult<KeyRef> {
         if let Ok(newest) = self.newest(kid) {
             return Ok(newest);
@@ -75,7 +78,7 @@ impl Edge {
         self.newest(kid)
     }
 
-    /// Those whose keys a part needs, in order.
+    /// Returns the subjects whose keys a part needs, sorted.
     pub(crate) async fn owners(&self, tenant: &Tenant, owner: Kid, about: &[String]) -> ApiResult<Vec<Kid>> {
         let mut owners = vec![owner];
         for subject in about {
@@ -88,17 +91,18 @@ impl Edge {
         Ok(owners)
     }
 
-    /// The newest refs of keys that all content of a conversation needs, and of its owners.
+    /// Combines the keys common to all of a conversation's content with the newest references of the owners'
+    /// keys.
     pub(crate) fn refs(&self, common: &[KeyRef], owners: &[Kid]) -> ApiResult<KeyRefs> {
         let mut refs = Vec::with_capacity(common.len() + owners.len());
         refs.extend_from_slice(common);
         for owner in owners {
             refs.push(self.newest(*owner)?);
         }
-        KeyRefs::new(refs).map_err(|_| ApiError::internal("keys do not make a list"))
+        KeyRefs::new(refs).map_err(|_| ApiError::internal("invalid list of key references"))
     }
 
-    /// Parts by owners, in the order of their first part.
+    /// Groups parts by owners, in order of each group's first part.
     pub(crate) async fn sections<'a>(
         &self,
         tenant: &Tenant,
@@ -134,7 +138,7 @@ impl Edge {
         Ok(SealedSection { refs, day, envelope })
     }
 
-    /// A participant's reference, sealed under the participant's own key.
+    /// Encrypts a participant's reference under the participant's own key.
     pub(crate) fn seal_participant(
         &self,
         tenant: &Tenant,
@@ -152,7 +156,7 @@ impl Edge {
         )
     }
 
-    /// A sealed row of a conversation.
+    /// Encrypts a conversation row.
     pub(crate) fn seal_row(
         &self,
         refs: Vec<KeyRef>,
@@ -160,13 +164,13 @@ impl Edge {
         row: u8,
         plain: &[u8],
     ) -> ApiResult<Vec<u8>> {
-        let refs = KeyRefs::new(refs).map_err(|_| ApiError::internal("keys do not make a list"))?;
+        let refs = KeyRefs::new(refs).map_err(|_| ApiError::internal("invalid list of key references"))?;
         let key = self.inner.keys.content_key(&refs)?.ok_or_else(ApiError::erased)?;
         let place = self.row_place(conversation, row)?;
         with_nonces(|nonces| content::seal_row(&key, &place, plain, nonces)).map_err(|_| not_sealed())
     }
 
-    /// The place of a row. What tells two participants apart is whose keys they are sealed under.
+    /// Returns a row's AAD. Participant rows share it and differ only in the keys that encrypt them.
     pub(crate) fn row_place(&self, conversation: &ConversationId, row: u8) -> ApiResult<ConversationRowAad> {
         let realm = self.inner.keys.unsealed()?.realm();
         Ok(ConversationRowAad {
@@ -180,7 +184,8 @@ impl Edge {
 }
 
 impl SealedSection {
-    /// The section as an operation has it, with what this node knows by number.
+    /// Converts the section for an operation, referring to its key set by number if this node knows the
+    /// number.
     pub(crate) fn proposed(&self, numbers: &Numbers) -> Section<'_> {
         Section {
             keys: match numbers.key_set(&self.refs) {
@@ -196,5 +201,5 @@ impl SealedSection {
 }
 
 fn not_sealed() -> ApiError {
-    ApiError::internal("the content was not sealed")
+    ApiError::internal("failed to encrypt the content")
 }

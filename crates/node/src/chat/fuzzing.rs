@@ -1,4 +1,4 @@
-//! Tokens and sealed contents as fuzzers read them.
+//! Fuzz targets for tokens and for the plaintext of encrypted content.
 
 use eunoe_crypto::SecretBytes;
 use eunoe_types::fuzzing::{Bytes, Form, text};
@@ -10,7 +10,7 @@ use super::tokens::{
 };
 use crate::api_error::{ApiError, ApiResult};
 
-/// Tokens that callers keep.
+/// Tokens that callers hold.
 pub const TOKENS: &[Form] = &[
     ("position", |token| {
         Ok(taken(Position::decode(text(token)?, "position"))?.encode().into())
@@ -26,7 +26,7 @@ pub const TOKENS: &[Form] = &[
     }),
 ];
 
-/// What is inside of envelopes.
+/// Plaintext encodings inside envelopes.
 pub const CONTENTS: &[Form] = &[
     ("section", |bytes| {
         let parts = decode_section(&SecretBytes::from(&bytes[..]))?;
@@ -50,10 +50,10 @@ pub const CONTENTS: &[Form] = &[
     }),
 ];
 
-/// A refusal must name a field.
+/// Converts an API error, asserting that it names a field.
 fn taken<T>(answer: ApiResult<T>) -> Result<T, DecodeError> {
     answer.map_err(|ApiError { field, .. }| {
-        assert!(field.is_some(), "a refusal names no field");
+        assert!(field.is_some(), "the error names no field");
         DecodeError::Range
     })
 }

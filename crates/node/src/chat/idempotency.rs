@@ -1,6 +1,7 @@
-//! Repeated requests. Their ids are kept, and nothing that was made from what they said, not even a hash: a short text could be
-//! guessed against that once it is erased. Whether a repetition says the same is seen by opening what the first request left. What
-//! was erased, edited or redacted since is compared no more: the repetition is answered by what there is.
+//! Idempotent retries. Request ids are stored, but nothing derived from the content is, not even a hash:
+//! after erasure, a short text could be guessed from it. A retry is compared with the original by decrypting
+//! what the original stored. Content that has since been erased, edited or redacted is not compared, and the
+//! retry is answered from the current state.
 
 use eunoe_core::data::{self, Standing};
 use eunoe_crypto::Entropy;
@@ -15,7 +16,7 @@ use super::{Ack, Edge, MessageInput, Opened, Person};
 use crate::api_error::{ApiError, ApiResult};
 use crate::env::SystemEntropy;
 
-/// What a request is recognised by when it comes again.
+/// Returns the id by which a retry of the request is recognised.
 pub(super) fn request_id(keys: &Conversation, given: Option<&str>) -> ApiResult<MessageId> {
     match given {
         Some(given) => Ok(keys.lookup.message_id(given.as_bytes())),
@@ -23,23 +24,24 @@ pub(super) fn request_id(keys: &Conversation, given: Option<&str>) -> ApiResult<
     }
 }
 
-/// An id of something whose caller named none.
+/// Generates an id for a caller that supplied none.
 pub(crate) fn random_id() -> ApiResult<[u8; 16]> {
     let mut id = [0; 16];
     SystemEntropy
         .fill(&mut id)
-        .map_err(|_| ApiError::internal("there is no randomness"))?;
+        .map_err(|_| ApiError::internal("the entropy source failed"))?;
     Ok(id)
 }
 
 impl Edge {
-    /// The ack of a message that cannot be sealed any more because a key of it is gone, if an earlier call of the same request
-    /// stored it; else the error. Only then is it true that the request had no effect.
+    /// Handles a message that cannot be encrypted because one of its keys is erased. Returns its ack if an
+    /// earlier call with the same request id stored it. Otherwise returns `error`, because only then did the
+    /// request have no effect.
     pub(crate) async fn stored_before(&self, message: &MessageInput, error: ApiError) -> ApiResult<Ack> {
         let (Some(given), "ERASED") = (&message.request_id, error.reason) else {
             return Err(error);
         };
-        // Without the conversation's own key nothing leads from a request to its message.
+        // Without the conversation's key, a request id cannot be mapped to its message.
         let Some(keys) = self.inner.keys.of_conversation(&message.conversation)? else {
             return Err(error);
         };
@@ -49,7 +51,7 @@ impl Edge {
         found.map_err(ApiError::after_the_effect)?.ok_or(error)
     }
 
-    /// The ack of a message that an earlier call of the same request stored.
+    /// Returns the ack of a message that an earlier call with the same request id stored.
     pub(crate) async fn repeated(&self, message: &MessageInput, id: &MessageId) -> ApiResult<Ack> {
         let found = self.find_repeated(message, id).await;
         let found = found.map_err(ApiError::after_the_effect)?;
@@ -83,7 +85,8 @@ impl Edge {
             id: *id,
             seq: first.view.seq,
             time: first.view.time,
-            // What was changed before the message came is not known any more: all of it may be told again.
+            // The revision count at the time of the append is unknown, so a tail may report all revisions
+            // again.
             position: self.position(first.view.seq, 0)?,
             replayed: true,
             erased: first.erased,
@@ -91,7 +94,7 @@ impl Edge {
         }))
     }
 
-    /// What can be read of the message that a page has.
+    /// Decrypts what is still readable of the page's message.
     pub(crate) fn left(&self, conversation: &ConversationId, page: SealedPage) -> ApiResult<Left> {
         let is_empty = page.messages.iter().all(|(_, row)| row.sections.is_empty());
         let view = self.open_page(conversation, page)?.pop().ok_or_else(missing)?;
@@ -101,15 +104,15 @@ impl Edge {
     }
 }
 
-/// What an earlier request left of a message.
+/// What remains of a message that an earlier request stored.
 pub(crate) struct Left {
     pub(crate) view: MessageView,
-    /// Whether a key of it is gone.
+    /// Whether one of its keys is erased.
     pub(crate) erased: bool,
 }
 
 impl Left {
-    /// Whether somebody wrote it, as far as that can be read.
+    /// Returns whether `author` wrote the message. True if the author is erased.
     pub(crate) fn is_by(&self, author: &Person) -> bool {
         match &self.view.author.subject {
             Opened::Ok(subject) => *subject == author.subject,
@@ -117,7 +120,7 @@ impl Left {
         }
     }
 
-    /// Whether it says the same as these parts, as far as it can be read.
+    /// Returns whether the message's readable parts match `parts`.
     pub(crate) fn says(&self, parts: &[PartInput]) -> bool {
         let said = &self.view.parts;
         let is_same = |(at, said): (usize, &PartView)| match &said.content {
@@ -131,5 +134,5 @@ impl Left {
 }
 
 fn missing() -> Fault {
-    Fault::broken("a message id leads to no message")
+    Fault::broken("a message id refers to a missing message")
 }

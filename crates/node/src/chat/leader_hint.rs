@@ -1,4 +1,5 @@
-//! Who leads the group of a conversation, if another node does: a client that asks it next time saves a hop.
+//! Leader hints. If another node leads a conversation's group, a client saves a hop by calling that node next
+//! time.
 
 use eunoe_core::control;
 use eunoe_types::ConversationId;
@@ -6,7 +7,8 @@ use eunoe_types::ConversationId;
 use super::Edge;
 
 impl Edge {
-    /// Where clients reach the node that leads a conversation's group. None if this node does, or if nobody is known to.
+    /// Returns the client address of the leader of a conversation's group. `None` if this node is the leader
+    /// or no leader is known.
     pub fn leader_elsewhere(&self, conversation: &ConversationId) -> Option<String> {
         let groups = &self.inner.groups;
         let leader = groups.of(conversation).leader_elsewhere()?;

@@ -1,5 +1,5 @@
-//! The edge: what a call of the chat service means, from checked input to an answer. Here content is sealed before
-//! anything is proposed, and opened after the control barrier; nothing below this module sees it.
+//! The edge implements the chat service's calls, from validated input to response. It encrypts content before
+//! anything is proposed and decrypts it after the control barrier. No layer below sees plaintext.
 
 mod append;
 mod attachment;
@@ -61,26 +61,26 @@ pub use tail::hub::{Hub, TypingNotice};
 pub use tail::subscription::{TailEvent, TailStart};
 pub use tokens::Position;
 
-/// How long a call waits for a group's read position.
+/// How long a call waits for a group's read index.
 const BARRIER_TIMEOUT: Duration = keys::BARRIER_TIMEOUT;
-/// How long an operation waits for room before its call is refused.
+/// How long an operation waits for queue capacity before its call is rejected.
 const ROOM_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Attachments on their way in or out at once. Each takes about 1 MiB of memory: a chunk as it came, as it is sealed, and
-/// what waits in its connection.
+/// Limits on concurrent attachment uploads and downloads. Each uses about 1 MiB of memory: a chunk as
+/// received, its ciphertext, and the connection's buffer.
 const TRANSFERS: PlaceLimits = PlaceLimits {
     all: 128,
     per_tenant: 64,
     per_person: 4,
 };
 
-/// Typing notices that may be on their way to other nodes at once.
+/// Maximum typing notices in flight to other nodes.
 const RELAYS_MAX: usize = 256;
 
-/// Somebody as a caller names them.
+/// A person as identified by a caller.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Person {
-    /// The tenant's reference.
+    /// The tenant's reference for the person.
     pub subject: String,
     /// The role.
     pub kind: ParticipantKind,
@@ -91,13 +91,14 @@ pub struct Person {
 pub enum Reader {
     /// All of them.
     Tenant,
-    /// Those in which this person takes part.
+    /// Those in which this person is a participant.
     Participant(String),
-    /// Those in which this person is the one served, or speaks for itself.
+    /// Those in which this person participates as the visitor: the one served, or one who writes on their own
+    /// behalf.
     Visitor(String),
 }
 
-/// How a caller names a conversation.
+/// How a caller identifies a conversation.
 pub enum ConversationName {
     /// By the server's id.
     Id(ConversationId),
@@ -121,15 +122,15 @@ pub(crate) struct Inner {
     transfers: Arc<Places>,
     cache: cache::Cache,
     incarnation: OnceLock<Incarnation>,
-    /// Whether every node reads page tokens that say what was in effect.
+    /// Whether every node can decode page tokens that include the control index.
     tells_control: AtomicBool,
-    /// Room for typing notices on their way to other nodes.
+    /// Permits for typing notices in flight to other nodes.
     relays: Arc<Semaphore>,
     pub(crate) stopping: CancellationToken,
 }
 
 impl Edge {
-    /// An edge over groups and keys. Long calls end when `stopping` is cancelled.
+    /// Creates an edge over groups and keys. Long-running calls end when `stopping` is cancelled.
     pub fn new(
         groups: Arc<Groups>,
         keys: Keys,
@@ -158,18 +159,18 @@ impl Edge {
         }
     }
 
-    /// A tenant that has keys: one without has no conversation to be read or appended to.
+    /// Returns a tenant that has keys. A tenant without keys has no conversation to read or append to.
     pub(crate) async fn known_tenant(&self, id: &TenantId) -> ApiResult<Arc<Tenant>> {
         if let Some(tenant) = self.inner.keys.known_tenant(id)? {
             return Ok(tenant);
         }
-        // Another node may have made its keys a moment ago.
+        // Another node may have just created its keys.
         self.inner.keys.barrier().await?;
         let tenant = self.inner.keys.known_tenant(id)?;
         tenant.ok_or_else(|| ApiError::not_found("tenant", "no such tenant"))
     }
 
-    /// Hands in an operation, waiting for room.
+    /// Submits an operation, waiting for queue capacity.
     async fn hand_in(&self, conversation: &ConversationId, operation: Vec<u8>) -> ApiResult<Submitted> {
         let deadline = Instant::now() + ROOM_TIMEOUT;
         Ok(self
@@ -179,8 +180,8 @@ impl Edge {
             .await?)
     }
 
-    /// Passes the barriers of a conversation's group and of the control group, side by side. Nothing is opened
-    /// unless both are passed (erasure.md R2).
+    /// Passes the barriers of a conversation's group and of the control group in parallel. Nothing is
+    /// decrypted until both have passed (docs/design/erasure.md, rule R2).
     async fn barriers(&self, conversation: &ConversationId) -> ApiResult<()> {
         let data = self.barrier_of(self.inner.groups.of(conversation));
         let begun = Instant::now();
@@ -195,7 +196,7 @@ impl Edge {
     /// Passes the barrier of one group.
     async fn barrier_of(&self, group: &GroupHandle) -> ApiResult<()> {
         let passed = group.read_barrier(BARRIER_TIMEOUT);
-        // Boxed, as that of the control group is.
+        // Boxed, like the control group's barrier.
         Box::pin(self.inner.keys.while_held(passed)).await??;
         Ok(())
     }
@@ -205,21 +206,21 @@ impl Edge {
             return Ok(*known);
         }
         let genesis = self.inner.groups.control().with_view(control::genesis)??;
-        let genesis =
-            genesis.ok_or_else(|| ApiError::unavailable("NODE_SEALED", "the realm has not begun"))?;
+        let genesis = genesis
+            .ok_or_else(|| ApiError::unavailable("NODE_SEALED", "the realm is not bootstrapped yet"))?;
         Ok(*self.inner.incarnation.get_or_init(|| genesis.incarnation))
     }
 
-    /// Refuses what was given in another life of the data: sequence numbers may mean other messages there.
+    /// Rejects a token from another incarnation, where sequence numbers may refer to different messages.
     fn check_incarnation(&self, given: Incarnation) -> ApiResult<()> {
         if given == self.incarnation()? {
             return Ok(());
         }
-        let message = "the data was restored since this position was given; read again";
+        let message = "the data was restored after this position was issued; read again";
         Err(ApiError::precondition("OTHER_INCARNATION", message))
     }
 
-    /// How far the control group has come here.
+    /// Returns the control group's applied index on this node.
     fn control_index(&self) -> u64 {
         let applied: Option<LogPosition> = self.inner.groups.control().applied();
         applied.map_or(0, |at| at.index)
@@ -235,7 +236,7 @@ impl Edge {
     }
 }
 
-/// Randomness for the nonces of sealed content (never for keys).
+/// Provides randomness for encryption nonces (never for keys).
 fn with_nonces<T>(use_them: impl FnOnce(&mut dyn Entropy) -> T) -> T {
     thread_local! {
         static POOL: RefCell<PooledEntropy<SystemEntropy>> = RefCell::new(PooledEntropy::new(SystemEntropy));

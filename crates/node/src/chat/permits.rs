@@ -1,4 +1,5 @@
-//! How many long calls of a kind a node has at once, all together and of one caller: tails, and transfers of attachments.
+//! Limits on a node's concurrent long-running calls (tails and attachment transfers), in total and per
+//! caller.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -9,13 +10,13 @@ use super::Reader;
 use crate::api_error::{ApiError, ApiResult};
 use crate::config::permits::PlaceLimits;
 
-/// How long until a caller should try again: such calls end when they like.
+/// Suggested retry delay. There is no way to predict when such a call ends.
 const RETRY_AFTER_MS: u64 = 5_000;
 
-/// A tenant, and the person; none for whoever may read all of it.
+/// A tenant and a person. The person is `None` for callers that may read the whole tenant.
 type Caller = (TenantId, Option<String>);
 
-/// A kind of calls, and the errors that say that there are too many.
+/// A kind of call, which selects the errors for exceeded limits.
 #[derive(Clone, Copy)]
 pub(super) enum Kind {
     Tails,
@@ -28,7 +29,7 @@ impl Kind {
             Self::Tails => ("CALLER_TAILS", "the caller has too many tails on this node"),
             Self::Transfers => (
                 "CALLER_TRANSFERS",
-                "the caller moves too many attachments through this node at once",
+                "the caller has too many concurrent attachment transfers on this node",
             ),
         };
         ApiError::exhausted(reason, message, RETRY_AFTER_MS)
@@ -36,17 +37,17 @@ impl Kind {
 
     fn too_many(self) -> ApiError {
         let (reason, message) = match self {
-            Self::Tails => ("NODE_TAILS", "this node has too many tails; ask another one"),
+            Self::Tails => ("NODE_TAILS", "this node has too many tails; try another node"),
             Self::Transfers => (
                 "NODE_TRANSFERS",
-                "this node moves too many attachments at once; ask another one",
+                "this node has too many concurrent attachment transfers; try another node",
             ),
         };
         ApiError::exhausted(reason, message, RETRY_AFTER_MS)
     }
 }
 
-/// The calls of one kind on a node.
+/// Tracks a node's calls of one kind.
 pub(super) struct Places {
     kind: Kind,
     limits: PlaceLimits,
@@ -59,7 +60,7 @@ struct Taken {
     by_caller: HashMap<Caller, usize>,
 }
 
-/// A call's place, given back when it is dropped.
+/// A call's permit, released on drop.
 pub(super) struct Place {
     places: Arc<Places>,
     caller: Caller,
@@ -74,7 +75,7 @@ impl Places {
         }
     }
 
-    /// A place for a call, or why there is none.
+    /// Acquires a permit for a call, or returns which limit was reached.
     pub(crate) fn take(self: &Arc<Self>, tenant: &TenantId, reader: &Reader) -> ApiResult<Place> {
         let (person, own_max) = match reader {
             Reader::Tenant => (None, self.limits.per_tenant),
@@ -143,11 +144,11 @@ mod tests {
         let anna = Reader::Visitor("anna".into());
         let mut kept = vec![
             places.take(&acme, &anna).unwrap(),
-            // In another role it is the same person.
+            // The same person in another role shares the limit.
             places.take(&acme, &Reader::Participant("anna".into())).unwrap(),
         ];
         assert_eq!(reason(places.take(&acme, &anna)), Some("CALLER_TAILS"));
-        // The same name is another person with another tenant.
+        // The same name in another tenant is a different person.
         kept.push(places.take(&other, &anna).unwrap());
         kept.push(places.take(&acme, &Reader::Tenant).unwrap());
         kept.push(places.take(&acme, &Reader::Tenant).unwrap());

@@ -1,4 +1,4 @@
-//! What one tenant may write per second on one node, so that none starves the others.
+//! Per-tenant write rate limit on one node, so that no tenant starves the others.
 
 use std::num::NonZeroU32;
 use std::time::Duration;
@@ -10,14 +10,15 @@ use tokio::time::Instant;
 
 use crate::api_error::{ApiError, ApiResult};
 
-/// Writes per second and tenant.
+/// Limits writes per second for each tenant.
 pub struct Quota {
     limiter: Option<DefaultKeyedRateLimiter<TenantId>>,
     clock: DefaultClock,
 }
 
 impl Quota {
-    /// At most `per_second` messages and conversations of one tenant, the same number at once; none: no limit.
+    /// Allows each tenant `per_second` messages and conversations per second, with a burst of the same size.
+    /// `None` means no limit.
     pub fn new(per_second: Option<NonZeroU32>) -> Self {
         let limiter = per_second.map(|rate| RateLimiter::keyed(governor::Quota::per_second(rate)));
         Self {
@@ -26,7 +27,7 @@ impl Quota {
         }
     }
 
-    /// Takes one from the tenant's share as soon as there is one, or refuses at `deadline`.
+    /// Takes one unit from the tenant's quota as soon as one is available, or fails at `deadline`.
     pub(crate) async fn wait(&self, tenant: &TenantId, deadline: Instant) -> ApiResult<()> {
         loop {
             let error = match self.take(tenant, 1) {
@@ -44,7 +45,7 @@ impl Quota {
         }
     }
 
-    /// Takes `count` from the tenant's share, or refuses.
+    /// Takes `count` units from the tenant's quota, or fails.
     pub(crate) fn take(&self, tenant: &TenantId, count: u32) -> ApiResult<()> {
         let (Some(limiter), Some(count)) = (&self.limiter, NonZeroU32::new(count)) else {
             return Ok(());
@@ -62,7 +63,7 @@ impl Quota {
             }
             Err(_) => Err(ApiError::exhausted(
                 "TENANT_QUOTA",
-                "more than the tenant's quota at once",
+                "the request exceeds the burst size of the tenant's quota",
                 1_000,
             )),
         }

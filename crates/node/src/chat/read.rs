@@ -1,4 +1,4 @@
-//! Reading messages: linearizable, opened after the control barrier.
+//! Linearizable message reads. Content is decrypted after the control barrier.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -16,50 +16,50 @@ use super::tokens::MessagesPage;
 use super::{ConversationName, Edge, MessageView, Position, Reader};
 use crate::api_error::{ApiError, ApiResult};
 
-/// How a caller names a message.
+/// How a caller identifies a message.
 pub enum MessageRef {
     /// By its id.
     Id(MessageId),
-    /// By its place.
+    /// By its sequence number.
     Seq(Seq),
 }
 
 /// Where the first page starts.
 pub enum PageStart {
-    /// At the first message, backward at the last.
+    /// At the first message, or at the last when reading backward.
     End,
     /// At this message.
     Seq(Seq),
-    /// Forward at the first message at or after this time, backward at the last one at or before it.
+    /// At the first message at or after this time, or at the last one at or before it when reading backward.
     Time(TimeMs),
-    /// Where the page before said.
+    /// At the token returned with the previous page.
     Token(String),
 }
 
-/// What page is asked for.
+/// A request for a page of messages.
 pub struct PageRequest {
     /// Newest first.
     pub backward: bool,
-    /// Where.
+    /// Where the page starts.
     pub start: PageStart,
-    /// Messages at most.
+    /// Maximum number of messages.
     pub size: usize,
 }
 
 /// A page of messages.
 pub struct MessagePage {
-    /// In the order asked for.
+    /// In the requested order.
     pub messages: Vec<MessageView>,
-    /// Token of the next page; none on the last.
+    /// Token of the next page; `None` on the last page.
     pub next: Option<String>,
-    /// The last message of the conversation.
+    /// Sequence number of the conversation's last message.
     pub head: Seq,
     /// Resume point for a tail after the newest message of this page.
     pub position: Position,
 }
 
 impl Edge {
-    /// One message.
+    /// Returns one message.
     pub async fn message(
         &self,
         tenant: &TenantId,
@@ -83,7 +83,7 @@ impl Edge {
         message.ok_or_else(no_such_message)
     }
 
-    /// A page of messages.
+    /// Returns a page of messages.
     pub async fn messages(
         &self,
         tenant: &TenantId,
@@ -104,7 +104,7 @@ impl Edge {
         if token.is_some_and(|token| (token.conversation, token.backward) != (id, request.backward)) {
             return Err(ApiError::invalid(
                 "page_token",
-                "must come with the fields of the request it answers",
+                "must be used with the same fields as the request that returned it",
             ));
         }
         let control_index = token.and_then(|token| token.control_index);
@@ -153,7 +153,7 @@ impl Edge {
             control_index,
         } = end;
         let seqs = || sealed.messages.iter().map(|(seq, _)| *seq);
-        // Forward, nothing is read where nothing is left: whoever asks has all.
+        // An empty forward page means that the caller has read everything up to the head.
         let newest = seqs().max().unwrap_or(if backward { Seq(0) } else { head });
         let next = match seqs().next_back() {
             Some(last) if backward && last > Seq(1) => Some(Seq(last.0 - 1)),
@@ -186,7 +186,8 @@ impl Edge {
         })
     }
 
-    /// Versions only rise, so that it is looked up until it is so.
+    /// Returns whether page tokens may include the control index. The cluster version only increases, so a
+    /// true result is cached.
     fn tells_control(&self) -> ApiResult<bool> {
         let known = &self.inner.tells_control;
         if !known.load(Ordering::Relaxed) {
@@ -200,8 +201,8 @@ impl Edge {
         Ok(known.load(Ordering::Relaxed))
     }
 
-    /// A conversation that may be read for `purpose`, with both barriers passed: everything that was acknowledged
-    /// before the call is seen, and every rule that was in effect before the call is known.
+    /// Returns a conversation that may be read for `purpose`, after passing both barriers. The read then sees
+    /// every write acknowledged and every rule in effect before the call.
     pub(crate) async fn readable(
         &self,
         tenant: &TenantId,
@@ -212,7 +213,8 @@ impl Edge {
         let tenant = self.known_tenant(tenant).await?;
         let id = self.resolve(&tenant, name).await.map_err(|error| match reader {
             Reader::Tenant => error,
-            // The field must not tell a reference that nobody uses from one that is not for this person.
+            // The error's field must not distinguish an unused reference from one that this person may not
+            // read.
             Reader::Participant(_) | Reader::Visitor(_) => ApiError {
                 field: error.field.as_ref().map(|_| "conversation".into()),
                 ..error
@@ -227,8 +229,8 @@ impl Edge {
         Ok(known)
     }
 
-    /// Whether `reader` may read a conversation of its tenant, as far as this node's state knows: pass the
-    /// barriers before.
+    /// Returns whether `reader` may read a conversation of its tenant, according to this node's state. Pass
+    /// the barriers first.
     pub(crate) fn may_read(&self, tenant: &Tenant, reader: &Reader, id: &ConversationId) -> ApiResult<bool> {
         let (subject, visitors_only) = match reader {
             Reader::Tenant => return Ok(true),
@@ -245,7 +247,7 @@ impl Edge {
         Ok(row.is_some_and(|row| !visitors_only || row.kind == ParticipantKind::Visitor))
     }
 
-    /// The id of a conversation.
+    /// Resolves a conversation's name to its id.
     pub(crate) async fn resolve(
         &self,
         tenant: &Tenant,
@@ -264,13 +266,13 @@ impl Edge {
     }
 }
 
-/// How far a conversation was when a page, or the first of several, was read.
+/// The state of a conversation when a page, or the first of several pages, was read.
 struct End {
     /// The last message.
     head: Seq,
-    /// The last change of a message.
+    /// The last message revision.
     revision: u64,
-    /// What of the control group was in effect.
+    /// The control group's applied index.
     control_index: u64,
 }
 
@@ -284,17 +286,17 @@ fn start_at(
     if !backward {
         return data::seq_at_time(view, id, time, head);
     }
-    // The last at or before a time stands in front of the first after it.
+    // The last message at or before a time immediately precedes the first one after it.
     let after = data::seq_at_time(view, id, TimeMs(time.0.saturating_add(1)), head)?;
     Ok(Seq(after.0 - 1))
 }
 
-/// How much is read at once. One message is, whatever its size.
+/// Limits of one read. At least one message is read, whatever its size.
 #[derive(Clone, Copy)]
 pub(super) struct Size {
-    /// Messages at most.
+    /// Maximum number of messages.
     pub(crate) rows: usize,
-    /// Bytes of their rows at most.
+    /// Maximum total size of their rows in bytes.
     pub(crate) bytes: usize,
 }
 
@@ -307,7 +309,7 @@ impl Size {
     }
 }
 
-/// Messages of `[from, to]` with the rows that they refer to.
+/// Reads the messages in `[from, to]` and the rows that they refer to.
 pub(super) fn read_page(
     view: &dyn StateView,
     id: &ConversationId,
@@ -319,7 +321,7 @@ pub(super) fn read_page(
     page_of(view, id, messages)
 }
 
-/// Messages with the rows that they refer to.
+/// Builds a page from messages and the rows that they refer to.
 pub(super) fn page_of(
     view: &dyn StateView,
     id: &ConversationId,

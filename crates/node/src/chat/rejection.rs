@@ -1,11 +1,11 @@
-//! What rejections of a data group mean to a caller.
+//! Maps a data group's rejections to API errors.
 
 use eunoe_core::data;
 use eunoe_types::{ErrorCode, Outcome, Retry};
 
 use crate::api_error::ApiError;
 
-/// What a rejection means to a caller.
+/// Converts a rejection into an API error.
 pub(super) fn refused(rejection: &data::Rejection) -> ApiError {
     match rejection {
         data::Rejection::NoSuchConversation => ApiError::not_found("conversation_id", "no such conversation"),
@@ -17,15 +17,16 @@ pub(super) fn refused(rejection: &data::Rejection) -> ApiError {
                 "the conversation exists with another principal or profile",
             )
         },
-        data::Rejection::ConversationClosed => {
-            ApiError::precondition("CONVERSATION_CLOSED", "the conversation takes no more messages")
-        }
+        data::Rejection::ConversationClosed => ApiError::precondition(
+            "CONVERSATION_CLOSED",
+            "the conversation is closed and accepts no more messages",
+        ),
         data::Rejection::NoSuchMessage => no_such_message(),
         data::Rejection::MessageRedacted => ApiError {
             field: Some("message".into()),
             ..ApiError::precondition(
                 "MESSAGE_REDACTED",
-                "the message was redacted and takes no content",
+                "the message was redacted and cannot be given new content",
             )
         },
         data::Rejection::EditOvertaken => ApiError {
@@ -33,18 +34,18 @@ pub(super) fn refused(rejection: &data::Rejection) -> ApiError {
             ..ApiError::new(
                 ErrorCode::Aborted,
                 "EDIT_OVERTAKEN",
-                "the message was edited at the same time; try again",
+                "the message was edited concurrently; try again",
             )
         },
         data::Rejection::NoSuchAttachment => ApiError::not_found(
             "parts",
-            "a part names no attachment of this conversation that is whole",
+            "a part refers to an attachment that is incomplete or not in this conversation",
         ),
         data::Rejection::AttachmentTaken => ApiError {
             field: Some("parts".into()),
             ..ApiError::precondition(
                 "ATTACHMENT_TAKEN",
-                "an attachment belongs to another message already",
+                "an attachment already belongs to another message",
             )
         },
         data::Rejection::RequestIdReused => ApiError {
@@ -68,17 +69,17 @@ pub(super) fn refused(rejection: &data::Rejection) -> ApiError {
         data::Rejection::TooManyParticipants => ApiError::new(
             ErrorCode::ResourceExhausted,
             "TOO_MANY_PARTICIPANTS",
-            "the conversation takes no more participants",
+            "the conversation has the maximum number of participants",
         ),
     }
 }
 
-/// There is none of this id or place in the conversation.
+/// The error for a message id or sequence number that is not in the conversation.
 pub(super) fn no_such_message() -> ApiError {
     ApiError::not_found("message", "no such message in this conversation")
 }
 
-/// A message in front of this one is not in its place, so neither is this one.
+/// The error for a message that is rejected because an earlier one was not stored.
 pub(super) fn predecessor_refused() -> ApiError {
     ApiError {
         retry: Retry::SameRequestId,

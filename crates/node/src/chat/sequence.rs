@@ -1,4 +1,5 @@
-//! Order within a call: messages of one conversation are stored in the order given, or the later ones are refused.
+//! Ordering within a call: either messages of one conversation are stored in the given order, or the later
+//! ones are rejected.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -14,15 +15,16 @@ use super::{Ack, Edge, MessageInput};
 use crate::api_error::{ApiError, ApiResult};
 use crate::groups::Submitted;
 
-/// Attempts to store a message whose predecessor was late.
+/// Maximum attempts to store a message that overtook its predecessor.
 const ATTEMPTS: usize = 16;
-/// Conversations of one stream whose order is remembered; older settled ones are forgotten first.
+/// Number of conversations per stream whose order is tracked. Beyond that, those whose last message is stored
+/// are dropped.
 const CHAINS: usize = 4_096;
 
-/// What became of the message in front: nothing yet, stored, or not.
+/// The outcome of the preceding message: pending, stored or not stored.
 type Settled = Arc<SetOnce<bool>>;
 
-/// Says what became of a message. One whose task ends without a word was not stored as far as anybody knows.
+/// Publishes a message's outcome. If its task ends without publishing one, the message counts as not stored.
 struct Settle(Settled);
 
 impl Settle {
@@ -50,18 +52,18 @@ impl Predecessor {
     }
 }
 
-/// A message that is on its way, or that an earlier call had stored.
+/// A message that is in flight, or that an earlier call stored.
 #[expect(
     clippy::large_enum_variant,
-    reason = "nearly all are the large one, which is moved once"
+    reason = "nearly all values are the large variant, which is moved once"
 )]
 enum HandedIn {
     Now(MessageInput, Sealed, Submitted, Option<Predecessor>),
     Before(Ack),
 }
 
-/// Puts the messages of one call in order. It lives as long as the call, so it holds no keys: those of a tenant that is
-/// erased must be gone from memory while the call goes on.
+/// Orders the messages of one call. It exists for the whole call and therefore holds no keys: an erased
+/// tenant's keys must leave memory while the call continues.
 pub struct Sequencer {
     edge: Edge,
     tenant: TenantId,
@@ -69,7 +71,7 @@ pub struct Sequencer {
 }
 
 impl Edge {
-    /// A sequencer for one call on behalf of `tenant`.
+    /// Creates a sequencer for one call on behalf of `tenant`.
     pub async fn sequencer(&self, tenant: &TenantId) -> ApiResult<Sequencer> {
         self.known_tenant(tenant).await?;
         Ok(Sequencer {
@@ -81,12 +83,12 @@ impl Edge {
 }
 
 impl Sequencer {
-    /// Hands in the next message; the future gives its result. Waits only for keys and room.
+    /// Submits the next message and returns a future for its result. Waits only for keys and queue capacity.
     pub async fn append(&mut self, message: MessageInput) -> BoxFuture<'static, ApiResult<Ack>> {
         let conversation = message.conversation;
         let before = self.last.get(&conversation).cloned();
         let handed_in = self.hand_in(message, before).await;
-        // At once where it is known: whoever hands in many looks at the results later.
+        // Set a known outcome immediately: a caller that submits many messages polls the results later.
         let (id, stored) = match &handed_in {
             Ok(HandedIn::Now(_, sealed, ..)) => (Some(sealed.id), None),
             Ok(HandedIn::Before(ack)) => (Some(ack.id), Some(true)),
@@ -110,7 +112,7 @@ impl Sequencer {
         .boxed()
     }
 
-    /// Refuses a message that is not even well-formed, and what comes after it in its conversation.
+    /// Rejects a malformed message, and with it all later messages of its conversation.
     pub fn refuse(&mut self, conversation: ConversationId) {
         let settled = Arc::new(SetOnce::new_with(Some(false)));
         self.remember(conversation, Predecessor { id: None, settled });
@@ -132,9 +134,9 @@ impl Sequencer {
                 return Ok(HandedIn::Before(stored));
             }
         };
-        // Waiting for room may take long.
+        // Release the keys first: waiting for queue capacity may take a long time.
         drop(tenant);
-        // One that is stored already needs no watching.
+        // A predecessor that is already stored imposes no ordering constraint.
         let before = before.filter(|before| before.state() != Some(true));
         let after = before.as_ref().and_then(|before| before.id);
         let submitted = self.edge.submit(&sealed, after).await?;
@@ -143,20 +145,20 @@ impl Sequencer {
 
     fn remember(&mut self, conversation: ConversationId, predecessor: Predecessor) {
         if self.last.len() >= CHAINS && !self.last.contains_key(&conversation) {
-            // A refused predecessor must be remembered until the stream ends.
+            // A rejected predecessor must be remembered until the stream ends.
             self.last.retain(|_, last| last.state() != Some(true));
         }
         self.last.insert(conversation, predecessor);
     }
 
-    /// Whether so many conversations have unsettled or refused messages that no other is taken.
+    /// Returns whether too many conversations have pending or rejected messages to accept another.
     pub fn is_full(&self) -> bool {
         self.last.len() > 2 * CHAINS
     }
 }
 
 impl Edge {
-    /// Waits until a message is stored, handing it in again when it overtook its predecessor.
+    /// Waits until a message is stored, resubmitting it if it overtook its predecessor.
     async fn store(
         &self,
         message: &MessageInput,
@@ -176,7 +178,7 @@ impl Edge {
                         return Err(predecessor_refused());
                     }
                     let after = before.id;
-                    // Boxed, because it is rare and every message would have room for it.
+                    // Boxed because this path is rare and would otherwise enlarge every message's future.
                     submitted = Box::pin(self.submit(sealed, after)).await?;
                 }
                 Err(rejection) => return Err(refused(&rejection)),

@@ -1,5 +1,5 @@
-//! Tokens that callers keep: page tokens and positions. They hold numbers and conversation ids, nothing else, and
-//! are checked against the request that they come back with.
+//! Tokens that callers hold: page tokens and positions. They contain only numbers and conversation ids, and
+//! are validated against the request that they are sent with.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -8,25 +8,25 @@ use eunoe_types::{ConversationId, DecodeError, Decoder, Encoder, Incarnation, Se
 use crate::api_error::{ApiError, ApiResult};
 
 const FORMAT: u8 = 1;
-/// Of a page of messages that says what was in effect.
+/// Format of a message page token that includes the control index.
 const FORMAT_WITH_CONTROL: u8 = 2;
 const TOKEN_CHARS_MAX: usize = 128;
 
-/// Where a tail stands.
+/// The position of a tail.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Position {
-    /// Which life of the data it belongs to.
+    /// The incarnation of the data that it belongs to.
     pub incarnation: Incarnation,
-    /// What of the control group was in effect then.
+    /// The control group's applied index at that time.
     pub control_index: u64,
     /// The last message that was seen.
     pub seq: Seq,
-    /// The last change of a message that was seen, counted in the conversation.
+    /// The last message revision that was seen, counted per conversation.
     pub revision: u64,
 }
 
 impl Position {
-    /// The token.
+    /// Encodes the position as a token.
     pub fn encode(self) -> String {
         let mut e = Encoder::new();
         e.u8(FORMAT)
@@ -37,7 +37,7 @@ impl Position {
         URL_SAFE_NO_PAD.encode(e.as_slice())
     }
 
-    /// Reads a token that came in `field`.
+    /// Decodes a token received in `field`.
     pub fn decode(token: &str, field: &'static str) -> ApiResult<Self> {
         decode(token, field, |d| {
             Ok(Self {
@@ -50,10 +50,11 @@ impl Position {
     }
 }
 
-/// Where the next page of messages begins.
+/// Where the next page of messages starts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct MessagesPage {
-    /// Which life of the data it belongs to: in another one there may be another message in its place.
+    /// The incarnation of the data that it belongs to. In another incarnation, a sequence number may refer to
+    /// a different message.
     pub incarnation: Incarnation,
     /// The conversation.
     pub conversation: ConversationId,
@@ -61,16 +62,16 @@ pub(super) struct MessagesPage {
     pub backward: bool,
     /// The first message of the page.
     pub from: Seq,
-    /// Changes of messages before the first page was read: a tail that begins after the last page must tell of those
-    /// that came while pages were read.
+    /// The revision count before the first page was read. A tail that starts after the last page must report
+    /// revisions made during paging.
     pub revision: u64,
-    /// What of the control group was in effect before the first page was read: such a tail must tell of erasures since, too. None
-    /// while a node may be asked next that does not know this.
+    /// The control group's applied index before the first page was read. Such a tail must also report
+    /// erasures since then. `None` while some node cannot decode this field.
     pub control_index: Option<u64>,
 }
 
 impl MessagesPage {
-    /// The token.
+    /// Encodes the token.
     pub(crate) fn encode(self) -> String {
         let mut e = Encoder::new();
         e.u8(self.control_index.map_or(FORMAT, |_| FORMAT_WITH_CONTROL))
@@ -85,7 +86,7 @@ impl MessagesPage {
         URL_SAFE_NO_PAD.encode(e.as_slice())
     }
 
-    /// Reads a token.
+    /// Decodes a token.
     pub(crate) fn decode(token: &str) -> ApiResult<Self> {
         decode_any(token, "page_token", |format, d| {
             Ok(Self {
@@ -104,26 +105,26 @@ impl MessagesPage {
     }
 }
 
-/// The token of the conversation that a page of conversations ended with.
+/// Encodes a token for the last conversation of a page.
 pub(super) fn encode_conversation(id: ConversationId) -> String {
     let mut e = Encoder::new();
     e.u8(FORMAT).fixed(id.as_bytes());
     URL_SAFE_NO_PAD.encode(e.as_slice())
 }
 
-/// Reads such a token.
+/// Decodes a conversation page token.
 pub(super) fn decode_conversation(token: &str) -> ApiResult<ConversationId> {
     decode(token, "page_token", |d| Ok(ConversationId(d.array()?)))
 }
 
-/// The token of the numbered thing that a page ended with.
+/// Encodes a token for the number of a page's last item.
 pub(crate) fn encode_number(number: u64) -> String {
     let mut e = Encoder::new();
     e.u8(FORMAT).varint(number);
     URL_SAFE_NO_PAD.encode(e.as_slice())
 }
 
-/// Reads such a token.
+/// Decodes a numbered page token.
 pub(crate) fn decode_number(token: &str) -> ApiResult<u64> {
     decode(token, "page_token", |d| d.varint())
 }
@@ -144,7 +145,7 @@ fn decode_any<T>(
     field: &'static str,
     read: impl FnOnce(u8, &mut Decoder<'_>) -> Result<T, DecodeError>,
 ) -> ApiResult<T> {
-    let malformed = || ApiError::invalid(field, "must be a token that this service gave");
+    let malformed = || ApiError::invalid(field, "must be a token that this service issued");
     if token.len() > TOKEN_CHARS_MAX {
         return Err(malformed());
     }
@@ -189,7 +190,7 @@ mod tests {
             assert_eq!(MessagesPage::decode(&page.encode()).ok(), Some(page));
         }
         for bad in ["", "!", "AA", "AQ", &"A".repeat(500), &page.encode()[..10]] {
-            let error = MessagesPage::decode(bad).expect_err("it is no token");
+            let error = MessagesPage::decode(bad).expect_err("the token is invalid");
             assert_eq!(error.field.as_deref(), Some("page_token"));
         }
         assert!(MessagesPage::decode(&position.encode()).is_err());

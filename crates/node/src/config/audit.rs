@@ -1,4 +1,4 @@
-//! Who else signs checkpoints of the transparency log.
+//! `[audit]`: the witnesses that cosign checkpoints of the transparency log.
 
 use std::path::PathBuf;
 
@@ -8,39 +8,43 @@ use serde::Deserialize;
 
 use super::ConfigError;
 
-/// Witnesses of one cluster at most.
+/// Maximum number of witnesses per cluster.
 const WITNESSES_MAX: usize = 16;
 
-/// Who witnesses the transparency log: the same on all nodes.
+/// The witnesses of the transparency log. Must be the same on all nodes.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct AuditConfig {
-    /// Witnesses that are asked for their signatures.
+    /// The witnesses that are asked to cosign.
     pub witnesses: Vec<WitnessConfig>,
-    /// How many of them must have signed before a receipt is given; none are asked for if there are none.
+    /// Number of cosignatures required before a receipt is issued. Zero if there are no witnesses.
     pub quorum: usize,
-    /// Receipts count own words of nodes only, and no operator's evidence in their place.
+    /// Receipts accept only the nodes' own attestations, not an operator's evidence as a substitute.
     pub own_words_only: bool,
 }
 
 /// One witness.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct WitnessConfig {
-    /// Its key, as it gives it out.
+    /// Its verifier key, as it publishes it.
     pub key: VerifierKey,
-    /// Where it is asked.
+    /// Its URL.
     pub url: WitnessUrl,
-    /// The same as text, for the policy.
+    /// The URL as text, for the policy.
     pub address: String,
-    /// PEM file of the authorities that its certificate must lead to, over HTTPS.
+    /// PEM file of the CAs that its certificate must chain to, for HTTPS.
     pub ca: Option<PathBuf>,
 }
 
 #[derive(Deserialize, Default)]
 #[serde(deny_unknown_fields)]
 pub(super) struct AuditFile {
+    /// The witnesses that are asked to cosign checkpoints, at most 16.
     #[serde(default)]
     witnesses: Vec<WitnessFile>,
+    /// How many witnesses must have cosigned before a receipt is issued, at most their number. Default: `1`,
+    /// or `0` without witnesses.
     quorum: Option<usize>,
+    /// Receipts count only the nodes' own attestations, and no operator's evidence in their place.
     #[serde(default)]
     own_words_only: bool,
 }
@@ -48,8 +52,11 @@ pub(super) struct AuditFile {
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct WitnessFile {
+    /// The witness's verifier key for cosignatures.
     key: String,
+    /// The witness's HTTP or HTTPS URL, without a query.
     url: String,
+    /// PEM file with the certificate authorities to trust for an HTTPS URL.
     ca: Option<PathBuf>,
 }
 

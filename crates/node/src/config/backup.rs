@@ -1,4 +1,4 @@
-//! Where backups go.
+//! `[backup]`: the backup destination.
 
 use std::path::PathBuf;
 
@@ -8,59 +8,69 @@ use serde::Deserialize;
 
 use super::{ConfigError, is_text, require};
 
-/// Bytes of a file with a secret.
+/// Maximum length of a secret in bytes.
 const SECRET_BYTES_MAX: usize = 1_024;
 
-/// Where backups go: the same on all nodes.
+/// The backup destination. Must be the same on all nodes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BackupConfig {
-    /// Where the destination stands. The placement policy must allow it.
+    /// Where the destination is located. The placement policy must allow it.
     pub site: Site,
-    /// What it is.
+    /// The directory or bucket.
     pub target: BackupTarget,
 }
 
-/// What a destination is.
+/// The kind of a backup destination.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum BackupTarget {
-    /// A directory that all nodes see.
+    /// A directory that all nodes can access.
     Directory(PathBuf),
-    /// A bucket that speaks S3.
+    /// An S3-compatible bucket.
     S3(S3Config),
 }
 
-/// A bucket. It holds the path of a secret, never the secret.
+/// The settings of a bucket. They contain the path of the secret, never the secret itself.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct S3Config {
     /// Its name.
     pub bucket: String,
-    /// What the names of all objects begin with.
+    /// The prefix of all object names.
     pub prefix: String,
     /// Its region.
     pub region: String,
-    /// Where the service is, if it is not Amazon's.
+    /// The service's URL, if it is not Amazon S3.
     pub endpoint: Option<String>,
-    /// Id of the access key, and the file with its secret; without them the machine's own role is used.
+    /// The access key id and the file with its secret. Without them the machine's own role is used.
     pub access_key: Option<(String, PathBuf)>,
 }
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct BackupFile {
+    /// The destination's location, which the placement policy must allow.
     site: String,
+    /// The absolute path of a directory that all nodes share.
     directory: Option<PathBuf>,
+    /// An S3-compatible bucket.
     s3: Option<S3File>,
 }
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct S3File {
+    /// The bucket's name.
     bucket: String,
+    /// The prefix of all object names.
     #[serde(default)]
     prefix: String,
+    /// The bucket's region.
     region: String,
+    /// The service's HTTP or HTTPS URL, if it is not Amazon's.
     endpoint: Option<String>,
+    /// The id of the access key. Set both this and `secret_key_file`, or neither to use the machine's own
+    /// role.
     access_key_id: Option<String>,
+    /// A file with the secret of the access key.
     secret_key_file: Option<PathBuf>,
 }
 
@@ -120,11 +130,11 @@ impl S3File {
 }
 
 impl BackupConfig {
-    /// The destination as it is opened. Reads the file with the secret, if there is one.
+    /// Returns the location used to open the destination. Reads the secret file, if there is one.
     ///
     /// # Errors
     ///
-    /// Names the file, never what is in it.
+    /// An error names the file but never includes its contents.
     pub fn place(&self) -> Result<Place, ConfigError> {
         let s3 = match &self.target {
             BackupTarget::Directory(directory) => return Ok(Place::Directory(directory.clone())),

@@ -1,9 +1,9 @@
-//! Why a configuration cannot be used.
+//! Configuration errors.
 
 use std::io;
 use std::path::PathBuf;
 
-/// Why a configuration cannot be used. The file holds no secret that it could repeat.
+/// The reason why a configuration is invalid. The file contains no secrets, so an error cannot leak one.
 #[derive(Debug, thiserror::Error)]
 pub enum ConfigError {
     /// The file cannot be read.
@@ -11,24 +11,24 @@ pub enum ConfigError {
     Read {
         /// The file.
         path: PathBuf,
-        /// What the system said.
+        /// The operating system's error.
         #[source]
         source: io::Error,
     },
-    /// It is not TOML, or has a field that is unknown, missing or of the wrong type.
+    /// The file is not valid TOML, or has a field that is unknown, missing or of the wrong type.
     #[error("line {line}: {problem}")]
     Syntax {
-        /// Where, from 1.
+        /// The line number, starting at 1.
         line: usize,
-        /// What is wrong, with the field's name.
+        /// The problem, including the field's name.
         problem: String,
     },
-    /// A field's value makes no sense.
+    /// A field has an invalid value.
     #[error("{field} {problem}")]
     Field {
-        /// The field, with the tables that it is in.
+        /// The field's full path, including its tables.
         field: String,
-        /// What is wrong.
+        /// The problem.
         problem: &'static str,
     },
 }

@@ -1,4 +1,4 @@
-//! The file as it is written; `mod.rs` has what it means.
+//! The raw TOML structure of the file. `mod.rs` has the validated configuration.
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -22,38 +22,63 @@ use crate::hex;
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct File {
+    /// This node's id. It must not be 0 and is never reused.
     node_id: u64,
+    /// The identity of the cluster's data, as 32 hex digits. It is the same on all nodes.
     realm: String,
+    /// This node's location, as `<country>/<place>/<facility>`. Its certificate and its entry in `members`
+    /// must name the same site.
     site: String,
+    /// The directory for all of this node's data.
     data_dir: PathBuf,
+    /// Number of data groups: 1 to 64. It is the same on all members and never changes.
     #[serde(default = "default_data_groups")]
     data_groups: u32,
+    /// Relaxes requirements that a developer's machine cannot meet (locked memory).
     #[serde(default)]
     development: bool,
+    /// Joins an existing cluster instead of bootstrapping one.
     #[serde(default)]
     join: bool,
+    /// Makes this node a recovery holder, which stores only a share of the root key. Requires `join = true`.
     #[serde(default)]
     recovery: bool,
+    /// Where nodes may be located.
     #[serde(default)]
     placement: PlacementFile,
+    /// The addresses to listen on, which must all differ.
     listen: ListenFile,
+    /// This node's certificate and certificate authority.
     tls: TlsFile,
+    /// How callers authenticate in addition to certificates.
     #[serde(default)]
     identity: IdentityFile,
+    /// The known nodes, including this one: 1 to 7, or 1 to 64 with `join = true`. Ids, addresses and keys
+    /// must be unique.
     members: Vec<MemberFile>,
+    /// The process's log output.
     #[serde(default)]
     log: LogFile,
+    /// This node's resource limits.
     #[serde(default)]
     limits: LimitsFile,
+    /// The timing of erasures.
     #[serde(default)]
     erasure: ErasureFile,
+    /// The export of spans and metrics over OTLP.
     #[serde(default)]
     telemetry: TelemetryFile,
+    /// Where this node stores its shares of the root key. Keys that belong to another kind of vault are
+    /// rejected.
     #[serde(default)]
     vault: VaultFile,
+    /// The witnessing of the transparency log. It is the same on all nodes.
     #[serde(default)]
     audit: AuditFile,
+    /// The backup destination: either `directory` or `s3`. It is the same on all nodes. If it is set, each
+    /// epoch's key trees are exported before the shares of the previous root are destroyed.
     backup: Option<BackupFile>,
+    /// Calls from browsers over gRPC-Web.
     #[serde(default)]
     web: WebFile,
 }
@@ -61,56 +86,89 @@ pub(super) struct File {
 #[derive(Deserialize, Default)]
 #[serde(deny_unknown_fields)]
 struct ErasureFile {
+    /// Maximum time that a non-urgent erasure waits for a re-key to start, in seconds: 1 to 86,400.
     epoch_period_s: Option<u32>,
+    /// Lease duration in seconds: 5 to 900. This node uses keys for at most this long without contact with
+    /// the cluster, and grants leases of this length.
     lease_s: Option<u32>,
+    /// Deadline for purging the ciphertext of erased keys from all files, in seconds after their epoch: 1 to
+    /// 2,592,000. Nodes batch purges for half of it and then rewrite their files.
     purge_deadline_s: Option<u32>,
 }
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct ListenFile {
+    /// For clients.
     client: SocketAddr,
+    /// For other nodes.
     peer: SocketAddr,
+    /// For probes and metrics. It is plain HTTP and must not be public.
     admin: SocketAddr,
 }
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct MemberFile {
+    /// The node's id.
     node_id: u64,
+    /// Its `host:port` for clients.
     client: String,
+    /// Its `host:port` for other nodes.
     peer: String,
+    /// SHA-256 of the public key (SPKI) that it must present, as 64 hex digits.
     spki_sha256: String,
+    /// Its location.
     site: String,
 }
 
 #[derive(Deserialize, Default)]
 #[serde(deny_unknown_fields)]
 struct PlacementFile {
+    /// `EU27`, `EEA` or `EEA+ADEQUATE(<number of a registered adequacy decision>)`. It is a new realm's
+    /// initial policy, and applies on this node until the control group's policy is known. Default: `"EU27"`.
     policy: Option<String>,
 }
 
 #[derive(Deserialize, Default)]
 #[serde(deny_unknown_fields)]
 struct LogFile {
+    /// The minimum level that is logged: `error`, `warn`, `info`, `debug` or `trace`.
     level: Option<String>,
 }
 
 #[derive(Deserialize, Default)]
 #[serde(deny_unknown_fields)]
 struct LimitsFile {
+    /// Messages per second per tenant on this node: 1 to 10,000,000.
     tenant_messages_per_second: Option<u32>,
+    /// Proposals per group that may await a reply: 1 to 1,048,576.
     proposals_in_flight: Option<usize>,
+    /// A group builds a snapshot once it has logged this many bytes since the last one: 1 MiB to 1 TiB.
     snapshot_log_bytes: Option<u64>,
+    /// Size of the block cache that all groups share, including indexes and filters: 16 MiB to 1 TiB.
     block_cache_bytes: Option<usize>,
+    /// Total size of all groups' memtables: 16 MiB to 64 GiB. A larger value saves compactions, but up to
+    /// that much is applied again after a crash.
     memtable_bytes: Option<usize>,
+    /// Number of recently used conversations whose keys and numbers are cached: 256 to 32,768. A miss costs a
+    /// few state lookups.
     cached_conversations: Option<usize>,
+    /// Concurrent client connections: 1 to 1,048,576.
     client_connections: Option<usize>,
+    /// Concurrent client connections from one address: 1 to 1,048,576. Further ones are closed. Behind a
+    /// proxy that hides client addresses, set it to `client_connections`.
     client_connections_per_address: Option<usize>,
+    /// Concurrent requests and streams per client connection: 1 to 65,536.
     streams_per_connection: Option<u32>,
+    /// Concurrent tails on this node: 1 to 1,048,576. A tail that is not being read buffers about 768 KiB.
     tails: Option<usize>,
+    /// Concurrent tails of the callers that may read all of one tenant: 1 to 1,048,576.
     tails_per_tenant: Option<usize>,
+    /// Concurrent tails of one person: 1 to 1,048,576.
     tails_per_person: Option<usize>,
+    /// Seconds after its last chunk until an attachment that no message references is removed: 1 to
+    /// 2,592,000.
     uploads_kept_s: Option<u32>,
 }
 

@@ -1,4 +1,4 @@
-//! The configuration file: what it may say, and that it makes sense.
+//! The configuration file: its settings and their validation.
 
 mod audit;
 mod backup;
@@ -33,68 +33,70 @@ pub use tls::TlsConfig;
 pub use vault::VaultConfig;
 pub use web::WebConfig;
 
-/// Members that a file may name.
+/// Maximum number of members in a file.
 pub const MEMBERS_MAX: usize = 64;
-/// Bytes of an address.
+/// Maximum length of an address or other text value, in bytes.
 const TEXT_BYTES_MAX: usize = 256;
 
-/// The configuration of a node. It holds paths of keys, never keys.
+/// The configuration of a node. It contains the paths of keys, never the keys themselves.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Config {
-    /// This node. Never 0, never reused.
+    /// This node's id. Never 0, never reused.
     pub node_id: NodeId,
     /// The identity of the data.
     pub realm: Realm,
-    /// Where this node stands; its certificate says the same.
+    /// Where this node is located. Its certificate must name the same site.
     pub site: Site,
-    /// Where it keeps everything.
+    /// The directory for all of its data.
     pub data_dir: PathBuf,
-    /// Data groups of the cluster; all members say the same, for ever.
+    /// Number of data groups. It is the same on all members and never changes.
     pub data_groups: u32,
-    /// Relaxes what a developer's machine cannot give (locked memory).
+    /// Relaxes requirements that a developer's machine cannot meet (locked memory).
     pub development: bool,
-    /// Join a cluster that exists, rather than found one.
+    /// Join an existing cluster instead of bootstrapping one.
     pub join: bool,
-    /// Keep a share of the root and nothing else. It joins a cluster that exists.
+    /// Store only a share of the root. Such a node joins an existing cluster.
     pub recovery: bool,
-    /// Where nodes may stand: what a realm begins with, and what holds here until the control group's is known.
+    /// Where nodes may be located. It is a new realm's initial policy, and applies on this node until the
+    /// control group's policy is known.
     pub placement: Policy,
-    /// Where it listens.
+    /// Listen addresses.
     pub listen: Listen,
-    /// Its certificate and authority.
+    /// The node's certificate and CA.
     pub tls: TlsConfig,
-    /// Whose tokens are taken beside certificates; none by default.
+    /// The issuer whose tokens are accepted in addition to certificates; none by default.
     pub oidc: Option<Oidc>,
-    /// The known nodes, this one included, in the order of their ids.
+    /// The known nodes, including this one, sorted by id.
     pub members: Vec<Member>,
-    /// What it writes about itself.
+    /// Process logging.
     pub log: LogConfig,
-    /// What it takes.
+    /// Resource limits.
     pub limits: Limits,
-    /// How it erases.
+    /// Erasure timing.
     pub erasure: Erasure,
-    /// Where spans and metrics go.
+    /// Export of spans and metrics.
     pub telemetry: TelemetryConfig,
-    /// Where shares of the root are kept.
+    /// Where shares of the root are stored.
     pub vault: VaultConfig,
-    /// Who else signs checkpoints of the transparency log.
+    /// The witnesses that cosign checkpoints of the transparency log.
     pub audit: AuditConfig,
-    /// Where backups go. With it the key trees of each epoch are exported before shares of the root before are destroyed.
+    /// The backup destination. If set, each epoch's key trees are exported before the shares of the previous
+    /// root are destroyed.
     pub backup: Option<BackupConfig>,
-    /// Which web pages may call.
+    /// The web origins that may call the node.
     pub web: WebConfig,
 }
 
-/// How erasures are carried out.
+/// Erasure timing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Erasure {
-    /// Longest wait of an erasure that is not urgent before an epoch begins, in seconds: 1 to 86,400.
+    /// Maximum time that a non-urgent erasure waits for a re-key to start, in seconds: 1 to 86,400.
     pub epoch_period_s: u32,
-    /// How long this node uses keys at most without hearing from the cluster, and grants leases for, in seconds: 5 to 900
-    /// (erasure.md R3).
+    /// Lease duration in seconds: 5 to 900. This node uses keys for at most this long without contact with
+    /// the cluster, and grants leases of this length (docs/design/erasure.md, rule R3).
     pub lease_s: u32,
-    /// By when nothing of what erased keys sealed is to be in a file, in seconds after their epoch: 1 to 2,592,000. Nodes gather
-    /// for half of it and rewrite their files then.
+    /// Deadline for purging the ciphertext of erased keys from all files, in seconds after their epoch: 1 to
+    /// 2,592,000. Nodes batch purges for half of it and then rewrite their files.
     pub purge_deadline_s: u32,
 }
 
@@ -135,43 +137,47 @@ pub struct Member {
     pub client: String,
     /// Host and port for peers.
     pub peer: String,
-    /// The key that it must show.
+    /// The hash of the public key that it must present.
     pub spki_sha256: SpkiHash,
-    /// Where it stands.
+    /// Where it is located.
     pub site: Site,
 }
 
-/// What a node writes about itself.
+/// Settings of the process's log output.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LogConfig {
-    /// The least important line that is written.
+    /// The minimum level that is logged.
     pub level: tracing::level_filters::LevelFilter,
 }
 
-/// What a node takes; everything has a limit.
+/// A node's resource limits. Every resource has one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Limits {
-    /// Messages a second of one tenant on this node.
+    /// Messages per second per tenant on this node.
     pub tenant_messages_per_second: u32,
-    /// Proposals of one group that may wait for their reply.
+    /// Proposals per group that may await a reply.
     pub proposals_in_flight: usize,
-    /// A snapshot is taken when so many bytes were logged since the last one.
+    /// A snapshot is built once this many bytes have been logged since the last one.
     pub snapshot_log_bytes: u64,
-    /// Memory for what is read from the states of all groups, with the indexes and filters of their tables.
+    /// Size of the block cache shared by all groups' states, including the indexes and filters of their
+    /// tables.
     pub block_cache_bytes: usize,
-    /// Memory for rows of all groups that are in no table yet. More saves compactions; a start after a crash applies as much again.
+    /// Total size of all groups' memtables. A larger value saves compactions, but up to that much is applied
+    /// again after a crash.
     pub memtable_bytes: usize,
-    /// Conversations whose keys and numbers stay in memory, those used last. Any other costs some lookups in the state.
+    /// Number of recently used conversations whose keys and numbers are cached. A miss costs a few state
+    /// lookups.
     pub cached_conversations: usize,
-    /// Connections of clients at once.
+    /// Concurrent client connections.
     pub client_connections: usize,
-    /// Those of them that may come from one address; more are closed. Behind a proxy that hides where clients are, as many as all.
+    /// Concurrent client connections from one address; further ones are closed. Behind a proxy that hides
+    /// client addresses, set it to `client_connections`.
     pub client_connections_per_address: usize,
-    /// Requests and streams of one client connection at once.
+    /// Concurrent requests and streams per client connection.
     pub streams_per_connection: u32,
-    /// Tails at once. One that nobody reads keeps about 768 KiB.
+    /// Concurrent tails. One that is not being read buffers about 768 KiB.
     pub tails: PlaceLimits,
-    /// Seconds after its last chunk until an attachment that no message has is removed.
+    /// Seconds after its last chunk until an attachment that no message references is removed.
     pub uploads_kept_s: u32,
 }
 
@@ -200,7 +206,7 @@ impl Default for Limits {
 }
 
 impl Config {
-    /// Reads and checks the file at `path`. It does not open the files that this one names.
+    /// Reads and validates the file at `path`, without opening the files that it refers to.
     pub fn load(path: &Path) -> Result<Self, ConfigError> {
         let text = std::fs::read_to_string(path).map_err(|source| ConfigError::Read {
             path: path.to_owned(),
@@ -209,7 +215,7 @@ impl Config {
         Self::parse(&text)
     }
 
-    /// Reads and checks a file's text.
+    /// Parses and validates a file's text.
     pub fn parse(text: &str) -> Result<Self, ConfigError> {
         let file: file::File = toml::from_str(text).map_err(|error| ConfigError::syntax(text, &error))?;
         let mut config = file.read()?;
@@ -223,7 +229,7 @@ impl Config {
         self.members.iter().find(|member| member.node_id == id)
     }
 
-    /// The members as the directory of peers holds them.
+    /// Returns the members as entries for the peer directory.
     pub fn peer_entries(&self) -> impl Iterator<Item = (NodeId, PeerEntry)> + '_ {
         self.members.iter().map(|member| {
             (
@@ -238,7 +244,8 @@ impl Config {
         })
     }
 
-    /// Where everything stands that this node sends something to, beside nodes and clients, and which field says so.
+    /// Returns the site of every external sink, that is, every destination other than nodes and clients, with
+    /// the field that sets it.
     pub fn sinks(&self) -> impl Iterator<Item = (&'static str, &Site)> {
         let backup = self.backup.as_ref().map(|backup| ("backup.site", &backup.site));
         let vault = match &self.vault {
@@ -266,7 +273,7 @@ impl Config {
         require(
             self.join || !self.recovery,
             "recovery",
-            "goes with `join = true`: a recovery holder founds no cluster",
+            "requires `join = true`: a recovery holder cannot bootstrap a cluster",
         )?;
         let Listen { client, peer, admin } = self.listen;
         let distinct = |a: SocketAddr, b: SocketAddr| a != b || a.port() == 0;
@@ -298,23 +305,19 @@ impl Config {
             let require =
                 |holds, field: &str, problem| require(holds, &format!("members[{index}].{field}"), problem);
             require(member.node_id.0 != 0, "node_id", "must not be 0")?;
-            require(ids.insert(member.node_id), "node_id", "is named twice")?;
+            require(ids.insert(member.node_id), "node_id", "is listed twice")?;
             require(is_address(&member.client), "client", "must be host:port")?;
             require(is_address(&member.peer), "peer", "must be host:port")?;
             require(
                 addresses.insert(&member.client),
                 "client",
-                "is an address named twice",
+                "is a duplicate address",
             )?;
-            require(
-                addresses.insert(&member.peer),
-                "peer",
-                "is an address named twice",
-            )?;
+            require(addresses.insert(&member.peer), "peer", "is a duplicate address")?;
             require(
                 keys.insert(member.spki_sha256),
                 "spki_sha256",
-                "is a key named twice",
+                "is a duplicate key",
             )?;
         }
         let own = self.member(self.node_id);
@@ -350,7 +353,7 @@ impl Limits {
             (16 << 20..=1 << 36).contains(&self.memtable_bytes),
             "limits.memtable_bytes",
         )?;
-        // Their keys must fit into locked memory twice, while one epoch follows another.
+        // Their keys must fit in locked memory twice, because two epochs overlap during a re-key.
         between(
             (256..=1 << 15).contains(&self.cached_conversations),
             "limits.cached_conversations",

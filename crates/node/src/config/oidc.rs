@@ -1,4 +1,4 @@
-//! `[identity]`: whose tokens are taken beside certificates.
+//! `[identity]`: the issuer whose tokens are accepted in addition to certificates.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -7,19 +7,19 @@ use serde::Deserialize;
 
 use super::{ConfigError, is_text, require};
 
-/// Seconds that clocks may differ.
+/// Maximum configurable clock skew, in seconds.
 const LEEWAY_SECONDS_MAX: u64 = 300;
 /// A token and the other headers of a request share 16 KiB.
 const TOKEN_BYTES: std::ops::RangeInclusive<usize> = 256..=12_288;
 
-/// An OpenID Connect issuer whose tokens name callers.
+/// An OpenID Connect issuer whose tokens identify callers.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Oidc {
-    /// What the `iss` of a token must be, to the letter.
+    /// The exact value required in a token's `iss`.
     pub issuer: String,
-    /// What the `aud` of a token must include.
+    /// The value that a token's `aud` must include.
     pub audience: String,
-    /// The issuer's public keys, as a JSON Web Key Set; read again when it changes.
+    /// The issuer's public keys, as a JSON Web Key Set. Reloaded when it changes.
     pub jwks_file: PathBuf,
     /// The claim that names the tenant.
     pub tenant_claim: String,
@@ -27,32 +27,43 @@ pub struct Oidc {
     pub role_claim: String,
     /// The claim that names the person, by the tenant's reference.
     pub subject_claim: String,
-    /// The claim that names the country where the person is, by its code. Tokens may be without it. None is read unless one is
-    /// named: issuers have countries in other forms, and for other things.
+    /// The claim with the code of the country where the person is. Tokens may omit it. There is no default,
+    /// because issuers use country claims in other formats and for other purposes.
     pub country_claim: Option<String>,
-    /// Seconds by which the issuer's clock may differ; 0 to 300.
+    /// Allowed clock skew of the issuer, in seconds: 0 to 300.
     pub leeway_seconds: u64,
-    /// Bytes of a token; 256 to 12,288.
+    /// Maximum size of a token in bytes: 256 to 12,288.
     pub token_bytes_max: usize,
 }
 
 #[derive(Deserialize, Default)]
 #[serde(deny_unknown_fields)]
 pub(super) struct IdentityFile {
+    /// An OpenID Connect issuer whose tokens identify callers. The claim names must all differ.
     oidc: Option<OidcFile>,
 }
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct OidcFile {
+    /// The exact value that a token's `iss` must have.
     issuer: String,
+    /// A value that a token's `aud` must include.
     audience: String,
+    /// The issuer's public keys, as a JSON Web Key Set. The node reloads the file when it changes.
     jwks_file: PathBuf,
+    /// The claim that names the tenant.
     tenant_claim: Option<String>,
+    /// The claim that names the role.
     role_claim: Option<String>,
+    /// The claim that names the person, by the tenant's reference.
     subject_claim: Option<String>,
+    /// The claim with the code of the caller's country. A token may omit it. If this key is not set, no
+    /// country is read from tokens.
     country_claim: Option<String>,
+    /// Tolerated skew of the issuer's clock in seconds: 0 to 300.
     leeway_seconds: Option<u64>,
+    /// Maximum size of a token in bytes: 256 to 12,288.
     token_bytes_max: Option<usize>,
 }
 
@@ -95,7 +106,7 @@ impl Oidc {
         require(
             claims.iter().collect::<BTreeSet<_>>().len() == claims.len(),
             "identity.oidc.role_claim",
-            "must differ from the other claims, and they from each other",
+            "must differ from the other claims, which must all be distinct",
         )?;
         require(
             !self.jwks_file.as_os_str().is_empty(),

@@ -1,12 +1,12 @@
 //! Limits on concurrent long-running calls.
 
-/// Calls at once.
+/// Limits on concurrent calls.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PlaceLimits {
-    /// Of this node.
+    /// For this node in total.
     pub all: usize,
-    /// Of callers who may read all of a tenant.
+    /// For callers that may read the whole tenant.
     pub per_tenant: usize,
-    /// Of one person.
+    /// For one person.
     pub per_person: usize,
 }

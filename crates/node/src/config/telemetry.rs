@@ -1,4 +1,4 @@
-//! `[telemetry]`: where spans and metrics go.
+//! `[telemetry]`: export of spans and metrics.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -13,33 +13,33 @@ const FIELD_SITE: &str = "telemetry.otlp_site";
 const PORT: u16 = 4_317;
 const HOST_BYTES_MAX: usize = 253;
 
-/// What leaves the node about itself.
+/// The telemetry that the node exports.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TelemetryConfig {
-    /// Who takes it; nobody: nothing leaves.
+    /// The collector. If `None`, nothing is exported.
     pub otlp: Option<Collector>,
-    /// How many of a million traces that begin at this node are kept. A trace that the caller began is kept if the
-    /// caller says so.
+    /// Sampled traces per million that start at this node. A trace started by the caller follows the caller's
+    /// sampling decision.
     pub trace_sample_millionths: u32,
     /// How often metrics are sent.
     pub metrics_interval: Duration,
 }
 
-/// A collector that speaks OTLP over gRPC.
+/// An OTLP/gRPC collector.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Collector {
     /// A host name or address, without brackets.
     pub host: String,
     /// Its port.
     pub port: u16,
-    /// Whether over TLS; without it, the host is this machine.
+    /// Whether to use TLS. Without it, the host must be this machine.
     pub tls: bool,
-    /// Where it stands, if it is not this machine.
+    /// Where it is located, if it is not on this machine.
     pub site: Option<Site>,
 }
 
 impl Collector {
-    /// The host as a URI writes it.
+    /// Returns the host in URI syntax.
     pub fn host_in_uri(&self) -> String {
         if self.host.contains(':') {
             format!("[{}]", self.host)
@@ -52,7 +52,7 @@ impl Collector {
         self.host == "localhost" || self.host.parse().is_ok_and(|ip: IpAddr| ip.is_loopback())
     }
 
-    /// The same with its site, which must be said if it is elsewhere.
+    /// Adds the site, which is required for a remote collector.
     fn at(self, site: Option<&str>) -> Result<Self, ConfigError> {
         let site = site.map(|site| super::file::site(site, FIELD_SITE)).transpose()?;
         require(
@@ -108,9 +108,15 @@ impl Collector {
 #[derive(Deserialize, Default)]
 #[serde(deny_unknown_fields)]
 pub(super) struct TelemetryFile {
+    /// The OTLP/gRPC collector, as `https://host:port`, or `http://host:port` on this machine. The port
+    /// defaults to 4317. Without an endpoint, nothing is exported.
     otlp_endpoint: Option<String>,
+    /// The collector's location. Required if the collector is not on this machine.
     otlp_site: Option<String>,
+    /// The fraction of traces started by this node that are sampled: 0 to 1. A trace that a caller started
+    /// follows the caller's decision.
     trace_sample_ratio: Option<f64>,
+    /// Seconds between exports of metrics: 1 to 3,600.
     metrics_interval_s: Option<u64>,
 }
 
@@ -132,7 +138,7 @@ impl TelemetryFile {
         require(
             collector.is_some() || self.otlp_site.is_none(),
             FIELD_SITE,
-            "goes with otlp_endpoint",
+            "requires otlp_endpoint",
         )?;
         let collector = collector.map(|collector| collector.at(self.otlp_site.as_deref()));
         Ok(TelemetryConfig {
@@ -198,7 +204,7 @@ mod tests {
         assert_eq!(read(&format!("{there}{site}")), Ok(paris));
         let needed = "telemetry.otlp_site is needed for a collector that is not on this machine";
         assert_eq!(read(&there), Err(needed.to_owned()));
-        let alone = "telemetry.otlp_site goes with otlp_endpoint";
+        let alone = "telemetry.otlp_site requires otlp_endpoint";
         assert_eq!(read(site), Err(alone.to_owned()));
     }
 }

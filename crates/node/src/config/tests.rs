@@ -33,7 +33,7 @@ spki_sha256 = "1111111111111111111111111111111111111111111111111111111111111111"
 site = "fr/par/par1"
 "#;
 
-/// The error of the good file with one text replaced.
+/// Returns the error for the valid file with `from` replaced by `to`.
 fn error(from: &str, to: &str) -> String {
     let text = GOOD.replacen(from, to, 1);
     assert_ne!(text, GOOD, "{from}");
@@ -98,7 +98,7 @@ fn settings_that_are_given_replace_the_defaults() {
     );
 }
 
-/// What is changed in the sound configuration, to what, and what is said of it.
+/// The text to replace in the valid configuration, its replacement, and the expected error.
 const BROKEN_FIELDS: &[(&str, &str, &str)] = &[
     ("node_id = 2", "node_id = 0", "node_id must not be 0"),
     ("node_id = 2", "node_id = 9", "members must include this node"),
@@ -112,7 +112,7 @@ const BROKEN_FIELDS: &[(&str, &str, &str)] = &[
     (
         "data_groups = 4",
         "data_groups = 4\nrecovery = true",
-        "recovery goes with `join = true`: a recovery holder founds no cluster",
+        "recovery requires `join = true`: a recovery holder cannot bootstrap a cluster",
     ),
     (
         "data_dir = \"/var/lib/eunoe\"",
@@ -137,7 +137,7 @@ const BROKEN_FIELDS: &[(&str, &str, &str)] = &[
     (
         "fr/par/par1",
         "eu/par/par1",
-        "members[1].site must begin with the code of a country (ISO 3166-1, lower case): the name of a region is none",
+        "members[1].site must start with a country code (ISO 3166-1, lower case), not a region name",
     ),
     (
         "[tls]",
@@ -158,9 +158,9 @@ const BROKEN_FIELDS: &[(&str, &str, &str)] = &[
     (
         "[::1]:7002",
         "127.0.0.1:7002",
-        "members[1].peer is an address named twice",
+        "members[1].peer is a duplicate address",
     ),
-    ("node_id = 1", "node_id = 2", "members[1].node_id is named twice"),
+    ("node_id = 1", "node_id = 2", "members[1].node_id is listed twice"),
     (
         "[tls]",
         "[log]\nlevel = \"loud\"\n[tls]",
@@ -211,7 +211,7 @@ fn keys_of_two_members_differ() {
     assert!(Config::parse(&text).is_err());
     assert_eq!(
         error(&"1".repeat(64), &"2".repeat(64)),
-        "members[1].spki_sha256 is a key named twice"
+        "members[1].spki_sha256 is a duplicate key"
     );
 }
 
@@ -337,7 +337,8 @@ fn nothing_is_sent_to_where_the_policy_allows_no_node() {
     }
 }
 
-/// The law of the Union held in the United Kingdom until a day that has passed, as it may for any place that is in use.
+/// EU law applied in the United Kingdom until a date that has passed. The same can happen to any site that is
+/// in use.
 #[test]
 fn a_date_ends_what_is_sent_somewhere_and_not_the_node() {
     let vault = "kind = \"transit\"\naddress = \"https://bao\"\nca_file = \"/ca\"\ntoken_file = \"/t\"";
@@ -406,6 +407,6 @@ fn pages_are_named_by_their_origins_as_browsers_write_them() {
     assert!(!Config::parse(GOOD).unwrap().web.is_open());
     assert_eq!(
         error("[tls]", "[web]\norigins = [\"https://chat.example\"]\n[tls]"),
-        "web.origins needs identity.oidc: who calls from a browser shows a token"
+        "web.origins requires identity.oidc: browser clients authenticate with a token"
     );
 }

@@ -1,4 +1,4 @@
-//! `[tls]`: who this node is to others, and how long a node's certificate may last.
+//! `[tls]`: this node's identity, and the maximum lifetime of node certificates.
 
 use std::path::PathBuf;
 
@@ -6,28 +6,34 @@ use serde::Deserialize;
 
 use super::{ConfigError, require};
 
-/// A month, and a day more: authorities date certificates back a little.
+/// A month plus a day, because CAs backdate certificates slightly.
 const CERTIFICATE_DAYS: u32 = 31;
 
-/// PEM files, and what is asked of nodes' certificates.
+/// The PEM files, and the requirements for node certificates.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TlsConfig {
-    /// The authority of clients and nodes.
+    /// The CA of clients and nodes.
     pub ca: PathBuf,
-    /// This node's certificate, and what leads to the authority.
+    /// This node's certificate and its chain to the CA.
     pub cert: PathBuf,
     /// Its private key.
     pub key: PathBuf,
-    /// Days that a node's certificate may last, this one's too: 1 to 1,000,000. Clients' certificates may last longer.
+    /// Maximum lifetime in days of any node's certificate, including this node's: 1 to 1,000,000. Client
+    /// certificates may last longer.
     pub certificate_days_max: u32,
 }
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct TlsFile {
+    /// PEM file with the certificate authority of clients and nodes.
     ca: PathBuf,
+    /// PEM file with this node's certificate, followed by any intermediates.
     cert: PathBuf,
+    /// PEM file with this node's private key.
     key: PathBuf,
+    /// Longest validity of a node's certificate, including this node's, in days: 1 to 1,000,000. Client
+    /// certificates may be valid for longer.
     certificate_days_max: Option<u32>,
 }
 

@@ -1,4 +1,4 @@
-//! `[vault]`: where shares of the root are kept.
+//! `[vault]`: where shares of the root are stored.
 
 use std::path::PathBuf;
 
@@ -8,42 +8,55 @@ use serde::Deserialize;
 
 use super::{ConfigError, is_text, require};
 
-/// Bytes of a token's label (PKCS#11).
+/// Maximum length in bytes of a PKCS#11 token label.
 const LABEL_BYTES_MAX: usize = 32;
 /// Ten years.
 const RETENTION_DAYS_MAX: u32 = 3_660;
 
-/// Where shares of the root are kept.
+/// Where shares of the root are stored.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum VaultConfig {
-    /// In a file of the data directory.
+    /// In a file in the data directory.
     #[default]
     File,
     /// Under keys of a PKCS#11 token.
     Pkcs11(Pkcs11Options),
-    /// Under keys of an OpenBao or Vault server. Where that stands, if it is not this machine itself.
+    /// Under keys of an OpenBao or Vault server, with its site if it is not on this machine.
     Transit(TransitOptions, Option<Site>),
 }
 
 #[derive(Deserialize, Default)]
 #[serde(deny_unknown_fields)]
 pub(super) struct VaultFile {
+    /// `file` (in the data directory), `pkcs11` (a PKCS#11 token) or `transit` (an OpenBao or Vault server).
+    /// Default: `"file"`.
     kind: Option<String>,
-    // Of `pkcs11`.
+    // For `pkcs11`.
+    /// Required for `pkcs11`: the absolute path of the PKCS#11 library.
     module: Option<PathBuf>,
+    /// Required for `pkcs11`: the token's label, 1 to 32 bytes.
     token_label: Option<String>,
+    /// Required for `pkcs11`: the absolute path of a file with the PIN.
     pin_file: Option<PathBuf>,
-    // Of `transit`.
+    // For `transit`.
+    /// Required for `transit`: the server's URL. It must be HTTPS unless the server is on this machine.
     address: Option<String>,
+    /// For `transit`: the mount path of the transit engine.
     mount: Option<String>,
+    /// Required for `transit` over HTTPS: the absolute path of a PEM file with the server's certificate
+    /// authority.
     ca_file: Option<PathBuf>,
+    /// Required for `transit`: the absolute path of a file with the server's access token.
     token_file: Option<PathBuf>,
+    /// For `transit`: the number of days for which the server's operator retains copies of a deleted key, 0
+    /// to 3,660. Until then, a share does not count as destroyed.
     retention_days: Option<u32>,
+    /// Required for `transit` over HTTPS: the server's location.
     site: Option<String>,
 }
 
 impl VaultFile {
-    /// What it means for the node with the id `node`. Opens nothing.
+    /// Validates the settings for the node with id `node`, without opening anything.
     pub(super) fn read(mut self, node: u64) -> Result<VaultConfig, ConfigError> {
         let kind = self.kind.take();
         let config = match kind.as_deref() {
@@ -61,7 +74,7 @@ impl VaultFile {
                 ));
             }
         };
-        // Whoever sets what this kind does not have meant another one.
+        // A field of another kind suggests that the operator meant that kind.
         self.nothing_is_left()?;
         Ok(config)
     }
@@ -110,7 +123,7 @@ impl VaultFile {
     fn site_of(&mut self, server: &TransitAddress) -> Result<Option<Site>, ConfigError> {
         const FIELD: &str = "vault.site";
         match self.site.take() {
-            // Plain http is for this machine alone.
+            // Plain HTTP is allowed only on this machine, so no site is needed.
             None if !server.is_https() => Ok(None),
             site => Ok(Some(super::file::site(&needed(site, FIELD)?, FIELD)?)),
         }
@@ -129,7 +142,7 @@ impl VaultFile {
             ("vault.site", self.site.is_some()),
         ];
         left.into_iter()
-            .try_for_each(|(field, is_set)| require(!is_set, field, "is of another kind of vault"))
+            .try_for_each(|(field, is_set)| require(!is_set, field, "belongs to another kind of vault"))
     }
 }
 
@@ -215,13 +228,13 @@ site = "fr/par/par1"
                 "",
                 "",
                 "kind = \"file\"\npin_file = \"/pin\"",
-                "vault.pin_file is of another kind of vault",
+                "vault.pin_file belongs to another kind of vault",
             ),
             (
                 "",
                 "",
                 "mount = \"transit\"",
-                "vault.mount is of another kind of vault",
+                "vault.mount belongs to another kind of vault",
             ),
             (PKCS11, "module", "#", &format!("vault.module {needed}")),
             (PKCS11, "token_label", "#", &format!("vault.token_label {needed}")),
@@ -242,7 +255,7 @@ site = "fr/par/par1"
                 PKCS11,
                 "kind",
                 "retention_days = 1\nkind",
-                "vault.retention_days is of another kind of vault",
+                "vault.retention_days belongs to another kind of vault",
             ),
             (TRANSIT, "address", "#", &format!("vault.address {needed}")),
             (TRANSIT, "ca_file", "#", &format!("vault.ca_file {needed}")),
@@ -252,13 +265,13 @@ site = "fr/par/par1"
                 TRANSIT,
                 "https",
                 "http",
-                "vault.address must be https, but for this machine itself",
+                "vault.address must be https unless the host is loopback",
             ),
             (
                 TRANSIT,
                 "kind",
                 "mount = \"/\"\nkind",
-                "vault.mount must be names of letters, digits, - and _, with single / between them",
+                "vault.mount must consist of names made of letters, digits, - and _, separated by a single /",
             ),
             (
                 TRANSIT,
@@ -271,7 +284,7 @@ site = "fr/par/par1"
             assert_ne!(changed, text, "{from}");
             assert_eq!(read(&changed), Err(expected.to_owned()), "{changed}");
         }
-        let unknown = read("kind = \"pkcs11\"\npin = \"1234\"").expect_err("a PIN is in a file");
+        let unknown = read("kind = \"pkcs11\"\npin = \"1234\"").expect_err("the PIN must be in a file");
         assert!(unknown.starts_with("unknown field `pin`"), "{unknown}");
     }
 }

@@ -1,4 +1,4 @@
-//! `[web]`: which web pages may call the client listener from a browser.
+//! `[web]`: the web origins that may call the client listener from a browser.
 
 use serde::Deserialize;
 use tonic::codegen::http::{HeaderValue, Uri};
@@ -7,16 +7,20 @@ use super::{Config, ConfigError, require};
 
 const ORIGINS_MAX: usize = 64;
 
-/// Who may call from a browser, over gRPC-Web. Nobody by default: then the listener speaks HTTP/2 alone.
+/// The origins that may call over gRPC-Web. There are none by default, and the listener then serves only
+/// HTTP/2.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct WebConfig {
-    /// Origins of the pages, as browsers send them: `https://chat.example`, with a port if it is another one than the scheme's.
+    /// The allowed origins, as browsers send them: `https://chat.example`, with a port if it is not the
+    /// scheme's default.
     pub origins: Vec<HeaderValue>,
 }
 
 #[derive(Deserialize, Default)]
 #[serde(deny_unknown_fields)]
 pub(super) struct WebFile {
+    /// The origins of the pages that may call, such as `https://chat.example`, at most 64. Requires
+    /// `identity.oidc`. If it is empty, the client listener accepts only HTTP/2.
     #[serde(default)]
     origins: Vec<String>,
 }
@@ -33,7 +37,7 @@ impl WebFile {
                 let field = format!("web.origins[{index}]");
                 ConfigError::field(
                     &field,
-                    "must be an origin, as https://chat.example or https://chat.example:8443",
+                    "must be an origin, such as https://chat.example or https://chat.example:8443",
                 )
             })
         });
@@ -52,13 +56,13 @@ impl WebConfig {
         require(
             !self.is_open() || config.oidc.is_some(),
             "web.origins",
-            "needs identity.oidc: who calls from a browser shows a token",
+            "requires identity.oidc: browser clients authenticate with a token",
         )
     }
 }
 
-/// An origin as browsers write it: scheme, host in lower case, and a port that is not the scheme's. `*` is none: a page that
-/// nobody named gets nothing.
+/// Parses an origin in the form that browsers send: scheme, lower-case host, and a port only if it is not the
+/// default. `*` is rejected, so every origin must be listed.
 fn origin(text: &str) -> Option<HeaderValue> {
     let uri: Uri = text.parse().ok()?;
     let (scheme, authority) = (uri.scheme_str()?, uri.authority()?);

@@ -1,4 +1,5 @@
-//! What this node signs with: its words about its vault and its memory, and checkpoints of the transparency log.
+//! This node's signing keys, for attestations about its vault and memory and for checkpoints of the
+//! transparency log.
 
 use std::sync::{Mutex, PoisonError};
 
@@ -15,7 +16,8 @@ use crate::config::Config;
 use crate::env;
 use crate::transparency::cosigned::{LastCosigned, Memory};
 
-/// What a node's signing keys are made of, which stay for the node's life, and what it remembers of their use.
+/// The seeds of a node's signing keys, which never change during its lifetime, and its last cosigned
+/// checkpoint.
 pub struct SigningParts {
     attest: SecretKey,
     cosign: SecretKey,
@@ -23,7 +25,7 @@ pub struct SigningParts {
 }
 
 impl SigningParts {
-    /// Of random bytes that only this node has.
+    /// Derives the seeds from random bytes that only this node has.
     pub fn new(material: &[u8], cosigned: Box<dyn LastCosigned>) -> Self {
         Self {
             attest: SecretKey::derive("eunoe node attestation v1", material),
@@ -33,17 +35,17 @@ impl SigningParts {
     }
 }
 
-/// In the place of a signature that is about to be made.
+/// Placeholder for a signature that is about to be computed.
 pub const UNSIGNED: [u8; 64] = [0; 64];
 
-/// What the log says that this node signs with.
+/// Which signing keys are registered for this node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Registered {
-    /// Nothing.
+    /// None.
     NotYet,
-    /// Its keys.
+    /// Its own keys.
     Own,
-    /// Others, for good: no word of this node counts.
+    /// Other keys, permanently. None of this node's attestations count.
     Others,
 }
 
@@ -66,7 +68,7 @@ impl Signer {
             vaults::attested_class(config, vault),
         );
         let cosigner = Cosigner::from_seed(cosigner_name(realm, node)?, parts.cosign.expose());
-        let cosigner = cosigner.map_err(|_| Fault::broken("the key for checkpoints is none"))?;
+        let cosigner = cosigner.map_err(|_| Fault::broken("the cosigning key is invalid"))?;
         let cosigned = Memory::read(parts.cosigned, cosigner.verifier())?;
         Ok(Self {
             node,
@@ -78,7 +80,7 @@ impl Signer {
         })
     }
 
-    /// A word of this node, signed.
+    /// Signs an attestation of this node.
     pub fn sign<W: Word>(&self, word: W) -> W {
         let signature = self
             .attester
@@ -86,7 +88,8 @@ impl Signer {
         word.signed(signature)
     }
 
-    /// This node's signed word that it holds nothing older than an epoch, or nothing for good.
+    /// Returns this node's signed attestation that it holds nothing older than an epoch, or permanently holds
+    /// nothing.
     pub fn word(&self, boot: BootId, epoch: u64) -> AttestDestroyed {
         self.sign(AttestDestroyed {
             node: self.node,
@@ -98,7 +101,7 @@ impl Signer {
         })
     }
 
-    /// What this node signs with, in its own word.
+    /// Returns the self-signed registration of this node's keys.
     pub fn registration(&self) -> RegisterKeys {
         self.sign(RegisterKeys {
             node: self.node,
@@ -108,7 +111,7 @@ impl Signer {
         })
     }
 
-    /// Whether the log has this node's keys.
+    /// Returns whether this node's keys are registered.
     pub(crate) fn standing(&self, view: &dyn StateView) -> Result<Registered, Fault> {
         let own = (self.attester.public_key(), *self.cosigner.verifier().public_key());
         Ok(match control::keys_of(view, self.node)? {
@@ -118,7 +121,8 @@ impl Signer {
         })
     }
 
-    /// A line for a checkpoint whose tree is the one that this node has, and continues what it cosigned last.
+    /// Returns a signature line for a checkpoint that matches this node's tree and extends the last one that
+    /// it cosigned.
     pub(crate) fn cosign(
         &self,
         control: &GroupHandle,
@@ -142,29 +146,29 @@ impl Signer {
     }
 }
 
-/// What is signed: without the giver's name he could ask others with it.
+/// Returns the signed bytes. They include the sender's id, or it could replay the request to other nodes.
 pub(super) fn taken_from(giver: NodeId, keys: &[u8]) -> Vec<u8> {
     [&giver.0.to_be_bytes()[..], keys].concat()
 }
 
-/// The name of a realm's log, for ever. Data that was restored has a log of its own, which begins with as much of the one
-/// before as was kept: under the same name the two would be a fork.
+/// Returns the permanent origin of a realm's log. Restored data has its own log, which starts with the
+/// retained prefix of the previous one. Under the same origin, the two would be a fork.
 pub fn origin(genesis: &GenesisRow) -> Result<KeyName, Fault> {
     let name = match genesis.incarnation.0 {
         1 => format!("eunoe/{}", genesis.realm),
         life => format!("eunoe/{}/{life}", genesis.realm),
     };
-    KeyName::new(&name).map_err(|_| Fault::broken("the log's name is none"))
+    KeyName::new(&name).map_err(|_| Fault::broken("the transparency log's origin is invalid"))
 }
 
 fn cosigner_name(realm: Realm, node: NodeId) -> Result<KeyName, Fault> {
     let name = KeyName::new(&format!("eunoe/{realm}/node-{node}"));
-    name.map_err(|_| Fault::broken("the name of a node's key is none"))
+    name.map_err(|_| Fault::broken("the name of a node's key is invalid"))
 }
 
-/// What others check a node's cosignatures with.
+/// Returns the key that verifies a node's cosignatures.
 pub fn cosigner(realm: Realm, keys: &control::NodeKeys) -> Result<VerifierKey, Fault> {
     let name = cosigner_name(realm, keys.node)?;
     let key = VerifierKey::new(name, SignatureType::Cosignature, &keys.cosign);
-    key.map_err(|_| Fault::broken("a node's key for checkpoints is none"))
+    key.map_err(|_| Fault::broken("a node's cosigning key is invalid"))
 }

@@ -1,6 +1,6 @@
-//! Keeps what this node holds of keys in step with the control group's applied state (erasure.md R4): caches, the
-//! root in memory, the shares in the vault, and its word for what it destroyed. Nothing here acts on having seen an
-//! entry.
+//! Reconciles this node's key material with the control group's applied state (docs/design/erasure.md, rule
+//! R4): caches, the root in memory, the shares in the vault, and its attestation of what it destroyed. Every
+//! action is driven by state, never by having seen a log entry.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,39 +18,40 @@ use crate::failpoint::{self, Failpoint};
 use crate::groups::news;
 use crate::telemetry::metrics;
 
-/// Work under way with keys of a former root has so long before it is looked at again.
+/// Interval between checks while work in progress still holds keys of a former root.
 const DRAIN_PAUSE: Duration = Duration::from_millis(20);
-/// How often the vault is looked at although nothing seems to have changed: a copy put back must not live.
+/// How often the vault is scanned without a change notification, so that shares from a rolled-back vault are
+/// destroyed.
 const INTERVAL: Duration = Duration::from_secs(2);
-/// How long content keys may stay in memory after a fence: nobody is given them from the fence on.
+/// How long content keys may stay in memory after a fence. No caller receives them once the fence is applied.
 const SWEEP_INTERVAL: Duration = Duration::from_secs(1);
-/// How often the share of the current root is read: one that cannot be read is none, and the root is shared anew.
+/// How often the current root's share is read. An unreadable share counts as lost, and the root is reshared.
 const READ_INTERVAL: Duration = Duration::from_secs(60);
 
-/// Where the vault keeps its share of a root.
+/// Returns the vault slot for this node's share of a root.
 pub fn slot_of(epoch: &EpochRow) -> Result<Slot, eunoe_types::Fault> {
     let attempt = u32::try_from(epoch.attempt)
-        .map_err(|_| eunoe_types::Fault::broken("the attempt of the epoch is malformed"))?;
+        .map_err(|_| eunoe_types::Fault::broken("the epoch's attempt number is malformed"))?;
     Ok(Slot {
         epoch: epoch.epoch,
         attempt,
     })
 }
 
-/// Where the vault keeps its share of the root that is being prepared, if one is.
+/// Returns the vault slot for the share of the root being prepared, if any.
 pub(crate) fn pending_slot(epoch: &EpochRow) -> Option<Slot> {
     let (epoch, attempt) = epoch.preparing()?;
     Some(Slot { epoch, attempt })
 }
 
-/// Whether a root may still be needed: the current one, and one whose switch may be committed and not yet applied
-/// here (erasure.md §4.5).
+/// Returns whether a root may still be needed: it is the current one, or its switch may be committed but not
+/// yet applied here (docs/design/erasure.md#erasure-flow).
 fn is_needed(slot: Slot, epoch: &EpochRow, current: Slot) -> bool {
     let is_later = slot.epoch == epoch.epoch + 1 && slot.attempt > epoch.last_attempt;
     slot == current || pending_slot(epoch) == Some(slot) || is_later
 }
 
-/// Has the keyring forget what is left of fenced keys. Ends with the node.
+/// Periodically removes what remains of fenced keys from the keyring. Runs until the node shuts down.
 pub(crate) async fn sweep_keyring(shared: Arc<Shared>) -> Result<(), NodeError> {
     loop {
         tokio::time::sleep(SWEEP_INTERVAL).await;
@@ -59,7 +60,7 @@ pub(crate) async fn sweep_keyring(shared: Arc<Shared>) -> Result<(), NodeError> 
     }
 }
 
-/// Destroys roots that are not needed, and says so in the log. Ends with the node.
+/// Destroys obsolete roots and records an attestation of that. Runs until the node shuts down.
 pub(crate) async fn destroy_old_roots(shared: Arc<Shared>) -> Result<(), NodeError> {
     let mut changed = shared.custodian.watch();
     let (mut done, mut look_again) = (None, Instant::now());
@@ -67,12 +68,13 @@ pub(crate) async fn destroy_old_roots(shared: Arc<Shared>) -> Result<(), NodeErr
     loop {
         changed.mark_unchanged();
         let epoch = shared.groups()?.control().with_view(control::epoch)??;
-        // Keys are made often and epochs rarely: only what decides which roots are needed is worth a look at the vault.
+        // Keys are created often and epochs change rarely, so scan the vault only when the set of needed
+        // roots may have changed.
         if let Some(epoch) = epoch
             && (done.as_ref() != Some(&needs(&epoch)) || Instant::now() >= look_again)
         {
             let (left, oldest) = forget(&shared, &epoch, &mut reading).await?;
-            // Also while something is left: epochs may follow each other faster than a vault deletes.
+            // Attest even while shares remain: epochs may change faster than a vault deletes.
             let is_said = match oldest {
                 Some(oldest) => attest(&shared, oldest).await?,
                 None => false,
@@ -89,7 +91,7 @@ pub(crate) async fn destroy_old_roots(shared: Arc<Shared>) -> Result<(), NodeErr
             }
         }
         let now = Instant::now();
-        // Also while the realm has not begun: a time that has passed would be waited for without a pause.
+        // Advance this before bootstrap too: waiting for a time in the past would be a busy loop.
         if now >= look_again {
             look_again = now + INTERVAL;
         }
@@ -97,7 +99,7 @@ pub(crate) async fn destroy_old_roots(shared: Arc<Shared>) -> Result<(), NodeErr
     }
 }
 
-/// What decides which roots are needed.
+/// Returns the fields that determine which roots are needed.
 fn needs(epoch: &EpochRow) -> (u64, u64, u32, bool) {
     (
         epoch.epoch,
@@ -107,7 +109,7 @@ fn needs(epoch: &EpochRow) -> (u64, u64, u32, bool) {
     )
 }
 
-/// What came of reading the share of the current root.
+/// The result of the last read of the current root's share.
 #[derive(Default)]
 struct Reading {
     last: Option<(Slot, Instant)>,
@@ -126,27 +128,28 @@ impl Reading {
         if let Err(error) = read {
             tracing::error!(
                 %error,
-                "the share of the root in this node's vault cannot be read: it counts as lost"
+                "failed to read the root share in this node's vault; it counts as lost"
             );
         }
     }
 }
 
-/// What this node may still have of roots before the current one.
+/// What this node may still hold of roots before the current one.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Left {
-    /// Nothing, and nothing can come.
+    /// Nothing, and no more can arrive.
     Nothing,
-    /// Work under way holds keys.
+    /// Work in progress holds keys.
     InMemory,
-    /// The vault deletes later, or does not answer now.
+    /// The vault's deletion is deferred, or the vault is unresponsive.
     InVault,
-    /// The share of the last root whose key trees are exported, because those of the current one are not yet.
+    /// The share of the last root whose key trees are exported, retained because the current root's are not
+    /// yet.
     Unexported,
 }
 
-/// Destroys the shares that are not needed, and says what is left: from the moment when it is clear that no root is on its
-/// way, nothing but what the vault lists. From then on also the oldest epoch to whose keys any of it leads.
+/// Destroys obsolete shares and returns what remains. Once no old root is in memory or in flight, only the
+/// shares that the vault lists remain, and this also returns the oldest epoch whose keys they can unwrap.
 async fn forget(
     shared: &Arc<Shared>,
     epoch: &EpochRow,
@@ -158,7 +161,7 @@ async fn forget(
     let is_new = || owes_word(shared, epoch.epoch).unwrap_or_default();
     failpoint::reached_if(Failpoint::SwitchApplied, is_new);
     shared.keyring.refuse_before(epoch);
-    // Another epoch may begin while this one's keys drain: the caller looks at the state again.
+    // Another epoch may start while this one's keys drain. The caller checks the state again.
     let is_drained = shared.keyring.former_is_gone(epoch);
     failpoint::reached_if(Failpoint::RootWiped, || is_drained && is_new());
     let (current, now, vault) = (slot_of(epoch)?, epoch.clone(), Arc::clone(&shared.vault));
@@ -181,12 +184,13 @@ async fn forget(
     let (tidied, is_listed, read) = match looked {
         Ok(looked) => looked,
         Err(error @ VaultError::Gone(_)) => {
-            tracing::error!(%error, "this node's share of the root counts as lost: do not restart it before the others share the root");
+            tracing::error!(%error, "this node's root share counts as lost; do not restart it before the \
+                 other nodes have reshared the root");
             shared.set_keeps_share(false);
             return Ok((Left::InVault, None));
         }
         Err(error) if error.is_passing() => {
-            tracing::warn!(%error, "the vault does not answer; it is asked again");
+            tracing::warn!(%error, "the vault is unresponsive; retrying");
             return Ok((Left::InVault, None));
         }
         Err(error) => return Err(error.into()),
@@ -215,8 +219,8 @@ async fn forget(
     Ok((left, oldest.transpose()?))
 }
 
-/// The oldest epoch to whose keys anything leads that this node has: the `old` shares that its vault lists, or the current
-/// root.
+/// Returns the oldest epoch whose keys can be unwrapped from what this node holds: the `old` shares in its
+/// vault, or the current root.
 fn oldest_left(shared: &Shared, epoch: &EpochRow, old: &[Slot]) -> Result<u64, NodeError> {
     if old.is_empty() {
         return Ok(epoch.epoch);
@@ -231,16 +235,16 @@ fn oldest_led_to(old: &[Slot], current: u64, roots: &[(u64, u64, RootRow)]) -> u
         let root = roots
             .iter()
             .find(|(epoch, attempt, _)| (*epoch, *attempt) == name);
-        // One that is not known may be of an attempt that never counted, which leads to the keys of the epoch before.
+        // An unknown share may be from an aborted attempt, whose root can unwrap the previous epoch's keys.
         root.map_or(slot.epoch.saturating_sub(1), |(_, _, root)| root.leads_to)
     };
-    // Those of later epochs lead to nothing older.
+    // Shares of later epochs cannot unwrap anything older.
     let first = old.iter().take_while(|slot| slot.epoch == old[0].epoch);
     first.map(leads_to).fold(current, u64::min)
 }
 
-/// Says in the log that a share was in the vault of which this node had said that it is destroyed: somebody put the vault
-/// back from a copy.
+/// Records that the vault contained a share that this node had attested as destroyed, which means that the
+/// vault was rolled back to a copy.
 async fn report_return(shared: &Arc<Shared>, slot: Slot) -> Result<(), NodeError> {
     let (groups, own) = (shared.groups()?, shared.config.node_id);
     let said = groups.control().with_view(|view| control::holder(view, own))??;
@@ -251,7 +255,8 @@ async fn report_return(shared: &Arc<Shared>, slot: Slot) -> Result<(), NodeError
     tracing::error!(
         epoch = slot.epoch,
         attempt = slot.attempt,
-        "a share that was destroyed is in the vault again, and was destroyed again: the vault was put back from a copy"
+        "a destroyed share reappeared in the vault and was destroyed again: the vault was rolled back to a \
+         copy"
     );
     let command = Command::VaultRolledBack(shared.signer.sign(VaultRolledBack {
         node: own,
@@ -261,23 +266,23 @@ async fn report_return(shared: &Arc<Shared>, slot: Slot) -> Result<(), NodeError
         signature: attester::UNSIGNED,
     }));
     if let Err(error) = groups.propose_control(command.encode().into()).await {
-        tracing::warn!(%error, "that the vault was put back is not recorded");
+        tracing::warn!(%error, "failed to record the vault rollback");
     }
     Ok(())
 }
 
-/// Says that nothing on this node leads to keys of before the epoch `oldest`, unless the log says it already. To be called
-/// when that is so; false if the log did not take it.
+/// Attests that nothing on this node can unwrap keys from before epoch `oldest`, unless that is already
+/// recorded. Call this only when it is true. Returns false if the attestation was not committed.
 async fn attest(shared: &Arc<Shared>, oldest: u64) -> Result<bool, NodeError> {
     if !owes_word(shared, oldest)? {
         return Ok(true);
     }
     failpoint::reached(Failpoint::ShareDestroyed);
-    // Its word counts only if the log has its key.
+    // An attestation counts only if the node's key is registered.
     match key_registration::ensure_registered(shared).await? {
         attester::Registered::Own => {}
         attester::Registered::NotYet => return Ok(false),
-        // There is nothing that it could say: erasures name it as silent.
+        // The node cannot attest anything, so erasures list it as missing.
         attester::Registered::Others => return Ok(true),
     }
     let command = Command::AttestDestroyed(shared.signer.word(shared.boot, oldest));
@@ -290,7 +295,7 @@ async fn attest(shared: &Arc<Shared>, oldest: u64) -> Result<bool, NodeError> {
     Ok(said.is_ok())
 }
 
-/// Whether the log does not have this node's word yet that nothing on it leads to keys of before the epoch `oldest`.
+/// Returns whether this node has yet to attest that nothing on it can unwrap keys from before epoch `oldest`.
 fn owes_word(shared: &Shared, oldest: u64) -> Result<bool, NodeError> {
     let (groups, own) = (shared.groups()?, shared.config.node_id);
     let held = groups.control().with_view(|view| control::holder(view, own))??;
@@ -318,7 +323,7 @@ mod tests {
             };
             (epoch, attempt, row)
         };
-        // The first attempt at epoch 5 was given up.
+        // The first attempt at epoch 5 was aborted.
         let roots = [root(5, 7, 4), root(5, 8, 5), root(6, 9, 6)];
         let slot = |epoch, attempt| Slot { epoch, attempt };
         for (old, oldest) in [

@@ -11,21 +11,21 @@ pub(crate) struct Granted(Mutex<State>);
 
 #[derive(Default)]
 struct State {
-    /// The term in which this node led last, and when it first knew.
+    /// The last term in which this node led, and when it first observed that.
     leads: Option<(u64, u64)>,
-    /// When each node was granted its last lease.
+    /// When each node was last granted a lease.
     last: BTreeMap<NodeId, u64>,
 }
 
 impl Granted {
-    /// Notes that a lease is about to be granted, before it is.
+    /// Records a lease. Call this before granting it.
     pub(crate) fn note(&self, node: NodeId, now_ms: u64) {
         let mut state = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         state.last.insert(node, now_ms);
     }
 
-    /// For how long `node` was surely granted none, in a term that this node leads: leaders before it may have granted one
-    /// until it led.
+    /// Returns how long `node` has certainly had no lease granted, in a term that this node leads. Earlier
+    /// leaders may have granted one until this term started.
     pub(crate) fn silent_ms(&self, node: NodeId, term: u64, now_ms: u64) -> u64 {
         let mut state = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let since = match state.leads {

@@ -14,7 +14,7 @@ use crate::context::Shared;
 use crate::error::NodeError;
 use crate::peer::handler::HandOverKeys;
 
-/// The pause after an attempt to register the keys.
+/// Delay between attempts to register the keys.
 const PAUSE: std::time::Duration = std::time::Duration::from_millis(500);
 
 impl HandOverKeys for Shared {
@@ -32,7 +32,8 @@ impl HandOverKeys for Shared {
             return false;
         };
         let known = control.with_view(|view| {
-            // Releases before do not sign. A realm begins at the first version: nobody has keys in a log that is empty.
+            // Earlier releases do not sign. A realm starts at the first version, because no node has keys in
+            // an empty log.
             let is_asked_for = control::cluster_version(view)? >= Some(VERSION_3);
             Ok::<_, Fault>((is_asked_for, control::keys_of(view, taker)?))
         });
@@ -48,16 +49,17 @@ impl HandOverKeys for Shared {
     }
 }
 
-/// Registers this node's keys, until the log has some.
+/// Retries registering this node's keys until some keys are registered for it.
 pub(crate) async fn register(shared: Arc<Shared>) -> Result<(), NodeError> {
     loop {
         match ensure_registered(&shared).await? {
             Registered::Own => return Ok(()),
             Registered::Others => {
                 tracing::error!(
-                    "the log has other signing keys for this node than its own, for the node's life: it was put back without \
-                     them, or somebody else registered his. Nothing that it says of its vault counts, and others give it no root; \
-                     replace it by a node with a new id"
+                    "other signing keys are permanently registered for this node: it was rolled back \
+                     without its keys, or another party registered theirs. Its attestations about its \
+                     vault do not count, and other nodes give it no root; replace it with a node that has \
+                     a new id"
                 );
                 return Ok(());
             }
@@ -66,7 +68,7 @@ pub(crate) async fn register(shared: Arc<Shared>) -> Result<(), NodeError> {
     }
 }
 
-/// Whether the log has this node's keys; proposes them if it has none.
+/// Returns whether this node's keys are registered, proposing them if none are.
 pub(crate) async fn ensure_registered(shared: &Arc<Shared>) -> Result<Registered, NodeError> {
     let Some(control) = shared.group(GroupId::CONTROL) else {
         return Ok(Registered::NotYet);

@@ -1,4 +1,5 @@
-//! The key lease of this node, and the leases that it grants while it leads the control group (erasure.md §4.6, R3).
+//! This node's key lease, and the leases that it grants while it leads the control group
+//! (docs/design/erasure.md#leases-and-unsealing, rule R3).
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,22 +16,23 @@ use crate::error::NodeError;
 use crate::groups::news;
 use crate::peer::outcome::{GrantedLease, RefusedGrant};
 
-/// How long the leader may take to prove that it leads.
+/// How long the leader may take to confirm its leadership.
 const ROUND_TIMEOUT: Duration = Duration::from_secs(2);
-/// A renewal is asked for after this part of the lease.
+/// A renewal is requested after the lease duration divided by this.
 const RENEW_PART: u32 = 4;
-/// A leader that says nothing for this part of the lease is asked again, or another one: the rest must suffice.
+/// A renewal times out after the lease duration divided by this, so that enough of the lease remains to retry
+/// with the same or another leader.
 const PATIENCE_PART: u32 = 8;
-/// How long work under way may hold on to keys after the lease. Others wait for two seconds.
+/// How long work in progress may hold keys after the lease expires. Other nodes wait two seconds.
 const WIPE_TIMEOUT: Duration = Duration::from_millis(1_500);
 const WIPE_PAUSE: Duration = Duration::from_millis(20);
-/// How often a node without a lease looks whether it has one.
+/// How often a node without a lease checks whether it has obtained one.
 const IDLE_PAUSE: Duration = Duration::from_secs(1);
-/// The pause after a renewal that failed.
+/// Delay after a failed renewal.
 const RETRY_PAUSE: Duration = Duration::from_millis(200);
 
-/// Renews the lease for as long as the node runs. How long a lease is says who grants it, but it is never longer than this node
-/// would make it.
+/// Renews the lease for as long as the node runs. The grantor sets the duration, capped at this node's
+/// configured one.
 pub(crate) async fn keep(shared: Arc<Shared>) -> Result<(), NodeError> {
     let mut lasts = Duration::from_millis(shared.config.erasure.lease_ms());
     loop {
@@ -40,8 +42,9 @@ pub(crate) async fn keep(shared: Arc<Shared>) -> Result<(), NodeError> {
     }
 }
 
-/// Forgets all keys the moment that the lease is over, and ends the node if work under way holds on to one: others count on
-/// it that nothing is left (erasure.md §4.6). Whoever runs the node ends its process at once then.
+/// Drops all keys as soon as the lease expires, and shuts the node down if work in progress still holds one:
+/// other nodes rely on none remaining (docs/design/erasure.md#leases-and-unsealing). The caller must then
+/// terminate the process immediately.
 pub(crate) async fn watch(shared: Arc<Shared>) -> Result<(), NodeError> {
     let mut changed = shared.custodian.watch();
     loop {
@@ -51,11 +54,11 @@ pub(crate) async fn watch(shared: Arc<Shared>) -> Result<(), NodeError> {
             tokio::time::sleep(Duration::from_millis(left_ms)).await;
             continue;
         }
-        // Also if there is nothing but the root of an epoch to come.
+        // This also covers a keyring that holds only the root of an upcoming epoch.
         if !shared.keyring.is_wiped() {
             shared.keyring.seal();
             shared.hub.keys_changed();
-            tracing::warn!("the key lease is over: the node holds no keys until the cluster renews it");
+            tracing::warn!("the key lease expired: the node holds no keys until the cluster renews it");
         }
         let deadline = Instant::now() + WIPE_TIMEOUT;
         while !shared.keyring.is_wiped() && shared.keyring.lease().left_ms() == 0 {
@@ -68,17 +71,17 @@ pub(crate) async fn watch(shared: Arc<Shared>) -> Result<(), NodeError> {
     }
 }
 
-/// When a lease that lasts so long is renewed.
+/// Returns the delay before renewing a lease of this duration.
 fn pause_after(lasts: Duration) -> Duration {
     (lasts / RENEW_PART).max(RETRY_PAUSE)
 }
 
-/// How long its renewal may take.
+/// Returns the timeout for renewing a lease of this duration.
 fn patience(lasts: Duration) -> Duration {
     ROUND_TIMEOUT.min(lasts / PATIENCE_PART)
 }
 
-/// Renews a lease that lasts so long; says how long the next one does, if it was granted.
+/// Renews a lease of duration `ttl`. Returns the new lease's duration if one was granted.
 async fn renew(shared: &Arc<Shared>, lasts: Duration) -> Result<Option<Duration>, NodeError> {
     let control = shared.groups()?.control().clone();
     let asked_ms = shared.keyring.lease().now_ms();
@@ -104,29 +107,30 @@ async fn renew(shared: &Arc<Shared>, lasts: Duration) -> Result<Option<Duration>
     Ok(Some(Duration::from_millis(ttl_ms)))
 }
 
-/// How long a lease is used. The log names this process with the length of its own configuration, and whoever waits for the end
-/// of its lease waits for that.
+/// Returns how long a granted lease is used. The log records this process's configured duration, and other
+/// nodes wait only that long for its lease to expire.
 fn taken_ms(granted: GrantedLease, own: &Erasure) -> u64 {
     granted.ttl_ms.min(own.lease_ms())
 }
 
-/// Grants a lease, if this node leads the control group now: a majority confirms it after the request came, so that
-/// the lease begins before the round that bounds it ends. It names the position of that round, which includes every
-/// fence and switch that was answered.
+/// Grants a lease if this node currently leads the control group. A quorum confirms leadership after the
+/// request arrives, so the lease starts before the end of the round that bounds it. The grant carries that
+/// round's index, which covers every acknowledged fence and switch.
 pub(crate) async fn grant(shared: &Arc<Shared>, node: NodeId) -> Result<GrantedLease, RefusedGrant> {
     let groups = shared.groups().map_err(|_| RefusedGrant::NotRecorded)?;
     let control = groups.control();
     if !control.leadership().is_leader {
         return Err(RefusedGrant::NotRecorded);
     }
-    // Whoever gets none may ask for ever, and must not be taken for one that has a lease.
+    // Check first: an ineligible node may keep asking indefinitely and must not be recorded as holding a
+    // lease.
     may_have(control, node)?;
-    // Before the round: nobody may think that the node has none while the answer is on its way.
+    // Record before the round, so that the node does not count as unleased while the response is in flight.
     shared.granted.note(node, shared.keyring.lease().now_ms());
     let position = if sabotage::is(Sabotage::LeaseWithoutRound) {
         control.applied().ok_or(RefusedGrant::NotRecorded)?
     } else {
-        // Not through another leader, who knows nothing of this lease and may call it over.
+        // Never forward to another leader, which does not know of this lease and might declare it expired.
         let confirmed = control.leader_barrier(ROUND_TIMEOUT).await;
         confirmed.map_err(|_| RefusedGrant::NotRecorded)?
     };
@@ -137,8 +141,9 @@ pub(crate) async fn grant(shared: &Arc<Shared>, node: NodeId) -> Result<GrantedL
     })
 }
 
-/// Whether a node may have a lease: it is admitted, and a member of the control group. One that has left the group, and has
-/// not said yet that it holds no root, hears of no fence and no epoch any more. A suspended node has none, and gives none.
+/// Checks that a node may have a lease: it is admitted and a member of the control group. A node that has
+/// left the group, but not yet attested that it holds no root, learns of no further fences or epochs. A
+/// suspended node neither receives nor grants leases.
 fn may_have(control: &GroupHandle, node: NodeId) -> Result<(), RefusedGrant> {
     let is_member = control.leadership().members.nodes.contains_key(&node);
     let may = control.with_view(|view| {

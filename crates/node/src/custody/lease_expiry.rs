@@ -1,5 +1,6 @@
-//! What follows from the end of a lease: the memory of a process that has none holds no key. Whoever grants leases says so
-//! of a node that stands in the way of an erasure and does not speak itself (erasure.md §4.6, R3).
+//! Lease expiry. A process without a lease holds no keys. If an unresponsive node blocks an erasure, the
+//! control group's leader attests that the node's lease has expired
+//! (docs/design/erasure.md#leases-and-unsealing, rule R3).
 
 use eunoe_core::StateView;
 use eunoe_core::control::{self, HolderRow, LeaseOver, Standing};
@@ -9,7 +10,7 @@ use super::attester::{Registered, UNSIGNED};
 use crate::context::Shared;
 use crate::env;
 
-/// A node whose memory stands in the way of an erasure, and whose lease is over.
+/// Returns a signed expiry attestation for a node whose memory blocks an erasure and whose lease has expired.
 pub(crate) fn to_say(view: &dyn StateView, shared: &Shared) -> Result<Option<LeaseOver>, Fault> {
     let Some(epoch) = control::epoch(view)? else {
         return Ok(None);
@@ -18,12 +19,12 @@ pub(crate) fn to_say(view: &dyn StateView, shared: &Shared) -> Result<Option<Lea
         return Ok(None);
     };
     let (term, now_ms) = (group.leadership().term, shared.keyring.lease().now_ms());
-    // Asked of every node, so that the term is known from its beginning on.
+    // Evaluate this for every node, so that the term is recorded from its start.
     let silent = |node: NodeId| shared.granted.silent_ms(node, term, now_ms);
     let held = control::holders(view)?.into_iter();
     let others = held.filter(|(node, _)| *node != shared.config.node_id);
     let silent = others.map(|(node, holder)| (node, holder, silent(node)));
-    // How long its lease may last says the holder itself, in the log: this node's configuration may be another one.
+    // Use the lease duration that the holder recorded in the log: this node's configuration may differ.
     let is_over = |holder: &HolderRow, waited_ms: u64| waited_ms >= holder.dark_after_ms();
     let over: Vec<_> = silent
         .filter(|(_, holder, waited_ms)| is_over(holder, *waited_ms) && holder.in_memory() < epoch.epoch)
@@ -47,7 +48,7 @@ pub(crate) fn to_say(view: &dyn StateView, shared: &Shared) -> Result<Option<Lea
     }))
 }
 
-/// Whether an erasure waits for old roots to be gone.
+/// Returns whether an erasure is waiting for old roots to be destroyed.
 fn is_waited_for(view: &dyn StateView, epoch: u64) -> Result<bool, Fault> {
     Ok(Standing::read(view)?.destroyed_before() < epoch)
 }

@@ -1,5 +1,5 @@
-//! Whether a seal could be taken off again. A sealed cluster has the root in no memory, so that vaults which do not give their
-//! shares then are the end of all data.
+//! Checks that the cluster could be unsealed before it is sealed. A sealed cluster has the root in no node's
+//! memory, so all data is lost if the vaults then fail to release their shares.
 
 use std::sync::Arc;
 
@@ -13,19 +13,19 @@ use crate::api_error::{ApiError, ApiResult};
 use crate::context::Shared;
 use crate::error::NodeError;
 
-/// Puts the root together from the vaults, as it would have to be after the seal.
+/// Reconstructs the root from the vaults, as an unseal would have to.
 ///
 /// # Errors
 ///
-/// FAILED_PRECONDITION `TOO_FEW_SHARES` with the nodes whose vaults do not give their shares; UNAVAILABLE `NODE_SEALED` if this
-/// node is given none, because it has no root itself.
+/// FAILED_PRECONDITION `TOO_FEW_SHARES`, listing the nodes whose vaults do not release their shares.
+/// UNAVAILABLE `NODE_SEALED` if this node receives no shares because it has no root itself.
 pub async fn try_vaults(shared: &Arc<Shared>) -> ApiResult<()> {
     match missing_shares(shared).await {
         Ok(Tried::Whole) => Ok(()),
         Ok(Tried::Missing(nodes, threshold)) => Err(too_few(&nodes, threshold)),
         Ok(Tried::NotNamed) => Err(ApiError::unavailable(
             "NODE_SEALED",
-            "this node has no root key, so the vaults of others do not answer it; ask another one",
+            "this node has no root key, so other nodes do not release their shares to it; try another node",
         )),
         Err(error) => {
             shared.fail(error);
@@ -35,23 +35,23 @@ pub async fn try_vaults(shared: &Arc<Shared>) -> ApiResult<()> {
 }
 
 enum Tried {
-    /// The vaults have the root.
+    /// The vaults' shares reconstruct the root.
     Whole,
-    /// These holders gave no share, and it takes so many.
+    /// The holders that released no share, and the threshold.
     Missing(Vec<NodeId>, u8),
-    /// The log does not name this process for the current root.
+    /// The log has no grant of the current root to this process.
     NotNamed,
 }
 
 async fn missing_shares(shared: &Arc<Shared>) -> Result<Tried, NodeError> {
     while let Some((slot, root)) = own_root(shared)? {
-        // Counted like any other root in memory until it is dropped.
+        // It counts like any other root in memory until it is dropped.
         let Ok(_held) = shared.keyring.expect_root(slot.epoch) else {
             continue;
         };
         match unseal::ask_holders(shared, slot, &root).await? {
             Ok(_whole) => return Ok(Tried::Whole),
-            // Of a root that was replaced meanwhile nobody gives a share.
+            // No holder releases a share of a root that has been replaced in the meantime.
             Err(_) if own_root(shared)?.is_some_and(|(now, _)| now != slot) => {}
             Err(missing) => return Ok(Tried::Missing(missing, root.sharing.threshold)),
         }
@@ -59,7 +59,7 @@ async fn missing_shares(shared: &Arc<Shared>) -> Result<Tried, NodeError> {
     Ok(Tried::NotNamed)
 }
 
-/// The current root as the log has it, if it names this process for it.
+/// Returns the current root's slot and row, if the root is granted to this process.
 fn own_root(shared: &Shared) -> Result<Option<(Slot, RootRow)>, NodeError> {
     let process = (shared.config.node_id, &shared.boot);
     let current = shared.groups()?.control().with_view(|view| {
@@ -76,8 +76,8 @@ fn own_root(shared: &Shared) -> Result<Option<(Slot, RootRow)>, NodeError> {
 fn too_few(missing: &[NodeId], threshold: u8) -> ApiError {
     let missing: Vec<String> = missing.iter().map(ToString::to_string).collect();
     let message = format!(
-        "nobody could unseal the cluster again: that takes {threshold} shares of the root key, and the vaults of nodes {} do not \
-         give theirs; start or replace these nodes first",
+        "the cluster could not be unsealed again: that requires {threshold} shares of the root key, and \
+         the vaults of nodes {} do not release theirs; start or replace these nodes first",
         missing.join(", ")
     );
     ApiError::new(ErrorCode::FailedPrecondition, "TOO_FEW_SHARES", message)

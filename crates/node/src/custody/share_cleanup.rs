@@ -10,19 +10,19 @@ use super::vaults::{FILES, file_of, open};
 use crate::config::Config;
 use crate::error::NodeError;
 
-/// What a vault lists after it was told to destroy what is not needed.
+/// The slots that a vault lists after its obsolete shares were destroyed.
 pub(super) struct Tidied {
-    /// Slots that something was in and nothing is any more.
+    /// Slots that were occupied and are now empty.
     pub(crate) destroyed: Vec<Slot>,
-    /// Those that are needed.
+    /// Slots that are still needed.
     pub(crate) needed: Vec<Slot>,
-    /// Those that are not, in order.
+    /// Obsolete slots that remain, in order.
     pub(crate) old: Vec<Slot>,
-    /// The one of these that was kept.
+    /// The obsolete slot that was deliberately retained, if any.
     pub(crate) kept: Option<Slot>,
 }
 
-/// Destroys what is not needed, but for the oldest share from the epoch `keeps_from` on.
+/// Destroys obsolete shares, except the oldest share of epoch `retain_from` or later.
 pub(super) fn tidy(
     vault: &dyn ErasableVault,
     keeps_from: Option<u64>,
@@ -30,13 +30,14 @@ pub(super) fn tidy(
 ) -> Result<Tidied, VaultError> {
     let mut listed = vault.list()?;
     let is_old = |slot: &Slot| !is_needed(*slot);
-    // Of what is left in copies alone nothing can be destroyed here, and nothing restored.
+    // A share that survives only in copies of the vault can be neither destroyed here nor restored.
     let pending = match listed.iter().any(is_old) {
         true => vault.pending()?,
         false => Vec::new(),
     };
     let is_there = |slot: &Slot| pending.binary_search(slot).is_err();
-    // What was destroyed so far was so after an export: the oldest that is left is of the last one that there is.
+    // Earlier shares were destroyed only after an export, so the oldest remaining share belongs to the latest
+    // export.
     let is_kept = |slot: &Slot| keeps_from.is_some_and(|from| slot.epoch >= from) && is_there(slot);
     let kept = listed.iter().copied().find(is_kept).filter(is_old);
     let is_due = |slot: &Slot| is_old(slot) && is_there(slot) && kept != Some(*slot);
@@ -49,12 +50,13 @@ pub(super) fn tidy(
                 Err(VaultError::Full) => tracing::error!(
                     epoch = slot.epoch,
                     attempt = slot.attempt,
-                    "an old share is not destroyed yet: too many wait for the end of their copies"
+                    "an old share is not destroyed yet: too many shares are waiting for their copies to \
+                     expire"
                 ),
                 Err(error) => return Err(error),
             }
         }
-        // Its own list is what a vault is believed: what is destroyed later is in it still.
+        // The vault's own listing is authoritative: it still includes shares whose destruction is deferred.
         listed = vault.list()?;
     }
     let (old, needed) = listed.into_iter().partition(is_old);
@@ -66,8 +68,8 @@ pub(super) fn tidy(
     })
 }
 
-/// Destroys what the vault of a node that never ran holds, and removes the vault. One that deletes later stays until it has: its
-/// file is named.
+/// Destroys the shares in the vault of a node that has never run, and removes the vault. A vault with
+/// deferred deletion is left in place until that completes, and the path of its file is returned.
 pub fn discard(config: &Config) -> Result<Option<PathBuf>, NodeError> {
     if !FILES.iter().any(|file| config.data_dir.join(file).exists()) {
         return Ok(None);
@@ -99,7 +101,7 @@ mod tests {
 
     use super::*;
 
-    /// A vault that has one slot only in copies, and no room to note the same of another one.
+    /// A vault with one slot that survives only in copies, and no capacity to record a second such slot.
     struct Crowded {
         listed: Mutex<Vec<Slot>>,
         pending: Slot,
@@ -108,7 +110,7 @@ mod tests {
 
     impl ErasableVault for Crowded {
         fn descriptor(&self) -> VaultDescriptor {
-            panic!("nobody asks")
+            panic!("never called")
         }
 
         fn put(&self, _: Slot, _: &SecretBytes) -> Result<(), VaultError> {
@@ -120,16 +122,22 @@ mod tests {
         }
 
         fn destroy(&self, slot: Slot) -> Result<Destroyed, VaultError> {
-            assert_ne!(slot, self.pending, "asked in vain");
+            assert_ne!(
+                slot, self.pending,
+                "tried to destroy a slot that is already pending"
+            );
             if slot == self.refused {
                 return Err(VaultError::Full);
             }
-            self.listed.lock().expect("no panic").retain(|held| *held != slot);
+            self.listed
+                .lock()
+                .expect("not poisoned")
+                .retain(|held| *held != slot);
             Ok(Destroyed::Now)
         }
 
         fn list(&self) -> Result<Vec<Slot>, VaultError> {
-            Ok(self.listed.lock().expect("no panic").clone())
+            Ok(self.listed.lock().expect("not poisoned").clone())
         }
 
         fn pending(&self) -> Result<Vec<Slot>, VaultError> {
@@ -141,7 +149,7 @@ mod tests {
     fn what_a_vault_cannot_destroy_yet_is_left_and_the_rest_goes() {
         let slot = |epoch| Slot { epoch, attempt: 1 };
         let needed = slot(5);
-        // What only copies have is not what a restore can take.
+        // A restore cannot use a share that survives only in copies.
         for (keeps_from, kept, destroyed) in [
             (None, None, vec![slot(2), slot(4)]),
             (Some(1), Some(slot(2)), vec![slot(4)]),
@@ -151,7 +159,8 @@ mod tests {
                 pending: slot(1),
                 refused: slot(3),
             };
-            let tidied = tidy(&vault, keeps_from, |slot| slot == needed).expect("goes on");
+            let tidied =
+                tidy(&vault, keeps_from, |slot| slot == needed).expect("a full vault is not an error");
             assert_eq!((tidied.destroyed, tidied.kept), (destroyed, kept));
             assert_eq!(tidied.needed, [needed]);
             let old = [Some(slot(1)), kept, Some(slot(3))];

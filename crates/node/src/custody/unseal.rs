@@ -1,5 +1,6 @@
-//! Getting the root: put together from the shares in holders' vaults, after the control group's log names this process
-//! for it (erasure.md §4.6). Nobody has the whole root but in memory, and no memory without a lease.
+//! Unsealing. The root is reconstructed from the shares in the holders' vaults, after the control group has
+//! recorded a grant for this process (docs/design/erasure.md#leases-and-unsealing). The complete root exists
+//! only in memory, and only under a lease.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,13 +24,14 @@ use crate::groups::news;
 use crate::peer::outcome::{GivenRoot, RefusedGrant, RootPart};
 
 const PAUSE: Duration = Duration::from_millis(200);
-/// Each attempt that came to nothing doubles the pause, up to this one: each is a command in the log.
+/// Maximum backoff. It doubles after each failed attempt, because each attempt adds a command to the Raft
+/// log.
 const PAUSE_MAX: Duration = Duration::from_secs(2);
-/// How long the root of the next epoch waits for the beginning of its attempt to be applied here.
+/// How long the next epoch's root waits for the start of its attempt to be applied on this node.
 const PENDING_TIMEOUT: Duration = Duration::from_secs(3);
-/// How long holders may take for their shares, if the lease lasts that long.
+/// How long holders may take to release their shares, if the lease lasts that long.
 const GATHER_TIMEOUT: Duration = Duration::from_secs(5);
-/// How long a holder may take to learn how the control group is, before it gives a share away.
+/// How long a holder may take to catch up with the control group before it releases a share.
 const BARRIER_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Keeps the keyring unsealed with the current root, as long as the lease lasts.
@@ -54,23 +56,24 @@ pub(crate) async fn keep_unsealed(shared: Arc<Shared>) -> Result<(), NodeError> 
     }
 }
 
-/// Ends when the keyring was unsealed for the first time.
+/// Waits until the keyring is first unsealed.
 pub(crate) async fn first_time(shared: &Shared) {
     let mut keys = shared.hub.watch_keys();
     while shared.keyring.unsealed().is_err() && keys.changed().await.is_ok() {}
 }
 
-/// Says whether it is unsealed now.
+/// Tries to unseal the keyring and returns whether it succeeded.
 async fn unseal(shared: &Arc<Shared>, epoch: &EpochRow) -> Result<bool, NodeError> {
     let control = shared.groups()?.control().clone();
     let root = control.with_view(|view| control::current_root(view, epoch))??;
     let root = root.ok_or_else(|| Fault::broken("the current root has no row"))?;
     let slot = slot_of(epoch)?;
-    // It is counted from before it is looked for until it is dropped: this node says nothing about its epoch meanwhile.
+    // The root counts as held from before the request until it is dropped. In the meantime this node attests
+    // nothing about its epoch.
     let Ok(_held) = shared.keyring.expect_root(slot.epoch) else {
         return Ok(false);
     };
-    // Others give nothing to a node whose signature they cannot check.
+    // Other nodes release nothing to a node whose signature they cannot verify.
     if ensure_registered(shared).await? == Registered::NotYet || !record_grant(shared, slot.epoch).await {
         return Ok(false);
     }
@@ -90,7 +93,7 @@ async fn unseal(shared: &Arc<Shared>, epoch: &EpochRow) -> Result<bool, NodeErro
     };
     match unsealed {
         Ok(()) => {}
-        // The epoch is over already, or an operator was faster.
+        // The epoch has already ended, or an operator sealed the cluster first.
         Err(KeyringError::WrongRoot | KeyringError::Sealed) => return Ok(false),
         Err(error) => return Err(error.into()),
     }
@@ -99,8 +102,8 @@ async fn unseal(shared: &Arc<Shared>, epoch: &EpochRow) -> Result<bool, NodeErro
     Ok(true)
 }
 
-/// Puts a root together from the shares of its holders, this node's own among them; none if too few of them answer while
-/// the lease lasts. Whoever calls expects the root, and is named for it in the log.
+/// Reconstructs a root from its holders' shares, including this node's own. `None` if too few respond while
+/// the lease lasts. The caller must have called `expect_root` and have a recorded grant.
 pub(crate) async fn gather(
     shared: &Arc<Shared>,
     slot: Slot,
@@ -109,7 +112,7 @@ pub(crate) async fn gather(
     Ok(ask_holders(shared, slot, root).await?.ok())
 }
 
-/// As [`gather`]; instead of no root it gives the holders whose shares are missing.
+/// Like [`reconstruct_root`], but on failure returns the holders whose shares are missing.
 pub(super) async fn ask_holders(
     shared: &Arc<Shared>,
     slot: Slot,
@@ -146,19 +149,21 @@ pub(super) async fn ask_holders(
                     missing.retain(|holder| *holder != node);
                 }
             }
-            Some((node, Err(error))) => tracing::debug!(%node, %error, "the holder gave no share"),
+            Some((node, Err(error))) => tracing::debug!(%node, %error, "the holder released no share"),
             None => return Ok(Err(missing)),
         }
     }
 }
 
-/// How long others may take. What arrives after the lease would be a key in the memory of a node that must have none.
+/// Returns the timeout for requests to peers. A response after the lease expires would put a key in the
+/// memory of a node that must have none.
 fn patience(shared: &Shared) -> Duration {
     GATHER_TIMEOUT.min(Duration::from_millis(shared.keyring.lease().left_ms()))
 }
 
-/// The current root from the memory of a node that has it, when too few vaults give their shares: they are lost, or their
-/// nodes cannot be reached. As long as one node is unsealed the root can be shared anew, which takes a second one.
+/// Fetches the current root from another node's memory when too few vaults release their shares, because they
+/// are lost or their nodes are unreachable. While one node is unsealed the root can be reshared, but that
+/// requires a second unsealed node.
 async fn from_memory(shared: &Arc<Shared>, slot: Slot, root: &RootRow) -> Result<Option<RootKey>, NodeError> {
     let Some(made) = &root.made else { return Ok(None) };
     let others = shared.groups()?.control().with_view(may_be_given)??;
@@ -173,20 +178,21 @@ async fn from_memory(shared: &Arc<Shared>, slot: Slot, root: &RootRow) -> Result
         let Ok(whole) = asked.await else { continue };
         match RootKey::decode(shared.keyring.arena(), &whole) {
             Ok(whole) if whole.commitment() == made.root_commit => {
-                tracing::warn!(%node, "too few vaults give their shares of the root: it came from a node's memory");
+                tracing::warn!(%node, "too few vaults release their shares of the root; obtained it from a node's memory");
                 return Ok(Some(whole));
             }
-            Ok(_) | Err(_) => tracing::error!(%node, "a node gave a root that is another one"),
+            Ok(_) | Err(_) => tracing::error!(%node, "a node returned the wrong root"),
         }
     }
     Ok(None)
 }
 
-/// A share that is false, or of another root, counts for nothing, and whoever gave it is named. Says whether it counts.
+/// Adds a share and returns whether it is valid. A forged share, or one of another root, is ignored and its
+/// sender is logged.
 fn take(gathering: &mut Gathering, node: NodeId, share: &SecretBytes) -> bool {
     let added = gathering.add(node, share);
     if let Err(error) = &added {
-        tracing::error!(%node, %error, "a holder gave a share that is none of the root");
+        tracing::error!(%node, %error, "a holder released a share that does not belong to the root");
     }
     added.is_ok()
 }
@@ -195,17 +201,18 @@ async fn own_share(shared: &Arc<Shared>, slot: Slot) -> Result<Option<SecretByte
     let vault = Arc::clone(&shared.vault);
     match shared.blocking(move || vault.get(slot)).await? {
         Ok(share) => Ok(Some(share)),
-        // A dead one is as good as none: the others' shares may be enough, and then there is a new one.
+        // Treat an unrecoverable share as missing. The other shares may suffice, and this node then gets a
+        // new one.
         Err(VaultError::NotFound(_) | VaultError::Dead(_)) => Ok(None),
         Err(error) if error.is_passing() => {
-            tracing::warn!(%error, "the vault does not answer");
+            tracing::warn!(%error, "the vault is unresponsive");
             Ok(None)
         }
         Err(error) => Err(error.into()),
     }
 }
 
-/// The root of `slot` from memory, if it is the current one and this node has it now.
+/// Returns the root of `slot` from memory, if it is the current one and this node holds it.
 fn own_root(shared: &Shared, slot: Slot) -> Result<Option<SecretBytes>, NodeError> {
     let Ok(keys) = shared.keyring.unsealed() else {
         return Ok(None);
@@ -216,8 +223,8 @@ fn own_root(shared: &Shared, slot: Slot) -> Result<Option<SecretBytes>, NodeErro
     Ok(epoch.as_ref().is_some_and(is_current).then_some(root))
 }
 
-/// Writes into the control group's log that this process is about to have the root of the current epoch; false if that was
-/// not possible now.
+/// Records in the control group that this process is about to receive the current epoch's root. Returns false
+/// if that is not possible now.
 async fn record_grant(shared: &Arc<Shared>, epoch: u64) -> bool {
     let Ok(groups) = shared.groups() else { return false };
     let command = Command::GrantRoot {
@@ -229,7 +236,8 @@ async fn record_grant(shared: &Arc<Shared>, epoch: u64) -> bool {
         Ok(Ok(Reply::Done)) => true,
         Ok(Ok(Reply::Rejected(Rejection::NoSuchNode))) => {
             tracing::warn!(
-                "the cluster names this node for no root: it is not admitted, is suspended, or said that it holds none for good"
+                "the cluster grants this node no root: it is not admitted, is suspended, or has attested \
+                 that it permanently holds none"
             );
             false
         }
@@ -237,8 +245,8 @@ async fn record_grant(shared: &Arc<Shared>, epoch: u64) -> bool {
     }
 }
 
-/// Gives this node's part of a root to a process that the log names for it, as the log is now: a holder that is cut off
-/// gives none.
+/// Releases this node's part of a root to a process that has a grant in the up-to-date log. A partitioned
+/// holder releases nothing.
 pub(crate) async fn release(
     shared: &Arc<Shared>,
     node: NodeId,
@@ -252,7 +260,7 @@ pub(crate) async fn release(
         let Some(epoch) = control::epoch(view)? else {
             return Ok(None);
         };
-        // What an attempt makes leads to all that lives now, if it comes to nothing.
+        // If an attempt fails, its root can unwrap every key that is live now.
         let is_of_now = pending_slot(&epoch) == Some(slot) || slot == slot_of(&epoch)?;
         let is_named = control::was_granted(view, slot.epoch, (node, &boot))?;
         let may_have = is_of_now
@@ -267,19 +275,22 @@ pub(crate) async fn release(
         Ok(Ok(None)) => return Err(RefusedGrant::NotAdmitted),
         Ok(Err(_)) | Err(_) => return Err(RefusedGrant::NotRecorded),
     };
-    // Whoever asks has the node's certificate, and may not be the node: that one runs once, and knows which run it is.
+    // The requester has the node's certificate but may be an impostor. The real node runs as one process and
+    // knows its boot id.
     if let Ok(state) = shared.peers.ping(node).await
         && state.boot != boot
         && state.lease_left_ms > 0
     {
         tracing::error!(
             %node,
-            "two processes of one node: the later one gets no root. Somebody else may have the node's certificate and its key"
+            "two processes claim to be the same node; the later one gets no root. An attacker may have the \
+             node's certificate and key"
         );
         return Err(RefusedGrant::NotAdmitted);
     }
-    // Counted until it is handed to the transport, which wipes its copy when that is sent. None is given if another epoch has
-    // begun meanwhile and this node is about to say that it holds nothing of before: whoever asks looks again.
+    // The part counts as held until it is passed to the transport, which wipes its copy after sending.
+    // Nothing is released if another epoch has started and this node is about to attest that it holds nothing
+    // older; the requester then retries.
     let held = shared.keyring.expect_root(leads_to);
     let _held = held.map_err(|_| RefusedGrant::NotRecorded)?;
     let own = match part {
@@ -288,19 +299,20 @@ pub(crate) async fn release(
     };
     match own {
         Ok(Some(share)) => {
-            tracing::info!(%node, ?part, "a part of the root is given to a node");
+            tracing::info!(%node, ?part, "released a part of the root to a node");
             Ok(share)
         }
         Ok(None) => Err(RefusedGrant::Sealed),
         Err(error) => {
-            tracing::error!(%error, "the part of the root cannot be given");
+            tracing::error!(%error, "failed to release the part of the root");
             Err(RefusedGrant::NotRecorded)
         }
     }
 }
 
-/// Keeps what the leader of the control group gives of a root: the share in the vault, the root that the next epoch will
-/// have in memory. The root is kept also if the vault takes nothing now; the answer is that the share is not.
+/// Stores what the control group's leader sends of a root: the share in the vault, and the next epoch's root
+/// in memory. The root is retained even if the vault is unavailable; the response then reports that the share
+/// was not stored.
 pub(crate) async fn install(
     shared: &Arc<Shared>,
     from: NodeId,
@@ -311,18 +323,21 @@ pub(crate) async fn install(
     if control.leadership().leader != Some(from) {
         return Err(RefusedGrant::NotAdmitted);
     }
-    // What an attempt makes leads to all that is alive before it: it is here now, and counts until the keyring drops it.
+    // An attempt's root can unwrap every key that was live before it. It is in memory now, and counts as held
+    // until the keyring drops it.
     let held = shared.keyring.expect_root(given.slot.epoch.saturating_sub(1));
     let held = held.map_err(|_| RefusedGrant::NotRecorded)?;
     if given.slot.epoch > 0 {
         if shared.keyring.lease().left_ms() == 0 {
-            // What is applied here may be older than what an earlier run of this process said of its vault.
+            // The local state may predate an attestation that an earlier run of this node made about its
+            // vault.
             return Err(RefusedGrant::Sealed);
         }
-        // The beginning of the attempt lists this process; until it is applied here the slot would not be kept either.
+        // The start of the attempt lists this process. Until that is applied here, the slot would be
+        // destroyed as obsolete.
         wait_pending(shared, given.slot).await?;
     } else if shared.has_genesis() {
-        // The share of a realm's first root comes before the realm is there, or never.
+        // A share of the realm's first root is accepted only before bootstrap.
         return Err(RefusedGrant::NotAdmitted);
     }
     let root = given
@@ -335,7 +350,8 @@ pub(crate) async fn install(
         Some(share) => keep_share(shared, given.slot, share, held).await?,
     };
     if let Some(root) = root {
-        // In turn with the state: one that was suspended or sealed meanwhile has let go of everything, and keeps nothing new.
+        // Serialise with state changes: a node that was suspended or sealed in the meantime has dropped all
+        // keys and must accept no new one.
         let _turn = shared.keyring.turn();
         if shared.is_suspended() {
             return Err(RefusedGrant::NotAdmitted);
@@ -353,7 +369,7 @@ pub(crate) async fn install(
     }
 }
 
-/// Puts a share into the vault; false if that was not possible now, and nothing is wrong with the vault.
+/// Stores a share in the vault. Returns false on a transient vault failure.
 async fn keep_share(
     shared: &Arc<Shared>,
     slot: Slot,
@@ -362,14 +378,14 @@ async fn keep_share(
 ) -> Result<(RootInFlight, bool), RefusedGrant> {
     let vault = Arc::clone(&shared.vault);
     failpoint::reached(Failpoint::ShareArrived);
-    // It counts while the vault writes, even if whoever sent it does not wait for that.
+    // The root counts as held while the vault writes, even if the sender stops waiting.
     let put = shared.blocking(move || (held, vault.put(slot, &share))).await;
     let (held, put) = put.map_err(|_| RefusedGrant::NotRecorded)?;
     let Err(error) = put else {
         failpoint::reached(Failpoint::ShareKept);
         return Ok((held, true));
     };
-    tracing::error!(%error, "the vault did not keep its share of a root");
+    tracing::error!(%error, "the vault failed to store its share of a root");
     if error.is_passing() {
         Ok((held, false))
     } else {
@@ -377,7 +393,7 @@ async fn keep_share(
     }
 }
 
-/// Waits until the attempt of `slot` is the one under preparation here.
+/// Waits until the attempt of `slot` is the pending one on this node.
 async fn wait_pending(shared: &Arc<Shared>, slot: Slot) -> Result<(), RefusedGrant> {
     let mut changed = shared.custodian.watch();
     let is_pending = || {

@@ -1,4 +1,4 @@
-//! Which vault a node has, opened or made, and what goes from it.
+//! Opens or creates the node's vault, and destroys obsolete shares in it.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -11,10 +11,11 @@ use crate::config::{Config, VaultConfig};
 use crate::env::{self, SystemEntropy};
 use crate::error::NodeError;
 
-/// The vault itself, or what is beside the keys of one that keeps them elsewhere.
+/// File names by vault kind. Each is the vault itself, or the local file of a vault that stores its keys
+/// externally.
 pub(super) const FILES: [&str; 3] = ["vault", "vault-pkcs11", "vault-transit"];
 
-/// The file of a vault, in the data directory.
+/// The name of a vault's file in the data directory.
 pub fn file_of(vault: &VaultConfig) -> &'static str {
     match vault {
         VaultConfig::File => FILES[0],
@@ -23,11 +24,11 @@ pub fn file_of(vault: &VaultConfig) -> &'static str {
     }
 }
 
-/// Opens the vault that the configuration says, and makes it for a node that never ran. A known node whose vault is missing
-/// has lost it, and gets no empty one in silence.
+/// Opens the configured vault, creating it for a node that has never run. If a known node's vault is missing,
+/// it has been lost, and this fails instead of creating an empty one.
 pub fn open(config: &Config, is_new: bool) -> Result<Arc<dyn ErasableVault>, NodeError> {
     let file = file_of(&config.vault);
-    // What another vault holds would never be destroyed, and this node would say that it holds nothing.
+    // The shares in another vault would never be destroyed, yet this node would attest that it holds none.
     let other = FILES
         .into_iter()
         .find(|other| *other != file && config.data_dir.join(other).exists());
@@ -37,17 +38,18 @@ pub fn open(config: &Config, is_new: bool) -> Result<Arc<dyn ErasableVault>, Nod
     let path = config.data_dir.join(file);
     let vault = open_at(&path, config, is_new && !path.exists())?;
     let descriptor = vault.descriptor();
-    tracing::info!(kind = descriptor.kind, class = %descriptor.class, "the vault is open");
+    tracing::info!(kind = descriptor.kind, class = %descriptor.class, "opened the vault");
     if attested_class(config, &*vault) == VaultClass::Test {
         tracing::warn!(
-            "receipts will say that this node is for tests and development: its vault or its memory may keep copies"
+            "receipts will mark this node as a test or development node: its vault or its memory may \
+             retain copies"
         );
     }
     Ok(vault)
 }
 
-/// What a node says in the log of how surely it forgets. One for development says nothing of that, whatever its vault is: its memory
-/// may get into core dumps and swap.
+/// The vault class (how reliably it erases) that the node attests in the log. A development node attests
+/// `Test` whatever its vault is, because its memory may end up in core dumps and swap.
 pub(super) fn attested_class(config: &Config, vault: &dyn ErasableVault) -> VaultClass {
     match config.development {
         true => VaultClass::Test,
@@ -101,7 +103,7 @@ mod tests {
         assert!(matches!(open(&config, false), Err(NodeError::Vault(_))));
         let made = open(&config, true).expect("made").descriptor();
         assert_eq!(made.kind, "file");
-        // A node that never finished its first start.
+        // A node that never completed its first start.
         assert_eq!(open(&config, true).expect("opened").descriptor().id, made.id);
         assert_eq!(open(&config, false).expect("opened").descriptor().id, made.id);
     }

@@ -1,4 +1,4 @@
-//! How long fences have waited for an epoch.
+//! Tracks how long fences have waited for a re-key.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -6,22 +6,22 @@ use std::time::Duration;
 use eunoe_types::{ErasureId, TimeMs};
 use tokio::time::Instant;
 
-/// How long fences have waited. What their erasures say is another node's time of day, which may be wrong by days: a fence
-/// waits no longer than the period from when this node saw it first.
+/// Timers for fences and holds. An erasure's timestamp comes from another node's wall clock, which may be
+/// wrong by days, so a fence waits at most `period` from when this node first saw it.
 pub(super) struct Waiting {
     period: Duration,
-    /// When fences, by their places in the log, were seen first.
+    /// When each fence was first seen, by log index.
     seen: BTreeMap<u64, Instant>,
-    /// Held erasures, with the places of their fences, by the ends of their holds.
+    /// Erasures on hold, with the log indexes of their fences, ordered by when the hold ends.
     holds: BTreeSet<(Instant, Held)>,
     last_hold: Option<Held>,
 }
 
-/// The place of a fence in the log, and its erasure.
+/// The log index of a fence, and its erasure.
 type Held = (u64, ErasureId);
 
 impl Waiting {
-    /// A fence waits for `period`.
+    /// Creates timers under which a fence waits for `period`.
     pub(crate) fn new(period: Duration) -> Self {
         Self {
             period,
@@ -31,8 +31,9 @@ impl Waiting {
         }
     }
 
-    /// Sees an erasure that is held for so many seconds after its fence. Like the period, a hold is over by the clocks of
-    /// the fence's proposer and this node, or when it has lasted since this node saw it first, whichever is first.
+    /// Records an erasure that is on hold for `hold_s` seconds after its fence. Like the period, a hold
+    /// expires either by the wall clocks of the fence's proposer and this node, or by the time elapsed since
+    /// this node first saw it, whichever comes first.
     pub(crate) fn hold(&mut self, held: Held, fenced: TimeMs, hold_s: u32, (time, now): (TimeMs, Instant)) {
         let by_clocks = Duration::from_millis(time.0.saturating_sub(fenced.0));
         let left = Duration::from_secs(hold_s.into()).saturating_sub(by_clocks);
@@ -40,33 +41,33 @@ impl Waiting {
         self.last_hold = Some(held);
     }
 
-    /// The hold that was seen last. They come in the order of their fences.
+    /// The most recently recorded hold. Holds are recorded in fence order.
     pub(crate) fn last_hold(&self) -> Option<&Held> {
         self.last_hold.as_ref()
     }
 
-    /// Erasures whose holds are over, those first whose were over first.
+    /// Up to `max` erasures whose holds have expired, earliest expiry first.
     pub(crate) fn let_go(&self, now: Instant, max: usize) -> Vec<Held> {
         let over = self.holds.iter().take_while(|(end, _)| *end <= now);
         over.take(max).map(|(_, held)| *held).collect()
     }
 
-    /// Forgets erasures that are not held any more.
+    /// Removes erasures that are no longer on hold.
     pub(crate) fn forget_holds(&mut self, gone: &BTreeSet<Held>) {
         if !gone.is_empty() {
             self.holds.retain(|(_, known)| !gone.contains(known));
         }
     }
 
-    /// Sees these fences `now`; others are forgotten.
+    /// Records that these fences are present at `now`, and drops all others.
     pub(crate) fn look(&mut self, now: Instant, fences: impl Iterator<Item = u64>) {
         self.seen = fences
             .map(|index| (index, self.seen.get(&index).copied().unwrap_or(now)))
             .collect();
     }
 
-    /// Whether a fence at `index`, of `fenced` by its proposer's clock, waited for the period: by the clocks, if this
-    /// node's says `time`, or since this node saw it first, if it is `now`.
+    /// Whether the fence at `index`, with timestamp `fenced` from its proposer's clock, has waited for the
+    /// period: either by this node's wall clock `time`, or by the time from its first sighting to `now`.
     pub(crate) fn is_over(&self, index: u64, fenced: TimeMs, (time, now): (TimeMs, Instant)) -> bool {
         let by_clocks = Duration::from_millis(time.0.saturating_sub(fenced.0));
         let seen = self.seen.get(&index);
@@ -93,11 +94,14 @@ mod tests {
         assert!(!waiting.is_over(7, tomorrow, (today, half)));
         waiting.look(over, [7, 9].into_iter());
         assert!(waiting.is_over(7, tomorrow, (today, over)));
-        assert!(!waiting.is_over(9, tomorrow, (today, over)), "it was seen later");
+        assert!(
+            !waiting.is_over(9, tomorrow, (today, over)),
+            "it was first seen later"
+        );
         waiting.look(over, [9].into_iter());
         assert!(
             !waiting.is_over(7, tomorrow, (today, over)),
-            "what is not there any more is forgotten"
+            "a fence that is absent is dropped"
         );
     }
 
@@ -121,7 +125,7 @@ mod tests {
             (9, ErasureId([3; 16])),
         );
         let mut waiting = Waiting::new(PERIOD);
-        // Fenced half a minute ago, now, and tomorrow by a clock that is wrong.
+        // Fenced half a minute ago, now, and tomorrow according to a wrong clock.
         waiting.hold(long, TimeMs(DAY_MS - 30_000), 120, (today, begin));
         waiting.hold(short, today, 60, (today, begin));
         waiting.hold(late, tomorrow, 60, (today, begin));

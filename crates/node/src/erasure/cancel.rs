@@ -1,4 +1,4 @@
-//! Taking erasures back, as long as no key is destroyed.
+//! Cancellation of erasures, which is possible until a key is destroyed.
 
 use eunoe_core::control::{self, CancelErasure, Command, ErasureState, Rejection, Reply};
 use eunoe_core::{StateView, VERSION_2};
@@ -11,30 +11,32 @@ use crate::chat::Edge;
 use crate::env;
 use crate::identity::requester::Asker;
 
-/// Tenants that may be made, one after the other, while one is taken back.
+/// Maximum attempts of a cancellation that races with the creation of tenants.
 const ATTEMPTS: usize = 8;
 
-/// Who takes an erasure back.
+/// The caller that cancels an erasure.
 pub struct ErasureCanceller {
-    /// Whether it is a dpo, who may any of the tenant; else somebody who may what that person asked for, but no tenant.
+    /// Whether the caller is a DPO, who may cancel any of the tenant's erasures. Other callers may cancel
+    /// only their own requests, and never the erasure of a tenant.
     pub is_dpo: bool,
-    /// Tells people apart.
+    /// The caller's identity.
     pub person: Asker,
 }
 
-/// The newest tenant, as a command may name it: replicas of the first version do not know such commands.
+/// Returns the newest tenant if a command may include it. Version 1 replicas cannot decode such commands.
 fn known_newest(view: &dyn StateView) -> Result<Option<u64>, Fault> {
     let may_be_named = control::cluster_version(view)? >= Some(VERSION_2);
     may_be_named.then(|| control::newest_tenant(view)).transpose()
 }
 
 impl Edge {
-    /// Takes an erasure of the tenant's back. What it fenced can be read on every node when this returns and it is
-    /// CANCELLED; of very many keys some follow.
+    /// Cancels one of the tenant's erasures. When this returns with state CANCELLED, the fenced data is
+    /// readable on every node. If the erasure covers very many keys, some are reinstated later.
     ///
     /// # Errors
     ///
-    /// `TOO_LATE` when keys of it are erased, `NOT_FOUND` also for an erasure of a tenant whose name was used again.
+    /// `TOO_LATE` if any of its keys are erased. `NOT_FOUND` also for an erasure of a tenant whose name has
+    /// been reused.
     pub async fn cancel_erasure(
         &self,
         tenant: &TenantId,
@@ -48,40 +50,41 @@ impl Edge {
                     self.spread().await.map_err(ApiError::after_the_effect)?;
                     return self
                         .erasure_view(id)?
-                        .ok_or_else(|| ApiError::internal("an erasure vanished"));
+                        .ok_or_else(|| ApiError::internal("an erasure is missing from the state"));
                 }
-                // It may have this one's name: that is looked up again.
+                // The new tenant may have this tenant's name, so look it up again.
                 Reply::Rejected(Rejection::TenantMade) => {}
                 Reply::Rejected(rejection) => return Err(refused(rejection)),
                 Reply::Erasure { .. } | Reply::Keys(_) => {
-                    return Err(ApiError::internal("an erasure got another reply"));
+                    return Err(ApiError::internal("unexpected reply to an erasure command"));
                 }
             }
         }
         Err(ApiError::unavailable(
             "TENANTS_MADE",
-            "other tenants are being made; try again",
+            "other tenants are being created; try again",
         ))
     }
 
-    /// Proposes to take it back, if the tenant's name was not used again.
+    /// Proposes the cancellation, unless the tenant's name has been reused.
     async fn take_back(&self, tenant: &TenantId, id: &ErasureId, by: &ErasureCanceller) -> ApiResult<Reply> {
         self.inner.keys.barrier().await?;
         let newest_tenant = self.inner.groups.control().with_view(known_newest)??;
-        // By its name after that: whichever is made later is refused.
+        // Resolve the name after reading the newest tenant: the command is rejected if a tenant is created
+        // later.
         let tenant = self.known_tenant(tenant).await?;
         let known = self.erasure_row(id)?.ok_or_else(absent)?;
         if known.tenant != tenant.key().kid() {
             return Err(absent());
         }
         if let ErasureState::Rekeyed { .. } | ErasureState::Destroyed { .. } = known.state {
-            // Also for whoever asked: nobody knows any more who that was.
+            // This applies to the requester too, whose identity can no longer be verified.
             return Err(refused(Rejection::TooLate));
         }
         let requester = self.requester(known.target, id, &by.person)?;
         let own = requester == Some(known.requester) && known.kind != KeyKind::Tenant.tag();
         if !by.is_dpo && !own {
-            let message = "a dpo takes back what others asked for, and a tenant's erasure";
+            let message = "only a dpo may cancel another person's request or the erasure of a tenant";
             return Err(ApiError::new(ErrorCode::PermissionDenied, "ROLE", message));
         }
         let command = Command::CancelErasure(CancelErasure {
@@ -89,7 +92,7 @@ impl Edge {
             newest_tenant,
             time: env::now(),
         });
-        // Waiting for a majority may take long.
+        // Release the keys first: waiting for a quorum may take a long time.
         drop(tenant);
         let reply = self.inner.groups.propose_control(command.encode().into()).await?;
         Ok(Reply::decode(&reply).map_err(Fault::from)?)

@@ -1,6 +1,6 @@
-//! Drives erasures from FENCED to REKEYED: whoever leads the control group fences what is left below fenced keys, makes
-//! the next epoch when it is due, and has old rows deleted. Each step is a command that apply checks; a leader that
-//! dies leaves an attempt that its successor gives up (erasure.md R16).
+//! Drives erasures from FENCED to REKEYED. The control group's leader fences the remaining keys below fenced
+//! keys, re-keys when that is due, and deletes obsolete rows. Each step is a command that apply validates. If
+//! a leader fails, its successor aborts the unfinished attempt (docs/design/erasure.md, rule R16).
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -35,33 +35,34 @@ use crate::groups::{COMMAND_TIMEOUT, news};
 use crate::peer::outcome::GivenRoot;
 use crate::transparency::log_key;
 
-/// How often a leader looks for work although nothing seems to have changed.
+/// How often the leader polls for work without a change notification.
 const INTERVAL: Duration = Duration::from_millis(500);
-/// Keys are made often and erased rarely: not every entry is worth a look.
+/// Minimum delay between polls. Keys are created often and erased rarely, so not every entry needs one.
 const LOOK_PAUSE: Duration = Duration::from_millis(50);
-/// Commands that stage an attempt and are under way at once: some of what others write waits behind them.
+/// Maximum staging commands in flight. Other writes queue behind them.
 const CHUNKS_AT_ONCE: usize = 4;
-/// Commands that delete what epochs replaced, before the next epoch: as many as the largest one leaves work for.
+/// Maximum commands that delete replaced rows before the next re-key. Enough for what the largest re-key
+/// leaves.
 const SWEEPS_AT_ONCE: u32 = 64;
-/// How long holders may take to look at an attempt.
+/// How long holders may take to verify an attempt.
 const VERIFY_TIMEOUT: Duration = Duration::from_secs(30);
-/// The pause after an attempt that came to nothing.
+/// Delay after a failed attempt.
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
 
-/// Why an attempt at an epoch came to nothing. Nothing is lost by that: the next one begins anew.
+/// Why a re-key attempt failed. Nothing is lost: the next attempt starts from scratch.
 #[derive(Debug, thiserror::Error)]
 enum Failed {
     #[error("this node holds no keys")]
     Sealed,
-    #[error("the control group took a step not in time")]
+    #[error("the control group did not commit a re-key step in time")]
     NotTaken,
-    #[error("the control group refused a step: {0:?}")]
+    #[error("the control group rejected a re-key step: {0:?}")]
     Refused(Rejection),
-    #[error("{0} nodes can keep shares of a new root, which is too few")]
+    #[error("too few nodes can store shares of a new root: {0}")]
     TooFewHolders(usize),
-    #[error("{0} vaults took their shares of the new root, which is too few")]
+    #[error("too few vaults stored their shares of the new root: {0}")]
     TooFewShares(usize),
-    #[error("the attempt was not found right by enough nodes in time")]
+    #[error("too few nodes verified the attempt in time")]
     NotVerified,
     #[error(transparent)]
     Unfit(#[from] NodeError),
@@ -90,7 +91,7 @@ impl From<KeyringError> for Failed {
     }
 }
 
-/// Does what is due whenever this node leads the control group. Ends with the node.
+/// Runs due re-key steps whenever this node leads the control group. Runs until the node shuts down.
 pub(crate) async fn drive(shared: Arc<Shared>) -> Result<(), NodeError> {
     let control = shared.groups()?.control().clone();
     let mut changed = shared.custodian.watch();
@@ -105,7 +106,7 @@ pub(crate) async fn drive(shared: Arc<Shared>) -> Result<(), NodeError> {
                 Ok(false) => {}
                 Err(Failed::Unfit(error)) => return Err(error),
                 Err(failed) => {
-                    tracing::warn!(%failed, "an epoch was not finished; it is tried again");
+                    tracing::warn!(%failed, "re-key failed; retrying");
                     tokio::time::sleep(RETRY_PAUSE).await;
                 }
             }
@@ -115,7 +116,7 @@ pub(crate) async fn drive(shared: Arc<Shared>) -> Result<(), NodeError> {
     }
 }
 
-/// Does one thing that is due; says whether there was one.
+/// Runs one due step and returns whether there was one.
 async fn step(
     shared: &Arc<Shared>,
     waiting: &mut Waiting,
@@ -128,7 +129,8 @@ async fn step(
         propose(shared, Command::ExpandErasure(id).encode()).await?;
         return Ok(true);
     }
-    // What ends earlier erasures comes first: epochs may follow each other without a pause, or come to nothing again and again.
+    // Steps that complete earlier erasures come first, because re-keys may run back to back or fail
+    // repeatedly.
     if let Some(said) = control.with_view(|view| lease_expiry::to_say(view, shared))?? {
         propose(shared, Command::LeaseOver(said).encode()).await?;
         return Ok(true);
@@ -152,11 +154,11 @@ async fn step(
     }
     let epoch = control.with_view(control::epoch)??;
     if epoch.is_some_and(|epoch| epoch.pending.is_some()) {
-        // A leader before this one began it, and nothing is due that would replace it.
+        // A previous leader started this attempt, and no due re-key would replace it.
         give_up(shared).await;
         return Ok(true);
     }
-    // Any epoch would make an export that is under way useless.
+    // Any re-key would invalidate an export in progress.
     if waits {
         return Ok(sweeps > 0);
     }
@@ -167,8 +169,8 @@ async fn step(
     Ok(sweeps > 0)
 }
 
-/// What this node said of its vault, to be said again: an attestation moves only so many erasures on, and nobody else may
-/// have anything new to say.
+/// Returns this node's last attestation if it must be repeated. One attestation advances a limited number of
+/// erasures, and no other node may have a new one.
 fn to_repeat(view: &dyn StateView, shared: &Shared) -> Result<Option<AttestDestroyed>, Fault> {
     if !control::destruction_is_due(view)? || shared.signer.standing(view)? != Registered::Own {
         return Ok(None);
@@ -182,14 +184,14 @@ async fn propose(shared: &Arc<Shared>, command: impl Into<Bytes>) -> Result<(), 
     done(&reply.map_err(|_| Failed::NotTaken)?)
 }
 
-/// Stages what was prepared. Its commands have an order and only this node proposes them, so that they need not wait for each other.
+/// Stages the prepared chunks. They are ordered and only this node proposes them, so they can be pipelined.
 async fn stage(shared: &Arc<Shared>, chunks: Vec<Vec<u8>>) -> Result<(), Failed> {
     let control = shared.groups()?.control().clone();
     let chunks: Vec<Bytes> = chunks.into_iter().map(Bytes::from).collect();
     for some in chunks.chunks(CHUNKS_AT_ONCE) {
         let replies = timeout(COMMAND_TIMEOUT, control.propose_many(some.to_vec())).await;
         let replies = replies.map_err(|_| Failed::NotTaken)?;
-        // A node that has much to do may refuse one. Those behind it come too early then.
+        // An overloaded node may reject one, and the following ones then arrive out of order.
         let taken: Vec<Bytes> = replies.into_iter().map_while(Result::ok).collect();
         taken.iter().try_for_each(|reply| done(reply))?;
         for chunk in &some[taken.len()..] {
@@ -208,7 +210,7 @@ fn done(reply: &[u8]) -> Result<(), Failed> {
     }
 }
 
-/// Thaws the pages of an attempt that will not be finished.
+/// Aborts an attempt that will not be finished, which unfreezes its pages.
 async fn give_up(shared: &Arc<Shared>) {
     let Ok(groups) = shared.groups() else { return };
     let epoch = groups.control().with_view(control::epoch);
@@ -219,26 +221,28 @@ async fn give_up(shared: &Arc<Shared>) {
             attempt: epoch.last_attempt,
         };
         if let Err(failed) = propose(shared, command.encode()).await {
-            tracing::warn!(%failed, "an attempt at an epoch was not given up");
+            tracing::warn!(%failed, "failed to abort a re-key attempt");
         }
     }
 }
 
-/// Who gets the new root, and how it is shared among those of them that vote and among recovery holders.
+/// The processes that receive the new root, and how it is shared among the voters among them and the recovery
+/// holders.
 struct Recipients {
     processes: Vec<Process>,
     sharing: control::Sharing,
 }
 
-/// All admitted nodes that answer, have bound their ids to their disks, and have not said that they hold none for good.
+/// Selects all admitted nodes that respond, have bound their ids to their disks, and have not permanently
+/// retired their keys.
 ///
-/// Whoever is named here counts as a holder, and does not begin on an empty disk: a node that has not started may still
-/// have to.
+/// A selected node counts as a holder and may not start on an empty disk. A node that has not started yet may
+/// still need to.
 async fn recipients(shared: &Arc<Shared>) -> Result<Recipients, Failed> {
     let control = shared.groups()?.control().clone();
     let (own, members) = (shared.config.node_id, control.leadership().members);
     let wanted = control.with_view(|view| wanted_holders(view, &members))??;
-    // One that is out of the group would not learn that there is an attempt.
+    // A node outside the group would not learn of the attempt.
     let given = control.with_view(may_be_given)??.into_iter();
     let given: Vec<NodeId> = given.filter(|id| members.nodes.contains_key(id)).collect();
     let others: BTreeSet<NodeId> = given.iter().chain(&wanted.recovery).copied().collect();
@@ -260,15 +264,16 @@ async fn recipients(shared: &Arc<Shared>) -> Result<Recipients, Failed> {
     })
 }
 
-/// The nodes that should keep shares of the root.
+/// The nodes that should store shares of the root.
 pub(super) struct WantedHolders {
     pub(crate) voters: Vec<NodeId>,
-    /// Voters that are suspended, and keep none: with each of them it must not take fewer shares.
+    /// Number of suspended voters. They store no share, but must not lower the threshold.
     pub(crate) suspended: usize,
     pub(crate) recovery: Vec<NodeId>,
 }
 
-/// All that may: voters, and recovery holders that are members, if two voters are there to look at what is made.
+/// Returns all eligible holders: the voters, and the recovery holders that are members, provided that there
+/// are two voters to verify the re-key.
 pub(super) fn wanted_holders(view: &dyn StateView, members: &Members) -> Result<WantedHolders, Fault> {
     let (sharers, recovery) = (may_keep_share(view)?, control::recovery_holders(view)?);
     let barred = control::suspended(view)?;
@@ -286,14 +291,14 @@ pub(super) fn wanted_holders(view: &dyn StateView, members: &Members) -> Result<
     })
 }
 
-/// Nodes that a root may be given to.
+/// Returns the nodes that may receive a root.
 pub(crate) fn may_be_given(view: &dyn StateView) -> Result<Vec<NodeId>, Fault> {
     let recovery = control::recovery_holders(view)?;
     let given = recipients_in(view)?.map(|node| node.id);
     Ok(given.filter(|id| !recovery.contains(id)).collect())
 }
 
-/// Nodes that a share of a root that is made now may be given to.
+/// Returns the nodes that may receive a share of a newly generated root.
 fn may_keep_share(view: &dyn StateView) -> Result<Vec<NodeId>, Fault> {
     let staying = recipients_in(view)?.filter(|node| node.state != NodeState::Leaving);
     Ok(staying.map(|node| node.id).collect())
@@ -312,7 +317,7 @@ async fn make_or_give_up(shared: &Arc<Shared>, keys: Vec<Kid>, retries: &mut Ret
     match &made {
         Ok(()) => retries.succeeded(),
         Err(Failed::TooFewShares(_)) => retries.failed(Instant::now()),
-        // Other reasons pass by themselves.
+        // Other failures are transient.
         Err(_) => {}
     }
     if made.is_err() {
@@ -321,8 +326,8 @@ async fn make_or_give_up(shared: &Arc<Shared>, keys: Vec<Kid>, retries: &mut Ret
     made
 }
 
-/// Makes the next epoch, without these keys. None of them: nothing is left out, the root and its holders change, and so do some
-/// pages' keys if all are to.
+/// Re-keys to the next epoch, leaving out these keys. With no keys, only the root and its holders change,
+/// plus some page keys during a full re-key.
 async fn make_epoch(shared: &Arc<Shared>, keys: Vec<Kid>) -> Result<(), Failed> {
     let control = shared.groups()?.control().clone();
     let count = keys.len();
@@ -342,7 +347,7 @@ async fn make_epoch(shared: &Arc<Shared>, keys: Vec<Kid>) -> Result<(), Failed> 
     };
     propose(shared, Command::BeginEpoch(begin).encode()).await?;
     failpoint::reached(Failpoint::EpochBegun);
-    // If the attempt comes to nothing, its root leads to all that is alive now.
+    // If the attempt fails, its root can unwrap every key that is live now.
     let held = shared.keyring.expect_root(before.epoch)?;
     let sharing = dealing(&recipients.sharing)?;
     let PreparedEpoch {
@@ -375,10 +380,10 @@ async fn make_epoch(shared: &Arc<Shared>, keys: Vec<Kid>) -> Result<(), Failed> 
         time: env::now(),
     };
     let handed_in = async { failpoint::reached(Failpoint::SwitchProposed) };
-    // In this order: the first is begun before the second.
+    // Order matters: the proposal starts before the failpoint is reached.
     let (switched, ()) = join(propose(shared, Command::SwitchEpoch(switch).encode()), handed_in).await;
     switched?;
-    tracing::info!(epoch, attempt, keys = count, "an epoch begins");
+    tracing::info!(epoch, attempt, keys = count, "starting a re-key");
     Ok(())
 }
 
@@ -408,8 +413,8 @@ async fn prepare(
     prepared.map_err(Failed::from)
 }
 
-/// Brings the new root to the memories of all who were named to get it, and its shares to the vaults of its holders. Says
-/// what is public of it, with those whose vaults keep their shares.
+/// Sends the new root to the memory of all recipients and its shares to the holders' vaults. Returns the
+/// root's public commitments, with the holders whose vaults stored their shares.
 async fn install(
     shared: &Arc<Shared>,
     slot: Slot,
@@ -431,12 +436,12 @@ async fn install(
                 kept.push(own);
             }
             Err(error) if error.is_passing() => {
-                tracing::warn!(%error, "the vault does not take its share of a new root");
+                tracing::warn!(%error, "the vault failed to store its share of a new root");
             }
             Err(error) => return Err(NodeError::from(error).into()),
         }
     }
-    // A recovery holder keeps a share of what it is never given.
+    // A recovery holder stores a share but never receives the root.
     let is_given = |node: &NodeId| recipients.processes.iter().any(|process| process.node == *node);
     let given = recipients.processes.iter().map(|process| process.node);
     let others: BTreeSet<NodeId> = given.chain(sharing.holders.iter().copied()).collect();
@@ -461,7 +466,7 @@ async fn install(
     Ok(made)
 }
 
-/// Waits until enough nodes have looked at the attempt.
+/// Waits until enough nodes have verified the attempt.
 async fn await_verified(shared: &Arc<Shared>, attempt: u32) -> Result<(), Failed> {
     let control = shared.groups()?.control().clone();
     let mut changed = shared.custodian.watch();
@@ -476,7 +481,7 @@ async fn await_verified(shared: &Arc<Shared>, attempt: u32) -> Result<(), Failed
             Ok::<_, Fault>(root.flatten().map(|root| root.is_verified()))
         })??;
         match verified {
-            // A verifier gave it up.
+            // A verifier aborted the attempt.
             None => return Err(Failed::NotVerified),
             Some(true) => return Ok(()),
             Some(false) => {}

@@ -1,4 +1,5 @@
-//! Erasures: from a request to a fence that every later read on every node obeys, and how far each one is.
+//! Erasure requests and their progress. A request commits a fence, which every later read on every node
+//! enforces.
 
 use std::time::Duration;
 
@@ -23,9 +24,9 @@ use crate::groups::news;
 use crate::identity::requester::Asker;
 use crate::telemetry::metrics;
 
-/// Steps that a slow watcher may be behind.
+/// Number of updates buffered for a slow watcher.
 const WATCH_BUFFER: usize = 4;
-/// How often an erasure is looked at although nothing seems to have changed.
+/// How often an erasure is polled when there is no change notification.
 const WATCH_INTERVAL: Duration = Duration::from_secs(1);
 
 /// What to erase.
@@ -34,76 +35,78 @@ pub enum ErasureTarget {
     Subject(String),
     /// A conversation.
     Conversation(ConversationName),
-    /// The tenant. Takes two people.
+    /// The tenant. Requires two people.
     Tenant,
 }
 
-/// A request, checked against the limits.
+/// An erasure request, already validated against the limits.
 pub struct ErasureRequest {
-    /// What.
+    /// What to erase.
     pub target: ErasureTarget,
     /// May be empty, except for a tenant.
     pub request_id: String,
-    /// Why, as the API numbers it.
+    /// The reason, as numbered in the API.
     pub reason: u8,
-    /// Wait for no period.
+    /// Re-key without waiting for the next period.
     pub urgent: bool,
-    /// Seconds after the fence in which nothing is destroyed.
+    /// Seconds after the fence during which nothing is destroyed.
     pub hold_s: u32,
-    /// What only the requester has: the log commits to it.
+    /// A secret that only the requester has. The transparency log commits to it.
     pub nonce: Option<[u8; 32]>,
-    /// Whether the caller may be the first to ask: for a tenant that takes a dpo.
+    /// Whether the caller may start the erasure. For a tenant, this requires a DPO.
     pub may_begin: bool,
-    /// Whether the request id is among this person's own, else among the tenant's: a person who asks for its own erasure
-    /// must neither take an id that somebody else needs nor learn that somebody took one.
+    /// Whether the request id is scoped to this person instead of the tenant. A person who requests their own
+    /// erasure must neither use up an id that another caller needs nor learn that an id is in use.
     pub own_ids: bool,
-    /// Who asks: tells two people apart.
+    /// The requester's identity, which distinguishes the two people.
     pub person: Asker,
 }
 
-/// Whose erasures somebody sees.
+/// Which erasures a caller may see.
 #[derive(Clone)]
 pub enum ErasureViewer {
-    /// Any of any tenant: the caller acts for all of them.
+    /// Those of any tenant: the caller acts for all tenants.
     AnyTenant,
-    /// Any of the tenant.
+    /// All of the tenant's.
     Any,
-    /// Those that this person asked for, which the ticket shows where the cluster has forgotten who asked.
+    /// Those that this person requested. The ticket proves this once the cluster can no longer identify the
+    /// requester.
     Requester(Asker, Option<Ticket>),
 }
 
-/// An erasure and how far it is.
+/// An erasure and its progress.
 pub struct ErasureView {
     /// Its id.
     pub id: ErasureId,
-    /// What the control group knows.
+    /// The control group's record.
     pub row: ErasureRow,
-    /// Nodes that may still hold a root that leads to it.
+    /// Nodes that may still hold a root that can unwrap the erased keys.
     pub missing: Vec<NodeId>,
-    /// Whether the key trees of the current epoch are in no backup destination yet.
+    /// Whether the current epoch's key trees have not yet been exported to any backup destination.
     pub unexported: bool,
-    /// Nodes in whose files something of it may be left, unreadable.
+    /// Nodes whose files may still contain unpurged ciphertext.
     pub unpurged: Vec<NodeId>,
 }
 
-/// What a request gave.
+/// The result of an erasure request.
 pub struct Requested {
     /// The erasure.
     pub view: ErasureView,
-    /// Whether this request began it.
+    /// Whether this request started it.
     pub created: bool,
-    /// What opens the receipt's commitment for whoever asked (erasure.md §6.3); none if the name of what is erased was not
-    /// said, or the key is gone.
+    /// The ticket with which the requester opens the receipt's commitment (docs/design/erasure.md#receipts).
+    /// `None` if the request did not give the target's name or the key is erased.
     pub ticket: Option<Ticket>,
 }
 
 impl Edge {
-    /// Requests an erasure; says whether this call began it. `FENCED` is in effect on every node when this returns.
+    /// Requests an erasure and reports whether this call started it. `FENCED` is in effect on every node when
+    /// this returns.
     pub async fn erase(&self, tenant: &TenantId, request: ErasureRequest) -> ApiResult<Requested> {
         let begun = Instant::now();
         self.inner.quota.take(tenant, 1)?;
         let tenant = self.known_tenant(tenant).await?;
-        // What is named must be what is in use now: a name may have got another key on another node.
+        // Resolve the name against current state: another node may have assigned it a new key.
         self.inner.keys.barrier().await?;
         let id = self.erasure_id(&tenant, &request)?;
         let target = match self.erasure_row(&id)? {
@@ -112,15 +115,17 @@ impl Edge {
             }
             Some(known) => known.target,
             None if !request.may_begin => {
-                let message = "a tenant's erasure is begun by the role dpo and confirmed by a second person";
+                let message =
+                    "a tenant's erasure must be started by the role dpo and confirmed by a second person";
                 return Err(ApiError::new(ErrorCode::PermissionDenied, "ROLE", message));
             }
             None => self.target(&tenant, &request.target).await?,
         };
-        // Without a key there is nothing left for a second person to decide.
+        // Once the key is erased, there is nothing left for a second person to confirm.
         let requester = self.requester(target, &id, &request.person)?.unwrap_or_default();
         let mut namesakes = match &request.target {
-            // Fenced ones too: the erasure that has one is not taken back while this one stands.
+            // Include fenced keys, so that the erasure that fenced one cannot be cancelled while this one is
+            // in effect.
             ErasureTarget::Subject(subject) => self.inner.keys.subjects(&tenant, subject)?,
             ErasureTarget::Tenant => self.inner.keys.tenants_in_use(tenant.id())?,
             ErasureTarget::Conversation(_) => Vec::new(),
@@ -140,7 +145,7 @@ impl Edge {
             time: env::now(),
         });
         let opening = self.opening(&tenant, &request.target, target)?;
-        // Waiting for a majority may take long.
+        // Release the keys first: waiting for a quorum may take a long time.
         drop(tenant);
         let reply = self.inner.groups.propose_control(command.encode().into()).await?;
         match Reply::decode(&reply).map_err(Fault::from)? {
@@ -148,10 +153,10 @@ impl Edge {
                 self.spread().await.map_err(ApiError::after_the_effect)?;
                 metrics::took(&metrics::FENCE, begun.elapsed(), &[]);
                 let view = self.erasure_view(&id)?;
-                let view = view.ok_or_else(|| ApiError::internal("an erasure vanished"))?;
+                let view = view.ok_or_else(|| ApiError::internal("an erasure is missing from the state"))?;
                 if view.row.state.cancelled().is_some() {
                     let message =
-                        "the erasure of this request was taken back; a new one needs a new request id";
+                        "the erasure with this request id was cancelled; a new one needs a new request id";
                     return Err(ApiError::precondition("CANCELLED", message));
                 }
                 let ticket = opening.and_then(|opening| opening.ticket(&id));
@@ -162,11 +167,11 @@ impl Edge {
                 })
             }
             Reply::Rejected(rejection) => Err(refused(rejection)),
-            Reply::Done | Reply::Keys(_) => Err(ApiError::internal("an erasure got another reply")),
+            Reply::Done | Reply::Keys(_) => Err(ApiError::internal("unexpected reply to an erasure command")),
         }
     }
 
-    /// The key of what is to be erased.
+    /// Returns the key of the erasure's target.
     async fn target(&self, tenant: &Tenant, target: &ErasureTarget) -> ApiResult<Kid> {
         match target {
             ErasureTarget::Subject(subject) => {
@@ -182,7 +187,7 @@ impl Edge {
                     let id = self.resolve(tenant, name).await?;
                     self.conversation(tenant, &id, field).await
                 };
-                // The request has its own names for what a read names its conversation by.
+                // An erasure request uses other field names for the conversation than a read does.
                 let known = found.await.map_err(|error| ApiError {
                     field: error.field.as_ref().map(|_| field.to_owned()),
                     ..error
@@ -193,13 +198,14 @@ impl Edge {
         }
     }
 
-    /// Learns here what is recorded now, and lets the other nodes know, so that they refuse appends and end streams by the
-    /// time of the answer. A node that does not say that it knows is given time, and not waited for longer: it learns of a
-    /// fence before it opens anything again, and before it says of a message that it is readable.
+    /// Applies the committed control state on this node and waits for the other nodes to apply it, so that
+    /// they reject appends and end streams before the response is sent. A node that does not confirm is
+    /// waited for only until the deadline: it applies the fence before it decrypts anything again, and before
+    /// it reports a message as readable.
     pub(crate) async fn spread(&self) -> ApiResult<()> {
         let control_index = self.inner.keys.barrier().await?;
         let control = self.inner.groups.control();
-        // Recovery holders take no message.
+        // Recovery holders accept no messages.
         let (nodes, silent) = control.with_view(|view| {
             Ok::<_, Fault>((control::admitted(view)?, control::recovery_holders(view)?))
         })??;
@@ -215,7 +221,7 @@ impl Edge {
                 .await_applied(node, control_index, FENCE_SPREAD)
                 .await;
             if let Err(error) = told {
-                tracing::debug!(%node, %error, "a node has not said that it applied a fence");
+                tracing::debug!(%node, %error, "a node did not confirm that it applied a fence");
                 tokio::time::sleep_until(deadline).await;
             }
         });
@@ -223,7 +229,7 @@ impl Edge {
         Ok(())
     }
 
-    /// One erasure; without a tenant that of any.
+    /// Returns one erasure. Without a tenant, it may belong to any tenant.
     pub async fn erasure(
         &self,
         tenant: Option<&TenantId>,
@@ -234,8 +240,9 @@ impl Edge {
         self.readable_erasure(tenant, id, viewer)
     }
 
-    /// An erasure of this tenant. When the tenant itself is erased nothing leads from its name to its key any more: its
-    /// erasures are seen by callers who act for all tenants, and by those of a tenant that has no keys either.
+    /// Returns an erasure of this tenant if the viewer may see it. Once the tenant itself is erased, its name
+    /// no longer resolves to its key. Its erasures are then visible to callers that act for all tenants, and
+    /// to callers whose tenant has no keys either.
     fn readable_erasure(
         &self,
         tenant: Option<&TenantId>,
@@ -277,7 +284,7 @@ impl Edge {
         Ok(row.is_some_and(|row| matches!(row.state, KeyState::Erased { .. })))
     }
 
-    /// A tenant's erasures, newest first, after a token. Says the token of the next page.
+    /// Lists a tenant's erasures, newest first, starting after a token. Also returns the next page's token.
     pub async fn erasures(
         &self,
         tenant: &TenantId,
@@ -305,7 +312,8 @@ impl Edge {
         Ok((page, next))
     }
 
-    /// An erasure as it is now and after every step; `is_final` says after which one the stream ends.
+    /// Streams an erasure's current state and every later change. The stream ends after the first state that
+    /// satisfies `is_final`.
     pub async fn watch_erasure(
         &self,
         tenant: Option<TenantId>,
@@ -333,7 +341,7 @@ impl Edge {
                         last = now;
                     }
                     Err(error) => {
-                        // A caller that is gone needs no reason.
+                        // If the caller has disconnected, the error is not needed.
                         let _gone = out.send(Err(error)).await;
                         return;
                     }
@@ -347,7 +355,8 @@ impl Edge {
                     () = out.closed() => return,
                     () = news(&mut applied, WATCH_INTERVAL) => {}
                 }
-                // Whoever may see it may see how it ends, also once nobody knows any more who asked.
+                // Access was checked at the start, so the watcher sees the end even once the requester can no
+                // longer be identified.
                 next = edge.known_erasure(&id);
             }
         });
@@ -371,13 +380,14 @@ impl Edge {
     }
 }
 
-/// Whether nobody is missing any more, and an erasure is not through yet: a node's word moves only so many on, and the next word
-/// the others. Who is told of it now takes its grade for the last.
+/// Returns whether no holder is missing but the erasure's final grade is not yet recorded. One attestation
+/// advances a limited number of erasures, and the next advances the rest. A watcher that saw this state would
+/// mistake its grade for the final one.
 fn is_settling(state: ErasureState, missing: &[NodeId]) -> bool {
     matches!(state, ErasureState::Destroyed { full: None, .. }) && missing.is_empty()
 }
 
-/// What is told of an erasure that is not there, or not for the caller.
+/// The error for an erasure that does not exist or that the caller may not see.
 pub(super) fn absent() -> ApiError {
     ApiError::not_found("erasure_id", "no such erasure")
 }
@@ -406,18 +416,19 @@ pub(super) fn refused(rejection: Rejection) -> ApiError {
                 "this request id was used for another request",
             )
         },
-        // Its last erasure is through, and nothing has that name since.
+        // The name's last erasure is complete, and the name has not been reused.
         Rejection::NoSuchKey | Rejection::KeyErased => {
-            ApiError::not_found("target", "there is nothing of this name")
+            ApiError::not_found("target", "nothing with this name exists")
         }
         Rejection::NoSuchErasure => ApiError::not_found("erasure_id", "no such erasure"),
         Rejection::TooLate => ApiError::precondition(
             "TOO_LATE",
-            "keys of the erasure are destroyed, or what it belongs to is being erased",
+            "keys of the erasure are already destroyed, or the target's owner is being erased",
         ),
         Rejection::AskedAgain => ApiError::precondition(
             "ASKED_AGAIN",
-            "somebody asked for an erasure of the same name later, and was told that nothing of it can be read",
+            "a later erasure of the same name supersedes this one, and its requester was notified that the \
+             data is unreadable",
         ),
         Rejection::GenesisDone
         | Rejection::KeyNotErased
@@ -449,7 +460,7 @@ pub(super) fn refused(rejection: Rejection) -> ApiError {
         | Rejection::NodeFar
         | Rejection::NotJudged
         | Rejection::TenantMade
-        | Rejection::AnotherLeaves => ApiError::internal("an erasure was refused"),
+        | Rejection::AnotherLeaves => ApiError::internal("the control group rejected an erasure command"),
     }
 }
 

@@ -1,5 +1,6 @@
-//! Who asked for an erasure. The cluster can tell for as long as what is erased has its key, and forgets it with that: no name can
-//! be guessed against what is left. After that, whoever has the ticket shows by it that the erasure is the own one.
+//! Identifies the requester of an erasure. The cluster can do so only while the target's key exists, so that
+//! afterwards no name can be guessed from what remains. From then on, the requester proves ownership of the
+//! erasure with the ticket.
 
 use eunoe_core::control::{self, ErasureRow};
 use eunoe_crypto::{KeyKind, RequesterKey};
@@ -14,7 +15,7 @@ use crate::chat::{ConversationName, Edge};
 use crate::identity::requester::Asker;
 
 impl Edge {
-    /// The id of the erasure that is asked for: the same request gives the same.
+    /// Returns the id of the requested erasure. The same request id yields the same erasure id.
     pub(crate) fn erasure_id(&self, tenant: &Tenant, request: &ErasureRequest) -> ApiResult<ErasureId> {
         match (request.request_id.as_str(), &request.target) {
             ("", _) => Ok(ErasureId(random_id()?)),
@@ -25,8 +26,8 @@ impl Edge {
         }
     }
 
-    /// The same for somebody who asks for the own erasure: the id is made under the key that goes. One that was begun is found as long
-    /// as its key is there, also when the name was used again since.
+    /// Returns the id for a person who requests their own erasure, derived from the key to be erased. An
+    /// erasure that has started is found while its key exists, even if the name has since been reused.
     fn own_erasure(&self, tenant: &Tenant, subject: &str, request_id: &str) -> ApiResult<ErasureId> {
         let of = |kid| {
             let key = self.requester_key(kid)?;
@@ -49,7 +50,7 @@ impl Edge {
         Ok(blind.map(|blind| RequesterKey::derive(&blind)))
     }
 
-    /// MAC of who asks for the erasure of a key; none once the key is gone.
+    /// Returns the MAC that identifies the requester of a key's erasure. `None` once the key is erased.
     pub(crate) fn requester(
         &self,
         target: Kid,
@@ -61,7 +62,8 @@ impl Edge {
         Ok(mac.map(|mac| control::requester(mac, person.by_token)))
     }
 
-    /// Whether an erasure is of what is named, as far as anybody can tell: once its key is gone, nothing says what it was of.
+    /// Returns whether an erasure is for the named target, as far as can be determined. Once its key is
+    /// erased, nothing records its target.
     pub(crate) fn is_of(
         &self,
         tenant: &Tenant,
@@ -78,7 +80,7 @@ impl Edge {
         Ok(known.kind == kind.tag() && opening.is_none_or(|opening| opening.opens()))
     }
 
-    /// Whether a ticket shows that an erasure was asked for by whoever has it.
+    /// Returns whether a ticket proves that its bearer requested the erasure.
     pub(crate) fn is_shown_by(
         &self,
         ticket: Option<&Ticket>,

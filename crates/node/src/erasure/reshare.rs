@@ -1,6 +1,7 @@
-//! When the root is to be shared anew although nothing is erased: because the voters are other nodes than its holders, because
-//! a holder lost its share, or because the log's key has to change with it (erasure.md §4.5, §4.9). Each day without it is a day on which fewer lost vaults end
-//! all data.
+//! Decides when to reshare the root although nothing is being erased: the voters differ from the holders, a
+//! holder lost its share, or the transparency log's key must be rotated with the root
+//! (docs/design/erasure.md#erasure-flow, docs/design/erasure.md#membership-changes). Until the root is
+//! reshared, fewer lost vaults suffice to lose all data.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,24 +20,25 @@ use crate::peer::outcome::PeerState;
 /// How often holders are compared with voters.
 const INTERVAL: Duration = Duration::from_secs(2);
 
-/// A run of a node's process.
+/// One run of a node's process.
 type Process = (NodeId, BootId);
 
-/// When holders were compared last, and for whom the root was to be shared anew.
+/// When holders were last compared, and which processes needed a reshare.
 #[derive(Default)]
 pub(super) struct Refresh {
     looked: Option<Instant>,
-    /// Those who had no share then, and have not had one since.
+    /// The processes that had no share then and have had none since.
     lacking: Vec<Process>,
     /// The last root that they had no share of.
     root: [u8; 32],
-    /// How long they wait for another one.
+    /// Backoff before the next reshare for them.
     pauses: Pauses,
 }
 
 impl Refresh {
-    /// Whether another root is of use `now`, by who keeps a share of this one. A vault that is away takes none
-    /// of the next one either: if it left the same ones out, they wait longer each time, for `most` at most.
+    /// Returns whether a reshare is useful `now`, given which processes store a share of this root. An
+    /// unavailable vault would not store the next share either, so if a reshare left the same processes out,
+    /// the delay grows, up to `max_delay`.
     fn is_of_use(&mut self, kept: &[(Process, bool)], root: [u8; 32], now: Instant, most: Duration) -> bool {
         self.lacking.retain(|process| !kept.contains(&(*process, true)));
         let lacking = kept.iter().filter(|(_, keeps)| !keeps);
@@ -55,8 +57,8 @@ impl Refresh {
     }
 }
 
-/// Whether the root should be shared anew, and can be: a voter that answers keeps no share of it that counts, or somebody
-/// keeps one who does not vote any more. A holder that does not answer is waited for.
+/// Returns whether the root should and can be reshared: a responsive voter has no valid share, or a node that
+/// is no longer a voter has one. An unresponsive holder is waited for.
 pub(super) async fn is_due(shared: &Arc<Shared>, refresh: &mut Refresh) -> Result<bool, NodeError> {
     let now = Instant::now();
     if refresh.looked.is_some_and(|looked| now < looked + INTERVAL) || shared.keyring.unsealed().is_err() {
@@ -73,7 +75,7 @@ pub(super) async fn is_due(shared: &Arc<Shared>, refresh: &mut Refresh) -> Resul
     }
     let members = control.leadership().members;
     let wanted = control.with_view(|view| wanted_holders(view, &members))??;
-    // With most of them suspended too few vaults are left for a new root: the old one stays where it is.
+    // With most voters suspended, too few vaults remain for a new root, so keep the old one.
     if wanted.voters.len() <= wanted.suspended {
         return Ok(false);
     }
@@ -81,7 +83,8 @@ pub(super) async fn is_due(shared: &Arc<Shared>, refresh: &mut Refresh) -> Resul
     if made.kept.iter().any(|id| !wanted.contains(id)) {
         return Ok(true);
     }
-    // One that ended before it could say that its vault has a share does not count as a holder, whatever it has.
+    // A node that stopped before it acknowledged its share does not count as a holder, whatever its vault
+    // contains.
     let keeps = |id: NodeId, kept: Option<bool>| made.kept.contains(&id) && kept == Some(true);
     let others = others_at_work(shared, &wanted).await.into_iter();
     let others = others.map(|state| ((state.node, state.boot), keeps(state.node, state.share_kept)));
@@ -94,7 +97,7 @@ pub(super) async fn is_due(shared: &Arc<Shared>, refresh: &mut Refresh) -> Resul
     Ok(refresh.is_of_use(&kept, made.root_commit, now, most))
 }
 
-/// Asks all others of these nodes; answers what those say that have begun and have a lease.
+/// Pings the other nodes in `nodes` and returns the states of those that have started and hold a lease.
 pub(super) async fn others_at_work(shared: &Shared, nodes: &[NodeId]) -> Vec<PeerState> {
     let others = nodes.iter().filter(|id| **id != shared.config.node_id);
     let states = join_all(others.map(|id| shared.peers.ping(*id))).await;
@@ -132,12 +135,15 @@ mod tests {
         let mut is_of_use = |kept: &[(Process, bool)], root| refresh.is_of_use(kept, [root; 32], now, MOST);
         let (two, three) = (process(2), process(3));
         assert!(is_of_use(&[(three, false)], 1));
-        assert!(is_of_use(&[(three, false)], 1), "the attempt came to nothing");
+        assert!(is_of_use(&[(three, false)], 1), "the attempt failed");
         assert!(!is_of_use(&[(three, false)], 2));
-        assert!(is_of_use(&[(two, false), (three, false)], 2), "another one");
+        assert!(
+            is_of_use(&[(two, false), (three, false)], 2),
+            "another node lacks a share"
+        );
         assert!(!is_of_use(&[(two, true), (three, false)], 3));
         let three = (three.0, BootId([1; 16]));
-        assert!(is_of_use(&[(three, false)], 3), "its process is another");
+        assert!(is_of_use(&[(three, false)], 3), "its process restarted");
         assert!(!is_of_use(&[(three, true)], 4));
         assert!(is_of_use(&[(three, false)], 4), "it lost its share");
     }

@@ -1,5 +1,5 @@
-//! When another root is tried after one of which too few vaults took their shares. The transparency log names every attempt for good,
-//! so they become rare while nothing changes.
+//! Schedules the next re-key attempt after too few vaults stored their shares. The transparency log records
+//! every attempt permanently, so attempts back off while nothing changes.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,32 +13,33 @@ use crate::backoff::Pauses;
 use crate::context::Shared;
 use crate::error::NodeError;
 
-/// How often is looked whether something changed; also the shortest pause.
+/// How often to check for a change. Also the minimum backoff.
 const INTERVAL: Duration = Duration::from_secs(1);
-/// The longest pause, also where erasures may wait for longer.
+/// The maximum backoff, even if the epoch period is longer.
 const PAUSE_MAX: Duration = Duration::from_secs(600);
 
-/// What decides whether enough vaults take their shares.
+/// The conditions that determine whether enough vaults store their shares.
 #[derive(Default)]
 struct Takers {
-    /// Those whose vaults would take one now, as far as they say.
+    /// The processes that report that their vaults would store a share now.
     processes: Vec<Process>,
-    /// Of so many voters it takes most.
+    /// The number of voters, of which a majority is required.
     voters: usize,
 }
 
-/// The attempts since a root was shared.
+/// Tracks the failed attempts since a root was last shared.
 pub(super) struct Retries {
     most: Duration,
-    /// Until the next attempt is due if nothing changes.
+    /// The delay until the next attempt if nothing changes.
     pauses: Pauses,
     looked: Option<Instant>,
-    /// As they were before the last attempt. Before the first that failed nobody looked, so that the second one follows soon.
+    /// The conditions before the last attempt. They are not collected before the first failure, so the second
+    /// attempt follows soon.
     takers: Takers,
 }
 
 impl Retries {
-    /// An erasure waits for `period` for its epoch. No pause is longer.
+    /// `period` is how long an erasure waits for its re-key. The backoff never exceeds it.
     pub(crate) fn new(period: Duration) -> Self {
         Self {
             most: period.min(PAUSE_MAX),
@@ -48,17 +49,17 @@ impl Retries {
         }
     }
 
-    /// A root was shared.
+    /// Records that a root was shared.
     pub(crate) fn succeeded(&mut self) {
         *self = Self::new(self.most);
     }
 
-    /// Too few vaults took their shares.
+    /// Records that too few vaults stored their shares.
     pub(crate) fn failed(&mut self, now: Instant) {
         self.pauses.lengthen(now, INTERVAL, self.most);
     }
 
-    /// Whether it is time for an attempt. Whoever is told so makes it.
+    /// Returns whether an attempt is due. If so, the caller must make one.
     pub(crate) async fn are_due(&mut self, shared: &Arc<Shared>) -> Result<bool, NodeError> {
         let now = Instant::now();
         if !self.pauses.have_begun() {
@@ -72,7 +73,8 @@ impl Retries {
         Ok(self.is_time(takers, now))
     }
 
-    /// Whether the pause is over `now`, or somebody takes a share who did not before the last attempt, or it takes others.
+    /// Returns whether the backoff has elapsed `now`, a vault has become available since the last attempt, or
+    /// the number of voters has changed.
     fn is_time(&mut self, takers: Takers, now: Instant) -> bool {
         let is_new = |process: &Process| !self.takers.processes.contains(process);
         let has_changed = takers.processes.iter().any(is_new) || takers.voters != self.takers.voters;
@@ -84,7 +86,7 @@ impl Retries {
     }
 }
 
-/// Asks all who are to keep a share whether their vaults would take one.
+/// Asks all eligible holders whether their vaults would store a share.
 async fn ask(shared: &Arc<Shared>) -> Result<Takers, NodeError> {
     let control = shared.groups()?.control().clone();
     let members = control.leadership().members;
@@ -139,11 +141,11 @@ mod tests {
             retries.failed(now);
             is_time
         };
-        assert!(is_time(&[1], 3), "nobody looked before");
+        assert!(is_time(&[1], 3), "first observation");
         assert!(!is_time(&[1], 3));
         assert!(is_time(&[1, 2], 3), "a vault is back");
-        assert!(!is_time(&[1], 3), "it is gone again");
-        assert!(is_time(&[1], 4), "a node votes whose vault takes none");
+        assert!(!is_time(&[1], 3), "the vault is unavailable again");
+        assert!(is_time(&[1], 4), "a new voter's vault is unavailable");
         assert!(is_time(&[1, 5], 5));
         assert!(!is_time(&[5, 1], 5));
         assert!(is_time(&[5, 1], 4), "fewer vaults are enough");

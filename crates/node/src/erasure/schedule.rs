@@ -1,4 +1,4 @@
-//! Which fenced keys the next epoch erases.
+//! Selects the fenced keys that the next re-key erases.
 
 use std::collections::BTreeSet;
 
@@ -9,11 +9,11 @@ use tokio::time::Instant;
 
 use super::backlog::Waiting;
 
-/// Held erasures read at a time.
+/// Number of held erasures read per batch.
 const PAGE: usize = 1_024;
 
-/// Keys to erase `now`, by this node's clocks: those that waited long enough take the younger ones along, except those
-/// whose hold is not over.
+/// Returns the keys to erase `now`, by this node's clocks. Once one erasure has waited long enough, newer
+/// ones are included too, except those still on hold.
 pub(super) fn due(
     view: &dyn StateView,
     waiting: &mut Waiting,
@@ -22,14 +22,15 @@ pub(super) fn due(
     learn_holds(view, waiting, now)?;
     let mut candidates = control::under_way(view, Stage::Due, None, limits::EPOCH_ERASURES_MAX)?;
     candidates.extend(waiting.let_go(now.1, limits::EPOCH_ERASURES_MAX));
-    // Those that were held are older: they would wait for ever behind a stream of others.
+    // Oldest first: erasures released from a hold are older and would otherwise starve behind a stream of new
+    // ones.
     candidates.sort_unstable();
     waiting.look(now.1, candidates.iter().map(|(fence, _)| *fence));
     let (mut is_due, mut keys, mut let_go) = (false, Vec::new(), BTreeSet::new());
     for (fence, id) in candidates {
         let row = under_way(view, &id)?;
         if row.state != ErasureState::Fenced {
-            // It was held, and is erased or taken back.
+            // It was on hold, and has since been re-keyed or cancelled.
             let_go.insert((fence, id));
             continue;
         }
@@ -49,10 +50,11 @@ pub(super) fn due(
 }
 
 fn under_way(view: &dyn StateView, id: &ErasureId) -> Result<ErasureRow, Fault> {
-    control::erasure(view, id)?.ok_or_else(|| Fault::broken("an erasure under way is not there"))
+    control::erasure(view, id)?
+        .ok_or_else(|| Fault::broken("an erasure in progress is missing from the state"))
 }
 
-/// Sees the holds that came since the last time.
+/// Loads the holds added since the last call.
 fn learn_holds(view: &dyn StateView, waiting: &mut Waiting, now: (TimeMs, Instant)) -> Result<(), Fault> {
     loop {
         let page = control::under_way(view, Stage::Held, waiting.last_hold(), PAGE)?;

@@ -1,5 +1,5 @@
-//! What opens the commitment of a receipt: only whoever asked for the erasure gets it, and the cluster forgets it with the key
-//! (erasure.md §6.3).
+//! Tickets, which open a receipt's commitment. Only the requester of the erasure gets one, and the cluster
+//! loses the data for it when the key is erased (docs/design/erasure.md#receipts).
 
 use eunoe_core::control;
 use eunoe_crypto::SecretKey;
@@ -12,7 +12,7 @@ use crate::api_error::ApiResult;
 use crate::chat::conversations::by_external_ref;
 use crate::chat::{ConversationName, Edge};
 
-/// A ticket of an erasure that has no id yet.
+/// The data for a ticket, before the erasure has an id.
 pub(crate) struct Opening {
     realm: Realm,
     commit: [u8; 32],
@@ -23,7 +23,7 @@ pub(crate) struct Opening {
 }
 
 impl Edge {
-    /// What opens the commitment to a key, if the key is there and what was named is what it was made for.
+    /// Returns the data that opens a key's commitment, if the key exists and the target is given by name.
     pub(crate) fn opening(
         &self,
         tenant: &Tenant,
@@ -36,7 +36,7 @@ impl Edge {
             ErasureTarget::Conversation(ConversationName::ExternalRef(reference)) => {
                 by_external_ref(reference)
             }
-            // Whoever names it by the server's id has not said what it was made for.
+            // The server's id does not reveal the name that the key was created for.
             ErasureTarget::Conversation(ConversationName::Id(_)) => return Ok(None),
         };
         let realm = self.inner.keys.unsealed()?.realm();
@@ -57,13 +57,13 @@ impl Edge {
 }
 
 impl Opening {
-    /// Whether it opens the commitment: whether the key is of what was named.
+    /// Returns whether this opens the commitment, that is, whether the key belongs to the named target.
     pub(crate) fn opens(&self) -> bool {
         let (realm, kid, blind) = (&self.realm.0, &self.kid.0, self.blind.expose());
         subject_commitment(realm, kid, blind, &self.tenant, &self.reference) == self.commit
     }
 
-    /// The ticket; none if it would not open the commitment.
+    /// Returns the ticket, or `None` if it would not open the commitment.
     pub(crate) fn ticket(&self, id: &ErasureId) -> Option<Ticket> {
         let (kid, blind) = (self.kid.0, *self.blind.expose());
         let ticket = Ticket::new(id.0, self.commit, &self.tenant, &self.reference, kid, blind);

@@ -1,5 +1,6 @@
-//! A second look at each attempt at an epoch: every holder puts the new root together from the vaults, as it would have to
-//! after a loss of power, and finds under it what it should, before the attempt can count (erasure.md §4.5, step 6).
+//! Verification of re-key attempts. Before an attempt can take effect, each share holder reconstructs the new
+//! root from the vaults, as it would after a power loss, and checks that the root unwraps the expected keys
+//! (docs/design/erasure.md#erasure-flow).
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,12 +20,12 @@ use crate::groups::news;
 use crate::transparency::log_key;
 
 const INTERVAL: Duration = Duration::from_secs(1);
-/// The pause after a look that came to nothing.
+/// Delay before retrying a verification that could not complete.
 const RETRY_PAUSE: Duration = Duration::from_millis(300);
-/// How long a holder whose turn it is not leaves an attempt to those whose turn it is.
+/// How long a holder that is not among the first verifiers waits before it verifies an attempt itself.
 const OTHERS_FIRST: Duration = Duration::from_secs(2);
 
-/// Looks at each attempt that this node is a holder of. Ends with the node.
+/// Verifies each attempt for which this node is a holder. Runs until the node shuts down.
 pub(crate) async fn verify_attempts(shared: Arc<Shared>) -> Result<(), NodeError> {
     let control = shared.groups()?.control().clone();
     let mut changed = shared.custodian.watch();
@@ -43,7 +44,7 @@ pub(crate) async fn verify_attempts(shared: Arc<Shared>) -> Result<(), NodeError
     }
 }
 
-/// Since when this node leaves an attempt to others.
+/// The attempt that this node is deferring to other holders, and when it started to defer.
 #[derive(Default)]
 struct Turn(Option<(u32, Instant)>);
 
@@ -56,8 +57,9 @@ impl Turn {
     }
 }
 
-/// Whether this holder is among the first to look at an attempt: as many as it takes, in turns. A look costs as much as making the
-/// attempt did, and one more than needed proves nothing.
+/// Whether this holder is among the first to verify an attempt. Only the required number go first, in
+/// rotation: verifying costs as much as generating the attempt, and an extra verification proves nothing
+/// more.
 fn is_first(root: &RootRow, never: &[NodeId], own: NodeId, attempt: u32) -> bool {
     let kept = root.made.iter().flat_map(|made| &made.kept);
     let look: Vec<&NodeId> = kept.filter(|node| !never.contains(node)).collect();
@@ -65,7 +67,8 @@ fn is_first(root: &RootRow, never: &[NodeId], own: NodeId, attempt: u32) -> bool
     place.is_none_or(|place| (place + attempt as usize) % look.len() < root.looks_needed())
 }
 
-/// The attempt under way, if it waits for this node's word, which this process may give; and whether its turn is first.
+/// The pending attempt, if it awaits this node's attestation and this process is allowed to give it. Also
+/// returns whether this node is among the first verifiers.
 fn due(
     view: &dyn eunoe_core::StateView,
     shared: &Shared,
@@ -79,18 +82,18 @@ fn due(
     };
     let waits = root.made.is_some() && root.sharing.holders.contains(&own) && !root.verified.contains(&own);
     let named = control::was_granted(view, epoch.epoch + 1, (own, &shared.boot))?;
-    // Recovery holders keep a share and look at nothing.
+    // Recovery holders store a share but never verify.
     let is_first = is_first(&root, &control::recovery_holders(view)?, own, epoch.last_attempt);
     Ok((waits && named).then_some((epoch, root, is_first)))
 }
 
-/// Looks at an attempt and says what it found; false if that was not possible now.
+/// Verifies an attempt and proposes the result. Returns false if that is not possible right now.
 async fn look(shared: &Arc<Shared>, epoch: &EpochRow, root: &RootRow) -> Result<bool, NodeError> {
     let attempt = epoch.pending.zip(pending_slot(epoch));
     let (Ok(keys), Some((pending, slot))) = (shared.keyring.unsealed(), attempt) else {
         return Ok(false);
     };
-    // What an attempt makes leads to all that is alive before it.
+    // An attempt's new root can unwrap every key that was live before it.
     let Ok(held) = shared.keyring.expect_root(epoch.epoch) else {
         return Ok(false);
     };
@@ -131,7 +134,7 @@ async fn look(shared: &Arc<Shared>, epoch: &EpochRow, root: &RootRow) -> Result<
                 epoch = slot.epoch,
                 attempt = slot.attempt,
                 what,
-                "an attempt at an epoch is given up: it is wrong"
+                "aborting a re-key attempt that failed verification"
             );
             Command::AbortEpoch {
                 attempt: slot.attempt,
@@ -148,7 +151,7 @@ async fn look(shared: &Arc<Shared>, epoch: &EpochRow, root: &RootRow) -> Result<
     if groups.propose_control(command.encode().into()).await.is_err() {
         return Ok(false);
     }
-    // Until its word is applied here, too, this node would look once more.
+    // Wait until the attestation is applied locally, or this node would verify the attempt again.
     Ok(groups.control().read_barrier(BARRIER_TIMEOUT).await.is_ok())
 }
 
@@ -183,7 +186,7 @@ mod tests {
         assert_eq!([1, 2, 3].map(first), [2, 2, 2]);
         for node in holders.iter() {
             assert!((1..=3).any(|attempt| !is_first(&root, &[], *node, attempt)));
-            // With one that never looks the other two always do.
+            // If one holder never verifies, the other two always go first.
             let never = [NodeId(5)];
             assert!((1..=3).all(|attempt| is_first(&root, &never, *node, attempt)));
         }

@@ -1,4 +1,4 @@
-//! What happens at a step that somebody waits for: the process gets a signal, or a simulated one ends.
+//! Armed failpoints. When one is reached, the process signals itself, or a simulated node terminates.
 
 use std::cell::RefCell;
 use std::fs;
@@ -13,34 +13,35 @@ use rustix::process::{Signal, getpid, kill_process};
 
 use super::Failpoint;
 
-/// Name of the environment variable that names a folder. A file in it that is called after a process and a step, such as
-/// `4711-switch-applied`, arms that step once: what is in it is `kill` or `stop`.
+/// The environment variable that names the failpoint directory. A file there named after a process id and a
+/// step, such as `4711-switch-applied`, arms that step once. The file contains `kill` or `stop`.
 pub const FOLDER: &str = "EUNOE_FAILPOINTS";
 
-/// Name of the file that says by how many days the time of day is ahead, for all processes that look into the folder.
+/// The file that holds the number of days by which the wall clock is advanced, for all processes that use the
+/// directory.
 const DAYS_AHEAD: &str = "days-ahead";
 
-/// A signal has been taken after so long.
+/// How long to wait for a signal to be delivered.
 const TAKEN: Duration = Duration::from_millis(200);
 
-/// Says of a step whether the simulated node that runs now ends there.
+/// Returns whether the currently running simulated node terminates at a step.
 type Hook = Rc<dyn Fn(Failpoint) -> bool>;
 
 thread_local! {
     static SIMULATED: RefCell<Option<Hook>> = const { RefCell::new(None) };
 }
 
-/// Asks `hook` about every step that a node of this thread reaches. For simulators.
+/// Installs `hook`, which is called for every step that a node on this thread reaches. For simulators.
 pub fn simulate(hook: Option<Hook>) {
     SIMULATED.set(hook);
 }
 
-/// Does to this process what its step is armed with.
+/// Performs the action that the step is armed with.
 ///
 /// # Panics
 ///
-/// If the signal is refused. A task of a simulated node that ends here unwinds without a message: what comes after the
-/// step is not done, and whoever simulates ends the rest of the node.
+/// If the signal cannot be sent. A task of a simulated node that terminates here unwinds without a message:
+/// nothing after the step runs, and the simulator terminates the rest of the node.
 pub(crate) fn reached(step: Failpoint) {
     if let Some(hook) = SIMULATED.with_borrow(Clone::clone) {
         if hook(step) {
@@ -50,7 +51,8 @@ pub(crate) fn reached(step: Failpoint) {
     }
     let Some(signal) = armed_with(step) else { return };
     kill_process(getpid(), signal).expect("a process may signal itself");
-    // Any thread of the process may take the signal, in its own time: this one must not go on before.
+    // The signal is delivered asynchronously to any thread of the process, so this thread must not continue
+    // yet.
     thread::sleep(TAKEN);
 }
 
@@ -60,13 +62,13 @@ fn folder() -> Option<&'static PathBuf> {
     folder.as_ref()
 }
 
-/// The days that the file [`DAYS_AHEAD`] in that folder names.
+/// Reads the number of days from the file [`DAYS_AHEAD`] in the failpoint directory.
 pub(crate) fn days_ahead() -> u32 {
     let days = folder().and_then(|folder| fs::read_to_string(folder.join(DAYS_AHEAD)).ok());
     days.and_then(|days| days.trim().parse().ok()).unwrap_or_default()
 }
 
-/// Disarms the step: it is reached once.
+/// Returns the step's signal and disarms the step, so that it fires once.
 fn armed_with(step: Failpoint) -> Option<Signal> {
     let file = folder()?.join(format!("{}-{}", std::process::id(), step.name()));
     let word = fs::read_to_string(&file).ok()?;
@@ -74,6 +76,6 @@ fn armed_with(step: Failpoint) -> Option<Signal> {
     match word.as_str() {
         "kill" => Some(Signal::KILL),
         "stop" => Some(Signal::STOP),
-        other => panic!("a failpoint is armed with {other}"),
+        other => panic!("unknown failpoint action {other}"),
     }
 }

@@ -1,5 +1,5 @@
-//! Steps on the way of a message or an erasure at which a test ends or stops a node. Without the feature `failpoints`,
-//! which no build of a node has that is for anybody, reaching a step does nothing and nothing of it is compiled.
+//! Failpoints: steps in the processing of a message or an erasure at which a test kills or stops a node. They
+//! require the `failpoints` feature, which no distributed build enables. Without it, they compile to nothing.
 
 #[cfg(feature = "failpoints")]
 mod armed;
@@ -9,17 +9,17 @@ pub use armed::{FOLDER, simulate};
 
 macro_rules! steps {
     ($($(#[$doc:meta])* $name:ident $word:literal;)*) => {
-        /// A step. What its name says has just been done, and nothing after it.
+        /// A failpoint. The step that it names has just completed, and nothing after it has run.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
         pub enum Failpoint {
             $($(#[$doc])* $name,)*
         }
 
         impl Failpoint {
-            /// All of them.
+            /// All failpoints.
             pub const ALL: &[Failpoint] = &[$(Failpoint::$name),*];
 
-            /// What tests call it.
+            /// The name that tests use.
             pub fn name(self) -> &'static str {
                 match self {
                     $(Failpoint::$name => $word,)*
@@ -30,34 +30,34 @@ macro_rules! steps {
 }
 
 steps! {
-    /// A message is sealed and on its way to the log.
+    /// A message is encrypted and submitted to the Raft log.
     AppendSealed "append-sealed";
-    /// The leader's attempt at an epoch is in the log.
+    /// The start of the leader's re-key attempt is in the Raft log.
     EpochBegun "epoch-begun";
-    /// The first pages of the attempt are in the log.
+    /// The attempt's first pages are in the Raft log.
     ChunkProposed "chunk-proposed";
-    /// A share of the new root is here and not in the vault.
+    /// A share of the new root has arrived but is not yet in the vault.
     ShareArrived "share-arrived";
-    /// It is in the vault, synced, and nobody knows.
+    /// The share is synced to the vault but not yet acknowledged.
     ShareKept "share-kept";
-    /// Who keeps shares is in the log.
+    /// The list of share holders is in the Raft log.
     SharesProposed "shares-proposed";
-    /// This node found the attempt right and has not said so.
+    /// This node has verified the attempt but not yet reported that.
     Verified "verified";
-    /// The switch is handed in; whether it is committed is open.
+    /// The switch is submitted and may or may not be committed.
     SwitchProposed "switch-proposed";
     /// The switch is applied; nothing of the old root is destroyed.
     SwitchApplied "switch-applied";
-    /// The memory is rid of the old root, the vault is not.
+    /// The old root is wiped from memory, but its share is still in the vault.
     RootWiped "root-wiped";
-    /// The vault is rid of it, too, and nobody knows.
+    /// The share is destroyed in the vault too, but this is not yet attested.
     ShareDestroyed "share-destroyed";
-    /// That is in the log.
+    /// The attestation is in the Raft log.
     Attested "attested";
 }
 
 impl Failpoint {
-    /// Whether only the leader of the control group comes to it.
+    /// Returns whether only the control group's leader reaches this step.
     pub fn is_of_leader(self) -> bool {
         matches!(
             self,
@@ -66,7 +66,7 @@ impl Failpoint {
     }
 }
 
-/// Says that a step is reached. Without the feature it is empty where it is compiled.
+/// Marks a step as reached. Compiles to nothing without the feature.
 #[cfg(not(feature = "failpoints"))]
 #[inline(always)]
 pub(crate) const fn reached(_step: Failpoint) {}
@@ -74,14 +74,14 @@ pub(crate) const fn reached(_step: Failpoint) {}
 #[cfg(feature = "failpoints")]
 pub(crate) use armed::{days_ahead, reached};
 
-/// How far a test put the time of day ahead: never, without the feature.
+/// Returns the days by which a test advanced the wall clock: always 0 without the feature.
 #[cfg(not(feature = "failpoints"))]
 #[inline(always)]
 pub(crate) const fn days_ahead() -> u32 {
     0
 }
 
-/// The same of a step that is one only if `is_one` says so, which is asked with the feature alone.
+/// Marks a step as reached if `condition` holds. The condition is evaluated only with the feature.
 #[inline(always)]
 pub(crate) fn reached_if(step: Failpoint, is_one: impl FnOnce() -> bool) {
     if cfg!(feature = "failpoints") && is_one() {

@@ -1,4 +1,5 @@
-//! A lane: gathers operations while a command is under way, and makes the next command of them.
+//! The proposal batcher collects operations while a command is in flight and proposes them together as the
+//! next command.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,14 +17,14 @@ use crate::telemetry::attribute::Attribute;
 use crate::telemetry::metrics;
 use crate::telemetry::trace::{self, Stage};
 
-/// Operations that may wait in one lane.
+/// Maximum operations queued in one batcher.
 const QUEUE_OPERATIONS: usize = 8_192;
-/// Bytes of operations that may wait in one lane, or be under way.
+/// Maximum bytes of operations queued or in flight in one batcher.
 const QUEUE_BYTES: usize = 16 << 20;
-/// Bytes of operations after which a command takes no more; one operation is never larger.
+/// Maximum bytes of operations in one command. No single operation is larger.
 const COMMAND_BYTES: usize = 512 << 10;
-/// After a command with several operations, so that the next one has more: each takes a round of calls and syncs on all replicas,
-/// whatever is in it.
+/// Linger after a command with several operations, so that the next batch is larger. Every command costs a
+/// round of RPCs and syncs on all replicas, whatever its size.
 const REST: Rest = Rest {
     divisor: 2,
     longest: Duration::from_millis(5),
@@ -35,18 +36,18 @@ struct Pending {
     reply: oneshot::Sender<Result<data::Reply, SubmitError>>,
     /// The span that waits for the reply, if it is recorded.
     span: Option<trace::Context>,
-    /// Room in the queue, given back when the reply is sent.
+    /// Queue capacity, released when the reply is sent.
     _room: OwnedSemaphorePermit,
 }
 
-/// The way into one lane.
+/// The handle for submitting to one batcher.
 pub(super) struct Lane {
     queue: mpsc::Sender<Pending>,
     bytes: Arc<Semaphore>,
 }
 
 impl Lane {
-    /// Starts a lane's task. It ends when the lane is dropped.
+    /// Starts the batcher's task, which ends when the batcher is dropped.
     pub(super) fn start(group: GroupHandle, peers: Peers, tasks: &TaskTracker) -> Self {
         let (queue, waiting) = mpsc::channel(QUEUE_OPERATIONS);
         tasks.spawn(run(group, peers, waiting));
@@ -89,7 +90,7 @@ impl Lane {
 fn room_of(operation: &[u8]) -> Result<u32, SubmitError> {
     match u32::try_from(operation.len()) {
         Ok(room) if operation.len() <= COMMAND_BYTES => Ok(room),
-        // The limits on messages keep operations far below this.
+        // The message size limits keep operations far below this.
         _ => Err(SubmitError::Overloaded),
     }
 }
@@ -121,14 +122,14 @@ async fn run(group: GroupHandle, peers: Peers, mut waiting: mpsc::Receiver<Pendi
         first = gather(next, &mut waiting, &mut batch);
         let (operations, begun) = (batch.len(), Instant::now());
         send(&group, &peers, batch).await;
-        // What did not fit has waited already, and so have others behind it.
+        // Do not linger if an operation did not fit: it has already waited, as have those behind it.
         if first.is_none() {
             REST.after(operations, begun.elapsed(), || waiting.len()).await;
         }
     }
 }
 
-/// Fills `batch` with what waits, and returns the one that did not fit.
+/// Fills `batch` with queued operations and returns the one that did not fit, if any.
 fn gather(
     first: Pending,
     waiting: &mut mpsc::Receiver<Pending>,
@@ -137,7 +138,7 @@ fn gather(
     let mut bytes = 0;
     let mut next = Some(first);
     while let Some(pending) = next {
-        // Whoever asked for it is gone, and was told so: it is not worth a place in the log.
+        // Skip an operation whose caller has already given up, so that it takes no space in the Raft log.
         if !pending.reply.is_closed() {
             if !batch.is_empty() && bytes + pending.operation.len() > COMMAND_BYTES {
                 return Some(pending);
@@ -154,13 +155,13 @@ fn gather(
 }
 
 async fn send(group: &GroupHandle, peers: &Peers, batch: Vec<Pending>) {
-    // The first has waited longest.
+    // The first operation has waited longest.
     let Some(oldest) = batch.first().map(|pending| pending.since) else {
         return;
     };
     let command = data::encode_command(batch.iter().map(|pending| pending.operation.as_slice()));
     let deadline = (oldest + PROPOSE_TIMEOUT).max(Instant::now() + PROPOSE_TIMEOUT_MIN);
-    // Commands serve many calls; one trace at most tells of each.
+    // A command serves many calls but appears in at most one trace.
     let span = batch.iter().find_map(|pending| pending.span.clone());
     metrics::values(&metrics::BATCH, batch.len() as f64, &[]);
     let (begun, labels) = (Instant::now(), [Attribute::Group(group.id())]);
@@ -169,12 +170,12 @@ async fn send(group: &GroupHandle, peers: &Peers, batch: Vec<Pending>) {
     metrics::took(&metrics::PROPOSE, begun.elapsed(), &[]);
     let replies = answer.and_then(|bytes| match data::decode_replies(&bytes) {
         Ok(replies) if replies.len() == batch.len() => Ok(replies),
-        // The command took effect, but what it answered is not to be understood.
+        // The command took effect, but its reply cannot be decoded.
         Ok(_) | Err(_) => Err(SubmitError::Unknown),
     });
     match replies {
         Ok(replies) => batch.into_iter().zip(replies).for_each(|(pending, reply)| {
-            // A caller that is gone needs no answer.
+            // If the caller has disconnected, the reply is not needed.
             let _gone = pending.reply.send(Ok(reply));
         }),
         Err(error) => batch.into_iter().for_each(|pending| {

@@ -1,4 +1,4 @@
-//! Changes of members and leadership, wherever the leader is.
+//! Membership and leadership changes, forwarded to the group's leader.
 
 use std::time::Duration;
 
@@ -11,33 +11,34 @@ use super::news;
 use crate::peer::calls::Peers;
 use crate::peer::outcome::{ChangeOutcome, ChangeRefusal, GroupChange};
 
-/// How long a learner may take to catch up before it is made a voter.
+/// How long a learner may take to catch up before it is promoted to voter.
 const PROMOTE_TIMEOUT: Duration = Duration::from_secs(120);
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(5);
-/// A change that got no answer for so long is looked at again.
+/// A change with no response after this time is retried.
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(130);
-/// A change waits so long for another one to end. One that takes longer may wait for a majority that does not come.
+/// How long a change waits for another to finish. One that takes longer may be waiting for a quorum that
+/// never forms.
 const UNDER_WAY_MAX: Duration = Duration::from_secs(10);
 const PAUSE: Duration = Duration::from_millis(100);
 
 /// Why a group was not changed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ChangeError {
-    /// The group's leader refused it. It had no effect.
+    /// The group's leader refused the change. It had no effect.
     #[error("the change was refused: {0}")]
     Refused(ChangeRefusal),
-    /// The group's leader refuses it now, after an attempt whose outcome is unknown.
-    #[error("the change was refused, and may have been made before: {0}")]
+    /// The group's leader refused a retry, after an attempt whose outcome is unknown.
+    #[error("the change was refused, but an earlier attempt may have succeeded: {0}")]
     RefusedAgain(ChangeRefusal),
-    /// No leader took it in time. It had no effect.
-    #[error("no leader took the change in time")]
+    /// No leader accepted the change in time. It had no effect.
+    #[error("no leader accepted the change in time")]
     NoLeader,
-    /// It may have happened, or may do so later. Asking again is safe.
+    /// The change may have taken effect, or may do so later. Retrying is safe.
     #[error("the outcome of the change is unknown")]
     Unknown,
 }
 
-/// Carries a change out on this node, if it leads the group.
+/// Applies a change on this node, if it leads the group.
 pub async fn change_here(group: &GroupHandle, change: GroupChange) -> ChangeOutcome {
     let done = match change {
         GroupChange::AddLearner { id, node } => group.add_learner(id, node).await,
@@ -54,7 +55,7 @@ pub async fn change_here(group: &GroupHandle, change: GroupChange) -> ChangeOutc
         Err(error) => {
             let refusal = refusal(&error);
             if refusal != ChangeRefusal::UnderWay {
-                tracing::info!(group = %group.id(), %error, "a change of members was refused");
+                tracing::info!(group = %group.id(), %error, "membership change refused");
             }
             ChangeOutcome::Refused(refusal)
         }
@@ -81,7 +82,7 @@ fn refusal(error: &MembershipError) -> ChangeRefusal {
     }
 }
 
-/// Carries a change out on the group's leader, looking for it until `within` is over.
+/// Applies a change on the group's leader, retrying until `within` has elapsed.
 pub async fn change(
     group: &GroupHandle,
     peers: &Peers,
@@ -126,8 +127,8 @@ async fn attempt(group: &GroupHandle, peers: &Peers, change: GroupChange) -> Cha
     }
 }
 
-/// Hands the leadership of a group that this node leads to another voter that has the log, and is none of `barred`. Says to
-/// whom.
+/// Transfers leadership of a group that this node leads to another up-to-date voter that is not in `barred`.
+/// Returns the new leader.
 pub async fn hand_over(group: &GroupHandle, barred: &[NodeId]) -> Option<NodeId> {
     let here = group.node_id();
     let mut candidates: Vec<_> = group
@@ -142,7 +143,7 @@ pub async fn hand_over(group: &GroupHandle, barred: &[NodeId]) -> Option<NodeId>
         match group.transfer_leader(candidate.node, TRANSFER_TIMEOUT).await {
             Ok(()) => return Some(candidate.node),
             Err(error) => {
-                tracing::info!(group = %group.id(), to = %candidate.node, %error, "no hand-over");
+                tracing::info!(group = %group.id(), to = %candidate.node, %error, "leadership transfer failed");
             }
         }
     }

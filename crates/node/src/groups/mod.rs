@@ -1,5 +1,5 @@
-//! The node's Raft groups as the edge uses them: commands reach the leader wherever it is, operations of data
-//! groups share log entries.
+//! The node's Raft groups as the edge uses them. Commands are forwarded to the leader, and data group
+//! operations are batched into shared log entries.
 
 mod batcher;
 mod membership;
@@ -22,18 +22,19 @@ use batcher::Lane;
 pub use membership::{ChangeError, change, change_here, hand_over};
 pub use proposer::may_propose;
 
-/// How long what callers hand in looks for a leader before it gives up: not as long as an attempt of the SDK lasts, so that they are
-/// told that there is none.
+/// How long a caller's operation waits for a leader. Shorter than an SDK attempt, so that the caller learns
+/// that there is no leader.
 const PROPOSE_TIMEOUT: Duration = Duration::from_secs(8);
-/// What waited behind a command that found none still gets so long.
+/// Minimum time for an operation that was queued behind a command that found no leader.
 const PROPOSE_TIMEOUT_MIN: Duration = Duration::from_secs(1);
-/// The same for commands that no caller handed in, and those of the control group: they may have more to do.
+/// The timeout for commands that no caller submitted and for control group commands, which may involve more
+/// work.
 pub const COMMAND_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// Why a command has no reply.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SubmitError {
-    /// Too many wait already. It had no effect.
+    /// Too many writes are queued. The command had no effect.
     #[error("too many writes are waiting")]
     Overloaded,
     /// No leader was found in time. It had no effect.
@@ -45,13 +46,14 @@ pub enum SubmitError {
     /// The node is stopping. It had no effect.
     #[error("the node is stopping")]
     Stopped,
-    /// The others take it from another node alone: this one is suspended, or would admit itself again. It had no effect.
-    #[error("only another node may propose it")]
+    /// The leader accepts the command only from another node, because this one is suspended or would be
+    /// readmitting itself. It had no effect.
+    #[error("only another node may propose this command")]
     OtherNode,
 }
 
-/// Waits for news of `watched`, for `pause` at most. Of what is gone none comes any more: that is no reason to ask again
-/// without a pause.
+/// Waits for `watched` to change, for at most `timeout`. If the sender is dropped, waits for the full
+/// timeout, so that the caller does not retry in a busy loop.
 pub(crate) async fn news<T>(watched: &mut watch::Receiver<T>, pause: Duration) {
     let waiting = async {
         if watched.changed().await.is_err() {
@@ -61,23 +63,26 @@ pub(crate) async fn news<T>(watched: &mut watch::Receiver<T>, pause: Duration) {
     let _news_or_not = tokio::time::timeout(pause, waiting).await;
 }
 
-/// The reply to an operation that was handed in.
+/// The reply to a submitted operation.
 pub type Submitted = oneshot::Receiver<Result<data::Reply, SubmitError>>;
 
 /// All groups of this node.
 pub struct Groups {
     control: GroupHandle,
     data: Vec<GroupHandle>,
-    /// One for each data group. It has one command under way at a time, so that nothing overtakes within a conversation even when
-    /// commands are forwarded. More would make smaller commands, and a command costs far more than a message in it (ADR 0015).
+    /// One per data group. Each has one command in flight at a time, so that a conversation's operations stay
+    /// in order even when commands are forwarded. More batchers would produce smaller commands, and a command
+    /// costs far more than a message in it (ADR 0015).
     lanes: Vec<Lane>,
-    /// A lane of each data group for what is large and in no hurry: it waits for no message, and no message for it.
+    /// A second batcher per data group for large, non-urgent operations, so that they and messages do not
+    /// delay each other.
     bulk: Vec<Lane>,
     peers: Peers,
 }
 
 impl Groups {
-    /// The groups behind their handles; `data[i]` is group `i + 1`. The lanes' tasks end with the groups.
+    /// Wraps the groups' handles; `data[i]` is group `i + 1`. The batchers' tasks end when the groups are
+    /// dropped.
     pub fn new(control: GroupHandle, data: Vec<GroupHandle>, peers: Peers, tasks: &TaskTracker) -> Arc<Self> {
         let start = |group: &GroupHandle| Lane::start(group.clone(), peers.clone(), tasks);
         Arc::new(Self {
@@ -132,8 +137,8 @@ impl Groups {
         &self.lanes[self.position(conversation.shard())]
     }
 
-    /// Hands in an operation; those of one conversation take effect in the order of these calls. Waits for room
-    /// until `deadline`.
+    /// Submits an operation. A conversation's operations take effect in submission order. Waits for queue
+    /// capacity until `deadline`.
     pub async fn submit(
         &self,
         conversation: &ConversationId,
@@ -143,7 +148,7 @@ impl Groups {
         self.lane(conversation).submit(operation, deadline).await
     }
 
-    /// Hands in an operation that is large and in no hurry. It is in no order to those of [`Groups::submit`].
+    /// Submits a large, non-urgent operation. It is not ordered with respect to those of [`Groups::submit`].
     pub async fn submit_bulk(
         &self,
         conversation: &ConversationId,
@@ -154,7 +159,7 @@ impl Groups {
         lane.submit(operation, deadline).await
     }
 
-    /// Hands in an operation if there is room now.
+    /// Submits an operation if the queue has capacity now.
     pub fn try_submit(
         &self,
         conversation: &ConversationId,
@@ -163,14 +168,14 @@ impl Groups {
         self.lane(conversation).try_submit(operation)
     }
 
-    /// Proposes a command to a data group's leader, beside what callers hand in. It may be tried more than once: only for
-    /// commands that are safe to repeat.
+    /// Proposes a command to a data group's leader, bypassing the batchers. It may be retried, so the command
+    /// must be idempotent.
     pub async fn propose_data(&self, group: &GroupHandle, command: Bytes) -> Result<Bytes, SubmitError> {
         proposal::propose(group, &self.peers, command, Instant::now() + COMMAND_TIMEOUT).await
     }
 
-    /// Proposes a command to the control group's leader. It may be tried more than once: only for commands that
-    /// are safe to repeat.
+    /// Proposes a command to the control group's leader. It may be retried, so the command must be
+    /// idempotent.
     pub async fn propose_control(&self, command: Bytes) -> Result<Bytes, SubmitError> {
         proposal::propose(
             &self.control,

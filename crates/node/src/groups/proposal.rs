@@ -1,4 +1,4 @@
-//! Getting a command to the leader and its reply back, over leader changes.
+//! Delivers a command to the leader and returns its reply, retrying across leader changes.
 
 use std::time::Duration;
 
@@ -15,10 +15,10 @@ use crate::peer::outcome::ProposeOutcome;
 
 const PAUSE_MIN: Duration = Duration::from_millis(10);
 const PAUSE_MAX: Duration = Duration::from_millis(250);
-/// A forwarded command that got no answer for so long is tried again.
+/// A forwarded command with no response after this time is retried.
 const FORWARD_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Proposes until a reply comes or `deadline` passes. A command may take effect more than once.
+/// Proposes a command until a reply arrives or `deadline` passes. The command may take effect more than once.
 pub(super) async fn propose(
     group: &GroupHandle,
     peers: &Peers,
@@ -45,7 +45,7 @@ pub(super) async fn propose(
                 SubmitError::NoLeader
             });
         }
-        // A new leader is worth an attempt at once.
+        // Retry immediately if the leader changes.
         news(&mut leadership, pause).await;
         pause = (pause * 2).min(PAUSE_MAX);
     }
@@ -63,7 +63,8 @@ async fn attempt(group: &GroupHandle, peers: &Peers, command: Bytes, deadline: I
     let now = group.leadership();
     match now.leader {
         _ if now.is_leader => {
-            // A leader that lost its majority answers nothing for long: the caller's time is bounded here.
+            // A leader that has lost its quorum does not respond for a long time, so bound the caller's wait
+            // here.
             tokio::select! {
                 biased;
                 proposed = group.propose(command) => local(proposed),
@@ -76,7 +77,7 @@ async fn attempt(group: &GroupHandle, peers: &Peers, command: Bytes, deadline: I
     }
 }
 
-/// Whether the leader takes this from another node alone, as far as it is known here.
+/// Returns whether, according to local state, the leader accepts this command only from another node.
 fn is_in_vain(group: &GroupHandle, command: &[u8]) -> bool {
     if !group.id().is_control() {
         return false;

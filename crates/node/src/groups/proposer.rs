@@ -1,14 +1,14 @@
-//! What the leader of the control group takes from other nodes.
+//! Which commands the control group's leader accepts from other nodes.
 
 use eunoe_core::control::{Command, Outside};
 use eunoe_types::NodeId;
 
-/// Whether the leader of the control group takes this from `from`. What a node says of itself only it can say, and one that is
-/// suspended says nothing else.
+/// Returns whether the control group's leader accepts this command from `from`. Only a node itself may
+/// propose its attestations, and a suspended node may propose nothing else.
 pub fn may_propose(from: NodeId, is_suspended: bool, command: &[u8]) -> bool {
-    // What does not decode would end every node that applies it.
+    // A command that cannot be decoded would shut down every node that applies it.
     Command::decode(command).is_ok_and(|command| {
-        // Whoever leads says these without asking anybody; a new life of the data begins before there is a cluster.
+        // The leader proposes these on its own, and a new incarnation starts before there is a cluster.
         let is_of_leader = matches!(
             command,
             Command::LeaseOver(_)
@@ -23,10 +23,11 @@ pub fn may_propose(from: NodeId, is_suspended: bool, command: &[u8]) -> bool {
     })
 }
 
-/// Who alone can say this, because it is about himself; none if others can as well.
+/// Returns the only node that may propose this command, because it reports on that node. `None` if any node
+/// may.
 #[expect(
     clippy::wildcard_enum_match_arm,
-    reason = "most commands are nobody's word about himself"
+    reason = "most commands are not a node's attestation about itself"
 )]
 fn speaker(command: &Command<'_>) -> Option<NodeId> {
     match command {
@@ -43,16 +44,17 @@ fn speaker(command: &Command<'_>) -> Option<NodeId> {
     }
 }
 
-/// Whether another node has to propose this. None ends its own suspension, also if nothing is known of one: the entry that begins
-/// it may be on its way.
+/// Returns whether another node must propose this command. A node never ends its own suspension, even if it
+/// knows of none: the entry that suspends it may be in flight.
 pub(super) fn needs_another(from: NodeId, is_suspended: bool, command: &Command<'_>) -> bool {
     let readmits_itself = matches!(command, Command::Readmit(said) if said.node == from);
     readmits_itself || (is_suspended && !is_of_itself(from, command))
 }
 
-/// What a suspended node goes on to say, because nobody else can: what became of its shares, its vault and its files, what it signs
-/// with, what it measured and how many read. It asks for no root, looks at no epoch and speaks for no new node. `Sweep` says nothing; a
-/// node that frees its files needs an entry after them.
+/// Returns whether a suspended node may still propose this command, because no other node can: the state of
+/// its shares, vault and files, its signing keys, its latency measurements and its read counts. It may not
+/// request a root, verify an epoch or approve a new node. `Sweep` claims nothing, and a node that purges its
+/// files needs a later log entry.
 fn is_of_itself(from: NodeId, command: &Command<'_>) -> bool {
     let takes_trust = matches!(
         command,
@@ -80,7 +82,7 @@ mod tests {
         may_propose(OWN, is_suspended, &command.encode())
     }
 
-    /// What `node` says of itself.
+    /// Returns the commands in which `node` reports on itself.
     fn words(node: NodeId) -> [Command<'static>; 6] {
         let signature = [0; 64];
         [
@@ -124,7 +126,7 @@ mod tests {
         ]
     }
 
-    /// What `node` says of a new one.
+    /// Returns `node`'s approval of a new node.
     fn judged(node: NodeId) -> Command<'static> {
         Command::JudgeNode(Judged {
             node,
@@ -179,7 +181,7 @@ mod tests {
                 time: TIME,
                 keys: Vec::new(),
             },
-            // Each new place takes room in all reports to come.
+            // Each new residency entry takes up space in all future reports.
             Command::Outside(Outside::Sink(NoteSink {
                 kind: SinkKind::Telemetry,
                 site: "de/fra/fra1".to_owned(),
@@ -213,7 +215,7 @@ mod tests {
 
     #[test]
     fn no_node_admits_itself_again() {
-        // Also before its suspension is applied where it asks.
+        // Even before the proposing node has applied its suspension.
         assert!(!takes(false, &readmit(OWN)) && !takes(true, &readmit(OWN)));
     }
 

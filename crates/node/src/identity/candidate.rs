@@ -2,10 +2,11 @@
 
 use super::peer::{IdentityError, PeerIdentity};
 
-/// Whom a certificate in PEM names, if the authorities that the node trusts vouch for it now.
+/// Validates a PEM certificate against the authorities that the node currently trusts, and returns the node
+/// that it identifies.
 pub type Authorities = Box<dyn Fn(&str) -> Result<Candidate, Unvouched> + Send + Sync>;
 
-/// A node that is to be admitted, as its certificate names it.
+/// A joining node, as identified by its certificate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Candidate {
     /// Its id, its key and its site.
@@ -14,16 +15,16 @@ pub struct Candidate {
     pub sha256: [u8; 32],
 }
 
-/// Why a node would refuse a certificate in a handshake. No text of it is repeated.
+/// Why a node would reject a certificate in a handshake. Errors never quote the certificate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Unvouched {
-    /// It names no node of the realm, or lasts too long.
+    /// The certificate does not identify a node of the realm, or its validity period is too long.
     #[error(transparent)]
     Identity(#[from] IdentityError),
-    /// It is over, or has not begun.
+    /// The certificate has expired or is not valid yet.
     #[error("the certificate is not valid at this time")]
     Expired,
-    /// It does not lead to an authority, or is not for nodes.
-    #[error("no authority that this node trusts vouches for the certificate")]
+    /// The certificate does not chain to a trusted authority, or is not for nodes.
+    #[error("the certificate does not chain to an authority that this node trusts")]
     NotTrusted,
 }

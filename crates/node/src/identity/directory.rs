@@ -1,4 +1,4 @@
-//! Which nodes are admitted, where they are and which key each must show.
+//! The admitted nodes, with their addresses and pinned keys.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -13,13 +13,14 @@ use tokio::time::timeout;
 use super::peer::{PeerEntry, PeerIdentity};
 use crate::residency::policy::allowed;
 
-/// How often it is looked whether a day has ended what allowed a site: that changes nothing here.
+/// How often waiters recheck whether a site's legal basis has expired. Expiry does not modify the directory,
+/// so it triggers no notification.
 const LOOK_PAUSE: Duration = Duration::from_secs(60);
 
-/// What is waited for.
+/// A condition to wait for.
 type Condition = Box<dyn Fn(&Admitted) -> bool + Send>;
 
-/// What the directory says.
+/// The contents of the directory.
 #[derive(Debug)]
 struct Admitted {
     policy: Policy,
@@ -28,7 +29,7 @@ struct Admitted {
 }
 
 impl Admitted {
-    /// The entry of `node`, if it is admitted and stands where the policy allows it today.
+    /// The entry of `node`, if it is admitted and the policy allows its site today.
     fn get(&self, node: NodeId) -> Option<&PeerEntry> {
         let entry = self.nodes.get(&node)?;
         allowed(self.policy, &entry.site).ok().map(|()| entry)
@@ -46,13 +47,14 @@ impl Admitted {
 
 /// The admitted nodes. Clones share them.
 ///
-/// It starts with the configured members and policy, and follows the control group: a node that is not in it is neither
-/// answered nor called, and a connection that was open when it went serves no further request.
+/// The directory starts with the configured members and policy, and then follows the control group. A node
+/// that is not listed is neither served nor called, and a connection that was open at its removal serves no
+/// further requests.
 #[derive(Clone, Debug)]
 pub struct PeerDirectory(Arc<watch::Sender<Admitted>>);
 
 impl PeerDirectory {
-    /// A directory of these nodes, of which those count that `policy` allows.
+    /// Creates a directory of these nodes. Only those that `policy` allows are treated as admitted.
     pub fn new(policy: Policy, entries: impl IntoIterator<Item = (NodeId, PeerEntry)>) -> Self {
         Self(Arc::new(watch::Sender::new(Admitted {
             policy,
@@ -61,7 +63,7 @@ impl PeerDirectory {
         })))
     }
 
-    /// Makes `policy` the one that sites are judged by; nodes outside are refused from now on.
+    /// Sets the placement policy. Nodes at sites that it forbids are rejected from now on.
     pub fn allow(&self, policy: Policy) {
         self.0.send_if_modified(|current| {
             let changed = current.policy != policy;
@@ -70,7 +72,7 @@ impl PeerDirectory {
         });
     }
 
-    /// The policy that sites are judged by.
+    /// The current placement policy.
     pub fn policy(&self) -> Policy {
         self.0.borrow().policy
     }
@@ -80,7 +82,7 @@ impl PeerDirectory {
         allowed(self.policy(), site).is_ok()
     }
 
-    /// Makes these the admitted nodes; all others are refused from now on.
+    /// Replaces the admitted nodes. All others are rejected from now on.
     pub fn replace(&self, entries: impl IntoIterator<Item = (NodeId, PeerEntry)>) {
         let entries: BTreeMap<_, _> = entries.into_iter().collect();
         self.0.send_if_modified(|current| {
@@ -90,7 +92,7 @@ impl PeerDirectory {
         });
     }
 
-    /// Makes these the nodes that were removed for good, and are told so.
+    /// Replaces the permanently removed nodes, which are notified of their removal when they call.
     pub fn replace_removed(&self, entries: impl IntoIterator<Item = (NodeId, PeerEntry)>) {
         let entries: BTreeMap<_, _> = entries.into_iter().collect();
         self.0.send_if_modified(|current| {
@@ -100,7 +102,7 @@ impl PeerDirectory {
         });
     }
 
-    /// Whether `peer` was removed for good, and shows the key and the site that it had.
+    /// Whether `peer` was permanently removed and still has the same key and site.
     pub fn was_removed(&self, peer: &PeerIdentity) -> bool {
         let known = self.0.borrow();
         let entry = known.removed.get(&peer.node);
@@ -121,7 +123,7 @@ impl PeerDirectory {
     pub fn admits(&self, peer: &PeerIdentity) -> bool {
         let admitted = self.0.borrow();
         if let Err(refusal) = allowed(admitted.policy, &peer.site) {
-            tracing::warn!(node = %peer.node, %refusal, "a node is refused for where it stands");
+            tracing::warn!(node = %peer.node, %refusal, "rejected a node because the placement policy forbids its site");
             return false;
         }
         let moved = admitted
@@ -129,7 +131,7 @@ impl PeerDirectory {
             .get(&peer.node)
             .filter(|entry| entry.site != peer.site);
         if let Some(PeerEntry { site, .. }) = moved {
-            tracing::warn!(node = %peer.node, shows = %peer.site, admitted = %site, "a node shows another site");
+            tracing::warn!(node = %peer.node, shows = %peer.site, admitted = %site, "a node's certificate names a different site than it was admitted at");
         }
         admitted.admits(peer)
     }
@@ -139,12 +141,12 @@ impl PeerDirectory {
         self.0.borrow().admits_to(peer, group)
     }
 
-    /// Ends when `peer` may no longer take part in `group`.
+    /// Completes when `peer` may no longer take part in `group`.
     pub fn refused(&self, peer: PeerIdentity, group: GroupId) -> BoxFuture<'static, ()> {
         self.until(Box::new(move |admitted| !admitted.admits_to(&peer, group)))
     }
 
-    /// Ends when the entry of `node` is not `entry`, or does not count any more.
+    /// Completes when the entry of `node` differs from `entry` or stops being allowed.
     pub fn changed(&self, node: NodeId, entry: PeerEntry) -> BoxFuture<'static, ()> {
         self.until(Box::new(move |admitted| admitted.get(node) != Some(&entry)))
     }
@@ -154,7 +156,7 @@ impl PeerDirectory {
         let mut entries = self.0.subscribe();
         async move {
             while !holds(&entries.borrow_and_update()) {
-                // `directory` keeps the sender alive: this does not fail.
+                // `directory` keeps the sender alive, so this cannot fail.
                 if let Ok(Err(_)) = timeout(LOOK_PAUSE, entries.changed()).await {
                     break;
                 }
@@ -243,7 +245,7 @@ mod tests {
         assert_eq!(directory.get(NodeId(1)), None);
     }
 
-    /// A world on some day.
+    /// A simulated environment with a settable day.
     struct Today(Cell<u64>);
 
     impl Surroundings for Today {
@@ -262,7 +264,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_decision_that_ends_closes_what_is_open() {
-        // Its last day, 2031-12-27.
+        // The adequacy decision's last day, 2031-12-27.
         let world = Rc::new(Today(Cell::new(22_640)));
         simulate(Some(world.clone()));
         let policy = Policy::from_name("EEA+ADEQUATE(2021/1772)").unwrap();
@@ -274,7 +276,7 @@ mod tests {
         world.0.set(22_641);
         let closed = timeout(2 * LOOK_PAUSE, open).await;
         simulate(None);
-        closed.expect("nothing else changes").unwrap();
+        closed.expect("the expiry alone closes it").unwrap();
     }
 
     #[tokio::test]

@@ -11,16 +11,16 @@ pub type SpkiHash = [u8; 32];
 pub struct PeerEntry {
     /// Host and port of its peer listener.
     pub address: String,
-    /// The key that it must show.
+    /// The key that it must present.
     pub spki_sha256: SpkiHash,
     /// The site that its certificate must name.
     pub site: Site,
-    /// Whether it is suspended: then it hears the control group, and nothing of any other.
+    /// Whether it is suspended. A suspended node takes part only in the control group.
     pub suspended: bool,
 }
 
 impl PeerEntry {
-    /// Whether `peer` shows the key and the site of this entry.
+    /// Whether `peer` has this entry's key and site.
     pub(crate) fn is(&self, peer: &PeerIdentity) -> bool {
         self.spki_sha256 == peer.spki_sha256 && self.site == peer.site
     }
@@ -31,36 +31,36 @@ impl PeerEntry {
     }
 }
 
-/// A node, as its certificate names it. In the extensions of every request on the peer listener.
+/// A node, as identified by its certificate. It is in the extensions of every request on the peer listener.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct PeerIdentity {
     /// Its id.
     pub node: NodeId,
-    /// The key that it showed.
+    /// The key that it presented.
     pub spki_sha256: SpkiHash,
-    /// Where it says that it stands.
+    /// The site that its certificate claims.
     pub site: Site,
 }
 
-/// Why a certificate names nobody who may connect. No text of the certificate is repeated.
+/// Why a certificate has no acceptable identity. Errors never quote the certificate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum IdentityError {
-    /// It does not parse.
-    #[error("the certificate does not parse")]
+    /// The certificate cannot be parsed.
+    #[error("the certificate cannot be parsed")]
     Malformed,
-    /// It has no URI among its names, or several.
+    /// The certificate has no URI among its names, or more than one.
     #[error("the certificate must name exactly one URI")]
     NotOneUri,
     /// The URI is not a SPIFFE id of this realm.
-    #[error("the certificate is not of this realm")]
+    #[error("the certificate does not belong to this realm")]
     Realm,
-    /// A node's site is not well-formed, or not in its one spelling.
+    /// A node's site is malformed or not in its canonical spelling.
     #[error("the certificate does not name a site, as <country>/<place>/<facility>")]
     Site,
-    /// The path of the URI does not name what may connect here.
+    /// The URI's path does not identify a kind of caller that may connect here.
     #[error("the certificate does not name a known kind of caller")]
     Path,
-    /// It is a node's, and nobody would have to say soon again where that stands.
-    #[error("the certificate of a node lasts longer than `tls.certificate_days_max` allows")]
+    /// A node's certificate is valid for so long that its site would not have to be recertified soon.
+    #[error("the node's certificate is valid for longer than `tls.certificate_days_max` allows")]
     TooLong,
 }

@@ -1,10 +1,10 @@
 //! The client that requests an erasure or its cancellation.
 
-/// Somebody who asks for an erasure.
+/// A person who requests an erasure.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Asker {
-    /// Tells people apart.
+    /// Distinguishes one person from another.
     pub name: String,
-    /// Whether a token proved who asks; else a certificate did.
+    /// Whether the requester was authenticated by a token rather than a certificate.
     pub by_token: bool,
 }

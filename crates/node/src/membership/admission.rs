@@ -1,4 +1,4 @@
-//! This node's verdict on the certificate of a node that is to be admitted (ADR 14).
+//! This node's approval of a joining node's certificate (ADR 14).
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,10 +13,10 @@ use crate::error::NodeError;
 use crate::identity::candidate::Candidate;
 use crate::peer::outcome::VerdictRefusal;
 
-/// How long this node may take to know what whoever asks it knows.
+/// How long this node may take to catch up with the requesting node.
 const BARRIER_MAX: Duration = Duration::from_secs(5);
 
-/// Looks at a certificate. `Ok` when the log has this node's signed word that it is right.
+/// Validates a certificate. Returns `Ok` once this node's signed approval is committed.
 pub async fn judge(shared: &Arc<Shared>, certificate: &str) -> Result<(), VerdictRefusal> {
     let Candidate { identity, sha256 } = (shared.authorities)(certificate)?;
     if !shared.directory.allows(&identity.site) {
@@ -37,14 +37,14 @@ pub async fn judge(shared: &Arc<Shared>, certificate: &str) -> Result<(), Verdic
     }
 }
 
-/// Whether the log has it now.
+/// Proposes the approval and returns whether it was committed.
 async fn say(shared: &Arc<Shared>, said: Judged) -> Result<bool, NodeError> {
     let groups = shared.groups()?;
     let control = groups.control();
     if control.read_barrier(BARRIER_MAX).await.is_err() {
         return Ok(false);
     }
-    // A release before the one that takes verdicts could not apply one.
+    // Releases that predate approvals could not apply one.
     let judges = control.with_view(|view| control::judges(view, said.candidate))??;
     if judges.is_none() || key_registration::ensure_registered(shared).await? != Registered::Own {
         return Ok(false);

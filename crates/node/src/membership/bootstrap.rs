@@ -1,8 +1,8 @@
-//! The beginning of a cluster: who may begin it, the first members of each group, the realm's first root.
+//! Cluster bootstrap: which node may perform it, each group's initial members, and the realm's first root.
 //!
-//! A node id is bound to its disk: a member that lost its disk must not come back empty under the same id, for it
-//! would forget votes and entries that it had acknowledged. So a blank member starts only while the realm has not
-//! begun, and the realm begins only after every member has started.
+//! A node id is bound to its disk. A member that lost its disk must not rejoin empty under the same id,
+//! because it would forget votes and entries that it had acknowledged. A blank member therefore starts only
+//! before the realm is bootstrapped, and the realm is bootstrapped only after every member has started.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -27,7 +27,7 @@ use crate::transparency::log_key;
 
 const PAUSE: Duration = Duration::from_millis(200);
 
-/// Waits until all other members have started. Those that have not are named in the log now and then.
+/// Waits until all other members have started, periodically logging those that have not.
 async fn all_others(config: &Config, peers: &Peers) -> Vec<PeerState> {
     let mut states: BTreeMap<NodeId, PeerState> = BTreeMap::new();
     let others = others(config);
@@ -49,15 +49,19 @@ async fn all_others(config: &Config, peers: &Peers) -> Vec<PeerState> {
                 .filter(|id| !states.contains_key(id))
                 .map(|id| id.0)
                 .collect();
-            tracing::info!(?missing, "waiting for all members before the cluster begins");
+            tracing::info!(
+                ?missing,
+                "waiting for all members before bootstrapping the cluster"
+            );
         }
         tokio::time::sleep(PAUSE).await;
     }
     states.into_values().collect()
 }
 
-/// Whether a blank node may start under its id. One member's word is enough to refuse; to allow it takes all members
-/// of a cluster that begins, and most of those that a joining node knows (it cannot know who was removed).
+/// Checks that a blank node may start under its id. One member's objection is enough to refuse. Permission
+/// requires all members of a bootstrapping cluster, or a majority of those that a joining node knows (it
+/// cannot know which were removed).
 pub(crate) async fn may_start_blank(config: &Config, peers: &Peers) -> Result<(), NodeError> {
     let others = others(config);
     loop {
@@ -81,14 +85,14 @@ pub(crate) async fn may_start_blank(config: &Config, peers: &Peers) -> Result<()
     }
 }
 
-/// All members but this one.
+/// Returns all members except this one.
 fn others(config: &Config) -> Vec<NodeId> {
     let ids = config.members.iter().map(|member| member.node_id);
     ids.filter(|id| *id != config.node_id).collect()
 }
 
-/// Begins the groups that this node is the founder of, if they have not begun: group `g` is founded by member
-/// `g` modulo their number, so that leaders are spread from the start.
+/// Bootstraps the uninitialised groups that are assigned to this node. Group `g` is assigned to member `g`
+/// modulo the number of members, so that leaders are balanced from the start.
 pub(crate) async fn found_groups(shared: &Shared, groups: &[GroupHandle]) -> Result<(), NodeError> {
     let config = &shared.config;
     if config.join {
@@ -110,7 +114,7 @@ pub(crate) async fn found_groups(shared: &Shared, groups: &[GroupHandle]) -> Res
             .collect();
         match group.initialize(members).await {
             Ok(()) | Err(MembershipError::Initialized) => {
-                tracing::info!(group = %group.id(), "the group begins");
+                tracing::info!(group = %group.id(), "group bootstrapped");
             }
             Err(error) => return Err(NodeError::Founding(error)),
         }
@@ -118,13 +122,13 @@ pub(crate) async fn found_groups(shared: &Shared, groups: &[GroupHandle]) -> Res
     Ok(())
 }
 
-/// Whether a group has a log or a state.
+/// Returns whether a group has a Raft log or a state.
 pub(super) fn has_begun(group: &GroupHandle) -> bool {
     let status = group.status();
     status.last_log.is_some() || status.applied.is_some()
 }
 
-/// How Raft names a member.
+/// Returns a member's Raft node entry.
 fn raft_node(member: &Member) -> Node {
     Node {
         address: member.peer.clone(),
@@ -143,7 +147,7 @@ fn node_row(member: &Member) -> NodeRow {
     }
 }
 
-/// Whoever leads the control group begins the realm, once. Ends when the realm has begun.
+/// Bootstraps the realm, once, if this node leads the control group. Returns when the realm is bootstrapped.
 pub(crate) async fn begin_realm(shared: Arc<Shared>) -> Result<(), NodeError> {
     let control = shared.groups()?.control().clone();
     let mut leadership = control.watch_leadership();
@@ -159,7 +163,8 @@ pub(crate) async fn begin_realm(shared: Arc<Shared>) -> Result<(), NodeError> {
             if control.with_view(control::genesis)??.is_some() {
                 return Ok(());
             }
-            // Every member has started once before anything exists that a blank one could have forgotten.
+            // Every member must have started once before there is anything that a blank member could have
+            // forgotten.
             all_others(&shared.config, &shared.peers).await;
             attempt(&shared).await?;
         }
@@ -177,16 +182,16 @@ async fn attempt(shared: &Arc<Shared>) -> Result<(), NodeError> {
         epoch: 0,
         attempt: number,
     };
-    // Every holder keeps its share before anything that needs the root is proposed.
+    // Every holder stores its share before anything that needs the root is proposed.
     if !hand_out(shared, slot, &prepared.dealt).await? {
-        tracing::warn!("not every member keeps its share of the first root; it is tried again");
+        tracing::warn!("not every member stored its share of the first root; retrying");
         return Ok(());
     }
     for command in prepared.commands {
         let reply = match shared.groups()?.propose_control(command.into()).await {
             Ok(reply) => Reply::decode(&reply).map_err(eunoe_types::Fault::from)?,
             Err(error) => {
-                tracing::warn!(%error, "the realm's beginning was not finished; it is tried again");
+                tracing::warn!(%error, "realm bootstrap did not complete; retrying");
                 return Ok(());
             }
         };
@@ -194,16 +199,17 @@ async fn attempt(shared: &Arc<Shared>) -> Result<(), NodeError> {
             return Err(NodeError::FoundingOutside);
         }
         if let Reply::Rejected(rejection) = reply {
-            // Another attempt was faster, or this one is from a leader that was deposed.
-            tracing::info!(?rejection, "another node begins the realm");
+            // Another attempt won, or this node is no longer the leader.
+            tracing::info!(?rejection, "another node is bootstrapping the realm");
             return Ok(());
         }
     }
-    tracing::info!("the realm begins");
+    tracing::info!("realm bootstrapped");
     Ok(())
 }
 
-/// Brings the shares of the first root to all members; false if one did not take its share, and then this node keeps none.
+/// Sends the first root's shares to all members. Returns false if one did not store its share, in which case
+/// this node stores none.
 async fn hand_out(shared: &Arc<Shared>, slot: Slot, dealt: &DealtRoot) -> Result<bool, NodeError> {
     let mut members: Vec<NodeId> = shared
         .config
@@ -261,14 +267,14 @@ fn prepare(shared: &Shared, number: u32) -> Result<PreparedGenesis, NodeError> {
     )?)
 }
 
-/// Attempts are told apart by a random number: two leaders may each believe that they begin.
+/// Returns a random attempt number, because two leaders may each believe that they are bootstrapping.
 fn attempt_number() -> Result<u32, NodeError> {
     let mut bytes = [0; 4];
     SystemEntropy.fill(&mut bytes).map_err(|_| NodeError::Entropy)?;
     Ok(u32::from_le_bytes(bytes))
 }
 
-/// The groups that have begun here.
+/// Returns the groups that are initialised on this node.
 pub(crate) fn begun(groups: impl Iterator<Item = GroupHandle>) -> Vec<GroupId> {
     groups.filter(has_begun).map(|group| group.id()).collect()
 }

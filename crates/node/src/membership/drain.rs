@@ -1,4 +1,4 @@
-//! Leaving without an election, and keeping leaders spread.
+//! Draining a node without an election, and balancing leaders across nodes.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,15 +12,15 @@ use crate::context::Shared;
 use crate::error::NodeError;
 use crate::groups::{Groups, hand_over};
 
-/// How often the spread of leaders is looked at.
+/// How often leader balance is checked.
 const INTERVAL: Duration = Duration::from_secs(2);
-/// A leader that was just elected keeps its group for so long: leaderships must not chase each other.
+/// A newly elected leader keeps its group for at least this long, so that leadership does not flap.
 const SETTLED: Duration = Duration::from_secs(6);
-/// A preferred leader that lags more than so many entries is left alone.
+/// Leadership is not transferred to a preferred leader that lags by more entries than this.
 const LAG_MAX: u64 = 10_000;
 
-/// Hands over all leaderships of this node, which takes none back until it is restarted. Says which groups it
-/// still leads.
+/// Transfers all of this node's leaderships. It accepts none back until it restarts. Returns the groups that
+/// it still leads.
 pub async fn drain(shared: &Arc<Shared>) -> Vec<GroupId> {
     shared.set_draining();
     let Ok(groups) = shared.groups() else {
@@ -36,7 +36,7 @@ pub async fn drain(shared: &Arc<Shared>) -> Vec<GroupId> {
         .iter()
         .map(async |group| match hand_over(group, &suspended).await {
             Some(to) => {
-                tracing::info!(group = %group.id(), %to, "leadership handed over");
+                tracing::info!(group = %group.id(), %to, "leadership transferred");
                 None
             }
             None => Some(group.id()),
@@ -48,18 +48,20 @@ pub async fn drain(shared: &Arc<Shared>) -> Vec<GroupId> {
         .collect()
 }
 
-/// Nodes that must not lead. None if that cannot be read: then this node is about to end.
+/// Returns the nodes that must not lead. Empty if the state cannot be read, in which case this node is about
+/// to shut down.
 fn suspended(groups: &Groups) -> Vec<NodeId> {
     let suspended = groups.control().with_view(control::suspended);
     suspended.ok().and_then(Result::ok).unwrap_or_default()
 }
 
-/// Hands the control group over whenever this node leads it and is suspended: it may be elected where nobody else stands for it.
-/// It grants no lease then, so it must not lead for longer than it takes to find another.
+/// Transfers leadership of the control group whenever this node leads it while suspended. It may be elected
+/// if no other node runs for election. It grants no leases then, so it must lead only until it finds a
+/// successor.
 pub(crate) async fn lead_no_more(shared: Arc<Shared>) -> Result<(), NodeError> {
     loop {
         tokio::time::sleep(INTERVAL).await;
-        // None when the node ends.
+        // The groups are gone when the node is shutting down.
         let Ok(groups) = shared.groups() else {
             return Ok(());
         };
@@ -68,7 +70,7 @@ pub(crate) async fn lead_no_more(shared: Arc<Shared>) -> Result<(), NodeError> {
             && control.leadership().is_leader
             && let Some(to) = hand_over(control, &suspended(&groups)).await
         {
-            tracing::info!(%to, "the control group is led by a node that is not suspended");
+            tracing::info!(%to, "control group leadership transferred to a node that is not suspended");
         }
     }
 }
@@ -100,7 +102,7 @@ pub(crate) async fn spread_leaders(shared: Arc<Shared>) {
     }
 }
 
-/// The node that should lead a group in place of this one.
+/// Returns the node that should lead a group instead of this one.
 fn preferred(group: &GroupHandle) -> Option<NodeId> {
     let members = group.leadership().members;
     if members.is_changing() {
@@ -123,7 +125,7 @@ async fn offer(shared: &Shared, group: &GroupHandle, to: NodeId) {
         Ok(_) | Err(_) => return,
     }
     match group.transfer_leader(to, Duration::from_secs(5)).await {
-        Ok(()) => tracing::info!(group = %group.id(), %to, "leadership moved to spread the load"),
-        Err(error) => tracing::debug!(group = %group.id(), %to, %error, "leadership stays"),
+        Ok(()) => tracing::info!(group = %group.id(), %to, "leadership transferred to balance the load"),
+        Err(error) => tracing::debug!(group = %group.id(), %to, %error, "leadership was not transferred"),
     }
 }

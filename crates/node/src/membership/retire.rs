@@ -1,5 +1,5 @@
-//! Leaving in order: a node that is out of the control group destroys every root that it has, and says so before its
-//! admission ends. What it said is final: nobody gives it a root any more.
+//! Graceful removal. A node that has left the control group destroys all its roots and attests to that before
+//! its admission ends. The attestation is final: the node never receives a root again.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,21 +14,21 @@ use crate::context::Shared;
 use crate::error::NodeError;
 use crate::peer::outcome::ProposeOutcome;
 
-/// How long work under way has to end: longer than a peer may take to answer for a root.
+/// How long work in progress has to finish. Longer than a peer may take to respond to a request for a root.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(12);
 const DRAIN_PAUSE: Duration = Duration::from_millis(20);
-/// How long a leader is looked for.
+/// How long to search for a leader.
 const SAY_TIMEOUT: Duration = Duration::from_secs(8);
 const SAY_PAUSE: Duration = Duration::from_millis(100);
 
-/// Destroys every root and says so; `by` knows who leads. False if that was not possible in time: it can be asked again.
-/// The node is sealed from here on until it is started anew.
+/// Destroys every root and attests to that, asking `by` for the leader. Returns false on timeout; the request
+/// can be repeated. The node stays sealed until it restarts.
 pub(crate) async fn retire(shared: &Arc<Shared>, by: NodeId) -> bool {
-    tracing::info!(%by, "the node destroys all roots that it has, because it is removed");
+    tracing::info!(%by, "the node is being removed; destroying all its roots");
     match empty(shared).await {
         Ok(true) => say(shared, by).await,
         Ok(false) => {
-            tracing::warn!("the node holds keys still");
+            tracing::warn!("the node still holds keys");
             false
         }
         Err(error) => {
@@ -38,11 +38,11 @@ pub(crate) async fn retire(shared: &Arc<Shared>, by: NodeId) -> bool {
     }
 }
 
-/// Whether nothing of any root is left on this node.
+/// Destroys all roots and returns whether nothing of them remains on this node.
 async fn empty(shared: &Arc<Shared>) -> Result<bool, NodeError> {
     let drained = async {
         loop {
-            // A root that was on its way may have come into use meanwhile.
+            // A root that was in flight may have come into use in the meantime.
             shared.keyring.retire();
             shared.hub.keys_changed();
             if shared.keyring.is_empty() {
@@ -54,7 +54,7 @@ async fn empty(shared: &Arc<Shared>) -> Result<bool, NodeError> {
     if timeout(DRAIN_TIMEOUT, drained).await.is_err() {
         return Ok(false);
     }
-    // Nothing is on its way from here on: what the vault lists is all there is.
+    // No root is in flight any more, so only the shares that the vault lists remain.
     let vault = Arc::clone(&shared.vault);
     let forgotten = shared.blocking(move || {
         for slot in vault.list()? {
@@ -65,7 +65,8 @@ async fn empty(shared: &Arc<Shared>) -> Result<bool, NodeError> {
     Ok(forgotten.await??)
 }
 
-/// Says in the log that this node holds none. It does not hear any more who leads: it asks who may know.
+/// Records the attestation that this node holds no root. It no longer learns of leader changes, so it asks a
+/// node that may know.
 async fn say(shared: &Arc<Shared>, by: NodeId) -> bool {
     let word = shared.signer.word(shared.boot, HOLDS_NONE);
     let command = Bytes::from(Command::AttestDestroyed(word).encode());

@@ -1,5 +1,6 @@
-//! Raises the cluster version once all nodes run a release that knows it. From then on its commands are used, which a node of a
-//! release before could not apply: that is why it waits for every node, and why no version is ever taken back.
+//! Raises the cluster version once all nodes run a release that supports it. The new version's commands are
+//! used from then on, and a node on an older release could not apply them. The upgrade therefore waits for
+//! every node, and a version is never rolled back.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,10 +14,11 @@ use crate::context::Shared;
 use crate::error::NodeError;
 use crate::groups::news;
 
-/// How often a node looks, as long as the cluster is not at the version of its release.
+/// Polling interval while the cluster version is below this release's version.
 const INTERVAL: Duration = Duration::from_secs(5);
 
-/// Ends when the cluster has the newest version that this release knows, and with an error if it has a later one.
+/// Returns once the cluster is at the newest version that this release supports. Fails if the cluster is at a
+/// later version.
 pub(crate) async fn raise_version(shared: Arc<Shared>) -> Result<(), NodeError> {
     let mut changed = shared.custodian.watch();
     loop {
@@ -33,24 +35,24 @@ pub(crate) async fn raise_version(shared: Arc<Shared>) -> Result<(), NodeError> 
                     && next > present
                 {
                     let command = Command::RaiseVersion(next).encode();
-                    // Whatever came of it is seen next time.
+                    // The next iteration observes the outcome.
                     let raised = shared.groups()?.propose_control(command.into()).await;
                     tracing::info!(
                         version = next,
                         proposed = raised.is_ok(),
-                        "all nodes know a new cluster version"
+                        "all nodes support a new cluster version"
                     );
                 }
             }
-            // The realm has not begun, or another node sees to it.
+            // The realm is not bootstrapped yet, or another node is the leader and raises the version.
             None | Some(_) => {}
         }
-        // A realm begins with the first version, and is raised as soon as all nodes answer.
+        // A realm starts at the first version, which is raised as soon as all nodes respond.
         news(&mut changed, INTERVAL).await;
     }
 }
 
-/// The newest version that all nodes can run; none if one of them does not answer.
+/// The newest version that all nodes can run, or `None` if any node does not respond.
 async fn known_to_all(shared: &Shared, nodes: &[NodeId]) -> Option<u32> {
     let others = nodes.iter().filter(|node| **node != shared.config.node_id);
     let states = join_all(others.map(|node| shared.peers.ping(*node))).await;

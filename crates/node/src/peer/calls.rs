@@ -1,4 +1,4 @@
-//! What a node asks of its peers, beside Raft.
+//! The non-Raft calls that a node makes to its peers.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,23 +16,24 @@ use super::outcome::{
     VerdictRefusal,
 };
 
-/// Calls to peers, however they travel. Clones share the connections.
+/// A transport-independent handle for calling peers. Clones share the connections.
 pub type Peers = Arc<dyn PeerCalls>;
 
-/// Calls to peers; the other end is a [`super::PeerHandler`].
+/// Calls to peers. The other end is a [`super::PeerHandler`].
 ///
 /// ### To ensure correctness
 ///
-/// - A call reaches the admitted node that it names, or none.
-/// - Every call ends: with an answer, or with an error soon after its timeout.
-/// - An outcome that claims no effect is only given when the call was never sent, or answered so.
+/// - A call reaches the admitted node that it addresses, or no node.
+/// - Every call completes, either with a response or with an error soon after its timeout.
+/// - A no-effect outcome is returned only if the call was never sent, or the peer reported that it had no
+///   effect.
 #[async_trait::async_trait]
 pub trait PeerCalls: Send + Sync + 'static {
-    /// Hands a sealed command to `to`, which should lead `group`. The answer comes within `deadline`.
+    /// Forwards an encrypted command to `to`, the presumed leader of `group`. Completes within `deadline`.
     async fn propose(&self, to: NodeId, group: GroupId, command: Bytes, deadline: Duration)
     -> ProposeOutcome;
 
-    /// Asks `to`, which should lead `group`, for a change. The answer comes within `deadline`.
+    /// Requests a group change from `to`, the presumed leader of `group`. Completes within `deadline`.
     async fn change_group(
         &self,
         to: NodeId,
@@ -41,7 +42,8 @@ pub trait PeerCalls: Send + Sync + 'static {
         deadline: Duration,
     ) -> ChangeOutcome;
 
-    /// Asks `from` for its part of a root, for this run of this node, which signs for it. It ends within `timeout`.
+    /// Requests a part of a root from `from` for this node's current process, and signs the request.
+    /// Completes within `timeout`.
     async fn release_root(
         &self,
         from: NodeId,
@@ -51,7 +53,8 @@ pub trait PeerCalls: Send + Sync + 'static {
         timeout: Duration,
     ) -> Result<SecretBytes, GrantError>;
 
-    /// Asks `to` for its signature under a checkpoint of the transparency log: a line, unless its tree is another.
+    /// Asks `to` to cosign a checkpoint of the transparency log. Returns its signature line, or `None` if its
+    /// tree differs.
     async fn cosign(
         &self,
         to: NodeId,
@@ -59,8 +62,8 @@ pub trait PeerCalls: Send + Sync + 'static {
         timeout: Duration,
     ) -> Result<Option<String>, TransportError>;
 
-    /// Brings `to` a root for its memory, or a share for its vault, or both, if it signs for that. `Ok` when the share is durable
-    /// there.
+    /// Sends `to` a root for its memory, a share for its vault, or both, provided that it signs the transfer
+    /// keys. Returns `Ok` once the share is durable there.
     async fn install_root(
         &self,
         to: NodeId,
@@ -68,7 +71,7 @@ pub trait PeerCalls: Send + Sync + 'static {
         signatures: &dyn HandOverKeys,
     ) -> Result<(), TransportError>;
 
-    /// Asks `to`, which should lead the control group, for a lease. The answer comes within `timeout`.
+    /// Requests a lease from `to`, the presumed leader of the control group. Completes within `timeout`.
     async fn renew_lease(&self, to: NodeId, timeout: Duration) -> Result<GrantedLease, TransportError>;
 
     /// Waits until `to` has applied an entry of the control group.
@@ -79,7 +82,7 @@ pub trait PeerCalls: Send + Sync + 'static {
         timeout: Duration,
     ) -> Result<(), TransportError>;
 
-    /// Passes a typing notice to the tails on `to`.
+    /// Relays a typing notice to the tails on `to`.
     async fn relay_typing(
         &self,
         to: NodeId,
@@ -88,17 +91,19 @@ pub trait PeerCalls: Send + Sync + 'static {
         active: bool,
     ) -> Result<(), TransportError>;
 
-    /// Asks `to` how it is.
+    /// Fetches the state of `to`.
     async fn ping(&self, to: NodeId) -> Result<PeerState, TransportError>;
 
-    /// How long `to` took to answer. The answer had what nobody knew before the question was sent, so it cannot have been on its
-    /// way already.
+    /// Measures the round-trip time to `to`. The response echoes a fresh nonce, so it cannot have been sent
+    /// before the request.
     async fn round_trip(&self, to: NodeId) -> Result<Duration, TransportError>;
 
-    /// How long `to` took to show that it has these rows of the control group, which this node has.
+    /// Measures how long `to` takes to prove that it stores these control group rows, which this node also
+    /// has.
     async fn possession(&self, to: NodeId, rows: Vec<Row>) -> Result<Duration, TransportError>;
 
-    /// Asks `to` to look at the certificate of a node that is to be admitted. `Ok` when the log has its signed word that it is right.
+    /// Asks `to` to validate the certificate of a joining node. Returns `Ok` once the log holds its signed
+    /// approval.
     async fn judge_node(
         &self,
         to: NodeId,
@@ -106,10 +111,10 @@ pub trait PeerCalls: Send + Sync + 'static {
         timeout: Duration,
     ) -> Result<(), VerdictRefusal>;
 
-    /// Makes `to`, which is out of the control group, destroy every root that it has. `Ok` when the log says that it holds
-    /// none.
+    /// Makes `to`, which has left the control group, destroy all its roots. Returns `Ok` once the log records
+    /// that it holds none.
     async fn retire(&self, to: NodeId) -> Result<(), TransportError>;
 
-    /// Makes `to` hand over its leaderships, and says which groups it still leads.
+    /// Makes `to` transfer its leaderships, and returns the groups that it still leads.
     async fn drain(&self, to: NodeId) -> Result<Vec<GroupId>, TransportError>;
 }

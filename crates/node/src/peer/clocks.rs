@@ -1,4 +1,4 @@
-//! What time it is by the clocks of all nodes: none decides alone that a time has passed.
+//! Reads the clocks of all nodes, so that no single node decides that a deadline has passed.
 
 use eunoe_core::control;
 use eunoe_raft::GroupHandle;
@@ -8,16 +8,16 @@ use futures::future::join_all;
 use super::calls::Peers;
 use crate::env;
 
-/// What the clocks of admitted nodes say.
+/// Clock readings of the admitted nodes.
 pub(crate) struct Clocks {
-    /// Of this node, and of those others that answered.
+    /// The readings of this node and of the peers that responded.
     pub said: Vec<(NodeId, TimeMs)>,
-    /// Nodes that are admitted.
+    /// Number of admitted nodes.
     pub nodes: usize,
 }
 
 impl Clocks {
-    /// Asks every admitted node.
+    /// Queries every admitted node.
     pub(crate) async fn ask(peers: &Peers, control: &GroupHandle) -> Result<Self, Fault> {
         let own = control.node_id();
         let nodes = control.with_view(control::admitted)??;

@@ -1,4 +1,4 @@
-//! What a node does for its peers, beside Raft.
+//! The non-Raft requests that a node serves for its peers.
 
 use bytes::Bytes;
 use eunoe_crypto::SecretBytes;
@@ -10,22 +10,24 @@ use super::outcome::{
     VerdictRefusal,
 };
 
-/// Shows that a node takes what is given of a root, and not just somebody with its certificate: it signs the public keys that all of
-/// it is sealed to with a key that is on its disk, and whose other half the log has.
+/// Proves that the recipient of root material is the node itself, not an attacker with its certificate. The
+/// node signs the public keys that the material is encrypted to, using a key on its disk whose public half is
+/// in the log.
 pub trait HandOverKeys: Send + Sync {
-    /// This node's signature under public keys that `giver` is to seal to.
+    /// Signs the public keys that `sender` is to encrypt to.
     fn sign_keys(&self, giver: NodeId, keys: &[u8]) -> [u8; 64];
 
-    /// Whether `taker` signed them, for this node. So it is, too, as long as the cluster does not ask for signatures.
+    /// Whether `recipient` signed the keys for this node. Also true while the cluster does not require
+    /// signatures.
     fn are_signed(&self, taker: NodeId, keys: &[u8], signature: &[u8]) -> bool;
 }
 
-/// Answers peers. `from` is the node that the connection's certificate proved, and admitted.
+/// Serves peer requests. `from` is the admitted node that the connection's certificate authenticated.
 ///
 /// ### To ensure correctness
 ///
-/// - An outcome that claims no effect is never given once a command may be in a log: a handler that is dropped
-///   (the peer went away, or its deadline passed) may leave the command there.
+/// - Never return a no-effect outcome once a command may be in a log. A handler that is dropped (the peer
+///   disconnected, or its deadline passed) may leave the command there.
 #[async_trait::async_trait]
 pub trait PeerHandler: HandOverKeys + 'static {
     /// Proposes a command to `group`, if this node leads it.
@@ -34,7 +36,8 @@ pub trait PeerHandler: HandOverKeys + 'static {
     /// Changes the members or the leadership of `group`, if this node leads it.
     async fn change_group(&self, from: NodeId, group: GroupId, change: GroupChange) -> ChangeOutcome;
 
-    /// Gives this node's part of a root to `from`, in the run `boot_id`, if the control group's log names it for that.
+    /// Releases this node's part of a root to the process `boot_id` of `from`, if the control group's log
+    /// grants it to that process.
     async fn release_root(
         &self,
         from: NodeId,
@@ -43,35 +46,40 @@ pub trait PeerHandler: HandOverKeys + 'static {
         boot_id: BootId,
     ) -> Result<SecretBytes, RefusedGrant>;
 
-    /// A line under a checkpoint of the transparency log, unless this node has another tree, or none so large.
+    /// Cosigns a checkpoint of the transparency log. Returns `None` if this node's tree differs or is
+    /// smaller.
     async fn cosign(&self, checkpoint: &str) -> Option<String>;
 
-    /// Keeps what `from`, which must lead the control group, gives of a root. Answers once the share is durable.
+    /// Stores the root material sent by `from`, which must lead the control group. Returns once the share is
+    /// durable.
     async fn install_root(&self, from: NodeId, given: GivenRoot) -> Result<(), RefusedGrant>;
 
-    /// Grants `from` a lease on keys, if this node leads the control group.
+    /// Grants `from` a key lease, if this node leads the control group.
     async fn renew_lease(&self, from: NodeId) -> Result<GrantedLease, RefusedGrant>;
 
-    /// Ends when the control group's entry is applied here; false if that takes too long.
+    /// Waits until the control group entry is applied locally. Returns false on timeout.
     async fn await_applied(&self, control_index: u64) -> bool;
 
-    /// Passes a typing notice to the tails on this node. It must not wait for a slow one.
+    /// Relays a typing notice to the tails on this node. Must not wait for a slow tail.
     async fn relay_typing(&self, conversation: ConversationId, participant: u32, active: bool);
 
-    /// Hands over all leaderships of this node, which takes none until it is restarted. Says which are left.
+    /// Transfers all of this node's leaderships, and accepts no new ones until it restarts. Returns the
+    /// groups that it still leads.
     async fn drain(&self) -> Vec<GroupId>;
 
-    /// Destroys every root that this node has, and takes none any more; true when the control group's log says so. The
-    /// node must be out of the control group, and others must hold the root. `from` is asked first to say it for this node.
+    /// Destroys all of this node's roots and accepts no new ones. Returns true once the control group's log
+    /// records that. The node must have left the control group, and other nodes must hold the root. `from` is
+    /// the first node asked to propose the attestation on its behalf.
     async fn retire(&self, from: NodeId) -> bool;
 
-    /// What is in these rows of the control group; nothing if one is not there, or is none that peers ask for.
+    /// The values of these control group rows, or `None` if any is missing or is not a row that peers may
+    /// request.
     async fn held(&self, rows: &[Bytes]) -> Option<Vec<Vec<u8>>>;
 
-    /// Looks at the certificate of a node that is to be admitted, in PEM. `Ok` when the log has this node's signed word that it is
-    /// right.
+    /// Validates the PEM certificate of a joining node. Returns `Ok` once the log holds this node's signed
+    /// approval.
     async fn judge_node(&self, certificate: &str) -> Result<(), VerdictRefusal>;
 
-    /// How this node is, for `asker`.
+    /// This node's state, as reported to `requester`.
     fn state(&self, asker: NodeId) -> PeerState;
 }

@@ -1,4 +1,4 @@
-//! The way of peers' Raft messages from the link to the groups.
+//! Delivers peers' Raft messages from the link to the groups.
 
 use std::io;
 
@@ -9,10 +9,11 @@ use futures::stream::BoxStream;
 
 type Answers = BoxStream<'static, Result<Bytes, ServeError>>;
 
-/// What takes Raft's messages: the node's groups. It is told who sent each, as his certificate says, and lets nobody speak as another.
+/// The receiver of Raft messages, implemented by the node's groups. It is given each sender's id as
+/// authenticated by its certificate, and rejects a message that impersonates another node.
 #[async_trait::async_trait]
 pub trait RaftInbound: Send + Sync + 'static {
-    /// Answers one call.
+    /// Handles a single call.
     async fn call(
         &self,
         from: NodeId,
@@ -21,7 +22,7 @@ pub trait RaftInbound: Send + Sync + 'static {
         body: Bytes,
     ) -> Result<Bytes, ServeError>;
 
-    /// Answers a stream of append requests, in their order.
+    /// Handles a stream of append requests, in order.
     fn append(
         &self,
         from: NodeId,
@@ -29,7 +30,7 @@ pub trait RaftInbound: Send + Sync + 'static {
         requests: BoxStream<'static, Bytes>,
     ) -> Result<Answers, ServeError>;
 
-    /// Takes a snapshot. A stream that ends with an error did not arrive whole.
+    /// Receives a snapshot. If the stream ends with an error, the snapshot is incomplete.
     async fn snapshot(
         &self,
         from: NodeId,

@@ -1,4 +1,4 @@
-//! What becomes of a request to another node.
+//! Request and outcome types of peer calls.
 
 use bytes::Bytes;
 use eunoe_core::control::Process;
@@ -10,25 +10,26 @@ use eunoe_vault::{Slot, VaultClass};
 use crate::identity::candidate::Unvouched;
 use crate::identity::peer::IdentityError;
 
-/// What became of a proposal.
+/// The outcome of a proposal.
 ///
-/// It shows no command and no reply.
+/// Its `Debug` output contains neither the command nor the reply.
 #[derive(Clone, PartialEq, Eq)]
 pub enum ProposeOutcome {
-    /// It was applied; the reply in the core crate's form.
+    /// The proposal was applied. Holds the reply in the core crate's encoding.
     Reply(Bytes),
-    /// It had no effect: the node does not lead the group. The leader, if it knows one.
+    /// No effect: the node does not lead the group. Holds the leader, if the node knows it.
     NotLeader(Option<NodeId>),
-    /// It had no effect: the leader has no room.
+    /// No effect: the leader is at capacity.
     Overloaded,
-    /// It had no effect: it was never sent. A handler that answers this is reported as not leading.
+    /// No effect: the proposal was never sent. If a handler returns this, the caller sees `NotLeader`.
     Unreachable,
-    /// It may have taken effect, or may do so later.
+    /// The proposal may have taken effect, or may do so later.
     Unknown,
 }
 
 impl ProposeOutcome {
-    /// Whether it is known that the proposal had no effect; nothing for a reply, which is an effect.
+    /// Whether the proposal is known to have had no effect. `None` for a reply, since the proposal was
+    /// applied.
     pub fn outcome(&self) -> Option<Outcome> {
         match self {
             ProposeOutcome::Reply(_) => None,
@@ -64,132 +65,134 @@ pub enum GroupChange {
     },
     /// Wait until this learner has caught up, then make it a voter.
     Promote(NodeId),
-    /// Take this node out.
+    /// Remove this node.
     Remove(Removal),
-    /// Change nothing, but say whether this node could be taken out now.
+    /// Check whether this node could be removed now, without changing anything.
     MayRemove(Removal),
-    /// Hand the leadership to this node.
+    /// Transfer leadership to this node.
     TransferLeader(NodeId),
 }
 
 /// Why a group's leader refused a change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ChangeRefusal {
-    /// No majority of the voters that would be left answers.
-    #[error("no majority of the voters that would be left answers")]
+    /// No majority of the remaining voters is responding.
+    #[error("no majority of the remaining voters is responding")]
     NoMajority,
-    /// The group would stop with the next voter that fails, and would not now.
-    #[error("none of the voters that would be left could fail any more")]
+    /// The group tolerates a voter failure now, and would not after the change.
+    #[error("the remaining voters could not tolerate a failure")]
     NoSpare,
-    /// The node that is to vote does not answer.
-    #[error("the node does not answer the group's leader")]
+    /// The node to be promoted is not responding.
+    #[error("the node is not responding to the group's leader")]
     Silent,
-    /// It is the last voter.
+    /// The node is the last voter.
     #[error("it is the last voter")]
     LastVoter,
-    /// There are as many voters as there may be.
-    #[error("there are as many voters as there may be")]
+    /// The group already has the maximum number of voters.
+    #[error("the group already has the maximum number of voters")]
     TooManyVoters,
-    /// Another change is under way, or its outcome is.
-    #[error("another change of members is under way")]
+    /// Another change is in progress, or its outcome is still pending.
+    #[error("another membership change is in progress")]
     UnderWay,
-    /// The members are others than the change needs.
-    #[error("the group's members are others than the change needs")]
+    /// The group's membership is not what the change requires.
+    #[error("the group's membership is not what the change requires")]
     Members,
 }
 
-/// What became of a [`GroupChange`].
+/// The outcome of a [`GroupChange`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ChangeOutcome {
-    /// It happened.
+    /// The change was made.
     Done,
-    /// It had no effect: the node does not lead the group. The leader, if it knows one.
+    /// No effect: the node does not lead the group. Holds the leader, if the node knows it.
     NotLeader(Option<NodeId>),
-    /// It had no effect: the group's leader refused it.
+    /// No effect: the group's leader refused the change.
     Refused(ChangeRefusal),
-    /// It had no effect: it was never sent. A handler that answers this is reported as not leading.
+    /// No effect: the request was never sent. If a handler returns this, the caller sees `NotLeader`.
     Unreachable,
-    /// It may have happened, or may do so later.
+    /// The change may have been made, or may be made later.
     Unknown,
 }
 
-/// What a node asks another one for, to have a root in memory.
+/// What a node requests from a peer in order to get a root into memory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RootPart {
-    /// The share in the other one's vault.
+    /// The share in the peer's vault.
     Share,
-    /// The current root, from the other one's memory: its last way back when too few vaults can be reached.
+    /// The current root from the peer's memory: the last resort when too few vaults are reachable.
     Whole,
 }
 
-/// What a node is given of a root.
+/// The root material that is sent to a node.
 #[derive(Debug)]
 pub struct GivenRoot {
-    /// Which root.
+    /// Identifies the root.
     pub slot: Slot,
-    /// The root for its memory, as `RootKey::encode` gives it; none for a realm that begins.
+    /// The root for the node's memory, as encoded by `RootKey::encode`. `None` during realm bootstrap.
     pub root: Option<SecretBytes>,
-    /// Its share for its vault, as `RootShare::encode` gives it; none for a node that is no holder.
+    /// The share for the node's vault, as encoded by `RootShare::encode`. `None` if the node is not a share
+    /// holder.
     pub share: Option<SecretBytes>,
 }
 
-/// Leave to use keys, from the moment when it was asked for.
+/// Permission to use keys, timed from the moment it was requested.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct GrantedLease {
-    /// How long it lasts.
+    /// The duration of the lease.
     pub ttl_ms: u64,
-    /// No key may be used under it before this entry of the control group is applied.
+    /// The control group entry that must be applied before any key is used under this lease.
     pub control_index: u64,
 }
 
-/// Why a node gives no share, takes none, or grants no lease.
+/// Why a node refuses to release a share, accept one, or grant a lease.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RefusedGrant {
-    /// It does not have what is asked for, or may not use keys itself.
-    #[error("the node is sealed itself, or keeps no such share")]
+    /// The node does not have the requested material, or may not use keys itself.
+    #[error("the node is itself sealed, or does not hold that share")]
     Sealed,
-    /// The asking node is not admitted or has left the control group, or this run of it is not named for it.
-    #[error("the asking node is not admitted, or not named for it")]
+    /// The requesting node is not admitted or has left the control group, or its current process has no
+    /// grant.
+    #[error("the requesting node is not admitted, or has no grant for this")]
     NotAdmitted,
-    /// It could not be done now; worth another attempt.
-    #[error("it could not be done now")]
+    /// A temporary failure. The caller may retry.
+    #[error("the request cannot be completed right now")]
     NotRecorded,
 }
 
 /// Why a node did not get a share.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum GrantError {
-    /// The peer said no.
+    /// The peer refused.
     #[error(transparent)]
     Refused(#[from] RefusedGrant),
-    /// There was no answer, or it was none.
+    /// There was no response, or it was invalid.
     #[error(transparent)]
     Transport(#[from] TransportError),
 }
 
-/// Why a node does not speak for the certificate of one that is to be admitted.
+/// Why a node does not approve the certificate of a joining node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum VerdictRefusal {
     /// The placement policy does not allow the site.
     #[error("the placement policy does not allow the site that the certificate names")]
     Outside,
-    /// No authority vouches for it.
-    #[error("the certificate does not lead to an authority that the node trusts")]
+    /// The certificate does not chain to a trusted authority.
+    #[error("the certificate does not chain to an authority that the node trusts")]
     NotTrusted,
-    /// It is over, or has not begun.
-    #[error("by the node's clock the certificate is not valid now")]
+    /// The certificate has expired or is not valid yet.
+    #[error("the certificate is not currently valid according to the node's clock")]
     Expired,
-    /// It names something else.
-    #[error("the certificate names no node of this realm")]
+    /// The certificate does not identify a node of this realm.
+    #[error("the certificate does not identify a node of this realm")]
     OtherRealm,
-    /// It would be good for too long.
-    #[error("the certificate lasts longer than the node's `tls.certificate_days_max` allows")]
+    /// The certificate's validity period is too long.
+    #[error("the certificate is valid for longer than the node's `tls.certificate_days_max` allows")]
     TooLong,
-    /// It could not say so in the log.
-    #[error("the node could not have its verdict recorded now")]
+    /// The node could not record its approval in the log.
+    #[error("the node could not record its approval right now")]
     NotRecorded,
-    /// There was no answer.
-    #[error("the node does not answer")]
+    /// The node did not respond.
+    #[error("the node is not responding")]
     Silent,
 }
 
@@ -204,43 +207,44 @@ impl From<Unvouched> for VerdictRefusal {
     }
 }
 
-/// How a node is.
+/// The state that a node reports about itself.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PeerState {
-    /// The id that it gives itself; the same that its certificate proved.
+    /// The id that it reports, which matches the id in its certificate.
     pub node: NodeId,
     /// Whether it holds the root.
     pub unsealed: bool,
-    /// Groups that have a log or a state on it.
+    /// Groups that have a log or state on the node.
     pub begun: Vec<GroupId>,
-    /// Whether it knows that the realm has begun.
+    /// Whether it knows that the realm has been bootstrapped.
     pub genesis: bool,
-    /// Whether it hands its leaderships over and takes none.
+    /// Whether it is transferring its leaderships and accepting no new ones.
     pub draining: bool,
-    /// Whether the asking node votes, or was given the root before.
+    /// Whether the requesting node is a voter or has received the root before.
     pub knows_asker: bool,
-    /// Whether its id is bound to the disk that it has, and its groups run.
+    /// Whether its id is bound to its current disk and its groups are running.
     pub started: bool,
-    /// The run of its process.
+    /// Identifies the current run of its process.
     pub boot: BootId,
-    /// What is left of its key lease, in milliseconds.
+    /// The time remaining on its key lease, in milliseconds.
     pub lease_left_ms: u64,
-    /// Whether its vault has a share of the current root; unknown until it has looked.
+    /// Whether its vault holds a share of the current root. `None` until it has checked.
     pub share_kept: Option<bool>,
-    /// Whether its vault did not answer when it looked last, or has no file any more: it takes and destroys no share.
+    /// Whether its vault did not respond to the last check or has lost its file. It then cannot store or
+    /// destroy shares.
     pub vault_silent: bool,
-    /// How strongly its vault forgets.
+    /// How reliably its vault erases.
     pub vault: VaultClass,
-    /// What time it is by its clock.
+    /// Its wall-clock time.
     pub time: TimeMs,
-    /// How long its leases last at most, in milliseconds.
+    /// The maximum duration of its leases, in milliseconds.
     pub lease_ms: u64,
     /// The newest cluster version that its release can run.
     pub version: u32,
 }
 
 impl PeerState {
-    /// The run of its process, as the log names it for roots.
+    /// The node's current process, as the log identifies it in root grants.
     pub fn process(&self) -> Process {
         Process {
             node: self.node,

@@ -1,4 +1,5 @@
-//! Tells the control group's log what leaves this node: what it sends something to, and from which countries clients read.
+//! Records this node's egress in the control group: the external sinks that it sends data to, and the
+//! countries from which clients read.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,21 +12,21 @@ use crate::context::Shared;
 use crate::env;
 use crate::error::NodeError;
 
-/// Until the next attempt to say something.
+/// Delay before retrying a proposal.
 const RETRY_PAUSE: Duration = Duration::from_secs(5);
-/// How often reads are told of. What was counted since the last time is lost with the process.
+/// How often read counts are reported. Counts since the last report are lost if the process exits.
 const COUNT_PAUSE: Duration = Duration::from_secs(600);
 
-/// Says where everything stands that this node sends something to, then counts for as long as the node lives.
+/// Records the location of each of this node's sinks, then reports read counts for as long as the node runs.
 pub async fn tell(shared: Arc<Shared>) -> Result<(), NodeError> {
     for (field, site) in shared.config.sinks() {
         let kind = match field {
             "vault.site" => SinkKind::Vault,
             "telemetry.otlp_site" => SinkKind::Telemetry,
-            // Backups are recorded one by one.
+            // Backups are recorded individually.
             _ => continue,
         };
-        // The log takes no place where nothing may be sent, and nothing is.
+        // The control group rejects a site that the policy forbids, and nothing is sent to such a site.
         while shared.directory.allows(site) && !is_noted(&shared, kind, site).await? {
             sleep(RETRY_PAUSE).await;
         }
@@ -41,8 +42,8 @@ pub async fn tell(shared: Arc<Shared>) -> Result<(), NodeError> {
             reads: reads.into_iter().collect(),
         });
         if !say(&shared, counted).await? {
-            // It may be in the log all the same: counting it again would tell of more reads than there were.
-            tracing::warn!("from where clients read could not be told to the log, which counts less now");
+            // Do not retry: the counts may have been committed, and would then be counted twice.
+            tracing::warn!("failed to record reads by country; the transparency log may undercount them");
         }
     }
 }
@@ -60,7 +61,7 @@ async fn is_noted(shared: &Shared, kind: SinkKind, site: &Site) -> Result<bool, 
     say(shared, Outside::Sink(new)).await
 }
 
-/// Whether the log has it now.
+/// Proposes a record and returns whether it was committed.
 async fn say(shared: &Shared, said: Outside) -> Result<bool, NodeError> {
     let command = Command::Outside(said).encode();
     let reply = shared.groups()?.propose_control(command.into()).await;

@@ -1,10 +1,12 @@
-//! Measures how soon other nodes answer, which bounds how far away they are, and says so in the control group's log (ADR 14): with
-//! their keys, and with the data that this node has as well, because a key can be anywhere.
+//! Latency probing. Measures the round-trip time to other nodes, which bounds their distance, and records it
+//! in the control group (ADR 14). Probes test both a node's key and its possession of data that this node
+//! also has, because a key can be anywhere.
 //!
-//! Only nodes are measured whose sites an operator recorded, and only by such nodes: a cluster without records has nothing to
-//! compare, and nothing is measured there.
+//! Only nodes whose sites an operator has recorded probe or are probed. A cluster without such records has
+//! nothing to compare against and does no probing.
 //!
-//! Where an operator wants far nodes to be suspended, this one says of a node that it is far after three rounds in a row.
+//! If an operator has set a distance limit, this node reports another as beyond it only after three
+//! consecutive rounds.
 
 use std::collections::BTreeMap;
 use std::num::NonZeroU64;
@@ -23,48 +25,52 @@ use crate::custody::attester::{Registered, UNSIGNED};
 use crate::env::{self, SystemEntropy};
 use crate::error::NodeError;
 
-/// How often a node looks whether there is something new to measure.
+/// How often a node checks for something new to measure.
 const LOOK_PAUSE: Duration = Duration::from_secs(5);
-/// How often it measures the same nodes again.
+/// Interval between rounds over the same nodes.
 const ROUND_PAUSE: Duration = Duration::from_secs(600);
-/// The same, if not all of them answered, or the log did not take it, or if far nodes are to be suspended.
+/// The interval if some nodes did not respond, the report was not committed, or a distance limit is set.
 const RETRY_PAUSE: Duration = Duration::from_secs(60);
-/// The same, if one looks far and has not for long.
+/// The interval while a node has only recently appeared to be beyond the limit.
 const DOUBT_PAUSE: Duration = Duration::from_secs(10);
-/// Rounds in a row after which a node that looks far is far: one may have met a slow moment.
+/// Consecutive rounds beyond the limit before a node is reported. A single round may be a latency spike.
 const FAR_ROUNDS: u32 = 3;
-/// Questions to each node.
+/// Probes per node.
 const PROBES: usize = 32;
-/// So many answers must have been there as soon. A clock that stood still with its machine while an answer was on its way makes that
-/// one look too near.
+/// Number of responses that must be at least as fast as the reported bound. If the clock stops with a
+/// suspended machine while a response is in flight, that response appears too fast.
 const AGREEING: usize = 3;
-/// Rows that a node has to show at once. Whoever has two thirds of all rows near by has all of these in one question of 600.
+/// Rows that a node must return in one probe. A node with only two thirds of all rows nearby has all of these
+/// in one probe out of 600.
 const ROWS: usize = 16;
-/// The log hears of other times only so often, because networks change all day.
+/// Minimum interval between reports of changed round-trip times, because network latency varies throughout
+/// the day.
 const NEWS_PAUSE: Duration = Duration::from_secs(3_600);
-/// It hears the same again after so long. Whoever reads a report takes no word that is two days old.
+/// Interval after which an unchanged measurement is reported again. Verifiers of a report reject attestations
+/// that are two days old.
 const REPEAT_PAUSE: Duration = Duration::from_secs(24 * 3_600);
 
-/// Nodes with a record of their sites.
+/// The coordinates of the nodes whose sites are recorded.
 type Places = BTreeMap<NodeId, Coordinates>;
 
-/// Who answered, and how soon.
+/// The nodes that responded, with their round-trip times.
 type Answers = Vec<Answered>;
 
-/// What a round goes by.
+/// The inputs of a probing round.
 #[derive(PartialEq)]
 struct Scene {
     places: Places,
-    /// How many kilometres are too far, if any are.
+    /// The distance limit in kilometres, if any.
     limit_km: Option<u64>,
 }
 
-/// How many rounds in a row nodes have looked far.
+/// The number of consecutive rounds in which each node appeared to be beyond the limit.
 #[derive(Default)]
 struct Doubts(BTreeMap<NodeId, u32>);
 
 impl Doubts {
-    /// Takes out answers that look far and have not for long; says whether there was one.
+    /// Removes measurements that exceed the limit but have not yet done so for enough rounds. Returns whether
+    /// there were any.
     fn sift(&mut self, answers: &mut Answers, limit_km: Option<u64>) -> bool {
         let all = answers.len();
         answers.retain(|answer| {
@@ -77,9 +83,9 @@ impl Doubts {
     }
 }
 
-/// Measures for as long as the node lives.
+/// Probes for as long as the node runs.
 pub(crate) async fn measure(shared: Arc<Shared>) -> Result<(), NodeError> {
-    // Whom it measured last, and when it does again.
+    // The last round's inputs, and when the next round is due.
     let mut measured: Option<(Scene, Instant)> = None;
     let mut said: Option<(Answers, Instant)> = None;
     let mut doubts = Doubts::default();
@@ -96,7 +102,7 @@ pub(crate) async fn measure(shared: Arc<Shared>) -> Result<(), NodeError> {
         match same {
             Some((_, again)) if Instant::now() < *again => continue,
             Some(_) => {}
-            // What was said was of other places, or by another rule.
+            // The last report was based on other locations or another limit.
             None => said = None,
         }
         let mut answers = round(&shared, &scene.places).await;
@@ -119,7 +125,8 @@ pub(crate) async fn measure(shared: Arc<Shared>) -> Result<(), NodeError> {
     }
 }
 
-/// Where nodes are by the records of their sites. Nowhere, as long as nobody would believe what this one says.
+/// Returns the nodes' coordinates from their site records. Empty while this node's key is unregistered,
+/// because its attestations would not be accepted.
 fn places(shared: &Shared, view: &dyn StateView) -> Result<Places, Fault> {
     let mut places = Places::new();
     if shared.signer.standing(view)? != Registered::Own {
@@ -135,7 +142,7 @@ fn places(shared: &Shared, view: &dyn StateView) -> Result<Places, Fault> {
     Ok(places)
 }
 
-/// Asks every other node, one after the other.
+/// Probes every other node in turn.
 async fn round(shared: &Shared, places: &Places) -> Answers {
     let own = shared.config.node_id;
     let (mut answers, mut too_near) = (Answers::new(), 0);
@@ -143,7 +150,7 @@ async fn round(shared: &Shared, places: &Places) -> Answers {
         return answers;
     };
     for (peer, there) in places.iter().filter(|(node, _)| **node != own) {
-        // One that does not answer is measured another time.
+        // A node that does not respond is probed in a later round.
         let Some(micros) = ask(shared, *peer).await else {
             continue;
         };
@@ -152,8 +159,8 @@ async fn round(shared: &Shared, places: &Places) -> Answers {
             too_near += 1;
             tracing::warn!(
                 node = %peer, within_km, apart_km,
-                "a node answers sooner than light goes between the two sites: it is not where it says, or a site is not where its \
-                 record says"
+                "a node responds faster than light can travel between the two sites: its declared site or \
+                 a site's recorded coordinates are wrong"
             );
         }
         answers.push(Answered {
@@ -174,7 +181,8 @@ async fn ask(shared: &Shared, peer: NodeId) -> Option<u64> {
     bound(answers)
 }
 
-/// How soon a node showed rows that this one drew; none if it did not, as one that is behind may not.
+/// Measures how fast a node returns rows that this node drew at random. `None` if it fails to, as a lagging
+/// node may.
 async fn ask_for_data(shared: &Shared, peer: NodeId) -> Option<NonZeroU64> {
     let mut answers = Vec::with_capacity(PROBES);
     for _ in 0..PROBES {
@@ -190,19 +198,20 @@ async fn ask_for_data(shared: &Shared, peer: NodeId) -> Option<NonZeroU64> {
     NonZeroU64::new(bound(answers)?)
 }
 
-/// After how many microseconds some answers were there, rounded up, so that the same network has the same number tomorrow.
+/// Returns the microseconds within which enough responses arrived, rounded up so that an unchanged network
+/// yields a stable value.
 fn bound(mut answers: Vec<Duration>) -> Option<u64> {
     answers.sort_unstable();
     let micros = answers.get(AGREEING - 1)?.as_micros();
     let micros = u64::try_from(micros).ok()?.checked_add(1)?;
-    // Its first three bits stay.
+    // Keep the three most significant bits.
     let step = 1 << micros.ilog2().saturating_sub(2);
     micros.checked_next_multiple_of(step)
 }
 
-/// Whether the log should hear of it, after what it heard before: at once of a node that it did not hear of, or whose data it did
-/// not hear of, and of one that came or went too far away. That a node no longer shows its data can wait otherwise: else it could fill
-/// the log by doing so every other time.
+/// Returns whether to report the measurements, given the last report. Reports immediately if a node or its
+/// data appears for the first time, or if a node crosses the distance limit in either direction. Otherwise a
+/// failed data probe can wait, or a node could fill the log by failing every other one.
 fn is_news(
     said: Option<&(Answers, Instant)>,
     answers: &[Answered],
@@ -225,7 +234,7 @@ fn is_news(
     })
 }
 
-/// Whether the log has it now.
+/// Proposes the measurements and returns whether they were committed.
 async fn say(shared: &Shared, answers: Answers) -> Result<bool, NodeError> {
     let said = shared.signer.sign(RoundTrips {
         node: shared.config.node_id,
@@ -250,7 +259,7 @@ mod tests {
     fn a_bound_is_never_less_than_what_several_answers_took() {
         for (answers, expected) in [
             (&[900, 310, 300, 305][..], Some(320)),
-            // The clock stood still during two of them.
+            // The clock stopped during two of the probes.
             (&[1, 9_000, 2, 9_500, 9_100], Some(10_240)),
             (&[0, 0, 0], Some(1)),
             (&[7, 7, 7], Some(8)),
@@ -277,7 +286,7 @@ mod tests {
         let begun = Instant::now();
         assert!(is_news(None, &one, None, begun));
         assert!(!is_news(Some(&(data.clone(), begun)), &one, None, begun));
-        // Unless it is too far away without that.
+        // Unless the node is beyond the limit without its data probe.
         assert!(is_news(Some(&(data.clone(), begun)), &one, Some(100), begun));
         assert!(!is_news(Some(&(data.clone(), begun)), &data, Some(100), begun));
         let said = (one.clone(), begun);
@@ -302,7 +311,7 @@ mod tests {
             data_micros: NonZeroU64::new(data),
         };
         let mut doubts = Doubts::default();
-        // 30 ms are up to 4,500 km; whoever shows no data can be anywhere.
+        // 30 ms allows up to 4,500 km. A node that returns no data can be anywhere.
         for (data, is_said, in_doubt) in [
             (30_000, false, true),
             (0, false, true),

@@ -1,4 +1,4 @@
-//! The control group's placement policy, as this node obeys it.
+//! Enforces the control group's placement policy on this node.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,7 +13,8 @@ use crate::env;
 use crate::error::NodeError;
 use crate::identity::peer::PeerEntry;
 
-/// Keeps the directory of peers, the placement policy, and from where clients may read, as the control group has them.
+/// Keeps the peer directory, the placement policy and the countries from which clients may read in sync with
+/// the control group.
 pub(crate) async fn follow_members(shared: Arc<Shared>) -> Result<(), NodeError> {
     let control = shared.groups()?.control().clone();
     let mut applied = control.watch_applied();
@@ -32,7 +33,7 @@ pub(crate) async fn follow_members(shared: Arc<Shared>) -> Result<(), NodeError>
             && told.replace(today) != Some(today)
         {
             for over in given_up(policy, &shared.config) {
-                tracing::error!("nothing is sent there any more: {over}");
+                tracing::error!("stopped sending data to a sink: {over}");
             }
         }
         check_role((shared.config.node_id, shared.config.recovery), &nodes, &recovery)?;
@@ -44,16 +45,17 @@ pub(crate) async fn follow_members(shared: Arc<Shared>) -> Result<(), NodeError>
         if applied.changed().await.is_err() {
             return Ok(());
         }
-        // Members change rarely and keys often: not every entry is worth a scan.
+        // Membership changes rarely and keys change often, so do not scan on every entry.
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
 }
 
-/// Makes the cluster's policy the one that handshakes are judged by, from the moment on when it is known.
+/// Applies the cluster's policy to handshakes, as soon as the policy is known.
 ///
 /// # Errors
 ///
-/// If it does not allow this node's own site, or one that the node cannot do without: the node must not go on.
+/// If it does not allow this node's own site, or a site that the node depends on. The node must then shut
+/// down.
 fn follow(shared: &Shared, policy: Option<Policy>) -> Result<(), NodeError> {
     let Some(policy) = policy else {
         return Ok(());
@@ -63,8 +65,8 @@ fn follow(shared: &Shared, policy: Option<Policy>) -> Result<(), NodeError> {
     Ok(())
 }
 
-/// Whether a node is what its configuration says, once the cluster took it in. One that is not would wait for ever: for groups that
-/// nobody lets it into, or for a root that it is never given.
+/// Checks that an admitted node's role matches its configuration. On a mismatch the node would wait
+/// indefinitely, for groups that it is never added to or for a root that it never receives.
 fn check_role(
     (own, is_one): (NodeId, bool),
     nodes: &[NodeRow],
@@ -77,11 +79,11 @@ fn check_role(
     Ok(())
 }
 
-/// Nodes as the directory of peers holds them.
+/// Converts node rows into peer directory entries.
 ///
 /// # Errors
 ///
-/// If a row has a site that is none, which `apply` lets nobody write.
+/// If a row has a malformed site, which `apply` never accepts.
 fn entries(nodes: Vec<NodeRow>, suspended: &[NodeId]) -> Result<Vec<(NodeId, PeerEntry)>, Fault> {
     let entry = |node: NodeRow| {
         let site = Site::parse(&node.site).map_err(|_| Fault::broken("the site of a node is malformed"))?;
@@ -113,7 +115,7 @@ mod tests {
             state: NodeState::Admitted,
         };
         let (nodes, recovery) = ([added(1), added(6)], [NodeId(6)]);
-        // Nobody added 7 yet.
+        // Node 7 has not been added yet.
         for good in [(1, false), (6, true), (7, true), (7, false)] {
             let own = (NodeId(good.0), good.1);
             assert!(check_role(own, &nodes, &recovery).is_ok(), "{good:?}");

@@ -1,38 +1,39 @@
-//! The placement policy as a node applies it: to its own configuration, to nodes to be admitted, to peers.
+//! Applies the placement policy to the node's own configuration, to joining nodes and to peers.
 
 use eunoe_core::placement::{Policy, Refusal, Site, end, verdict};
 
 use crate::config::Config;
 use crate::env;
 
-/// Places that a node does without when a date ends what allowed them: else the date would end all nodes at once.
+/// Sinks that a node runs without once their legal basis expires. Otherwise the expiry date would stop all
+/// nodes simultaneously.
 const SPARED: [&str; 2] = ["backup.site", "telemetry.otlp_site"];
 
-/// Whether `policy` allows `site` today.
+/// Checks that `policy` allows `site` today.
 ///
 /// # Errors
 ///
-/// The rule that does not.
+/// The rule that forbids the site.
 pub fn allowed(policy: Policy, site: &Site) -> Result<(), Refusal> {
     verdict(policy, site, env::now().day())
 }
 
-/// Why a configuration must not be run.
+/// A site in the configuration that the placement policy forbids.
 #[derive(Debug, thiserror::Error)]
 #[error("{field}: {refusal}")]
 pub struct Misplaced {
-    /// The field of the configuration with the site.
+    /// The configuration field that holds the site.
     field: String,
-    /// What stops it.
+    /// The rule that forbids it.
     refusal: Box<Refusal>,
 }
 
-/// Whether the configuration's own policy allows this node's site, those of everything that it sends something to and, if it
-/// founds a cluster, all members'.
+/// Checks the configuration against its own policy: this node's site, the sites of all its sinks and, if it
+/// bootstraps a cluster, the sites of all members.
 ///
 /// # Errors
 ///
-/// The first site that is not allowed, and the rule.
+/// The first forbidden site, and the rule.
 pub fn of_config(config: &Config) -> Result<(), Misplaced> {
     of_node(config.placement, config)?;
     let others = config.members.iter().enumerate();
@@ -43,25 +44,25 @@ pub fn of_config(config: &Config) -> Result<(), Misplaced> {
     })
 }
 
-/// Whether `policy` allows this node's site, and those of its backups, of the server that keeps its vault's keys and of the
-/// collector of its telemetry. Backups and telemetry that were allowed until some day are no reason not to run: nothing is sent
-/// there any more.
+/// Checks that `policy` allows this node's site and the sites of its backups, its vault's key server and its
+/// telemetry collector. A backup or telemetry site whose legal basis has expired does not stop the node,
+/// which just stops sending to it.
 ///
 /// # Errors
 ///
-/// The first site that is not allowed, and the rule.
+/// The first forbidden site, and the rule.
 pub fn of_node(policy: Policy, config: &Config) -> Result<(), Misplaced> {
     let mut stopping = refused(policy, config).filter(|refused| !refused.is_spared());
     stopping.next().map_or(Ok(()), Err)
 }
 
-/// Places that this node sends nothing to any more, because what allowed them has ended.
+/// The sinks that this node has stopped sending to because their legal basis has expired.
 pub fn given_up(policy: Policy, config: &Config) -> impl Iterator<Item = Misplaced> {
     refused(policy, config).filter(Misplaced::is_spared)
 }
 
-/// For how many seconds `policy` still allows this node's site and each that it sends something to, with the field that names it, if
-/// that has a known end; 0 if it is over.
+/// The seconds for which `policy` still allows this node's site and each sink's site, with the configuration
+/// field of each. Includes only sites with a known expiry, and yields 0 once it has passed.
 pub fn seconds_left(policy: Policy, config: &Config) -> impl Iterator<Item = (&'static str, u64)> {
     let now = env::now();
     places(config).filter_map(move |(field, site)| {
@@ -70,7 +71,7 @@ pub fn seconds_left(policy: Policy, config: &Config) -> impl Iterator<Item = (&'
     })
 }
 
-/// Where this node stands, and everything that it sends something to, with the fields that say so.
+/// The sites of this node and of all its sinks, each with its configuration field.
 fn places(config: &Config) -> impl Iterator<Item = (&'static str, &Site)> {
     std::iter::once(("site", &config.site)).chain(config.sinks())
 }

@@ -1,4 +1,4 @@
-//! From which countries clients may call, and how often each reads.
+//! The transfer policy, which decides the countries that clients may call from, and read counts by country.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
@@ -12,19 +12,19 @@ use futures::future::BoxFuture;
 use crate::api_error::{ApiError, ApiResult};
 use crate::env;
 
-/// How often it is looked whether who has an open stream may still call.
+/// How often the policy is rechecked for a caller with an open stream.
 const LOOK_PAUSE: Duration = Duration::from_secs(5);
-/// After the end of every law and decision that has one.
+/// A day later than the expiry of any law or adequacy decision.
 const LAST_DAY: Day = Day(u32::MAX);
 
-/// Somebody whom data is handed to: as what he calls, and the country that he names. That is the caller, and whoever holds the
-/// certificate that a token comes with.
+/// A recipient of data: its role and its declared country. The recipients of a call are the caller and, if a
+/// token is used, the holder of the connection's certificate.
 pub type Recipient = (Role, Option<Country>);
 
-/// How often clients read, by the countries that they named; none if they named none.
+/// Read counts by declared country. `None` counts clients that declared no country.
 pub type Reads = BTreeMap<Option<Country>, u64>;
 
-/// The readers of one node. Clones share what is known.
+/// A node's transfer policy and read counts. Clones share the state.
 #[derive(Clone, Debug, Default)]
 pub struct Readers {
     inner: Arc<Inner>,
@@ -32,13 +32,13 @@ pub struct Readers {
 
 #[derive(Debug, Default)]
 struct Inner {
-    /// Countries for which an operator recorded on what data may go there.
+    /// Countries for which an operator has recorded a transfer instrument.
     transfers: RwLock<Vec<Country>>,
     reads: Mutex<Reads>,
 }
 
 impl Readers {
-    /// Takes over what the control group says.
+    /// Replaces the list of countries with the one from the control group.
     pub fn follow(&self, transfers: Vec<Country>) {
         *self
             .inner
@@ -47,12 +47,12 @@ impl Readers {
             .unwrap_or_else(PoisonError::into_inner) = transfers;
     }
 
-    /// Whether data may be handed to all of these. One who says nothing of his country counts as one inside: who issues certificates
-    /// and tokens answers for what they leave out.
+    /// Checks that data may be sent to all of these recipients. A recipient that declares no country is
+    /// treated as allowed: the issuer of certificates and tokens is responsible for what they omit.
     ///
     /// # Errors
     ///
-    /// `TRANSFER`, if there is nothing on which data may go to one of them.
+    /// `TRANSFER`, if there is no legal basis for a transfer to one of them.
     pub fn admit(&self, recipients: &[Recipient]) -> ApiResult<()> {
         let today = env::now().day();
         let transfers = self
@@ -65,13 +65,14 @@ impl Readers {
             return Ok(());
         };
         let message = format!(
-            "the answer would go to {country}, where neither the law of the EEA nor an adequacy decision covers it, and no operator \
-             recorded clauses or rules on which data may go there"
+            "the response would go to {country}, which neither EEA law nor an adequacy decision covers, \
+             and no operator has recorded contractual clauses or corporate rules for transfers there"
         );
         Err(ApiError::new(ErrorCode::PermissionDenied, "TRANSFER", message))
     }
 
-    /// Ends when one of these is not let in any more; none if nothing that is known now can end that.
+    /// Returns a future that completes when one of these recipients stops being allowed, or `None` if nothing
+    /// currently known can cause that.
     pub fn refusal(&self, recipients: Vec<Recipient>) -> Option<BoxFuture<'static, ApiError>> {
         recipients.iter().find_map(|one| abroad(*one, LAST_DAY))?;
         let readers = self.clone();
@@ -86,7 +87,8 @@ impl Readers {
         Some(refused.boxed())
     }
 
-    /// Counts a read, once in each country that it reaches; as one without a country if nobody names one.
+    /// Counts a read once for each country that it reaches, or under `None` if no recipient declares a
+    /// country.
     pub fn count(&self, recipients: &[Recipient]) {
         let named: BTreeSet<Country> = recipients.iter().filter_map(|(_, country)| *country).collect();
         let mut reads = self.reads();
@@ -98,7 +100,7 @@ impl Readers {
         }
     }
 
-    /// What was counted since this was asked last.
+    /// Returns the counts since the last call and resets them.
     pub fn take(&self) -> Reads {
         std::mem::take(&mut *self.reads())
     }
@@ -108,8 +110,8 @@ impl Readers {
     }
 }
 
-/// The country of somebody to whom data may only go on an instrument on that day. People who are shown what is their own need none:
-/// nothing is handed on to anybody.
+/// The recipient's country, if a transfer there needs an instrument on `day`. Data subjects reading their own
+/// data need none, because nothing is disclosed to a third party.
 fn abroad((role, country): Recipient, day: Day) -> Option<Country> {
     country.filter(|country| role != Role::Subject && !is_covered(*country, day))
 }
@@ -133,7 +135,8 @@ mod tests {
             assert_eq!(refused(inside), None, "{inside}");
         }
         assert!(readers.admit(&[(Role::Platform, None)]).is_ok());
-        // Whoever has rights here has them from everywhere, but not whoever he asks by.
+        // Data subjects keep their rights in any country, but that does not extend to the intermediary that
+        // they call through.
         let visitor = (Role::Subject, country("us"));
         assert!(readers.admit(&[visitor]).is_ok());
         assert!(
@@ -141,7 +144,8 @@ mod tests {
                 .admit(&[visitor, (Role::Platform, country("us"))])
                 .is_err()
         );
-        // A decision that covers some there covers nobody who does not show that he is one of them.
+        // An adequacy decision that covers only some organisations in a country does not cover a caller that
+        // has not shown that it is one of them.
         for outside in ["us", "in", "jp"] {
             assert_eq!(refused(outside), Some("TRANSFER"), "{outside}");
         }
@@ -179,7 +183,7 @@ mod tests {
         }
         assert_eq!(readers.take(), Reads::from([(None, 1), (country("de"), 2)]));
         assert_eq!(readers.take(), Reads::new());
-        // In each country that it reaches, and once where that is one.
+        // A read counts in each country that it reaches, and only once if the recipients share a country.
         for (one, other) in [("de", country("us")), ("de", country("de")), ("de", None)] {
             readers.count(&[(Role::Subject, country(one)), (Role::Platform, other)]);
         }

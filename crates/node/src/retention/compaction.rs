@@ -1,9 +1,10 @@
-//! Frees this node's files of what was removed from the groups' states, and says so in the control group's log, twice: see
-//! [`eunoe_core::control::CleanFiles`].
+//! Forced compaction. Rewrites this node's files so that nothing purged from the groups' states remains in
+//! them, and attests to that in the control group in two stages: see [`eunoe_core::control::CleanFiles`].
 //!
-//! What was removed or replaced is still in tables of the state, in snapshots of it and in the Raft log. So the state is
-//! rewritten in steps, a new snapshot takes the place of the old ones, the log is purged up to it and goes on in new files. That
-//! costs as much as the state is large; a node gathers for half of the time that it has, or less where its last renewal took long.
+//! Deleted or replaced data remains in the state's tables, in its snapshots and in the Raft log. The state is
+//! therefore rewritten in steps, a new snapshot replaces the old ones, and the Raft log is purged up to it
+//! and continues in new files. The cost is proportional to the size of the state, so a node batches erasures
+//! for half of the purge deadline, or less if its last compaction was slow.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -22,40 +23,40 @@ use crate::env;
 use crate::error::NodeError;
 use crate::groups::news;
 
-/// How often a node looks whether it has something to do or to say.
+/// How often a node checks for a compaction or attestation that is due.
 const INTERVAL: Duration = Duration::from_secs(1);
-/// The pause after something that did not work.
+/// Delay after a failure.
 const RETRY_PAUSE: Duration = Duration::from_secs(5);
-/// Files that take longer to renew are begun anew: something is in the way, which is logged.
+/// A compaction that takes longer is restarted, and what blocked it is logged.
 const RENEWAL_MAX: Duration = Duration::from_secs(24 * 3_600);
-/// What is awaited for so long is begun once more, for twice as long: openraft forgets to purge what a follower still needed when
-/// the node ceased to lead, until there is more to purge.
+/// Initial timeout of a snapshot attempt, doubled on each retry. openraft forgets to purge entries that a
+/// follower still needed when the node lost leadership, until there is more to purge.
 const ATTEMPT: Duration = Duration::from_secs(10);
-/// Bytes of state that one step rewrites, about.
+/// Approximate bytes of state rewritten per step.
 const STEP_BYTES: u64 = 256 << 20;
 
-/// What this process knows of its files.
+/// This process's compaction state.
 struct Renewal {
-    /// Of how many dead keys they are free, whether the log says so yet or not.
+    /// The number of erased keys that the files are purged of, whether or not that is attested yet.
     clean: u64,
-    /// How often others' files had come when its own were renewed last; none before.
+    /// The count of snapshot installs at the last compaction; `None` before the first.
     renewed: Option<u64>,
-    /// Since when there is something that its files are not free of.
+    /// Since when the files have contained unpurged ciphertext.
     waits: Option<Instant>,
-    /// Within what time files are to be free of what died.
+    /// The time within which files must be purged of erased data.
     deadline: Duration,
-    /// How long its files took to be renewed last; none before.
+    /// The duration of the last compaction; `None` before the first.
     took: Option<Duration>,
 }
 
-/// Why files are not renewed yet.
+/// Why a compaction has not completed.
 #[derive(Debug, thiserror::Error)]
 enum Failed {
     #[error("a group has no leader")]
     NoLeader,
-    #[error("it takes too long")]
+    #[error("timed out")]
     TooLong,
-    #[error("a snapshot of another node is being received, or is not deleted yet")]
+    #[error("a snapshot from another node is being received or has not been deleted yet")]
     Receiving,
     #[error(transparent)]
     Group(#[from] eunoe_raft::ReadError),
@@ -78,7 +79,7 @@ impl From<RenewalError> for Failed {
     }
 }
 
-/// Renews files for as long as the node lives.
+/// Runs forced compactions for as long as the node runs.
 pub(crate) async fn renew(shared: Arc<Shared>, raft: RaftNode) -> Result<(), NodeError> {
     let deadline = Duration::from_secs(shared.config.erasure.purge_deadline_s.into());
     let mut renewal = Renewal::new(deadline);
@@ -90,7 +91,7 @@ pub(crate) async fn renew(shared: Arc<Shared>, raft: RaftNode) -> Result<(), Nod
             Ok(false) => {}
             Err(Failed::Unfit(error)) => return Err(error),
             Err(failed) => {
-                tracing::info!(%failed, "this node's files are not free of what was erased yet; it goes on");
+                tracing::info!(%failed, "this node's files are not yet purged of erased data; retrying");
                 sleep(RETRY_PAUSE).await;
             }
         }
@@ -110,8 +111,9 @@ impl Renewal {
         }
     }
 
-    /// How long it gathers: what is left is twice as long as the last renewal took, as there is more of the state by now and others
-    /// renew their files at the same time. A process that has not renewed any does not know, and begins early.
+    /// Returns how long to batch erasures. It leaves twice the duration of the last compaction before the
+    /// deadline, because the state has grown and other nodes compact at the same time. A process that has not
+    /// compacted yet has no estimate and starts early.
     fn gathers(&self) -> Duration {
         let Some(took) = self.took else {
             return self.deadline / 4;
@@ -120,18 +122,18 @@ impl Renewal {
         left.clamp(self.deadline / 8, self.deadline / 2)
     }
 
-    /// Does or says one thing that is due; says whether there was one.
+    /// Runs one due compaction or attestation and returns whether there was one.
     async fn step(&mut self, shared: &Arc<Shared>, raft: &RaftNode) -> Result<bool, Failed> {
         let (groups, node) = (shared.groups()?, shared.config.node_id);
         let read = |view: &dyn eunoe_core::StateView| {
-            // No word counts of a node that signs with other keys than the log has for it.
+            // Attestations count only if the node signs with its registered keys.
             let is_heard = control::is_admitted(view, node)?
                 && shared.signer.standing(view)? == attester::Registered::Own;
-            // Rows of replaced pages are deleted after their epoch.
+            // Rows of replaced pages are deleted only after their re-key.
             let is_heard = is_heard && !control::sweep_is_due(view)?;
             let dead = is_heard.then(|| control::dead_count(view)).transpose()?;
             let (own, all) = (control::files(view, node)?, control::files_of_all(view)?);
-            // What others still have is no reason to renew these files again.
+            // Data that only other nodes still hold is no reason to compact again.
             let age = control::oldest_dead_ms(view, own.clean, env::now())?;
             Ok::<_, Fault>((dead, own, all, (control::purge_is_due(view)?, age)))
         };
@@ -153,20 +155,22 @@ impl Renewal {
             ..own
         };
         if all.clean > own.settled && all.clean < u64::MAX && said == own {
-            // What others had may have come since, or while this process did not look; what this node wrote since is made of renewed
-            // files. In this order: what is installed between the two looks is counted before it is gone from where it was received.
+            // Unpurged files from other nodes may have been installed since the last compaction, or before
+            // this process started. Everything that this node wrote itself derives from compacted files.
+            // Order matters: a snapshot installed between the two checks is counted before it leaves the
+            // receive directory.
             if has_received_files(groups.all())? {
                 return Err(Failed::Receiving);
             }
             if self.renewed != Some(shared.installed()) {
                 self.renew_files(shared, raft).await?;
-                // More may have come meanwhile, which is looked at after a pause.
+                // More snapshots may have arrived in the meantime. Check again after a delay.
                 return Ok(false);
             }
             said.settled = all.clean;
         }
         let repeats = is_due && groups.control().leadership().is_leader;
-        // A drill's copy may have what its other files are free of.
+        // A drill's copy may contain data that the other files are purged of.
         if (said == own && !repeats) || key_export::has_old_copy(shared) {
             return Ok(false);
         }
@@ -175,10 +179,11 @@ impl Renewal {
         Ok(true)
     }
 
-    /// Whether it has gathered for long enough, if there is anything to gather: by the age of the oldest, which is by clocks that
-    /// may be wrong, or since this process knows of it. Of `dead` keys the log has its files free of `said`.
+    /// Returns whether there is unpurged data and the batching delay has elapsed. The delay is measured by
+    /// the age of the oldest erased key, which relies on clocks that may be wrong, or by how long this
+    /// process has known of it. The node has attested the purge of `attested` of the `erased` keys.
     fn is_over(&mut self, dead: u64, said: u64, age: Duration) -> bool {
-        // What is renewed already has only to be said.
+        // A completed compaction only needs to be attested.
         let is_any = dead > said && self.clean <= said;
         let now = Instant::now();
         self.waits = is_any.then(|| self.waits.unwrap_or(now));
@@ -188,7 +193,7 @@ impl Renewal {
 
     async fn renew_files(&mut self, shared: &Arc<Shared>, raft: &RaftNode) -> Result<(), Failed> {
         let (installed, begun) = (shared.installed(), Instant::now());
-        // The control group's too: rows of the key trees that lead to dead keys were in it.
+        // Include the control group: its state held key tree rows that can unwrap erased keys.
         for group in shared.groups()?.all() {
             renew_state(shared, group).await?;
         }
@@ -199,7 +204,7 @@ impl Renewal {
         self.took = Some(took);
         tracing::info!(
             seconds = took.as_secs(),
-            "this node's files are free of what was erased"
+            "this node's files are purged of erased data"
         );
         Ok(())
     }
@@ -214,7 +219,7 @@ fn has_received_files<'a>(groups: impl Iterator<Item = &'a GroupHandle>) -> Resu
     Ok(false)
 }
 
-/// Rewrites a group's state, and has a snapshot of it take the place of all others.
+/// Rewrites a group's state and replaces all its snapshots with a new one.
 async fn renew_state(shared: &Arc<Shared>, group: &GroupHandle) -> Result<(), Failed> {
     let steps = u8::try_from(group.state_bytes()? / STEP_BYTES)
         .unwrap_or(u8::MAX)
@@ -222,15 +227,16 @@ async fn renew_state(shared: &Arc<Shared>, group: &GroupHandle) -> Result<(), Fa
     for (from, to) in data::key_ranges(steps) {
         let (begun, rewritten) = (Instant::now(), group.clone());
         shared.blocking(move || rewritten.rewrite(&from, &to)).await??;
-        // Others have their turn with the disk for as long.
+        // Leave the disk to other work for as long as the step took.
         sleep(begun.elapsed()).await;
     }
     let mut patience = ATTEMPT;
     while patience < RENEWAL_MAX {
-        // A snapshot is made only where something was applied since the last one, and that has the old tables.
+        // A snapshot is taken only if an entry was applied since the last one, which still has the old
+        // tables.
         let groups = shared.groups()?;
         let proposed = if group.id().is_control() {
-            // Without old rows it does nothing.
+            // A sweep does nothing if there are no obsolete rows.
             groups
                 .propose_control(Command::Sweep.encode().into())
                 .await
@@ -259,11 +265,11 @@ async fn say(shared: &Arc<Shared>, files: FilesRow) -> Result<(), Failed> {
     let reply = shared.groups()?.propose_control(command.encode().into()).await;
     match Reply::decode(&reply.map_err(|_| Failed::NoLeader)?).map_err(Fault::from)? {
         Reply::Done => {
-            // What it says next depends on what it has said.
+            // The next attestation depends on this one being applied.
             shared.groups()?.control().read_barrier(BARRIER_TIMEOUT).await?;
             Ok(())
         }
-        // The node is being removed, or its keys are not in the log.
+        // The node is being removed, or its keys are not registered.
         Reply::Rejected(_) | Reply::Keys(_) | Reply::Erasure { .. } => Err(Failed::NoLeader),
     }
 }
@@ -276,11 +282,14 @@ mod tests {
     fn files_that_are_renewed_wait_for_their_word_and_not_for_another_renewal() {
         let quarter = Duration::from_secs(30);
         let mut renewal = Renewal::new(quarter * 4);
-        assert!(!renewal.is_over(3, 0, Duration::ZERO), "it gathers");
+        assert!(!renewal.is_over(3, 0, Duration::ZERO), "it is still batching");
         assert!(renewal.is_over(3, 0, quarter));
         renewal.clean = 3;
         assert!(!renewal.is_over(3, 0, quarter), "the control group has no leader");
-        assert!(!renewal.is_over(5, 0, quarter), "others die meanwhile");
+        assert!(
+            !renewal.is_over(5, 0, quarter),
+            "more keys are erased in the meantime"
+        );
         assert!(!renewal.is_over(3, 3, quarter));
         assert!(renewal.is_over(5, 3, quarter));
     }
@@ -293,8 +302,12 @@ mod tests {
             renewal.took = Some(took);
             renewal.gathers()
         };
-        assert_eq!(gathers(Duration::ZERO), 4 * minute, "half, to renew rarely");
+        assert_eq!(
+            gathers(Duration::ZERO),
+            4 * minute,
+            "half of the deadline, to compact rarely"
+        );
         assert_eq!(gathers(3 * minute), 2 * minute);
-        assert_eq!(gathers(5 * minute), minute, "never all the time");
+        assert_eq!(gathers(5 * minute), minute, "never continuously");
     }
 }

@@ -1,8 +1,8 @@
-//! Ends what retention ends: the leader of the control group looks again and again for days and closed conversations whose
-//! time is over by the rules, and proposes to erase them. It acts on what is stored, never on a timer, so that nothing is
-//! missed by a crash. `apply` checks each once more, by the clocks of several nodes.
+//! Retention expiry. The control group's leader repeatedly scans for days and closed conversations that have
+//! expired under the rules, and proposes their erasure. It acts on stored state, never on a timer, so a crash
+//! cannot cause one to be missed. `apply` checks each again against the clocks of several nodes.
 //!
-//! All nodes look, so that each can tell what is overdue if the leader does nothing.
+//! All nodes scan, so that each can report what is overdue if the leader does nothing.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,20 +20,20 @@ use crate::env::{self, SystemEntropy};
 use crate::error::NodeError;
 use crate::peer::clocks::Clocks;
 
-/// The pause between two rounds. What expires does so by the day.
+/// Interval between rounds. Expiry has a granularity of one day.
 const ROUND_PAUSE: Duration = Duration::from_secs(10);
-/// The pause after a command, so that a year that ends at once does not keep others from their turn.
+/// Delay after a command, so that a year's data expiring together does not starve other commands.
 const STEP_PAUSE: Duration = Duration::from_millis(50);
-/// Keys that are looked at together.
+/// Keys scanned per batch.
 const PAGE: usize = limits::EXPIRE_KEYS_MAX;
 
-/// A class of a tenant.
+/// A tenant's retention class.
 type Class = (Kid, RetentionClass);
 
-/// A key whose time is over; of a conversation with its class and when it was closed.
+/// An expired key. For a conversation, also its class and the time at which it was closed.
 type Over = (Kid, Option<(RetentionClass, TimeMs)>);
 
-/// Where things are listed by the time that they end.
+/// An index of items by expiry time.
 enum Source<'a> {
     /// Buckets, in the control group.
     Buckets(&'a GroupHandle),
@@ -41,23 +41,23 @@ enum Source<'a> {
     Closed(&'a GroupHandle),
 }
 
-/// Something that ends some time.
+/// An item that eventually expires.
 #[derive(Clone, Copy)]
 enum Listed {
     Bucket(BucketKey),
     Closed(ClosedConversation),
 }
 
-/// What a round goes by.
+/// The state of one round.
 struct Round {
-    /// What nodes' clocks say; none on a node that does not lead.
+    /// The nodes' clock readings. Empty on a node that is not the leader.
     clocks: Vec<(NodeId, TimeMs)>,
     now: TimeMs,
-    /// For how long something should have been fenced that is not.
+    /// How long the most overdue key has been waiting for its fence.
     overdue_ms: u64,
 }
 
-/// Looks for as long as the node lives.
+/// Scans for as long as the node runs.
 pub(crate) async fn retain(shared: Arc<Shared>) -> Result<(), NodeError> {
     loop {
         if shared.has_genesis() {
@@ -80,7 +80,7 @@ impl Round {
         if control.leadership().is_leader {
             let clocks = Clocks::ask(&shared.peers, &control).await?;
             let times = clocks.said.iter().map(|(_, time)| *time).collect();
-            // Without enough clocks nothing is proposed, and what is overdue is told by this one.
+            // Without enough clocks nothing is proposed, and the overdue time is measured by the local clock.
             if let Some(now) = control::time_passed(times, clocks.nodes) {
                 (round.now, round.clocks) = (now, clocks.said);
             }
@@ -92,7 +92,8 @@ impl Round {
         let groups = shared.groups()?;
         let known = groups.control().with_view(control::newest_time)??;
         if known.day() < self.now.day() {
-            // First: from then on nothing is put into days that are over, whatever a node's clock says.
+            // Advance the cluster's time first, so that nothing is written to past days, whatever a node's
+            // clock reads.
             self.propose(shared, Vec::new()).await?;
         }
         let closed = groups.data().iter().map(Source::Closed);
@@ -107,22 +108,22 @@ impl Round {
         Ok(())
     }
 
-    /// Says what time it is, and which keys are over. Only a node that leads has clocks to say it by.
+    /// Proposes the current time and the expired keys. Only the leader has the clock readings for that.
     async fn propose(&self, shared: &Arc<Shared>, keys: Vec<Expired>) -> Result<(), NodeError> {
         if self.clocks.is_empty() {
             return Ok(());
         }
         let clocks = self.clocks.clone();
         let command = Command::Expire(Expire { clocks, keys }).encode();
-        // Whatever came of it, the next round sees.
+        // The next round sees the outcome, whatever it is.
         if let Err(error) = shared.groups()?.propose_control(command.into()).await {
-            tracing::warn!(%error, "what retention ends is not fenced yet; it is tried again");
+            tracing::warn!(%error, "failed to fence expired keys; retrying");
         }
         sleep(STEP_PAUSE).await;
         Ok(())
     }
 
-    /// Ends what is over in one class, the oldest first.
+    /// Erases the expired items of one class, oldest first.
     async fn end_class(
         &mut self,
         shared: &Arc<Shared>,
@@ -152,7 +153,8 @@ impl Round {
         }
     }
 
-    /// Of a page those that are over, which are its first; none in the place of one that is being erased.
+    /// Returns the page's expired items, which form its prefix. An item that is already being erased is
+    /// `None`.
     fn over(
         &mut self,
         view: &dyn StateView,
@@ -216,6 +218,6 @@ impl Source<'_> {
 fn random_id() -> Result<[u8; 16], Fault> {
     let mut id = [0; 16];
     let filled = SystemEntropy.fill(&mut id);
-    filled.map_err(|_| Fault::broken("there is no randomness"))?;
+    filled.map_err(|_| Fault::broken("the entropy source failed"))?;
     Ok(id)
 }

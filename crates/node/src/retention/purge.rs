@@ -1,5 +1,6 @@
-//! Has data groups remove what erased keys sealed: whoever leads one goes through the dead keys by their numbers, as far as the
-//! group's own state says that it is. It only gives space back: nobody could read it before.
+//! Purges ciphertext of erased keys from the data groups. Each group's leader processes the erased keys in
+//! numerical order, from the position recorded in the group's state. This only reclaims space: the data was
+//! already unreadable.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,15 +14,16 @@ use crate::context::Shared;
 use crate::error::NodeError;
 use crate::groups::news;
 
-/// How often a leader looks although nothing seems to have changed.
+/// How often a leader polls without a change notification.
 const INTERVAL: Duration = Duration::from_secs(1);
-/// Keys of one step. Each may lead to a conversation of its own, whose rows are read from all over the state, and messages of the group
-/// wait meanwhile: for hundreds of keys that took 0.4 s.
+/// Keys per step. Each may belong to a different conversation, whose rows are scattered across the state, and
+/// the group's messages wait in the meantime: a step with hundreds of keys took 0.4 s.
 const STEP_KEYS: usize = 16;
-/// The shortest pause after a step. It is as long as the step, so that appends have at least half of the time.
+/// Minimum delay after a step. The delay is as long as the step, so that appends get at least half of the
+/// time.
 const PAUSE_MIN: Duration = Duration::from_millis(20);
 
-/// Removes for as long as the node lives.
+/// Purges for as long as the node runs.
 pub(crate) async fn purge(shared: Arc<Shared>) -> Result<(), NodeError> {
     let mut changed = shared.custodian.watch();
     loop {
@@ -41,7 +43,7 @@ pub(crate) async fn purge(shared: Arc<Shared>) -> Result<(), NodeError> {
     }
 }
 
-/// Removes some of it in one group; says whether there was any.
+/// Runs one purge step in a group and returns whether there was anything to purge.
 async fn step(shared: &Arc<Shared>, group: &GroupHandle) -> Result<bool, NodeError> {
     let groups = shared.groups()?;
     let done = group.with_view(data::purged)??;
@@ -54,7 +56,7 @@ async fn step(shared: &Arc<Shared>, group: &GroupHandle) -> Result<bool, NodeErr
     let operation = data::encode_operation(&Operation::Purge(Purge { first, keys }));
     let command = data::encode_command([&operation[..]].into_iter());
     if let Err(error) = groups.propose_data(group, command.into()).await {
-        tracing::debug!(group = %group.id(), %error, "a step of a purge had no answer; it is repeated");
+        tracing::debug!(group = %group.id(), %error, "a purge step got no reply; retrying");
     }
     Ok(true)
 }

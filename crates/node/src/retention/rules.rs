@@ -1,4 +1,4 @@
-//! How long a tenant keeps what is in its conversations.
+//! Retention rules: how long a tenant's conversation content is kept.
 
 use eunoe_core::control::{self, Command, PutRetention, Rejection, Reply, RetentionRow};
 use eunoe_custody::Tenant;
@@ -8,29 +8,29 @@ use crate::api_error::{ApiError, ApiResult};
 use crate::chat::Edge;
 use crate::peer::clocks::Clocks;
 
-/// A rule to set, checked against the limits.
+/// A rule to set, already validated against the limits.
 pub struct NewRetention {
-    /// The class.
+    /// The name of the class.
     pub name: String,
-    /// How long it keeps what is in it.
+    /// The retention periods.
     pub periods: RetentionPeriods,
-    /// The version that this one follows, 0 for none; any if it is not said.
+    /// The expected current version, or 0 if the rule must not exist yet. `None` accepts any version.
     pub after: Option<u32>,
 }
 
 /// The rule of a class.
 pub struct RetentionView {
-    /// Counts from 1; 0 if nobody set one.
+    /// Starts at 1; 0 if no rule has been set.
     pub version: u32,
-    /// What it says.
+    /// The rule.
     pub rule: RetentionRow,
 }
 
 impl Edge {
-    /// Sets the rule of a class, which is made if it is not there.
+    /// Sets the rule of a class, creating the class if it does not exist.
     pub async fn put_retention(&self, tenant: &TenantId, new: NewRetention) -> ApiResult<RetentionView> {
         self.inner.quota.take(tenant, 1)?;
-        // A controller may decide before anybody writes.
+        // Create the tenant if needed: a controller may set a rule before the first write.
         let tenant = self.inner.keys.tenant(tenant).await?.key().kid();
         let clocks = Clocks::ask(&self.inner.peers, self.inner.groups.control()).await?;
         let command = Command::PutRetention(PutRetention {
@@ -45,15 +45,15 @@ impl Edge {
             Reply::Done => {}
             Reply::Rejected(rejection) => return Err(refused(rejection)),
             Reply::Keys(_) | Reply::Erasure { .. } => {
-                return Err(ApiError::internal("a rule got another reply"));
+                return Err(ApiError::internal("unexpected reply to a retention command"));
             }
         }
         let rules = self.rules(&tenant).await.map_err(ApiError::after_the_effect)?;
         let own = rules.into_iter().find(|view| view.rule.name == new.name);
-        own.ok_or_else(|| ApiError::internal("a rule vanished"))
+        own.ok_or_else(|| ApiError::internal("a retention rule is missing from the state"))
     }
 
-    /// The rules of all classes of a tenant, that of the default one first.
+    /// Returns the rules of all of a tenant's classes, the default class first.
     pub async fn retentions(&self, tenant: &TenantId) -> ApiResult<Vec<RetentionView>> {
         let tenant = self.known_tenant(tenant).await?.key().kid();
         self.rules(&tenant).await
@@ -69,7 +69,7 @@ impl Edge {
             .collect())
     }
 
-    /// The number of a class. It may have been made on another node a moment ago.
+    /// Returns the number of a class. The class may have just been created on another node.
     pub(crate) async fn retention_class(&self, tenant: &Tenant, name: &str) -> ApiResult<RetentionClass> {
         let (control, tenant) = (self.inner.groups.control(), tenant.key().kid());
         let find = || control.with_view(|view| control::retention_class(view, &tenant, name));
@@ -81,19 +81,19 @@ impl Edge {
             reason: "NO_SUCH_RETENTION_CLASS",
             ..ApiError::invalid(
                 "retention_class",
-                "must be one that PolicyService.PutRetention made",
+                "must be a class created with PolicyService.PutRetention",
             )
         })
     }
 
-    /// The name of a class.
+    /// Returns the name of a class.
     pub(crate) fn retention_name(&self, tenant: &Kid, class: RetentionClass) -> ApiResult<String> {
         if class == RetentionClass::default() {
             return Ok(control::DEFAULT_CLASS.to_owned());
         }
         let control = self.inner.groups.control();
         let rule = control.with_view(|view| control::retention(view, tenant, class))??;
-        // A class comes before its conversations; a node that lags may know them first.
+        // A class is created before its conversations, but a lagging node may apply the conversations first.
         Ok(rule.map(|(_, rule)| rule.name).unwrap_or_default())
     }
 }
@@ -102,19 +102,20 @@ fn refused(rejection: Rejection) -> ApiError {
     if rejection == Rejection::OtherVersion {
         return ApiError {
             field: Some("after_version".into()),
-            ..ApiError::precondition("OTHER_VERSION", "the rule has another version by now")
+            ..ApiError::precondition("OTHER_VERSION", "the rule's version has changed")
         };
     }
     if rejection == Rejection::TooManyRules {
-        let limits = "a tenant has 16 retention classes at most, and a rule 1,000 versions";
+        let limits = "a tenant may have at most 16 retention classes, and a rule at most 1,000 versions";
         return ApiError::new(ErrorCode::ResourceExhausted, "TOO_MANY_RULES", limits);
     }
     if rejection == Rejection::TooFewClocks {
-        let message = "a rule begins by the clocks of more than half of the nodes, and too few answered";
+        let message =
+            "a rule's start time requires the clocks of more than half of the nodes, and too few responded";
         return ApiError::unavailable("TOO_FEW_CLOCKS", message);
     }
     if rejection == Rejection::NoSuchKey {
         return ApiError::erased();
     }
-    ApiError::internal("the control group refused a rule")
+    ApiError::internal("the control group rejected a retention rule")
 }

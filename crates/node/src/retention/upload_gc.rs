@@ -1,4 +1,4 @@
-//! Forgets attachments that no message took: uploads that broke off, and those whose message never came.
+//! Drops attachments that no message references: aborted uploads, and uploads whose message never arrived.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,14 +12,14 @@ use crate::env;
 use crate::error::NodeError;
 use crate::groups::Groups;
 
-/// Time between two looks, unless what is to be forgotten is younger.
+/// Interval between scans. The upload retention period is used instead if it is shorter.
 const PAUSE_MAX: Duration = Duration::from_secs(60);
-/// Uploads that are looked at together.
+/// Number of uploads read per page.
 const PAGE: usize = 256;
-/// How long one that is to go waits for room.
+/// How long a `DropUpload` operation waits for queue capacity.
 const ROOM_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Looks again and again, in groups that this node leads.
+/// Periodically scans the groups that this node leads for stale uploads.
 pub(crate) async fn forget_uploads(shared: Arc<Shared>) -> Result<(), NodeError> {
     let kept = Duration::from_secs(u64::from(shared.config.limits.uploads_kept_s));
     loop {
@@ -30,7 +30,7 @@ pub(crate) async fn forget_uploads(shared: Arc<Shared>) -> Result<(), NodeError>
     }
 }
 
-/// Forgets what had its last chunk at `before` or earlier.
+/// Drops the uploads whose last chunk arrived at or before `before`.
 async fn look(groups: &Groups, before: TimeMs) -> Result<(), NodeError> {
     for group in groups.data() {
         let mut last = None;
@@ -53,7 +53,7 @@ async fn look(groups: &Groups, before: TimeMs) -> Result<(), NodeError> {
     Ok(())
 }
 
-/// One that does not go now is looked at again.
+/// Drops one upload. If this fails, the next scan retries.
 async fn forget(groups: &Groups, conversation: &ConversationId, upload: DropUpload) {
     let operation = data::encode_operation(&Operation::DropUpload(upload));
     let deadline = Instant::now() + ROOM_TIMEOUT;

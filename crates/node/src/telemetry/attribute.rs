@@ -1,5 +1,5 @@
-//! The allow-list: whatever a span or a metric carries beside its name and value is made here, of types that cannot
-//! hold what a person or a tenant wrote, a size of a message, or the name of a key.
+//! The attribute allow-list. Everything that a span or metric carries apart from its name and value is built
+//! here, from types that cannot hold user or tenant input, a message size or a key name.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, LazyLock};
@@ -13,22 +13,22 @@ use tonic::Code;
 
 use crate::config::Config;
 
-/// What a span or a metric may say about its circumstances. Each has few values, all known before any request.
+/// An attribute of a span or metric. Each has few values, all known before any request.
 #[derive(Clone, Debug)]
 pub enum Attribute {
     /// `method`: a call, as `Service/Method`.
     Method(Method),
     /// `code`: a gRPC status.
     Code(Code),
-    /// `role`: what the caller's certificate says it is.
+    /// `role`: the role in the caller's certificate.
     Role(Role),
     /// `reason`: why a call was refused; a literal in the code.
     Reason(&'static str),
-    /// `state`: where something is in its life; a literal in the code.
+    /// `state`: a lifecycle state; a literal in the code.
     State(&'static str),
-    /// `files`: what the node reads again while it runs; a literal in the code.
+    /// `files`: the files that the node reloads at runtime; a literal in the code.
     Files(&'static str),
-    /// `field`: one of the configuration; a literal in the code.
+    /// `field`: a configuration field; a literal in the code.
     Field(&'static str),
     /// `invariant`: a rule that holds in every state.
     Invariant(Invariant),
@@ -55,7 +55,7 @@ impl Attribute {
     }
 }
 
-/// Where spans and metrics come from.
+/// The resource attributes that identify the source of spans and metrics.
 pub fn of_node(config: &Config) -> Vec<KeyValue> {
     vec![
         KeyValue::new("service.name", "eunoe"),
@@ -68,12 +68,12 @@ pub fn of_node(config: &Config) -> Vec<KeyValue> {
     ]
 }
 
-/// A method of this program's services, or "other": a path that a caller makes up goes nowhere.
+/// A method of this program's services, or "other". An arbitrary path from a caller is never exported.
 #[derive(Clone, Debug)]
 pub struct Method(StringValue);
 
 impl Method {
-    /// The method that a request's path names.
+    /// The method for a request path.
     pub fn of_path(path: &str) -> Self {
         static OTHER: LazyLock<Arc<str>> = LazyLock::new(|| "other".into());
         let known = METHODS.get(path.trim_start_matches('/'));
@@ -91,7 +91,7 @@ static METHODS: LazyLock<BTreeSet<Arc<str>>> = LazyLock::new(|| {
 });
 
 fn methods(descriptors: &[u8]) -> Vec<Arc<str>> {
-    // They were compiled into the program: without them there is nothing to serve either.
+    // The descriptors are compiled in. If they did not decode, there would be nothing to serve either.
     let set = prost_types::FileDescriptorSet::decode(descriptors).unwrap_or_default();
     let services = set.file.iter().flat_map(|file| {
         let services = file.service.iter();

@@ -1,4 +1,4 @@
-//! The documentation of the metrics, and their names.
+//! Checks the metrics' names and documentation.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -53,7 +53,7 @@ fn rules_for_prometheus_name_metrics_that_there_are() {
         .split(|c: char| !is_name(c))
         .filter(|word| word.starts_with("eunoe_"));
     let used: BTreeSet<&str> = words.collect();
-    assert!(used.len() > 5, "the rules are not read");
+    assert!(used.len() > 5, "the rules file was not parsed");
     for name in used {
         let of_histogram = ["_bucket", "_sum", "_count"]
             .iter()
@@ -79,7 +79,7 @@ fn every_alert_says_what_to_do() {
         lines.map(|name| name.trim().to_owned()).collect()
     };
     let alerts = of(&read("deploy/prometheus/eunoe.rules.yml"), "- alert: ");
-    assert!(alerts.len() > 10, "the rules are not read");
+    assert!(alerts.len() > 10, "the rules file was not parsed");
     assert_eq!(alerts, of(&read("docs/operations/alerts.md"), "## "));
 }
 

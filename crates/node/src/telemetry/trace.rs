@@ -1,7 +1,8 @@
-//! Spans: one for each call of a client, and below it what the call waits for. Contexts of W3C come in from clients
-//! and go out to peers. `tracestate` and baggage are not read: callers put anything there.
+//! Spans: one for each client call, with child spans for what the call waits on. W3C trace contexts are
+//! accepted from clients and propagated to peers. `tracestate` and baggage are ignored, because callers can
+//! put anything in them.
 //!
-//! Without a collector, or in a trace that is not sampled, nothing is made: the cost is one load.
+//! Without a collector, or in an unsampled trace, no span is created and the cost is a single load.
 
 use std::sync::OnceLock;
 
@@ -16,23 +17,23 @@ use tonic::metadata::{Ascii, MetadataMap, MetadataValue};
 use super::attribute::{Attribute, Method};
 pub(crate) use opentelemetry::Context;
 
-/// W3C's header for the context of a trace.
+/// The W3C trace context header.
 pub const TRACEPARENT: &str = "traceparent";
 
 static TRACER: OnceLock<SdkTracer> = OnceLock::new();
 
-/// Spans are made from here on.
+/// Starts creating spans.
 pub fn begin(provider: &SdkTracerProvider) {
-    // Telemetry starts once a process, so there is none before.
+    // Telemetry starts once per process, so the tracer is not set yet.
     let _first = TRACER.set(provider.tracer("eunoe"));
 }
 
 /// What a call waits for.
 #[derive(Clone, Copy, Debug)]
 pub enum Stage {
-    /// A command's reply, on the node that has sealed it.
+    /// A command's reply, on the node that encrypted the command.
     Propose,
-    /// A command's reply, on the node that leads.
+    /// A command's reply, on the leader.
     ProposeForwarded,
     /// The read barriers.
     Barrier,
@@ -48,7 +49,7 @@ impl Stage {
     }
 }
 
-/// A span for a call that came in, with the trace that its `traceparent` names as the parent.
+/// Starts a span for an incoming call, with the context in its `traceparent` as the parent.
 pub fn of_call(method: &Method, traceparent: Option<&str>) -> Option<Context> {
     let tracer = TRACER.get()?;
     let parent = traceparent.and_then(parse).map_or_else(Context::new, |remote| {
@@ -61,27 +62,27 @@ pub fn of_call(method: &Method, traceparent: Option<&str>) -> Option<Context> {
     Some(parent.with_span(span)).filter(is_sampled)
 }
 
-/// The span that this code runs in, if it is recorded.
+/// The current span, if it is sampled.
 pub(crate) fn present() -> Option<Context> {
     TRACER.get()?;
     Some(Context::current()).filter(is_sampled)
 }
 
-/// The span of a peer that a request names, if it is recorded.
+/// The peer's span from a request's metadata, if it is sampled.
 pub fn remote(metadata: &MetadataMap) -> Option<Context> {
     TRACER.get()?;
     let remote = parse(metadata.get(TRACEPARENT)?.to_str().ok()?)?;
     Some(Context::new().with_remote_span_context(remote)).filter(is_sampled)
 }
 
-/// The header that tells a peer the span that this code runs in.
+/// The header that propagates the current span to a peer.
 pub fn header_of_peer() -> Option<(&'static str, MetadataValue<Ascii>)> {
     let context = present()?;
     let value = format(context.span().span_context());
     Some((TRACEPARENT, value.parse().ok()?))
 }
 
-/// Runs `work` in a span below the present one.
+/// Runs `work` in a child of the current span.
 pub(crate) fn within<T>(
     stage: Stage,
     attributes: &[Attribute],
@@ -90,7 +91,8 @@ pub(crate) fn within<T>(
     under(present(), stage, attributes, work)
 }
 
-/// Runs `work` in a span below `parent`, or as it is if there is none. Not `async`: its future would have room for `work` twice.
+/// Runs `work` in a child span of `parent`, or without a span if there is no parent. Not `async`, because
+/// that future would store `work` twice.
 pub fn under<T>(
     parent: Option<Context>,
     stage: Stage,
@@ -108,14 +110,14 @@ pub fn under<T>(
     Either::Right(work.with_context(parent.with_span(span)))
 }
 
-/// Says more of the call that this code runs in.
+/// Adds an attribute to the current call's span.
 pub fn of_present(attribute: Attribute) {
     if let Some(context) = present() {
         set(&context, attribute);
     }
 }
 
-/// Adds an attribute to a span that was begun here.
+/// Adds an attribute to a span that was started on this node.
 pub fn set(context: &Context, attribute: Attribute) {
     context.span().set_attribute(attribute.into_key_value());
 }
@@ -133,7 +135,7 @@ fn format(span: &SpanContext) -> String {
     )
 }
 
-/// Reads a `traceparent` of version 00; anything else is as if there were none.
+/// Parses a `traceparent` of version 00. Anything else is treated as absent.
 fn parse(header: &str) -> Option<SpanContext> {
     let mut fields = header.split('-');
     let (version, trace, span, flags) = (fields.next()?, fields.next()?, fields.next()?, fields.next()?);
@@ -155,14 +157,15 @@ fn parse(header: &str) -> Option<SpanContext> {
     span.is_valid().then_some(span)
 }
 
-/// Whether a header is read; what is read is written the same, its flags but for one left out.
+/// Whether a header parses. Asserts that a parsed header formats identically, apart from its flags, of which
+/// only one is kept.
 #[cfg(feature = "fuzzing")]
 pub fn is_traceparent(header: &str) -> bool {
     parse(header).is_some_and(|span| {
         assert_eq!(
             header.get(..53),
             format(&span).get(..53),
-            "a header has two forms"
+            "a header has two encodings"
         );
         true
     })

@@ -1,4 +1,5 @@
-//! Signatures of the nodes under a checkpoint: each signs if its own tree is the one that is said (erasure.md §6.2).
+//! Node cosignatures on a checkpoint. Each node signs if the checkpoint matches its own tree
+//! (docs/design/erasure.md#transparency-log).
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,12 +15,13 @@ use crate::custody::attester;
 use crate::telemetry::attribute::Attribute;
 use crate::telemetry::metrics;
 
-/// A node that says nothing for so long does not cosign.
+/// A node that does not respond within this time does not cosign.
 const PATIENCE: Duration = Duration::from_secs(1);
-/// Nodes at most that sign one checkpoint. With the witnesses, a note and a policy have room for them.
+/// Maximum nodes that sign one checkpoint, so that they and the witnesses fit in a note and in a policy.
 const COSIGNERS_MAX: usize = 32;
 
-/// Adds the signatures of all nodes that give one now. Those that do not are counted by their names.
+/// Adds the signatures of all nodes that provide one now. Missing signatures are counted per node in a
+/// metric.
 pub async fn gather(shared: &Arc<Shared>, signed: &mut SignedCheckpoint) -> Result<(), Fault> {
     let signers = signers(shared)?;
     let text = signed.to_string();
@@ -39,7 +41,7 @@ pub async fn gather(shared: &Arc<Shared>, signed: &mut SignedCheckpoint) -> Resu
     Ok(())
 }
 
-/// What the nodes sign with that are asked.
+/// Returns the keys of the nodes that are asked to cosign.
 pub fn signers(shared: &Shared) -> Result<Vec<NodeKeys>, Fault> {
     match shared.group(GroupId::CONTROL) {
         Some(control) => control.with_view(signers_in)?,
@@ -47,16 +49,16 @@ pub fn signers(shared: &Shared) -> Result<Vec<NodeKeys>, Fault> {
     }
 }
 
-/// The same in a state: the first of the admitted nodes.
+/// Like `signers`, for a given state: the first of the admitted nodes.
 pub fn signers_in(view: &dyn StateView) -> Result<Vec<NodeKeys>, Fault> {
     let mut signers = control::signers(view)?;
     signers.truncate(COSIGNERS_MAX);
     Ok(signers)
 }
 
-/// This node's own signature, if it gives one.
+/// Returns this node's own signature, if it agrees to sign.
 pub(crate) async fn own(shared: &Arc<Shared>, checkpoint: &Checkpoint) -> Option<SignatureLine> {
-    // The hashes that are kept of many entries together may give the right tree all the same.
+    // With damaged entries, the stored subtree hashes could still yield the correct root.
     if shared.log_is_damaged() {
         return None;
     }

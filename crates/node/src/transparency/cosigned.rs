@@ -1,4 +1,5 @@
-//! What this node cosigned last of the transparency log, over restarts: it signs no tree that does not continue it.
+//! The last transparency log checkpoint that this node cosigned, persisted across restarts. The node signs no
+//! tree that does not extend it.
 
 use eunoe_core::StateView;
 use eunoe_core::control::{self, LogTree};
@@ -6,37 +7,38 @@ use eunoe_evidence::merkle::root_at;
 use eunoe_evidence::{Checkpoint, SignatureLine, SignedCheckpoint, TreeHead, VerifierKey};
 use eunoe_types::Fault;
 
-/// What [`LastCosigned`] has before a node cosigned anything.
+/// The content of [`LastCosigned`] before the node has cosigned anything.
 pub const NEVER_COSIGNED: &[u8] = b"nothing was cosigned yet\n";
 
-/// Where a node keeps the last checkpoint that it cosigned. It is there as soon as the node's keys are: one that is missing is
-/// damaged.
+/// Storage for the last checkpoint that a node cosigned. It is created with the node's keys, so a missing one
+/// counts as corruption.
 pub trait LastCosigned: Send + Sync {
-    /// What was kept last; nothing if it is missing.
+    /// Returns the stored bytes; empty if they are missing.
     fn read(&self) -> Result<Vec<u8>, Fault>;
 
-    /// Keeps something else. When this returns, it outlasts a loss of power.
+    /// Replaces the stored bytes. They survive a power loss once this returns.
     fn replace(&self, checkpoint: &[u8]) -> Result<(), Fault>;
 }
 
-/// The last cosigned checkpoint, kept before its signature leaves.
+/// The last cosigned checkpoint, persisted before its signature is released.
 pub(crate) struct Memory {
     kept: Box<dyn LastCosigned>,
-    /// None if nobody knows: then nothing is signed.
+    /// `None` if unknown, in which case nothing is signed.
     last: Option<TreeHead>,
-    /// The name of the log that it is of; none if the node cosigned none yet. Restored data has a log of another name, and nodes
-    /// that never signed for the one before.
+    /// The origin of its log; `None` if the node has not cosigned yet. Restored data has a log with a
+    /// different origin, and new nodes that never cosigned the previous log.
     log: Option<String>,
 }
 
 impl Memory {
-    /// What is kept, if the node with this key signed it. A node whose memory is damaged goes on and signs no checkpoint: it
-    /// could help a forked log.
+    /// Loads the stored checkpoint and verifies that this key signed it. If it is corrupt, the node keeps
+    /// running but signs no checkpoint, because it might endorse a fork.
     pub(crate) fn read(kept: Box<dyn LastCosigned>, key: &VerifierKey) -> Result<Self, Fault> {
         let (last, log) = last(&kept.read()?, key).unzip();
         if last.is_none() {
             tracing::error!(
-                "what this node cosigned last of the transparency log is damaged or missing: it signs no checkpoint"
+                "this node's last cosigned checkpoint of the transparency log is corrupt or missing; it \
+                 will sign no checkpoint"
             );
         }
         Ok(Self {
@@ -46,13 +48,13 @@ impl Memory {
         })
     }
 
-    /// Whether this node has the tree of a checkpoint, and that continues what it cosigned last.
+    /// Returns whether a checkpoint matches this node's tree and extends the last cosigned one.
     pub(crate) fn is_continued(&self, view: &dyn StateView, checkpoint: &Checkpoint) -> Result<bool, Fault> {
         let Some(last) = &self.last else {
             return Ok(false);
         };
         if self.log.as_deref().is_some_and(|log| log != checkpoint.origin()) {
-            tracing::error!("the transparency log has another name than the one that this node cosigned");
+            tracing::error!("the transparency log's origin differs from the one that this node cosigned");
             return Ok(false);
         }
         let size = checkpoint.size();
@@ -66,7 +68,7 @@ impl Memory {
         if !has(size, *checkpoint.root())? {
             tracing::error!(
                 size,
-                "a checkpoint of the transparency log has another tree than this node"
+                "a checkpoint of the transparency log does not match this node's tree"
             );
             return Ok(false);
         }
@@ -74,14 +76,14 @@ impl Memory {
             let size = last.size;
             tracing::error!(
                 size,
-                "the transparency log is another one than this node cosigned"
+                "the transparency log does not extend the checkpoint that this node cosigned"
             );
             return Ok(false);
         }
         Ok(true)
     }
 
-    /// Keeps a checkpoint that [`is_continued`](Self::is_continued) by, with this node's signature.
+    /// Persists a checkpoint that passed [`is_consistent`](Self::is_consistent), with this node's signature.
     pub(crate) fn keep(&mut self, checkpoint: &Checkpoint, line: &SignatureLine) -> Result<(), Fault> {
         let head = TreeHead {
             size: checkpoint.size(),
@@ -91,8 +93,8 @@ impl Memory {
             return Ok(());
         }
         let signed = SignedCheckpoint::new(checkpoint.clone(), vec![line.clone()]);
-        let signed = signed.map_err(|_| Fault::broken("a cosigned checkpoint is none"))?;
-        // Until the disk has it, nothing may be signed upon it.
+        let signed = signed.map_err(|_| Fault::broken("a cosigned checkpoint is malformed"))?;
+        // Sign nothing more until the checkpoint is on disk.
         self.last = None;
         self.kept.replace(signed.to_string().as_bytes())?;
         self.last = Some(head);

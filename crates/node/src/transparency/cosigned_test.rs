@@ -27,7 +27,7 @@ impl LastCosigned for Kept {
     }
 }
 
-/// A state without a log.
+/// A state with an empty transparency log.
 struct Nothing;
 
 impl StateView for Nothing {
@@ -69,7 +69,7 @@ fn who_cosigned_one_log_cosigns_none_of_another_name() {
         |origin: &str| Checkpoint::new(origin, 0, eunoe_evidence::merkle::empty_root(), Vec::new()).unwrap();
     let (before, restored) = (empty(ORIGIN), empty(&format!("{ORIGIN}/2")));
     assert!(memory(&kept, &key).is_continued(&Nothing, &restored).unwrap());
-    // The first tree that a log signs is never empty: one of no entries is kept by hand.
+    // A log never signs an empty tree, so the test stores this checkpoint directly.
     let signed = SignedCheckpoint::new(before.clone(), vec![key.cosign(&before, 1).unwrap()]).unwrap();
     let again = memory(&Kept::of(signed.to_string().as_bytes()), &key);
     assert!(again.is_continued(&Nothing, &before).unwrap());

@@ -1,5 +1,6 @@
-//! The key that signs the transparency log: each node that has the root has it, and it changes with the root when one of them
-//! is gone. The key before names the next one, so that auditors follow (erasure.md R18).
+//! The key that signs the transparency log. Every node with the root has it, and it is rotated with the root
+//! when one of those nodes leaves. The previous key signs the next, so that auditors can follow the chain
+//! (docs/design/erasure.md, rule R18).
 
 use eunoe_core::StateView;
 use eunoe_core::control::{self, GenesisRow, NextLogKey};
@@ -10,17 +11,19 @@ use eunoe_types::{Fault, Realm};
 
 use crate::custody::attester::origin;
 
-/// The key of a seed, under the name of the log.
+/// Derives the key from a seed, named after the log's origin.
 pub fn of(genesis: &GenesisRow, seed: &SecretKey) -> Result<LogKey, Fault> {
-    LogKey::from_seed(origin(genesis)?, seed.expose()).map_err(|_| Fault::broken("the log's key is none"))
+    LogKey::from_seed(origin(genesis)?, seed.expose())
+        .map_err(|_| Fault::broken("the transparency log's key is invalid"))
 }
 
-/// Its public half, whatever the log's name.
+/// Returns the public key, which does not depend on the log's origin.
 pub(crate) fn public(seed: &SecretKey) -> [u8; 32] {
     Attester::from_seed(seed.expose()).public_key()
 }
 
-/// What the present key says of the one that `epoch` begins with. The same words have one signature.
+/// Signs, with the current key, the announcement of the key that `epoch` starts with. The signature is
+/// deterministic.
 pub fn named(realm: Realm, (present, next): (&SecretKey, &SecretKey), epoch: u64) -> NextLogKey {
     let key = public(next);
     let said = NextLogKey::statement(&key, epoch);
@@ -28,7 +31,7 @@ pub fn named(realm: Realm, (present, next): (&SecretKey, &SecretKey), epoch: u64
     NextLogKey { key, signature }
 }
 
-/// Checks that the group was told of the key that an attempt brings, and of no other one.
+/// Checks that the key announced to the control group is exactly the one that an attempt introduces.
 pub fn check(
     view: &dyn StateView,
     realm: Realm,
@@ -40,7 +43,7 @@ pub fn check(
         Ok(())
     } else {
         Err(VerifyError::Wrong(
-            "the log's next key is not the one that was named",
+            "the transparency log's next key is not the announced one",
         ))
     }
 }

@@ -8,14 +8,14 @@ use super::ids::{get_log_id, get_vote, put_log_id, put_vote};
 use super::{decode_entry, encode_entry, get_option, put_option, version, versioned, whole};
 use crate::types::TypeConfig;
 
-/// Entries of one request; the sender stops far earlier (`RaftConfig`, bytes of one read).
+/// Maximum entries in one request. The sender's limits are far lower (`RaftConfig`, bytes per read).
 pub(crate) const ENTRIES_MAX: usize = 4_096;
 
 const MATCHED: u8 = 0;
 const CONFLICT: u8 = 1;
 const HIGHER_VOTE: u8 = 2;
 
-/// Encodes a request to append.
+/// Encodes an append request.
 pub(crate) fn encode_append(request: &AppendEntriesRequest<TypeConfig>) -> Bytes {
     let entries: Vec<Bytes> = request.entries.iter().map(encode_entry).collect();
     let size: usize = entries.iter().map(|entry| entry.len() + 4).sum();
@@ -30,7 +30,7 @@ pub(crate) fn encode_append(request: &AppendEntriesRequest<TypeConfig>) -> Bytes
     encoder.finish().into()
 }
 
-/// Reads a request to append; its commands share the memory of `bytes`.
+/// Decodes an append request. Its commands share the memory of `bytes`.
 pub(crate) fn decode_append(bytes: &Bytes) -> Result<AppendEntriesRequest<TypeConfig>, DecodeError> {
     let mut decoder = Decoder::new(bytes);
     version(&mut decoder)?;
@@ -41,7 +41,7 @@ pub(crate) fn decode_append(bytes: &Bytes) -> Result<AppendEntriesRequest<TypeCo
     let mut entries = Vec::new();
     for _ in 0..decoder.count(ENTRIES_MAX)? {
         let entry = decode_entry(&Decoder::share(bytes, decoder.bytes()?))?;
-        // openraft takes the entries for consecutive; a hole must not get as far as its log.
+        // openraft assumes that entries are consecutive, so reject a gap before it reaches the log.
         if entry.log_id.index != next_index {
             return Err(DecodeError::Range);
         }
@@ -57,7 +57,7 @@ pub(crate) fn decode_append(bytes: &Bytes) -> Result<AppendEntriesRequest<TypeCo
     })
 }
 
-/// Encodes the answer to a request to append.
+/// Encodes the response to an append request.
 pub(crate) fn encode_append_result(result: &StreamAppendResult<TypeConfig>) -> Bytes {
     let mut encoder = versioned(24);
     match result {
@@ -68,7 +68,7 @@ pub(crate) fn encode_append_result(result: &StreamAppendResult<TypeConfig>) -> B
     encoder.finish().into()
 }
 
-/// Reads what [`encode_append_result`] wrote.
+/// Decodes the output of [`encode_append_result`].
 pub(crate) fn decode_append_result(bytes: &[u8]) -> Result<StreamAppendResult<TypeConfig>, DecodeError> {
     whole(bytes, |decoder| match decoder.u8()? {
         MATCHED => Ok(Ok(get_option(decoder, get_log_id)?)),

@@ -1,4 +1,4 @@
-//! The position that a state was brought to, stored with every commit and in every snapshot's manifest.
+//! The applied position of a state, stored with every commit and in every snapshot's manifest.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,7 +12,7 @@ use super::{get_option, put_option, versioned, whole};
 use crate::Node;
 use crate::types::{LeaderId, LogId, Membership, StoredMembership, position};
 
-/// Encodes the last applied entry and the last applied members.
+/// Encodes the last applied log id and membership.
 pub(crate) fn encode_applied(last: Option<&LogId>, members: &StoredMembership) -> Vec<u8> {
     let mut encoder = versioned(64);
     put_option(&mut encoder, last, put_log_id);
@@ -20,16 +20,17 @@ pub(crate) fn encode_applied(last: Option<&LogId>, members: &StoredMembership) -
     encoder.finish()
 }
 
-/// Reads what [`encode_applied`] wrote.
+/// Decodes the output of [`encode_applied`].
 pub(crate) fn decode_applied(bytes: &[u8]) -> Result<(Option<LogId>, StoredMembership), DecodeError> {
     whole(bytes, |decoder| {
         Ok((get_option(decoder, get_log_id)?, get_stored_membership(decoder)?))
     })
 }
 
-/// What a state engine must hold as its applied position for a group to begin anew with its state and one member.
+/// Encodes the applied position with which a group restarts from an existing state with a single member.
 ///
-/// Entries go on behind `index`. It is of no term, so that whatever the member is elected for comes after it.
+/// New entries follow `index`. The position has term 0, so that any term in which the member is elected is
+/// later.
 pub fn begun_anew(index: u64, member: NodeId, node: Node) -> Result<Vec<u8>, DecodeError> {
     let last = LogId::new(LeaderId::new(0, 0), index);
     let (voters, nodes) = (BTreeSet::from([member.0]), BTreeMap::from([(member.0, node)]));
@@ -40,12 +41,13 @@ pub fn begun_anew(index: u64, member: NodeId, node: Node) -> Result<Vec<u8>, Dec
     ))
 }
 
-/// The position in what a state engine returns as its applied position.
+/// Extracts the log position from a state engine's encoded applied position.
 pub fn applied_position(bytes: &[u8]) -> Result<Option<LogPosition>, DecodeError> {
     Ok(decode_applied(bytes)?.0.as_ref().map(position))
 }
 
-/// Who votes by what a state engine returns as its applied position: before and after, if that was changing.
+/// Extracts the voters from a state engine's encoded applied position: one set, or the old and new sets
+/// during a membership change.
 pub fn applied_voters(bytes: &[u8]) -> Result<Vec<Vec<NodeId>>, DecodeError> {
     let (_, members) = decode_applied(bytes)?;
     let sides = members.membership().get_joint_config().iter();

@@ -1,4 +1,5 @@
-//! Log entries: the same bytes in the log and on the wire, so that a follower stores what it received.
+//! Log entries. The encoding is the same in the log and on the wire, so a follower stores the bytes it
+//! received.
 
 use bytes::Bytes;
 use eunoe_types::limits::COMMAND_BYTES_MAX;
@@ -14,10 +15,10 @@ const BLANK: u8 = 0;
 const NORMAL: u8 = 1;
 const MEMBERSHIP: u8 = 2;
 
-/// Bytes before a command, at most.
+/// Maximum size of the fields before a command.
 const HEAD_BYTES: usize = 32;
 
-/// The encoded entry; what was decoded is not encoded again.
+/// Encodes an entry. A decoded entry reuses its original bytes.
 pub(crate) fn encode_entry(entry: &Entry) -> Bytes {
     match &entry.encoded {
         Some(encoded) => encoded.clone(),
@@ -41,7 +42,7 @@ fn encode(log_id: &LogId, payload: &Payload) -> Bytes {
     encoder.finish().into()
 }
 
-/// Reads an entry; its command shares the memory of `bytes`.
+/// Decodes an entry. Its command shares the memory of `bytes`.
 pub(crate) fn decode_entry(bytes: &Bytes) -> Result<Entry, DecodeError> {
     let mut decoder = Decoder::new(bytes);
     version(&mut decoder)?;

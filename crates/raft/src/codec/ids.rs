@@ -21,7 +21,7 @@ pub(super) fn put_log_id(encoder: &mut Encoder, id: &LogId) {
     encoder.varint(id.index);
 }
 
-/// Reads a log id. The last index has no successor, so openraft could not count past it.
+/// Decodes a log id. Rejects index `u64::MAX`, which openraft could not increment.
 pub(super) fn get_log_id(decoder: &mut Decoder<'_>) -> Result<LogId, DecodeError> {
     let leader = get_leader(decoder)?;
     match decoder.varint()? {
@@ -43,26 +43,26 @@ pub(super) fn get_vote(decoder: &mut Decoder<'_>) -> Result<Vote, DecodeError> {
     })
 }
 
-/// The stored form of a log id.
+/// Encodes a log id for storage.
 pub(crate) fn encode_log_id(id: &LogId) -> Bytes {
     let mut encoder = versioned(16);
     put_log_id(&mut encoder, id);
     encoder.finish().into()
 }
 
-/// Reads what [`encode_log_id`] wrote.
+/// Decodes the output of [`encode_log_id`].
 pub(crate) fn decode_log_id(bytes: &[u8]) -> Result<LogId, DecodeError> {
     whole(bytes, get_log_id)
 }
 
-/// The stored form of a vote.
+/// Encodes a vote for storage.
 pub(crate) fn encode_stored_vote(vote: &Vote) -> Bytes {
     let mut encoder = versioned(16);
     put_vote(&mut encoder, vote);
     encoder.finish().into()
 }
 
-/// Reads what [`encode_stored_vote`] wrote.
+/// Decodes the output of [`encode_stored_vote`].
 pub(crate) fn decode_stored_vote(bytes: &[u8]) -> Result<Vote, DecodeError> {
     whole(bytes, get_vote)
 }

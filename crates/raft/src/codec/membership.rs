@@ -1,4 +1,4 @@
-//! Members and their configurations.
+//! Encoding of memberships.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,11 +9,11 @@ use super::{get_option, put_option};
 use crate::Node;
 use crate::types::{Membership, StoredMembership};
 
-/// Configurations of voters in one membership: one, or two while they change.
+/// Maximum voter configurations in a membership: normally one, two during joint consensus.
 const CONFIGS_MAX: usize = 2;
-/// Members of a group, learners included.
+/// Maximum members of a group, including learners.
 const NODES_MAX: usize = 1_024;
-/// Bytes of a node's address.
+/// Maximum length in bytes of a node's address.
 const ADDRESS_BYTES_MAX: usize = 512;
 
 pub(super) fn put_membership(encoder: &mut Encoder, membership: &Membership) {
@@ -66,7 +66,7 @@ fn get_node(decoder: &mut Decoder<'_>) -> Result<Node, DecodeError> {
     })
 }
 
-/// A set has one form: its members in order, each once.
+/// Enforces the canonical encoding of a set: strictly ascending members.
 fn ascending(last: Option<u64>, next: u64) -> Result<(), DecodeError> {
     if last.is_some_and(|last| last >= next) {
         Err(DecodeError::Range)

@@ -1,4 +1,4 @@
-//! Votes and the transfer of leadership.
+//! Vote and leadership transfer messages.
 
 use bytes::Bytes;
 use eunoe_types::DecodeError;
@@ -14,7 +14,7 @@ const ACCEPTED: u8 = 0;
 const VOTE_CHANGED: u8 = 1;
 const LOG_NOT_FLUSHED: u8 = 2;
 
-/// Encodes a request for a vote or a pre-vote.
+/// Encodes a vote or pre-vote request.
 pub(crate) fn encode_vote_request(request: &VoteRequest<TypeConfig>) -> Bytes {
     let mut encoder = versioned(32);
     put_vote(&mut encoder, &request.vote);
@@ -23,7 +23,7 @@ pub(crate) fn encode_vote_request(request: &VoteRequest<TypeConfig>) -> Bytes {
     encoder.finish().into()
 }
 
-/// Reads what [`encode_vote_request`] wrote.
+/// Decodes the output of [`encode_vote_request`].
 pub(crate) fn decode_vote_request(bytes: &[u8]) -> Result<VoteRequest<TypeConfig>, DecodeError> {
     whole(bytes, |decoder| {
         let vote = get_vote(decoder)?;
@@ -33,7 +33,7 @@ pub(crate) fn decode_vote_request(bytes: &[u8]) -> Result<VoteRequest<TypeConfig
     })
 }
 
-/// Encodes the answer to a request for a vote or a pre-vote.
+/// Encodes a vote or pre-vote response.
 pub(crate) fn encode_vote_response(response: &VoteResponse<TypeConfig>) -> Bytes {
     let mut encoder = versioned(32);
     put_vote(&mut encoder, &response.vote);
@@ -42,7 +42,7 @@ pub(crate) fn encode_vote_response(response: &VoteResponse<TypeConfig>) -> Bytes
     encoder.finish().into()
 }
 
-/// Reads what [`encode_vote_response`] wrote.
+/// Decodes the output of [`encode_vote_response`].
 pub(crate) fn decode_vote_response(bytes: &[u8]) -> Result<VoteResponse<TypeConfig>, DecodeError> {
     whole(bytes, |decoder| {
         let vote = get_vote(decoder)?;
@@ -51,7 +51,7 @@ pub(crate) fn decode_vote_response(bytes: &[u8]) -> Result<VoteResponse<TypeConf
     })
 }
 
-/// Encodes the leader's wish to hand over.
+/// Encodes a leadership transfer request.
 pub(crate) fn encode_transfer(request: &TransferLeaderRequest<TypeConfig>) -> Bytes {
     let mut encoder = versioned(32);
     put_vote(&mut encoder, request.from_leader());
@@ -60,7 +60,7 @@ pub(crate) fn encode_transfer(request: &TransferLeaderRequest<TypeConfig>) -> By
     encoder.finish().into()
 }
 
-/// Reads what [`encode_transfer`] wrote.
+/// Decodes the output of [`encode_transfer`].
 pub(crate) fn decode_transfer(bytes: &[u8]) -> Result<TransferLeaderRequest<TypeConfig>, DecodeError> {
     whole(bytes, |decoder| {
         let from = get_vote(decoder)?;
@@ -73,7 +73,7 @@ pub(crate) fn decode_transfer(bytes: &[u8]) -> Result<TransferLeaderRequest<Type
     })
 }
 
-/// Encodes the answer to the leader's wish to hand over.
+/// Encodes a leadership transfer response.
 pub(crate) fn encode_transfer_result(result: &TransferLeaderResponse<TypeConfig>) -> Bytes {
     let mut encoder = versioned(48);
     match result {
@@ -92,7 +92,7 @@ pub(crate) fn encode_transfer_result(result: &TransferLeaderResponse<TypeConfig>
     encoder.finish().into()
 }
 
-/// Reads what [`encode_transfer_result`] wrote.
+/// Decodes the output of [`encode_transfer_result`].
 pub(crate) fn decode_transfer_result(
     bytes: &[u8],
 ) -> Result<TransferLeaderResponse<TypeConfig>, DecodeError> {

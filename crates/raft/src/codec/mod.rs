@@ -1,7 +1,8 @@
-//! The stored and wire forms of Raft: entries, log ids, votes, members, messages. No serde: each form starts
-//! with a version byte, has limits, and has golden bytes in its tests.
+//! On-disk and wire encodings for Raft: entries, log ids, votes, memberships and messages. They do not use
+//! serde. Each starts with a version byte, has size limits, and is pinned by golden tests.
 //!
-//! Decoding is total (any input gives a value or a [`DecodeError`]) and canonical (a value has one form).
+//! Decoding is total (any input gives a value or a [`DecodeError`]) and canonical (each value has one
+//! encoding).
 
 mod append;
 mod applied;
@@ -33,7 +34,7 @@ pub(crate) use snapshot::{
     encode_snapshot_result,
 };
 
-/// The version of every form. A form that changes gets its own next number.
+/// The version of all encodings. An encoding that changes gets its own next number.
 const VERSION: u8 = 1;
 
 /// Reads the version byte.
@@ -44,7 +45,7 @@ fn version(decoder: &mut Decoder<'_>) -> Result<(), DecodeError> {
     }
 }
 
-/// An encoder that has written the version byte.
+/// Creates an encoder and writes the version byte.
 fn versioned(capacity: usize) -> Encoder {
     let mut encoder = Encoder::with_capacity(capacity);
     encoder.u8(VERSION);
@@ -71,7 +72,7 @@ fn get_option<T>(
     }
 }
 
-/// Decodes a whole input: version, content, nothing after it.
+/// Decodes a complete input: the version and the content, with no trailing bytes.
 fn whole<T>(
     bytes: &[u8],
     get: impl FnOnce(&mut Decoder<'_>) -> Result<T, DecodeError>,

@@ -1,4 +1,4 @@
-//! Decodes and encodes again, for tests and fuzzers.
+//! Decode and re-encode round trips, for tests and fuzzers.
 
 use bytes::Bytes;
 
@@ -6,7 +6,7 @@ use super::*;
 
 type Form = (&'static str, fn(&Bytes) -> Result<Bytes, DecodeError>);
 
-/// Every form.
+/// The round trip of every encoding, by name.
 pub(crate) const FORMS: &[Form] = &[
     ("log id", |bytes| Ok(encode_log_id(&decode_log_id(bytes)?))),
     ("vote", |bytes| {

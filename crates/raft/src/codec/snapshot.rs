@@ -1,4 +1,4 @@
-//! A snapshot under way: a header, then its manifest and files in chunks, then an answer.
+//! Snapshot transfer messages: a header, then the manifest and files in chunks, then a response.
 
 use bytes::Bytes;
 use eunoe_store::snapshot::Chunk;
@@ -12,19 +12,19 @@ use crate::types::{SnapshotMeta, Vote};
 const MANIFEST: u8 = 1;
 const DATA: u8 = 2;
 
-/// What is sent before the chunks.
+/// The message that precedes the chunks.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct SnapshotHeader {
-    /// The sender's vote: it must still lead when the snapshot is installed.
+    /// The sender's vote. The sender must still be the leader when the snapshot is installed.
     pub(crate) vote: Vote,
-    /// The position and members that the snapshot holds.
+    /// The snapshot's log position and membership.
     pub(crate) meta: SnapshotMeta,
 }
 
-/// One chunk. It has no version: the header's stands for all.
+/// One chunk. It has no version byte, because the header's version covers it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum SnapshotChunk {
-    /// The next part of the manifest; all of them come before all data.
+    /// The next part of the manifest. All parts precede the data chunks.
     Manifest(Bytes),
     /// A piece of one of the manifest's files.
     Data(Chunk),
@@ -52,7 +52,7 @@ impl SnapshotChunk {
     }
 }
 
-/// Reads a chunk; its data shares the memory of `bytes`.
+/// Decodes a chunk. Its data shares the memory of `bytes`.
 pub(crate) fn decode_chunk(bytes: &Bytes) -> Result<SnapshotChunk, DecodeError> {
     let mut decoder = Decoder::new(bytes);
     match decoder.u8()? {
@@ -76,7 +76,7 @@ pub(crate) fn encode_header(header: &SnapshotHeader) -> Bytes {
     encoder.finish().into()
 }
 
-/// Reads what [`encode_header`] wrote.
+/// Decodes the output of [`encode_header`].
 pub(crate) fn decode_header(bytes: &[u8]) -> Result<SnapshotHeader, DecodeError> {
     whole(bytes, |decoder| {
         let vote = get_vote(decoder)?;
@@ -92,14 +92,14 @@ pub(crate) fn decode_header(bytes: &[u8]) -> Result<SnapshotHeader, DecodeError>
     })
 }
 
-/// Encodes the answer to a snapshot: the vote of the node that took or refused it.
+/// Encodes a snapshot response: the vote of the node that accepted or rejected the snapshot.
 pub(crate) fn encode_snapshot_result(vote: &Vote) -> Bytes {
     let mut encoder = versioned(24);
     put_vote(&mut encoder, vote);
     encoder.finish().into()
 }
 
-/// Reads what [`encode_snapshot_result`] wrote.
+/// Decodes the output of [`encode_snapshot_result`].
 pub(crate) fn decode_snapshot_result(bytes: &[u8]) -> Result<Vote, DecodeError> {
     whole(bytes, get_vote)
 }

@@ -1,4 +1,4 @@
-//! The bytes of every form, and that no other bytes are taken for one.
+//! Golden bytes for every encoding, and checks that decoding is canonical.
 
 use std::collections::BTreeMap;
 
@@ -79,17 +79,17 @@ fn data_chunk() -> SnapshotChunk {
 
 fn recode(form: &str) -> fn(&Bytes) -> Result<Bytes, DecodeError> {
     let found = FORMS.iter().find(|(name, _)| *name == form);
-    found.expect("a form of the table").1
+    found.expect("the encoding is in `FORMS`").1
 }
 
 const SPKI_1: &str = "0101010101010101010101010101010101010101010101010101010101010101";
 const SPKI_2: &str = "0202020202020202020202020202020202020202020202020202020202020202";
 const SPKI_3: &str = "0303030303030303030303030303030303030303030303030303030303030303";
 
-/// A form, its encoding, and the bytes that it must have; spaces only part the fields.
+/// The name of an encoding, the actual bytes, and the expected hex. Spaces only separate fields.
 type Golden = (&'static str, Bytes, String);
 
-/// Every form with its bytes.
+/// Returns the golden cases for every encoding.
 fn golden() -> Vec<Golden> {
     [stored_forms(), append_forms(), call_forms(), snapshot_forms()].concat()
 }
@@ -243,7 +243,7 @@ fn every_form_has_its_golden_bytes_and_is_read_back() {
     for (form, encoded, expected) in golden() {
         assert_eq!(hex(&encoded), expected.replace(' ', ""), "{form}");
         let again = recode(form)(&encoded).expect(form);
-        assert_eq!(again, encoded, "{form} is read back as something else");
+        assert_eq!(again, encoded, "{form} does not round-trip");
     }
     let forms: Vec<_> = golden().into_iter().map(|(form, ..)| form).collect();
     for (form, _) in FORMS {
@@ -251,7 +251,7 @@ fn every_form_has_its_golden_bytes_and_is_read_back() {
     }
 }
 
-/// Forms that end with bytes of any number; what holds them says how many.
+/// Whether the encoding ends with a variable-length field whose length is given by its container.
 fn is_open(form: &str, encoded: &[u8]) -> bool {
     form == "chunk" || (form == "entry" && encoded[1] == 1)
 }
@@ -269,7 +269,7 @@ fn what_is_cut_or_goes_on_is_refused() {
             );
         }
         let longer: Bytes = [&encoded[..], &[0]].concat().into();
-        assert!(recode(form)(&longer).is_err(), "{form} goes on");
+        assert!(recode(form)(&longer).is_err(), "{form} with a trailing byte");
     }
     assert!(decode_entry(&Bytes::from_static(b"\x01\x01\x05")).is_err());
     assert!(decode_chunk(&Bytes::from_static(b"\x02\x01")).is_err());
@@ -293,7 +293,7 @@ fn entries_of_a_request_follow_each_other() {
     let hole = Entry::new(id(302), EntryPayload::Blank);
     let request = append(vec![entry(EntryPayload::Blank), hole]);
     assert_eq!(
-        decode_append(&encode_append(&request)).expect_err("a hole"),
+        decode_append(&encode_append(&request)).expect_err("the entries have a gap"),
         DecodeError::Range
     );
 }
@@ -302,7 +302,7 @@ fn entries_of_a_request_follow_each_other() {
 fn an_entry_is_not_encoded_again_when_it_goes_on() {
     let encoded = encode_entry(&entry(EntryPayload::Normal(Command(Bytes::from_static(b"hi")))));
     let again = encode_entry(&decode_entry(&encoded).expect("an entry"));
-    assert_eq!(again.as_ptr(), encoded.as_ptr(), "it was copied");
+    assert_eq!(again.as_ptr(), encoded.as_ptr(), "the entry was copied");
 }
 
 proptest! {
@@ -311,7 +311,7 @@ proptest! {
         let bytes = Bytes::from(bytes);
         for (form, recode) in FORMS {
             if let Ok(again) = recode(&bytes) {
-                prop_assert_eq!(&again, &bytes, "{} has two forms", form);
+                prop_assert_eq!(&again, &bytes, "{} has two encodings", form);
             }
         }
     }
@@ -328,7 +328,7 @@ proptest! {
         *at.get_mut(&mut damaged[..]) = value;
         let damaged = Bytes::from(damaged);
         if let Ok(again) = recode(form)(&damaged) {
-            prop_assert_eq!(&again, &damaged, "{} has two forms", form);
+            prop_assert_eq!(&again, &damaged, "{} has two encodings", form);
         }
     }
 }

@@ -1,8 +1,8 @@
-//! The read barrier: a position that every read which began before it must have applied.
+//! The read barrier: obtains the position that a read must wait for in order to be linearizable.
 //!
-//! One round is in flight per group. Whoever comes while it runs waits for the next one: a round answers only
-//! those who were there before it began, because only for them does its position prove anything. After a round for
-//! several the next one begins a moment later, and serves more.
+//! Each group has one round in flight. A reader that arrives during a round waits for the next one, because a
+//! round's position is valid only for reads that started before it. After a round that served several
+//! readers, the next one lingers briefly so that it serves more.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -22,36 +22,37 @@ use crate::state::machine::GroupRaft;
 use crate::types::{LogId, Vote, position};
 use crate::{CallKind, Channel, PeerTransport, ReadError, Rest, Target, watch};
 
-/// Readers of one group that may wait at once.
+/// Maximum number of waiting readers per group.
 const READERS_MAX: usize = 16_384;
-/// The pause before a round that found no leader is tried again, unless the leader changes earlier.
+/// Delay before retrying a round that found no leader. A leadership change ends it early.
 const RETRY_PAUSE: Duration = Duration::from_millis(25);
 
-/// After a round that readers shared, so that more of them share the next one: it takes a call to another node,
-/// however many it serves.
+/// Batching delay after a round that served several readers. A round costs one RPC however many readers it
+/// serves.
 const REST: Rest = Rest {
     divisor: 2,
     longest: Duration::from_millis(2),
 };
 
-/// Why a round gave no position.
+/// The reason why a round returned no position.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum RoundError {
     /// No leader answered.
     NoLeader,
-    /// Too many readers wait.
+    /// Too many readers are waiting.
     Overloaded,
     /// The group is stopped.
     Stopped,
 }
 
 struct Waiter {
-    /// Another node must not be asked: a follower asks, or somebody who acts as the leader.
+    /// Only this node may confirm the position: the request comes from a follower, or from a caller acting as
+    /// the leader.
     here_only: bool,
     answer: oneshot::Sender<Result<LogId, RoundError>>,
 }
 
-/// The way into the rounds of a group.
+/// The handle through which readers join a group's rounds.
 pub(crate) struct Barrier {
     tx: mpsc::Sender<Waiter>,
     handed_over: watch::Sender<Option<Vote>>,
@@ -69,7 +70,7 @@ pub(crate) struct Rounds {
 }
 
 impl Barrier {
-    /// A barrier and the task that serves it. A round that takes longer than `timeout` has failed.
+    /// Creates a barrier and the task that serves it. A round fails after `timeout`.
     pub(crate) fn new(raft: GroupRaft, network: &Network, timeout: Duration) -> (Self, Rounds) {
         let (tx, rx) = mpsc::channel(READERS_MAX);
         let (group, transport) = (network.group, Arc::clone(&network.transport));
@@ -91,13 +92,13 @@ impl Barrier {
         (Self { tx, handed_over }, rounds)
     }
 
-    /// Ends the rounds of this node as the leader with this vote. It takes no proposals any more, and each round would keep followers from
-    /// electing another one if the successor fails.
+    /// Stops this node's rounds as the leader with this vote. It accepts no more proposals, and each round
+    /// would keep the followers from electing a new leader if the successor fails.
     pub(super) fn hand_over(&self, vote: Vote) {
         self.handed_over.send_replace(Some(vote));
     }
 
-    /// The position of a round that begins after this call.
+    /// Returns the position from a round that starts after this call.
     async fn position(&self, here_only: bool) -> Result<LogId, RoundError> {
         let (answer, position) = oneshot::channel();
         self.tx
@@ -111,7 +112,7 @@ impl Barrier {
 }
 
 impl Rounds {
-    /// Serves rounds until the group's handles are gone.
+    /// Serves rounds until the group's handles are dropped.
     pub(crate) async fn run(mut self) {
         let mut waiters = Vec::new();
         while let served @ 1.. = self.gather(&mut waiters).await {
@@ -122,7 +123,7 @@ impl Rounds {
         }
     }
 
-    /// Waits for readers, and says how many there are; none when the handles are gone.
+    /// Waits for readers and returns their number, which is zero once the handles are dropped.
     async fn gather(&mut self, waiters: &mut Vec<Waiter>) -> usize {
         tokio::select! {
             biased;
@@ -131,7 +132,7 @@ impl Rounds {
         }
     }
 
-    /// One round, for all of `waiters`.
+    /// Runs one round for all of `waiters`.
     async fn serve(&mut self, waiters: &mut Vec<Waiter>) {
         let metrics = self.raft.metrics().borrow_watched().clone();
         if metrics.state.is_leader() {
@@ -148,7 +149,8 @@ impl Rounds {
         }
     }
 
-    /// Confirms with a majority that this node leads now. Never by a lease: a restarted voter does not know of it.
+    /// Confirms with a majority that this node is the leader now. A leader lease is never used, because a
+    /// restarted voter would not know about it.
     async fn ask_here(&mut self) -> Result<LogId, RoundError> {
         let round = async {
             let claim = Claim::of(&self.raft).await?;
@@ -189,14 +191,14 @@ impl Rounds {
 
 fn answer(waiters: impl IntoIterator<Item = Waiter>, position: Result<LogId, RoundError>) {
     for waiter in waiters {
-        // A reader that gave up is no loss.
+        // It is harmless if the reader was cancelled.
         let _ = waiter.answer.send(position);
     }
 }
 
 impl GroupHandle {
-    /// The position for reads on `follower`, which had this vote after they began. That is what its answer to a heartbeat would say, so
-    /// that no round is needed where the two are a majority.
+    /// Returns the read position for `follower`, which held `vote` after its reads started. The vote is
+    /// equivalent to a heartbeat ack, so no round is needed if the leader and this follower form a majority.
     pub(crate) async fn position_for(
         &self,
         follower: NodeId,
@@ -211,15 +213,16 @@ impl GroupHandle {
         Ok(position)
     }
 
-    /// Waits until this node has applied everything that was committed when this was called, and says how far
-    /// that was: a read that begins now is linearizable.
+    /// Waits until this node has applied everything that was committed at the time of the call, and returns
+    /// that position. A read that starts afterwards is linearizable.
     ///
-    /// While there is no leader it waits for one, until `timeout`.
+    /// If there is no leader, it waits for one until `timeout`.
     pub async fn read_barrier(&self, timeout: Duration) -> Result<LogPosition, ReadError> {
         self.barrier(false, timeout).await
     }
 
-    /// As [`Self::read_barrier`], and shows that this node led after the call. It is a timeout at once when it is known that it does not.
+    /// Like [`Self::read_barrier`], but also proves that this node was the leader after the call started.
+    /// Returns a timeout immediately if this node is known not to lead.
     pub async fn leader_barrier(&self, timeout: Duration) -> Result<LogPosition, ReadError> {
         self.barrier(true, timeout).await
     }
@@ -245,7 +248,7 @@ impl GroupHandle {
         }
     }
 
-    /// Repeats rounds until one gives a position.
+    /// Repeats rounds until one returns a position.
     async fn confirmed(&self, here_only: bool) -> Result<LogId, ReadError> {
         let mut leadership = self.watch_leadership();
         loop {

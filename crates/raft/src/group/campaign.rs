@@ -1,7 +1,8 @@
-//! The first election after a start.
+//! The first election after start-up.
 //!
-//! Nodes that start together would all wait for a leader that is not there, for an election timeout. So they ask at once. It is a pre-vote,
-//! which a leader and whoever hears one refuse: a node that comes back to a cluster that works disturbs nothing.
+//! Nodes that start together would all wait a full election timeout for a leader that does not exist, so they
+//! campaign immediately. The campaign starts with a pre-vote, which a leader and the nodes in contact with it
+//! reject. A node that rejoins a healthy cluster therefore causes no disruption.
 
 use eunoe_types::{GroupId, NodeId};
 use tokio::time::{Instant, sleep};
@@ -11,7 +12,8 @@ use super::read_index::vote_now;
 use crate::RaftConfig;
 use crate::state::machine::GroupRaft;
 
-/// Stands for election until there is one or a leader is heard, and no longer than until openraft would by itself.
+/// Campaigns until an election starts or a leader makes contact, and at most until openraft would campaign by
+/// itself.
 pub(crate) async fn stand_early(
     (group, own): (GroupId, NodeId),
     raft: GroupRaft,
@@ -36,7 +38,7 @@ pub(crate) async fn stand_early(
     else {
         return;
     };
-    // One after the other: the first may be down, or lack entries.
+    // Stagger the candidates: the preferred one may be down or lack entries.
     sleep(config.heartbeat_interval * turn).await;
     while Instant::now() < end
         && heard.silence().is_none()

@@ -1,5 +1,5 @@
-//! Renewing a group's files: its state without what was replaced or deleted, and a snapshot of that in the place of older
-//! ones.
+//! Forced compaction of a group's files: rewrites the state without overwritten or deleted values, and
+//! replaces older snapshots with a snapshot of the result.
 
 use std::time::Duration;
 
@@ -8,33 +8,36 @@ use eunoe_types::{Fault, LogPosition};
 use super::GroupHandle;
 use crate::ReadError;
 
-/// How often the group is looked at while something is left.
+/// Polling interval while old data remains.
 const PAUSE: Duration = Duration::from_millis(100);
 
 impl GroupHandle {
-    /// Rewrites what the state has of the keys from `from` to `to`, without `to`, so that no file of it has a value that was
-    /// replaced or deleted before. It blocks.
+    /// Rewrites the keys in `[from, to)`, so that no state file contains a value that was overwritten or
+    /// deleted before the call. Blocks.
     pub fn rewrite(&self, from: &[u8], to: &[u8]) -> Result<(), Fault> {
         self.inner.state.rewrite(from, to)
     }
 
-    /// Waits until there is a snapshot that holds `at`, nothing of before is in the log, and the files and snapshots of before are
-    /// gone. `at` must be of after the state was rewritten: a snapshot is made of the state's files.
+    /// Waits until a snapshot includes `at`, the log is purged up to it, and older files and snapshots are
+    /// deleted. `at` must be a position after the state was rewritten, because a snapshot consists of the
+    /// state's files.
     pub async fn renew_snapshot(&self, at: LogPosition) -> Result<(), RenewalError> {
         loop {
             let status = self.status();
             if status.snapshot.is_none_or(|snapshot| snapshot.index < at.index) {
-                // One that is under way may be of before.
+                // A snapshot that is already being built may be older than `at`, so keep requesting one.
                 self.trigger_snapshot().await?;
             } else if status.purged.is_none_or(|purged| purged.index < at.index) {
-                // Not what comes after a snapshot that is on its way to somebody: he would need the next one.
+                // Keep the entries after a snapshot that is being sent, or its receiver would need another
+                // snapshot.
                 self.trigger_purge(self.inner.meter.unneeded(at.index)).await?;
             } else {
                 break;
             }
             tokio::time::sleep(PAUSE).await;
         }
-        // Under load there are always others that are being written: they are made of what is renewed.
+        // Wait only for those that exist now. Under load new ones are always being written, but they derive
+        // from the rewritten state.
         let (mut snapshots, mut files) = (self.inner.snapshots.others()?, self.inner.state.spare_files()?);
         while !(snapshots.is_empty() && files.is_empty()) {
             tokio::time::sleep(PAUSE).await;
@@ -45,20 +48,20 @@ impl GroupHandle {
         Ok(())
     }
 
-    /// Whether there is anything that another node sent of its files, besides what the state was replaced with: a snapshot that
-    /// is being received, or was left by that.
+    /// Whether any files received from another node exist, apart from an installed snapshot: a snapshot that
+    /// is being received, or its leftovers.
     pub fn has_received_files(&self) -> Result<bool, Fault> {
         self.inner.snapshots.has_received()
     }
 }
 
-/// Why a group's files were not renewed.
+/// The reason why the forced compaction of a group failed.
 #[derive(Debug, thiserror::Error)]
 pub enum RenewalError {
     /// The group is stopped.
     #[error(transparent)]
     Group(#[from] ReadError),
-    /// This node is unfit.
+    /// A local fault: this node cannot continue.
     #[error(transparent)]
     Fault(#[from] Fault),
 }
@@ -90,7 +93,7 @@ mod tests {
             sleep(PAUSE * 3).await;
         };
         tokio::select! {
-            _ = &mut renewed => panic!("the log has an entry of before"),
+            _ = &mut renewed => panic!("the log still contains an old entry"),
             purged = timeout(PATIENCE, purging) => purged.expect("a purge"),
         }
         assert_eq!(purged(), Some(kept));

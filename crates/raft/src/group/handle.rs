@@ -19,16 +19,16 @@ use crate::types::{Metrics, position};
 use crate::usage::Gone;
 use crate::{ReadError, watch};
 
-/// What is under way when a group stops, the making of a snapshot above all, gets so long to end.
+/// How long shutdown waits for work in progress, mainly a snapshot build.
 const SHUTDOWN_MAX: Duration = Duration::from_secs(60);
 
-/// A group on this node. Clones are cheap and all mean the same group.
+/// A Raft group on this node. Clones are cheap and refer to the same group.
 #[derive(Clone)]
 pub struct GroupHandle {
     pub(crate) inner: Arc<GroupInner>,
 }
 
-/// What all handles of a group share.
+/// State shared by all handles of a group.
 pub(crate) struct GroupInner {
     pub(crate) group: GroupId,
     pub(crate) node: NodeId,
@@ -39,7 +39,8 @@ pub(crate) struct GroupInner {
     pub(crate) applied: watch::Receiver<Option<LogPosition>>,
     pub(crate) leadership: watch::Receiver<Leadership>,
     pub(crate) admission: Admission,
-    /// Held while voters are looked at and changed: two changes that each leave a majority may leave none together.
+    /// Held while voters are checked and changed. Two changes that each leave a majority may leave none
+    /// together.
     pub(crate) changing: Arc<tokio::sync::Mutex<()>>,
     pub(crate) barrier: Barrier,
     pub(crate) meter: Arc<LogMeter>,
@@ -49,12 +50,12 @@ pub(crate) struct GroupInner {
     pub(crate) followers: Followers,
 }
 
-/// When a leader was heard last. Clones are the same.
+/// The time of the last message from a leader. Clones share the value.
 #[derive(Clone, Default)]
 pub(crate) struct Heard(Arc<Mutex<Option<Instant>>>);
 
 impl Heard {
-    /// A leader sent something.
+    /// Records a message from a leader.
     pub(crate) fn note(&self) {
         *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Some(Instant::now());
     }
@@ -81,7 +82,7 @@ impl GroupHandle {
         *self.inner.applied.borrow()
     }
 
-    /// Watches [`Self::applied`]. It also moves when a snapshot was installed, which emits no effects.
+    /// Watches [`Self::applied`]. It also advances when a snapshot is installed, which emits no effects.
     pub fn watch_applied(&self) -> watch::Receiver<Option<LogPosition>> {
         self.inner.applied.clone()
     }
@@ -91,7 +92,7 @@ impl GroupHandle {
         self.inner.leadership.borrow().clone()
     }
 
-    /// The leader, if it is known and another node.
+    /// Returns the leader if it is known and is another node.
     pub fn leader_elsewhere(&self) -> Option<NodeId> {
         self.inner
             .leadership
@@ -107,7 +108,7 @@ impl GroupHandle {
 
     /// Runs `read` over a consistent view of the state as applied on this node.
     ///
-    /// The state cannot be replaced by a snapshot meanwhile, so `read` must be short: it blocks the installation.
+    /// `read` must be short, because it blocks the installation of snapshots.
     pub fn with_view<T>(&self, read: impl FnOnce(&dyn StateView) -> T) -> Result<T, Fault> {
         let mut read = Some(read);
         let mut value = None;
@@ -117,7 +118,7 @@ impl GroupHandle {
         Ok(value.expect("with_view runs the closure once or returns an error"))
     }
 
-    /// Bytes that the state takes on disk.
+    /// Returns the size of the state on disk.
     pub fn state_bytes(&self) -> Result<u64, Fault> {
         self.inner.state.disk_bytes()
     }
@@ -133,7 +134,8 @@ impl GroupHandle {
         }
     }
 
-    /// Waits until the observer knows all that [`Self::with_view`] shows by now: a view shows it a moment before.
+    /// Waits until the observer has been notified of everything that [`Self::with_view`] currently shows. A
+    /// commit is visible in views slightly before the notification.
     pub async fn wait_announced(&self, timeout: Duration) -> Result<(), ReadError> {
         match stored_position(&*self.inner.state) {
             Ok((Some(shown), _)) => self.wait_applied(shown.index, timeout).await.map(drop),
@@ -142,10 +144,10 @@ impl GroupHandle {
         }
     }
 
-    /// Waits until everything that was ever applied on this node, before it was restarted, is applied again.
+    /// Waits until everything that this node applied before its restart is applied again.
     ///
-    /// State is not synced with every commit; a node that served before this could show an older state than it
-    /// had shown already.
+    /// State is not synced on every commit, so a node that served earlier could expose an older state than it
+    /// already had.
     pub async fn wait_recovered(&self, timeout: Duration) -> Result<(), ReadError> {
         match self.inner.raft.wait_for_recovery(Some(timeout)).await {
             Ok(_) => Ok(()),
@@ -154,7 +156,7 @@ impl GroupHandle {
         }
     }
 
-    /// How far the group is.
+    /// Returns the group's status and progress.
     pub fn status(&self) -> GroupStatus {
         let metrics = self.metrics();
         GroupStatus {
@@ -174,12 +176,13 @@ impl GroupHandle {
         }
     }
 
-    /// How long ago the group had a quorum, as far as this node knows: for its leader, since a majority last answered; for
-    /// others, since they heard a leader; none if they know none, or no majority has answered this one yet.
+    /// Returns the time since this node last had evidence of a quorum. On the leader, that is the last
+    /// response from a majority; on other nodes, the last message from a leader. Returns `None` if no leader
+    /// is known, or if no majority has responded to this leader yet.
     pub fn quorum_silence(&self) -> Option<Duration> {
         let now = self.leadership();
         if !now.is_leader {
-            // One that is gone is known as the leader until there is another.
+            // A failed leader remains the known leader until another is elected.
             return self.inner.heard.silence().filter(|_| now.leader.is_some());
         }
         if now.members.voters == [self.inner.node] {
@@ -210,7 +213,7 @@ impl GroupHandle {
             .collect()
     }
 
-    /// Asks for a snapshot of the applied state. It is made in the background.
+    /// Requests a snapshot of the applied state. It is built in the background.
     pub async fn trigger_snapshot(&self) -> Result<(), ReadError> {
         self.inner
             .raft
@@ -220,7 +223,7 @@ impl GroupHandle {
             .map_err(|_| ReadError::Stopped)
     }
 
-    /// Asks to purge the log up to `index`, no further than the newest snapshot.
+    /// Requests a log purge up to `index`, but no further than the newest snapshot.
     pub async fn trigger_purge(&self, index: u64) -> Result<(), ReadError> {
         self.inner
             .raft
@@ -230,13 +233,13 @@ impl GroupHandle {
             .map_err(|_| ReadError::Stopped)
     }
 
-    /// A copy of openraft's metrics: its core blocks while the original is borrowed.
+    /// Returns a copy of openraft's metrics. Its core blocks while the original is borrowed.
     pub(crate) fn metrics(&self) -> Metrics {
         self.inner.raft.metrics().borrow_watched().clone()
     }
 
-    /// Stops the group on this node and waits until nothing of it runs, for a minute at most. The peer server must
-    /// be closed first, and the log is free only when all handles are dropped.
+    /// Stops the group on this node and waits up to a minute for its tasks to exit. Close the peer server
+    /// first. The log is released only when all handles are dropped.
     pub async fn shutdown(&self) {
         if self.inner.raft.shutdown().await.is_err() {
             tracing::error!(group = %self.inner.group, "the group's task panicked");

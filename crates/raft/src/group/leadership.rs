@@ -1,4 +1,4 @@
-//! Turns openraft's metrics into what the layers above watch.
+//! Converts openraft's metrics into the leadership state that upper layers watch.
 
 use eunoe_types::{GroupId, NodeId};
 use openraft::async_runtime::watch::WatchReceiver;
@@ -8,16 +8,16 @@ use crate::state::machine::GroupRaft;
 use crate::types::{StoredMembership, TypeConfig};
 use crate::watch;
 
-/// A group that failed: this node is unfit and must stop.
+/// The failure of a group. This node is faulted and must shut down.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GroupFailure {
     /// The group.
     pub group: GroupId,
-    /// What openraft says about it.
+    /// openraft's description of the failure.
     pub what: String,
 }
 
-/// Follows openraft's metrics until the group stops, and says whether it failed.
+/// Follows openraft's metrics until the group stops. Returns the failure, if there was one.
 pub(crate) async fn watch_leadership(
     group: GroupId,
     raft: GroupRaft,
@@ -25,7 +25,7 @@ pub(crate) async fn watch_leadership(
 ) -> Option<GroupFailure> {
     let mut metrics = raft.server_metrics();
     loop {
-        // The borrow is a statement of its own: openraft's core blocks while somebody holds it.
+        // Keep the borrow in its own statement: openraft's core blocks while it is held.
         let now = leadership(&metrics.borrow_watched());
         tx.send_if_modified(|old| {
             let changed = *old != now;
@@ -71,7 +71,7 @@ pub(super) fn members(stored: &StoredMembership) -> Members {
     }
 }
 
-/// Both sides of a change of voters; nothing while none is under way.
+/// Returns the old and new voter sets during a membership change, and nothing otherwise.
 fn joint(stored: &StoredMembership) -> Vec<Vec<NodeId>> {
     let sides = stored.membership().get_joint_config();
     if sides.len() < 2 {

@@ -1,4 +1,4 @@
-//! Members: who votes, who learns, who leads.
+//! Membership changes and leadership transfer.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -16,11 +16,11 @@ use crate::types::{LeaderId, Metrics, TypeConfig, leader};
 use crate::{MembershipError, Node};
 
 type Changes = ChangeMembers<u64, Node>;
-/// Held by whoever changes members.
+/// Held for the duration of a membership change.
 type Changing = tokio::sync::OwnedMutexGuard<()>;
 
 impl GroupHandle {
-    /// Makes `members` the first voters of a new group. Exactly once in the life of a group, on one node.
+    /// Makes `members` the first voters of a new group. Call it exactly once per group, on one node.
     pub async fn initialize(&self, members: BTreeMap<NodeId, Node>) -> Result<(), MembershipError> {
         check_voters(members.len())?;
         let members: BTreeMap<u64, Node> = members.into_iter().map(|(id, node)| (id.0, node)).collect();
@@ -35,9 +35,9 @@ impl GroupHandle {
             })
     }
 
-    /// Adds a member that does not vote. It gets the log, or a snapshot and then the log.
+    /// Adds a non-voting member. It receives the log, or a snapshot and then the log.
     ///
-    /// An id must never come again: not after the node was removed, and not with an empty disk.
+    /// An id must never be reused, neither after the node was removed nor with an empty disk.
     pub async fn add_learner(&self, id: NodeId, node: Node) -> Result<(), MembershipError> {
         let known = self.leadership().members.nodes.get(&id).cloned();
         match known {
@@ -50,9 +50,9 @@ impl GroupHandle {
         }
     }
 
-    /// Waits until learner `id` has everything that the log has now, then makes it a voter.
+    /// Waits until learner `id` has caught up with the current log, then makes it a voter.
     ///
-    /// A voter that lacks the log, or does not answer, would count for the majority without being able to help it.
+    /// A lagging or unresponsive voter would count towards the quorum size without contributing to a quorum.
     pub async fn promote(&self, id: NodeId, timeout: Duration) -> Result<(), MembershipError> {
         let members = self.leadership().members;
         if members.is_voter(id) && !members.is_changing() {
@@ -70,9 +70,9 @@ impl GroupHandle {
         self.change_retaining(voter, false, changing).await
     }
 
-    /// Makes exactly these members the voters; voters that are left out become learners.
+    /// Makes exactly these members the voters. Other voters become learners.
     ///
-    /// It also ends a change that an earlier leader began and did not finish.
+    /// It also completes a change that an earlier leader left unfinished.
     pub async fn change_voters(&self, voters: BTreeSet<NodeId>) -> Result<(), MembershipError> {
         check_voters(voters.len())?;
         let voters = voters.into_iter().map(|id| id.0).collect();
@@ -81,9 +81,9 @@ impl GroupHandle {
             .await
     }
 
-    /// Removes a member, voter or learner. A leader that removes itself hands over and stops leading.
+    /// Removes a voter or learner. A leader that removes itself transfers leadership and steps down.
     ///
-    /// A voter goes only if those that are left can go on without it: see [`Self::may_remove`].
+    /// A voter is removed only if the remaining voters can continue without it: see [`Self::may_remove`].
     pub async fn remove(&self, removal: Removal) -> Result<(), MembershipError> {
         let members = self.leadership().members;
         let node = BTreeSet::from([removal.id.0]);
@@ -99,12 +99,13 @@ impl GroupHandle {
             .await
     }
 
-    /// Whether [`Self::remove`] would do it now. Changes nothing.
+    /// Checks whether [`Self::remove`] would be allowed now, without changing anything.
     ///
     /// # Errors
     ///
-    /// [`MembershipError::Voters`] for the last voter, [`MembershipError::NoMajority`] if the group would stop,
-    /// [`MembershipError::NoSpare`] if it would stop with the next voter that fails.
+    /// [`MembershipError::Voters`] for the last voter, [`MembershipError::NoMajority`] if the group would
+    /// lose its quorum, and [`MembershipError::NoFailureTolerance`] if it would lose it with one more failed
+    /// voter.
     pub async fn may_remove(&self, removal: Removal) -> Result<(), MembershipError> {
         let now = self.leadership();
         if !now.is_leader {
@@ -118,9 +119,10 @@ impl GroupHandle {
         self.check_without(removal).await
     }
 
-    /// Hands leadership to the voter `to` and waits until it leads.
+    /// Transfers leadership to the voter `to` and waits until it leads.
     ///
-    /// The leader takes no proposals from here on: if `to` fails now, the others elect a leader as after a crash.
+    /// The old leader accepts no proposals from then on. If `to` fails, the others elect a leader as they
+    /// would after a crash.
     pub async fn transfer_leader(&self, to: NodeId, timeout: Duration) -> Result<(), MembershipError> {
         let now = self.leadership();
         if now.leader == Some(to) {
@@ -152,7 +154,7 @@ impl GroupHandle {
         }
     }
 
-    /// Waits until `id` has what the log has now. Only the leader knows.
+    /// Waits until `id` has caught up with the current log. Only the leader has this information.
     async fn wait_caught_up(&self, id: NodeId, timeout: Duration) -> Result<(), MembershipError> {
         let goal = self.metrics().last_log_index;
         let mut receiver = self.inner.raft.metrics();
@@ -186,20 +188,20 @@ impl GroupHandle {
         self.change_retaining(changes, false, changing).await
     }
 
-    /// The entry that has the members in it, committed or not.
+    /// Returns the index of the latest membership entry, committed or not.
     fn members_since(&self) -> Option<u64> {
         let log_id = *self.metrics().membership_config.log_id();
         log_id.map(|id| id.index)
     }
 
-    /// One change at a time: what is found out about the voters must be so still when they change.
+    /// Allows one change at a time, so that checks on the voters still hold when the change is made.
     fn begin_change(&self) -> Result<Changing, MembershipError> {
         let changing = Arc::clone(&self.inner.changing).try_lock_owned();
         changing.map_err(|_| MembershipError::InProgress)
     }
 
-    /// Runs a change to its end even if the caller goes away: a change of voters is two entries, and one that
-    /// stops between them leaves the group with two majorities to find for everything.
+    /// Runs a change to completion even if the caller is cancelled. A voter change takes two entries, and
+    /// stopping between them would leave the group in joint consensus, needing two majorities for everything.
     async fn change_retaining(
         &self,
         changes: Changes,
@@ -214,7 +216,8 @@ impl GroupHandle {
         });
         match change.await {
             Ok(Ok(())) => Ok(()),
-            // The first entry may be there when the second one is refused, because another node leads by now.
+            // The first entry may be in the log even though the second was rejected because leadership
+            // changed.
             Ok(Err(_)) if self.members_since() != before => Err(MembershipError::Unknown),
             Ok(Err(error)) => Err(membership_error(error)),
             Err(_) => Err(MembershipError::Unknown),
@@ -238,7 +241,7 @@ fn membership_error(error: RaftError<TypeConfig, ClientWriteError<TypeConfig>>) 
         RaftError::APIError(ClientWriteError::LogEntryDiscarded(_)) => MembershipError::Unknown,
         RaftError::APIError(ClientWriteError::ChangeMembershipError(error)) => refused(error),
         RaftError::APIError(ClientWriteError::PreconditionFailed(_)) => MembershipError::InProgress,
-        // A change that was begun may be in the log.
+        // A change that was started may be in the log.
         RaftError::Fatal(_) => MembershipError::Unknown,
     }
 }

@@ -1,4 +1,4 @@
-//! A group on this node: what the layers above see of Raft.
+//! A Raft group on this node, as seen by the upper layers.
 
 mod barrier;
 mod campaign;

@@ -17,12 +17,13 @@ use crate::types::{Command, TypeConfig, leader};
 type Outcome = oneshot::Receiver<ClientWriteResult<TypeConfig>>;
 
 impl GroupHandle {
-    /// Proposes `command` and awaits the machine's reply, which comes after the command is committed on a
-    /// majority and applied on this node.
+    /// Proposes `command` and awaits the state machine's reply, which is sent after the command is committed
+    /// on a majority and applied on this node.
     ///
-    /// Dropping the future does not take the proposal back.
+    /// Dropping the future does not cancel the proposal.
     pub async fn propose(&self, command: Bytes) -> Result<Bytes, ProposeError> {
-        // Of data groups: nobody would find a key that the control group only says it has.
+        // Injected only in data groups: a key that the control group acknowledged early could not be found at
+        // all.
         if sabotage::is(Sabotage::AckBeforeCommit)
             && !self.id().is_control()
             && let Some(reply) = self.answer_early(&command)
@@ -33,8 +34,8 @@ impl GroupHandle {
         await_outcome(outcome).await
     }
 
-    /// Breaks the promise of [`Self::propose`]: a leader answers what the machine would answer now, while the
-    /// proposal goes its way.
+    /// Injected bug that violates the guarantee of [`Self::propose`]: the leader returns the reply that the
+    /// state machine would give now, while the proposal is still in flight.
     fn answer_early(&self, command: &Bytes) -> Option<Bytes> {
         let now = self.leadership();
         if !now.is_leader {
@@ -52,7 +53,7 @@ impl GroupHandle {
         Some(reply.into())
     }
 
-    /// Proposes commands that enter the log in this order, though others may come between them.
+    /// Proposes commands that enter the log in this order, possibly interleaved with other proposals.
     pub async fn propose_many(&self, commands: Vec<Bytes>) -> Vec<Result<Bytes, ProposeError>> {
         let mut outcomes = Vec::with_capacity(commands.len());
         for command in commands {
@@ -68,7 +69,7 @@ impl GroupHandle {
         replies
     }
 
-    /// Hands a command to openraft. An error means that it was not handed over.
+    /// Submits a command to openraft. An error means that it was not submitted.
     async fn submit(&self, command: Bytes) -> Result<Outcome, ProposeError> {
         if command.len() > COMMAND_BYTES_MAX {
             return Err(ProposeError::TooLarge {
@@ -95,14 +96,14 @@ async fn await_outcome(outcome: Outcome) -> Result<Bytes, ProposeError> {
     match outcome.await {
         Ok(Ok(response)) => Ok(response.data.0),
         Ok(Err(error)) => Err(propose_error(error)),
-        // openraft's core is gone, and whether it had written the entry before is not known.
+        // openraft's core has stopped, and may or may not have written the entry.
         Err(_) => Err(ProposeError::Unknown),
     }
 }
 
 fn propose_error(error: ClientWriteError<TypeConfig>) -> ProposeError {
     match error {
-        // openraft answers so before it appends, and only then (raft_core.rs, write_entries).
+        // openraft returns this only before it appends (raft_core.rs, write_entries).
         ClientWriteError::ForwardToLeader(ForwardToLeader {
             leader_id,
             leader_node,
@@ -110,9 +111,10 @@ fn propose_error(error: ClientWriteError<TypeConfig>) -> ProposeError {
         }) => ProposeError::NotLeader {
             leader: leader(leader_id, leader_node),
         },
-        // It was in the log and was cut off or passed over by a snapshot: another leader may have kept it.
+        // The entry was in the log and was truncated or superseded by a snapshot. Another leader may have
+        // kept it.
         ClientWriteError::LogEntryDiscarded(_) => ProposeError::Unknown,
-        // Answers to changes of members; a proposal gets neither.
+        // These apply only to membership changes, never to proposals.
         ClientWriteError::ChangeMembershipError(_) | ClientWriteError::PreconditionFailed(_) => {
             ProposeError::Unknown
         }

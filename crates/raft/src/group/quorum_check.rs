@@ -1,5 +1,6 @@
-//! Whether a group would go on after a change of its voters. Those count that answer its leader now, not those that the
-//! configuration names: with voters that are down or gone a change can end in a set that never has a majority again.
+//! The quorum check before a membership change. It counts the voters that currently respond to the leader,
+//! not those in the configuration: if voters are down, a change could produce a voter set that never has a
+//! majority again.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -12,20 +13,21 @@ use super::GroupHandle;
 use crate::MembershipError;
 use crate::types::Metrics;
 
-/// A voter that is well answers a heartbeat within this time, also on a busy machine.
+/// A healthy voter answers a heartbeat within this time, even on a busy machine.
 const ANSWER_MAX: Duration = Duration::from_secs(2);
 
-/// A node to be taken out of a group.
+/// A request to remove a node from a group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Removal {
-    /// Which node.
+    /// The node to remove.
     pub id: NodeId,
-    /// Also if the group then stops with the next voter that fails, and would not now. It loses nothing by that.
+    /// Allows the removal even if it takes away the group's tolerance of one voter failure. No data is lost
+    /// by that.
     pub allow_no_spare: bool,
 }
 
 impl Removal {
-    /// The removal of a node that must leave a voter to spare, if there is one now.
+    /// A removal that must preserve a failure tolerance of at least one voter, if the group has it now.
     pub fn of(id: NodeId) -> Self {
         Self {
             id,
@@ -34,11 +36,12 @@ impl Removal {
     }
 }
 
-/// Voters that answered the leader, the leader among them.
+/// The voters that responded to the leader, including the leader itself.
 struct Answered(BTreeSet<u64>);
 
 impl Answered {
-    /// How many of these voters may fail before they have no majority; none if they have none.
+    /// Returns how many of these voters can fail without losing the majority, or `None` if they have no
+    /// majority.
     fn spare(&self, voters: &BTreeSet<u64>) -> Option<usize> {
         let majority = voters.len() / 2 + 1;
         voters.intersection(&self.0).count().checked_sub(majority)
@@ -46,12 +49,13 @@ impl Answered {
 }
 
 impl GroupHandle {
-    /// Whether the group would go on without this voter. Only the leader knows.
+    /// Checks that the group could continue without this voter. Only the leader can check this.
     ///
     /// # Errors
     ///
-    /// [`MembershipError::NoMajority`] if too few of the others answer, [`MembershipError::NoSpare`] if none of them might
-    /// fail any more and that is not allowed.
+    /// [`MembershipError::NoMajority`] if too few of the other voters respond, and
+    /// [`MembershipError::NoFailureTolerance`] if they could not tolerate another failure and the removal
+    /// does not allow that.
     pub(super) async fn check_without(&self, removal: Removal) -> Result<(), MembershipError> {
         let sides = self.sides();
         let after = sides.last().cloned().unwrap_or_default();
@@ -68,7 +72,7 @@ impl GroupHandle {
         Ok(())
     }
 
-    /// Whether a learner answers: as a voter that does not it would count against every majority.
+    /// Checks that a learner responds. An unresponsive voter would count against every majority.
     pub(super) async fn check_answers(&self, id: NodeId) -> Result<(), MembershipError> {
         let answered = self.answered(&BTreeSet::from([id.0])).await?;
         if answered.0.contains(&id.0) {
@@ -78,13 +82,13 @@ impl GroupHandle {
         }
     }
 
-    /// The voters, of both sides while they change.
+    /// Returns the voter set, or the old and new sets during a membership change.
     fn sides(&self) -> Vec<BTreeSet<u64>> {
         let metrics = self.metrics();
         metrics.membership_config.membership().get_joint_config().clone()
     }
 
-    /// Which of these members answer a heartbeat that is sent from now on.
+    /// Returns which of these members answer a heartbeat sent after this call.
     async fn answered(&self, asked: &BTreeSet<u64>) -> Result<Answered, MembershipError> {
         let begun = Instant::now();
         let raft = &self.inner.raft;
@@ -111,7 +115,7 @@ impl GroupHandle {
     }
 }
 
-/// The leader itself, and who answered something that it sent after `begun`.
+/// Returns the leader and the members that answered a message it sent after `started`.
 fn answered_since(metrics: &Metrics, begun: Instant) -> Answered {
     let is_new =
         |sent: &openraft::metrics::SerdeInstant<_>| openraft::Instant::elapsed(&**sent) <= begun.elapsed();

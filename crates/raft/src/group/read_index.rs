@@ -1,7 +1,7 @@
-//! What a leader would answer a read with, and whose word makes that true (ADR 0015).
+//! A leader's candidate read position, and the quorum needed to confirm it (ADR 0015).
 //!
-//! ReadIndex (Ongaro's dissertation, §6.4) needs a majority of which each knew of no newer leader at some time after the read began. The
-//! leader's own look at its state is one such word. No clock is involved.
+//! ReadIndex (Ongaro's dissertation, §6.4) needs a majority in which each voter knew of no newer leader at
+//! some time after the read started. The leader counts itself by reading its own state. No clock is involved.
 
 use std::sync::Arc;
 
@@ -13,12 +13,12 @@ use crate::Node;
 use crate::state::machine::GroupRaft;
 use crate::types::{LogId, StoredMembership, Vote};
 
-/// This node's vote, unless it is stopped. That of the metrics may be older than the call.
+/// Returns this node's current vote, or `None` if it is stopped. The vote in the metrics may be stale.
 pub(super) async fn vote_now(raft: &GroupRaft) -> Option<Vote> {
     raft.with_raft_state(|state| *state.vote_ref()).await.ok()
 }
 
-/// What a leader knew at one moment.
+/// A leader's vote, commit position and membership at one instant.
 pub(super) struct Claim {
     pub(super) vote: Vote,
     pub(super) committed: LogId,
@@ -26,9 +26,10 @@ pub(super) struct Claim {
 }
 
 impl Claim {
-    /// That of this node now, if it leads.
+    /// Captures this node's current candidate, if it is the leader.
     pub(super) async fn of(raft: &GroupRaft) -> Result<Self, RoundError> {
-        // One look, in openraft's core: its metrics may be behind a vote that it has given.
+        // Read everything in one step in openraft's core: the metrics may lag behind a vote that it has
+        // granted.
         let looked = raft.with_raft_state(|state| {
             let committed = state
                 .local_committed()
@@ -40,7 +41,8 @@ impl Claim {
         claim.ok_or(RoundError::NoLeader)
     }
 
-    /// None before an entry of its own is committed: until then a leader does not know how far those before it came.
+    /// Returns `None` until the leader has committed an entry of its own, because until then it does not know
+    /// how far its predecessors committed.
     pub(super) fn new(vote: Vote, committed: LogId, members: Arc<StoredMembership>) -> Option<Self> {
         (committed.leader_id == vote.leader_id).then_some(Self {
             vote,
@@ -49,7 +51,8 @@ impl Claim {
         })
     }
 
-    /// Whether these followers and the leader are a majority; while voters change, of those before and of those after.
+    /// Whether these followers and the leader form a majority. During a membership change, both the old and
+    /// the new voters need one.
     pub(super) fn is_confirmed_by(&self, followers: &[NodeId]) -> bool {
         let agrees =
             |voter: &&u64| **voter == self.vote.leader_id.node_id || followers.contains(&NodeId(**voter));
@@ -57,13 +60,13 @@ impl Claim {
         sides.all(|voters| 2 * voters.iter().filter(agrees).count() > voters.len())
     }
 
-    /// Waits until this node knows that it does not lead so any more.
+    /// Waits until this node knows that it is not the leader with this vote any more.
     pub(super) async fn lapsed(&self, raft: &GroupRaft) {
         let mut metrics = raft.server_metrics();
         while metrics.borrow_watched().vote == self.vote && metrics.changed().await.is_ok() {}
     }
 
-    /// Those whose word counts, beside the leader's.
+    /// Returns the voters other than the leader.
     pub(super) fn voters(&self) -> impl Iterator<Item = (NodeId, &Node)> {
         let others = self
             .members
@@ -78,7 +81,7 @@ pub(crate) mod tests {
     use super::*;
     use crate::types::Membership;
 
-    /// That of node 1 in term 5, with these voters among five members.
+    /// Returns the candidate of node 1 in term 5, with these voters among five members.
     pub(crate) fn claim(sides: &[&[u64]]) -> Claim {
         let sides = sides.iter().map(|voters| voters.iter().copied().collect());
         let members = StoredMembership::new(None, Membership::new_with_defaults(sides.collect(), 1..=5));
@@ -95,7 +98,10 @@ pub(crate) mod tests {
         assert!(!confirms(&[&[1, 2, 3]], 4), "a learner");
         assert!(!confirms(&[&[2, 3, 4]], 2), "a leader that does not vote");
         assert!(!confirms(&[&[1, 2, 3, 4]], 2));
-        assert!(!confirms(&[&[1, 2, 3], &[1, 3, 4]], 2), "one side of a change");
+        assert!(
+            !confirms(&[&[1, 2, 3], &[1, 3, 4]], 2),
+            "only one configuration of a joint membership"
+        );
     }
 
     #[test]

@@ -1,7 +1,9 @@
-//! A leader asks followers whether it still leads: as few as make a majority, those that answered first the last time (ADR 0015).
+//! The ReadIndex quorum check (ADR 0015). The leader sends heartbeats to the fewest followers that make a
+//! majority, choosing those that responded first in the last round.
 //!
-//! Not openraft's own round. That asks everybody each time, and takes an answer in the stream of appends for one to a later request
-//! without entries, too, so that a word from before a read could confirm it.
+//! openraft's own check is not used. It contacts all voters every time, and it treats a response on the
+//! append stream as also answering a later request without entries, so an ack from before a read could
+//! confirm that read.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,32 +20,34 @@ use crate::codec::{decode_append_result, encode_append};
 use crate::network::Acknowledged;
 use crate::{CallKind, Channel, Node, PeerTransport, Target};
 
-/// After so long without a majority everybody is asked who owes no answer; again after twice as long, and so on up to the second.
+/// After this long without a majority, heartbeats go to all voters with no request outstanding. The delay
+/// then doubles, up to the maximum below.
 const PATIENCE: Duration = Duration::from_millis(10);
 const PATIENCE_MAX: Duration = Duration::from_millis(160);
-/// One round in so many asks everybody at once: another one may be faster by now.
+/// Every this many rounds all voters are contacted from the start, in case another one has become faster.
 const ALL_EVERY: u64 = 128;
 
-/// Who was asked, in which round, and whether he said that he follows.
+/// A heartbeat reply: the follower, the round, and whether it still accepts this leader.
 type Word = (NodeId, u64, bool);
 
-/// The questions of one group's leader.
+/// The quorum checks of one group's leader.
 pub(super) struct Canvass {
     group: GroupId,
     transport: Arc<dyn PeerTransport>,
     acknowledged: Arc<Acknowledged>,
     timeout: Duration,
     round: u64,
-    /// Who confirmed the last round.
+    /// The followers that confirmed the last round.
     fastest: Vec<NodeId>,
-    /// At most one for each follower. They outlive their round: HTTP/2 takes many calls that are broken off for an attack.
+    /// Heartbeats in flight, at most one per follower. They outlive their round, because HTTP/2 treats many
+    /// cancelled calls as an attack.
     questions: FuturesUnordered<BoxFuture<'static, Word>>,
-    /// Who owes an answer, and of which round.
+    /// The followers with a heartbeat outstanding, and its round.
     asked: Vec<(NodeId, u64)>,
 }
 
 impl Canvass {
-    /// A question that takes longer than `timeout` has no answer.
+    /// A heartbeat counts as unanswered after `timeout`.
     pub(super) fn new(
         group: GroupId,
         transport: Arc<dyn PeerTransport>,
@@ -62,8 +66,9 @@ impl Canvass {
         }
     }
 
-    /// Waits until a majority follows the leader of `claim`, by answers to questions that are sent after this call. A refusal does not end
-    /// it: one follower must not keep the others from being a majority.
+    /// Waits until a majority accepts the leader of `candidate`, counting only heartbeats sent after this
+    /// call. A rejection does not end the wait: one follower must not prevent the others from forming a
+    /// majority.
     pub(super) async fn confirm(&mut self, claim: &Claim) {
         self.round += 1;
         let asks_all = self.round.is_multiple_of(ALL_EVERY) || !claim.is_confirmed_by(&self.fastest);
@@ -93,7 +98,7 @@ impl Canvass {
         self.fastest = confirmed;
     }
 
-    /// Takes the answers that no round waits for, and never ends.
+    /// Drains the replies that no round is waiting for. Never returns.
     pub(super) async fn idle<T>(&mut self) -> T {
         while self.next_word().await.is_some() {}
         std::future::pending().await
@@ -105,7 +110,7 @@ impl Canvass {
         Some(word)
     }
 
-    /// Sends a heartbeat, unless the answer to another one is owed.
+    /// Sends a heartbeat, unless one to this follower is outstanding.
     fn ask(&mut self, id: NodeId, node: &Node, claim: &Claim) -> bool {
         if self.asked.iter().any(|(asked, _)| *asked == id) {
             return false;
@@ -117,7 +122,7 @@ impl Canvass {
         };
         let body = encode_append(&AppendEntriesRequest {
             vote: claim.vote,
-            // One that has lost entries may have lost a vote, too, and refuses this.
+            // A follower that lost entries may also have lost a vote. This makes it reject the heartbeat.
             prev_log_id: self.acknowledged.last(id, &claim.vote),
             entries: Vec::new(),
             leader_commit: None,

@@ -1,4 +1,5 @@
-//! Whom a leader asks and whom it believes, by a clock that moves only while everything waits.
+//! Tests which followers a leader contacts and which replies it accepts. The clock advances only when all
+//! tasks are idle.
 
 use std::sync::Mutex;
 
@@ -17,7 +18,7 @@ const NEVER: u64 = 3_600_000;
 /// Node 1, which leads nodes 2 and 3.
 struct Leader {
     canvass: Canvass,
-    /// After how many milliseconds each of them answers, and whether it follows.
+    /// For each follower: its response time in milliseconds, and whether it accepts the leader.
     followers: Arc<Mutex<[(u64, bool); 2]>>,
     asked: Arc<Mutex<Vec<u64>>>,
 }
@@ -50,7 +51,8 @@ impl Leader {
         }
     }
 
-    /// Whether a round is confirmed, after how many milliseconds, and who was asked.
+    /// Runs a round. Returns whether it was confirmed, its duration in milliseconds, and the followers
+    /// contacted.
     async fn round(&mut self, followers: [(u64, bool); 2]) -> (bool, u128, Vec<u64>) {
         *self.followers.lock().unwrap() = followers;
         let begun = Instant::now();
@@ -87,7 +89,7 @@ async fn one_that_has_become_faster_is_found() {
 async fn an_answer_to_an_earlier_round_confirms_nothing() {
     let mut leader = Leader::new();
     leader.round([(1, true), (50, true)]).await;
-    // Node 3 has another leader by now, and its word of before is still on its way.
+    // Node 3 now has another leader, and its earlier ack is still in flight.
     let (is_confirmed, ..) = leader.round([(NEVER, true), (1, false)]).await;
     assert!(!is_confirmed);
 }

@@ -1,4 +1,4 @@
-//! What a group says about itself.
+//! Status types of a group.
 
 use std::collections::BTreeMap;
 
@@ -6,7 +6,7 @@ use eunoe_types::{GroupId, LogPosition, NodeId};
 
 use crate::Node;
 
-/// Who leads a group and who belongs to it, as this node knows it.
+/// A group's leader and members, as known to this node.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Leadership {
     /// The term of the vote.
@@ -15,7 +15,7 @@ pub struct Leadership {
     pub leader: Option<NodeId>,
     /// Whether this node is the leader.
     pub is_leader: bool,
-    /// The members that are in effect.
+    /// The effective membership.
     pub members: Members,
 }
 
@@ -30,30 +30,31 @@ impl Leadership {
 /// The members of a group.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Members {
-    /// Index of the entry that made them members, if there is one.
+    /// Index of the membership entry, if there is one.
     pub index: Option<u64>,
-    /// The voters; while a change is under way, those of both sides.
+    /// The voters. During a change, the union of the old and new voters.
     pub voters: Vec<NodeId>,
-    /// While a change of voters is under way: the voters before it, then those after it. Both need a majority for
-    /// everything. Empty otherwise.
+    /// During a voter change, the old voters and then the new voters; every decision needs a majority of
+    /// both. Empty otherwise.
     pub joint: Vec<Vec<NodeId>>,
     /// All members with their addresses and keys.
     pub nodes: BTreeMap<NodeId, Node>,
 }
 
 impl Members {
-    /// Whether `id` votes.
+    /// Whether `id` is a voter.
     pub fn is_voter(&self, id: NodeId) -> bool {
         self.voters.contains(&id)
     }
 
-    /// Whether a change of voters is under way.
+    /// Whether a voter change is in progress.
     pub fn is_changing(&self) -> bool {
         !self.joint.is_empty()
     }
 
-    /// The voters, first the one that should lead `group`: group *g* prefers voter *g* modulo their number, so that leaders are spread
-    /// and every node computes the same without talking.
+    /// Returns the voters, starting with the preferred leader of `group`. Group *g* prefers voter *g* modulo
+    /// the number of voters, which spreads the leaders and gives the same result on every node without
+    /// communication.
     pub fn by_preference(&self, group: GroupId) -> Vec<NodeId> {
         let mut voters = self.voters.clone();
         voters.sort_unstable();
@@ -68,14 +69,14 @@ impl Members {
     }
 }
 
-/// How far a group is, on this node.
+/// The status and progress of a group on this node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GroupStatus {
     /// The group.
     pub group: GroupId,
     /// Leader and members.
     pub leadership: Leadership,
-    /// Why the group does not work, if it failed.
+    /// The cause of the failure, if the group has failed.
     pub failure: Option<String>,
     /// Index of the last entry of the log.
     pub last_log: Option<u64>,
@@ -89,17 +90,17 @@ pub struct GroupStatus {
     pub purged: Option<LogPosition>,
     /// Bytes of log that are not purged.
     pub live_log_bytes: u64,
-    /// On the leader: how far each other member is.
+    /// On the leader, the replication progress of each other member.
     pub replication: Vec<Replication>,
 }
 
-/// How far the leader knows a member to be.
+/// A member's replication progress, as known to the leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Replication {
     /// The member.
     pub node: NodeId,
-    /// Index of the last entry that is known to be the same there.
+    /// Index of the last entry known to match the leader's log.
     pub matched: Option<u64>,
-    /// Entries that it lacks.
+    /// Number of entries that the member lacks.
     pub lag: u64,
 }

@@ -1,5 +1,5 @@
-//! What the log's bytes say: how much was logged since the last snapshot, up to where the log can be purged so
-//! that a tail stays, and how long the disk has owed an answer.
+//! Log accounting: the bytes logged since the last snapshot, how far the log can be purged while keeping a
+//! tail, and how long a write has been waiting for the disk.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -10,10 +10,10 @@ use tokio::time::Instant;
 
 use super::Holds;
 
-/// Bytes between two marks: what is kept beyond the wanted tail, at most.
+/// Bytes between two marks, and thus the most that is kept beyond the requested tail.
 const MARK_BYTES: u64 = 64 * 1024;
 
-/// The log of one group in bytes. All numbers count from the start of the process.
+/// Byte counters for one group's log. All count from the start of the process.
 pub(crate) struct LogMeter {
     live_bytes: Box<dyn Fn() -> u64 + Send + Sync>,
     inner: Arc<Mutex<Inner>>,
@@ -22,18 +22,18 @@ pub(crate) struct LogMeter {
 
 #[derive(Default)]
 struct Inner {
-    /// Bytes appended so far, with what was there at the start.
+    /// Bytes appended so far, including those present at start-up.
     appended: u64,
-    /// `appended` when the last snapshot was asked for.
+    /// The value of `appended` when the last snapshot was requested.
     at_snapshot: u64,
-    /// Entries at which `appended` was noted, ascending.
+    /// Entry indexes with the value of `appended` at each, ascending.
     marks: VecDeque<(u64, u64)>,
-    /// When the writes that are under way were handed to the engine; they complete in order.
+    /// Submission times of the writes in flight. They complete in order.
     writes: VecDeque<Instant>,
 }
 
 impl LogMeter {
-    /// A meter for a log whose last entry is `last`.
+    /// Creates a meter for a log whose last entry is `last`.
     pub(crate) fn new(last: Option<u64>, live_bytes: impl Fn() -> u64 + Send + Sync + 'static) -> Self {
         let appended = live_bytes();
         let marks = last.map(|last| (last, appended)).into_iter().collect();
@@ -49,7 +49,7 @@ impl LogMeter {
         }
     }
 
-    /// What keeps entries from being purgeable.
+    /// Returns the pins that prevent entries from being purged.
     pub(crate) fn holds(&self) -> Holds {
         self.holds.clone()
     }
@@ -59,19 +59,19 @@ impl LogMeter {
         (self.live_bytes)()
     }
 
-    /// Bytes logged since the last snapshot was asked for.
+    /// Bytes logged since the last snapshot was requested.
     pub(crate) fn since_snapshot(&self) -> u64 {
         let inner = self.lock();
         inner.appended - inner.at_snapshot
     }
 
-    /// Notes that a snapshot of everything so far is asked for.
+    /// Records that a snapshot of everything so far was requested.
     pub(crate) fn snapshot_begun(&self) {
         let mut inner = self.lock();
         inner.at_snapshot = inner.appended;
     }
 
-    /// The last entry that has at least `tail_bytes` behind it, and that nobody keeps.
+    /// Returns the last unpinned entry that is followed by at least `tail_bytes`.
     pub(crate) fn purgeable(&self, tail_bytes: u64) -> Option<u64> {
         let inner = self.lock();
         let far = |(_, at): &&(u64, u64)| inner.appended - at >= tail_bytes;
@@ -79,12 +79,12 @@ impl LogMeter {
         Some(self.unneeded(last))
     }
 
-    /// The last entry up to this one that nobody keeps.
+    /// Returns the last unpinned entry up to `last`.
     pub(crate) fn unneeded(&self, last: u64) -> u64 {
         self.holds.purgeable(last)
     }
 
-    /// For how long the oldest write has waited for the disk.
+    /// How long the oldest write has been waiting for the disk.
     pub(crate) fn stalled_for(&self) -> Duration {
         self.lock()
             .writes
@@ -104,7 +104,8 @@ impl LogMeter {
         }
     }
 
-    /// Entries after `last` are gone. Their bytes stay counted: that only makes a snapshot come earlier.
+    /// Records that the entries after `last` were removed. Their bytes stay counted, which only makes the
+    /// next snapshot earlier.
     pub(super) fn truncated(&self, last: Option<u64>) {
         let mut inner = self.lock();
         while inner
@@ -123,7 +124,7 @@ impl LogMeter {
         }
     }
 
-    /// Notes a write that is under way until `done` is called.
+    /// Tracks a write as in flight until the returned completion runs.
     pub(super) fn timed(&self, done: Completion) -> Completion {
         self.lock().writes.push_back(Instant::now());
         let inner = Arc::clone(&self.inner);
@@ -138,7 +139,7 @@ impl LogMeter {
     }
 }
 
-/// Nothing panics while it is held.
+/// Locks the counters. No code panics while holding the lock.
 fn lock(inner: &Mutex<Inner>) -> MutexGuard<'_, Inner> {
     inner.lock().unwrap_or_else(PoisonError::into_inner)
 }
@@ -176,7 +177,7 @@ mod tests {
         let newer = meter.holds().keep_after(5);
         let older = meter.holds().keep_after(3);
         assert_eq!(meter.purgeable(0), Some(3));
-        assert_eq!(meter.purgeable(800_000), Some(1), "no more than without them");
+        assert_eq!(meter.purgeable(800_000), Some(1), "pins never raise the limit");
         drop(older);
         assert_eq!(meter.purgeable(0), Some(5));
         drop(newer);

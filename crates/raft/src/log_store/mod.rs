@@ -1,7 +1,7 @@
-//! openraft's log over the node's shared [`LogEngine`].
+//! openraft's log storage, implemented on the node's shared [`LogEngine`].
 //!
-//! Any failure of the engine comes back as an `io::Error`, which ends the group (openraft calls it fatal): the
-//! engine is fail-stop, and the node must stop and say why.
+//! Any engine failure is returned as an `io::Error`, which openraft treats as fatal for the group. The engine
+//! is fail-stop, so the node must shut down and report the cause.
 
 mod meter;
 mod pins;
@@ -33,7 +33,7 @@ pub(crate) struct LogStore<L> {
 }
 
 impl<L: LogEngine> LogStore<L> {
-    /// The log of `group` in `engine`.
+    /// Opens the log of `group` in `engine`.
     pub(crate) fn new(group: GroupId, engine: L, alive: Alive) -> Self {
         let meter = LogMeter::new(engine.group(group).last, {
             let engine = engine.clone();
@@ -47,17 +47,17 @@ impl<L: LogEngine> LogStore<L> {
         }
     }
 
-    /// What is known about the log's bytes.
+    /// Returns the log's byte counters.
     pub(crate) fn meter(&self) -> Arc<LogMeter> {
         Arc::clone(&self.meter)
     }
 
-    /// Removes the entries from `index` on, durably.
+    /// Durably removes the entries from `index` on.
     pub(crate) async fn truncate_before(&self, index: u64) -> Result<(), io::Error> {
         self.truncate_to(index.checked_sub(1)).await
     }
 
-    /// Removes the entries behind `last`, or all, durably.
+    /// Durably removes the entries after `last`, or all entries if it is `None`.
     async fn truncate_to(&self, last: Option<u64>) -> Result<(), io::Error> {
         let (done, truncated) = awaited();
         self.meter.truncated(last);
@@ -86,7 +86,7 @@ impl<L: LogEngine> Clone for LogStore<L> {
     }
 }
 
-/// A completion to await.
+/// Creates a completion and a receiver that awaits it.
 fn awaited() -> (Completion, oneshot::Receiver<Result<(), io::Error>>) {
     let (tx, rx) = oneshot::channel();
     (Box::new(move |result| drop(tx.send(result))), rx)
@@ -94,7 +94,7 @@ fn awaited() -> (Completion, oneshot::Receiver<Result<(), io::Error>>) {
 
 async fn durable(done: oneshot::Receiver<Result<(), io::Error>>) -> Result<(), io::Error> {
     done.await
-        .unwrap_or_else(|_| Err(io::Error::other("the log's writer is gone")))
+        .unwrap_or_else(|_| Err(io::Error::other("the log's writer has exited")))
 }
 
 impl<L: LogEngine> RaftLogStorage<TypeConfig> for LogStore<L> {
@@ -126,7 +126,8 @@ impl<L: LogEngine> RaftLogStorage<TypeConfig> for LogStore<L> {
     }
 
     async fn save_committed(&mut self, committed: Option<LogId>) -> Result<(), io::Error> {
-        // Only ever forwards: an older position after a crash costs a wait for the leader's word, no more.
+        // The position only advances. An older one after a crash merely means waiting for the leader's commit
+        // index.
         if let Some(id) = committed {
             self.engine.save_committed(self.group, encode_log_id(&id));
         }
@@ -140,8 +141,8 @@ impl<L: LogEngine> RaftLogStorage<TypeConfig> for LogStore<L> {
             .map(|id| decode_log_id(&id))
             .transpose()
             .map_err(Fault::from)?;
-        // It is saved without a sync, beside entries that are synced: what a crash left may name an entry that
-        // the log has no more, or another one.
+        // The position is saved without a sync, unlike entries. After a crash it may refer to an entry that
+        // the log does not have, or to a different entry.
         let last = self.get_log_state().await?.last_log_id;
         Ok(committed.filter(|committed| Some(committed) <= last.as_ref()))
     }
@@ -168,8 +169,8 @@ impl<L: LogEngine> RaftLogStorage<TypeConfig> for LogStore<L> {
 
     async fn purge(&mut self, log_id: LogId) -> Result<(), io::Error> {
         self.meter.purged(log_id.index);
-        // Not awaited: openraft's core waits for this call, and a purge that a crash undoes is only done again.
-        // If the write fails, so does the next append, and that ends the group.
+        // Not awaited: openraft's core waits for this call, and a purge lost in a crash is simply repeated.
+        // If the write fails, the next append fails too and stops the group.
         self.engine
             .purge(self.group, log_id.index, encode_log_id(&log_id), Box::new(drop));
         Ok(())

@@ -1,4 +1,4 @@
-//! Who goes on with the log from an entry that a snapshot holds already.
+//! Log pins: they retain entries that a snapshot already covers but a follower still needs.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
@@ -7,40 +7,41 @@ use std::time::Duration;
 use eunoe_types::NodeId;
 use tokio::time::Instant;
 
-/// For so long at most the log is kept for a node that received a snapshot. That leaves time to one that is busy or
-/// whose connection broke, since it is tried every second; one that is gone must not keep the log.
+/// Maximum time that the log is retained for a node that received a snapshot. It is enough for a busy node or
+/// a broken connection, which is retried every second, and it keeps a failed node from pinning the log.
 const CATCH_UP_MAX: Duration = Duration::from_secs(30);
 
-/// The holds on the log of one group. Clones share them.
+/// The pins on one group's log. Clones share them.
 #[derive(Clone, Default)]
 pub(crate) struct Holds(Arc<Mutex<Inner>>);
 
 #[derive(Default)]
 struct Inner {
-    /// The last entries of snapshots that are being sent.
+    /// The last indexes of snapshots that are being sent.
     sent: Vec<Weak<u64>>,
-    /// Nodes that received one and go on with the log.
+    /// Nodes that received a snapshot and are catching up from the log.
     received: BTreeMap<NodeId, Receiver>,
 }
 
 struct Receiver {
-    /// The last entry of its snapshot.
+    /// The last index of its snapshot.
     snapshot: u64,
-    /// The last entry that it is known to have.
+    /// The last index that it is known to have.
     matched: u64,
-    /// When it has had its time.
+    /// When its pin expires.
     until: Instant,
 }
 
 impl Receiver {
-    /// Whether it would need another snapshot if entries up to `last` were purged, or has yet to show that it goes on.
+    /// Whether it would need another snapshot if entries up to `last` were purged, or has made no progress
+    /// since its snapshot.
     fn is_behind(&self, last: u64) -> bool {
         self.matched == self.snapshot || self.matched < last
     }
 }
 
 impl Holds {
-    /// Keeps what comes after the entry at `index` until the answer is dropped.
+    /// Pins the entries after `index` until the returned value is dropped.
     pub(crate) fn keep_after(&self, index: u64) -> Arc<u64> {
         let hold = Arc::new(index);
         let mut inner = self.lock();
@@ -49,8 +50,8 @@ impl Holds {
         hold
     }
 
-    /// `node` has a snapshot whose last entry is at `index`. What it lacks is kept until it has caught up, for
-    /// [`CATCH_UP_MAX`] at most.
+    /// Records that `node` has a snapshot that ends at `index`. Later entries are pinned until it has caught
+    /// up, for at most [`CATCH_UP_MAX`].
     pub(crate) fn received(&self, node: NodeId, index: u64) {
         let receiver = Receiver {
             snapshot: index,
@@ -60,14 +61,14 @@ impl Holds {
         self.lock().received.insert(node, receiver);
     }
 
-    /// `node` has everything up to the entry at `index`.
+    /// Records that `node` has all entries up to `index`.
     pub(crate) fn matched(&self, node: NodeId, index: u64) {
         if let Some(receiver) = self.lock().received.get_mut(&node) {
             receiver.matched = receiver.matched.max(index);
         }
     }
 
-    /// The last entry, `last` at most, that nobody needs.
+    /// Returns the highest index, at most `last`, up to which no entry is pinned.
     pub(super) fn purgeable(&self, last: u64) -> u64 {
         let (mut inner, now) = (self.lock(), Instant::now());
         inner
@@ -78,7 +79,7 @@ impl Holds {
         sent.chain(received).fold(last, u64::min)
     }
 
-    /// Nothing panics while it is held.
+    /// Locks the pins. No code panics while holding the lock.
     fn lock(&self) -> MutexGuard<'_, Inner> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -94,13 +95,13 @@ mod tests {
     async fn a_node_that_received_a_snapshot_is_waited_for_until_it_has_caught_up() {
         let holds = Holds::default();
         holds.received(NODE, 5);
-        assert_eq!(holds.purgeable(3), 3, "no more than without it");
-        assert_eq!(holds.purgeable(9), 5, "it has nothing behind its snapshot");
+        assert_eq!(holds.purgeable(3), 3, "a pin never raises the limit");
+        assert_eq!(holds.purgeable(9), 5, "it has no entry after its snapshot");
         holds.matched(NODE, 7);
-        assert_eq!(holds.purgeable(9), 7, "it still lacks some of that");
+        assert_eq!(holds.purgeable(9), 7, "it still lacks some entries");
         holds.matched(NODE, 9);
         assert_eq!(holds.purgeable(9), 9);
-        assert_eq!(holds.purgeable(20), 20, "it is like any other node");
+        assert_eq!(holds.purgeable(20), 20, "it is treated like any other node");
     }
 
     #[tokio::test(start_paused = true)]

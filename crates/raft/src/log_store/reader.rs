@@ -1,4 +1,4 @@
-//! Reading the log, bounded in bytes.
+//! Log reads, bounded in bytes.
 
 use std::fmt::Debug;
 use std::io;
@@ -13,11 +13,11 @@ use super::LogStore;
 use crate::codec::{decode_entry, decode_stored_vote};
 use crate::types::{Entry, TypeConfig, Vote};
 
-/// Bytes of entries read at once, and thus of one append request; a single entry may be larger.
+/// Maximum bytes of entries per read, and thus per append request. A single entry may be larger.
 const READ_BYTES_MAX: usize = 1024 * 1024;
 
 impl<L: LogEngine> LogStore<L> {
-    /// The range as `[from, to)` within what the log holds.
+    /// Clamps the range to the stored entries and returns it as `[from, to)`.
     fn held(&self, range: &impl RangeBounds<u64>) -> (u64, u64) {
         let from = match range.start_bound() {
             Bound::Included(from) => *from,
@@ -36,11 +36,11 @@ impl<L: LogEngine> LogStore<L> {
         }
     }
 
-    /// Reads entries from `from` on, at least one, and as many of those before `to` as fit.
+    /// Reads entries of `[from, to)`: at least one, then as many as fit.
     fn read_some(&self, from: u64, to: u64) -> Result<Vec<Entry>, io::Error> {
         let records = self.engine.read(self.group, from, to, READ_BYTES_MAX)?;
         if records.is_empty() {
-            return Err(Fault::broken(format!("the log lacks entry {from}")).into());
+            return Err(Fault::broken(format!("the log is missing entry {from}")).into());
         }
         let mut entries = Vec::with_capacity(records.len());
         for (record, index) in records.iter().zip(from..) {
@@ -64,7 +64,7 @@ fn checked(record: &LogRecord, index: u64) -> Result<Entry, Fault> {
     let entry = decode_entry(&record.data)?;
     if record.index != index || entry.log_id.index != index {
         return Err(Fault::broken(format!(
-            "the log has another entry where {index} should be"
+            "the log has a different entry at index {index}"
         )));
     }
     Ok(entry)
@@ -97,7 +97,7 @@ impl<L: LogEngine> RaftLogReader<TypeConfig> for LogStore<L> {
     {
         let (from, to) = self.held(&range);
         let log = self.clone();
-        // One read ahead in memory at a time, however much there is to apply.
+        // Keep only one read in memory at a time, however many entries are to be applied.
         stream::unfold((from, Vec::new().into_iter()), move |(mut from, mut entries)| {
             let log = log.clone();
             async move {

@@ -1,8 +1,8 @@
 //! The pipelined stream of append requests.
 //!
-//! Many requests are in flight at once. The peer answers in their order; each answer frees a place. A peer that
-//! does not answer the oldest request in time is given up: a black hole must not hold replication for ever, nor
-//! the log from being purged.
+//! Many requests are in flight concurrently. The peer responds in order, and each response releases a permit.
+//! The stream is abandoned if the oldest request is not answered in time, so that an unresponsive peer cannot
+//! block replication or log purges indefinitely.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -21,11 +21,11 @@ use crate::TransportError;
 use crate::codec::{decode_append_result, encode_append};
 use crate::types::{TypeConfig, Vote};
 
-/// Requests in flight. With little more than 1 MiB each at most, it also bounds their memory.
+/// Maximum requests in flight. Each is at most slightly over 1 MiB, so this also bounds memory.
 const IN_FLIGHT_MAX: usize = 32;
 type Results<'s> = BoxStream<'s, Result<StreamAppendResult<TypeConfig>, RPCError<TypeConfig>>>;
 
-/// Requests that have no answer yet.
+/// Requests that await a response.
 struct InFlight {
     places: Semaphore,
     sent_at: Mutex<VecDeque<Instant>>,
@@ -46,7 +46,7 @@ impl InFlight {
         self.times(|times| times.push_back(Instant::now()));
     }
 
-    /// The oldest request has its answer; how long it had none.
+    /// Marks the oldest request as answered and returns how long it waited.
     fn answered(&self) -> Duration {
         match self.times(|times| times.pop_front()) {
             Some(sent_at) => {
@@ -57,11 +57,11 @@ impl InFlight {
         }
     }
 
-    /// Ends when the oldest request has waited longer than `patience`.
+    /// Completes when the oldest request has waited longer than `timeout`.
     async fn stalled(&self, patience: Duration) {
         loop {
             let now = Instant::now();
-            // What is sent while this sleeps has time until after that.
+            // A request sent during the sleep expires only after the sleep ends.
             let oldest = self.times(|times| times.front().copied()).unwrap_or(now);
             if now >= oldest + patience {
                 return;
@@ -71,14 +71,15 @@ impl InFlight {
     }
 
     fn times<T>(&self, with: impl FnOnce(&mut VecDeque<Instant>) -> T) -> T {
-        // Nothing panics while it is held.
+        // No code panics while holding the lock.
         with(&mut self.sent_at.lock().unwrap_or_else(PoisonError::into_inner))
     }
 }
 
 /// Opens the stream and sends `input` through it.
 ///
-/// Nothing is opened before there is a request: openraft pauses after a failed attempt, and it does so in `input`.
+/// It waits for the first request before connecting, because openraft implements its backoff after a failed
+/// attempt by delaying `input`.
 pub(super) async fn open<S>(peer: &Peer, mut input: S) -> Result<Results<'_>, RPCError<TypeConfig>>
 where
     S: Stream<Item = AppendEntriesRequest<TypeConfig>> + OptionalSend + Unpin + 'static,
@@ -87,13 +88,14 @@ where
         return Ok(stream::empty().boxed());
     };
     let vote = first.vote;
-    // Leases of keys and fences wait for what is committed in the control group.
+    // The control group is not paced, because key leases and fences wait for its commits.
     let input = match peer.group.is_control() {
         true => input.boxed(),
         false => paced(input, peer.target.id, &peer.followers).boxed(),
     };
     let input = stream::iter([first]).chain(input);
-    // Not openraft's limit, which is made for one heartbeat: a follower answers only after its disk has synced.
+    // openraft's timeout is sized for a heartbeat, but a follower answers an append only after its disk has
+    // synced.
     let patience = peer.append_timeout;
     let in_flight = Arc::new(InFlight::new());
     let sending = Arc::clone(&in_flight);
@@ -128,8 +130,9 @@ fn results<'a>(
             answer = answers.next() => answer?,
             () = in_flight.stalled(patience) => Err(TransportError::Timeout),
         };
-        // It may have come while this node stood still, and others have another leader since. openraft would take it for an answer to
-        // what it sent later without entries, too, and say that a majority was heard just now.
+        // Discard a late response. It may have arrived while this node was paused, and there may be a new
+        // leader by now. openraft would treat it as also answering later requests without entries, and report
+        // a fresh quorum ack.
         let answer = match in_flight.answered() < patience {
             true => answer,
             false => Err(TransportError::Timeout),
@@ -140,14 +143,15 @@ fn results<'a>(
                 .and_then(|result| checked(peer, &vote, result, patience)),
             Err(error) => Err(peer.rpc_error(error, RPCTypes::AppendEntries, patience)),
         };
-        // After an error or a refusal nothing that follows means anything.
+        // Responses after an error or a rejection are meaningless.
         let goes_on = matches!(result, Ok(Ok(_)));
         Some((result, goes_on.then_some((answers, in_flight))))
     });
     stream.boxed()
 }
 
-/// What a peer answers, unless it has lost what it acknowledged or answers with this node's own vote.
+/// Passes on a peer's response, unless the peer has lost entries that it acknowledged or its higher vote
+/// names this node.
 fn checked(
     peer: &Peer,
     vote: &Vote,

@@ -1,4 +1,4 @@
-//! What a leader makes of answers, with a peer that answers when the test says so.
+//! Tests how a leader handles append responses, using a peer that the test controls.
 
 use eunoe_types::{GroupId, NodeId};
 use openraft::vote::RaftLeaderId as _;
@@ -12,7 +12,8 @@ use crate::{Blocking, Channel, Node, Target};
 
 const PATIENCE: Duration = Duration::from_millis(1_500);
 
-/// What a leader, node 1, makes of an answer that lies there when it has stood still for so long.
+/// Returns the result that the leader, node 1, gets for a response that waited while the leader was paused
+/// for `delay`.
 async fn taken_after(
     still: Duration,
     result: StreamAppendResult<TypeConfig>,
@@ -44,7 +45,7 @@ async fn taken_after(
         leader_commit: None,
     };
     let requests = stream::iter([request]).chain(stream::pending());
-    let mut results = open(&peer, requests).await.expect("the peer is there");
+    let mut results = open(&peer, requests).await.expect("the peer is reachable");
     answer.send(encode_append_result(&result)).unwrap();
     tokio::time::advance(still).await;
     results.next().await.expect("an answer or an error")
@@ -59,7 +60,7 @@ async fn an_answer_from_before_a_long_pause_is_none() {
     let matched = Ok(Some(last()));
     let taken = taken_after(PATIENCE / 2, matched.clone()).await;
     assert!(taken.is_ok_and(|taken| taken == matched));
-    // By now others may have another leader.
+    // There may be a new leader by now.
     assert!(taken_after(PATIENCE, matched).await.is_err());
 }
 

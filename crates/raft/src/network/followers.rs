@@ -1,4 +1,5 @@
-//! Which followers somebody waits for. Only hints: they decide when a request is sent, never what counts as committed.
+//! Tracks which followers a commit or a read is waiting for. These are only hints: they determine when a
+//! request is sent, never what counts as committed.
 
 use std::collections::BTreeMap;
 
@@ -7,37 +8,39 @@ use eunoe_types::NodeId;
 use crate::types::LogId;
 use crate::{Leadership, Members, watch};
 
-/// A follower is spare once a majority was there before it so many times in a row. Of two that are equally fast, both could lose once.
+/// A follower is surplus once a majority has acknowledged before it this many times in a row. Two equally
+/// fast followers could each be late once.
 const LATE_MIN: u32 = 4;
-/// After so many times it competes again: it may be the faster one by now, by less than it is held back.
+/// After this many times it competes again, because it may have become the faster one by less than its pacing
+/// delay.
 const LATE_MAX: u32 = 128;
 
-/// The followers of one group, as its leader sees them. Clones are the same.
+/// The followers of one group, as seen by its leader. Clones share the state.
 #[derive(Clone)]
 pub(crate) struct Followers {
     leadership: watch::Receiver<Leadership>,
     known: watch::Sender<BTreeMap<NodeId, Follower>>,
 }
 
-/// One of them.
+/// The state of one follower.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Follower {
     matched: Option<LogId>,
-    /// Acknowledgements in a row that the majority did not need.
+    /// Consecutive acknowledgements that the majority did not need.
     late: u32,
-    /// A read on the follower waits until it has applied this.
+    /// The position that a read on the follower is waiting for.
     pub(super) awaited: Option<LogId>,
 }
 
 impl Follower {
-    /// Whether entries are committed without it.
+    /// Whether entries are being committed without this follower.
     pub(super) fn is_spare(&self) -> bool {
         self.late >= LATE_MIN
     }
 }
 
 impl Followers {
-    /// Those of the group whose members `leadership` shows.
+    /// Tracks the followers of the group whose members `leadership` reports.
     pub(crate) fn new(leadership: watch::Receiver<Leadership>) -> Self {
         Self {
             leadership,
@@ -45,7 +48,7 @@ impl Followers {
         }
     }
 
-    /// Notes that a read on `id` waits for `position`.
+    /// Records that a read on `id` is waiting for `position`.
     pub(crate) fn awaits(&self, id: NodeId, position: LogId) {
         self.known.send_if_modified(|known| {
             let awaited = &mut known.entry(id).or_default().awaited;
@@ -55,7 +58,7 @@ impl Followers {
         });
     }
 
-    /// Notes that `id` has everything up to `last`.
+    /// Records that `id` has all entries up to `last`.
     pub(super) fn matched(&self, id: NodeId, last: LogId) {
         let members = &self.leadership.borrow().members;
         self.known.send_if_modified(|known| {
@@ -76,13 +79,14 @@ impl Followers {
         });
     }
 
-    /// Changes when what is held back for a follower may have become urgent.
+    /// Returns a receiver that is notified when a delayed request may have become urgent.
     pub(super) fn watch(&self) -> watch::Receiver<BTreeMap<NodeId, Follower>> {
         self.known.subscribe()
     }
 }
 
-/// Whether the leader and such followers are a majority. While voters change, everybody is needed.
+/// Whether the leader and the followers selected by `is_selected` form a majority. During a voter change
+/// every follower counts as needed.
 fn make_majority(members: &Members, is_such: impl Fn(&NodeId) -> bool) -> bool {
     let such = members.voters.iter().filter(|voter| is_such(voter)).count();
     such >= members.voters.len() / 2 && !members.is_changing()

@@ -1,6 +1,7 @@
-//! openraft's network over a [`PeerTransport`].
+//! openraft's network layer, implemented on a [`PeerTransport`].
 //!
-//! openraft asks for three clients per peer: heartbeats, replication, snapshots. Each takes its own channel.
+//! openraft creates three clients per peer, for heartbeats, replication and snapshots. Each uses its own
+//! channel.
 
 mod append_stream;
 mod followers;
@@ -20,7 +21,7 @@ use crate::{Blocking, Channel, Node, PeerTransport, Target};
 pub(crate) use followers::Followers;
 pub(crate) use reversion::Acknowledged;
 
-/// Makes the clients of one group.
+/// Creates the clients of one group.
 #[derive(Clone)]
 pub(crate) struct Network {
     pub(crate) group: GroupId,
@@ -29,11 +30,11 @@ pub(crate) struct Network {
     pub(crate) append_timeout: Duration,
     pub(crate) snapshot_chunk_bytes: usize,
     pub(crate) blocking: Blocking,
-    /// What its peers acknowledged.
+    /// The entries that each peer has acknowledged.
     pub(crate) acknowledged: Arc<Acknowledged>,
-    /// What its peers go on with after a snapshot.
+    /// Log pins for peers that catch up after a snapshot.
     pub(crate) holds: Holds,
-    /// Which of its peers are waited for.
+    /// Pacing hints for the followers.
     pub(crate) followers: Followers,
 }
 

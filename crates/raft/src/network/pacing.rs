@@ -1,8 +1,9 @@
-//! When requests to append go to a follower of a data group (ADR 0015).
+//! Pacing of append requests to the followers of a data group (ADR 0015).
 //!
-//! A request costs both nodes nearly the same whatever is in it, and so does applying what it says is committed. So only what somebody
-//! waits for goes at once: entries to the followers that make the majority, and commits to a follower that is read. The rest goes once in
-//! a [`PAUSE`]. To Raft that is a slow network.
+//! A request costs both nodes nearly the same whatever it contains, and so does applying the entries that it
+//! commits. Only urgent data is therefore sent immediately: entries for the followers that form the majority,
+//! and the commit index for a follower with a pending read. The rest is sent once per [`PACING_INTERVAL`]. To
+//! Raft this is just a slow network.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -17,14 +18,14 @@ use crate::codec::ENTRIES_MAX;
 use crate::types::{Entry, LogId, TypeConfig};
 use crate::watch;
 
-/// Nothing is held back for longer, and nothing at all after so long a silence.
+/// Maximum delay of a request. After an idle period of this length, the next request is not delayed.
 const PAUSE: Duration = Duration::from_millis(10);
-/// Bytes of commands that are worth a request of their own.
+/// Bytes of commands at which a request is sent without waiting for more.
 const HELD_BYTES_MAX: usize = 256 << 10;
 
 type Request = AppendEntriesRequest<TypeConfig>;
 
-/// The requests of `input`, with those joined that nobody waits for.
+/// Returns the requests of `input`, merging those that are not urgent.
 pub(super) fn paced<S>(input: S, to: NodeId, followers: &Followers) -> impl Stream<Item = Request> + use<S>
 where
     S: Stream<Item = Request> + Unpin,
@@ -45,13 +46,13 @@ struct Pacer<S> {
     input: Fuse<S>,
     to: NodeId,
     followers: watch::Receiver<BTreeMap<NodeId, Follower>>,
-    /// A request that did not fit behind the one before it.
+    /// A request that could not be merged into the previous one.
     unjoined: Option<Request>,
-    /// When a request goes that nobody waits for.
+    /// When the next non-urgent request is sent.
     send_at: Instant,
-    /// How far the follower was told to apply.
+    /// The last commit position sent to the follower.
     told: Option<LogId>,
-    /// When it is told more, unless it is read before.
+    /// When a newer commit position is sent, unless a read needs it earlier.
     tell_at: Instant,
 }
 
@@ -71,7 +72,8 @@ impl<S: Stream<Item = Request> + Unpin> Pacer<S> {
         }
         let now = Instant::now();
         self.send_at = now + PAUSE;
-        // openraft makes another request when these entries are committed, which can say all of it.
+        // openraft sends another request when these entries are committed, which can carry the latest commit
+        // position.
         let is_followed = !request.entries.is_empty() && request.leader_commit < last(&request);
         if is_followed && now < self.tell_at && !self.is_read() {
             request.leader_commit = self.told;
@@ -90,7 +92,7 @@ impl<S: Stream<Item = Request> + Unpin> Pacer<S> {
         can_grow && !is_needed && Instant::now() < self.send_at
     }
 
-    /// Whether a read on the follower waits for more than it was told.
+    /// Whether a read on the follower is waiting for a commit position that has not been sent.
     fn is_read(&self) -> bool {
         self.follower().awaited > self.told
     }
@@ -100,13 +102,14 @@ impl<S: Stream<Item = Request> + Unpin> Pacer<S> {
     }
 }
 
-/// What a follower has that takes the request.
+/// Returns the follower's last log id after it accepts the request.
 fn last(request: &Request) -> Option<LogId> {
     let last = request.entries.last().map(|entry| entry.log_id);
     last.or(request.prev_log_id)
 }
 
-/// Makes one request of two; gives `next` back if it does not go on where `request` ends, or is too much.
+/// Merges `next` into `request`. Returns `next` if it does not continue where `request` ends, or if the
+/// result would be too large.
 fn join(request: &mut Request, next: Request) -> Option<Request> {
     let follows = (next.vote, next.prev_log_id) == (request.vote, last(request));
     if !follows || request.entries.len() + next.entries.len() > ENTRIES_MAX {

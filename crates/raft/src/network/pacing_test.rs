@@ -1,4 +1,4 @@
-//! What a follower is sent, and when, by a clock that moves only while everything waits.
+//! Tests what is sent to a follower and when. The clock advances only when all tasks are idle.
 
 use std::ops::RangeInclusive;
 
@@ -21,7 +21,7 @@ fn id(index: u64) -> LogId {
     LogId::new(LeaderId::new(1, 1), index)
 }
 
-/// The way from node 1, which leads so many voters, to [`SLOW`].
+/// The link from the leader, node 1, to [`SLOW`].
 struct Link {
     followers: Followers,
     input: mpsc::UnboundedSender<Request>,
@@ -29,7 +29,8 @@ struct Link {
 }
 
 impl Link {
-    /// Entry 10 and the commit of 9 have just been sent.
+    /// Creates a link in a group of `voters` voters, on which entry 10 and commit index 9 have just been
+    /// sent.
     async fn new(voters: u64) -> Self {
         let mut leadership = Leadership::default();
         leadership.members.voters = (1..=voters).map(NodeId).collect();
@@ -88,7 +89,7 @@ impl Link {
         self.give(index, None, index);
     }
 
-    /// The entries and the commit of the next request, and how long it took.
+    /// Returns the entries and commit index of the next request, and its delay.
     async fn sent(&mut self) -> (Vec<u64>, u64, Duration) {
         let begun = Instant::now();
         let request = self.output.next().await.unwrap();
@@ -108,7 +109,7 @@ async fn the_majority_gets_entries_at_once_and_commits_once_in_a_pause() {
     assert_eq!(link.sent().await, (vec![12], 11, AT_ONCE));
     link.commit(12);
     assert_eq!(link.sent().await, (vec![], 12, PAUSE));
-    // No later request would tell of this one.
+    // No later request would carry this commit index.
     link.entry(13, 13);
     assert_eq!(link.sent().await, (vec![13], 13, AT_ONCE));
 }
@@ -123,7 +124,7 @@ async fn a_spare_follower_gets_many_entries_in_one_request() {
     assert_eq!(link.sent().await, (vec![11, 12, 13], 13, PAUSE));
     tokio::time::advance(PAUSE).await;
     link.entry(14, 13);
-    assert_eq!(link.sent().await, (vec![14], 13, AT_ONCE), "after silence");
+    assert_eq!(link.sent().await, (vec![14], 13, AT_ONCE), "after an idle period");
 }
 
 #[tokio::test(start_paused = true)]
@@ -149,7 +150,7 @@ async fn what_is_held_back_goes_as_soon_as_somebody_waits_for_it() {
 
     link.entry(12, 10);
     assert!(link.output.next().now_or_never().is_none());
-    // The fast one has stopped.
+    // The fast follower has stopped.
     link.answer(11..=11, &[SLOW]);
     assert_eq!(link.sent().await, (vec![12], 10, AT_ONCE));
 }
@@ -159,7 +160,7 @@ async fn only_followers_beyond_the_majority_are_spare() {
     for (voters, needed) in [(2, 1), (3, 1), (4, 2), (5, 2), (7, 3)] {
         let link = Link::new(voters).await;
         let others: Vec<NodeId> = (2..=voters).map(NodeId).collect();
-        // A learner makes no majority, however fast it is.
+        // A learner does not count towards a majority, however fast it is.
         link.answer(1..=9, &[&[NodeId(99)], &others[..]].concat());
         let eager: Vec<NodeId> = others
             .iter()

@@ -1,8 +1,9 @@
-//! What each peer acknowledged, to notice one that has lost it.
+//! Tracks each peer's acknowledgements in order to detect log reversion.
 //!
-//! A peer that acknowledged an entry has it on its disk. One that says later that it does not was put back from an older
-//! copy of its data, or its disk lied. openraft takes that as impossible and would end the leader, and then the next one.
-//! So the peer counts as one that cannot be reached, until somebody makes a new node of it.
+//! A peer that acknowledged an entry has it on disk. If it later reports the entry as missing, it was
+//! restored from an older copy of its data or its disk lost a sync. openraft considers that impossible and
+//! would stop the leader, and then each successor. The peer is therefore treated as unreachable until an
+//! operator replaces it with a new node.
 
 use std::collections::HashMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -11,14 +12,14 @@ use eunoe_types::{GroupId, NodeId};
 
 use crate::types::{LogId, Vote};
 
-/// What the peers of one group acknowledged to this node.
+/// The acknowledgements that this node received from the peers of one group.
 #[derive(Default)]
 pub(crate) struct Acknowledged {
     peers: Mutex<HashMap<NodeId, Acknowledgement>>,
 }
 
 struct Acknowledgement {
-    /// As whose leader: each finds out anew what its peers have.
+    /// The leader's vote at the time. Each new leader learns its peers' progress from scratch.
     vote: Vote,
     last: Option<LogId>,
     is_reverted: bool,
@@ -36,15 +37,15 @@ impl Acknowledgement {
 
 impl Acknowledged {
     fn peers(&self) -> MutexGuard<'_, HashMap<NodeId, Acknowledgement>> {
-        // Nothing panics while it is held.
+        // No code panics while holding the lock.
         self.peers.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The peer has everything up to `last`.
+    /// Records that the peer has all entries up to `last`.
     pub(crate) fn note(&self, peer: NodeId, vote: &Vote, last: Option<LogId>) {
         let mut peers = self.peers();
         let known = peers.entry(peer).or_insert_with(|| Acknowledgement::new(vote));
-        // What is answered to an older leader comes too late.
+        // Responses to an older vote are stale.
         if known.vote < *vote {
             *known = Acknowledgement::new(vote);
         }
@@ -53,12 +54,12 @@ impl Acknowledged {
         }
     }
 
-    /// How far the peer said that it has the log of this leader.
+    /// Returns the last log id that the peer acknowledged to the leader with this vote.
     pub(crate) fn last(&self, peer: NodeId, vote: &Vote) -> Option<LogId> {
         self.peers().get(&peer).filter(|known| known.vote == *vote)?.last
     }
 
-    /// Whether a peer that does not have `missing` had acknowledged it.
+    /// Whether a peer that reports `missing` as absent had acknowledged it.
     pub(super) fn is_lost(&self, group: GroupId, peer: NodeId, vote: &Vote, missing: &LogId) -> bool {
         let mut peers = self.peers();
         let Some(known) = peers.get_mut(&peer).filter(|known| known.vote == *vote) else {
@@ -72,7 +73,8 @@ impl Acknowledged {
             tracing::error!(
                 %group,
                 node = %peer,
-                "a node has lost entries that it had acknowledged: it gets nothing more from this leader; replace it"
+                "a node has lost entries that it had acknowledged; this leader stops replicating to it; \
+                 replace it"
             );
         }
         true

@@ -1,4 +1,4 @@
-//! The calls of a client: votes, heartbeats, the transfer of leadership, snapshots.
+//! A client's RPCs: votes, heartbeats, leadership transfer and snapshots.
 
 use std::future::Future;
 use std::time::Duration;
@@ -29,7 +29,8 @@ type SnapshotOf = openraft::alias::SnapshotOf<TypeConfig, SnapshotDir>;
 type AppendResults<'s> = BoxStream<'s, Result<StreamAppendResult<TypeConfig>, RpcError>>;
 
 impl Peer {
-    /// One unary call. All of them are small and urgent, whichever channel the client is for.
+    /// Makes a unary call. These are small and urgent, so they use the control channel whatever the client's
+    /// own channel is.
     async fn call<T>(
         &self,
         kind: CallKind,
@@ -43,7 +44,8 @@ impl Peer {
             ..self.target.clone()
         };
         let call = self.transport.call(to, self.group, kind, body, timeout);
-        // The transport ends by itself; if it does not, openraft would wait for ever (it has no timeout here).
+        // The transport should time out by itself. If it did not, openraft would wait indefinitely, as it has
+        // no timeout here.
         let answer = match tokio::time::timeout(timeout, call).await {
             Ok(answer) => answer.map_err(|error| self.rpc_error(error, action, timeout))?,
             Err(_) => return Err(self.rpc_error(TransportError::Timeout, action, timeout)),
@@ -51,14 +53,15 @@ impl Peer {
         decode(&answer).map_err(|error| RPCError::Network(NetworkError::new(&error)))
     }
 
-    /// Whether the peer had acknowledged what it says that it does not have.
+    /// Whether the peer had acknowledged the entry that it reports as missing.
     pub(super) fn has_lost(&self, vote: &Vote, missing: &LogId) -> bool {
         self.acknowledged
             .is_lost(self.group, self.target.id, vote, missing)
     }
 
-    /// Whether a peer that knows of a higher vote names this node. Nobody can know of one before this node does: it is about what was sent
-    /// long ago, or a lie, for which openraft would lead in a term in which nobody voted.
+    /// Whether a higher vote reported by a peer names this node. No peer can know of such a vote before this
+    /// node does, so the response is either stale or false. Accepting it would make openraft lead in a term
+    /// without an election.
     pub(super) fn is_own(&self, higher: &Vote) -> bool {
         higher.leader_id.node_id == self.node.0
     }
@@ -74,7 +77,7 @@ impl Peer {
                     timeout,
                 })
             }
-            // A peer that refuses is one to come back to later, as is one that cannot be reached.
+            // Back off from a peer that refuses, as from an unreachable one.
             TransportError::Unreachable | TransportError::Refused | TransportError::Removed => {
                 RPCError::Unreachable(Unreachable::new(&error))
             }
@@ -102,7 +105,7 @@ impl RaftNetworkV2<TypeConfig> for Peer {
                 Ok(AppendEntriesResponse::PartialSuccess(matched))
             }
             Err(StreamAppendError::Conflict(_)) => match &rpc.prev_log_id {
-                // Nothing before the first entry can conflict, and openraft panics if told so.
+                // There can be no conflict before the first entry, and openraft panics if one is reported.
                 None => Err(self.rpc_error(TransportError::Broken, action, timeout)),
                 Some(missing) if self.has_lost(&rpc.vote, missing) => {
                     Err(self.rpc_error(TransportError::Unreachable, action, timeout))
@@ -125,7 +128,7 @@ impl RaftNetworkV2<TypeConfig> for Peer {
         S: Stream<Item = AppendEntriesRequest<TypeConfig>> + OptionalSend + Unpin + 'static,
     {
         if self.target.channel == Channel::Control {
-            // A heartbeat: one request, one answer, not behind any entry.
+            // A heartbeat is a single request and response, and must not queue behind entries.
             return openraft::network::stream_append_sequential(self, input, option);
         }
         Box::pin(append_stream::open(self, input))
@@ -187,14 +190,16 @@ impl RaftNetworkV2<TypeConfig> for Peer {
         option: RPCOption,
     ) -> Result<SnapshotResponse<TypeConfig>, StreamingError<TypeConfig>> {
         let timeout = option.hard_ttl();
-        // Were the log purged beyond it meanwhile, the peer would need the next one as soon as it has this one.
+        // Pin the log after the snapshot. Otherwise the peer could need another snapshot as soon as it has
+        // this one.
         let last = snapshot.meta.last_log_id.map(|last| last.index);
         let _held = last.map(|last| self.holds.keep_after(last));
         let header = encode_header(&SnapshotHeader {
             vote,
             meta: snapshot.meta,
         });
-        // Until the peer has it: a node is not free of what is on its way to another.
+        // Hold the snapshot until the peer has it: a node does not count as purged of data that is in flight
+        // to another.
         let kept = snapshot.snapshot.clone();
         let chunks = snapshot_chunks(snapshot.snapshot, self.snapshot_chunk_bytes, self.blocking);
         let (chunks, silent) = until_silent(chunks, timeout);

@@ -1,4 +1,4 @@
-//! Renewing the log's files: so that what was purged is in none of them.
+//! Forced compaction of the log files, so that none contains purged entries.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
@@ -9,14 +9,14 @@ use tokio::sync::oneshot;
 use super::RaftNode;
 use crate::ReadError;
 
-/// How often the log is looked at while old files are left.
+/// Polling interval while old files remain.
 const PAUSE: Duration = Duration::from_millis(200);
 
-/// The log's files, whatever the engine.
+/// Access to the log's files, independent of the engine type.
 pub(super) struct LogFiles {
     renew: Box<dyn Fn(Completion) + Send + Sync>,
     numbers: Box<dyn Fn() -> (u64, u64) + Send + Sync>,
-    /// Renewals under way: groups must let go of old files meanwhile.
+    /// Number of forced compactions in progress. While there is one, groups must release old files.
     renewals: AtomicUsize,
 }
 
@@ -39,13 +39,13 @@ impl LogFiles {
         (self.renew)(Box::new(move |result| drop(done.send(result))));
         match renewed.await {
             Ok(Ok(())) => Ok(()),
-            // The log has stopped, and whoever watches it ends the node.
+            // The log has stopped, and the task that watches it shuts the node down.
             Ok(Err(_)) | Err(_) => Err(ReadError::Stopped),
         }
     }
 }
 
-/// Counts a renewal until it is dropped.
+/// Counts a forced compaction as in progress until it is dropped.
 struct UnderWay<'a>(&'a LogFiles);
 
 impl<'a> UnderWay<'a> {
@@ -62,13 +62,13 @@ impl Drop for UnderWay<'_> {
 }
 
 impl RaftNode {
-    /// Waits until no file of the log is left that has an entry which was purged before the call. Groups make snapshots and
-    /// purge for that, so it may take as long as the slowest of them.
+    /// Waits until no log file contains an entry that was purged before the call. Groups snapshot and purge
+    /// to achieve that, so it can take as long as the slowest group.
     pub async fn renew_log(&self) -> Result<(), ReadError> {
         let files = &self.inner.files;
         let _under_way = UnderWay::new(files);
-        // After the first all purges of before are known to the writer; the second begins a file, into which nothing of them
-        // is carried.
+        // After the first rotation the writer has applied all earlier purges. The second starts a file into
+        // which no purged entry is relocated.
         files.renewed().await?;
         files.renewed().await?;
         let (_, newest) = (files.numbers)();

@@ -1,9 +1,9 @@
-//! Keeps the log small: snapshots and purges, triggered by bytes.
+//! Bounds the log's size with snapshots and log purges, triggered by bytes.
 //!
-//! A group is snapshotted when enough was logged since its last snapshot, or when its old entries keep the
-//! oldest part of a log from being freed that is too large or is being renewed. Behind a snapshot the log is
-//! purged, but for a tail that lets a follower that was briefly away catch up without a snapshot, and for what
-//! comes after a snapshot that is on its way to one or that one has just installed.
+//! A group is snapshotted when enough was logged since its last snapshot, or when it pins the oldest file of
+//! a log that is too large or under forced compaction. The log is then purged up to the snapshot, with two
+//! exceptions: a tail that lets a briefly absent follower catch up without a snapshot, and the entries after
+//! a snapshot that a follower is receiving or has just installed.
 
 use std::collections::BTreeMap;
 use std::sync::Weak;
@@ -16,24 +16,24 @@ use super::Inner;
 use crate::types::{LogId, Metrics};
 use crate::{GroupHandle, RaftConfig};
 
-/// The index that the next snapshot must hold at least, per group that was asked for one.
+/// For each group with a requested snapshot, the minimum index that it must cover.
 type Pending = BTreeMap<GroupId, u64>;
 
-/// Beyond so many times the size that a log should have, nobody is waited for who takes a snapshot.
+/// Once the log exceeds this multiple of its size limit, the pins of snapshot receivers are ignored.
 const SPARED_UP_TO: u64 = 4;
 
-/// Whether a group keeps the oldest part of a log that should be freed.
+/// Whether a group pins the oldest log file while that file should be freed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Pins {
-    /// It does not, or nothing should be.
+    /// The group does not pin it, or nothing needs to be freed.
     No,
-    /// It does.
+    /// The group pins it.
     Yes,
-    /// It does, and the disk may soon be full.
+    /// The group pins it, and the disk may soon be full.
     FarTooMuch,
 }
 
-/// Looks after the log until the node is gone.
+/// Maintains the log until the node is dropped.
 pub(super) async fn run<L: LogEngine>(node: Weak<Inner>, log: L, config: RaftConfig) {
     let mut pending = Pending::new();
     let mut ticks = tokio::time::interval(config.maintenance_interval);
@@ -42,7 +42,7 @@ pub(super) async fn run<L: LogEngine>(node: Weak<Inner>, log: L, config: RaftCon
         ticks.tick().await;
         let Some(node) = node.upgrade() else { return };
         let (groups, renews) = (node.handles(), node.files.are_renewed());
-        // Not held over the calls below: a node must be droppable while its groups are busy.
+        // Do not hold the node across the calls below: it must be droppable while its groups are busy.
         drop(node);
         let (bytes, most) = (log.disk_bytes(), config.log_disk_bytes_max);
         let pinning = if renews || bytes > most {
@@ -72,23 +72,24 @@ async fn look_after(group: &GroupHandle, pins: Pins, config: &RaftConfig, pendin
         pending.remove(&group.id());
     }
     if pending.contains_key(&group.id()) {
-        // openraft ignores a request while a snapshot is being made, which may be of less than is wanted.
+        // openraft ignores requests during a snapshot build, and that snapshot may cover less than required.
         let _ = group.trigger_snapshot().await;
     } else if wants_snapshot(group, &metrics, pins, config) {
         begin_snapshot(group, &metrics, pending).await;
     }
     let (purged, applied) = (index(&metrics.purged), index(&metrics.last_applied));
     let meter = &group.inner.meter;
-    // A group that pins must let go of everything it can, and not of what comes after a snapshot on its way: whoever takes that one
-    // would need the next one, and so on.
+    // A pinning group purges all it can, except the entries after a snapshot in flight. Its receiver would
+    // otherwise need another snapshot, repeatedly.
     let purgeable = match pins {
         Pins::No => meter.purgeable(config.log_tail_bytes).min(snapshot),
-        // Up to what was applied: a node that has all up to the snapshot, and not yet the rest, goes on with the log, too.
+        // Query the pins up to the applied index: a node that has reached the snapshot but not the later
+        // entries is also still catching up from the log.
         Pins::Yes => applied.map(|applied| meter.unneeded(applied)).min(snapshot),
         Pins::FarTooMuch => snapshot,
     };
     if let Some(upto) = purgeable.filter(|upto| Some(*upto) > purged) {
-        // An error means that the group stopped, which is noticed elsewhere.
+        // An error means that the group has stopped, which is handled elsewhere.
         let _ = group.trigger_purge(upto).await;
     }
 }
@@ -96,7 +97,7 @@ async fn look_after(group: &GroupHandle, pins: Pins, config: &RaftConfig, pendin
 fn wants_snapshot(group: &GroupHandle, metrics: &Metrics, pins: Pins, config: &RaftConfig) -> bool {
     let frees = match pins {
         Pins::No => false,
-        // While somebody needs what comes after the last one, the next one would free nothing.
+        // While entries covered by the last snapshot are still pinned, another snapshot would free nothing.
         Pins::Yes => metrics.purged >= metrics.snapshot,
         Pins::FarTooMuch => true,
     };
@@ -130,7 +131,7 @@ mod tests {
     async fn a_snapshot_is_asked_for_until_it_holds_what_is_wanted() {
         let (node, group, _dir) = alone(NodeId(1), GROUP).await;
         let applied = group.applied().unwrap().index;
-        // As after a request that openraft ignored: nothing is being made.
+        // Simulate a request that openraft ignored: no snapshot is being built.
         let mut pending = Pending::from([(GROUP, applied)]);
         let made = async {
             while !pending.is_empty() {

@@ -1,4 +1,4 @@
-//! All groups of a node over one log.
+//! The Raft groups of a node, sharing one log.
 
 mod compaction;
 mod maintenance;
@@ -25,7 +25,7 @@ pub use pinned_snapshot::KeptSnapshot;
 use start::Starter;
 pub(crate) use tasks::TaskSet;
 
-/// What a node's groups are made of.
+/// The components from which a node's groups are built.
 pub struct NodeParts<L, F> {
     /// This node's id.
     pub id: NodeId,
@@ -37,13 +37,13 @@ pub struct NodeParts<L, F> {
     pub states: Arc<F>,
     /// The connections to the other nodes.
     pub transport: Arc<dyn PeerTransport>,
-    /// Who is told about changes of state.
+    /// The observer of state changes.
     pub observer: Arc<dyn StateObserver>,
-    /// Where its calls to the disk run that block for long.
+    /// Where long blocking disk calls run.
     pub blocking: Blocking,
 }
 
-/// A node: its groups, and what serves other nodes' messages to them. Clones mean the same node.
+/// A Raft node: it hosts the groups and serves other nodes' messages to them. Clones refer to the same node.
 #[derive(Clone)]
 pub struct RaftNode {
     inner: Arc<Inner>,
@@ -58,7 +58,7 @@ struct Inner {
 }
 
 impl RaftNode {
-    /// A node without groups. Must be called within a tokio runtime.
+    /// Creates a node without groups. Must be called within a tokio runtime.
     pub fn new<L: LogEngine, F: StateFactory>(parts: NodeParts<L, F>) -> Result<Self, StartError> {
         let (log, config) = (parts.log.clone(), parts.config.clone());
         let starter = start::starter(parts)?;
@@ -73,14 +73,14 @@ impl RaftNode {
         let node = Self {
             inner: Arc::new(inner),
         };
-        // The task holds the node weakly: a node that is dropped without a shutdown ends it.
+        // The task holds a weak reference, so it exits if the node is dropped without a shutdown.
         node.inner
             .tasks
             .spawn(maintenance::run(Arc::downgrade(&node.inner), log, config));
         Ok(node)
     }
 
-    /// Starts `group` with what its log and state hold, empty at first. Its members come with
+    /// Starts `group` from its log and state, which are initially empty. Its members come from
     /// [`GroupHandle::initialize`] on one node, or from the leader that adds this node.
     pub async fn start_group(
         &self,
@@ -108,12 +108,12 @@ impl RaftNode {
         self.inner.handle(group)
     }
 
-    /// The handles of all groups that run here, in the order of their ids.
+    /// The handles of all groups that run here, sorted by id.
     pub fn groups(&self) -> Vec<GroupHandle> {
         self.inner.handles()
     }
 
-    /// Ends when a group failed: this node is unfit and must stop.
+    /// Completes when a group fails. This node is then faulted and must shut down.
     pub async fn failed(&self) -> GroupFailure {
         let mut failure = self.inner.failure.subscribe();
         loop {
@@ -121,14 +121,14 @@ impl RaftNode {
                 return failure;
             }
             if failure.changed().await.is_err() {
-                // The node is gone, and with it whatever could fail.
+                // The node was dropped, so nothing can fail any more.
                 std::future::pending::<()>().await;
             }
         }
     }
 
-    /// For how long the oldest write to the log has waited for the disk. A leader with a hung disk still sends
-    /// heartbeats, so whoever runs the node should end it when this grows too long.
+    /// How long the oldest log write has been waiting for the disk. A leader with a hung disk still sends
+    /// heartbeats, so the caller should shut the node down when this grows too long.
     pub fn log_stalled_for(&self) -> Duration {
         let stalls = self
             .groups()
@@ -137,7 +137,8 @@ impl RaftNode {
         stalls.max().unwrap_or_default()
     }
 
-    /// Stops all groups and waits until nothing of them runs but what deletes old snapshots. The peer server must be closed first.
+    /// Stops all groups and waits for their tasks to exit, except the deletion of old snapshots. Close the
+    /// peer server first.
     pub async fn shutdown(&self) {
         self.inner.tasks.stop().await;
         let groups = std::mem::take(&mut *self.inner.groups.write().unwrap_or_else(PoisonError::into_inner));

@@ -1,4 +1,4 @@
-//! Snapshots for whoever keeps them outside of the cluster.
+//! Pinned snapshots, for callers that store them outside the cluster.
 
 use std::time::Duration;
 
@@ -10,27 +10,29 @@ use super::RaftNode;
 use crate::ReadError;
 use crate::state::SnapshotDir;
 
-/// A snapshot that was under way may be of less than is asked for: another one is asked for then.
+/// Interval for repeating a snapshot request, because a build already in progress may cover less than
+/// required.
 const ASK_AGAIN: Duration = Duration::from_secs(1);
 
-/// A snapshot that stays on disk until this is dropped.
+/// A snapshot that stays on disk until this value is dropped.
 #[derive(Clone, Debug)]
 pub struct KeptSnapshot(SnapshotDir);
 
 impl KeptSnapshot {
-    /// Its files.
+    /// The snapshot on disk.
     pub fn files(&self) -> &Snapshot {
         self.0.on_disk()
     }
 
-    /// The last entry that is in it.
+    /// The index of its last entry.
     pub fn index(&self) -> u64 {
         self.0.last().map_or(0, |last| last.index)
     }
 }
 
 impl RaftNode {
-    /// A snapshot of everything that is applied here now, or of more; made if there is none.
+    /// Returns a snapshot that covers at least everything applied on this node now, building one if
+    /// necessary.
     pub async fn snapshot(&self, group: GroupId, timeout: Duration) -> Result<KeptSnapshot, ReadError> {
         let handle = self.group(group).ok_or(ReadError::Stopped)?;
         let wanted = handle.applied().ok_or(ReadError::Timeout)?.index;
@@ -49,7 +51,7 @@ impl RaftNode {
                 let made = metrics.snapshot.as_ref().map(|id| id.index);
                 made >= Some(wanted)
             };
-            // Whatever comes of it is looked at above.
+            // The result is ignored, because the loop checks again.
             let wait = handle.inner.raft.wait(Some(left.min(ASK_AGAIN)));
             let _made_or_not = wait.metrics(is_there, "a snapshot").await;
         }

@@ -1,9 +1,9 @@
-//! What a power failure can leave behind that openraft does not expect.
+//! Repairs states after a power failure that openraft does not expect.
 //!
-//! Entries are applied when they are committed, which a majority that this node is not part of may have seen to. So the
-//! state that was flushed may be ahead of the log that was synced. openraft then purges the log up to the state, but
-//! relies on two things: that the log does not hold other entries where the state has gone past them, and that there is a
-//! snapshot of all that is purged.
+//! Entries are applied once they are committed, possibly by a majority that excludes this node. The flushed
+//! state may therefore be ahead of the synced log. openraft then purges the log up to the state, but makes
+//! two assumptions: that the log has no conflicting entries at indexes the state has passed, and that a
+//! snapshot covers everything purged.
 
 use std::io;
 
@@ -15,14 +15,14 @@ use crate::log_store::LogStore;
 use crate::state::StateMachine;
 use crate::types::LogId;
 
-/// Makes log, state and snapshot of a group fit each other, before openraft sees them.
+/// Reconciles a group's log, state and snapshot before openraft opens them.
 pub(super) async fn settle<L: LogEngine>(log: &mut LogStore<L>, machine: &StateMachine) -> Result<(), Fault> {
     let ends = log.get_log_state().await.map_err(unreadable)?;
     let Some(applied) = machine.last_applied()? else {
-        // openraft takes what it lacks from a snapshot that is there.
+        // openraft restores the missing state from an existing snapshot.
         return match machine.last_snapshot() < ends.last_purged_log_id {
             true => Err(Fault::broken(
-                "a group has no state, and its log begins later: the state is lost",
+                "a group has no state and its log is already purged: the state is lost",
             )),
             false => Ok(()),
         };
@@ -43,10 +43,11 @@ pub(super) async fn settle<L: LogEngine>(log: &mut LogStore<L>, machine: &StateM
 }
 
 fn unreadable(error: io::Error) -> Fault {
-    Fault::io("making a log fit its state", error)
+    Fault::io("reconcile a log with its state", error)
 }
 
-/// Whether a log that ends so holds entries of an older term where other ones were committed and applied.
+/// Whether a log that ends at `last` has entries of an older term at indexes where others were committed and
+/// applied.
 fn is_overtaken(last: &LogId, applied: &LogId) -> bool {
     last < applied && last.index >= applied.index
 }

@@ -1,4 +1,4 @@
-//! Other nodes' messages.
+//! Serves Raft messages from other nodes.
 
 use bytes::Bytes;
 use eunoe_types::{GroupId, NodeId};
@@ -19,10 +19,10 @@ use crate::state::receive;
 use crate::types::{TypeConfig, Vote};
 use crate::{CallKind, GroupHandle, ReadError, ServeError};
 
-/// A stream of answers.
+/// A stream of responses.
 type Answers = BoxStream<'static, Result<Bytes, ServeError>>;
 
-/// Who says something, and to whom.
+/// The authenticated sender of a message, and its recipient.
 #[derive(Clone, Copy)]
 struct Speaker {
     from: NodeId,
@@ -39,8 +39,9 @@ impl Speaker {
         }
     }
 
-    /// Refuses a vote that names another node than the one that speaks. Candidates and leaders speak for themselves, and to others alone;
-    /// openraft believes a vote whomever it names, the node that hears it included.
+    /// Rejects a vote that names a node other than the sender, or names the recipient. Candidates and leaders
+    /// send only their own votes, and only to other nodes. openraft itself accepts a vote that names any
+    /// node, including the recipient.
     fn may_say(self, vote: &Vote) -> Result<(), ServeError> {
         let named = NodeId(vote.leader_id.node_id);
         if named == self.from && named != self.to {
@@ -50,12 +51,13 @@ impl Speaker {
             group = %self.group,
             node = %self.from,
             %named,
-            "a node speaks as another one, or as this one: somebody else may have its certificate and the key of that"
+            "a node is impersonating another node or this one; its certificate and private key may be \
+             compromised"
         );
         Err(ServeError::Impersonation)
     }
 
-    /// Reads a request to append, if it is the speaker's.
+    /// Decodes an append request and checks that its vote is the sender's.
     fn append(self, body: &Bytes) -> Result<AppendEntriesRequest<TypeConfig>, ServeError> {
         let request = decode_append(body)?;
         self.may_say(&request.vote)?;
@@ -68,7 +70,7 @@ impl RaftNode {
         self.group(group).ok_or(ServeError::UnknownGroup)
     }
 
-    /// Answers one call of a peer. `from` is the node that sent it, as its certificate says.
+    /// Serves a unary call from a peer. `from` is the sender, as identified by its certificate.
     pub async fn handle_call(
         &self,
         from: NodeId,
@@ -115,7 +117,8 @@ impl RaftNode {
         }
     }
 
-    /// Answers a stream of append requests of the node `from`, in their order. It ends with the requests or with an error.
+    /// Serves a stream of append requests from node `from`, in order. The responses end with the requests or
+    /// with an error.
     pub fn handle_append_stream(
         &self,
         from: NodeId,
@@ -123,14 +126,14 @@ impl RaftNode {
         requests: impl Stream<Item = Bytes> + Send + 'static,
     ) -> Result<Answers, ServeError> {
         let handle = self.serving(group)?;
-        // Not the group: a stream that a peer keeps open must not keep that.
+        // Do not capture the group handle: a stream that a peer keeps open must not keep the group alive.
         let (raft, heard) = (handle.inner.raft.clone(), handle.inner.heard.clone());
         let speaker = Speaker::new(from, &handle);
         let (refusal, mut refused) = oneshot::channel();
         let requests = requests.map(move |bytes| speaker.append(&bytes));
         let taken = requests.scan(Some(refusal), move |refusal, request| {
             let request = request.inspect(|_| heard.note());
-            // Nothing after a request that is refused can be trusted to be where it belongs.
+            // Requests after a rejected one cannot be trusted to be in sequence.
             let request = request.map_err(|error| refusal.take().map(|refusal| refusal.send(error)));
             std::future::ready(request.ok())
         });
@@ -138,12 +141,13 @@ impl RaftNode {
             Ok(result) => Ok(encode_append_result(&result)),
             Err(_) => Err(ServeError::Stopped),
         });
-        // If there is one, it was sent before the answers end.
+        // A rejection, if any, was sent before the responses end.
         let last = stream::once(async move { refused.try_recv().ok().map(Err) });
         Ok(answers.chain(last.filter_map(std::future::ready)).boxed())
     }
 
-    /// Takes a snapshot from the node `from`: its header, then its chunks. It is verified before openraft hears of it.
+    /// Receives a snapshot from node `from`: its header, then its chunks. It is verified before it is passed
+    /// to openraft.
     pub async fn handle_snapshot(
         &self,
         from: NodeId,
@@ -170,7 +174,8 @@ impl RaftNode {
     }
 }
 
-/// Answers what a stream of this one request would: openraft's answer to a single one does not say how far the log matches.
+/// Answers a heartbeat as a one-request stream would, because openraft's unary response does not report how
+/// far the log matches.
 async fn heartbeat(raft: &GroupRaft, request: AppendEntriesRequest<TypeConfig>) -> Result<Bytes, ServeError> {
     let previous = request.prev_log_id;
     let last = request.entries.last().map(|entry| entry.log_id).or(previous);

@@ -1,4 +1,4 @@
-//! Whose words a node hears.
+//! Tests which senders a node accepts messages from.
 
 use openraft::raft::{StreamAppendError, TransferLeaderRequest, VoteRequest};
 use openraft::vote::RaftLeaderId as _;
@@ -14,10 +14,10 @@ use crate::types::{LeaderId, LogId, SnapshotMeta, StoredMembership};
 const GROUP: GroupId = GroupId(1);
 const OWN: NodeId = NodeId(1);
 const PEER: NodeId = NodeId(2);
-/// A term that there never was.
+/// A term that the node has never seen.
 const TERM: u64 = 9;
 
-/// Whom the node follows, and its last entry: it tells both to whoever asks whether he would get its vote.
+/// Returns the node's vote and last log id, which it includes in every pre-vote response.
 async fn known(node: &RaftNode) -> (Vote, Option<LogId>) {
     let request = VoteRequest::new(Vote::new(TERM, PEER.0), None);
     let body = encode_vote_request(&request);
@@ -26,7 +26,8 @@ async fn known(node: &RaftNode) -> (Vote, Option<LogId>) {
     (answer.vote, answer.last_log_id)
 }
 
-/// A request without entries. Whoever takes it cuts his log off where it has another entry than `last`.
+/// Builds a request without entries. A node that accepts it truncates its log if its entry at that index
+/// differs from `last`.
 fn append(vote: Vote, last: Option<LogId>) -> Bytes {
     encode_append(&AppendEntriesRequest {
         vote,
@@ -40,7 +41,7 @@ fn append(vote: Vote, last: Option<LogId>) -> Bytes {
 async fn whoever_speaks_as_another_node_is_refused_and_changes_nothing() {
     let (node, _group, _dir) = alone(OWN, GROUP).await;
     let before = known(&node).await;
-    // The last is somebody who has the certificate of this very node.
+    // In the last case the sender has this node's own certificate.
     for (from, named) in [(PEER, NodeId(3)), (PEER, OWN), (OWN, OWN)] {
         let vote = Vote::new_committed(TERM, named.0);
         let last = Some(LogId::new(LeaderId::new(TERM, named.0), 1));
@@ -74,7 +75,7 @@ async fn whoever_speaks_as_another_node_is_refused_and_changes_nothing() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_leader_that_speaks_for_itself_is_taken_at_its_word() {
     let (node, _group, _dir) = alone(OWN, GROUP).await;
-    // Nobody elected it, and it is not even a member of the group.
+    // The sender was not elected and is not even a member of the group.
     let vote = Vote::new_committed(TERM, PEER.0);
     let answer = node.handle_call(PEER, GROUP, CallKind::Heartbeat, append(vote, None));
     assert_eq!(decode_append_result(&answer.await.unwrap()), Ok(Ok(None)));
@@ -87,7 +88,7 @@ async fn a_heartbeat_is_answered_as_in_a_stream() {
     let (node, _group, _dir) = alone(OWN, GROUP).await;
     let (_, last) = known(&node).await;
     let missing = LogId::new(LeaderId::new(TERM, PEER.0), 1_000);
-    // Terms are far apart: this node may lead in one of its own meanwhile.
+    // The terms are far apart, because this node may win an election of its own in between.
     for (term, previous, expected) in [
         (10 * TERM, last, Ok(last)),
         (

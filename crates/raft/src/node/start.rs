@@ -1,4 +1,4 @@
-//! How a group is put together. The types of the engines end here: nothing above is generic over them.
+//! Assembles a group. The engine types are erased here, so no upper layer is generic over them.
 
 use std::sync::Arc;
 
@@ -22,7 +22,7 @@ use crate::{GroupHandle, Leadership, Panicked, StartError, watch};
 
 type Failures = watch::Sender<Option<GroupFailure>>;
 
-/// Starts groups over engines whose types it hides.
+/// Starts groups, hiding the engine types.
 pub(super) trait Starter: Send + Sync + 'static {
     /// Starts one group.
     fn start(
@@ -38,7 +38,7 @@ struct Parts<L, F> {
     openraft: Arc<openraft::Config>,
 }
 
-/// A starter of groups made of `parts`.
+/// Creates a starter that builds groups from `parts`.
 pub(super) fn starter<L: LogEngine, F: StateFactory>(
     parts: NodeParts<L, F>,
 ) -> Result<Box<dyn Starter>, StartError> {
@@ -95,7 +95,7 @@ impl<L: LogEngine, F: StateFactory> Parts<L, F> {
         ))
     }
 
-    /// Opens what blocks, and shares it.
+    /// Runs a blocking open and wraps the result in an `Arc`.
     async fn open<T: Send + Sync + 'static>(
         &self,
         open: impl FnOnce() -> Result<T, Fault> + Send + 'static,
@@ -129,7 +129,7 @@ impl<L: LogEngine, F: StateFactory> Parts<L, F> {
         let (group, config) = (network.group, Arc::clone(&self.openraft));
         let started = GroupRaft::new(self.parts.id.0, config, network, log, state_machine).await;
         started.map_err(|fatal: Fatal<TypeConfig>| {
-            Fault::broken(format!("group {group} does not start: {fatal}"))
+            Fault::broken(format!("group {group} failed to start: {fatal}"))
         })
     }
 
@@ -143,7 +143,7 @@ impl<L: LogEngine, F: StateFactory> Parts<L, F> {
         failures: Failures,
     ) -> GroupHandle {
         let config = &self.parts.config;
-        // A round that takes longer than an election has lost its leader.
+        // A round that outlasts the election timeout has lost its leader.
         let (barrier, rounds) = Barrier::new(raft.clone(), &network, config.election_timeout_min);
         let (leadership, heard) = (leadership_tx.subscribe(), Heard::default());
         let tasks = TaskSet::default();

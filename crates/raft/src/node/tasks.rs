@@ -1,11 +1,11 @@
-//! Tasks with an owner that ends and joins them.
+//! Tasks with an owner that cancels and joins them.
 
 use std::future::Future;
 use std::sync::{Mutex, PoisonError};
 
 use tokio::task::JoinSet;
 
-/// The tasks of a group or of the node. All of them may be dropped at any await.
+/// The tasks of a group or of the node. Each may be cancelled at any await point.
 #[derive(Default)]
 pub(crate) struct TaskSet {
     tasks: Mutex<JoinSet<()>>,
@@ -20,7 +20,7 @@ impl TaskSet {
             .spawn(task);
     }
 
-    /// Ends all tasks and waits until they are gone.
+    /// Cancels all tasks and waits for them to exit.
     pub(crate) async fn stop(&self) {
         let mut tasks = std::mem::take(&mut *self.tasks.lock().unwrap_or_else(PoisonError::into_inner));
         tasks.shutdown().await;

@@ -1,7 +1,8 @@
-//! openraft's runtime: tokio as it is, but for what it leaves to chance.
+//! The runtime for openraft: tokio, with its sources of randomness under control.
 //!
-//! openraft draws its election timeouts and the phases of its ticks. Whoever runs nodes on one thread can seed
-//! these draws, so that the same seed gives the same elections. What waits for a watched value wakes in order (`watch`).
+//! openraft randomises its election timeouts and the phases of its ticks. A caller that runs nodes on one
+//! thread can seed the RNG, so that the same seed gives the same elections. Tasks that wait for a watched
+//! value wake in order (`watch`).
 
 mod watch_adapter;
 
@@ -16,19 +17,19 @@ use rand::rngs::SmallRng;
 use watch_adapter::Watched;
 
 thread_local! {
-    /// Where the draws of this thread come from, once it was seeded.
+    /// This thread's RNG, once it has been seeded.
     static SEEDED: RefCell<Option<SmallRng>> = const { RefCell::new(None) };
 }
 
-/// From now on, the groups that run on this thread draw their election timeouts from `seed`, in the order in which
-/// they ask. Without it the operating system seeds them.
+/// Makes the groups on this thread derive their election timeouts from `seed`, in the order in which they
+/// request them. By default the operating system seeds them.
 ///
-/// It is for runtimes of one thread: the threads of a pool would each need it.
+/// Intended for single-threaded runtimes: in a pool, every thread would need the call.
 pub fn seed_elections(seed: u64) {
     SEEDED.set(Some(SmallRng::seed_from_u64(seed)));
 }
 
-/// tokio, with draws that can be seeded.
+/// The tokio runtime with a seedable RNG.
 pub(crate) struct Runtime(TokioRuntime);
 
 impl std::fmt::Debug for Runtime {
@@ -89,7 +90,7 @@ impl AsyncRuntime for Runtime {
         TokioRuntime::is_panic(join_error)
     }
 
-    /// A generator for the few draws of one call.
+    /// Returns an RNG for the few values that one call needs.
     fn thread_rng() -> SmallRng {
         SEEDED.with_borrow_mut(|seeded| match seeded {
             Some(seeded) => SmallRng::from_rng(seeded),
@@ -115,7 +116,7 @@ mod tests {
 
     use super::*;
 
-    /// What three calls of openraft would draw.
+    /// Returns the random values that three calls from openraft would get.
     fn draws() -> [u64; 3] {
         std::array::from_fn(|_| Runtime::thread_rng().random_range(0..u64::MAX))
     }
@@ -126,7 +127,7 @@ mod tests {
         seed_elections(7);
         let seeded = draws();
         assert_eq!(seeded.iter().collect::<std::collections::BTreeSet<_>>().len(), 3);
-        assert_ne!(seeded, draws(), "they go on");
+        assert_ne!(seeded, draws(), "the sequence advances");
         seed_elections(7);
         assert_eq!(seeded, draws());
         seed_elections(8);

@@ -1,17 +1,17 @@
-//! The crate's watched values as openraft uses them.
+//! Adapts this crate's `watch` channel to openraft's traits.
 
 use openraft::async_runtime::watch::{RecvError, SendError, Watch, WatchReceiver, WatchSender};
 use openraft::{OptionalSend, OptionalSync};
 
 use crate::watch;
 
-/// Watched values whose receivers wake in order.
+/// A watch channel whose receivers wake in order.
 pub(crate) struct Watched;
 
-/// Changes a value.
+/// The sending half.
 pub(crate) struct Sender<T>(watch::Sender<T>);
 
-/// Sees a value.
+/// The receiving half.
 pub(crate) struct Receiver<T>(watch::Receiver<T>);
 
 impl<T> Clone for Sender<T> {

@@ -1,4 +1,4 @@
-//! Makes snapshots.
+//! Builds snapshots.
 
 use std::io;
 use std::sync::Arc;
@@ -11,7 +11,7 @@ use super::{GroupState, SnapshotDir, Snapshots};
 use crate::types::TypeConfig;
 use crate::usage::Alive;
 
-/// Makes one snapshot of a group's state, beside the applying of entries.
+/// Builds one snapshot of a group's state, concurrently with the applying of entries.
 #[derive(Clone)]
 pub(crate) struct Builder {
     state: Arc<dyn GroupState>,

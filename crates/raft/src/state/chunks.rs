@@ -11,20 +11,21 @@ use super::SnapshotDir;
 use crate::Blocking;
 use crate::codec::SnapshotChunk;
 
-/// Chunks that are read ahead.
+/// Number of chunks that are read ahead.
 const READ_AHEAD: usize = 2;
 
 type Piece = Result<Bytes, io::Error>;
 
-/// The chunks of `snapshot`: its manifest, then its files. An error is the last. Must be called within a runtime.
+/// Streams the chunks of `snapshot`: its manifest, then its files. The stream ends after an error. Must be
+/// called within a runtime.
 pub(crate) fn snapshot_chunks(
     snapshot: SnapshotDir,
     chunk_bytes: usize,
     blocking: Blocking,
 ) -> BoxStream<'static, Piece> {
     let (tx, mut rx) = mpsc::channel(READ_AHEAD);
-    // The task ends with the snapshot or when nobody takes its chunks any more; until then it keeps the directory
-    // from being deleted.
+    // The task exits at the end of the snapshot or when the receiver is dropped. Until then it keeps the
+    // directory from being deleted.
     tokio::spawn(read_all(snapshot, chunk_bytes.max(1), blocking, tx));
     stream::poll_fn(move |context| rx.poll_recv(context)).boxed()
 }
@@ -36,7 +37,8 @@ async fn read_all(snapshot: SnapshotDir, chunk_bytes: usize, blocking: Blocking,
             Ok(Some((piece, rest))) => (piece, rest),
             Ok(None) => return,
             Err(panicked) => {
-                // Whoever listens must not take it for the end. One who does not needs no word.
+                // Send an error so that the receiver does not mistake this for the end. It is harmless if the
+                // receiver is gone.
                 let _ = tx.send(Err(io::Error::other(panicked))).await;
                 return;
             }
@@ -48,7 +50,7 @@ async fn read_all(snapshot: SnapshotDir, chunk_bytes: usize, blocking: Blocking,
     }
 }
 
-/// The next piece and what comes after it.
+/// Returns the next piece and the remaining iterator.
 fn next<I: Iterator<Item = Piece>>(mut pieces: I) -> Option<(Piece, I)> {
     let piece = pieces.next()?;
     Some((piece, pieces))

@@ -1,7 +1,8 @@
-//! openraft's state machine over a [`Machine`] and a state engine.
+//! openraft's state machine, implemented on a [`Machine`] and a state engine.
 //!
-//! Entries are applied in batches: one transaction and one commit with the position per batch, and only then the
-//! effects and the replies, so that nobody is told of what a crash could still take back.
+//! Entries are applied in batches. Each batch is one transaction, committed together with its position.
+//! Effects and replies are published only afterwards, so that nothing is reported that a crash could still
+//! undo.
 
 use std::io;
 use std::sync::Arc;
@@ -19,9 +20,9 @@ use crate::types::{Entry, LogId, Reply, SnapshotMeta, StoredMembership, TypeConf
 use crate::usage::Alive;
 use crate::{Blocking, watch};
 
-/// Entries of one batch.
+/// Maximum entries in a batch.
 const BATCH_ENTRIES_MAX: usize = 256;
-/// Bytes of commands of one batch; the last one may cross it.
+/// Maximum bytes of commands in a batch. The last command may exceed it.
 const BATCH_BYTES_MAX: usize = 1024 * 1024;
 
 type Snapshot = openraft::alias::SnapshotOf<TypeConfig, SnapshotDir>;
@@ -39,7 +40,7 @@ pub(crate) struct StateMachine {
     alive: Alive,
 }
 
-/// What a batch gave.
+/// The result of applying a batch.
 #[derive(Default)]
 struct Outcome {
     last: Option<LogId>,
@@ -49,7 +50,7 @@ struct Outcome {
 }
 
 impl StateMachine {
-    /// The state machine, and a watch of its applied position.
+    /// Creates the state machine and a watch on its applied position.
     pub(crate) fn new(
         group: GroupId,
         machine: Arc<dyn Machine>,
@@ -75,17 +76,17 @@ impl StateMachine {
         ))
     }
 
-    /// The last entry that the state holds.
+    /// The last entry applied to the state.
     pub(crate) fn last_applied(&self) -> Result<Option<LogId>, Fault> {
         Ok(stored_position(&*self.state)?.0)
     }
 
-    /// The last entry that the current snapshot holds.
+    /// The last entry in the current snapshot.
     pub(crate) fn last_snapshot(&self) -> Option<LogId> {
         self.snapshots.current()?.last().copied()
     }
 
-    /// Makes a snapshot of what is applied.
+    /// Builds a snapshot of the applied state.
     pub(crate) async fn make_snapshot(&self) -> Result<(), Fault> {
         self.builder().build().await.map(drop)
     }
@@ -125,8 +126,9 @@ impl StateMachine {
         Ok(())
     }
 
-    /// Tells everybody, after the commit: the observer, then those who wait for a position, then those who proposed.
-    /// The observer is first, so that whoever passes a barrier meets what it made of the state.
+    /// Publishes a committed batch to the observer, then to the position watchers, then to the proposers. The
+    /// observer goes first, so that a reader that passes a barrier sees the observer's derived state up to
+    /// date.
     fn announce(&mut self, outcome: Outcome, responders: Vec<Option<ApplyResponder<TypeConfig>>>) {
         if let Some(members) = outcome.members {
             self.members = members;
@@ -154,9 +156,7 @@ impl StateMachine {
         })
         .await?;
         if (&last, &members) != (&meta.last_log_id, &meta.last_membership) {
-            return Err(Fault::broken(
-                "the snapshot holds another position than it was said to",
-            ));
+            return Err(Fault::broken("the snapshot's position differs from its metadata"));
         }
         self.members = members;
         self.observer.replaced(self.group);
@@ -173,7 +173,7 @@ impl StateMachine {
     }
 }
 
-/// The position that a state was brought to.
+/// Returns the applied position and membership stored in a state.
 pub(crate) fn stored_position(state: &dyn GroupState) -> Result<(Option<LogId>, StoredMembership), Fault> {
     match state.applied()? {
         Some(applied) => Ok(decode_applied(&applied)?),
@@ -181,7 +181,7 @@ pub(crate) fn stored_position(state: &dyn GroupState) -> Result<(Option<LogId>, 
     }
 }
 
-/// Runs what blocks for long.
+/// Runs a long blocking call and converts a panic into a fault.
 pub(super) async fn blocking<T: Send + 'static>(
     how: Blocking,
     run: impl FnOnce() -> Result<T, Fault> + Send + 'static,
@@ -192,7 +192,7 @@ pub(super) async fn blocking<T: Send + 'static>(
     }
 }
 
-/// Takes what is ready, up to the bounds of a batch, behind `first`.
+/// Builds a batch from `first` and the entries that are ready, up to the batch limits.
 async fn gather<S>(first: Item, entries: &mut S) -> Result<Vec<Item>, io::Error>
 where
     S: Stream<Item = Result<EntryResponder<TypeConfig>, io::Error>> + Unpin,
@@ -226,7 +226,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         while let Some(first) = entries.next().await {
             let batch = gather(first?, &mut entries).await?;
             self.apply_batch(batch)?;
-            // A long backlog must not keep other tasks from their turn.
+            // Yield, so that a long backlog does not starve other tasks.
             tokio::task::yield_now().await;
         }
         Ok(())

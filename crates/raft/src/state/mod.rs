@@ -1,4 +1,4 @@
-//! The applied state of a group: the state machine, its snapshots, and their way between nodes.
+//! The applied state of a group: the state machine, its snapshots, and their transfer between nodes.
 
 mod builder;
 mod chunks;

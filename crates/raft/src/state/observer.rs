@@ -1,26 +1,26 @@
-//! Who is told about changes of state on this node.
+//! Notifications of state changes on this node.
 
 use eunoe_core::Effect;
 use eunoe_types::GroupId;
 
-/// Told what the machines did on this node.
+/// Receives the effects of the state machines on this node.
 ///
-/// All of it is hints (erasure.md R4): whoever acts on them reconciles with applied state. The calls come from the
-/// group's task, in order, and must not block.
+/// All notifications are hints (`docs/design/erasure.md, rule R4`): an observer that acts on them must
+/// reconcile with the applied state. Calls come from the group's task, in order, and must not block.
 pub trait StateObserver: Send + Sync + 'static {
-    /// The commands of a batch were applied and committed, and gave these effects. Nobody who waits for their position
-    /// goes on, and no reply is sent, before this returns.
+    /// Reports the effects of a batch that was applied and committed. No reply is sent, and no task waiting
+    /// for the batch's position resumes, until this returns.
     fn applied(&self, group: GroupId, effects: &[Effect]);
 
-    /// The state is about to be replaced by a snapshot: what was derived from it must be dropped now, before
-    /// anybody can see the new state.
+    /// The state is about to be replaced by a snapshot. Drop everything derived from it now, before any
+    /// reader can see the new state.
     fn replacing(&self, group: GroupId);
 
-    /// The state was replaced by a snapshot. No effects will come for what it holds.
+    /// The state was replaced by a snapshot. No effects are reported for its contents.
     fn replaced(&self, group: GroupId);
 }
 
-/// Effects without the rest: for those who derive nothing that a snapshot could make wrong.
+/// A closure observes only effects. Use it when no derived state could be invalidated by a snapshot.
 impl<F: Fn(GroupId, &[Effect]) + Send + Sync + 'static> StateObserver for F {
     fn applied(&self, group: GroupId, effects: &[Effect]) {
         self(group, effects);

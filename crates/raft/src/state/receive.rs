@@ -1,5 +1,5 @@
-//! A snapshot that arrives from a peer: written, synced and verified before openraft hears of it, because an
-//! error while openraft installs it ends the group.
+//! Receives a snapshot from a peer. It is written, synced and verified before it is passed to openraft,
+//! because an error during openraft's installation stops the group.
 
 use std::io;
 use std::sync::Arc;
@@ -17,12 +17,12 @@ use crate::codec::{SnapshotChunk, decode_chunk};
 use crate::types::SnapshotMeta;
 use crate::{Blocking, Panicked, ServeError};
 
-/// A sender that is silent for so long is given up, so that the next one gets its turn.
+/// A transfer is aborted after this long without a chunk, so that another can start.
 const SILENCE_MAX: Duration = Duration::from_secs(30);
-/// Bytes of one snapshot.
+/// Maximum size of a snapshot in bytes.
 const SNAPSHOT_BYTES_MAX: u64 = 1 << 40;
 
-/// Takes the chunks of a snapshot that holds `meta`.
+/// Receives the chunks of a snapshot and checks that it matches `meta`.
 pub(crate) async fn receive(
     snapshots: &Arc<Snapshots>,
     meta: &SnapshotMeta,
@@ -46,19 +46,19 @@ pub(crate) async fn receive(
     let arrived = blocking(how, move || receiving.finish()).await?;
     if arrived.meta() != *meta {
         return Err(ServeError::Snapshot(Fault::broken(
-            "the snapshot holds another position than announced",
+            "the snapshot's position differs from its header",
         )));
     }
     Ok(arrived)
 }
 
-/// What has arrived so far. The turn is given up only when nothing is written any more, so also not while a
-/// write goes on whose receiver is gone.
+/// A partly received snapshot. It owns the transfer lock, so the lock is held until all writes have finished,
+/// even if the receiving task is cancelled.
 struct Receiving {
     snapshots: Arc<Snapshots>,
     manifest: Vec<u8>,
     incoming: Option<Incoming>,
-    /// The last: what was given up is deleted before.
+    /// Declared last, so that an abandoned snapshot is deleted before the lock is released.
     _turn: OwnedMutexGuard<()>,
 }
 
@@ -77,7 +77,7 @@ impl Receiving {
         }
     }
 
-    /// The directory that is written. The manifest is whole when this is called first.
+    /// Returns the snapshot being written. The manifest must be complete by the first call.
     fn incoming(&mut self) -> Result<&mut Incoming, ServeError> {
         match &mut self.incoming {
             Some(incoming) => Ok(incoming),

@@ -1,8 +1,8 @@
-//! Rows that commands have read lately.
+//! A cache of rows that commands read recently.
 //!
-//! Command after command reads the same few: the head of a conversation, whether a key is dead, the generation of a page. Only the state
-//! machine writes a group's state, so what it has read stays true until it changes that itself. Readers have views of their own and get
-//! nothing from here.
+//! Successive commands read the same few rows: a conversation's head, whether a key is erased, a page's
+//! generation. Only the state machine writes a group's state, so a cached row stays valid until the state
+//! machine changes it. Readers have their own views and do not use this cache.
 
 use std::cell::RefCell;
 use std::collections::HashMap;
@@ -10,23 +10,24 @@ use std::collections::HashMap;
 use eunoe_core::{Changes, Row, ScanRange, StateView};
 use eunoe_types::Fault;
 
-/// Rows of one group, little more than a megabyte. Then all are forgotten: those in use are back after one command.
+/// Maximum cached rows per group, slightly over a megabyte. A full cache is cleared; the hot rows return
+/// after one command.
 const ROWS_MAX: usize = 4_096;
-/// A table, an id and a number. Longer keys name single messages, which are not asked for again.
+/// Fits a table tag, an id and a number. Longer keys identify single messages, which are not read again.
 const KEY_BYTES_MAX: usize = 21;
 const VALUE_BYTES_MAX: usize = 192;
 
-/// Values under keys, and keys without one.
+/// Cached values by key, including absent keys.
 #[derive(Default)]
 pub(super) struct RecentRows(RefCell<HashMap<Vec<u8>, Option<Vec<u8>>>>);
 
 impl RecentRows {
-    /// `view`, which must be of the newest state, with these in front of it.
+    /// Wraps `view`, which must be of the newest state, with this cache.
     pub(super) fn over<'a>(&'a self, view: &'a dyn StateView) -> impl StateView {
         Remembering { rows: self, view }
     }
 
-    /// Follows what is committed.
+    /// Updates the cache with the changes of a commit.
     pub(super) fn follow(&mut self, changes: &Changes) {
         let rows = self.0.get_mut();
         for (key, value) in changes.iter().filter(|(key, _)| key.len() <= KEY_BYTES_MAX) {

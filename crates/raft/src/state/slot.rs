@@ -1,4 +1,4 @@
-//! The state engine of a group in its slot: where it is used, and where a snapshot replaces it.
+//! The slot that holds a group's state engine, so that a snapshot can replace the engine while it is shared.
 
 use std::path::{Path, PathBuf};
 use std::sync::{
@@ -12,15 +12,15 @@ use eunoe_types::{Fault, GroupId};
 
 use super::row_cache::RecentRows;
 
-/// How long a state that is always read is tried to be had alone.
+/// How long to poll for exclusive access to a state that is constantly read, or for compactions to finish.
 const PATIENCE: Duration = Duration::from_secs(60);
-/// Between two tries.
+/// Delay between polls.
 const PAUSE: Duration = Duration::from_millis(1);
 
-/// Computes the writes of a batch over a view, and the position that they bring the state to.
+/// Computes a batch's writes from a view, and the resulting applied position.
 pub(crate) type Compute<'a> = &'a mut dyn FnMut(&dyn StateView) -> Result<(Changes, Vec<u8>), Fault>;
 
-/// A group's state, whatever its engine. All calls block.
+/// A group's state, independent of the engine type. All calls block.
 pub(crate) trait GroupState: Send + Sync + 'static {
     /// Runs `read` once over a consistent view.
     fn with_view(&self, read: &mut dyn FnMut(&dyn StateView)) -> Result<(), Fault>;
@@ -31,19 +31,20 @@ pub(crate) trait GroupState: Send + Sync + 'static {
     /// The position of the last commit, encoded.
     fn applied(&self) -> Result<Option<Vec<u8>>, Fault>;
 
-    /// Writes a copy into the new directory `into`, and says what position it has, encoded. Others may commit meanwhile.
+    /// Writes a copy into the new directory `into` and returns its encoded applied position. Concurrent
+    /// commits are allowed.
     fn checkpoint(&self, into: &Path) -> Result<Vec<u8>, Fault>;
 
-    /// Puts the verified directory `from` in the place of the state, and consumes it.
+    /// Replaces the state with the verified directory `from`, consuming it.
     fn replace(&self, from: &Path) -> Result<(), Fault>;
 
-    /// Rewrites what is stored of some keys, so that nothing is left of values that were replaced or deleted before.
+    /// Rewrites a key range, so that no previously overwritten or deleted value remains.
     fn rewrite(&self, from: &[u8], to: &[u8]) -> Result<(), Fault>;
 
-    /// Files that the state does not need, or not yet.
+    /// Returns the files that are not part of the live state: obsolete, or still being written.
     fn spare_files(&self) -> Result<Vec<PathBuf>, Fault>;
 
-    /// Where the group's snapshots are kept.
+    /// The directory of the group's snapshots.
     fn snapshot_dir(&self) -> PathBuf;
 
     /// Bytes on disk.
@@ -54,9 +55,9 @@ pub(crate) trait GroupState: Send + Sync + 'static {
 pub(crate) struct Slot<F: StateFactory> {
     group: GroupId,
     factory: Arc<F>,
-    /// Empty after a replacement failed: the node is unfit then.
+    /// `None` after a failed replacement, in which case the node is faulted.
     engine: RwLock<Option<F::Engine>>,
-    /// Of that engine, and used only while it is held.
+    /// The row cache of that engine. Used only while the engine lock is held.
     recent: Mutex<RecentRows>,
 }
 
@@ -77,7 +78,7 @@ impl<F: StateFactory> Slot<F> {
     }
 
     fn with_engine<T>(&self, run: impl FnOnce(&F::Engine) -> Result<T, Fault>) -> Result<T, Fault> {
-        // A panic while reading leaves the engine as it was.
+        // A panic in a reader leaves the engine unchanged.
         let engine: RwLockReadGuard<'_, _> = self.engine.read().unwrap_or_else(PoisonError::into_inner);
         match engine.as_ref() {
             Some(engine) => run(engine),
@@ -85,8 +86,9 @@ impl<F: StateFactory> Slot<F> {
         }
     }
 
-    /// The slot without anybody else in it: all views of before are closed, and no copy is being made. Whoever waits for that keeps new
-    /// views out, and a look at an epoch has its view for seconds, so it is tried, for as long as a look may take, and waited for only then.
+    /// Locks the slot exclusively, so that all earlier views are closed and no checkpoint is running. A
+    /// waiting writer blocks new views, and the verification of an epoch holds its view for seconds. This
+    /// therefore polls for as long as a verification may take, and only then blocks.
     fn alone(&self) -> RwLockWriteGuard<'_, Option<F::Engine>> {
         let begun = Instant::now();
         while begun.elapsed() < PATIENCE {
@@ -99,8 +101,9 @@ impl<F: StateFactory> Slot<F> {
         self.engine.write().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Waits until no compaction is under way that began before the call, or for as long as one may take. It looks again and again, because
-    /// RocksDB can only be waited for until nothing is queued either, which under load may be never.
+    /// Waits until no compaction that started before the call is running, for at most the time that one may
+    /// take. It polls, because RocksDB can only wait until nothing is queued either, which may never happen
+    /// under load.
     fn after_compactions(&self) -> Result<(), Fault> {
         let begun = Instant::now();
         while begun.elapsed() < PATIENCE && self.with_engine(StateEngine::is_compacting)? {
@@ -120,7 +123,7 @@ impl<F: StateFactory> GroupState for Slot<F> {
 
     fn commit(&self, compute: Compute<'_>) -> Result<(), Fault> {
         self.with_engine(|engine| {
-            // They are put back only if the commit succeeds.
+            // The cache is restored only if the commit succeeds.
             let mut recent = std::mem::take(&mut *self.recent());
             let (changes, applied) = compute(&recent.over(&engine.view()))?;
             recent.follow(&changes);
@@ -143,7 +146,7 @@ impl<F: StateFactory> GroupState for Slot<F> {
         *self.recent() = RecentRows::default();
         let old = slot
             .take()
-            .ok_or_else(|| Fault::broken("the state is closed already"))?;
+            .ok_or_else(|| Fault::broken("the state is already closed"))?;
         *slot = Some(self.factory.replace(self.group, old, from)?);
         Ok(())
     }

@@ -1,4 +1,4 @@
-//! A snapshot in use: it is deleted when it is obsolete and nobody uses it any more.
+//! A reference-counted snapshot that is deleted once it is obsolete and unused.
 
 use std::borrow::Borrow;
 use std::sync::Arc;
@@ -11,7 +11,7 @@ use crate::Blocking;
 use crate::codec::decode_applied;
 use crate::types::{LogId, SnapshotMeta, StoredMembership, TypeConfig};
 
-/// A snapshot. Clones mean the same directory.
+/// A snapshot. Clones refer to the same directory.
 #[derive(Clone, Debug)]
 pub(crate) struct SnapshotDir {
     inner: Arc<Inner>,
@@ -19,7 +19,7 @@ pub(crate) struct SnapshotDir {
 
 #[derive(Debug)]
 struct Inner {
-    /// Taken only when it is dropped.
+    /// Taken only in `drop`.
     snapshot: Option<Snapshot>,
     last: Option<LogId>,
     members: StoredMembership,
@@ -28,7 +28,7 @@ struct Inner {
 }
 
 impl SnapshotDir {
-    /// A snapshot with the position that it was made at; it is deleted where `blocking` says.
+    /// Wraps a snapshot and decodes its position. `blocking` selects where its deletion runs.
     pub(super) fn new(snapshot: Snapshot, blocking: Blocking) -> Result<Self, Fault> {
         let (last, members) = match snapshot.meta() {
             [] => (None, StoredMembership::default()),
@@ -45,23 +45,23 @@ impl SnapshotDir {
         })
     }
 
-    /// What is on disk.
+    /// The snapshot on disk.
     pub(crate) fn on_disk(&self) -> &Snapshot {
         let snapshot = self.inner.snapshot.as_ref();
-        snapshot.expect("it is taken only when nobody can call this any more")
+        snapshot.expect("the snapshot is taken only in drop")
     }
 
-    /// The last entry it holds.
+    /// The last entry in the snapshot.
     pub(crate) fn last(&self) -> Option<&LogId> {
         self.inner.last.as_ref()
     }
 
-    /// Whether it is the same directory.
+    /// Whether both refer to the same directory.
     pub(super) fn is(&self, other: &Self) -> bool {
         Arc::ptr_eq(&self.inner, &other.inner)
     }
 
-    /// Its position and members.
+    /// The snapshot's position and membership.
     pub(crate) fn meta(&self) -> SnapshotMeta {
         SnapshotMeta {
             last_log_id: self.inner.last,
@@ -69,12 +69,12 @@ impl SnapshotDir {
         }
     }
 
-    /// The directory is to be deleted when its last user is gone.
+    /// Marks the directory for deletion when its last user is dropped.
     pub(super) fn retire(&self) {
         self.inner.obsolete.store(true, Ordering::Release);
     }
 
-    /// As openraft takes it.
+    /// Converts to openraft's snapshot type.
     pub(crate) fn into_snapshot(self) -> openraft::alias::SnapshotOf<TypeConfig, SnapshotDir> {
         openraft::Snapshot {
             meta: self.meta(),
@@ -83,7 +83,7 @@ impl SnapshotDir {
     }
 }
 
-/// So that its files can be read while it is held.
+/// Allows the files to be read while the reference is held.
 impl Borrow<Snapshot> for SnapshotDir {
     fn borrow(&self) -> &Snapshot {
         self.on_disk()
@@ -100,11 +100,11 @@ impl Drop for Inner {
     }
 }
 
-/// Takes a snapshot's name away, and deletes it while others go on. What stays is deleted when the group starts the next time.
+/// Renames a snapshot and deletes it in the background. Any leftovers are deleted when the group next starts.
 pub(super) fn delete(snapshot: Snapshot, blocking: Blocking) {
     let tell = |deleted: Result<(), Fault>| {
         if let Err(error) = deleted {
-            tracing::warn!(%error, "an old snapshot was not deleted");
+            tracing::warn!(%error, "failed to delete an old snapshot");
         }
     };
     match snapshot.set_aside() {

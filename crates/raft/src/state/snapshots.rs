@@ -1,7 +1,7 @@
-//! The snapshots of a group on disk: one current, those that are still in use, those that are being made.
+//! A group's snapshots on disk: the current one, those still in use, and those being built.
 //!
-//! Those that this node may start from are named by numbers. One that arrived from a peer is not: before openraft
-//! takes it, the log may contradict it, so after a crash it must not be found (`arrived-…`).
+//! Snapshots that this node may start from have numeric names. One received from a peer is named `arrived-…`
+//! instead: until openraft accepts it the log may contradict it, so it must not be used after a crash.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -15,9 +15,9 @@ use super::SnapshotDir;
 use super::snapshot_dir::delete;
 use crate::Blocking;
 
-/// What the name of a snapshot begins with that openraft did not take yet.
+/// Name prefix of a received snapshot that openraft has not accepted yet.
 const ARRIVED: &str = "arrived-";
-/// Where the state engine gets its copy of the snapshot that it consumes.
+/// Directory for the copy of a snapshot that the state engine consumes.
 const INSTALLING: &str = "tmp-install";
 
 /// The snapshots of one group.
@@ -26,13 +26,13 @@ pub(crate) struct Snapshots {
     current: Mutex<Option<SnapshotDir>>,
     next: AtomicU64,
     blocking: Blocking,
-    /// Held by the one snapshot that may be arriving at a time.
+    /// Allows only one snapshot to be received at a time.
     pub(super) receiving: Arc<tokio::sync::Mutex<()>>,
 }
 
 impl Snapshots {
-    /// Opens `root`: the newest finished snapshot is the current one, everything else is deleted. What blocks on
-    /// them for long later is run as `blocking` says.
+    /// Opens `root`. The newest finished snapshot becomes the current one and everything else is deleted.
+    /// `blocking` selects where later long blocking calls run.
     pub(crate) fn open(root: PathBuf, blocking: Blocking) -> Result<Self, Fault> {
         snapshot::clean(&root)?;
         let mut newest: Option<SnapshotDir> = None;
@@ -60,7 +60,7 @@ impl Snapshots {
         })
     }
 
-    /// Where calls that block for long run.
+    /// Where long blocking calls run.
     pub(super) fn blocking(&self) -> Blocking {
         self.blocking
     }
@@ -70,7 +70,7 @@ impl Snapshots {
         self.lock().clone()
     }
 
-    /// Makes a snapshot of what `checkpoint` writes and makes it the current one.
+    /// Builds a snapshot from the files that `checkpoint` writes and makes it the current one.
     pub(super) fn build(
         &self,
         checkpoint: impl FnOnce(&Path) -> Result<Vec<u8>, Fault>,
@@ -79,7 +79,8 @@ impl Snapshots {
         self.publish(snapshot::build_with(&self.root, &name, checkpoint).map_err(unusable)?)
     }
 
-    /// Makes a finished snapshot the current one, unless a newer one came meanwhile; answers the current one.
+    /// Makes a finished snapshot the current one, unless a newer one was published in the meantime. Returns
+    /// the current one.
     fn publish(&self, finished: Snapshot) -> Result<SnapshotDir, Fault> {
         let finished = SnapshotDir::new(finished, self.blocking)?;
         let mut current = self.lock();
@@ -92,16 +93,16 @@ impl Snapshots {
         }
         let old = current.replace(finished.clone());
         drop(current);
-        // Whoever is the last to let go of it deletes it, which takes its time.
+        // Dropping the last reference deletes the snapshot, which is slow, so the lock is released first.
         if let Some(old) = old {
             old.retire();
         }
         Ok(finished)
     }
 
-    /// The names of all snapshots of which anything is on disk, but the current one's.
+    /// Returns the names of all snapshots with files on disk, except the current one.
     pub(crate) fn others(&self) -> Result<BTreeSet<String>, Fault> {
-        // None becomes the current one meanwhile.
+        // Hold the lock so that the current snapshot cannot change.
         let current = self.lock();
         let mut names = snapshot::names(&self.root)?;
         if let Some(current) = current.as_ref() {
@@ -110,23 +111,23 @@ impl Snapshots {
         Ok(names)
     }
 
-    /// Whether anything is on disk of a snapshot that another node sent, besides one that was installed.
+    /// Whether any files of a snapshot from another node are on disk, apart from an installed one.
     pub(crate) fn has_received(&self) -> Result<bool, Fault> {
         let is_own = |name: &String| name.parse::<u64>().is_ok();
         Ok(!self.others()?.iter().all(is_own))
     }
 
-    /// Where snapshots are received.
+    /// The directory into which snapshots are received.
     pub(super) fn root(&self) -> &Path {
         &self.root
     }
 
-    /// The name for the next snapshot that arrives.
+    /// The name for the next received snapshot.
     pub(super) fn arriving_name(&self) -> String {
         format!("{ARRIVED}{}", self.next.load(Ordering::Relaxed))
     }
 
-    /// A snapshot that has arrived and was verified, to be deleted when it is no longer used.
+    /// Wraps a received and verified snapshot, which is deleted once it is unused.
     pub(super) fn arrived(&self, snapshot: Snapshot) -> Result<SnapshotDir, Fault> {
         self.new_name();
         let arrived = SnapshotDir::new(snapshot, self.blocking)?;
@@ -134,8 +135,9 @@ impl Snapshots {
         Ok(arrived)
     }
 
-    /// Makes `snapshot` current if it is not, and a copy of it that may be consumed. The order matters: when the
-    /// state is replaced there must be a snapshot of it, and one that is newer than the state is installed again.
+    /// Makes `snapshot` the current one if necessary, then creates a copy that the engine may consume. The
+    /// order matters: a snapshot of the new state must exist when the state is replaced, and a snapshot that
+    /// is newer than the state is installed again.
     pub(super) fn prepare_install(&self, snapshot: &SnapshotDir) -> Result<PathBuf, Fault> {
         let kept = self.keep(snapshot)?;
         let copy = self.root.join(INSTALLING);
@@ -155,7 +157,7 @@ impl Snapshots {
             Ok(arrived.meta().to_vec())
         });
         let copy = copy.map_err(unusable)?;
-        // It was verified when it arrived, but disks also lose what was good.
+        // It was verified on arrival, but it may have been corrupted on disk since.
         if copy.manifest() != arrived.manifest() {
             copy.remove()?;
             return Err(Fault::broken("a snapshot changed on disk after it had arrived"));
@@ -172,7 +174,7 @@ impl Snapshots {
     }
 }
 
-/// A snapshot of this node's own that is damaged makes the node unfit.
+/// Converts a snapshot error into a fault: a damaged local snapshot faults the node.
 pub(super) fn unusable(error: SnapshotError) -> Fault {
     match error {
         SnapshotError::Refused(why) => Fault::broken(format!("a snapshot on disk is unusable: {why}")),

@@ -1,4 +1,4 @@
-//! A node that is unfit says so and stops; bad messages hurt nobody but their sender.
+//! A faulted node reports the failure and stops. Malformed messages affect only their sender.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -40,7 +40,7 @@ async fn single() -> Single {
     let raft = RaftNode::new(parts).unwrap();
     let group = raft.start_group(GROUP, Arc::new(Ledger)).await.unwrap();
     group.initialize([(NodeId(1), peer(1))].into()).await.unwrap();
-    eventually("it leads", || group.leadership().is_leader).await;
+    eventually("the node becomes leader", || group.leadership().is_leader).await;
     assert!(group.propose(command(1, 10)).await.is_ok());
     Single {
         raft,
@@ -100,7 +100,7 @@ async fn a_peer_that_is_down_is_tried_with_pauses() {
     cluster.acknowledge(&[leader, 6 - leader - down], 2, 10).await;
     let before = cluster.net.streams(leader, down);
     tokio::time::sleep(Duration::from_secs(1)).await;
-    // Pauses of 50, 100, 200 and more milliseconds leave room for a handful.
+    // A backoff of 50, 100, 200 and more milliseconds allows only a handful of attempts.
     let tried = cluster.net.streams(leader, down) - before;
     assert!(tried < 30, "{tried} attempts in a second");
     cluster.open(down).await;

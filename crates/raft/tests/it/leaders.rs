@@ -1,4 +1,4 @@
-//! Who leads, what is acknowledged, and what readers see.
+//! Leadership, acknowledgements and read consistency.
 
 use std::time::{Duration, Instant};
 
@@ -20,7 +20,11 @@ async fn a_reader_on_any_node_sees_everything_acknowledged_before() {
             let replies = cluster.group(leader).propose_many(commands).await;
             for (at, reply) in replies.into_iter().enumerate() {
                 let place = round * 10 + at as u64;
-                assert_eq!(reply.unwrap().to_vec(), place.to_be_bytes(), "in the order given");
+                assert_eq!(
+                    reply.unwrap().to_vec(),
+                    place.to_be_bytes(),
+                    "replies are in proposal order"
+                );
             }
             let reader = 1 + round % count;
             assert_eq!(cluster.read(reader).await.len() as u64, (round + 1) * 10);
@@ -74,7 +78,7 @@ async fn a_leader_that_is_cut_off_confirms_nothing() {
     for number in 2..10 {
         cluster.acknowledge(&others, number, 50).await;
     }
-    // The old one still thinks that it leads, and must not show what it has as the newest.
+    // The old leader still believes that it leads, and must not serve its state as current.
     assert_eq!(
         cluster.group(old).read_barrier(SHORT).await,
         Err(ReadError::Timeout)
@@ -82,7 +86,7 @@ async fn a_leader_that_is_cut_off_confirms_nothing() {
 
     cluster.net.heal();
     let orphan = within("the orphan's outcome", orphan).await.unwrap();
-    let error = orphan.expect_err("no majority had it");
+    let error = orphan.expect_err("it never reached a majority");
     assert!(
         matches!(error, ProposeError::Unknown | ProposeError::NotLeader { .. }),
         "{error}"
@@ -101,7 +105,8 @@ async fn what_was_acknowledged_survives_changes_of_leader() {
     let mut next = 0;
     for round in 0..4 {
         let old = cluster.leader().await;
-        // Proposals are on their way while the leader loses its connections, one way only in every other round.
+        // Proposals are in flight while the leader is partitioned. In every other round only one direction is
+        // cut.
         let group = cluster.group(old);
         let first = next;
         let on_their_way = tokio::spawn(async move {
@@ -143,7 +148,7 @@ async fn a_node_that_was_away_does_not_depose_the_leader() {
     let term = cluster.group(leader).leadership().term;
     let away = 1 + leader % 3;
     cluster.isolate(away);
-    // It asks in vain, several times, whether it would be elected.
+    // The isolated node sends several pre-votes, none of which succeeds.
     eventually("pre-votes", || {
         cluster.net.calls(away, leader, CallKind::PreVote) >= 3
     })
@@ -151,7 +156,7 @@ async fn a_node_that_was_away_does_not_depose_the_leader() {
     assert_eq!(
         cluster.net.calls(away, leader, CallKind::Vote),
         0,
-        "it stood for election"
+        "the isolated node ran for election"
     );
     assert_eq!(cluster.group(away).leadership().term, term);
     cluster.acknowledge(&[leader, 6 - leader - away], 2, 50).await;
@@ -206,7 +211,7 @@ async fn proposals_that_wait_are_bounded_and_the_room_comes_back() {
             tokio::spawn(async move { group.propose(command(number, 50)).await })
         })
         .collect();
-    // They take their places as soon as they run.
+    // The spawned proposals acquire their permits as soon as they run.
     let refused = within("a refusal", async {
         loop {
             let attempt = tokio::time::timeout(SHORT, group.propose(command(9, 50))).await;
@@ -218,7 +223,7 @@ async fn proposals_that_wait_are_bounded_and_the_room_comes_back() {
     assert_eq!(refused.await, Err(ProposeError::Overloaded));
     cluster.net.heal();
     for outcome in waiting {
-        // A proposal that found no place because the probe had it is refused; the others have an outcome.
+        // A proposal is rejected if the probe took its permit. The others get an outcome.
         drop(within("an outcome", outcome).await.unwrap());
     }
     cluster.leader().await;
@@ -232,7 +237,7 @@ async fn proposals_that_wait_are_bounded_and_the_room_comes_back() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_follower_confirms_its_own_read_where_two_are_a_majority() {
     for (count, is_confirmed) in [(3, true), (5, false)] {
-        // Nobody is elected meanwhile.
+        // No election happens during the test.
         let cluster = Cluster::start(count, without_timeouts()).await;
         cluster.acknowledge(&cluster.ids(), 1, 50).await;
         cluster.all_show([1]).await;
@@ -250,7 +255,10 @@ async fn a_follower_confirms_its_own_read_where_two_are_a_majority() {
                 assert_eq!(cluster.read(follower).await, [1]);
             }
             let by_the_clock = begun.elapsed().div_duration_f64(config().heartbeat_interval) as u64 + 5;
-            assert!(heartbeats() - before <= by_the_clock, "reads made heartbeats");
+            assert!(
+                heartbeats() - before <= by_the_clock,
+                "reads triggered heartbeats"
+            );
         } else {
             assert_eq!(
                 cluster.group(follower).read_barrier(SHORT).await,
@@ -282,7 +290,7 @@ async fn nodes_that_start_together_elect_without_a_timeout_and_one_alone_disturb
     let asked = |cluster: &Cluster| cluster.net.calls(follower, 1 + follower % 3, CallKind::PreVote);
     let asked_before = asked(&cluster);
     cluster.open(follower).await;
-    eventually("it stands for election", || asked(&cluster) > asked_before + 2).await;
+    eventually("the follower campaigns", || asked(&cluster) > asked_before + 2).await;
     cluster.net.heal();
     cluster.acknowledge(&[1, 2, 3], 3, 50).await;
     cluster.all_show([1, 2, 3]).await;
@@ -308,7 +316,7 @@ async fn reads_keep_no_leader_whose_successor_failed() {
     cluster.all_show([1]).await;
     let old = cluster.leader().await;
     let (group, successor) = (cluster.group(old), 1 + old % 3);
-    // The leader knows that it has everything once that is acknowledged.
+    // The leader knows that the successor has caught up only once it has acknowledged.
     eventually("all have caught up", || {
         group.status().replication.iter().all(|peer| peer.lag == 0)
     })
@@ -331,7 +339,7 @@ async fn reads_keep_no_leader_whose_successor_failed() {
     cluster.shutdown().await;
 }
 
-/// No test waits until one of these elections begins.
+/// Returns settings with election timeouts longer than any test waits.
 fn without_timeouts() -> RaftConfig {
     RaftConfig {
         election_timeout_min: 10 * PATIENCE,

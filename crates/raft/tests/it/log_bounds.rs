@@ -1,4 +1,4 @@
-//! The log stays small, and who lacks what was purged gets a snapshot.
+//! The log's size stays bounded, and a node that lacks purged entries gets a snapshot.
 
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
@@ -33,7 +33,7 @@ async fn the_log_is_purged_behind_snapshots_that_bytes_trigger() {
         for id in &ids {
             eventually("a small log", || {
                 let status = cluster.group(*id).status();
-                // What one more snapshot would let go of, the tail, and a mark's worth of both.
+                // The bound is one snapshot interval plus the tail, each with one mark of slack.
                 status.purged.is_some() && status.live_log_bytes < SNAPSHOT_BYTES + TAIL_BYTES + (2 << 16)
             })
             .await;
@@ -73,7 +73,7 @@ async fn a_node_that_lacks_what_was_purged_gets_a_snapshot_and_refuses_a_damaged
     assert_eq!(
         cluster.group(away).status().failure,
         None,
-        "a bad snapshot is the sender's"
+        "a bad snapshot must not fault the receiver"
     );
     assert_eq!(cluster.member(away).observer.replacing.load(Ordering::SeqCst), 0);
 
@@ -88,7 +88,7 @@ async fn a_node_that_lacks_what_was_purged_gets_a_snapshot_and_refuses_a_damaged
     cluster.shutdown().await;
 }
 
-/// One node that has 40 entries applied, and no log of the first ones.
+/// Starts a single node that has applied 40 entries and purged the first ones from its log.
 async fn purged<S: States>() -> Cluster<S> {
     let cluster = Cluster::start(1, small()).await;
     for number in 0..40 {
@@ -121,8 +121,8 @@ async fn a_new_node_gets_a_snapshot_and_starts_from_it_after_a_crash_on<S: State
     cluster.shutdown().await;
 }
 
-/// Proposes from number 40 on until node 1, the only voter, has made some snapshots that go beyond `newest`. It would
-/// have been asked to purge beyond that by then. Answers the next number.
+/// Proposes from number 40 on until node 1, the only voter, has built several snapshots beyond `newest`. By
+/// then a log purge beyond it would have been requested. Returns the next number.
 async fn write_until_newer_snapshots(cluster: &Cluster<MemStates>, newest: u64) -> u64 {
     let busy = async {
         let (mut newer, mut number) = (BTreeSet::new(), 40);
@@ -142,8 +142,8 @@ async fn what_comes_after_a_snapshot_that_is_on_its_way_is_not_purged() {
     let mut cluster = purged::<MemStates>().await;
     cluster.net.pause_snapshots(true);
     add_second(&mut cluster).await;
-    eventually("a snapshot under way", || cluster.net.has_paused()).await;
-    // Of everything so far: the one under way holds no more.
+    eventually("a snapshot in flight", || cluster.net.has_paused()).await;
+    // This snapshot covers everything so far, so the one in flight covers no more.
     let newest = cluster.member(1).raft.snapshot(GROUP, PATIENCE).await;
     let newest = newest.unwrap().index();
     let count = write_until_newer_snapshots(&cluster, newest).await;
@@ -159,14 +159,15 @@ async fn a_node_that_just_installed_a_snapshot_does_not_need_the_next_one() {
     let mut cluster = purged::<MemStates>().await;
     cluster.net.cut(1, 2);
     add_second(&mut cluster).await;
-    // Of everything: once the new node has it, there is nothing that it could append before it is cut off again.
+    // Snapshot everything, so that the new node has nothing to append between installing it and being cut off
+    // again.
     let newest = cluster.member(1).raft.snapshot(GROUP, PATIENCE).await;
     let newest = newest.unwrap().index();
     cluster.net.heal();
     eventually("an installed snapshot", || cluster.net.snapshots(2, true) > 0).await;
     cluster.net.cut(1, 2);
     let count = write_until_newer_snapshots(&cluster, newest).await;
-    // openraft purges what it was asked to as soon as an attempt to send it has failed.
+    // openraft performs a requested log purge as soon as an attempt to send those entries has failed.
     let tried = cluster.net.streams(1, 2);
     let purged = || cluster.group(1).status().purged.map(|at| at.index);
     eventually("failed attempts", || {

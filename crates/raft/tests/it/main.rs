@@ -1,4 +1,4 @@
-//! Clusters in one process, with connections that can be cut and nodes that crash.
+//! In-process cluster tests with network partitions and node crashes.
 #![allow(clippy::unwrap_used, missing_docs)]
 
 mod failures;

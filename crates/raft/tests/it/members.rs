@@ -1,4 +1,4 @@
-//! Members come and go.
+//! Membership changes.
 
 use std::collections::BTreeSet;
 
@@ -29,7 +29,7 @@ async fn a_new_node_learns_votes_and_replaces_an_old_one() {
     group.promote(NodeId(4), PATIENCE).await.unwrap();
     cluster.all_show(0..50).await;
 
-    // An old follower goes; its vote goes with it.
+    // Remove one of the original followers, which also removes its vote.
     let gone = 1 + leader % 3;
     group.remove(Removal::of(NodeId(gone))).await.unwrap();
     let voters: BTreeSet<u64> = [1, 2, 3, 4].into_iter().filter(|id| *id != gone).collect();
@@ -41,7 +41,7 @@ async fn a_new_node_learns_votes_and_replaces_an_old_one() {
     assert!(!members.nodes.contains_key(&NodeId(gone)));
     let left: Vec<u64> = voters.iter().copied().collect();
     for id in &left {
-        eventually("all know", || {
+        eventually("all members know of the removal", || {
             !cluster
                 .group(*id)
                 .leadership()
@@ -52,7 +52,8 @@ async fn a_new_node_learns_votes_and_replaces_an_old_one() {
         .await;
     }
 
-    // One voter and the removed node are no majority: the voter asks for pre-votes, and not the removed node.
+    // One voter and the removed node are not a majority. The voter requests pre-votes, but not from the
+    // removed node.
     let alone = *left.iter().find(|id| **id != leader).unwrap();
     let asked_before = cluster.net.calls(alone, gone, CallKind::PreVote);
     let silent: Vec<u64> = left.iter().copied().filter(|id| *id != alone).collect();
@@ -65,7 +66,7 @@ async fn a_new_node_learns_votes_and_replaces_an_old_one() {
     .await;
     assert_eq!(cluster.net.calls(alone, gone, CallKind::PreVote), asked_before);
     assert!(!cluster.group(alone).leadership().is_leader);
-    // The other two are one: they go on without the removed node, which hears nothing more.
+    // The other two are a majority. They continue without the removed node, which receives nothing more.
     cluster.acknowledge(&silent, 100, 100).await;
     cluster.net.heal();
     assert!(cluster.read(alone).await.contains(&100));
@@ -83,7 +84,7 @@ async fn a_leader_that_removes_itself_hands_over() {
     assert_eq!(
         refused,
         Err(MembershipError::NoSpare),
-        "two voters have none to spare"
+        "two voters tolerate no failure"
     );
     let allowed = Removal {
         allow_no_spare: true,
@@ -131,7 +132,7 @@ async fn voters_that_do_not_answer_do_not_count_when_one_is_to_go() {
         id: NodeId(id),
         allow_no_spare: true,
     };
-    // With it two of three answer; without it one of two.
+    // With `other`, two of three voters respond. Without it, one of two.
     assert_eq!(
         group.may_remove(allowed(other)).await,
         Err(MembershipError::NoMajority)
@@ -145,7 +146,7 @@ async fn voters_that_do_not_answer_do_not_count_when_one_is_to_go() {
         Err(MembershipError::NoMajority)
     );
     assert_eq!(group.leadership().members.voters.len(), 3, "nothing was changed");
-    // The silent one may go: that makes nothing worse.
+    // The unresponsive voter can be removed, because that does not reduce the failure tolerance.
     group.remove(Removal::of(NodeId(silent))).await.unwrap();
     cluster.acknowledge(&[leader, other], 1, 100).await;
     cluster.net.heal();
@@ -158,7 +159,8 @@ async fn of_two_removals_at_once_that_leave_no_majority_together_one_is_refused(
     let leader = cluster.leader().await;
     let group = cluster.group(leader);
     let others: Vec<u64> = (1..=3).filter(|id| *id != leader).collect();
-    // Each alone leaves two that answer; together they would leave the leader alone, which nobody asked for.
+    // Each removal alone leaves two responsive voters. Together they would leave only the leader, which
+    // neither caller requested.
     let [first, second] = others[..] else {
         panic!("three voters")
     };

@@ -1,4 +1,4 @@
-//! Nodes come back with what their disks hold.
+//! Nodes restart from their disks.
 
 use std::time::Duration;
 
@@ -27,7 +27,7 @@ async fn all_nodes_crash_and_nothing_acknowledged_is_lost_on<S: States>() {
         cluster.crash(id).await;
     }
     cluster.open(1).await;
-    // Alone it cannot know what is committed, and says so.
+    // On its own the node cannot know what is committed, so recovery times out.
     let alone = cluster.group(1).wait_recovered(Duration::from_millis(300)).await;
     assert_eq!(alone, Err(ReadError::Timeout));
     for id in 2..=3 {
@@ -35,7 +35,7 @@ async fn all_nodes_crash_and_nothing_acknowledged_is_lost_on<S: States>() {
     }
     for id in 1..=3 {
         cluster.group(id).wait_recovered(PATIENCE).await.unwrap();
-        // Without a barrier: what this node had shown before the crash it shows again.
+        // Even without a barrier, the node shows everything that it showed before the crash.
         assert_eq!(ledger::read(&cluster.group(id)).len(), 50);
     }
     assert!(
@@ -137,7 +137,7 @@ async fn one_node_after_the_other_is_restarted_while_clients_write() {
     cluster.shutdown().await;
 }
 
-/// After a power failure the state may be ahead of the log: it was flushed, the log was not synced.
+/// After a power failure the state may be ahead of the log: the state was flushed but the log was not synced.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_log_that_ends_before_the_state_and_behind_the_snapshot_serves_all_others() {
     let small = RaftConfig {
@@ -150,7 +150,7 @@ async fn a_log_that_ends_before_the_state_and_behind_the_snapshot_serves_all_oth
         cluster.acknowledge(&[1, 2, 3], number, 10_000).await;
     }
     cluster.all_show(0..20).await;
-    // Far behind: what it lacks is to be purged everywhere.
+    // Node 2 falls so far behind that all other nodes purge the entries it lacks.
     cluster.crash(2).await;
     for number in 20..34 {
         cluster.acknowledge(&[1, 3], number, 10_000).await;
@@ -173,7 +173,8 @@ async fn a_log_that_ends_before_the_state_and_behind_the_snapshot_serves_all_oth
     cluster.shutdown().await;
 }
 
-/// The same, and where the state has gone on the log holds what an older leader wrote and nobody committed.
+/// As above, but at the indexes that the state has passed, the log has uncommitted entries from an older
+/// leader.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn entries_of_an_older_term_do_not_come_back_where_the_state_has_gone_past_them() {
     let mut cluster = Cluster::<RocksStates>::start(3, config()).await;
@@ -185,7 +186,7 @@ async fn entries_of_an_older_term_do_not_come_back_where_the_state_has_gone_past
     let others: Vec<u64> = (1..=3).filter(|id| *id != old).collect();
     let common = cluster.group(old).applied().unwrap().index;
     cluster.isolate(old);
-    // It writes them, and nobody else has them.
+    // The isolated leader appends these, and no other node receives them.
     let stale = (100..130).map(|number| command(number, 100)).collect();
     let unanswered = timeout(Duration::from_millis(300), cluster.group(old).propose_many(stale)).await;
     assert!(unanswered.is_err(), "a leader without followers answered");
@@ -204,7 +205,7 @@ async fn entries_of_an_older_term_do_not_come_back_where_the_state_has_gone_past
     for id in 1..=3 {
         cluster.crash(id).await;
     }
-    // What it wrote since was never synced, except for the state.
+    // Simulate that its later log writes were never synced, although its state was flushed.
     let log = cluster.log_of(old).await;
     done(|done| log.truncate_after(GROUP, Some(common), done)).await;
     done(|done| log.append(GROUP, stale, done)).await;
@@ -218,7 +219,7 @@ async fn entries_of_an_older_term_do_not_come_back_where_the_state_has_gone_past
     cluster.shutdown().await;
 }
 
-/// Somebody put it back from an older copy of its data, say.
+/// This happens, for example, if an operator restores the node from an older copy of its data.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_node_that_lost_what_it_had_acknowledged_ends_no_leader() {
     let mut cluster = MemCluster::start(3, config()).await;
@@ -234,7 +235,7 @@ async fn a_node_that_lost_what_it_had_acknowledged_ends_no_leader() {
     done(|done| log.truncate_after(GROUP, Some(last - 5), done)).await;
     drop(log);
     cluster.open(reverted).await;
-    // The others go on, under the same leader.
+    // The others continue under the same leader.
     let others: Vec<u64> = (1..=3).filter(|id| *id != reverted).collect();
     for number in 10..20 {
         cluster.acknowledge(&others, number, 100).await;
@@ -242,15 +243,15 @@ async fn a_node_that_lost_what_it_had_acknowledged_ends_no_leader() {
     let term = cluster.group(leader).leadership().term;
     let behind = cluster.group(reverted);
     let late = behind.read_barrier(Duration::from_secs(1)).await;
-    assert!(late.is_err(), "it has what its leader does not give it");
+    assert!(late.is_err(), "the reverted node must not catch up");
     assert_eq!(cluster.leader_among(&others).await, leader);
     assert_eq!(cluster.group(leader).leadership().term, term);
     cluster.shutdown().await;
 }
 
-/// Calls a log and waits until it has done it.
+/// Makes a log call and waits for its completion.
 async fn done(call: impl FnOnce(Completion)) {
     let (told, done) = tokio::sync::oneshot::channel();
     call(Box::new(move |result| told.send(result).unwrap()));
-    within("a call of a log", done).await.unwrap().unwrap();
+    within("a log call", done).await.unwrap().unwrap();
 }

@@ -1,5 +1,5 @@
-//! Faults put in on purpose show: `cargo test -p eunoe-raft --features sabotage`. They are selected per thread, so the
-//! clusters here run on one.
+//! Checks that injected bugs are observable: `cargo test -p eunoe-raft --features sabotage`. Bugs are
+//! selected per thread, so these clusters run on one thread.
 
 use std::time::Duration;
 

@@ -1,5 +1,5 @@
-//! The same seed gives the same run, to the millisecond: on one thread, with a clock that only the timers move, over
-//! engines without threads.
+//! The same seed gives the same run, to the millisecond. The test uses one thread, a clock that only timers
+//! advance, and engines without threads.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -18,10 +18,10 @@ use crate::support::{PATIENCE, command, eventually, peer};
 
 const GROUPS: [GroupId; 2] = [GroupId(1), GroupId(2)];
 const NODES: [u64; 3] = [1, 2, 3];
-/// Calls to the log and commits of states that a crash takes back.
+/// Number of non-durable log calls and unflushed state commits that survive a crash.
 const KEPT: usize = 1;
 
-/// What happened, one line each: when, in which group, on which node, and what.
+/// A trace of the run, one line per event: time, group, node and event.
 #[derive(Clone)]
 struct Trace {
     begun: Instant,
@@ -37,14 +37,14 @@ impl Trace {
             .push(format!("{at} group {group} node {node}: {what:?}"));
     }
 
-    /// Notes every change of `group` on `node` until it stops.
+    /// Records every change of `group` on `node` until it stops.
     fn follow(&self, node: u64, group: &GroupHandle) {
         let (trace, id) = (self.clone(), group.id());
         let (mut applied, mut leadership) = (group.watch_applied(), group.watch_leadership());
         tokio::spawn(async move {
             loop {
                 tokio::select! {
-                    // In this order, so that what changed at the same time is noted in the same order.
+                    // A fixed order, so that simultaneous changes are always recorded in the same order.
                     biased;
                     Ok(()) = applied.changed() => {
                         let at = *applied.borrow_and_update();
@@ -138,7 +138,7 @@ impl Seeded {
         self.running[&id].group(group).unwrap()
     }
 
-    /// The node of `among` that leads `group`, as soon as one does.
+    /// Waits until a node in `among` leads `group`, and returns it.
     async fn leader(&self, group: GroupId, among: &[u64]) -> u64 {
         let leads = |id: &u64| self.group(*id, group).leadership().is_leader;
         eventually("a leader", || among.iter().any(leads)).await;
@@ -160,7 +160,7 @@ impl Seeded {
         }
     }
 
-    /// Everybody shows `numbers` in all groups, each once.
+    /// Asserts that every node has each number below `numbers` exactly once in every group.
     async fn all_show(&self, numbers: u64) {
         for group in GROUPS {
             for id in NODES {
@@ -175,7 +175,7 @@ impl Seeded {
     }
 }
 
-/// Elections, proposals, a crash of each leader, and a snapshot for a node that was away.
+/// Runs elections, proposals, a crash of each leader, and a snapshot transfer to a node that was partitioned.
 async fn life() -> Vec<String> {
     let mut cluster = Seeded::start().await;
     let mut next = 0;
@@ -209,7 +209,7 @@ async fn life() -> Vec<String> {
     }
     cluster.net.heal();
     cluster.all_show(next).await;
-    // It shows what it was sent before it has answered.
+    // The node serves an installed snapshot before its response is sent.
     eventually("the answers to two snapshots", || {
         cluster.net.snapshots(away, true) >= 2
     })

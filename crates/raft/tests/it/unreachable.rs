@@ -1,4 +1,4 @@
-//! What a peer costs that cannot be reached.
+//! The cost of an unreachable peer.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -56,15 +56,16 @@ async fn it_is_tried_about_once_a_second_however_much_there_is_to_send() {
         }
         attempts.push((tried() - before, stored));
     }
-    // Ten seconds each, with proposals all the time: the pauses grow to a second, and no proposal cuts them short.
+    // Each period is ten seconds of continuous proposals. The backoff grows to a second, and proposals do not
+    // shorten it.
     let (last, stored) = attempts[2];
-    assert!(stored > 50, "nothing is there to be sent: {attempts:?}");
+    assert!(stored > 50, "too few entries to replicate: {attempts:?}");
     assert!((5..=15).contains(&last), "{attempts:?}");
 
-    // When it comes, it gets everything.
+    // When the absent node starts, it receives everything.
     let (absent, group) = open(ABSENT, &net, &dir).await;
     let all = || groups.iter().map(GroupHandle::applied).max().flatten();
-    eventually("the last proposal is there", || group.applied() == all()).await;
+    eventually("the last proposal is applied", || group.applied() == all()).await;
     for raft in [absent, first.0, second.0] {
         within("shutdown", raft.shutdown()).await;
     }

@@ -1,4 +1,5 @@
-//! An answer that is cut off while it is under way: streams go on for as long as their callers like.
+//! A response body that can be aborted while in progress. Otherwise a stream would last as long as its caller
+//! wants.
 
 use std::pin::Pin;
 use std::task::{Context, Poll};
@@ -13,12 +14,12 @@ use tonic::codegen::http::{HeaderMap, Response};
 
 struct Ending {
     body: Body,
-    /// Why it ends, once it does.
+    /// Resolves to the status that aborts the body.
     end: BoxFuture<'static, Status>,
     is_over: bool,
 }
 
-/// The same answer, which ends with a status as soon as there is one.
+/// Wraps a response so that it ends with a status as soon as `end` resolves.
 pub(super) fn until(response: Response<Body>, end: BoxFuture<'static, Status>) -> Response<Body> {
     response.map(|body| {
         let is_over = false;
@@ -59,7 +60,7 @@ mod tests {
 
     use super::*;
 
-    /// A stream on which nothing comes.
+    /// A body that never yields a frame.
     struct Silence;
 
     impl HttpBody for Silence {
@@ -74,7 +75,7 @@ mod tests {
         }
     }
 
-    /// The status that the stream ends with; none while it goes on.
+    /// Returns the status that the stream ends with, or `None` while it continues.
     fn last_status(end: BoxFuture<'static, Status>) -> Option<Code> {
         let mut body = until(Response::new(Body::new(Silence)), end).into_body();
         let frame = poll_fn(|context| Pin::new(&mut body).poll_frame(context)).now_or_never()?;
@@ -84,7 +85,7 @@ mod tests {
 
     #[test]
     fn a_stream_ends_with_the_status_that_cuts_it_off() {
-        let refused = ready(Status::permission_denied("no longer")).boxed();
+        let refused = ready(Status::permission_denied("access revoked")).boxed();
         assert_eq!(last_status(refused), Some(Code::PermissionDenied));
         assert_eq!(last_status(pending().boxed()), None);
     }

@@ -1,4 +1,4 @@
-//! Calls that append many messages: a result for each, in the order of the requests.
+//! Calls that append many messages. Each message gets a result, in request order.
 
 use std::pin::pin;
 use std::time::Duration;
@@ -23,14 +23,14 @@ use super::status::{to_rpc_status, to_status};
 use super::{auth, convert, input};
 use crate::tls::ClientIdentity;
 
-/// Results that wait for a slow caller.
+/// Number of results buffered for a slow caller.
 const BUFFER: usize = 64;
-/// How often a stream is told who leads: each time takes a look into the state.
+/// Minimum interval between leader hints on a stream. Each hint requires a state lookup.
 const LEADER_TOLD: Duration = Duration::from_secs(1);
 
 type Stored = BoxFuture<'static, ApiResult<Ack>>;
 
-/// One message's result.
+/// Converts one message's result.
 pub(super) fn result(stored: ApiResult<Ack>, faults: &Faults) -> AppendResult {
     let result = match stored {
         Ok(ack) => append_result::Result::Ack(convert::ack(&ack)),
@@ -39,7 +39,7 @@ pub(super) fn result(stored: ApiResult<Ack>, faults: &Faults) -> AppendResult {
     AppendResult { result: Some(result) }
 }
 
-/// Hands in one message. One that is malformed refuses the later ones of its conversation.
+/// Submits one message. A malformed message causes the later ones of its conversation to be rejected.
 async fn hand_in(sequencer: &mut Sequencer, message: Option<MessageInput>) -> Stored {
     let Some(message) = message else {
         return std::future::ready(Err(ApiError::invalid("message", "must be set"))).boxed();
@@ -59,7 +59,8 @@ async fn hand_in(sequencer: &mut Sequencer, message: Option<MessageInput>) -> St
     }
 }
 
-/// Appends a batch. Also says who leads the group of the first message that is stored, if another node does.
+/// Appends a batch. Also returns a leader hint for the first stored message's group, if another node leads
+/// it.
 pub(super) async fn batch(
     edge: &Edge,
     tenant: &TenantId,
@@ -93,7 +94,7 @@ pub(super) struct AppendStream {
 type Answer = Result<StreamAppendResponse, Status>;
 
 impl AppendStream {
-    /// Serves the stream in a task of its own.
+    /// Serves the stream in its own task.
     pub(super) fn serve(self) -> ReceiverStream<Answer> {
         let (out, answers) = mpsc::channel(BUFFER);
         tokio::spawn(async move {
@@ -101,11 +102,12 @@ impl AppendStream {
             let identity = self.identity.clone();
             let served = tokio::select! {
                 served = self.run(&out) => served,
-                // What was handed in goes on; its acks are lost with the stream, as they may be.
+                // Submitted messages are still processed. Their acks are lost with the stream, which callers
+                // must expect.
                 error = auth::expired(identity) => Err(error),
             };
             if let Err(error) = served {
-                // A caller that is gone needs no reason.
+                // If the caller has disconnected, the error is not needed.
                 let _gone = out.send(Err(to_status(&error, &faults))).await;
             }
         });
@@ -132,11 +134,12 @@ impl AppendStream {
                     return Err(ApiError::invalid("tenant", "must stay the same in a stream"));
                 }
                 if sequencer.is_full() {
-                    let message = "the stream has too many conversations with refused messages";
+                    let message = "the stream has too many conversations with rejected messages";
                     return Err(ApiError::exhausted("STREAM_CONVERSATIONS", message, 0));
                 }
                 let mut handing_in = pin!(hand_in(&mut sequencer, request.message));
-                // An author who is new may wait for a key: what is stored meanwhile is acknowledged all the same.
+                // A new author may have to wait for a key. Keep acknowledging stored messages in the
+                // meantime.
                 let handed_in = loop {
                     tokio::select! {
                         biased;
@@ -161,7 +164,7 @@ impl AppendStream {
                 request = next(&mut self.requests), if room && !ended => match request {
                     Ok(Some(request)) => pending = Some(request),
                     Ok(None) => ended = true,
-                    // What came before it is answered first.
+                    // Respond to the earlier requests first.
                     Err(error) => (ended, failed) = (true, Some(error)),
                 },
                 else => return failed.map_or(Ok(()), Err),
@@ -170,17 +173,17 @@ impl AppendStream {
     }
 }
 
-/// Makes the answers of a stream.
+/// Builds the responses of a stream.
 struct Answers {
     edge: Edge,
     faults: Faults,
-    /// When the caller is told again who leads.
+    /// The earliest time for the next leader hint.
     tell_leader: Instant,
 }
 
 impl Answers {
-    /// Hands on the next answer once the caller has room for it; says whether he is still there. Nothing is lost if this is dropped before
-    /// it is done.
+    /// Sends the next response once the channel has capacity. Returns whether the caller is still connected.
+    /// Cancel-safe.
     async fn hand_on(&mut self, stored: &mut FuturesOrdered<Stored>, out: &mpsc::Sender<Answer>) -> bool {
         let Ok(place) = out.reserve().await else {
             return false;
@@ -205,8 +208,8 @@ impl Answers {
     }
 }
 
-/// The next request; an error for one that cannot be read. A broken connection ends a stream like its end does: what
-/// was handed in goes on.
+/// Returns the next request, or an error if it cannot be decoded. A broken connection is treated like the end
+/// of the stream: submitted messages are still processed.
 async fn next(requests: &mut Streaming<StreamAppendRequest>) -> ApiResult<Option<StreamAppendRequest>> {
     match requests.message().await {
         Ok(request) => Ok(request),

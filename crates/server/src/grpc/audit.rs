@@ -19,12 +19,12 @@ pub struct Audits {
 }
 
 impl Audits {
-    /// Serves `log`.
+    /// Creates a service for `log`.
     pub fn new(log: Arc<dyn Audit>, faults: Faults) -> Self {
         Self { log, faults }
     }
 
-    /// Lets known callers through, and answers.
+    /// Runs `handler` for an authenticated caller.
     async fn answer<Q, A>(
         &self,
         request: Request<Q>,
@@ -37,22 +37,26 @@ impl Audits {
 
 pub(super) fn api_error(error: Unpublished) -> ApiError {
     match error {
-        Unpublished::NotYet => {
-            ApiError::unavailable("NO_CHECKPOINT", "the node has no checkpoint of the log yet")
-        }
-        Unpublished::NoSuchTile => ApiError::not_found("path", "the log has no such tile"),
+        Unpublished::NotYet => ApiError::unavailable(
+            "NO_CHECKPOINT",
+            "the node has no checkpoint of the transparency log yet",
+        ),
+        Unpublished::NoSuchTile => ApiError::not_found("path", "the transparency log has no such tile"),
         Unpublished::NotDestroyed => {
             ApiError::precondition("NOT_DESTROYED", "the erasure is not DESTROYED yet")
         }
-        Unpublished::NotCosigned => ApiError::unavailable("NOT_COSIGNED", "too few nodes signed the log"),
+        Unpublished::NotCosigned => {
+            ApiError::unavailable("NOT_COSIGNED", "too few nodes have cosigned the transparency log")
+        }
         Unpublished::TooManyPlaces => ApiError::precondition(
             "TOO_MANY_PLACES",
-            "the log has more entries about places than a report has room for, and stays as it is; a later release may have more room",
+            "the transparency log has more residency entries than fit in a report, and they cannot be \
+             removed; a later release may raise the limit",
         ),
         Unpublished::Incomplete => ApiError::new(
             ErrorCode::Internal,
             "RECEIPT_INCOMPLETE",
-            "the log's entries make no receipt or report of that",
+            "the transparency log's entries do not form a complete receipt or report",
         ),
         Unpublished::NotTaken(error) => error.into(),
         Unpublished::Fault(fault) => fault.into(),

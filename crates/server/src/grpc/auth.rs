@@ -1,4 +1,5 @@
-//! Who may call what. Nothing is open by default; every refusal says which role was needed.
+//! Authorisation: which roles may call which methods. Access is denied by default, and every denial names the
+//! required role.
 
 use std::time::SystemTime;
 
@@ -13,28 +14,30 @@ use crate::grpc::status::Respond as _;
 use crate::oidc::TokenError;
 use crate::tls::ClientIdentity;
 
-/// Everybody who is known.
+/// All authenticated callers.
 const ALL: &[Role] = &Role::ALL;
-/// Who stores messages, for those who wrote them.
+/// Roles that store messages on behalf of their authors.
 const WRITERS: &[Role] = &[Role::Platform];
-/// Who sees content: a platform for its purposes, people where they take part.
+/// Roles that read content: a platform for its purposes, and people in the conversations that they
+/// participate in.
 const READERS: &[Role] = &[Role::Platform, Role::Agent, Role::Subject];
-/// Who may ask for an erasure and follow it; the service says who may ask for which.
+/// Roles that may request and follow an erasure. The service decides which role may erase which target.
 const ERASERS: &[Role] = &[Role::Dpo, Role::Platform, Role::Subject];
-/// Who sees the erasures of others.
+/// Roles that see erasures requested by others.
 const CASE_WORKERS: &[Role] = &[Role::Dpo, Role::Platform];
-/// Who decides for the controller. A short retention erases much: whoever only writes must not be able to.
+/// Roles that set retention rules for the controller. A short retention period erases a lot of data, so a
+/// role that only writes must not be able to set one.
 const RULERS: &[Role] = &[Role::Dpo];
-/// Who sees what was decided.
+/// Roles that read retention rules.
 const RULE_READERS: &[Role] = &[Role::Dpo, Role::Platform, Role::Auditor];
 const OPERATORS: &[Role] = &[Role::Operator];
-/// The status of a cluster holds nothing that a client must not see.
+/// The cluster status contains nothing that must be hidden from a client.
 const OBSERVERS: &[Role] = &[Role::Operator, Role::Platform];
 
-/// Who checks what a cluster did. The log names nobody.
+/// Roles that audit the cluster. The transparency log names no person.
 const AUDITORS: &[Role] = &[Role::Auditor, Role::Dpo, Role::Operator];
 
-/// A method and who may call it.
+/// A method and the roles that may call it.
 type Row = (&'static str, &'static [Role]);
 
 /// Every method that a client can call, by service. A method without a row cannot be called.
@@ -122,15 +125,15 @@ const METHODS: &[(&str, &[Row])] = &[
     ),
 ];
 
-/// Services that need no key: a node answers their calls before it has the root. What one of their methods needs of it, that
-/// method asks for.
+/// Services that need no key, which a node serves before it has the root. A method that does need the root
+/// checks for it itself.
 const WORK_SEALED: [&str; 3] = [
     "eunoe.cluster.v1.ClusterService",
     "grpc.health.v1.Health",
     "grpc.reflection.v1.ServerReflection",
 ];
 
-/// Methods that answer with what people wrote, or with their names.
+/// Methods that return people's content or names.
 const CONTENT: [&str; 6] = [
     "GetConversation",
     "ListConversations",
@@ -140,22 +143,22 @@ const CONTENT: [&str; 6] = [
     "TailConversation",
 ];
 
-/// The method of conversations with this path: each of them needs a majority of a data group.
+/// Returns the name of the chat method with this path. Every chat method needs a quorum of a data group.
 fn chat_method(path: &str) -> Option<&str> {
     path.strip_prefix("/eunoe.chat.v1.ChatService/")
 }
 
-/// Whether the method with this path is about conversations.
+/// Returns whether the method with this path belongs to the chat service.
 pub(super) fn is_chat(path: &str) -> bool {
     chat_method(path).is_some()
 }
 
-/// Whether the method with this path reads content.
+/// Returns whether the method with this path reads content.
 pub(super) fn reads_content(path: &str) -> bool {
     chat_method(path).is_some_and(|method| CONTENT.contains(&method))
 }
 
-/// Whether a node without the root answers the method with this path.
+/// Returns whether a node without the root serves the method with this path.
 pub(super) fn works_sealed(path: &str) -> bool {
     let service = path.strip_prefix('/').and_then(|path| path.split_once('/'));
     service.is_some_and(|(service, _)| WORK_SEALED.contains(&service))
@@ -169,16 +172,16 @@ pub fn roles(path: &str) -> Option<&'static [Role]> {
     Some(roles)
 }
 
-/// The caller, as the [`Gate`](super::Gate) let it through.
+/// Returns the caller's identity, as authenticated by the [`Gate`](super::Gate).
 pub(super) fn caller<T>(request: &Request<T>) -> ApiResult<ClientIdentity> {
     let identity = request.extensions().get::<ClientIdentity>().cloned();
     identity.ok_or_else(|| {
-        let message = "the caller did not prove who it is";
+        let message = "the caller is not authenticated";
         ApiError::new(ErrorCode::Unauthenticated, "NO_IDENTITY", message)
     })
 }
 
-/// What a known caller is answered; a fault in an error stops the node.
+/// Runs `handler` for an authenticated caller. An error that carries a fault shuts the node down.
 pub(super) async fn answered<Q, A>(
     faults: &Faults,
     request: Request<Q>,
@@ -191,7 +194,7 @@ pub(super) async fn answered<Q, A>(
     faults.answer(answered)
 }
 
-/// The tenant that a request names, if the caller may act for it.
+/// Returns the tenant named in a request, if the caller may act for it.
 pub(super) fn tenant(identity: &ClientIdentity, name: &str) -> ApiResult<TenantId> {
     let tenant = TenantId::new(name).map_err(|error| ApiError::invalid("tenant", error.to_string()))?;
     if identity.tenant.includes(&tenant) {
@@ -202,7 +205,7 @@ pub(super) fn tenant(identity: &ClientIdentity, name: &str) -> ApiResult<TenantI
     }
 }
 
-/// What the caller may see of its tenant's conversations. Those of [`READERS`] only; all others see nothing.
+/// Returns which of its tenant's conversations the caller may read. Only roles in [`READERS`] may read any.
 pub(super) fn reader(identity: &ClientIdentity) -> ApiResult<Reader> {
     match (identity.role, &identity.subject) {
         (Role::Platform, _) => Ok(Reader::Tenant),
@@ -210,13 +213,13 @@ pub(super) fn reader(identity: &ClientIdentity) -> ApiResult<Reader> {
         (Role::Subject, Some(subject)) => Ok(Reader::Visitor(subject.clone())),
         (Role::Agent | Role::Subject, None) => Err(person_needed()),
         (Role::Dpo | Role::Auditor | Role::Operator, _) => {
-            let message = "this role never sees content";
+            let message = "this role may not read content";
             Err(ApiError::new(ErrorCode::PermissionDenied, "ROLE", message))
         }
     }
 }
 
-/// Refuses a person who names somebody else.
+/// Rejects a person who names another subject.
 pub(super) fn only_self(reader: &Reader, field: &str, subject: &str) -> ApiResult<()> {
     match reader {
         Reader::Tenant => Ok(()),
@@ -233,11 +236,11 @@ pub(super) fn only_self(reader: &Reader, field: &str, subject: &str) -> ApiResul
 }
 
 fn person_needed() -> ApiError {
-    let message = "this role needs a token that names the person; a certificate names none";
+    let message = "this role requires a token that identifies the person; a certificate does not";
     ApiError::new(ErrorCode::PermissionDenied, "SUBJECT", message)
 }
 
-/// Ends with the caller's token; never for a caller who is known by a certificate.
+/// Completes when the caller's token expires. Never completes for a caller authenticated by certificate.
 pub(super) async fn expired(identity: ClientIdentity) -> ApiError {
     let left = identity
         .until
@@ -249,7 +252,7 @@ pub(super) async fn expired(identity: ClientIdentity) -> ApiError {
     TokenError::Expired.into()
 }
 
-/// A stream that ends with the caller's token at the latest.
+/// Wraps a stream so that it ends when the caller's token expires, at the latest.
 pub(super) fn until_expired<T>(
     identity: ClientIdentity,
     items: impl Stream<Item = ApiResult<T>> + Unpin,
@@ -281,7 +284,7 @@ mod tests {
         let files = services.map(|set| FileDescriptorSet::decode(set).unwrap().file);
         let mut seen = 0;
         for file in files.iter().flatten() {
-            // Nodes only: it has its own listener.
+            // The peer service is for nodes only and has its own listener.
             if file.package() == "eunoe.peer.v1" {
                 continue;
             }

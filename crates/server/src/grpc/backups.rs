@@ -1,4 +1,4 @@
-//! Backups as operators see them: sets, and what the cluster survives with them.
+//! Backups as reported to operators: backup sets and the cluster's fault tolerance.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -18,10 +18,10 @@ use tonic::Status;
 
 use super::status::to_status;
 
-/// How often a caller hears how far a long call is: a stream that is silent for long is taken for a broken one.
+/// Interval between progress updates of a long call. A stream that is idle for too long is treated as broken.
 const TICK: Duration = Duration::from_secs(1);
 
-/// Backups, where the node has a destination.
+/// Returns the backup subsystem, if the node has a destination.
 pub(super) fn configured(backups: Option<&Arc<Backups>>) -> ApiResult<Arc<Backups>> {
     backups.cloned().ok_or_else(|| {
         ApiError::precondition(
@@ -31,7 +31,7 @@ pub(super) fn configured(backups: Option<&Arc<Backups>>) -> ApiResult<Arc<Backup
     })
 }
 
-/// Tells how far `work` is until it ends, and then what came of it. It stops when nobody listens.
+/// Streams the progress of `work`, then its result. The work is cancelled when the stream is dropped.
 pub(super) fn told<T: Send + 'static>(
     work: BoxFuture<'static, ApiResult<T>>,
     counter: Arc<AtomicU64>,
@@ -108,7 +108,7 @@ pub(super) fn drilled(drilled: &Drilled, survival: proto::Survival) -> proto::Dr
     }
 }
 
-/// What the cluster survives, with `root` and `nodes` as they were just seen.
+/// Returns the cluster's fault tolerance, given the just-observed `root` and `nodes`.
 pub(super) fn survival(
     control: &GroupHandle,
     root: Option<proto::Root>,
@@ -123,7 +123,7 @@ pub(super) fn survival(
     })
 }
 
-/// Sites without whose vaults fewer shares are left than it takes.
+/// Returns the sites whose loss would leave fewer shares than the threshold.
 fn fatal_sites(root: &proto::Root, nodes: &[proto::Node]) -> Vec<String> {
     let of_holder = |id: &u64| nodes.iter().find(|node| node.id == *id);
     let mut sites: Vec<&str> = root

@@ -31,7 +31,7 @@ pub struct Chat {
 type Answers<T> = BoxStream<'static, Result<T, Status>>;
 
 impl Chat {
-    /// Serves `edge`.
+    /// Creates a service for `edge`.
     pub fn new(edge: Edge, faults: Faults) -> Self {
         Self { edge, faults }
     }
@@ -110,7 +110,7 @@ impl Chat {
         })
     }
 
-    /// Also says who leads the conversation's group, if another node does.
+    /// Also returns a leader hint if another node leads the conversation's group.
     async fn append(
         &self,
         request: Request<proto::AppendMessageRequest>,
@@ -218,7 +218,7 @@ impl Chat {
             .boxed())
     }
 
-    /// Also says who leads the conversation's group, if another node does.
+    /// Also returns a leader hint if another node leads the conversation's group.
     async fn messages(
         &self,
         request: Request<proto::ListMessagesRequest>,
@@ -242,7 +242,7 @@ impl Chat {
         };
         let leader = match &name {
             ConversationName::Id(id) => self.edge.leader_elsewhere(id),
-            // Whoever knows no id cannot tell what else the node leads.
+            // Without the id, a caller cannot determine which other conversations the hint applies to.
             ConversationName::ExternalRef(_) => None,
         };
         Ok((response, leader))

@@ -1,4 +1,4 @@
-//! Answers as the protocol has them.
+//! Conversions from edge results to protocol messages.
 
 use eunoe_core::data::{ConversationState, ParticipantKind, Profile, RedactionReason, Standing};
 use eunoe_node::chat::{
@@ -9,7 +9,7 @@ use eunoe_proto::chat as proto;
 use eunoe_types::TimeMs;
 use prost_types::Timestamp;
 
-/// A moment.
+/// A timestamp.
 pub(super) fn timestamp(at: TimeMs) -> Timestamp {
     Timestamp {
         seconds: i64::try_from(at.0 / 1_000).unwrap_or(i64::MAX),
@@ -25,7 +25,7 @@ fn kind(kind: ParticipantKind) -> proto::ParticipantKind {
     }
 }
 
-/// Somebody who takes part.
+/// A participant.
 pub(super) fn participant(view: ParticipantView) -> proto::Participant {
     let (subject, state) = match view.subject {
         Opened::Ok(subject) => (subject, proto::ContentState::Ok),
@@ -77,7 +77,7 @@ pub(super) fn message(view: MessageView) -> proto::Message {
         .count();
     let state = match erased {
         _ if matches!(view.standing, Standing::Redacted { .. }) => proto::ContentState::Redacted,
-        // A message has at least one part: one that shows none has lost them all.
+        // A message has at least one part, so one without any has had them all erased.
         _ if erased == view.parts.len() => proto::ContentState::Erased,
         0 => proto::ContentState::Ok,
         _ => proto::ContentState::PartlyErased,
@@ -123,7 +123,7 @@ pub(super) fn piece(piece: Piece) -> proto::GetAttachmentResponse {
     }
 }
 
-/// What an edit came to.
+/// The result of an edit.
 pub(super) fn edited(edited: &Edited) -> proto::EditMessageResponse {
     proto::EditMessageResponse {
         message_id: edited.id.to_string(),
@@ -140,7 +140,7 @@ pub(super) fn edited(edited: &Edited) -> proto::EditMessageResponse {
     }
 }
 
-/// What a redaction came to.
+/// The result of a redaction.
 pub(super) fn redacted(redacted: &Redacted) -> proto::RedactMessageResponse {
     proto::RedactMessageResponse {
         message_id: redacted.id.to_string(),

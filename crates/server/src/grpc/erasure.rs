@@ -35,7 +35,8 @@ pub struct Erasures {
 }
 
 impl Erasures {
-    /// Serves `edge`; receipts are of `log`. `exports` says whether the node exports key trees before it destroys a root.
+    /// Creates a service for `edge` that builds receipts from `log`. `exports` indicates whether the node
+    /// exports key trees before it destroys a root.
     pub fn new(edge: Edge, log: Arc<dyn Audit>, faults: Faults, exports: bool) -> Self {
         Self {
             edge,
@@ -106,7 +107,7 @@ impl Erasures {
         let request = request.into_inner();
         let tenant = optional_tenant(&caller, &request.tenant)?;
         let id = ErasureId(input::id16("erasure_id", &request.erasure_id)?);
-        // That the caller may see it.
+        // Check that the caller may see the erasure.
         self.edge
             .erasure(tenant.as_ref(), &id, &viewer(&caller, &request.ticket)?)
             .await?;
@@ -160,8 +161,8 @@ impl Erasures {
     }
 }
 
-/// The tenant that a request names; without one the caller's own, or none for a caller who may act for all: an erasure
-/// is named by its id alone.
+/// Returns the tenant named in a request. If none is named, returns the caller's own, or `None` for a caller
+/// that may act for all tenants: an erasure's id alone identifies it.
 fn optional_tenant(caller: &ClientIdentity, name: &str) -> ApiResult<Option<TenantId>> {
     match (&caller.tenant, name) {
         (TenantScope::Any, "") => Ok(None),
@@ -170,13 +171,13 @@ fn optional_tenant(caller: &ClientIdentity, name: &str) -> ApiResult<Option<Tena
     }
 }
 
-/// Whose erasures a caller sees: a subject only what it asked for itself.
+/// Returns which erasures a caller may see. A subject sees only those that it requested.
 fn viewer(caller: &ClientIdentity, ticket: &str) -> ApiResult<ErasureViewer> {
     let ticket = match ticket {
         "" => None,
         ticket => {
             let problem =
-                |_| ApiError::invalid("ticket", "must be the ticket that the request gave, or empty");
+                |_| ApiError::invalid("ticket", "must be the ticket that the request returned, or empty");
             Some(Ticket::parse(ticket.as_bytes()).map_err(problem)?)
         }
     };
@@ -189,7 +190,7 @@ fn viewer(caller: &ClientIdentity, ticket: &str) -> ApiResult<ErasureViewer> {
     })
 }
 
-/// A subject may ask for itself and nothing else.
+/// A subject may request only its own erasure.
 fn check_target(caller: &ClientIdentity, target: &ErasureTarget) -> ApiResult<()> {
     let own = match (caller.role, target) {
         (Role::Dpo | Role::Platform, _) => return Ok(()),
@@ -199,7 +200,7 @@ fn check_target(caller: &ClientIdentity, target: &ErasureTarget) -> ApiResult<()
     if own {
         return Ok(());
     }
-    let message = "the caller may ask for its own erasure only";
+    let message = "the caller may request only its own erasure";
     Err(ApiError {
         field: Some("target".into()),
         ..ApiError::new(ErrorCode::PermissionDenied, "SUBJECT", message)
@@ -215,7 +216,7 @@ pub(super) fn erasure_request(
         return Err(ApiError::invalid("reason", "must be one of the known reasons"));
     }
     if reason == proto::ErasureReason::Retention {
-        let problem = "is that of erasures which the cluster begins itself, by PolicyService's rules";
+        let problem = "is reserved for erasures that the cluster starts itself, under PolicyService's rules";
         return Err(ApiError::invalid("reason", problem));
     }
     input::bounded("request_id", &request.request_id, 0, limits::REFERENCE_BYTES_MAX)?;
@@ -246,7 +247,7 @@ pub(super) fn erasure_request(
             if request.request_id.is_empty() {
                 return Err(ApiError::invalid(
                     "request_id",
-                    "must be set: a second person repeats it",
+                    "must be set: a second person confirms by repeating it",
                 ));
             }
             ErasureTarget::Tenant
@@ -258,7 +259,7 @@ pub(super) fn erasure_request(
     check_target(caller, &target)?;
     let is_tenant = matches!(target, ErasureTarget::Tenant);
     if is_tenant && caller.by_token && caller.subject.is_none() {
-        let message = "a tenant's erasure takes people: the token must name one";
+        let message = "a tenant's erasure must be requested by people: the token must identify a person";
         return Err(ApiError::new(ErrorCode::PermissionDenied, "SUBJECT", message));
     }
     Ok(ErasureRequest {
@@ -274,7 +275,8 @@ pub(super) fn erasure_request(
     })
 }
 
-/// An erasure as the protocol has it; `exports` says whether key trees are exported before roots are destroyed.
+/// Converts an erasure to its protocol message. `exports` indicates whether key trees are exported before
+/// roots are destroyed.
 fn erasure(view: ErasureView, exports: bool) -> proto::Erasure {
     let row = view.row;
     let held = row.hold_s > 0 && row.fenced.1 > 0;

@@ -1,4 +1,4 @@
-//! Requests as fuzzers send them: bytes of a protobuf message, checked as a service checks it.
+//! Fuzz targets for requests: protobuf bytes, validated as a service validates them.
 
 use super as grpc;
 use eunoe_node::api_error::ApiResult;
@@ -11,7 +11,7 @@ use super::{auth, erasure, input, policy, response};
 use crate::tls::fuzzing::REALM;
 use crate::tls::{ClientIdentity, TenantScope};
 
-/// Requests whose content is checked beyond what protobuf says.
+/// Requests with validation beyond protobuf decoding.
 pub(crate) const REQUESTS: &[Reader] = &[
     ("message", |bytes| checked(bytes, input::message)),
     ("new conversation", |bytes| {
@@ -67,12 +67,12 @@ pub(crate) const REQUESTS: &[Reader] = &[
     }),
 ];
 
-/// Whether a header's text is a time that a caller waits.
+/// Returns whether a header value is a valid timeout.
 pub(crate) fn is_timeout(bytes: &Bytes) -> bool {
     text(bytes).is_ok_and(|text| response::timeout(text).is_some())
 }
 
-/// Whether the bytes are a request that passes; a refusal must name a field.
+/// Returns whether the bytes are a valid request. Asserts that a validation error names a field.
 fn checked<M: Message + Default, T>(bytes: &Bytes, check: impl Fn(M) -> ApiResult<T>) -> bool {
     let Ok(request) = M::decode(bytes.clone()) else {
         return false;
@@ -80,7 +80,7 @@ fn checked<M: Message + Default, T>(bytes: &Bytes, check: impl Fn(M) -> ApiResul
     match check(request) {
         Ok(_) => true,
         Err(error) => {
-            assert!(error.field.is_some(), "a refusal names no field");
+            assert!(error.field.is_some(), "the error names no field");
             false
         }
     }

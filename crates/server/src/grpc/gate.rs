@@ -1,8 +1,9 @@
-//! The gate of the client listener: every request of every service passes it, or is answered here.
+//! The gate of the client listener. Every request of every service either passes it or is rejected here.
 //!
-//! It finds out who calls (certificate, token, or both), looks the method up in the table of roles, refuses what a node
-//! without the root cannot do, and only then puts a [`ClientIdentity`] among the request's extensions. Services take the
-//! caller from there and from nowhere else, so that what came past the gate some other way is nobody.
+//! The gate authenticates the caller (by certificate, token or both), looks up the method in the role table
+//! and rejects calls that a node without the root cannot serve. Only then does it add a [`ClientIdentity`] to
+//! the request's extensions. Services read the caller only from there, so a request that bypassed the gate is
+//! unauthenticated.
 
 use std::task::{Context, Poll};
 
@@ -27,10 +28,10 @@ use super::status::to_status;
 use crate::oidc::{Issuer, TokenError};
 use crate::tls::{ClientConnection, ClientIdentity, Proved, TenantScope};
 
-/// The roles that may call a method, by its path; nothing for a method that does not exist.
+/// Returns the roles that may call a method, by its path. `None` if the method does not exist.
 pub type Roles = fn(&str) -> Option<&'static [Role]>;
 
-/// Lets callers through to the services. A layer for [`crate::serve::client_server`].
+/// Admits callers to the services. A layer for [`crate::serve::client_server`].
 #[derive(Clone)]
 pub struct Gate {
     issuer: Option<Issuer>,
@@ -40,10 +41,10 @@ pub struct Gate {
     faults: Faults,
 }
 
-/// Who calls.
+/// An authenticated caller.
 struct Caller {
     identity: ClientIdentity,
-    /// Everybody whom the answer is handed to.
+    /// All parties that receive the response.
     recipients: Vec<Recipient>,
 }
 
@@ -58,8 +59,9 @@ impl Caller {
 }
 
 impl Gate {
-    /// A gate that takes tokens of `issuer`, if there is one, and looks methods up in `roles`. Until `health` says that the
-    /// node serves, it is for operators alone; `readers` says for which countries it is, and counts what each reads.
+    /// Creates a gate that accepts tokens from `issuer`, if any, and looks up methods in `roles`. Until
+    /// `health` reports that the node is serving, only operator calls pass. `readers` holds the permitted
+    /// countries and counts reads by country.
     pub fn new(issuer: Option<Issuer>, roles: Roles, health: Health, readers: Readers) -> Self {
         Self {
             issuer,
@@ -72,7 +74,7 @@ impl Gate {
 
     fn admit<B>(&self, request: &Request<B>) -> Result<Caller, Status> {
         let refuse = |error| to_status(&error, &self.faults);
-        // Who calls comes first: nobody learns from a stranger's call which methods there are.
+        // Authenticate first, so that an unauthenticated caller cannot discover which methods exist.
         let connection = request.extensions().get::<Proved<ClientConnection>>();
         let connection = connection.map(|proved| &proved.identity);
         let caller = self.caller(connection, request.headers()).map_err(refuse)?;
@@ -109,7 +111,7 @@ impl Gate {
             let certified = certified.ok_or_else(nobody)?;
             return Ok(Caller::new(certified.clone(), None));
         };
-        // A token is never ignored in favour of the certificate, whatever is wrong with it.
+        // An invalid token fails the call. There is never a fallback to the certificate.
         let issuer = self.issuer.as_ref().ok_or(TokenError::Issuer)?;
         let named = issuer.verify(token)?;
         if let Some(certified) = certified {
@@ -118,20 +120,21 @@ impl Gate {
         if let Some(connection) = connection {
             connection.proved.cancel();
         }
-        // What is read goes to whoever has the certificate, for a person who may be elsewhere.
+        // The response goes to the certificate's holder, on behalf of a person who may be in another country.
         Ok(Caller::new(named, certified))
     }
 }
 
-/// Another node may have the root; if none has, `ClusterService` says why.
+/// The error for a node without the root. Another node may have it; if none does, `ClusterService` reports
+/// why.
 fn sealed() -> ApiError {
     ApiError {
         retry: Retry::OtherNode,
-        ..ApiError::unavailable("NODE_SEALED", "this node has no root key yet; ask another one")
+        ..ApiError::unavailable("NODE_SEALED", "this node has no root key yet; try another node")
     }
 }
 
-/// Each call would wait until its time is over, and learn nothing.
+/// Fails fast without a quorum. Otherwise each call would time out with no explanation.
 fn without_majority(stopped: &Impairment) -> ApiError {
     ApiError {
         retry: Retry::AfterMs(1_000),
@@ -140,11 +143,11 @@ fn without_majority(stopped: &Impairment) -> ApiError {
 }
 
 fn nobody() -> ApiError {
-    let message = "the caller did not prove who it is";
+    let message = "the caller is not authenticated";
     ApiError::new(ErrorCode::Unauthenticated, "NO_IDENTITY", message)
 }
 
-/// The token of the request, if it has an authorization.
+/// Returns the request's bearer token, if it has an authorization header.
 fn bearer(headers: &HeaderMap) -> Result<Option<&str>, TokenError> {
     let mut values = headers.get_all(AUTHORIZATION).iter();
     let value = match (values.next(), values.next()) {
@@ -158,7 +161,7 @@ fn bearer(headers: &HeaderMap) -> Result<Option<&str>, TokenError> {
     }
 }
 
-/// A token beside a certificate narrows what the certificate allows, and never widens it.
+/// Checks that a token sent with a certificate only narrows what the certificate allows.
 fn covers(certified: &ClientIdentity, named: &ClientIdentity) -> ApiResult<()> {
     let role = certified.role == named.role
         || (certified.role == Role::Platform && matches!(named.role, Role::Agent | Role::Subject));
@@ -214,7 +217,7 @@ where
     fn call(&mut self, mut request: Request<B>) -> Self::Future {
         match self.gate.admit(&request) {
             Ok(Caller { identity, recipients }) => {
-                // No service needs the token itself, and what it does not have it cannot log.
+                // Remove the token: no service needs it, and so none can log it.
                 request.headers_mut().remove(AUTHORIZATION);
                 trace::of_present(Attribute::Role(identity.role));
                 let refusal = self.gate.readers.refusal(recipients);
@@ -296,8 +299,12 @@ mod tests {
         let caller = gate.caller(Some(&connection), &headers).unwrap();
         assert_eq!(caller.identity.role, Role::Subject);
         readers.count(&caller.recipients);
-        assert_eq!(readers.take().get(&us), Some(&1), "the front end read it, too");
-        // What was open on the clauses ends with them.
+        assert_eq!(
+            readers.take().get(&us),
+            Some(&1),
+            "the front end counts as a reader too"
+        );
+        // Calls allowed by the standard contractual clauses end when the clauses are withdrawn.
         readers.follow(Vec::new());
         let refusal = readers.refusal(caller.recipients).unwrap();
         assert_eq!(refusal.now_or_never().unwrap().reason, "TRANSFER");

@@ -1,4 +1,4 @@
-//! Checked requests: every limit of the API is looked at here, and every refusal names the field.
+//! Request validation. Every API limit is checked here, and every error names the field.
 
 use eunoe_core::control;
 use eunoe_core::data::{ParticipantKind, Profile, RedactionReason};
@@ -13,7 +13,7 @@ use eunoe_proto::chat::{conversation_name, part};
 use eunoe_types::{AttachmentId, ConversationId, MessageId, Seq, TimeMs, limits};
 use prost_types::Timestamp;
 
-/// A text of `min` to `max` bytes.
+/// Checks that a string has `min` to `max` bytes.
 pub(super) fn bounded(field: &str, value: &str, min: usize, max: usize) -> ApiResult<()> {
     if (min..=max).contains(&value.len()) {
         return Ok(());
@@ -30,7 +30,7 @@ pub(super) fn subject(field: &str, value: String) -> ApiResult<String> {
     Ok(value)
 }
 
-/// A purpose of a read or an append.
+/// The purpose of a read or an append.
 pub(super) fn purpose(field: &str, value: String) -> ApiResult<String> {
     bounded(field, &value, 1, limits::PURPOSE_BYTES_MAX)?;
     Ok(value)
@@ -57,7 +57,7 @@ pub(super) fn attachment_id(field: &str, value: &str) -> ApiResult<AttachmentId>
     Ok(AttachmentId(id16(field, value)?))
 }
 
-/// How a request names a message: its id, or else its place.
+/// A message reference: by id, or else by sequence number.
 pub(super) fn message_name(id: Option<&str>, seq: Option<u64>) -> ApiResult<MessageRef> {
     match (id, seq) {
         (Some(id), _) => Ok(MessageRef::Id(message_id("message_id", id)?)),
@@ -67,7 +67,7 @@ pub(super) fn message_name(id: Option<&str>, seq: Option<u64>) -> ApiResult<Mess
     }
 }
 
-/// How a request names a conversation.
+/// A conversation reference.
 pub(super) fn conversation_name(name: Option<proto::ConversationName>) -> ApiResult<ConversationName> {
     match name.and_then(|name| name.name) {
         Some(conversation_name::Name::Id(id)) => {
@@ -109,12 +109,12 @@ pub(super) fn person(field: &str, participant: Option<proto::Participant>) -> Ap
     })
 }
 
-/// The token of a page; none for the first.
+/// A page token; `None` for the first page.
 pub(super) fn page_token(token: &str) -> Option<&str> {
     Some(token).filter(|token| !token.is_empty())
 }
 
-/// Messages on a page.
+/// The number of messages on a page.
 pub(super) fn page_size(asked: i32) -> ApiResult<usize> {
     match usize::try_from(asked) {
         Ok(0) => Ok(limits::PAGE_DEFAULT),
@@ -123,7 +123,7 @@ pub(super) fn page_size(asked: i32) -> ApiResult<usize> {
     }
 }
 
-/// A moment.
+/// A timestamp.
 pub(super) fn time(field: &str, at: Timestamp) -> ApiResult<TimeMs> {
     let invalid = || ApiError::invalid(field, "must be a time after 1970");
     let seconds = u64::try_from(at.seconds).map_err(|_| invalid())?;
@@ -165,7 +165,7 @@ pub(super) fn edit(
     })
 }
 
-/// What is uploaded.
+/// The header of an upload.
 pub(super) fn upload(header: proto::AttachmentHeader) -> ApiResult<UploadInput> {
     let conversation = conversation_id("conversation_id", &header.conversation_id)?;
     bounded("request_id", &header.request_id, 0, limits::REFERENCE_BYTES_MAX)?;
@@ -187,7 +187,7 @@ pub(super) fn upload(header: proto::AttachmentHeader) -> ApiResult<UploadInput> 
     })
 }
 
-/// Further subjects that something is about.
+/// Additional subjects that the content is about.
 fn about(field: &str, given: Vec<String>) -> ApiResult<Vec<String>> {
     if given.len() > limits::ABOUT_MAX {
         let rule = format!("must name at most {} subjects", limits::ABOUT_MAX);
@@ -199,7 +199,7 @@ fn about(field: &str, given: Vec<String>) -> ApiResult<Vec<String>> {
         .collect()
 }
 
-/// Why a message is redacted. The request's id is for the caller's records.
+/// The reason for a redaction. The request id is only for the caller's records.
 pub(super) fn redaction(request_id: &str, reason: i32) -> ApiResult<RedactionReason> {
     bounded("request_id", request_id, 0, limits::REFERENCE_BYTES_MAX)?;
     match proto::RedactionReason::try_from(reason) {
@@ -229,7 +229,7 @@ fn parts(given: Vec<proto::Part>) -> ApiResult<Vec<PartInput>> {
     if parts.iter().map(part_bytes).sum::<usize>() > limits::MESSAGE_BYTES_MAX {
         return Err(ApiError::invalid(
             "parts",
-            format!("must not exceed {} bytes in all", limits::MESSAGE_BYTES_MAX),
+            format!("must not exceed {} bytes in total", limits::MESSAGE_BYTES_MAX),
         ));
     }
     Ok(parts)
@@ -266,7 +266,7 @@ fn part_input(field: &str, part: proto::Part) -> ApiResult<PartInput> {
                 size: 0,
             }
         }
-        None => return Err(ApiError::invalid(field, "must have a content")),
+        None => return Err(ApiError::invalid(field, "must have content")),
     };
     Ok(PartInput { content, about })
 }
@@ -303,7 +303,7 @@ pub(super) fn new_conversation(request: proto::CreateConversationRequest) -> Api
     if request.external_ref.is_empty() && request.request_id.is_empty() {
         return Err(ApiError::invalid(
             "request_id",
-            "must be set where there is no external_ref",
+            "must be set if there is no external_ref",
         ));
     }
     bounded("title", &request.title, 0, limits::TITLE_BYTES_MAX)?;
@@ -318,7 +318,7 @@ pub(super) fn new_conversation(request: proto::CreateConversationRequest) -> Api
     })
 }
 
-/// The name of a retention class; none means the default one.
+/// The name of a retention class. Empty means the default class.
 pub(super) fn retention_class(name: String) -> ApiResult<String> {
     bounded("retention_class", &name, 0, limits::RETENTION_CLASS_BYTES_MAX)?;
     Ok(match name.is_empty() {

@@ -1,5 +1,5 @@
-//! The public services: requests are checked and converted here, and answers converted back. No rule of the store
-//! is in this module.
+//! The public gRPC services. They validate and convert requests and responses, and contain none of the
+//! store's logic.
 
 mod abort;
 mod append;

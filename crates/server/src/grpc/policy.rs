@@ -20,7 +20,7 @@ pub struct Policies {
 }
 
 impl Policies {
-    /// Serves `edge`.
+    /// Creates a service for `edge`.
     pub fn new(edge: Edge, faults: Faults) -> Self {
         Self { edge, faults }
     }

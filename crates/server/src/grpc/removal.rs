@@ -1,5 +1,5 @@
-//! Removal in order: the node that leaves says that it destroyed its keys before its admission ends, and only when the
-//! others hold the root without it.
+//! Graceful removal. The leaving node attests that it destroyed its keys before its admission ends, and only
+//! once the other nodes hold the root without it.
 
 use std::time::Duration;
 
@@ -11,17 +11,17 @@ use tokio::time::Instant;
 
 use super::cluster::{CHANGE_TIMEOUT, Operator};
 
-/// How long the others may take to share the root without the node that leaves.
+/// How long the other nodes may take to reshare the root without the leaving node.
 const REFRESH_TIMEOUT: Duration = Duration::from_secs(30);
 const REFRESH_PAUSE: Duration = Duration::from_millis(100);
 
-/// Whether a node may be removed in order, as far as can be known before anything is changed.
+/// Checks whether a node can be removed gracefully, as far as is known before anything is changed.
 ///
 /// # Errors
 ///
-/// FAILED_PRECONDITION with the reason: its word is needed and it does not answer (`NODE_SILENT`) or cannot give it
-/// (`VAULT_SILENT`), or the others do not hold the root (`TOO_FEW_HOLDERS`). UNAVAILABLE if another node has to be asked, because
-/// this is the one.
+/// FAILED_PRECONDITION if its attestation is required and it is unreachable (`NODE_SILENT`) or cannot attest
+/// (`VAULT_SILENT`), or if the other nodes do not hold the root (`TOO_FEW_HOLDERS`). UNAVAILABLE if the node
+/// is this one, so the call must go to another node.
 pub(super) async fn check(operator: &Operator, id: NodeId) -> ApiResult<()> {
     if !needs_word(operator, id)? {
         return Ok(());
@@ -31,36 +31,38 @@ pub(super) async fn check(operator: &Operator, id: NodeId) -> ApiResult<()> {
             retry: Retry::OtherNode,
             ..ApiError::unavailable(
                 "ASK_ANOTHER_NODE",
-                "a node does not remove itself; ask another one",
+                "a node cannot remove itself; use another node",
             )
         });
     }
     let Ok(state) = operator.peers.ping(id).await else {
         return Err(ApiError::precondition(
             "NODE_SILENT",
-            "the node does not answer, so nothing says that it destroyed its share; start it, or remove it as lost: \
-             then what is erased of its time is DESTROYED by the others' word, and never in full",
+            "the node is unreachable, so it cannot attest that it destroyed its share; start it, or remove \
+             it as lost: erasures of keys from its time as a holder then reach DESTROYED on the other \
+             holders' attestations, and never with grade FULL",
         ));
     };
-    // Somebody may have a copy of a file that is gone: that is no share that was destroyed.
+    // A missing vault file is not a destroyed share: a copy may exist.
     if state.vault_silent {
         return Err(ApiError::precondition(
             "VAULT_SILENT",
-            "the node's vault does not answer or its file is gone, so the node cannot say that it destroyed its share; ask again \
-             when the vault is back. If it is lost, stop the node and remove it as lost (`eunoe cluster remove --lost`), as \
-             docs/operations/vaults.md says under \"A vault is lost\"",
+            "the node's vault is unresponsive or its file is missing, so the node cannot attest that it \
+             destroyed its share; try again when the vault is back. If it is lost, stop the node and \
+             remove it as lost (`eunoe cluster remove --lost`), as described in docs/operations/vaults.md \
+             under \"A vault is lost\"",
         ));
     }
     others_hold_the_root(operator, id).await
 }
 
-/// Makes a node that is out of every group destroy its roots and say so.
+/// Makes a node that has left every group destroy its roots and attest to that.
 ///
 /// # Errors
 ///
-/// As [`check`]; with an unknown outcome if it did not say so in time. Asking again is safe.
+/// As for [`check`]. The outcome is unknown if the node does not attest in time. Retrying is safe.
 pub(super) async fn retire(operator: &Operator, id: NodeId) -> ApiResult<()> {
-    // So that it is known here who votes without it, and what it said before.
+    // Pass a barrier to see the remaining voters and the node's earlier attestations.
     operator.groups.control().read_barrier(CHANGE_TIMEOUT).await?;
     if !needs_word(operator, id)? {
         return Ok(());
@@ -68,32 +70,33 @@ pub(super) async fn retire(operator: &Operator, id: NodeId) -> ApiResult<()> {
     others_hold_the_root(operator, id).await?;
     if operator.peers.retire(id).await.is_err() {
         return Err(ApiError::unknown(
-            "the node did not say yet that it destroyed its keys; asking again is safe",
+            "the node has not yet attested that it destroyed its keys; retrying is safe",
         ));
     }
     Ok(())
 }
 
-/// Whether a node may hold roots, and has not said that it holds none.
+/// Returns whether a node may hold roots and has not attested that it holds none.
 fn needs_word(operator: &Operator, id: NodeId) -> ApiResult<bool> {
     let control = operator.groups.control();
     let row = control.with_view(|view| control::holder(view, id))??;
     Ok(row.is_some_and(|row| !row.retired))
 }
 
-/// Waits until the current root is shared among others than `id`: once it is out of the control group nobody reaches its
-/// share, and then it destroys it. The leader of the control group sees to that for a node that is leaving.
+/// Waits until the current root is reshared without `id`. Once that node leaves the control group, its share
+/// is unreachable and it then destroys it. The control group's leader reshares for a leaving node.
 ///
 /// # Errors
 ///
-/// With an unknown outcome, if that takes too long. Asking again is safe.
+/// An unknown outcome on timeout. Retrying is safe.
 pub(super) async fn await_refresh(operator: &Operator, id: NodeId) -> ApiResult<()> {
     let control = operator.groups.control();
     let deadline = Instant::now() + REFRESH_TIMEOUT;
     while control.with_view(|view| control::shares_root(view, id))?? {
         if Instant::now() >= deadline {
             return Err(ApiError::unknown(
-                "the root is not shared among the others yet, so the node still has to keep its share; asking again is safe",
+                "the root is not yet reshared among the other nodes, so the node must keep its share; \
+                 retrying is safe",
             ));
         }
         tokio::time::sleep(REFRESH_PAUSE).await;
@@ -101,8 +104,8 @@ pub(super) async fn await_refresh(operator: &Operator, id: NodeId) -> ApiResult<
     Ok(())
 }
 
-/// Whether most of the voters without `id` hold the root, so that they can share it anew without it. Nodes leave the
-/// control group one after the other, so that two of them never count on each other.
+/// Checks that a majority of the voters other than `id` hold the root, so that they can reshare it without
+/// `id`. Nodes leave the control group one at a time, so two leaving nodes never rely on each other.
 async fn others_hold_the_root(operator: &Operator, id: NodeId) -> ApiResult<()> {
     let control = operator.groups.control();
     let voters = control.leadership().members.voters.into_iter();

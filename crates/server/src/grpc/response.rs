@@ -1,5 +1,5 @@
-//! What the library that speaks gRPC would answer by itself, said in the words of this API: a request that it cannot
-//! read, and a deadline that passes.
+//! Converts the errors that the gRPC library would return by itself into this API's error format: an
+//! undecodable request and an expired deadline.
 
 use std::future::poll_fn;
 use std::pin::pin;
@@ -16,12 +16,12 @@ use tonic::{Code, Status};
 
 use super::status::to_status;
 
-/// What says how long a caller waits.
+/// The header that carries the caller's timeout.
 const TIMEOUT: &str = "grpc-timeout";
-/// Digits that it may have.
+/// Maximum number of digits in the header.
 const DIGITS_MAX: usize = 8;
 
-/// When the caller stops waiting, if it said so in a form that the protocol knows.
+/// Returns the caller's deadline, if the header is present and well-formed.
 pub(super) fn deadline(headers: &HeaderMap) -> Option<Instant> {
     Instant::now().checked_add(timeout(headers.get(TIMEOUT)?.to_str().ok()?)?)
 }
@@ -41,7 +41,7 @@ pub(super) fn timeout(text: &str) -> Option<Duration> {
     }
 }
 
-/// The answer of a service, unless the deadline passes before.
+/// Returns the service's response, or an error if the deadline passes first.
 pub(super) async fn answer<E>(
     answer: impl Future<Output = Result<Response<Body>, E>>,
     deadline: Option<Instant>,
@@ -53,7 +53,8 @@ pub(super) async fn answer<E>(
     let (mut answer, mut over) = (pin!(answer), pin!(sleep_until(deadline)));
     let answered = poll_fn(|cx| match answer.as_mut().poll(cx) {
         Poll::Ready(answered) => Poll::Ready(Some(answered)),
-        // The library has a timer for the same moment, which began later: by the clock this one is never behind.
+        // The library has its own timer for the same timeout, started later. Checking the clock ensures that
+        // this one always fires first.
         Poll::Pending if over.as_mut().poll(cx).is_ready() || Instant::now() >= deadline => Poll::Ready(None),
         Poll::Pending => Poll::Pending,
     });
@@ -70,12 +71,12 @@ fn past_deadline() -> ApiError {
         ..ApiError::new(
             ErrorCode::DeadlineExceeded,
             "DEADLINE_EXCEEDED",
-            "the caller's deadline passed before there was an answer",
+            "the caller's deadline passed before the response was ready",
         )
     }
 }
 
-/// Gives a refusal of the library its reason. Services give theirs themselves.
+/// Adds a reason to an error from the library. Services set their own.
 fn readable(response: Response<Body>, faults: &Faults) -> Response<Body> {
     let refused = Status::from_header_map(response.headers()).filter(|status| status.details().is_empty());
     match refused.and_then(|status| unreadable(&status)) {
@@ -84,7 +85,8 @@ fn readable(response: Response<Body>, faults: &Faults) -> Response<Body> {
     }
 }
 
-/// Why the library could not read a request, if that is what a status without details says.
+/// Converts a status without details into an API error, if it means that the library could not decode the
+/// request.
 pub(super) fn unreadable(status: &Status) -> Option<ApiError> {
     match status.code() {
         Code::OutOfRange => Some(ApiError::new(
@@ -95,7 +97,7 @@ pub(super) fn unreadable(status: &Status) -> Option<ApiError> {
         Code::Internal => Some(ApiError::new(
             ErrorCode::InvalidArgument,
             "REQUEST_MALFORMED",
-            "the request is not a message of this method",
+            "the request is not a valid message for this method",
         )),
         Code::Ok
         | Code::Cancelled

@@ -1,4 +1,4 @@
-//! How safe the root key is, as operators see it.
+//! The status of the root key, as reported to operators.
 
 use eunoe_core::control;
 use eunoe_node::api_error::ApiResult;
@@ -6,7 +6,7 @@ use eunoe_proto::cluster as proto;
 use eunoe_raft::GroupHandle;
 use eunoe_types::Fault;
 
-/// What is known of the current root and of its shares, `nodes` being those that were asked just now.
+/// Returns the status of the current root and its shares. `nodes` holds the results of a fresh probe.
 pub(super) fn status(group: &GroupHandle, nodes: &[proto::Node]) -> ApiResult<Option<proto::Root>> {
     let (root, sealed) = group.with_view(|view| {
         let epoch = control::epoch(view)?;

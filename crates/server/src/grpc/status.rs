@@ -1,4 +1,4 @@
-//! The one place where errors become gRPC.
+//! Converts API errors to gRPC statuses. No other module does this.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -12,15 +12,15 @@ use tonic_types::ErrorDetails;
 use tonic_types::StatusExt as _;
 
 const DOMAIN: &str = "eunoe";
-/// The header of an answer that names the client address of the node that leads, if that is another one.
+/// The response header with the leader's client address, set if another node leads.
 const LEADER: &str = "eunoe-leader";
 
 /// Turns results into gRPC responses.
 pub(super) trait Respond {
-    /// What a call is answered with; a fault in an error stops the node.
+    /// Converts a call's result into a response. An error that carries a fault shuts the node down.
     fn answer<T>(&self, result: ApiResult<T>) -> Result<Response<T>, Status>;
 
-    /// As [`Self::answer`], with the client address of the node that leads, if that is another one.
+    /// Like [`Self::respond`], with a leader hint if another node leads.
     fn answer_with_leader<T>(&self, result: ApiResult<(T, Option<String>)>) -> Result<Response<T>, Status>;
 }
 
@@ -39,7 +39,7 @@ impl Respond for Faults {
     }
 }
 
-/// The status of an error; a fault in it stops the node.
+/// Converts an error into a status. An error that carries a fault shuts the node down.
 pub fn to_status(error: &ApiError, faults: &Faults) -> Status {
     metrics::refused(error.reason);
     if let Some(fault) = &error.fault {
@@ -48,7 +48,7 @@ pub fn to_status(error: &ApiError, faults: &Faults) -> Status {
     Status::with_error_details(code(error.code), error.message.to_string(), details(error))
 }
 
-/// The same as a part of an answer.
+/// Like `to_status`, for an error embedded in a response.
 pub(super) fn to_rpc_status(error: &ApiError, faults: &Faults) -> tonic_types::Status {
     let status = to_status(error, faults);
     prost::Message::decode(status.details()).unwrap_or_else(|_| tonic_types::Status {

@@ -1,4 +1,4 @@
-//! Attachments on their way in: a header, then chunks, each answered for before the next one is taken.
+//! Attachment uploads: a header, then chunks. Each chunk is processed before the next is read.
 
 use std::time::Duration;
 
@@ -12,10 +12,10 @@ use super::response::unreadable;
 use super::{auth, input};
 use crate::tls::ClientIdentity;
 
-/// How long a caller may be silent: an upload keeps others out.
+/// How long a caller may be idle. An upload holds a permit that other callers need.
 const SILENCE_MAX: Duration = Duration::from_secs(60);
 
-/// Takes an upload to its end, or to the end of the caller's token.
+/// Receives an upload until it completes or the caller's token expires.
 pub(super) async fn upload(
     edge: &Edge,
     caller: ClientIdentity,
@@ -37,7 +37,7 @@ async fn take(
         return Err(ApiError::invalid("header", "must come first"));
     };
     let tenant = auth::tenant(caller, &header.tenant)?;
-    // What is wrong is in the header, unless it is a chunk.
+    // Every invalid field other than `chunk` is in the header.
     let of_header = |error: ApiError| {
         if error.field.as_deref() == Some("chunk") {
             return error;
@@ -66,7 +66,8 @@ async fn take(
     })
 }
 
-/// What the next request holds; nothing after the last one. A connection that breaks is no end.
+/// Returns the next request's content, or `None` after the last. A broken connection is an error, not the end
+/// of the upload.
 async fn next(
     requests: &mut Streaming<PutAttachmentRequest>,
 ) -> ApiResult<Option<put_attachment_request::Content>> {
@@ -83,7 +84,7 @@ async fn next(
 }
 
 fn interrupted() -> ApiError {
-    ApiError::unknown("the upload broke off; the same request id goes on with it")
+    ApiError::unknown("the upload was interrupted; retry with the same request id to resume it")
 }
 
 fn silent() -> ApiError {
@@ -93,7 +94,7 @@ fn silent() -> ApiError {
         ..ApiError::new(
             ErrorCode::DeadlineExceeded,
             "UPLOAD_SILENT",
-            "nothing came for a minute; the same request id goes on with the upload",
+            "no data arrived for a minute; retry with the same request id to resume the upload",
         )
     }
 }

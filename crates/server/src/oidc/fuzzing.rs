@@ -1,4 +1,5 @@
-//! Key sets, tokens and claims, as fuzzers write them. Claims come without a signature, which no fuzzer finds.
+//! Fuzz targets for key sets, tokens and claims. Claims are fuzzed without a signature, because a fuzzer
+//! cannot produce a valid one.
 
 use std::path::PathBuf;
 use std::time::Instant;
@@ -9,11 +10,11 @@ use eunoe_types::fuzzing::{Reader, text};
 use super::{Issuer, keys};
 use crate::tls::TenantScope;
 
-/// An Ed25519 key of RFC 8037 (appendix A).
+/// The Ed25519 key from RFC 8037, appendix A.
 const KEYS: &str =
     r#"{"keys":[{"kty":"OKP","crv":"Ed25519","kid":"e","x":"11qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURo"}]}"#;
 
-/// What comes from an issuer, or from whoever says so.
+/// Parsers for input from an issuer, or from a caller that claims to have it from one.
 pub(crate) const READERS: &[Reader] = &[
     ("key set", |json| keys::parse(json).is_ok()),
     ("token", |bytes| {
@@ -26,7 +27,7 @@ pub(crate) const READERS: &[Reader] = &[
                 let whole = caller.tenant == TenantScope::Any;
                 assert!(
                     !whole || caller.role == eunoe_types::Role::Operator,
-                    "a token is for all"
+                    "a non-operator token covers all tenants"
                 );
                 true
             })

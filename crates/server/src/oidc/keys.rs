@@ -6,33 +6,33 @@ use jsonwebtoken::jwk::{AlgorithmParameters, EllipticCurve, Jwk, KeyAlgorithm, P
 use jsonwebtoken::{Algorithm, DecodingKey};
 use serde::Deserialize;
 
-/// Keys that a set may have.
+/// Maximum number of keys in a set.
 const KEYS_MAX: usize = 64;
 
-/// Why a key set cannot be used. Nothing of it is repeated.
+/// Why a key set cannot be used. Errors never quote its contents.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum KeySetError {
-    /// There is no file, or it is longer than 256 KiB.
-    #[error("it cannot be read, or is longer than 256 KiB")]
+    /// The file is missing or larger than 256 KiB.
+    #[error("it cannot be read, or is larger than 256 KiB")]
     Unreadable,
-    /// It is no JSON Web Key Set.
-    #[error("it is no JSON Web Key Set")]
+    /// The file is not a JSON Web Key Set.
+    #[error("it is not a JSON Web Key Set")]
     Malformed,
-    /// It has too many keys.
+    /// The set has too many keys.
     #[error("it has more than 64 keys")]
     TooMany,
-    /// Two keys have one id: which of them counts must never be a question.
+    /// Two keys share an id, which would make key selection ambiguous.
     #[error("two of its keys have the same id")]
     SameId,
-    /// It has keys, and none that could be used.
+    /// The set has keys, but none is usable.
     #[error("it has no key for RS256, PS256, ES256 or EdDSA with an id")]
     NoKey,
-    /// Nothing of it could be used for too long.
-    #[error("it could not be used for an hour: no token is taken until it can")]
+    /// The file has been unusable for too long.
+    #[error("it has been unusable for an hour: all tokens are rejected until it is fixed")]
     Overdue,
 }
 
-/// A key and what it may be used with.
+/// A key and the algorithms that it may be used with.
 #[derive(Clone)]
 pub(super) struct Key {
     pub(super) algorithms: Vec<Algorithm>,
@@ -47,8 +47,8 @@ struct SetFile {
     keys: Vec<serde_json::Value>,
 }
 
-/// Reads a set. Keys for other uses or algorithms are left out: issuers publish what they like. A set without any key is
-/// how an issuer, or an operator in its place, says that nobody is to be trusted.
+/// Parses a key set. Keys for other uses or algorithms are skipped, because issuers may publish any keys. An
+/// empty set is how the issuer, or an operator acting for it, revokes trust in all tokens.
 pub(super) fn parse(json: &[u8]) -> Result<KeySet, KeySetError> {
     let file: SetFile = serde_json::from_slice(json).map_err(|_| KeySetError::Malformed)?;
     if file.keys.len() > KEYS_MAX {
@@ -71,7 +71,8 @@ pub(super) fn parse(json: &[u8]) -> Result<KeySet, KeySetError> {
     }
 }
 
-/// The algorithm follows from the key, never from a token alone: a public key is no secret for a MAC.
+/// Converts a supported signing key. The algorithm is derived from the key, never from the token alone, so
+/// that a public key cannot be used as a MAC secret.
 #[expect(clippy::wildcard_enum_match_arm, reason = "the library may add kinds of keys")]
 fn usable(jwk: Jwk) -> Option<(String, Key)> {
     let all = match &jwk.algorithm {

@@ -1,6 +1,7 @@
-//! Tokens of an OpenID Connect issuer: who a bearer token names.
+//! Verifies bearer tokens from an OpenID Connect issuer and extracts the caller's identity.
 //!
-//! The issuer's keys come from a file that the platform keeps fresh; a node calls nobody to check a token.
+//! The issuer's keys come from a file that the platform keeps up to date. A node makes no network call to
+//! verify a token.
 
 #[cfg(feature = "fuzzing")]
 pub(crate) mod fuzzing;
@@ -28,9 +29,10 @@ use keys::{Key, KeySet};
 pub use keys::KeySetError;
 
 const FILE_BYTES_MAX: u64 = 256 << 10;
-/// So long keys are trusted after their file was last seen good: a file that is missing or torn is a fault of the platform, and
-/// people need time to see the alarm and repair it before everybody is locked out; a file that was deleted because a key was
-/// stolen must come to an end all the same. Whoever wants that end at once writes a set without keys.
+/// How long keys remain trusted after their file was last seen valid. A missing or torn file is a platform
+/// fault, and operators need time to see the alarm and repair it before all callers are locked out. But if
+/// the file was deleted because a key was stolen, trust must still end. To end it immediately, write an empty
+/// key set.
 const KEEP: Duration = Duration::from_secs(3_600);
 
 /// The issuer's keys cannot be used.
@@ -50,27 +52,27 @@ impl IssuerError {
     }
 }
 
-/// Why a token names nobody. Nothing of the token is repeated.
+/// Why a token is rejected. Errors never quote the token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TokenError {
-    /// It is no signed JSON Web Token with the id of a key, or too long.
+    /// The token is not a signed JSON Web Token with a key id, or is too long.
     Malformed,
-    /// Its time is over.
+    /// The token has expired.
     Expired,
-    /// Its time has not come.
+    /// The token is not valid yet.
     NotYetValid,
-    /// It was not signed by a key of the issuer, with an algorithm of that key.
+    /// The token is not signed by one of the issuer's keys with an algorithm of that key.
     Signature,
-    /// Another issuer made it, or no issuer is trusted here.
+    /// The token comes from another issuer, or no issuer is configured.
     Issuer,
-    /// It was made for somebody else.
+    /// The token is for another audience.
     Audience,
-    /// A claim is missing, or says nothing that is known.
+    /// A claim is missing or has an unknown value.
     Claims,
 }
 
 impl TokenError {
-    /// What programs compare.
+    /// The machine-readable error reason.
     pub fn reason(self) -> &'static str {
         match self {
             TokenError::Malformed => "TOKEN_MALFORMED",
@@ -89,8 +91,8 @@ impl TokenError {
             TokenError::Expired => "the token has expired",
             TokenError::NotYetValid => "the token is not valid yet",
             TokenError::Signature => "the token is not signed by a key of the issuer",
-            TokenError::Issuer => "the token is not of an issuer that is trusted here",
-            TokenError::Audience => "the token was made for another audience",
+            TokenError::Issuer => "the token is not from a trusted issuer",
+            TokenError::Audience => "the token was issued for another audience",
             TokenError::Claims => {
                 "the token must have exp, iss, aud, a tenant, a role, and the person's reference"
             }
@@ -104,7 +106,7 @@ impl From<TokenError> for ApiError {
     }
 }
 
-/// The issuer that is trusted. Clones share its keys.
+/// The trusted issuer. Clones share its keys.
 #[derive(Clone)]
 pub struct Issuer {
     inner: Arc<Inner>,
@@ -113,13 +115,13 @@ pub struct Issuer {
 struct Inner {
     config: Oidc,
     trusted: RwLock<Trusted>,
-    /// The file as it was looked at last: a bad one is told once.
+    /// The state of the file at the last reload, so that an invalid file is reported only once.
     seen: Mutex<Seen>,
 }
 
 struct Trusted {
     keys: Arc<KeySet>,
-    /// When the file was last seen good.
+    /// When the file was last seen valid.
     seen: Instant,
 }
 
@@ -135,7 +137,7 @@ struct Seen {
 }
 
 impl Issuer {
-    /// Reads the issuer's keys. A set without keys is taken: nobody is trusted then.
+    /// Loads the issuer's keys. An empty set is accepted, and all tokens are then rejected.
     pub fn load(config: &Oidc) -> Result<Self, IssuerError> {
         Self::load_at(config, Instant::now())
     }
@@ -144,12 +146,12 @@ impl Issuer {
         let file = read(&config.jwks_file);
         let keys = parse(file.as_deref()).map_err(|error| IssuerError::of(config, error))?;
         if keys.is_empty() {
-            tracing::warn!("the issuer's key set is empty: no token is taken");
+            tracing::warn!("the issuer's key set is empty: all tokens are rejected");
         }
         Ok(Self::of(config.clone(), keys, digest(file.as_deref()), now))
     }
 
-    /// An issuer with keys whose file was seen good `now`.
+    /// Creates an issuer whose key file was valid at `now`.
     fn of(config: Oidc, keys: KeySet, digest: Option<[u8; 32]>, now: Instant) -> Self {
         let trusted = Trusted {
             keys: Arc::new(keys),
@@ -165,11 +167,11 @@ impl Issuer {
         }
     }
 
-    /// Reads the keys again if the file changed since it was last looked at. It blocks on the disk.
+    /// Reloads the keys if the file has changed since the last call. Blocks on disk I/O.
     ///
-    /// What a well-formed set does not name is not trusted from now on, even if it names nothing that can be used. When
-    /// there is no such set, the keys from before count for another hour at most. The error comes once for the same contents,
-    /// and once more when that hour is over.
+    /// A key that is absent from a well-formed set stops being trusted immediately, even if the set has no
+    /// usable key. If the file holds no well-formed set, the previous keys stay trusted for at most another
+    /// hour. An error is returned once for the same contents, and once more when that hour has passed.
     pub fn reload(&self) -> Result<Look, IssuerError> {
         self.reload_at(Instant::now())
     }
@@ -199,7 +201,7 @@ impl Issuer {
         match parsed {
             Ok(keys) => {
                 if keys.is_empty() {
-                    tracing::warn!("the issuer's key set is empty now: no token is taken");
+                    tracing::warn!("the issuer's key set is now empty: all tokens are rejected");
                 }
                 let keys = Arc::new(keys);
                 *trusted = Trusted { keys, seen: now };
@@ -214,7 +216,7 @@ impl Issuer {
         }
     }
 
-    /// Who a token names, now.
+    /// Verifies a token at the current time and returns the identity in it.
     pub fn verify(&self, token: &str) -> Result<ClientIdentity, TokenError> {
         self.verify_at(token, Instant::now())
     }
@@ -225,7 +227,8 @@ impl Issuer {
             return Err(TokenError::Malformed);
         }
         let header = decode_header(token).map_err(|_| TokenError::Malformed)?;
-        // Who writes `crit` means: refuse it if you do not understand this. Nothing of the kind is understood.
+        // `crit` lists extensions that a verifier must understand or else reject the token. None is
+        // supported.
         if header.crit.is_some() {
             return Err(TokenError::Malformed);
         }
@@ -242,7 +245,8 @@ impl Issuer {
         self.identity(&token.claims)
     }
 
-    /// The keys that count now. Their age is looked at here too: a disk that hangs keeps `reload` from it.
+    /// The currently trusted keys. Their age is checked here too, because a hung disk would stop `reload`
+    /// from doing so.
     fn keys(&self, now: Instant) -> Arc<KeySet> {
         let trusted = self.inner.trusted.read().unwrap_or_else(PoisonError::into_inner);
         if trusted.is_over(now) {
@@ -257,7 +261,7 @@ impl Issuer {
         let text = |name: &str| claims.get(name).and_then(Value::as_str).ok_or(TokenError::Claims);
         let role = Role::from_name(text(&config.role_claim)?).ok_or(TokenError::Claims)?;
         let tenant = match (text(&config.tenant_claim)?, role) {
-            // Whoever runs the cluster runs it for all tenants; nobody else's token is for all.
+            // Operators run the cluster for all tenants. No other role's token may cover all tenants.
             ("*", Role::Operator) => TenantScope::Any,
             (name, _) => TenantScope::Name(TenantId::new(name).map_err(|_| TokenError::Claims)?),
         };
@@ -269,7 +273,7 @@ impl Issuer {
         }
         let expires = claims.get("exp").and_then(Value::as_f64);
         let seconds = expires.ok_or(TokenError::Claims)? + config.leeway_seconds as f64;
-        // A time beyond what the clock can say is no end.
+        // An expiry beyond the clock's range is treated as no expiry.
         let until = Duration::try_from_secs_f64(seconds)
             .ok()
             .and_then(|after| UNIX_EPOCH.checked_add(after));

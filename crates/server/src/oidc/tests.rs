@@ -11,7 +11,7 @@ use super::*;
 
 const ISSUER: &str = "https://login.example.eu";
 
-/// An issuer with a key `e` for EdDSA and a key `p` for ES256, and the file that names them.
+/// A test issuer with an EdDSA key `e`, an ES256 key `p`, and the JWKS file that lists them.
 pub(crate) struct World {
     ed: KeyPair,
     ec: KeyPair,
@@ -92,7 +92,8 @@ impl World {
         signed(&self.ed_key(), Algorithm::EdDSA, Some("e"), claims)
     }
 
-    /// The refusal of the good claims with one of them replaced, or left out.
+    /// Verifies the valid claims with one claim replaced (or removed, if `value` is null), and returns the
+    /// error.
     fn refusal(&self, claim: &str, value: Value) -> Option<TokenError> {
         let mut claims = good_claims();
         if value.is_null() {
@@ -155,7 +156,7 @@ fn each_claim_that_is_wrong_is_refused_by_name() {
             "{claim} {value}"
         );
     }
-    // Within the leeway, and what is optional.
+    // Accepted: an expiry within the leeway, and a missing optional claim.
     assert_eq!(world.refusal("exp", json!(now() - 5)), None);
     assert_eq!(world.refusal("nbf", Value::Null), None);
 }
@@ -164,7 +165,7 @@ fn each_claim_that_is_wrong_is_refused_by_name() {
 fn a_token_may_say_where_the_person_is() {
     let world = World::new();
     let mut claims = good_claims();
-    // Nobody was told to read this one.
+    // This claim is not the configured country claim, so it is ignored.
     claims["country"] = json!("Deutschland");
     for code in ["ch", "CH"] {
         claims["where"] = json!(code);
@@ -190,7 +191,7 @@ fn only_the_issuers_keys_sign_and_only_with_their_algorithm() {
     let (issuer, claims) = (world.issuer(), good_claims());
     let foreign = EncodingKey::from_ed_der(&pair(&PKCS_ED25519).serialize_der());
     let ec = EncodingKey::from_ec_der(&world.ec.serialize_der());
-    // A public key is no secret: whoever takes it for one lets anybody sign.
+    // A verifier that accepted the public key as a MAC secret would let anyone sign tokens.
     let mac = EncodingKey::from_secret(world.ed.der_bytes());
     for (what, token) in [
         (
@@ -209,7 +210,7 @@ fn only_the_issuers_keys_sign_and_only_with_their_algorithm() {
     ] {
         assert_eq!(issuer.verify(&token).err(), Some(TokenError::Signature), "{what}");
     }
-    // Claims of one token under the signature of another.
+    // The claims of one token with the signature of another.
     let (good, mut other) = (world.token(&claims), claims.clone());
     other["role"] = json!("platform");
     let other = world.token(&other);
@@ -262,7 +263,7 @@ fn keys_are_read_again_and_a_broken_file_changes_nothing() {
     assert_eq!(
         issuer.reload().unwrap(),
         Look::StillBad,
-        "the same contents are told once"
+        "the same contents are reported only once"
     );
     assert!(issuer.verify(&token).is_ok());
     let new = pair(&PKCS_ED25519);
@@ -285,12 +286,13 @@ fn a_well_formed_set_without_the_key_ends_its_trust_at_once() {
     assert_eq!(
         world.issuer().verify(&token).err(),
         Some(TokenError::Signature),
-        "a node starts with such a set, too"
+        "a node also starts with an empty set"
     );
     world.publish(&[ed_jwk("e", &world.ed)]);
     assert_eq!(issuer.reload().unwrap(), Look::New);
     assert!(issuer.verify(&token).is_ok());
-    // Keys of a kind that is not known here: told as an error, and the old ones are not in it either.
+    // A set with only an unknown kind of key is an error, and the old keys are dropped because it does not
+    // list them.
     world.publish(&[json!({"kty": "new"})]);
     assert!(issuer.reload().is_err());
     assert_eq!(issuer.verify(&token).err(), Some(TokenError::Signature));
@@ -304,7 +306,7 @@ fn keys_whose_file_is_gone_or_torn_count_for_another_hour() {
     for contents in [None, Some("{")] {
         world.publish(&[ed_jwk("e", &world.ed)]);
         let issuer = world.issuer();
-        // The hour begins when the file was last seen good, not when it was read.
+        // The hour starts when the file was last seen valid, not when it was loaded.
         assert_eq!(issuer.reload_at(later(30)).unwrap(), Look::Same);
         match contents {
             None => std::fs::remove_file(world.path()).unwrap(),
@@ -313,12 +315,12 @@ fn keys_whose_file_is_gone_or_torn_count_for_another_hour() {
         assert!(issuer.reload_at(later(31)).is_err());
         assert_eq!(issuer.reload_at(later(89)).unwrap(), Look::StillBad);
         assert!(issuer.verify_at(&token, later(89)).is_ok());
-        // A disk that hangs keeps the file from being looked at, and no key alive.
+        // Keys expire even if a hung disk prevents the file from being reloaded.
         assert_eq!(
             issuer.verify_at(&token, later(91)).err(),
             Some(TokenError::Signature)
         );
-        assert!(issuer.reload_at(later(91)).is_err(), "the end is told");
+        assert!(issuer.reload_at(later(91)).is_err(), "the expiry is reported");
         assert_eq!(issuer.reload_at(later(92)).unwrap(), Look::StillBad);
         world.publish(&[ed_jwk("e", &world.ed)]);
         assert_eq!(issuer.reload_at(later(93)).unwrap(), Look::New);

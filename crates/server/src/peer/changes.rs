@@ -1,4 +1,4 @@
-//! Changes of a group's members, and what became of them, as messages between nodes.
+//! Converts group membership changes and their outcomes to and from peer protocol messages.
 
 use bytes::Bytes;
 use eunoe_node::peer::outcome::{ChangeOutcome, GroupChange};
@@ -60,7 +60,7 @@ pub(super) fn read_change(change: Change, allow_no_spare: bool) -> Option<GroupC
     })
 }
 
-/// A node, or none.
+/// Decodes a node id, where 0 means none.
 pub(super) fn node_id(id: u64) -> Option<NodeId> {
     (id != 0).then_some(NodeId(id))
 }

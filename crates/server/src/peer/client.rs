@@ -31,25 +31,25 @@ use super::share_transfers::UNSIGNED;
 use super::transport::within;
 use super::{PeerLinks, status};
 
-/// A typing notice that takes longer is worth nothing.
+/// A typing notice that takes longer than this is useless.
 const TYPING_TIMEOUT: Duration = Duration::from_secs(1);
-/// Each hand-over waits for the new leader.
+/// Each leadership transfer waits for the new leader.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(30);
-/// A share is written to a vault, which may take its time.
+/// The share is written to a vault, which may be slow.
 const INSTALL_TIMEOUT: Duration = Duration::from_secs(10);
-/// Work under way ends, the vault forgets, and an entry is written.
+/// Allows for in-flight work to finish, the vault to destroy its shares, and a log entry to be written.
 const RETIRE_TIMEOUT: Duration = Duration::from_secs(25);
-/// A peer that is well answers at once.
+/// A healthy peer responds immediately.
 const PING_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Calls to peers. Clones share the connections.
+/// The gRPC client for peer calls. Clones share the connections.
 #[derive(Clone, Debug)]
 pub struct PeerClient {
     links: PeerLinks,
 }
 
 impl PeerClient {
-    /// Calls over these links.
+    /// Creates a client that uses these links.
     pub fn new(links: PeerLinks) -> Self {
         Self { links }
     }
@@ -280,7 +280,8 @@ impl PeerCalls for PeerClient {
         let asked = Instant::now();
         let answer = within(PING_TIMEOUT, link.client.possess(request)).await?;
         let took = asked.elapsed();
-        // After a new connection in between the answer is of another one, and whoever asked asks again.
+        // If the link has reconnected in the meantime, the response is bound to a different connection and
+        // the caller retries.
         let binding = link.binding.get().ok_or(TransportError::Broken)?;
         let is_answer = answer.into_inner().mac == possession(binding.secret(), &nonce, &values)[..];
         is_answer.then_some(took).ok_or(TransportError::Broken)
@@ -321,7 +322,7 @@ impl PeerCalls for PeerClient {
     }
 }
 
-/// What `from` says of itself, if it is that node.
+/// Decodes the state that `from` reports, after checking that the response carries its node id.
 pub(super) fn read_state(from: NodeId, answer: PingResponse) -> Result<PeerState, TransportError> {
     let state = match NodeId(answer.node_id) {
         node if node == from => PeerState {
@@ -339,12 +340,12 @@ pub(super) fn read_state(from: NodeId, answer: PingResponse) -> Result<PeerState
             boot: BootId::try_from(&answer.boot_id[..]).map_err(|_| TransportError::Broken)?,
             time: TimeMs(answer.time_ms),
             lease_ms: answer.lease_ms,
-            // Releases that can run the first one only do not say so.
+            // Releases that support only version 1 do not set this field.
             version: answer.cluster_version.max(1),
         },
         _ => return Err(TransportError::Broken),
     };
-    // One that the log would not name for a root.
+    // Reject a process with an invalid lease duration: the log would not grant it a root.
     if state.process().has_lease() {
         Ok(state)
     } else {
@@ -361,13 +362,13 @@ fn timed<T>(message: T, timeout: Duration) -> Request<T> {
     request
 }
 
-/// Whether the request reached nobody, or nobody who would act on it: the check of the caller's identity comes
-/// before everything else, and only it answers with these codes.
+/// Whether the request was never delivered, or was rejected before the peer could act on it. The caller's
+/// identity is checked first, and only that check returns these codes.
 fn had_no_effect(status: &Status) -> bool {
     status::was_never_sent(status) || matches!(status.code(), Code::PermissionDenied | Code::Unauthenticated)
 }
 
-/// A secret, if there is one, sealed to a key of the other side.
+/// Encrypts the secret, if any, to one of the peer's public keys.
 fn sealed_to(public: &Bytes, secret: Option<SecretBytes>) -> Result<Bytes, TransportError> {
     let Some(secret) = secret else {
         return Ok(Bytes::new());

@@ -1,4 +1,4 @@
-//! Messages of peers as fuzzers send them.
+//! Fuzz targets for peer messages.
 
 use eunoe_proto::peer as proto;
 use eunoe_raft::CallKind;
@@ -9,13 +9,17 @@ use prost::Message;
 use super::{changes, client, server};
 use crate::tls::fuzzing::REALM;
 
-/// Messages whose content is checked beyond what protobuf says, and those with bytes for others to read.
+/// Messages that are validated beyond protobuf decoding, and messages that carry bytes for other parsers.
 pub(crate) const MESSAGES: &[Reader] = &[
     ("raft call", |bytes| {
         read(bytes, |call: proto::RaftCallRequest| {
             let kind = u8::try_from(call.kind).ok().and_then(CallKind::from_number);
             kind.is_some_and(|kind| {
-                assert_eq!(u32::from(kind.number()), call.kind, "a kind has two numbers");
+                assert_eq!(
+                    u32::from(kind.number()),
+                    call.kind,
+                    "a call kind has two encodings"
+                );
                 true
             })
         })

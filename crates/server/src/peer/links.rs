@@ -1,4 +1,4 @@
-//! The connections to peers: made when first used, replaced when the directory says otherwise.
+//! Connections to peers. Each is opened on first use and replaced when the peer's directory entry changes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -15,24 +15,25 @@ use tonic::transport::{Channel as GrpcChannel, Endpoint};
 use super::PEER_MESSAGE_BYTES_MAX;
 use crate::tls::{LastBinding, PeerConnector, TlsMaterial};
 
-/// Never looked up: the connector knows the address.
+/// A placeholder that is never resolved, because the connector has the address.
 const ENDPOINT: &str = "http://peer";
-/// One stream may be so far ahead of its reader: a few append requests.
+/// Flow-control window of one stream: enough for a few append requests.
 pub(crate) const STREAM_WINDOW_BYTES: u32 = 4 << 20;
-/// All streams of a connection together.
+/// Flow-control window shared by all streams of a connection.
 pub(crate) const CONNECTION_WINDOW_BYTES: u32 = 16 << 20;
-/// A silent connection is asked so often whether it is alive,
+/// Interval between keepalive pings on an idle connection.
 pub(crate) const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(5);
-/// and given up so long after: a peer behind a cut cable must not hold requests for ever.
+/// How long to wait for a keepalive response, so that a partitioned peer cannot hold requests indefinitely.
 pub(crate) const KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// What shares a connection. The first three are Raft's [`Channel`]s, which must not wait for each other.
+/// The traffic classes that each get their own connection. The first three are Raft's [`Channel`]s, which
+/// must not block each other.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Lane {
     Control,
     Append,
     Bulk,
-    /// Proposals and everything else that nodes ask of each other.
+    /// Proposals and all other peer requests.
     Requests,
 }
 
@@ -46,7 +47,7 @@ impl From<Channel> for Lane {
     }
 }
 
-/// The connections of this node to its peers. Clones share them.
+/// This node's connections to its peers. Clones share them.
 #[derive(Clone)]
 pub struct PeerLinks {
     inner: Arc<Inner>,
@@ -56,21 +57,21 @@ struct Inner {
     material: TlsMaterial,
     directory: PeerDirectory,
     links: Mutex<BTreeMap<(NodeId, Lane), Link>>,
-    /// Nodes that did not answer last time.
+    /// Nodes that did not respond to the last call.
     silent: Mutex<BTreeSet<NodeId>>,
 }
 
-/// A connection that is made and made again as it is used.
+/// A connection that connects and reconnects on demand.
 #[derive(Clone)]
 pub(super) struct Link {
     pub(super) client: PeerServiceClient<GrpcChannel>,
     pub(super) entry: PeerEntry,
-    /// Of the connection that it has now.
+    /// The channel binding of the current connection.
     pub(super) binding: LastBinding,
 }
 
 impl PeerLinks {
-    /// Connections to the nodes of `directory`, as this node. Nothing is connected yet.
+    /// Creates links from this node to the nodes in `directory`, without connecting yet.
     pub fn new(material: TlsMaterial, directory: PeerDirectory) -> Self {
         Self {
             inner: Arc::new(Inner {
@@ -82,30 +83,30 @@ impl PeerLinks {
         }
     }
 
-    /// The directory that says where the peers are.
+    /// The directory of peer addresses.
     pub fn directory(&self) -> &PeerDirectory {
         &self.inner.directory
     }
 
-    /// Notes whether a node answered, and logs it when that changed: not at each attempt.
+    /// Records whether a node responded. Logs only changes, not every attempt.
     pub(super) fn note<T>(&self, node: NodeId, answer: &Result<T, TransportError>) {
         let mut silent = self.inner.silent.lock().unwrap_or_else(PoisonError::into_inner);
         match answer {
             Ok(_) | Err(TransportError::Refused | TransportError::Removed) => {
                 if silent.remove(&node) {
-                    tracing::info!(%node, "a peer answers again");
+                    tracing::info!(%node, "a peer is responding again");
                 }
             }
             Err(error @ (TransportError::Unreachable | TransportError::Timeout | TransportError::Broken)) => {
                 if silent.insert(node) {
-                    tracing::warn!(%node, %error, "a peer does not answer");
+                    tracing::warn!(%node, %error, "a peer is not responding");
                 }
             }
         }
     }
 
-    /// The connection to `node`; refused if it is not admitted, stands where the placement policy does not
-    /// allow it, or has not the key `pinned`.
+    /// The connection to `node`. Fails if the node is not admitted, is at a site that the placement policy
+    /// forbids, or does not have the key `pinned`.
     pub(super) fn link(
         &self,
         node: NodeId,
@@ -135,7 +136,7 @@ impl Inner {
     fn open(&self, node: NodeId, entry: PeerEntry) -> Result<Link, TransportError> {
         let connector =
             PeerConnector::new(&self.material, self.directory.clone(), node, &entry).map_err(|error| {
-                tracing::error!(%node, %error, "the TLS of a connection to a peer cannot be set up");
+                tracing::error!(%node, %error, "failed to set up TLS for a peer connection");
                 TransportError::Unreachable
             })?;
         let binding = connector.binding();

@@ -1,6 +1,7 @@
-//! The link between nodes: Raft's transport, calls to other nodes, and the service that answers them.
+//! Node-to-node communication: the Raft transport, calls to other nodes, and the service that handles them.
 //!
-//! Nothing here knows what a command or a Raft message says. No message body crosses the link unsealed.
+//! Commands and Raft messages are opaque to this module. Chat message bodies never cross the link in
+//! plaintext.
 
 mod changes;
 mod client;
@@ -17,5 +18,6 @@ pub(crate) use links::{CONNECTION_WINDOW_BYTES, KEEPALIVE_INTERVAL, KEEPALIVE_TI
 pub use server::PeerServer;
 pub use transport::GrpcTransport;
 
-/// Bytes of one message on a peer link. An append request has 1 MiB of entries, or one entry and its frame.
+/// Maximum size of a message on a peer link. An append request holds 1 MiB of entries, or a single entry and
+/// its frame.
 pub const PEER_MESSAGE_BYTES_MAX: usize = 8 << 20;

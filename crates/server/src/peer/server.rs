@@ -1,4 +1,4 @@
-//! Answers peers: Raft's messages go to the groups, the rest to the [`PeerHandler`].
+//! The peer gRPC service. Raft messages go to the groups, and all other requests to the [`PeerHandler`].
 
 use std::io;
 use std::sync::Arc;
@@ -37,7 +37,7 @@ use super::share_transfers::{HandOvers, UNSIGNED};
 use super::{PEER_MESSAGE_BYTES_MAX, status};
 use crate::tls::Proved;
 
-/// Rows of one question, at most.
+/// Maximum number of rows in a proof-of-possession request.
 const POSSESSION_ROWS_MAX: usize = 64;
 
 /// The peer service of a node.
@@ -49,10 +49,11 @@ pub struct PeerServer<R, H> {
     hand_overs: HandOvers,
 }
 
-/// [`PeerServer`] as tonic serves it.
+/// [`PeerServer`] wrapped for serving with tonic.
 pub(super) type PeerGrpc<R, H> = InterceptedService<PeerServiceServer<PeerServer<R, H>>, AdmittedOnly>;
 
-/// Refuses whoever is not admitted any more, request by request: the handshake was long ago.
+/// Rejects callers that are not admitted. It checks every request, because the handshake may have been long
+/// ago.
 #[derive(Clone, Debug)]
 pub struct AdmittedOnly(PeerDirectory);
 
@@ -68,7 +69,7 @@ impl Interceptor for AdmittedOnly {
 }
 
 impl<R: RaftInbound, H: PeerHandler> PeerServer<R, H> {
-    /// The service of node `own`, for a listener whose connections carry a [`PeerIdentity`].
+    /// Creates the service of node `own`, for a listener whose connections carry a [`PeerIdentity`].
     pub fn new(own: NodeId, raft: R, handler: Arc<H>, directory: PeerDirectory) -> PeerGrpc<R, H> {
         let admitted = AdmittedOnly(directory.clone());
         let service = PeerServiceServer::new(Self {
@@ -85,7 +86,8 @@ impl<R: RaftInbound, H: PeerHandler> PeerServer<R, H> {
 }
 
 impl<R, H> PeerServer<R, H> {
-    /// The caller, if it may have this node change something: others do nothing for a node that is suspended.
+    /// Returns the caller's id if it may request changes on this node. A suspended node may request them only
+    /// from itself.
     fn may_order<T>(&self, request: &Request<T>) -> Result<NodeId, Status> {
         let node = identity(request)?.node;
         let is_suspended = self.directory.get(node).is_some_and(|entry| entry.suspended);
@@ -100,7 +102,7 @@ fn suspended() -> Status {
     Status::permission_denied("the node is suspended")
 }
 
-/// Refuses a suspended node in every group but the control group.
+/// Rejects a suspended node in every group except the control group.
 fn may_take_part(directory: &PeerDirectory, peer: &PeerIdentity, group: GroupId) -> Result<(), Status> {
     if directory.admits_to(peer, group) {
         Ok(())
@@ -128,8 +130,8 @@ impl<R: RaftInbound, H: PeerHandler> PeerService for PeerServer<R, H> {
 
     type RaftAppendStream = BoxStream<'static, Result<RaftAppendResponse, Status>>;
 
-    /// It is answered at once, so that the peer knows that it is connected; the group comes with the first
-    /// request, whenever there is one.
+    /// Responds immediately, so that the peer knows that it is connected. The group id arrives with the first
+    /// request, whenever that is sent.
     async fn raft_append(
         &self,
         request: Request<Streaming<RaftAppendRequest>>,
@@ -144,7 +146,8 @@ impl<R: RaftInbound, H: PeerHandler> PeerService for PeerServer<R, H> {
             let group = GroupId(first.group);
             may_take_part(&directory, &peer, group)?;
             let refused = directory.refused(peer, group);
-            // Whatever breaks the requests breaks the answers as well: the end is enough here.
+            // An error that breaks the request stream also breaks the response stream, so ending the stream
+            // is enough here.
             let others = requests
                 .map_ok(|request| request.body)
                 .take_while(|body| ready(body.is_ok()));
@@ -166,7 +169,7 @@ impl<R: RaftInbound, H: PeerHandler> PeerService for PeerServer<R, H> {
         let peer = identity(&request)?;
         let mut pieces = request.into_inner();
         let Some(first) = pieces.message().await? else {
-            return Err(Status::invalid_argument("a snapshot begins with its header"));
+            return Err(Status::invalid_argument("a snapshot must start with its header"));
         };
         let group = GroupId(first.group);
         may_take_part(&self.directory, &peer, group)?;
@@ -207,7 +210,7 @@ impl<R: RaftInbound, H: PeerHandler> PeerService for PeerServer<R, H> {
             allow_no_spare,
         } = request.into_inner();
         let change = change.and_then(|change| read_change(change, allow_no_spare));
-        let change = change.ok_or_else(|| Status::invalid_argument("the change is not one"))?;
+        let change = change.ok_or_else(|| Status::invalid_argument("the change is missing or invalid"))?;
         let (not_leader, refused) = match self.handler.change_group(from, GroupId(group), change).await {
             ChangeOutcome::Done => (0, 0),
             ChangeOutcome::NotLeader(Some(leader)) if leader.0 != 0 => (leader.0, 0),
@@ -234,7 +237,7 @@ impl<R: RaftInbound, H: PeerHandler> PeerService for PeerServer<R, H> {
             signature,
         } = request.into_inner();
         let public = public_key[..].try_into();
-        let public = public.map_err(|_| Status::invalid_argument("a public key is 32 bytes"))?;
+        let public = public.map_err(|_| Status::invalid_argument("a public key must be 32 bytes"))?;
         let slot = Slot { epoch, attempt };
         let part = if whole { RootPart::Whole } else { RootPart::Share };
         let boot = self::boot_id(&boot_id)?;
@@ -244,7 +247,7 @@ impl<R: RaftInbound, H: PeerHandler> PeerService for PeerServer<R, H> {
         }
         let released = self.handler.release_root(from, part, slot, boot).await;
         let part = HandOver::seal_to(public, &released.map_err(status::of_grant)?);
-        let part = part.map_err(|_| Status::invalid_argument("nothing is sealed to this public key"))?;
+        let part = part.map_err(|_| Status::invalid_argument("cannot encrypt to this public key"))?;
         Ok(Response::new(ReleaseRootResponse { part: part.into() }))
     }
 
@@ -260,7 +263,7 @@ impl<R: RaftInbound, H: PeerHandler> PeerService for PeerServer<R, H> {
         request: Request<OpenHandOverRequest>,
     ) -> Result<Response<OpenHandOverResponse>, Status> {
         let from = identity(&request)?.node;
-        let failed = |_| Status::internal("no randomness");
+        let failed = |_| Status::internal("the entropy source failed");
         let keys = (
             HandOver::begin().map_err(failed)?,
             HandOver::begin().map_err(failed)?,
@@ -288,7 +291,7 @@ impl<R: RaftInbound, H: PeerHandler> PeerService for PeerServer<R, H> {
             share,
         } = request.into_inner();
         let keys = self.hand_overs.take(from);
-        let (for_root, for_share) = keys.ok_or_else(|| Status::aborted("no hand-over was opened"))?;
+        let (for_root, for_share) = keys.ok_or_else(|| Status::aborted("no share transfer is open"))?;
         let given = GivenRoot {
             slot: Slot { epoch, attempt },
             root: opened(for_root, &root)?,
@@ -332,7 +335,7 @@ impl<R: RaftInbound, H: PeerHandler> PeerService for PeerServer<R, H> {
             active,
         } = request.into_inner();
         let conversation = ConversationId::try_from(&conversation_id[..])
-            .map_err(|_| Status::invalid_argument("a conversation id is 16 bytes"))?;
+            .map_err(|_| Status::invalid_argument("a conversation id must be 16 bytes"))?;
         self.handler.relay_typing(conversation, participant, active).await;
         Ok(Response::new(RelayTypingResponse {}))
     }
@@ -364,7 +367,7 @@ impl<R: RaftInbound, H: PeerHandler> PeerService for PeerServer<R, H> {
             Ok(Response::new(RetireResponse {}))
         } else {
             Err(Status::aborted(
-                "the log does not say that the node holds no root",
+                "the log does not record that the node holds no root",
             ))
         }
     }
@@ -379,12 +382,13 @@ impl<R: RaftInbound, H: PeerHandler> PeerService for PeerServer<R, H> {
         let binding = proved(&request)?.binding.clone();
         let PossessRequest { nonce, rows } = request.into_inner();
         let nonce = nonce[..].try_into();
-        let nonce = nonce.map_err(|_| Status::invalid_argument("a nonce is 32 bytes"))?;
+        let nonce = nonce.map_err(|_| Status::invalid_argument("a nonce must be 32 bytes"))?;
         if rows.len() > POSSESSION_ROWS_MAX {
-            return Err(Status::invalid_argument("so many rows are not looked for"));
+            return Err(Status::invalid_argument("too many rows requested"));
         }
         let held = self.handler.held(&rows).await;
-        let held = held.ok_or_else(|| Status::failed_precondition("the node has not all of these rows"))?;
+        let held =
+            held.ok_or_else(|| Status::failed_precondition("the node does not have all of these rows"))?;
         let mac = possession(binding.secret(), nonce, &held);
         Ok(Response::new(PossessResponse {
             mac: Bytes::copy_from_slice(&mac),
@@ -413,18 +417,19 @@ impl<R: RaftInbound, H: PeerHandler> PeerService for PeerServer<R, H> {
     }
 }
 
-/// What is in an install, if it has it.
+/// Decrypts a field of an install request. Returns `None` if the field is empty.
 fn opened(key: HandOver, sealed: &Bytes) -> Result<Option<SecretBytes>, Status> {
     if sealed.is_empty() {
         return Ok(None);
     }
     let opened = key.open(sealed);
     let opened =
-        opened.map_err(|_| Status::invalid_argument("what is handed over is sealed to another key"))?;
+        opened.map_err(|_| Status::invalid_argument("the root material is encrypted to another key"))?;
     Ok(Some(opened))
 }
 
-/// The chunks of a snapshot. They end without an error only if the sender said so, and was admitted until then.
+/// The chunks of a snapshot. The stream ends without an error only if the sender marked the last piece and
+/// stayed admitted until then.
 fn chunks(
     pieces: Streaming<RaftSnapshotRequest>,
     refused: BoxFuture<'static, ()>,
@@ -448,7 +453,7 @@ fn chunks(
 }
 
 pub(super) fn boot_id(bytes: &[u8]) -> Result<BootId, Status> {
-    BootId::try_from(bytes).map_err(|_| Status::invalid_argument("a boot id is 16 bytes"))
+    BootId::try_from(bytes).map_err(|_| Status::invalid_argument("a boot id must be 16 bytes"))
 }
 
 fn identity<T>(request: &Request<T>) -> Result<PeerIdentity, Status> {
@@ -456,7 +461,7 @@ fn identity<T>(request: &Request<T>) -> Result<PeerIdentity, Status> {
 }
 
 fn proved<T>(request: &Request<T>) -> Result<&Proved<PeerIdentity>, Status> {
-    // Without it the service is on the wrong listener.
+    // This is missing only if the service runs on the wrong listener.
     let proved = request.extensions().get();
     proved.ok_or_else(|| Status::unauthenticated("the caller is not a node"))
 }

@@ -1,4 +1,4 @@
-//! Keys of hand-overs that peers opened and have not used yet.
+//! Ephemeral keys of root and share transfers that peers have opened but not used yet.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -7,17 +7,18 @@ use std::time::{Duration, Instant};
 use eunoe_crypto::HandOver;
 use eunoe_types::NodeId;
 
-/// A hand-over that is opened is used at once.
+/// How long an open transfer stays valid. The peer normally uses it immediately.
 const LASTS: Duration = Duration::from_secs(10);
 
-/// What is logged when a signature is missing or false.
-pub(super) const UNSIGNED: &str = "nothing of the root is given to a node that does not sign for it with the key that the log has of it. Somebody else may \
-     have its certificate and the key of that, or it was put back without its signing keys";
+/// The log message for a missing or invalid signature.
+pub(super) const UNSIGNED: &str = "refusing to send root material to a node that did not sign the transfer \
+     with its key registered in the log; its certificate and private key may \
+     be compromised, or it was restored without its signing keys";
 
-/// The key for a root, and the one for a share.
+/// The ephemeral keys for the root and for the share.
 type Keys = (HandOver, HandOver);
 
-/// One open hand-over for each node: only admitted ones ask, so that their number is bounded.
+/// At most one open transfer per node. Only admitted nodes can open one, so the map is bounded.
 #[derive(Default)]
 pub(super) struct HandOvers(Mutex<BTreeMap<NodeId, (Instant, Keys)>>);
 
@@ -26,7 +27,7 @@ impl HandOvers {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Opens one, in the place of the node's last.
+    /// Opens a transfer, replacing the node's previous one.
     pub(super) fn open(&self, node: NodeId, keys: Keys) {
         let now = Instant::now();
         let mut open = self.lock();
@@ -34,7 +35,7 @@ impl HandOvers {
         open.insert(node, (now, keys));
     }
 
-    /// Takes the node's, if it was opened a moment ago.
+    /// Removes the node's transfer, and returns its keys unless it has expired.
     pub(super) fn take(&self, node: NodeId) -> Option<Keys> {
         let (since, keys) = self.lock().remove(&node)?;
         (since.elapsed() < LASTS).then_some(keys)

@@ -1,7 +1,7 @@
-//! gRPC status on the peer link: what a server says, and what a caller makes of a failed call.
+//! gRPC statuses on the peer link: what a server returns, and how a caller interprets a failed call.
 //!
-//! Codes that the server gives on purpose are ones that neither tonic nor HTTP/2 make up, so that a broken
-//! connection is never taken for an answer.
+//! The server deliberately uses only codes that neither tonic nor HTTP/2 generate, so a broken connection is
+//! never mistaken for a response.
 
 use std::error::Error;
 
@@ -12,10 +12,10 @@ use tonic::{Code, Status};
 
 use crate::tls::ConnectError;
 
-/// In the metadata of a refusal: the caller was a node of this cluster, and was removed for good.
+/// Metadata key on a rejection: the caller was a node of this cluster and has been permanently removed.
 const REMOVED: &str = "eunoe-removed";
 
-/// The answer to every request of a node that is not admitted.
+/// The status for every request from a node that is not admitted.
 pub(super) fn not_admitted(was_removed: bool) -> Status {
     let mut status = Status::permission_denied("the node is not admitted");
     if was_removed {
@@ -25,7 +25,7 @@ pub(super) fn not_admitted(was_removed: bool) -> Status {
     status
 }
 
-/// Whether `status` stands for a connection that never was: the request left this node for nobody.
+/// Whether `status` represents a failure to connect, in which case the request was never sent.
 pub(super) fn was_never_sent(status: &Status) -> bool {
     let mut source: Option<&(dyn Error + 'static)> = status.source();
     while let Some(error) = source {
@@ -74,7 +74,7 @@ pub(super) fn of_raft(error: &ServeError) -> Status {
             Code::FailedPrecondition
         }
     };
-    // The display of these errors names no content.
+    // These errors' messages contain no user content.
     Status::new(code, error.to_string())
 }
 
@@ -112,7 +112,7 @@ pub(super) fn of_refusal(refusal: ChangeRefusal) -> i32 {
     known.map_or(WireRefusal::Members, |(_, wire)| *wire).into()
 }
 
-/// None for a number that this version does not know.
+/// Returns `None` for a number that this version does not know.
 pub(super) fn read_refusal(number: i32) -> Option<ChangeRefusal> {
     let known = REFUSALS.iter().find(|(_, wire)| i32::from(*wire) == number);
     known.map(|(refusal, _)| *refusal)
@@ -135,7 +135,7 @@ pub(super) fn of_verdict(verdict: Result<(), VerdictRefusal>) -> i32 {
     known.map_or(WireVerdict::NotRecorded, |(_, wire)| *wire).into()
 }
 
-/// A number that this version does not know speaks for nobody.
+/// A number that this version does not know is treated as a refusal.
 pub(super) fn read_verdict(number: i32) -> Result<(), VerdictRefusal> {
     if number == i32::from(WireVerdict::Unspecified) {
         return Ok(());

@@ -1,4 +1,4 @@
-//! Raft's messages over the peer links.
+//! The Raft transport over the peer links.
 
 use std::io;
 use std::pin::Pin;
@@ -18,21 +18,21 @@ use super::{PeerLinks, status};
 
 type Answers = BoxStream<'static, Result<Bytes, TransportError>>;
 
-/// Moves Raft's messages. Each of Raft's channels has a connection of its own.
+/// Carries Raft messages. Each Raft channel has its own connection.
 ///
-/// The address is the directory's; the key is the target's, and must be the directory's as well.
+/// The address comes from the directory. The key comes from the target and must match the directory's.
 #[derive(Clone, Debug)]
 pub struct GrpcTransport {
     links: PeerLinks,
 }
 
 impl GrpcTransport {
-    /// A transport over these links.
+    /// Creates a transport that uses these links.
     pub fn new(links: PeerLinks) -> Self {
         Self { links }
     }
 
-    /// A suspended node is sent nothing of a data group.
+    /// The link to `to`. Fails for a data group if the node is suspended.
     fn link(&self, to: &Target, group: GroupId, lane: Lane) -> Result<Link, TransportError> {
         let link = self.links.link(to.id, lane, Some(&to.node.spki_sha256))?;
         if link.entry.may_hear(group) {
@@ -64,7 +64,7 @@ impl PeerTransport for GrpcTransport {
             request.set_timeout(timeout);
             let mut client = link?.client;
             let answer = within(timeout, client.raft_call(request)).await;
-            // Heartbeats come this way.
+            // Heartbeats use this path.
             links.note(to.id, &answer);
             answer.map(|response| response.into_inner().body)
         }
@@ -91,7 +91,7 @@ impl PeerTransport for GrpcTransport {
                 Ok(answer) => Ok(answer.body),
                 Err(status) => Err(status::transport_error(&status)),
             });
-            // A node that was removed, or has moved, gets nothing more through the stream that is open.
+            // Stop sending on the open stream once the node is removed or has moved.
             let replaced = directory.changed(to.id, entry);
             let last = stream::once(ready(Err(TransportError::Refused)));
             Ok(until(answers.boxed(), replaced, last.boxed()))
@@ -129,7 +129,8 @@ impl PeerTransport for GrpcTransport {
     }
 }
 
-/// The header, the chunks and the end as requests. At a chunk that cannot be read they stop without the end.
+/// Encodes the header, the chunks and the end marker as requests. If a chunk cannot be read, the stream stops
+/// without the end marker.
 fn pieces(
     group: GroupId,
     header: Bytes,
@@ -146,14 +147,15 @@ fn pieces(
         .chain(stream::once(ready(Ok(piece(Bytes::new(), true)))));
     let readable = pieces.scan((), |(), piece| {
         let piece = piece.inspect_err(|error| {
-            tracing::error!(kind = ?error.kind(), "a snapshot that is being sent cannot be read");
+            tracing::error!(kind = ?error.kind(), "failed to read a snapshot while sending it");
         });
         ready(piece.ok())
     });
     Messages(readable.boxed())
 }
 
-/// A boxed stream under a name: the compiler cannot show that a generic call that holds the bare one is `Send`.
+/// A newtype for a boxed stream. The compiler cannot prove that a generic call holding the bare stream is
+/// `Send`.
 struct Messages<T>(BoxStream<'static, T>);
 
 impl<T> Stream for Messages<T> {
@@ -164,7 +166,7 @@ impl<T> Stream for Messages<T> {
     }
 }
 
-/// `answers` until `end`, then `last`.
+/// Yields `responses` until `end` completes, then yields `last`.
 fn until(answers: Answers, end: BoxFuture<'static, ()>, last: Answers) -> Answers {
     let state = (answers, Some((end, last)));
     stream::unfold(state, |(mut answers, mut end)| async move {
@@ -182,7 +184,7 @@ fn until(answers: Answers, end: BoxFuture<'static, ()>, last: Answers) -> Answer
     .boxed()
 }
 
-/// A call's answer, or why there is none in time. The bound also holds for the wait for a connection.
+/// Awaits a call with a timeout, which also covers the wait for a connection.
 pub(super) async fn within<T>(
     timeout: Duration,
     call: impl Future<Output = Result<T, tonic::Status>>,

@@ -1,4 +1,4 @@
-//! Which sets there are to restore a realm from.
+//! Lists the backup sets that a realm can be restored from.
 
 use std::cmp::Reverse;
 
@@ -9,14 +9,14 @@ use eunoe_node::config::Config;
 
 use super::{RestoreError, Wanted, what};
 
-/// A complete set, with the SHA-256 of its manifest.
+/// A complete backup set, with the SHA-256 of its manifest.
 pub(super) type Set = (SetManifest, [u8; 32]);
 
-/// The sets that may be taken: one of a kind that is named, or all.
+/// The candidate backup sets of each kind: the specified one, or all.
 pub(super) struct Sets {
-    /// Key trees, those that know most first.
+    /// Key trees, most up to date first.
     pub(super) keys: Vec<Set>,
-    /// Data, the newest first.
+    /// Data, newest first.
     pub(super) data: Vec<Set>,
 }
 
@@ -37,7 +37,7 @@ impl Sets {
     }
 }
 
-/// The newest data that these key trees open.
+/// Returns the newest data that these key trees can decrypt.
 pub(super) fn newest_of(data: Vec<Set>, keys: &Header, genesis: &GenesisRow) -> Result<Set, RestoreError> {
     let newest = data.first().map(|(set, _)| set.header.name());
     let known = data
@@ -46,7 +46,7 @@ pub(super) fn newest_of(data: Vec<Set>, keys: &Header, genesis: &GenesisRow) -> 
     known.ok_or_else(|| RestoreError::DataNewerThanKeys(newest.unwrap_or_default()))
 }
 
-/// All complete sets of a kind, or the one that is named.
+/// Returns all complete backup sets of a kind, or the specified one.
 async fn complete(
     destination: &Destination,
     config: &Config,

@@ -1,4 +1,4 @@
-//! Why a realm is not restored.
+//! Restore errors.
 
 use std::path::PathBuf;
 
@@ -8,56 +8,56 @@ use eunoe_node::config::ConfigError;
 use eunoe_node::error::NodeError;
 use eunoe_types::{Fault, NodeId};
 
-/// Why a realm is not restored, or not entirely. It can always be repeated.
+/// Why a restore failed or is incomplete. It is always safe to repeat.
 #[derive(Debug, thiserror::Error)]
 pub enum RestoreError {
-    /// The configuration names other nodes.
+    /// The configuration lists other nodes.
     #[error(
-        "the configuration must be that of a cluster of one: `join = false`, and this node the only member; \
-         others join when it runs"
+        "the configuration must describe a single-node cluster: `join = false`, with this node as the only \
+         member; others join once it is running"
     )]
     NotAlone,
-    /// There is nowhere to restore from.
+    /// There is no backup destination to restore from.
     #[error("the configuration has no backup destination ([backup])")]
     NoDestination,
     /// The node's directory is in use.
-    #[error(
-        "{0} is not empty, and no restore was begun there: a realm is restored into an empty data directory"
-    )]
+    #[error("{0} is not empty, and no restore was started there: a restore requires an empty data directory")]
     NotEmpty(PathBuf),
-    /// Another process does it.
-    #[error("another process restores a realm into {0}")]
+    /// Another process is restoring into the directory.
+    #[error("another process is restoring a realm into {0}")]
     UnderWay(PathBuf),
-    /// What was begun is finished before anything else.
-    #[error("this directory is restored from data set {0} and key trees {1}: name those, or none")]
+    /// A restore from other backup sets has started and must be finished first.
+    #[error("this directory is restored from data backup set {0} and key trees {1}: specify those, or none")]
     OtherSets(String, String),
-    /// There is no complete set.
-    #[error("the backup destination has no complete set of {0} of this realm")]
+    /// There is no complete backup set.
+    #[error("the backup destination has no complete backup set of {0} for this realm")]
     NoSet(&'static str),
-    /// There is no such complete set.
-    #[error("the backup destination has no complete {0} set {1}")]
+    /// The specified backup set does not exist or is incomplete.
+    #[error("the backup destination has no complete {0} backup set {1}")]
     NoSuchSet(&'static str, String),
-    /// Another realm's.
-    #[error("the backup destination holds another realm than the configuration names")]
+    /// The backup belongs to another realm.
+    #[error("the backup destination holds a different realm than the configuration specifies")]
     OtherRealm,
-    /// The groups are fixed when a realm begins.
+    /// The number of groups is fixed at bootstrap.
     #[error("the realm has {0} data groups: set `data_groups` to that")]
     OtherGroups(u32),
-    /// What it is sealed under would be missing.
+    /// The key trees would lack keys that encrypt the data.
     #[error(
-        "data set {0} is newer than the key trees that former nodes open, which lack keys that it needs; name an older one \
-         with --data"
+        "data backup set {0} is newer than the key trees that the old-cluster nodes can decrypt, which \
+         lack keys that it needs; specify an older one with --data"
     )]
     DataNewerThanKeys(String),
-    /// A realm has one life at a time.
+    /// A realm has one incarnation at a time.
     #[error(
-        "node {0} of the former cluster runs: a realm has one life at a time. Stop it, or go on with the cluster that it is of"
+        "node {0} of the old cluster is running, and a realm has one incarnation at a time. Stop it, or \
+         keep using its cluster"
     )]
     StillRuns(NodeId),
-    /// The root of these key trees is destroyed, and with it what was erased since.
+    /// The root of these key trees is destroyed, and with it the keys erased since.
     #[error(
-        "the newest key trees in the destination are of epoch {exported}, and the newest shares of the former nodes of epoch \
-         {current}: the root of older key trees is destroyed, and they open nothing"
+        "the newest key trees in the destination are from epoch {exported}, but the old-cluster nodes' \
+         newest shares are from epoch {current}: the root of older key trees is destroyed, so they cannot \
+         be decrypted"
     )]
     OldKeys {
         /// The epoch of the key trees.
@@ -65,42 +65,42 @@ pub enum RestoreError {
         /// The newest epoch of a share.
         current: u64,
     },
-    /// Fewer have nothing.
+    /// Too few shares are available to reconstruct the root.
     #[error(
-        "it takes the shares of {needed} former nodes to have the root; {} offer theirs{}. \
-         Run `eunoed hand-over` on more of them; without enough vaults nobody can ever read the data again",
+        "reconstructing the root requires the shares of {needed} old-cluster nodes; {} offer theirs{}. Run \
+         `eunoed hand-over` on more of them; without enough vaults the data is permanently unreadable",
         list(present),
         named(silent)
     )]
     TooFewShares {
-        /// How many it takes.
+        /// The number of shares required.
         needed: usize,
-        /// Former nodes that offer theirs.
+        /// Old-cluster nodes that offer their shares.
         present: Vec<NodeId>,
-        /// Holders that did not answer.
+        /// Holders that did not respond.
         silent: Vec<NodeId>,
     },
-    /// Most of the voters may run.
+    /// A majority of the old voters may still be running.
     #[error(
-        "{} of the former cluster do not give their shares, and are most of its voters: if they run where this machine does not reach them, \
-         the realm has two lives, and whoever is erased in one lives on in the other. If they never will run again, say so with \
-         --lost for each of them",
+        "{} of the old cluster do not hand over their shares and are a majority of its voters: if they are \
+         running out of this machine's reach, the realm has two incarnations, and a person erased in one \
+         remains readable in the other. If they will never run again, pass --lost for each of them",
         list(.0)
     )]
     MayGoOn(Vec<NodeId>),
-    /// The control group's machine refused a step.
-    #[error("the restored state refuses a step: {0:?}")]
+    /// The control group's state machine rejected a step.
+    #[error("the restored state rejected a step: {0:?}")]
     Refused(Rejection),
-    /// Files that are whole say nothing that makes sense.
-    #[error("the backup set is refused: {0}")]
+    /// The files are intact, but their contents are inconsistent.
+    #[error("the backup set is invalid: {0}")]
     Damaged(&'static str),
-    /// The destination, or what is there.
+    /// The destination or its contents are unusable.
     #[error(transparent)]
     Backup(#[from] BackupError),
-    /// A file that the configuration names.
+    /// A file named in the configuration is unusable.
     #[error(transparent)]
     Config(#[from] ConfigError),
-    /// This machine.
+    /// A failure on this machine.
     #[error(transparent)]
     Node(#[from] NodeError),
 }
@@ -123,6 +123,6 @@ fn named(silent: &[NodeId]) -> String {
     if silent.is_empty() {
         String::new()
     } else {
-        format!(", and {} do not answer", list(silent))
+        format!(", and {} do not respond", list(silent))
     }
 }

@@ -1,8 +1,10 @@
-//! The last thing that a node does for its realm, when its cluster is lost and the realm is restored elsewhere: it gives its
-//! share of the root to the first node of the new life, destroys what it has, and says so (erasure.md §4.10).
+//! A node's final step when its cluster is lost and the realm is restored elsewhere. It hands its root share
+//! over to the first node of the new incarnation, destroys what it holds, and attests to that
+//! (docs/design/erasure.md#backup-and-restore).
 //!
-//! Shares are moved, not copied. Before it gives one away the node notes durably that it never runs again: a restore takes that of
-//! half of the voters at least, or a person's word that they are lost, so that the former cluster cannot go on beside the new one.
+//! Shares are moved, not copied. Before it releases one, the node durably records that it will never run
+//! again. A restore requires this from at least half of the voters, or an operator's claim that they are
+//! lost, so that the old cluster cannot continue alongside the new one.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -32,10 +34,10 @@ use crate::data_files;
 use crate::serve::{GRACE, peer_server, serve};
 use crate::tls::{Acceptor, HandshakeLimits, TlsMaterial};
 
-/// The file that says that a node gave its share away.
+/// The marker file of a node that handed its share over.
 const MARK_FILE: &str = "handed-over";
 
-/// Refuses a data directory whose node gave its share away.
+/// Rejects the data directory of a node that handed its share over.
 pub(crate) fn check(data_dir: &Path) -> Result<(), NodeError> {
     let mark = data_dir.join(MARK_FILE);
     if mark.exists() {
@@ -44,8 +46,9 @@ pub(crate) fn check(data_dir: &Path) -> Result<(), NodeError> {
     Ok(())
 }
 
-/// Waits for the first node of the realm's new life, `founder`, and gives it what it asks for. Ends when this node has
-/// forgotten all that it had. It can be repeated as long as it has not, for the same founder.
+/// Waits for `bootstrap_node`, the first node of the realm's new incarnation, and serves its requests for
+/// shares. Returns when this node has destroyed all its shares. Until then it can be repeated, for the same
+/// bootstrap node.
 pub async fn hand_over(config: Config, founder: &Config) -> Result<(), NodeError> {
     let to = founder
         .member(founder.node_id)
@@ -67,13 +70,13 @@ pub async fn hand_over(config: Config, founder: &Config) -> Result<(), NodeError
     tracing::info!(
         founder = %founder.node_id,
         %address,
-        "this node waits to give its share of the root away; it never runs again after that"
+        "waiting to hand over this node's root share; the node can never run again afterwards"
     );
     let router = peer_server().add_service(HolderServiceServer::new(holder));
     Ok(serve(listener, acceptor, router, GRACE, done.cancelled_owned()).await?)
 }
 
-/// A node that has nothing left but its vault and its word.
+/// A stopped node reduced to its vault and its attestation key.
 struct Holder {
     inner: Arc<Inner>,
     forgotten: CancellationToken,
@@ -84,12 +87,13 @@ struct Inner {
     signer: Signer,
     boot: BootId,
     mark: PathBuf,
-    /// Whom it gives its share, as the mark says it.
+    /// The marker file's content, which names the share's recipient.
     line: String,
 }
 
 impl Holder {
-    /// Opens what is left of a node. Its vault is locked by whoever has it open: the node does not run.
+    /// Opens the node's vault and signing keys. An open vault is locked, which ensures that the node is not
+    /// running.
     fn open(config: &Config, to: &Member, forgotten: CancellationToken) -> Result<Self, NodeError> {
         data_files::check_identity(config)?;
         let mark = config.data_dir.join(MARK_FILE);
@@ -98,7 +102,7 @@ impl Holder {
         match fs::read_to_string(&mark) {
             Ok(given) if given != line => return Err(NodeError::HandedOver(mark)),
             Err(error) if error.kind() != io::ErrorKind::NotFound => {
-                return Err(Fault::io("read whom the share was given to", error).into());
+                return Err(Fault::io("read the recipient of the share", error).into());
             }
             Ok(_) | Err(_) => {}
         }
@@ -120,7 +124,7 @@ impl Holder {
         })
     }
 
-    /// Runs what asks the vault.
+    /// Runs a blocking vault operation.
     async fn ask<T: Send + 'static>(
         &self,
         ask: impl FnOnce(&Inner) -> Result<T, VaultError> + Send + 'static,
@@ -130,10 +134,8 @@ impl Holder {
         match asked {
             Ok(Ok(answer)) => Ok(answer),
             Ok(Err(error)) => {
-                tracing::error!(%error, "the vault does not do what it is asked");
-                Err(Status::failed_precondition(
-                    "the vault does not do what it is asked",
-                ))
+                tracing::error!(%error, "vault operation failed");
+                Err(Status::failed_precondition("vault operation failed"))
             }
             Err(_) => Err(Status::internal("the vault panicked")),
         }
@@ -147,7 +149,7 @@ impl HolderService for Holder {
         _: Request<ListSharesRequest>,
     ) -> Result<Response<ListSharesResponse>, Status> {
         let held = self.ask(|holder| {
-            // A key server may still have what a destroyed share was sealed under: nobody gets that share.
+            // A key server may still have the key that encrypted a destroyed share. Never offer that share.
             let (mut slots, pending) = (holder.vault.list()?, holder.vault.pending()?);
             slots.retain(|slot| !pending.contains(slot));
             Ok(slots)
@@ -168,20 +170,20 @@ impl HolderService for Holder {
     ) -> Result<Response<GiveShareResponse>, Status> {
         let GiveShareRequest { share, public_key } = request.into_inner();
         let ShareName { epoch, attempt } =
-            share.ok_or_else(|| Status::invalid_argument("no share is named"))?;
+            share.ok_or_else(|| Status::invalid_argument("no share is specified"))?;
         let public = public_key[..].try_into();
-        let public = public.map_err(|_| Status::invalid_argument("a public key is 32 bytes"))?;
+        let public = public.map_err(|_| Status::invalid_argument("the public key must be 32 bytes"))?;
         let share = self
             .ask(move |holder| holder.vault.get(Slot { epoch, attempt }))
             .await?;
         let noted = data_files::write_durably(&self.inner.mark, self.inner.line.as_bytes());
         noted.map_err(|error| {
-            tracing::error!(%error, "that the share is given away cannot be noted");
-            Status::internal("that the share is given away cannot be noted")
+            tracing::error!(%error, "failed to record the hand-over of the share");
+            Status::internal("failed to record the hand-over of the share")
         })?;
         let sealed = HandOver::seal_to(public, &share);
-        let share = sealed.map_err(|_| Status::invalid_argument("nothing is sealed to this public key"))?;
-        tracing::info!(epoch, "the share of the root is given away");
+        let share = sealed.map_err(|_| Status::invalid_argument("cannot encrypt to this public key"))?;
+        tracing::info!(epoch, "the root share was handed over");
         Ok(Response::new(GiveShareResponse { share: share.into() }))
     }
 
@@ -190,7 +192,7 @@ impl HolderService for Holder {
         request: Request<ForgetSharesRequest>,
     ) -> Result<Response<ForgetSharesResponse>, Status> {
         if !self.inner.mark.exists() {
-            return Err(Status::failed_precondition("the share was not given away"));
+            return Err(Status::failed_precondition("the share was not handed over"));
         }
         let is_empty = self.ask(|holder| {
             for slot in holder.vault.list()? {
@@ -199,16 +201,14 @@ impl HolderService for Holder {
             Ok(holder.vault.list()?.is_empty())
         });
         if !is_empty.await? {
-            return Err(Status::unavailable("the vault deletes later; ask again"));
+            return Err(Status::unavailable("the vault's deletion is deferred; try again"));
         }
         let word = Command::AttestDestroyed(self.inner.signer.word(self.inner.boot, HOLDS_NONE));
-        // Whoever restores may break off before the word is written down: until then it is given again.
+        // The restore may be interrupted before it persists the attestation, so keep serving it until then.
         if request.get_ref().recorded {
             self.forgotten.cancel();
         } else {
-            tracing::info!(
-                "every share of this node is destroyed; it waits until the new node has written that down"
-            );
+            tracing::info!("all shares of this node are destroyed; waiting for the new node to record that");
         }
         Ok(Response::new(ForgetSharesResponse {
             word: Bytes::from(word.encode()),

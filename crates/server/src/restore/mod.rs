@@ -1,15 +1,19 @@
-//! Restoring a realm: data as it was saved, keys as they are now, in a new life of the data (erasure.md §4.10).
+//! Restores a realm as a new incarnation, with the data as it was backed up and the keys as they are now
+//! (docs/design/erasure.md#backup-and-restore).
 //!
-//! The first node of the new life is laid out in an empty data directory, with no cluster around: the key trees and the data
-//! from the backup destination, and the root from the shares of former nodes, which hand them over. The control group's own
-//! machine then does what it would do in a cluster: it ends the former nodes' time, admits this one and begins an epoch under a
-//! root that only this node has. Started, the node is a cluster of one, which others join as they join any.
+//! The first node of the new incarnation is prepared in an empty data directory, without a cluster. The key
+//! trees and the data come from the backup destination, and the root from the shares that old-cluster nodes
+//! hand over. The control group's state machine then runs as it would in a cluster: it retires the old nodes,
+//! admits this one and re-keys to a root that only this node has. Once started, the node is a single-node
+//! cluster that others join as usual.
 //!
-//! Who was erased stays so: the key trees of now do not lead to them, and the shares of the roots that did are destroyed.
+//! Erased subjects stay erased: the current key trees cannot unwrap their keys, and the shares of the roots
+//! that could are destroyed.
 //!
-//! It may end at any moment and is simply run again. How far it is stands in a file ([`stage`]). Up to the moment when the node
-//! has all that it needs, read back from its disk, every former node has its share, and a repetition begins anew, with nothing
-//! left of the attempt before. From then on former nodes destroy theirs, and a repetition goes on with that.
+//! A restore may be interrupted at any point and run again. Its progress is stored in a file ([`stage`]).
+//! Until the node has read back everything that it needs from its own disk, every old-cluster node keeps its
+//! share, and a rerun starts from scratch, leaving nothing of the earlier attempt. After that, the
+//! old-cluster nodes destroy their shares, and a rerun continues with that step.
 
 mod backup_sets;
 mod error;
@@ -48,44 +52,44 @@ pub(crate) use stage::check;
 use target::Target;
 use trees::Trees;
 
-/// Keys that are in memory at once.
+/// Maximum keys in memory at the same time.
 const KEYS_MAX: usize = 1 << 16;
 
-/// What a realm is to be restored from.
+/// What to restore a realm from.
 #[derive(Clone, Debug, Default)]
 pub struct Wanted {
-    /// The data set; without it the newest whose keys are there.
+    /// The data backup set. Defaults to the newest whose keys are available.
     pub data: Option<String>,
-    /// The key trees; without them the newest that the shares of former nodes open.
+    /// The key trees. Defaults to the newest that the old-cluster nodes' shares can decrypt.
     pub keys: Option<String>,
-    /// Former nodes that will never run again, by the word of whoever restores.
+    /// Old-cluster nodes that the operator claims will never run again.
     pub lost: Vec<u64>,
 }
 
-/// What a restore came to.
+/// The result of a restore.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Restored {
-    /// Which life of the data begins.
+    /// The number of the new incarnation.
     pub incarnation: u32,
-    /// Name of the data set.
+    /// Name of the data backup set.
     pub data: String,
     /// Name of the key trees.
     pub keys: String,
-    /// When the key trees were saved, in milliseconds since 1970. Erasures that were asked for later are not known: they have to
-    /// be asked for again.
+    /// When the key trees were saved, in milliseconds since 1970. Erasures requested after that are unknown
+    /// and must be requested again.
     pub keys_saved_ms: u64,
-    /// Newer key trees that were passed over, because no former node has a share that opens them.
+    /// Newer key trees that were skipped, because no old-cluster node has a share that decrypts them.
     pub passed_over: Vec<String>,
-    /// Former nodes that gave their shares and have destroyed them.
+    /// Old-cluster nodes that handed over their shares and attested their destruction.
     pub spoke: Vec<u64>,
-    /// Those that gave theirs, and have not said that it is destroyed.
+    /// Those that handed over their shares but have not attested their destruction.
     pub silent: Vec<u64>,
-    /// Former nodes that keep later erasures from being DESTROYED until they are decommissioned: what they may have left is enough
-    /// for a root.
+    /// Old-cluster nodes that block later erasures from reaching DESTROYED until they are decommissioned,
+    /// because their remaining shares may suffice to reconstruct a root.
     pub in_the_way: Vec<u64>,
 }
 
-/// What a restore works with.
+/// The inputs of a restore.
 struct Work<'a> {
     config: &'a Config,
     wanted: &'a Wanted,
@@ -94,12 +98,12 @@ struct Work<'a> {
     material: &'a TlsMaterial,
 }
 
-/// Lays out the data directory of the first node of a new life. It can be repeated at any time, and says the same again once it
-/// is complete.
+/// Prepares the data directory of a new incarnation's first node. Safe to repeat at any time; once complete,
+/// it returns the same result.
 ///
 /// # Errors
 ///
-/// The reason why it cannot be safe, or why it did not come to its end.
+/// If the restore would be unsafe or did not complete.
 pub async fn restore(config: Config, wanted: &Wanted) -> Result<Restored, RestoreError> {
     if config.join || config.members.len() != 1 {
         return Err(RestoreError::NotAlone);
@@ -111,14 +115,15 @@ pub async fn restore(config: Config, wanted: &Wanted) -> Result<Restored, Restor
         Some(Stage::Dismissing(restored)) => wanted.check(restored)?,
         None | Some(Stage::Laying) => begin(&config, wanted, &target, &material).await?,
     };
-    // From the disk, whether this process wrote it or one before: nothing else is left when the former nodes have done.
+    // Always reload from disk, whichever process wrote it: once the old-cluster nodes have destroyed their
+    // shares, nothing else remains.
     let restored = retirement::dismiss(&config, &target, &material, restored).await?;
     target.finish(&restored)?;
     Ok(restored)
 }
 
 impl Wanted {
-    /// A restore that is under way, or complete, is of the sets that it was begun with.
+    /// Checks that a restore that is in progress or complete was started with the requested backup sets.
     fn check(&self, restored: Restored) -> Result<Restored, RestoreError> {
         let is_other = |wanted: &Option<String>, is: &String| wanted.as_ref().is_some_and(|set| set != is);
         if is_other(&self.data, &restored.data) || is_other(&self.keys, &restored.keys) {
@@ -153,7 +158,7 @@ async fn begin(
     if laid.is_err()
         && let Err(error) = target.clear(config)
     {
-        tracing::warn!(%error, "what was restored so far is still there; the next attempt destroys it");
+        tracing::warn!(%error, "failed to remove the partial restore; the next attempt destroys it");
     }
     laid
 }
@@ -195,7 +200,7 @@ async fn lay(work: &Work<'_>, sets: Sets) -> Result<Restored, RestoreError> {
     let arena = arena(config)?;
     let (gathered, mut given) = gather(&holders, &root, slot, &arena).await?;
     given.extend(dismiss_too(&others).await);
-    // One that was ready to give may have kept its share after all.
+    // A node that offered its share may not have handed it over after all.
     trees::check_majority(&voters, &given, &work.wanted.lost)?;
     let vault = vaults::open(config, true)?;
     alone.begin_incarnation(config, (keys.1, data.1), is_behind)?;
@@ -218,7 +223,7 @@ async fn lay(work: &Work<'_>, sets: Sets) -> Result<Restored, RestoreError> {
         passed_over,
         spoke: Vec::new(),
         silent: givers.map(|former| former.node.0).collect(),
-        // Known when the others have spoken.
+        // Determined after the old-cluster nodes have attested.
         in_the_way: Vec::new(),
     };
     target.keep(config, &restored)?;
@@ -226,23 +231,23 @@ async fn lay(work: &Work<'_>, sets: Sets) -> Result<Restored, RestoreError> {
 }
 
 impl Work<'_> {
-    /// Fetches a set, and checks every byte of it.
+    /// Fetches a backup set and verifies all of it.
     async fn fetch(&self, (set, _): &backup_sets::Set) -> Result<BTreeMap<GroupId, Snapshot>, RestoreError> {
         let name = set.header.name();
         tracing::info!(
             set = set.header.kind.name(),
             name,
             bytes = set.bytes(),
-            "a set is fetched"
+            "fetching a backup set"
         );
-        // One of each kind may have the same name.
+        // Backup sets of different kinds may have the same name.
         let into = self.target.scratch().join(set.header.kind.name()).join(name);
         let fetched = self.destination.fetch(set, &into, &|_| {}).await?;
         Ok(fetched.into_iter().collect())
     }
 }
 
-/// Puts the root together; says who gave a share. From the first share on the former nodes do not run again.
+/// Reconstructs the root and returns it with the nodes that handed over a share. Those nodes never run again.
 async fn gather(
     holders: &[Former],
     row: &RootRow,
@@ -252,16 +257,18 @@ async fn gather(
     let mut given = Vec::new();
     let mut gathering = Gathering::new(row)
         .map_err(NodeError::from)?
-        .ok_or(RestoreError::Damaged("its root was never made"))?;
+        .ok_or(RestoreError::Damaged("its root was never generated"))?;
     for holder in holders {
         match holder.give_share(slot).await {
             Ok(share) => {
                 given.push(holder.node);
                 if let Err(error) = gathering.add(holder.node, &share) {
-                    tracing::error!(node = %holder.node, %error, "the node gave a share that is none of the root");
+                    tracing::error!(node = %holder.node, %error, "the node handed over a share that does not belong to the root");
                 }
             }
-            Err(status) => tracing::error!(node = %holder.node, %status, "the node did not give its share"),
+            Err(status) => {
+                tracing::error!(node = %holder.node, %status, "the node did not hand over its share")
+            }
         }
     }
     let root = gathering.root(arena).map_err(NodeError::from)?;
@@ -273,14 +280,16 @@ async fn gather(
     Ok((root, given))
 }
 
-/// Has those give a share, too, whose shares open nothing here: who gave one never runs again, and destroys all that it has when it
-/// is asked to. Says who did.
+/// Also collects a share from nodes whose shares are of no use here, because a node that has handed one over
+/// never runs again and destroys all its shares on request. Returns the nodes that did.
 async fn dismiss_too(others: &[(Former, Slot)]) -> Vec<NodeId> {
     let mut given = Vec::new();
     for (other, slot) in others {
         match other.give_share(*slot).await {
             Ok(_) => given.push(other.node),
-            Err(status) => tracing::error!(node = %other.node, %status, "the node did not give its share"),
+            Err(status) => {
+                tracing::error!(node = %other.node, %status, "the node did not hand over its share")
+            }
         }
     }
     given
@@ -303,7 +312,7 @@ fn boot() -> Result<BootId, RestoreError> {
     Ok(boot)
 }
 
-/// What a set of this kind is for people.
+/// Returns the human-readable name of a kind of backup set.
 fn what(kind: SetKind) -> &'static str {
     match kind {
         SetKind::Data => "data",
@@ -311,5 +320,5 @@ fn what(kind: SetKind) -> &'static str {
     }
 }
 
-/// Shares of this process's vault.
+/// A shared handle to this process's vault.
 type Vault = Arc<dyn eunoe_vault::ErasableVault>;

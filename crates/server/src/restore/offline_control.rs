@@ -1,5 +1,5 @@
-//! The control group before there is one: its own machine applies what it would apply in a cluster, entry by entry, to the
-//! restored state. Nothing is written that a command would not write.
+//! The offline control machine. Before the control group exists, its state machine applies commands to the
+//! restored state one by one, as it would in a cluster. Nothing is written except by a command.
 
 use std::sync::Arc;
 
@@ -23,10 +23,11 @@ use eunoe_vault::Slot;
 
 use super::{RestoreError, Vault};
 
-/// The lease of a process that nobody else is there to grant one: it ends with its work.
+/// The lease of the restoring process, which has no other node to grant one. The process exits when its work
+/// is done.
 const LEASE_MS: u64 = 600_000;
 
-/// The control group of one node that does not run yet.
+/// The control group of a single node that is not running yet.
 pub(super) struct Alone {
     engine: RocksState,
     index: u64,
@@ -34,12 +35,12 @@ pub(super) struct Alone {
 }
 
 impl Alone {
-    /// A state whose last entry is at `index`, to go on with `node` alone.
+    /// Wraps a state whose last entry is at `index`, to continue with `node` as its only member.
     pub(super) fn new(engine: RocksState, index: u64, node: (NodeId, Node)) -> Self {
         Self { engine, index, node }
     }
 
-    /// The state of a node that was laid out before.
+    /// Reopens the state of a node that was prepared earlier.
     pub(super) fn reopen(engine: RocksState, config: &Config) -> Result<Self, RestoreError> {
         let applied = engine.applied()?.unwrap_or_default();
         let applied = eunoe_raft::applied_position(&applied).map_err(Fault::from)?;
@@ -48,12 +49,12 @@ impl Alone {
             address: own.peer.clone(),
             spki_sha256: own.spki_sha256,
         };
-        let applied = applied.ok_or_else(|| Fault::broken("the state of the control group is not there"))?;
+        let applied = applied.ok_or_else(|| Fault::broken("the state of the control group is missing"))?;
         Ok(Self::new(engine, applied.index, (own.node_id, node)))
     }
 
-    /// Who votes in the control group, before and after a change that was under way. Before anything is changed here that is who did
-    /// when the state was saved.
+    /// Returns the control group's voters, before and after any membership change in progress. Until a
+    /// command is applied here, these are the voters at the time of the backup.
     pub(super) fn voters(&self) -> Result<Vec<Vec<NodeId>>, Fault> {
         let applied = self.engine.applied()?.unwrap_or_default();
         Ok(eunoe_raft::applied_voters(&applied)?)
@@ -84,8 +85,9 @@ impl Alone {
         }
     }
 
-    /// Ends the time of the former nodes, and admits the first one of now. The manifests are those of the key trees and of the
-    /// data; `is_behind` if former nodes have shares of roots that came after those key trees.
+    /// Starts a new incarnation: retires the old-cluster nodes and admits the first new one. The manifest
+    /// hashes are those of the key trees and of the data. `is_behind` is set if old-cluster nodes have shares
+    /// of roots newer than those key trees.
     pub(super) fn begin_incarnation(
         &mut self,
         config: &Config,
@@ -111,7 +113,7 @@ impl Alone {
         self.purge_again()
     }
 
-    /// The data may be older than what was removed from it: no file of this life is free of anything yet.
+    /// The data may predate its purges, so no file of this incarnation counts as purged yet.
     fn purge_again(&mut self) -> Result<(), RestoreError> {
         let mut after = None;
         loop {
@@ -127,8 +129,8 @@ impl Alone {
         }
     }
 
-    /// Begins an epoch under a root that only this node has a share of. What the former root led to is opened for that, and
-    /// looked at under the new one.
+    /// Re-keys to a root of which only this node has a share. The keys wrapped by the former root are
+    /// unwrapped for that, and verified under the new root.
     pub(super) fn rekey(
         &mut self,
         root: &RootKey,
@@ -139,7 +141,7 @@ impl Alone {
         let own = self.node.0;
         self.propose(&Command::RegisterKeys(signer.registration()).encode())?;
         let epoch = control::epoch(&self.view())?.ok_or(RestoreError::Damaged("it has no epoch"))?;
-        // This process has the root of the former life.
+        // This process holds the previous incarnation's root.
         let grant = Command::GrantRoot {
             process: self.process(boot),
             epoch: epoch.epoch,
@@ -173,11 +175,11 @@ impl Alone {
             self.propose(chunk)?;
         }
         let share = prepared.dealt.share(0);
-        let share = share.ok_or_else(|| Fault::broken("a root of one holder has no share"))?;
+        let share = share.ok_or_else(|| Fault::broken("a single-holder root has no share"))?;
         vault.put(slot, &share.encode()).map_err(NodeError::from)?;
         let made = made_root(&prepared.dealt, vec![own]);
         let root_commit = made.root_commit;
-        // The former nodes had the log's key: the epoch brings another one.
+        // The old-cluster nodes had the transparency log's key, so the re-key rotates it.
         let next = prepared.log_key.as_ref();
         let share = ShareEpoch {
             attempt: slot.attempt,
@@ -202,7 +204,7 @@ impl Alone {
         self.propose(&Command::SwitchEpoch(switch).encode())
     }
 
-    /// The process that restores, as the log names it for roots.
+    /// Returns the restoring process, as root grants record it.
     fn process(&self, boot: BootId) -> Process {
         Process {
             node: self.node.0,
@@ -211,14 +213,15 @@ impl Alone {
         }
     }
 
-    /// Begins the next attempt at an epoch for which the vault has nothing.
+    /// Starts the next re-key attempt whose vault slot is unused.
     fn begin_epoch(
         &mut self,
         last: Slot,
         (vault, sharing): (&Vault, &Sharing),
         boot: BootId,
     ) -> Result<Slot, RestoreError> {
-        // What a vault that deletes later still has of a broken restore counts as an attempt that was given up.
+        // A vault with deferred deletion may still hold a share from an interrupted restore. That counts as
+        // an aborted attempt.
         let listed = vault.list().map_err(NodeError::from)?;
         let mut slot = last;
         loop {
@@ -238,7 +241,7 @@ impl Alone {
         }
     }
 
-    /// Finds under the root that the vault gives back what the former one leads to.
+    /// Verifies that the root read back from the vault unwraps the same keys as the former root.
     fn look(
         &self,
         keys: &eunoe_custody::Unsealed,
@@ -260,7 +263,7 @@ impl Alone {
         })
     }
 
-    /// Puts a root together from this node's vault alone.
+    /// Reconstructs a root from this node's vault alone.
     fn rebuild(
         &self,
         row: &RootRow,
@@ -269,16 +272,16 @@ impl Alone {
         slot: Slot,
     ) -> Result<RootKey, RestoreError> {
         let gathering = Gathering::new(row).map_err(NodeError::from)?;
-        let mut gathering = gathering.ok_or_else(|| Fault::broken("a root was not made"))?;
+        let mut gathering = gathering.ok_or_else(|| Fault::broken("a root has no commitments"))?;
         let share = vault.get(slot).map_err(NodeError::from)?;
         gathering
             .add(self.node.0, &share)
-            .map_err(|_| Fault::broken("the vault gives back another share"))?;
+            .map_err(|_| Fault::broken("the vault returned a different share"))?;
         let rebuilt = gathering.root(arena).map_err(NodeError::from)?;
-        Ok(rebuilt.ok_or_else(|| Fault::broken("a root of one holder takes more shares"))?)
+        Ok(rebuilt.ok_or_else(|| Fault::broken("a single-holder root requires more shares"))?)
     }
 
-    /// Shows that this node's vault opens the key trees of now, with nobody's help.
+    /// Verifies that this node's vault alone can decrypt the current key trees.
     pub(super) fn check_root(&self, arena: &KeyArena, vault: &Vault) -> Result<(), RestoreError> {
         let view = self.view();
         let epoch = control::epoch(&view)?.ok_or(RestoreError::Damaged("it has no epoch"))?;
@@ -289,24 +292,24 @@ impl Alone {
         Ok(keyring.unseal(&view, &root).map_err(NodeError::from)?)
     }
 
-    /// Writes into the log what a former node said of itself.
+    /// Records an old-cluster node's attestation.
     pub(super) fn take_word(&mut self, from: NodeId, word: &[u8]) -> Result<(), RestoreError> {
         match Command::decode(word) {
             Ok(Command::AttestDestroyed(said)) if said.node == from => match self.propose(word) {
                 Err(RestoreError::Refused(Rejection::NotSigned)) => {
-                    tracing::error!(node = %from, "the node signed its word with another key than the log has for it");
+                    tracing::error!(node = %from, "the node signed its attestation with a key other than its registered one");
                     Ok(())
                 }
                 taken => taken,
             },
             Ok(_) | Err(_) => {
-                tracing::error!(node = %from, "the node said something else than that it holds nothing");
+                tracing::error!(node = %from, "the node returned something other than an attestation that it holds nothing");
                 Ok(())
             }
         }
     }
 
-    /// Makes all of it durable.
+    /// Makes all changes durable.
     pub(super) fn flush(&self) -> Result<(), Fault> {
         self.engine.flush()
     }

@@ -1,4 +1,5 @@
-//! The former nodes, as whoever restores meets them: silent, running, or ready to hand over.
+//! Probes the old-cluster nodes during a restore. Each is unreachable, running, or ready to hand over its
+//! shares.
 
 use eunoe_core::placement::Site;
 use eunoe_core::{StateView, control};
@@ -19,30 +20,30 @@ use tower::Service as _;
 use super::RestoreError;
 use crate::tls::{PeerConnector, TlsMaterial};
 
-/// Never looked up: the connector knows the address.
+/// Never resolved: the connector knows the address.
 const ENDPOINT: &str = "http://peer";
-/// A vault may be a server that is far away.
+/// Generous, because a vault may be a distant server.
 const TIMEOUT: std::time::Duration = std::time::Duration::from_secs(30);
 
-/// A former node that may be called.
+/// A client for an old-cluster node.
 pub(super) struct Former {
     pub(super) node: NodeId,
     client: HolderServiceClient<Channel>,
 }
 
-/// How a former node is.
+/// The state of an old-cluster node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Standing {
-    /// Nobody with its key answers at its address.
+    /// Nothing at its address responds with its key.
     Silent,
-    /// It runs as a node.
+    /// It is running as a node.
     Runs,
-    /// It waits to hand over, and has these shares.
+    /// It is waiting to hand over, and has these shares.
     Offers(Vec<Slot>),
 }
 
 impl Standing {
-    /// The shares that it offers; none if it does not answer.
+    /// Returns the shares that it offers; `None` if it is not waiting to hand over.
     pub(super) fn offer(&self) -> Option<Vec<Slot>> {
         match self {
             Self::Offers(shares) => Some(shares.clone()),
@@ -50,13 +51,13 @@ impl Standing {
         }
     }
 
-    /// Whether it offers this share.
+    /// Returns whether it offers this share.
     pub(super) fn has(&self, slot: Slot) -> bool {
         matches!(self, Self::Offers(shares) if shares.contains(&slot))
     }
 }
 
-/// Asks the nodes of the control group's state that `is_asked` says.
+/// Probes the nodes in the control group's state that `is_selected` accepts.
 pub(super) async fn ask(
     view: &dyn StateView,
     config: &Config,
@@ -65,7 +66,8 @@ pub(super) async fn ask(
 ) -> Result<Vec<(Former, Standing)>, RestoreError> {
     let asked = control::nodes(view)?.into_iter().filter(|node| is_asked(node));
     let entry = |node: control::NodeRow| {
-        let site = Site::parse(&node.site).map_err(|_| Fault::broken("a former node has no site"))?;
+        let site =
+            Site::parse(&node.site).map_err(|_| Fault::broken("an old-cluster node has no valid site"))?;
         let entry = PeerEntry {
             address: node.peer_address,
             spki_sha256: node.spki_sha256,
@@ -86,7 +88,7 @@ pub(super) async fn ask(
 }
 
 async fn look(node: NodeId, mut connector: PeerConnector) -> (Former, Standing) {
-    // Whoever shows the node's key is the node, whether it lets this one in or not.
+    // A peer that presents the node's key is that node, whether or not it accepts this one.
     let answers = connector.call(Uri::from_static(ENDPOINT)).await.is_ok();
     let channel = Endpoint::from_static(ENDPOINT).connect_with_connector_lazy(connector);
     let former = Former {
@@ -122,9 +124,9 @@ fn timed<T>(message: T) -> Request<T> {
 }
 
 impl Former {
-    /// Has it give away its share of a root.
+    /// Has the node hand over its share of a root.
     pub(super) async fn give_share(&self, slot: Slot) -> Result<SecretBytes, Status> {
-        let hand_over = HandOver::begin().map_err(|_| Status::internal("no randomness"))?;
+        let hand_over = HandOver::begin().map_err(|_| Status::internal("the entropy source failed"))?;
         let request = GiveShareRequest {
             share: Some(ShareName {
                 epoch: slot.epoch,
@@ -134,10 +136,11 @@ impl Former {
         };
         let given = self.client.clone().give_share(timed(request)).await?.into_inner();
         let share = hand_over.open(&given.share);
-        share.map_err(|_| Status::data_loss("the share is sealed to another key"))
+        share.map_err(|_| Status::data_loss("the share is encrypted to another key"))
     }
 
-    /// Has it destroy every share; says its word for that. It ends once that is `recorded`.
+    /// Has the node destroy all its shares and returns its attestation. The node exits once that is
+    /// `recorded`.
     pub(super) async fn forget_shares(&self, recorded: bool) -> Result<bytes::Bytes, Status> {
         let request = timed(ForgetSharesRequest { recorded });
         let said = self.client.clone().forget_shares(request).await?;

@@ -1,5 +1,5 @@
-//! The end of the former nodes: the new one shows that it has all that it needs, then each of them destroys its share and says
-//! so in the new log.
+//! Retires the old cluster. The new node verifies that it has everything that it needs, then each old-cluster
+//! node destroys its share, and its attestation is recorded in the new log.
 
 use eunoe_core::control;
 use eunoe_node::config::Config;
@@ -14,8 +14,8 @@ use super::{RestoreError, Restored, arena};
 use crate::data_files;
 use crate::tls::TlsMaterial;
 
-/// Has the former nodes destroy their shares. It may break off anywhere and be repeated: a node that destroyed its share waits
-/// until its word is written down, and gives it again.
+/// Has the old-cluster nodes destroy their shares. Safe to interrupt and repeat: a node that has destroyed
+/// its share keeps serving its attestation until that is recorded.
 pub(super) async fn dismiss(
     config: &Config,
     target: &Target,
@@ -28,7 +28,7 @@ pub(super) async fn dismiss(
     let formers = old_cluster::ask(&alone.view(), config, material, &gave).await?;
     for (former, _) in &formers {
         if let Err(error) = dismiss_one(&mut alone, former).await? {
-            tracing::error!(node = %former.node, %error, "the node did not say that its share is destroyed");
+            tracing::error!(node = %former.node, %error, "the node did not attest that its share is destroyed");
         }
     }
     let gave = std::mem::take(&mut restored.silent);
@@ -47,13 +47,13 @@ pub(super) async fn dismiss(
     Ok(restored)
 }
 
-/// Opens what the node will start with, and shows that its vault opens the key trees.
+/// Opens the state that the node will start with, and verifies that its vault can decrypt the key trees.
 fn open(config: &Config, target: &Target) -> Result<Alone, RestoreError> {
     let states = target.states(config)?;
     for group in 1..=config.data_groups {
         let state = states.open(GroupId(group))?;
         if state.applied()?.is_none() {
-            return Err(Fault::broken("the state of a data group is not there").into());
+            return Err(Fault::broken("the state of a data group is missing").into());
         }
     }
     let alone = Alone::reopen(states.open(GroupId::CONTROL)?, config)?;
@@ -61,7 +61,7 @@ fn open(config: &Config, target: &Target) -> Result<Alone, RestoreError> {
     Ok(alone)
 }
 
-/// The inner error is the node's.
+/// Retires one node. The inner error comes from that node.
 async fn dismiss_one(alone: &mut Alone, former: &Former) -> Result<Result<(), tonic::Status>, RestoreError> {
     let word = match former.forget_shares(false).await {
         Ok(word) => word,
@@ -70,7 +70,7 @@ async fn dismiss_one(alone: &mut Alone, former: &Former) -> Result<Result<(), to
     alone.take_word(former.node, &word)?;
     alone.flush()?;
     if let Err(status) = former.forget_shares(true).await {
-        tracing::info!(node = %former.node, %status, "the node may wait on, and can be ended: its share is destroyed");
+        tracing::info!(node = %former.node, %status, "the node may keep waiting and can be stopped: its share is destroyed");
     }
     Ok(Ok(()))
 }

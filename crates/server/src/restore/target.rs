@@ -1,5 +1,6 @@
-//! The data directory that a realm is restored into. Until the restore has laid out all of it nothing in it counts, and what a
-//! broken attempt left there is destroyed before the next one: its root leads to everything.
+//! The data directory that a realm is restored into. Its contents are disposable until the restore has fully
+//! prepared it. The remains of an interrupted attempt are destroyed before the next one, because its root can
+//! unwrap every key.
 
 use std::fs::{self, File};
 use std::io;
@@ -16,7 +17,7 @@ use super::stage::{STAGE_DRAFT, STAGE_FILE, Stage};
 use super::{RestoreError, Restored};
 use crate::data_files;
 
-/// Where sets are fetched to. It is there as long as the rest is not complete.
+/// The directory that backup sets are fetched into. It exists until the rest is complete.
 const SCRATCH_DIR: &str = "restoring";
 
 pub(super) struct Target {
@@ -27,7 +28,7 @@ pub(super) struct Target {
 }
 
 impl Target {
-    /// Takes the configured directory, and says how far a restore into it is; none in an empty one.
+    /// Locks the configured directory and returns the stage of its restore; `None` if it is empty.
     pub(super) fn open(config: &Config) -> Result<(Self, Option<Stage>), RestoreError> {
         let root = config.data_dir.clone();
         data_files::create_dir(&root)?;
@@ -43,7 +44,7 @@ impl Target {
         Ok((target, stage))
     }
 
-    /// Begins to lay a node out, with nothing left of an attempt before.
+    /// Starts preparing a node, after removing the remains of any earlier attempt.
     pub(super) fn begin(&self, config: &Config) -> Result<(), RestoreError> {
         self.clear(config)?;
         Stage::Laying.write(&self.root)?;
@@ -51,7 +52,7 @@ impl Target {
             .map_err(|error| Fault::io("create the directory of a restore", error).into())
     }
 
-    /// Everything but the file that says how far the restore is.
+    /// Lists everything except the stage file.
     fn entries(&self) -> Result<impl Iterator<Item = PathBuf> + use<>, Fault> {
         let listed = |error| Fault::io("list the data directory", error);
         let entries = fs::read_dir(&self.root).map_err(listed)?;
@@ -61,13 +62,14 @@ impl Target {
         Ok(paths.filter(move |path| !is_stage(path)))
     }
 
-    /// Destroys the root of an attempt in the way of its vault, then removes everything, what says that it may be removed last.
+    /// Destroys an attempt's root as its kind of vault requires, then removes everything. The stage file,
+    /// which marks the directory as disposable, is removed last.
     pub(super) fn clear(&self, config: &Config) -> Result<(), RestoreError> {
         let kept = share_cleanup::discard(config)?;
         for path in self.entries()?.filter(|path| Some(path) != kept.as_ref()) {
             remove(&path)?;
         }
-        // A vault that deletes later stays, and knows what is still to go.
+        // A vault with deferred deletion stays, because it tracks the pending deletions.
         if kept.is_none() {
             remove(&self.root.join(STAGE_DRAFT))?;
             remove(&self.root.join(STAGE_FILE))?;
@@ -87,10 +89,11 @@ impl Target {
         RocksStates::new(&self.root.join(STATE_DIR), &options)
     }
 
-    /// Makes the directory that of the node. From here on it may have the only copy of the root, and is not cleared.
+    /// Assigns the directory to the node. From now on it may hold the only copy of the root, and is never
+    /// cleared.
     pub(super) fn keep(&self, config: &Config, restored: &Restored) -> Result<(), Fault> {
         remove(&self.scratch)?;
-        // A node that has run has a log, and does not start without it.
+        // Create the Raft log: a node that has run before does not start without one.
         drop(SegmentLog::open(
             &self.root.join(LOG_DIR),
             &SegmentLogOptions::default(),
@@ -99,7 +102,7 @@ impl Target {
         Stage::Dismissing(restored.clone()).write(&self.root)
     }
 
-    /// Lets the node start.
+    /// Allows the node to start.
     pub(super) fn finish(&self, restored: &Restored) -> Result<(), Fault> {
         Stage::Complete(restored.clone()).write(&self.root)
     }
@@ -122,7 +125,7 @@ fn remove(path: &Path) -> Result<(), Fault> {
     };
     match removed {
         Err(error) if error.kind() != io::ErrorKind::NotFound => {
-            Err(Fault::io("remove what a restore left", error))
+            Err(Fault::io("remove the remains of a restore", error))
         }
         _ => Ok(()),
     }

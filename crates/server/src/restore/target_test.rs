@@ -1,4 +1,4 @@
-//! What a restore that broke leaves behind, and what the next one makes of it.
+//! Tests of what an interrupted restore leaves behind and how the next one handles it.
 
 #[path = "../../../node/src/config/fixture.rs"]
 mod fixture;
@@ -42,17 +42,17 @@ fn the_root_of_a_broken_attempt_is_destroyed_and_not_only_unlinked() {
     let config = config(&place.path().join("node"), "");
     let (target, stage) = Target::open(&config).expect("opened");
     assert_eq!(stage, None);
-    target.begin(&config).expect("begun");
+    target.begin(&config).expect("started");
     let vault = vaults::open(&config, true).expect("made");
     vault.put(SLOT, &SecretBytes::new(vec![7; 32])).expect("kept");
-    // What whoever reads the disk has, whatever its name is.
+    // The open handle shows what an attacker could read from the disk, even after the file is unlinked.
     let mut medium = File::open(config.data_dir.join("vault")).expect("opened");
     drop((vault, target));
     assert!(refuses_to_start(&config));
 
     let (target, stage) = Target::open(&config).expect("opened again");
     assert_eq!(stage, Some(Stage::Laying));
-    target.begin(&config).expect("begun again");
+    target.begin(&config).expect("started again");
     assert!(!config.data_dir.join("vault").exists());
     let copy = config.data_dir.join("vault");
     io::copy(&mut medium, &mut File::create(&copy).expect("made")).expect("copied");
@@ -73,7 +73,7 @@ fn a_node_starts_only_when_the_restore_into_its_directory_is_complete() {
     let config = config(&place.path().join("node"), "");
     let (target, _) = Target::open(&config).expect("opened");
     assert!(matches!(Target::open(&config), Err(RestoreError::UnderWay(_))));
-    target.begin(&config).expect("begun");
+    target.begin(&config).expect("started");
     assert!(refuses_to_start(&config));
     target.keep(&config, &restored()).expect("kept");
     assert!(refuses_to_start(&config));
@@ -88,7 +88,7 @@ fn a_node_starts_only_when_the_restore_into_its_directory_is_complete() {
 fn a_directory_that_is_somebodys_is_not_touched() {
     let place = tempfile::tempdir().expect("a directory");
     let config = config(place.path(), "");
-    fs::write(place.path().join("somebody's"), "file").expect("written");
+    fs::write(place.path().join("unrelated"), "file").expect("written");
     assert!(matches!(Target::open(&config), Err(RestoreError::NotEmpty(_))));
-    assert!(place.path().join("somebody's").exists());
+    assert!(place.path().join("unrelated").exists());
 }

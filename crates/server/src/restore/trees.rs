@@ -1,6 +1,7 @@
-//! Which key trees a realm is restored with: the newest that the shares of former nodes open. Those that were saved last need
-//! not be: a vault keeps the share of the last root whose trees the control group knew to be saved (R20), and the set of an
-//! epoch after it may have been written by a leader that could not say so any more.
+//! Selects the key trees for a restore: the newest that the old-cluster nodes' shares can decrypt. These need
+//! not be the last ones exported. A vault retains the share of the last root whose export the control group
+//! recorded (docs/design/erasure.md, rule R20), and a leader may have written a later epoch's backup set
+//! without recording it.
 
 use std::collections::BTreeSet;
 
@@ -16,42 +17,42 @@ use super::offline_control::Alone;
 use super::old_cluster::{self, Former, Standing};
 use super::{RestoreError, Work, what};
 
-/// Key trees, and who opens them.
+/// The selected key trees and the nodes whose shares decrypt them.
 pub(super) struct Trees {
     pub(super) set: Set,
-    /// The control group's state that has them.
+    /// The control group state that contains them.
     pub(super) alone: Alone,
-    /// Their root,
+    /// Their root.
     pub(super) root: RootRow,
-    /// where vaults keep their shares of it,
+    /// The vault slot of the root's shares.
     pub(super) slot: Slot,
-    /// and the nodes that offer theirs.
+    /// The nodes that offer a share of the root.
     pub(super) holders: Vec<Former>,
-    /// Those that offer nothing but shares of other roots, each with one of them.
+    /// The nodes that offer only shares of other roots, each with one of those slots.
     pub(super) others: Vec<(Former, Slot)>,
-    /// Whether somebody has a share of a root that these key trees do not know.
+    /// Whether any node has a share of a root that is unknown to these key trees.
     pub(super) is_behind: bool,
-    /// Who voted in the former cluster, before and after a change that was under way.
+    /// The old cluster's voters, before and after any membership change in progress.
     pub(super) voters: Vec<Vec<NodeId>>,
-    /// Names of newer ones that nobody opens.
+    /// Names of newer key trees that no share can decrypt.
     pub(super) passed_over: Vec<String>,
 }
 
-/// A former node, and the shares that it offers; none from one that does not answer.
+/// An old-cluster node and the shares that it offers; `None` if it is unreachable.
 type Offer = (NodeId, Option<Vec<Slot>>);
 
-/// What the shares at hand are for a root.
+/// Whether the offered shares suffice to reconstruct a root.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Worth {
-    /// They are the root.
+    /// They suffice.
     Enough,
-    /// They are, if former nodes that do not answer have the others.
+    /// They would suffice if unreachable old-cluster nodes have the missing shares.
     MoreMayCome,
-    /// They never will be.
+    /// They can never suffice.
     Nothing,
 }
 
-/// Goes through key trees, the newest first, for those that enough former nodes have shares of.
+/// Searches the key trees, newest first, for ones whose root enough old-cluster nodes have shares of.
 pub(super) async fn choose(
     work: &Work<'_>,
     states: &RocksStates,
@@ -105,7 +106,7 @@ pub(super) async fn choose(
                 tracing::warn!(
                     name = header.name(),
                     epoch = header.epoch,
-                    "no former node has a share that opens these key trees; older ones are looked at"
+                    "no old-cluster node has a share that decrypts these key trees; trying older ones"
                 );
                 passed_over.push(header.name());
                 refusal.get_or_insert_with(|| too_few(&root.sharing, slot, &offers));
@@ -117,7 +118,7 @@ pub(super) async fn choose(
     Err(refusal.unwrap_or(RestoreError::NoSet(what(control::SetKind::Keys))))
 }
 
-/// The control group's state of a set, in the place of the one before.
+/// Loads a backup set's control group state, replacing the previous one.
 async fn lay(work: &Work<'_>, states: &RocksStates, node: &Node, set: &Set) -> Result<Alone, RestoreError> {
     let fetched = work.fetch(set).await?;
     let from = fetched
@@ -146,13 +147,13 @@ fn worth(sharing: &Sharing, slot: Slot, offers: &[Offer]) -> Worth {
     }
 }
 
-/// Whether somebody offers a share of a root that came after these key trees: one that is not among the `known`.
+/// Returns whether any node offers a share of a root newer than these key trees, that is, one not in `known`.
 fn is_behind(known: &BTreeSet<(u64, u64)>, slot: Slot, offers: &[Offer]) -> bool {
     let mut offered = offers.iter().filter_map(|(_, offer)| offer.as_ref()).flatten();
     offered.any(|share| share.epoch > slot.epoch && !known.contains(&(share.epoch, share.attempt.into())))
 }
 
-/// The nodes that offer their share of the root, and those that offer others.
+/// Splits the nodes into those that offer a share of the root and those that offer other shares.
 fn part(asked: Vec<(Former, Standing)>, sharing: &Sharing, slot: Slot) -> (Vec<Former>, Vec<(Former, Slot)>) {
     let (mut holders, mut others) = (Vec::new(), Vec::new());
     for (former, is) in asked {
@@ -165,16 +166,17 @@ fn part(asked: Vec<(Former, Standing)>, sharing: &Sharing, slot: Slot) -> (Vec<F
     (holders, others)
 }
 
-/// Who has a share to give.
+/// Returns the nodes that offer any share.
 fn ready(offers: &[Offer]) -> Vec<NodeId> {
     let has_any = |offer: &&Offer| offer.1.as_ref().is_some_and(|shares| !shares.is_empty());
     offers.iter().filter(has_any).map(|(node, _)| *node).collect()
 }
 
-/// Refuses to begin a new life while the former cluster may go on: while most of its voters, holders of the root or not, neither
-/// give a share, after which a node never runs again, nor are lost by the word of whoever restores. With recovery holders the root
-/// is at hand without them: whoever is erased by them would live on here. A change of voters that was under way may have come to its
-/// end or not, so that neither side may have most of its nodes left.
+/// Refuses to start a new incarnation while the old cluster could continue. That is the case if a majority of
+/// its voters, holders of the root or not, have neither handed over a share (after which a node never runs
+/// again) nor been declared lost by the operator. Recovery holders can supply the root without those voters,
+/// and a person that the voters later erased would remain readable here. A membership change in progress may
+/// or may not have completed, so neither configuration may have a majority left.
 pub(super) fn check_majority(
     sides: &[Vec<NodeId>],
     given: &[NodeId],
@@ -190,7 +192,7 @@ pub(super) fn check_majority(
     Ok(())
 }
 
-/// Why the shares at hand do not open key trees.
+/// Returns the error that explains why the offered shares cannot decrypt the key trees.
 fn too_few(sharing: &Sharing, slot: Slot, offers: &[Offer]) -> RestoreError {
     let offered = offers.iter().filter_map(|(_, offer)| offer.as_ref()).flatten();
     let newest = offered.map(|share| share.epoch).max().unwrap_or_default();
@@ -236,8 +238,8 @@ mod tests {
         worth(&sharing(), slot(epoch), &offers)
     }
 
-    /// The trees of epoch 5 were written and never recorded, so that vaults kept the share of 4 and destroyed that of 5 when
-    /// epoch 6 began.
+    /// The trees of epoch 5 were written but never recorded, so the vaults retained the share of epoch 4 and
+    /// destroyed that of epoch 5 when epoch 6 started.
     #[test]
     fn the_trees_that_vaults_kept_a_share_for_are_taken_though_newer_ones_were_written() {
         let kept: Option<&[u64]> = Some(&[4, 6]);
@@ -254,7 +256,7 @@ mod tests {
         assert_eq!(judge(5, [None, None, None]), Worth::MoreMayCome);
     }
 
-    /// Epoch 5 came after the trees of 4 were saved; of attempt 1 at it they know.
+    /// Epoch 5 came after the trees of epoch 4 were exported. They know of its attempt 1.
     #[test]
     fn a_share_of_a_root_that_the_trees_do_not_know_shows_that_they_are_behind() {
         let known = BTreeSet::from([(4, 1), (5, 1)]);
@@ -270,7 +272,8 @@ mod tests {
         assert!(judge(&[(4, 1), (5, 2)]) && judge(&[(6, 1)]));
     }
 
-    /// Node 3 was down when the root was shared, so that 1 and 2 alone have it with recovery holders 6 and 7.
+    /// Node 3 was down when the root was shared, so only nodes 1 and 2 and recovery holders 6 and 7 have
+    /// shares.
     #[test]
     fn voters_without_a_share_can_go_on_as_well() {
         let (voters, share) = ([[1, 2, 3].map(NodeId).to_vec()], || Some(vec![slot(4)]));
@@ -292,7 +295,7 @@ mod tests {
         assert!(check_majority(&voters, &[1, 2].map(NodeId), &[]).is_ok());
     }
 
-    /// Of all four two are half. They are most of those before, and of those after.
+    /// Two nodes are only half of all four, but a majority of both the old and the new configuration.
     #[test]
     fn neither_side_of_a_change_of_voters_can_go_on() {
         let sides = [[1, 2, 3], [1, 2, 4]].map(|side| side.map(NodeId).to_vec());

@@ -1,4 +1,4 @@
-//! What a node keeps on its disk, opened once and for one process, and only if it is this node's.
+//! A node's on-disk data. It is opened once, by one process, and only if it belongs to this node.
 
 use std::sync::Arc;
 
@@ -16,22 +16,22 @@ use crate::data_files::{REMOVED_FILE, create_dir, is_of, signing};
 use crate::restore::hand_over::{self};
 use crate::restore::{self};
 
-/// The engines of a node.
+/// A node's storage engines.
 pub(super) struct Disk {
-    /// The log of all groups.
+    /// The Raft log shared by all groups.
     pub log: SegmentLog,
     /// The state of each group.
     pub states: Arc<RocksStates>,
-    /// Where the root key outlives the process.
+    /// Durable storage for the root key share.
     pub vault: Arc<dyn ErasableVault>,
-    /// What the node signs with, and what it remembers of that.
+    /// The node's signing keys and its last cosigned checkpoint.
     pub signing: SigningParts,
-    /// Whether this node never ran here before.
+    /// Whether this is the node's first run on this directory.
     pub is_new: bool,
 }
 
 impl Disk {
-    /// Opens everything. A data directory of another node, realm or number of groups is refused.
+    /// Opens all storage. Rejects a data directory of another node, realm or number of groups.
     pub(super) fn open(config: &Config) -> Result<Self, NodeError> {
         let root = &config.data_dir;
         create_dir(root)?;
@@ -42,7 +42,8 @@ impl Disk {
         }
         let is_new = !is_of(config)?;
         let log_dir = root.join(LOG_DIR);
-        // It would have forgotten what it acknowledged and whom it voted for, or would found another cluster of the same name.
+        // Without its Raft log, the node would forget its acknowledgements and votes, or bootstrap a second
+        // cluster with the same name.
         if !is_new && !has_log(&log_dir)? {
             return Err(NodeError::LostLog(log_dir));
         }
@@ -56,7 +57,7 @@ impl Disk {
             ..RocksOptions::default()
         };
         let shared = options.clone();
-        // Compactions have time, and there is no end of them while much is written.
+        // Run compactions at low priority: they are not urgent, and run continuously under heavy writes.
         behind(move || shared.begin_compactors())
             .map_err(|panicked| Fault::broken(panicked.to_string()))??;
         let states = Arc::new(RocksStates::new(&root.join(STATE_DIR), &options)?);

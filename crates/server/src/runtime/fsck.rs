@@ -1,5 +1,5 @@
-//! Checks what a stopped node keeps beside its log and its states: whose data it is, what it signs with, and its vault. It
-//! changes nothing and shows no secret.
+//! Checks a stopped node's files in addition to its Raft log and states: its identity, its signing keys and
+//! its vault. Changes nothing and prints no secrets.
 
 use std::path::{Path, PathBuf};
 use std::{fs, io};
@@ -14,7 +14,7 @@ use eunoe_vault::{FileVault, VaultCheck, check_catalog};
 
 use crate::data_files::{self, IDENTITY_FILE, REMOVED_FILE, SIGNING_FILE};
 
-/// Checks all files of a stopped node. A fault means that the check itself was not possible.
+/// Checks all files of a stopped node. A fault means that the check itself could not run.
 pub fn check_files(config: &Config) -> Result<Vec<Finding>, Fault> {
     let root = &config.data_dir;
     let mut findings = vec![identity(config), signing_keys(&root.join(SIGNING_FILE))];
@@ -35,7 +35,7 @@ fn found(path: &Path, condition: Condition, detail: impl Into<String>) -> Findin
 fn identity(config: &Config) -> Finding {
     let removed = config.data_dir.join(REMOVED_FILE);
     if removed.exists() {
-        let detail = "the cluster removed this node for good: it does not start again";
+        let detail = "the cluster permanently removed this node; it will not start again";
         return found(&removed, Condition::Sound, detail);
     }
     let path = config.data_dir.join(IDENTITY_FILE);
@@ -45,11 +45,11 @@ fn identity(config: &Config) -> Finding {
         }
         Ok(_) => {
             let detail =
-                "it names another node, realm or number of groups than the configuration, or is damaged";
+                "it names a different node, realm or number of groups than the configuration, or is damaged";
             (Condition::Damaged, detail.to_owned())
         }
         Err(error) if error.kind() == io::ErrorKind::NotFound => {
-            let detail = "there is none: the node never finished its first start, or its identity is lost";
+            let detail = "missing: the node never finished its first start, or its identity is lost";
             (Condition::Damaged, detail.to_owned())
         }
         Err(error) => (Condition::Damaged, error.to_string()),
@@ -58,17 +58,17 @@ fn identity(config: &Config) -> Finding {
 }
 
 fn signing_keys(path: &Path) -> Finding {
-    // Its length is all that is looked at: any 32 bytes are a key.
+    // Only the length is checked: any 32 bytes are a valid key.
     let (condition, detail) = match fs::metadata(path) {
         Ok(file) if file.len() == SecretKey::BYTES as u64 => {
             (Condition::Sound, "the node's signing keys".to_owned())
         }
         Ok(file) => (
             Condition::Damaged,
-            format!("it has {} bytes and not {}", file.len(), SecretKey::BYTES),
+            format!("it has {} bytes instead of {}", file.len(), SecretKey::BYTES),
         ),
         Err(error) if error.kind() == io::ErrorKind::NotFound => {
-            let detail = "there is none: the next start makes new keys, and the log says so";
+            let detail = "missing: the next start generates new keys, which the transparency log records";
             (Condition::Repairable, detail.to_owned())
         }
         Err(error) => (Condition::Damaged, error.to_string()),
@@ -76,14 +76,14 @@ fn signing_keys(path: &Path) -> Finding {
     found(path, condition, detail)
 }
 
-/// One finding for each flaw, or one that says what is there.
+/// Returns one finding per flaw, or a summary of the contents if there is none.
 fn vault(config: &Config) -> Vec<Finding> {
     let path: PathBuf = config.data_dir.join(vaults::file_of(&config.vault));
     let (checked, keys) = match config.vault {
         VaultConfig::File => (FileVault::check(&path), ""),
         VaultConfig::Pkcs11(_) | VaultConfig::Transit(..) => (
             check_catalog(&path),
-            "; their keys are elsewhere, and were not asked for",
+            "; their keys are stored externally and were not checked",
         ),
     };
     match checked {

@@ -1,4 +1,4 @@
-//! What a node says about itself when its metrics are read.
+//! Gauges that a node reports when its metrics are collected.
 
 use std::sync::{Arc, Weak};
 
@@ -16,7 +16,7 @@ use eunoe_store::{LogStats, RocksStates, SegmentLog};
 use eunoe_types::{Fault, GroupId, TimeMs};
 use tokio::time::Instant;
 
-/// Metrics are read from `shared` for as long as it lives.
+/// Registers the gauges. They report values for as long as `shared` exists.
 pub(super) fn observe_all(shared: &Arc<Shared>, log: &SegmentLog, states: Arc<RocksStates>) {
     if !shared.config.recovery {
         observe_seal(shared);
@@ -52,7 +52,7 @@ pub(super) fn observe_all(shared: &Arc<Shared>, log: &SegmentLog, states: Arc<Ro
         Ok(())
     });
     of_node(shared, &metrics::SHARE_KEPT, |shared, observed| {
-        // A vault that does not answer keeps nothing that could be used.
+        // A share in an unresponsive vault is unusable.
         let keeps = shared.keeps_share() == Some(true) && !shared.vault_is_silent();
         observed.set(f64::from(u8::from(keeps)), &[]);
     });
@@ -106,7 +106,7 @@ fn observe_places(shared: &Arc<Shared>) {
     });
 }
 
-/// Not of a recovery holder: it never has the root, and nothing is wrong with it for that.
+/// Not registered on a recovery holder, which by design never has the root.
 fn observe_seal(shared: &Arc<Shared>) {
     of_node(shared, &metrics::UNSEALED, |shared, observed| {
         observed.set(f64::from(u8::from(shared.keyring.unsealed().is_ok())), &[]);
@@ -182,7 +182,7 @@ fn of_node(
     });
 }
 
-/// A state that cannot be read says nothing here: whoever needs it ends the node.
+/// Reports nothing if the state cannot be read. The code that depends on the state shuts the node down.
 fn of_control(
     shared: &Arc<Shared>,
     definition: &'static Definition,
@@ -195,7 +195,7 @@ fn of_control(
     });
 }
 
-/// When the oldest fence was, of those without a hold whose keys the current root still leads to.
+/// Returns the time of the oldest fence that is not yet re-keyed, excluding those on hold.
 fn oldest_fence(view: &dyn StateView) -> Result<Option<TimeMs>, Fault> {
     let Some((_, erasure)) = control::under_way(view, Stage::Due, None, 1)?.pop() else {
         return Ok(None);

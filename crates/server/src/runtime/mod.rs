@@ -1,4 +1,4 @@
-//! The life of a node: what is opened in which order, what runs beside the services, how it ends.
+//! A node's lifecycle: start-up order, the background tasks that run alongside the services, and shutdown.
 
 pub(crate) mod disk;
 mod errors;
@@ -38,20 +38,20 @@ use crate::transparency::log::PublicLog;
 use disk::Disk;
 use network::Doors;
 
-/// A node that must not go on has so long to close its files.
+/// How long a faulted node has to close its files.
 const CLOSE_MAX: Duration = Duration::from_secs(5);
-/// What a process says last, before it kills itself, may take so long.
+/// How long the final log line may take before the process kills itself.
 const LAST_WORDS_MAX: Duration = Duration::from_millis(100);
 
-/// Why the node's work ended.
+/// Why the node stopped.
 enum End {
-    /// Somebody asked it to.
+    /// A signal requested shutdown.
     Asked,
-    /// It must not go on.
+    /// The node faulted.
     Unfit(NodeError),
 }
 
-/// Runs a node until it is asked to end (`Ok`) or becomes unfit.
+/// Runs a node until shutdown is requested (`Ok`) or it faults.
 pub async fn run(config: Config) -> Result<(), NodeError> {
     let disk = {
         let config = config.clone();
@@ -117,14 +117,14 @@ async fn serve(core: &Core, doors: &Doors, log: &SegmentLog) -> Result<(), NodeE
         End::Asked => {
             core.shutdown().await;
             stop_peers.cancel();
-            tracing::info!("the node ends");
+            tracing::info!("the node is shutting down");
             Ok(())
         }
         End::Unfit(error) => {
-            // It must not answer anything more: no graceful end.
-            shared.health.set(HealthState::Faulted("the node is unfit"));
+            // A faulted node must not serve anything more, so skip the graceful shutdown.
+            shared.health.set(HealthState::Faulted("the node has faulted"));
             if matches!(error, NodeError::KeysInUse) {
-                // Others wait so long for its memory to be wiped, and no longer.
+                // Other nodes wait only this long for its memory to be wiped.
                 kill_itself(error.to_string());
             }
             end_for_certain(&error)?;
@@ -133,37 +133,39 @@ async fn serve(core: &Core, doors: &Doors, log: &SegmentLog) -> Result<(), NodeE
     }
 }
 
-/// Kills this process if it has not ended in time: threads that wait for a disk that hangs hold its end for as long, and
-/// with it its locks and whoever would start it again.
+/// Kills this process if it does not exit in time. Threads blocked on a hung disk would delay its exit
+/// indefinitely, holding its locks and blocking a restart.
 fn end_for_certain(error: &NodeError) -> Result<(), NodeError> {
     let why = error.to_string();
     let last_resort = std::thread::Builder::new().name("last-resort".to_owned());
     let armed = last_resort.spawn(move || {
         std::thread::sleep(CLOSE_MAX);
-        kill_itself(format!("its end hangs: {why}"));
+        kill_itself(format!("shutdown is hung: {why}"));
     });
     armed.map_err(|error| Fault::io("start a thread", error))?;
     Ok(())
 }
 
-/// Kills this process now. It says why in a thread of its own: whoever takes its log may have stopped.
+/// Kills this process immediately. The reason is logged from a separate thread, because the consumer of the
+/// output may be stalled.
 fn kill_itself(why: String) {
     let (saying, said) = mpsc::channel::<()>();
     let last_words = std::thread::Builder::new().name("last-words".to_owned());
     let _unsaid_without_a_thread = last_words.spawn(move || {
-        tracing::error!("the node kills itself: {why}");
+        tracing::error!("the node is killing itself: {why}");
         drop(saying);
     });
-    // Nothing is sent: it ends with the thread's side, or when that takes too long.
+    // Nothing is sent: this returns when the thread drops the sender, or on timeout.
     let _ended = said.recv_timeout(LAST_WORDS_MAX);
-    // Not an abort: no copy of its memory may be left.
+    // SIGKILL instead of an abort, so that no core dump of its memory is written.
     let killed = rustix::process::kill_process(rustix::process::getpid(), rustix::process::Signal::KILL);
     if let Err(error) = killed {
-        tracing::error!(%error, "the node cannot kill itself");
+        tracing::error!(%error, "the node failed to kill itself");
     }
 }
 
-/// Starts groups, begins or joins the realm, serves. Ends when the node was asked to, and has drained.
+/// Starts the groups, bootstraps or joins the realm, and serves. Returns once shutdown is requested and the
+/// node has drained.
 async fn life(
     core: &Core,
     doors: &Doors,
@@ -194,14 +196,14 @@ async fn life(
         served = &mut serving => return Ok(End::Unfit(served.err().unwrap_or(NodeError::Panicked))),
         () = &mut asked => {}
     }
-    tracing::info!("the node was asked to end; it drains");
+    tracing::info!("shutdown requested; draining");
     shared.health.set(HealthState::Draining);
     let left = tokio::time::timeout(GRACE * 2, drain::drain(shared)).await;
     if let Ok(left) = left
         && !left.is_empty()
     {
         let left: Vec<u32> = left.iter().map(|group| group.0).collect();
-        tracing::warn!(?left, "some leaderships could not be handed over");
+        tracing::warn!(?left, "some leaderships could not be transferred");
     }
     stop_clients.cancel();
     let _served_or_late = tokio::time::timeout(GRACE, &mut serving).await;
@@ -212,7 +214,7 @@ fn signal_fault(error: std::io::Error) -> NodeError {
     Fault::io("listen to signals", error).into()
 }
 
-/// What the cluster service works on.
+/// Builds the dependencies of the cluster service.
 fn operator(
     shared: &Arc<Shared>,
     log: &SegmentLog,

@@ -1,4 +1,4 @@
-//! What a node shows to the network: its certificates, the issuer of its tokens, its links to peers.
+//! A node's network stack: its certificates, its token issuer and its links to peers.
 
 use eunoe_node::config::Config;
 use eunoe_node::error::NodeError;
@@ -8,7 +8,7 @@ use crate::oidc::Issuer;
 use crate::peer::PeerLinks;
 use crate::tls::TlsMaterial;
 
-/// What listeners and connections are made of.
+/// The components that listeners and connections are built from.
 pub(super) struct Doors {
     pub(super) material: TlsMaterial,
     pub(super) issuer: Option<Issuer>,
@@ -17,7 +17,7 @@ pub(super) struct Doors {
 }
 
 impl Doors {
-    /// Reads what the configuration names.
+    /// Loads the certificates and keys named in the configuration.
     pub(super) fn open(config: &Config) -> Result<Self, NodeError> {
         let material = TlsMaterial::load(config)?;
         let issuer = config.oidc.as_ref().map(Issuer::load).transpose()?;

@@ -1,5 +1,5 @@
-//! Whether this node was removed from its cluster. The others answer it nothing else, so it asks when it has been without a
-//! lease: by itself it would stand for election for ever.
+//! Detects that this node was removed from its cluster. Peers reject all its calls with that reason, so it
+//! asks them whenever it has no lease. Otherwise it would run for election indefinitely.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,15 +12,16 @@ use futures::future::join_all;
 
 use crate::data_files;
 
-/// How often a node without a lease asks.
+/// How often a node without a lease asks its peers.
 const INTERVAL: Duration = Duration::from_secs(2);
 
-/// Ends the node once a peer says that it was removed. One admitted peer is enough: a removal is never taken back.
+/// Shuts the node down once a peer reports that it was removed. One admitted peer suffices, because a removal
+/// is never undone.
 pub(super) async fn watch(shared: Arc<Shared>) -> Result<(), NodeError> {
     loop {
         if shared.keyring.lease().left_ms() == 0 && is_removed(&shared).await {
             let data_dir = shared.config.data_dir.clone();
-            // So that it is known without the others the next time.
+            // Persist this, so that the next start needs no peer to detect it.
             shared
                 .blocking(move || data_files::note_removed(&data_dir))
                 .await??;

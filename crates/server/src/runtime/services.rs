@@ -1,4 +1,4 @@
-//! The listeners of a node: peers, clients, probes.
+//! A node's listeners: peers, clients and probes.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -46,7 +46,7 @@ async fn listen(address: SocketAddr) -> Result<TcpListener, NodeError> {
         .map_err(|source| NodeError::Listen { address, source })
 }
 
-/// The probes. They answer from the first moment on; the log does once there is one.
+/// Serves the probes, which respond from the start, and the transparency log once it exists.
 pub(super) async fn admin(
     shared: &Arc<Shared>,
     log: &Arc<PublicLog>,
@@ -63,7 +63,8 @@ pub(super) async fn admin(
     Ok(served.boxed())
 }
 
-/// Follows the files that platforms replace while the node runs, and shows how long the certificate is good.
+/// Reloads the files that platforms replace while the node runs, and reports the certificate's remaining
+/// validity.
 fn follow_files(shared: &Shared, doors: &Doors) {
     let material = doors.material.clone();
     let shown = material.clone();
@@ -78,7 +79,8 @@ fn follow_files(shared: &Shared, doors: &Doors) {
     }
 }
 
-/// The service for other nodes. It answers before the groups run: the members of a new cluster find each other.
+/// Serves other nodes. It responds before the groups run, so that the members of a new cluster can find each
+/// other.
 pub(super) async fn peers(
     core: &Core,
     doors: &Doors,
@@ -95,21 +97,22 @@ pub(super) async fn peers(
     Ok(async move { Ok(serve(listener, acceptor, router, GRACE, stop).await?) }.boxed())
 }
 
-/// A recovery holder has no service for clients: it keeps its share, until it is asked to end.
+/// Runs a recovery holder, which serves no clients and stores its share until shutdown is requested.
 pub(super) async fn none(core: &Core) -> Result<(), NodeError> {
     let shared = &core.shared;
     shared.spawn(readiness::watch(Arc::clone(shared)));
     core.unseal().await?;
     shared.spawn(egress::tell(Arc::clone(shared)));
     shared.health.set(HealthState::Serving);
-    tracing::info!("the node keeps a share of the root, and nothing else");
+    tracing::info!("the node is a recovery holder and stores only a share of the root");
     let mut health = shared.health.watch();
     let asked = health.wait_for(|state| matches!(state, HealthState::Draining));
     asked.await.map(drop).map_err(|_| NodeError::Panicked)
 }
 
-/// The service for clients. Operators are served at once, because a sealed cluster waits for one of them; everybody else once
-/// the node has the root. Ends when it was stopped and calls under way are done.
+/// Serves clients. Operators are served immediately, because a sealed cluster waits for one. Other callers
+/// are served once the node has the root. Returns after it is stopped and the calls in progress have
+/// finished.
 pub(super) async fn clients(
     core: &Core,
     doors: &Doors,
@@ -137,7 +140,7 @@ pub(super) async fn clients(
     tokio::try_join!(answers, content).map(drop)
 }
 
-/// The client listener and what answers there.
+/// Opens the client listener and builds its services.
 async fn answer_clients(
     core: &Core,
     doors: &Doors,
@@ -199,8 +202,8 @@ async fn answer_clients(
     Ok(async move { Ok(serve(listener, acceptor, router, GRACE, stop).await?) }.boxed())
 }
 
-/// Tells of each service whether it is of use, for as long as the node runs. That a node drains is told before calls are
-/// refused, so that clients go elsewhere in time.
+/// Reports each service's health for as long as the node runs. Draining is reported before calls are
+/// rejected, so that clients can move to another node in time.
 async fn tell_health(shared: Arc<Shared>, reporter: HealthReporter) -> Result<(), NodeError> {
     const CONTENT: [&str; 5] = [
         // The node as a whole.

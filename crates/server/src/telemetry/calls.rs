@@ -1,5 +1,5 @@
-//! Every call on the client listener: one span, one value of the histogram. It looks at the path, the status and
-//! `traceparent`, never at a message.
+//! Records one span and one histogram sample for every call on the client listener. It reads the path, the
+//! status and `traceparent`, never a message.
 
 use std::pin::Pin;
 use std::task::{Context as TaskContext, Poll, ready};
@@ -29,7 +29,7 @@ impl<Inner> Layer<Inner> for Calls {
     }
 }
 
-/// Services whose calls are counted.
+/// A service whose calls are recorded.
 #[derive(Clone, Debug)]
 pub struct CallService<Inner> {
     inner: Inner,
@@ -54,7 +54,8 @@ where
         let mut call = Call::begin(&request);
         let span = call.span.clone();
         let answer = {
-            // The gate looks at the request before there is a future, and says in which role the caller came.
+            // The gate checks the request before the future exists, and records the caller's role on the
+            // span.
             let _attached = span.clone().map(Context::attach);
             self.inner.call(request)
         };
@@ -63,14 +64,14 @@ where
                 Some(span) => answer.with_context(span).await,
                 None => answer.await,
             }?;
-            // An error without an answer has its status here; others have it behind their last message.
+            // An error without a body has its status in the headers. Other responses have it in the trailers.
             call.see(answer.headers());
             Ok(answer.map(|body| CallBody { body, call }))
         })
     }
 }
 
-/// A call under way. Whatever becomes of it, it ends when this is dropped.
+/// A call in progress. It is recorded when this is dropped, whatever the outcome.
 struct Call {
     method: Method,
     begun: Instant,
@@ -100,7 +101,7 @@ impl Call {
 
 impl Drop for Call {
     fn drop(&mut self) {
-        // Nobody waited for the status.
+        // Without a status, the caller stopped waiting before the call completed.
         let code = Attribute::Code(self.code.unwrap_or(Code::Cancelled));
         if let Some(span) = &self.span {
             trace::set(span, code.clone());
@@ -114,7 +115,7 @@ impl Drop for Call {
     }
 }
 
-/// The body of an answer, whose trailers have the status.
+/// A response body whose trailers carry the status.
 pub struct CallBody<Inner> {
     body: Inner,
     call: Call,

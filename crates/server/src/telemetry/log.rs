@@ -1,4 +1,4 @@
-//! Log lines, and what a panic leaves behind.
+//! Logging and the panic hook.
 
 use std::panic::PanicHookInfo;
 
@@ -8,12 +8,13 @@ use tracing_subscriber::filter::Targets;
 use tracing_subscriber::layer::SubscriberExt as _;
 use tracing_subscriber::util::SubscriberInitExt as _;
 
-/// Why there is no log.
+/// Logging could not be initialised.
 #[derive(Debug, thiserror::Error)]
-#[error("the process logs already")]
+#[error("logging is already initialised")]
 pub struct LogError;
 
-/// Logs as JSON lines to the standard error from here on, and makes a panic end the process. Once a process.
+/// Starts logging JSON lines to standard error, and makes a panic abort the process. Call it once per
+/// process.
 pub fn init(config: &LogConfig) -> Result<(), LogError> {
     let lines = tracing_subscriber::fmt::layer()
         .json()
@@ -28,15 +29,17 @@ pub fn init(config: &LogConfig) -> Result<(), LogError> {
     Ok(())
 }
 
-/// Where openraft tells of each attempt to reach a peer that cannot be reached: several lines a second for as long as it is
-/// away. That it is away, and that it is back, is said once by what connects to it.
+/// Targets under which openraft logs every attempt to contact an unreachable peer, several lines per second
+/// for the whole outage. The peer links already log once when a peer stops responding and once when it
+/// recovers.
 const PER_ATTEMPT: [&str; 3] = [
     "openraft::replication",
     "openraft::engine::handler::replication_handler",
     "openraft::core::heartbeat",
 ];
 
-/// openraft tells each vote and each lost connection at INFO: of interest to its developers.
+/// Builds the log filter. openraft logs every vote and lost connection at INFO, which only its developers
+/// need.
 fn filter(level: LevelFilter) -> Targets {
     let unless_debugging = |most| {
         if level >= LevelFilter::DEBUG {
@@ -50,16 +53,17 @@ fn filter(level: LevelFilter) -> Targets {
         .with_target("openraft", unless_debugging(LevelFilter::WARN))
         .with_targets(PER_ATTEMPT.map(|target| (target, unless_debugging(LevelFilter::ERROR))))
         .with_target("opentelemetry", level.min(LevelFilter::WARN))
-        // They tell what a key server answers, keys and tokens included.
+        // These crates log a key server's responses, including keys and tokens.
         .with_targets(["ureq", "ureq_proto"].map(|target| (target, level.min(LevelFilter::INFO))))
 }
 
-/// A broken invariant must not serve on. The message is left out: it may hold what the code held.
+/// Aborts the process, which must not keep serving with a broken invariant. The panic message is omitted
+/// because it may contain sensitive data.
 fn die(panic: &PanicHookInfo<'_>) {
     let (file, line) = panic
         .location()
         .map_or(("unknown", 0), |location| (location.file(), location.line()));
-    tracing::error!(file, line, "panic: the process ends");
+    tracing::error!(file, line, "panic: aborting the process");
     std::process::abort();
 }
 

@@ -1,7 +1,8 @@
-//! What a node says about itself: log lines, spans, metrics. None of it names a person, a tenant or a key.
+//! Telemetry: log lines, spans and metrics. None of them identifies a person, a tenant or a key.
 //!
-//! Metrics are always counted and shown on the admin listener; spans and metrics leave the node only if a collector
-//! is configured. Only this module names OpenTelemetry, so that all that leaves passes [`attribute::Attribute`].
+//! Metrics are always recorded and served on the admin listener. Spans and metrics are exported only if a
+//! collector is configured. Only this module uses OpenTelemetry, so everything that is exported passes
+//! through [`attribute::Attribute`].
 
 mod calls;
 mod log;
@@ -26,35 +27,35 @@ pub use calls::{CallBody, CallService, Calls};
 pub use log::{LogError, init};
 pub(crate) use prometheus::text;
 
-/// What waits for a collector when the node ends may take so long.
+/// Time allowed for flushing pending telemetry to the collector at shutdown.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 
 static RUNNING: OnceLock<()> = OnceLock::new();
 
-/// Why there is no telemetry.
+/// Why telemetry could not be started.
 #[derive(Debug, thiserror::Error)]
 pub enum TelemetryError {
-    /// It is of the whole process, and was started before.
-    #[error("the process has telemetry already")]
+    /// Telemetry is process-wide and has already been started.
+    #[error("telemetry is already running in this process")]
     Twice,
     /// The connection to the collector cannot be set up.
-    #[error("the TLS to the collector of telemetry cannot be set up")]
+    #[error("failed to set up TLS for the telemetry collector")]
     Tls(#[from] TlsError),
-    /// The exporter refuses its configuration.
-    #[error("an exporter of telemetry cannot be set up: {0}")]
+    /// The exporter rejected its configuration.
+    #[error("failed to set up a telemetry exporter: {0}")]
     Exporter(String),
 }
 
-/// Telemetry of this process; ends with [`Telemetry::end`].
+/// This process's telemetry. Stop it with [`Telemetry::shutdown`].
 pub struct Telemetry {
     metrics: SdkMeterProvider,
     traces: Option<(SdkTracerProvider, queue::Drain)>,
 }
 
 impl Telemetry {
-    /// Counts from here on, and exports if the configuration says where to. Must be called in a Tokio runtime, once
-    /// a process, before anything is counted: what was counted before is lost. Nothing is exported while the policy of `directory`
-    /// does not allow the collector's site.
+    /// Starts recording, and exporting if a collector is configured. Call it once per process, in a Tokio
+    /// runtime, before anything is recorded: earlier values are lost. Nothing is exported while the policy of
+    /// `directory` forbids the collector's site.
     pub fn start(
         config: &Config,
         material: &TlsMaterial,
@@ -96,7 +97,8 @@ impl Telemetry {
         })
     }
 
-    /// Sends what waits, for a moment at most: a collector that is gone must not hold the node.
+    /// Flushes pending telemetry with a short timeout, so that an unreachable collector cannot delay
+    /// shutdown.
     pub async fn end(self) {
         if let Some((traces, drain)) = self.traces {
             let _nobody_listens = traces.shutdown_with_timeout(FLUSH_TIMEOUT);
@@ -108,7 +110,8 @@ impl Telemetry {
     }
 }
 
-/// A trace that its caller has begun is followed as the caller asks; others are sampled.
+/// Follows the caller's sampling decision for a trace that the caller started, and samples other traces by
+/// ratio.
 fn sampler(config: &TelemetryConfig) -> Sampler {
     let ratio = f64::from(config.trace_sample_millionths) / 1e6;
     Sampler::ParentBased(Box::new(Sampler::TraceIdRatioBased(ratio)))

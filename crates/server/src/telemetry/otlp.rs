@@ -13,14 +13,14 @@ use tonic::{Request, Status};
 use super::TelemetryError;
 use crate::tls::{CollectorConnector, TlsMaterial};
 
-/// A collector that takes longer loses the batch.
+/// A batch is dropped if the collector takes longer than this.
 pub(super) const EXPORT_TIMEOUT: Duration = Duration::from_secs(5);
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// A channel that connects when it is first used, and again after a failure.
+/// A channel that connects on first use and reconnects after a failure.
 pub(super) fn channel(collector: &Collector, material: &TlsMaterial) -> Result<Channel, TelemetryError> {
     let authority = format!("{}:{}", collector.host_in_uri(), collector.port);
-    // TLS is the connector's: for tonic, the URI is only what the requests are addressed to.
+    // The connector handles TLS. tonic uses the URI only to address the requests.
     let endpoint = Endpoint::from_shared(format!("http://{authority}"))
         .map_err(|error| TelemetryError::Exporter(error.to_string()))?
         .connect_timeout(CONNECT_TIMEOUT)
@@ -34,15 +34,15 @@ pub(super) fn channel(collector: &Collector, material: &TlsMaterial) -> Result<C
     }
 }
 
-/// Lets nothing out to a collector at a site that the placement policy does not allow, or no longer. One without a site is on this
-/// machine.
+/// An interceptor that blocks exports while the placement policy forbids the collector's site. A collector
+/// without a site is on this machine.
 pub(super) fn border(
     site: Option<Site>,
     directory: PeerDirectory,
 ) -> impl Interceptor + Clone + Send + Sync + 'static {
     move |request: Request<()>| match site {
         Some(site) if !directory.allows(&site) => Err(Status::permission_denied(
-            "the placement policy does not allow it",
+            "the placement policy does not allow the collector's site",
         )),
         Some(_) | None => Ok(request),
     }

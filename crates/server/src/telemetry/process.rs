@@ -1,4 +1,4 @@
-//! What the process takes of its machine.
+//! Metrics for the process's resource usage.
 
 use eunoe_node::telemetry::metrics::{PROCESS_CPU, PROCESS_FDS, PROCESS_MEMORY, observe};
 use rustix::time::{ClockId, clock_gettime};
@@ -20,7 +20,7 @@ pub(super) fn observe_all() {
     });
 }
 
-/// `/proc/self/status` says `VmRSS: 1234 kB`.
+/// Parses the line `VmRSS: 1234 kB` in `/proc/self/status`.
 fn resident_bytes() -> Option<f64> {
     let status = std::fs::read_to_string("/proc/self/status").ok()?;
     let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"))?;

@@ -1,4 +1,4 @@
-//! The metrics as Prometheus reads them.
+//! Exposes the metrics to Prometheus.
 
 use std::sync::LazyLock;
 
@@ -12,7 +12,7 @@ static REGISTRY: LazyLock<Registry> = LazyLock::new(Registry::new);
 pub(super) fn reader() -> Result<PrometheusExporter, TelemetryError> {
     opentelemetry_prometheus::exporter()
         .with_registry(REGISTRY.clone())
-        // The names have their units already, and are the same over OTLP.
+        // The names already include their units, and are the same over OTLP.
         .without_units()
         .without_counter_suffixes()
         .scope_info_enabled(false)
@@ -20,7 +20,7 @@ pub(super) fn reader() -> Result<PrometheusExporter, TelemetryError> {
         .map_err(|error| TelemetryError::Exporter(error.to_string()))
 }
 
-/// All metrics in Prometheus' text format, version 0.0.4; nothing if they cannot be written so.
+/// All metrics in the Prometheus text format, version 0.0.4, or `None` if encoding fails.
 pub(crate) fn text() -> Option<String> {
     TextEncoder::new().encode_to_string(&REGISTRY.gather()).ok()
 }

@@ -1,4 +1,4 @@
-//! Spans on their way to the collector: a bounded queue that never waits. What does not fit, or does not arrive, is
+//! A bounded, non-blocking queue of spans for the collector. Spans that do not fit or fail to export are
 //! dropped and counted.
 
 use std::time::Duration;
@@ -16,14 +16,14 @@ use tokio_util::sync::CancellationToken;
 
 use super::otlp::EXPORT_TIMEOUT;
 
-/// Spans that wait; more are dropped.
+/// Maximum number of queued spans. Further spans are dropped.
 const WAITING_MAX: usize = 2_048;
-/// Spans of one request to the collector.
+/// Maximum number of spans per request to the collector.
 const BATCH_MAX: usize = 512;
-/// Spans gather for so long.
+/// How long spans accumulate before a batch is sent.
 const PAUSE: Duration = Duration::from_millis(500);
 
-/// Takes spans as they end.
+/// Enqueues spans as they end.
 #[derive(Debug)]
 pub(super) struct Queue {
     waiting: mpsc::Sender<SpanData>,
@@ -63,7 +63,7 @@ impl SpanProcessor for Queue {
 }
 
 impl Drain {
-    /// Sends what waits, and gives up after `patience`.
+    /// Flushes the queued spans, and gives up after `limit`.
     pub(super) async fn end(mut self, patience: Duration) {
         self.stop.cancel();
         if timeout(patience, &mut self.task).await.is_err() {

@@ -1,19 +1,19 @@
-//! How many connections come from one address: whoever opens as many as he can leaves places for all others.
+//! Limits connections per source address, so that one client cannot use up all connection slots.
 
 use std::collections::HashMap;
 use std::net::{IpAddr, Ipv6Addr};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-/// What one person has of the addresses of IPv6 at least: the upper 64 bits.
+/// The mask for the smallest IPv6 block that one user typically controls: the upper 64 bits.
 const NETWORK: Ipv6Addr = Ipv6Addr::new(0xffff, 0xffff, 0xffff, 0xffff, 0, 0, 0, 0);
 
-/// The connections of a listener, by where they come from.
+/// A listener's connection counts by source address.
 pub(super) struct Addresses {
     each_max: usize,
     open: Mutex<HashMap<IpAddr, usize>>,
 }
 
-/// One connection of an address, until it is dropped.
+/// Counts one connection against its address until dropped.
 pub(super) struct Counted {
     addresses: Arc<Addresses>,
     from: IpAddr,
@@ -27,7 +27,7 @@ impl Addresses {
         }
     }
 
-    /// Counts a connection, unless its address has as many as one may.
+    /// Counts a connection. Returns `None` if its address has reached the limit.
     pub(super) fn count(self: &Arc<Self>, from: IpAddr) -> Option<Counted> {
         let from = match from.to_canonical() {
             IpAddr::V6(address) => IpAddr::V6(address & NETWORK),
@@ -80,7 +80,7 @@ mod tests {
         assert_eq!(
             addresses.lock().len(),
             1,
-            "an address without connections is kept"
+            "an address without connections is still tracked"
         );
     }
 

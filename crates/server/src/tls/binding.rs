@@ -1,4 +1,4 @@
-//! What the two ends of one connection have in common, and nobody else.
+//! Channel binding: a secret that only the two ends of a connection share.
 
 use std::fmt;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -7,15 +7,16 @@ use eunoe_crypto::SecretKey;
 use rustls::ConnectionCommon;
 use zeroize::Zeroize as _;
 
-/// For nothing but showing on a connection that an answer was made for it (RFC 8446, 7.5).
+/// The exporter label (RFC 8446, 7.5). It is used only to prove that a response was computed for this
+/// connection.
 const LABEL: &[u8] = b"EXPORTER-eunoe-possession";
 
-/// A secret of one connection. It opens nothing that was sent on it.
+/// A per-connection secret. It cannot decrypt anything sent on the connection.
 #[derive(Clone)]
 pub struct Binding(Arc<SecretKey>);
 
 impl Binding {
-    /// Of a connection whose handshake is done.
+    /// Derives the secret of a connection whose handshake is complete.
     pub(super) fn of<Data>(connection: &ConnectionCommon<Data>) -> Result<Self, rustls::Error> {
         let mut bytes = connection.export_keying_material([0_u8; 32], LABEL, None)?;
         let secret = SecretKey::from_bytes(&bytes);
@@ -35,7 +36,7 @@ impl fmt::Debug for Binding {
     }
 }
 
-/// The secret of the connection that a connector made last. Clones share it.
+/// The secret of a connector's most recent connection. Clones share it.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct LastBinding(Arc<Mutex<Option<Binding>>>);
 
@@ -44,7 +45,7 @@ impl LastBinding {
         *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Some(binding);
     }
 
-    /// None as long as there was no connection.
+    /// Returns `None` until the first connection is made.
     pub(crate) fn get(&self) -> Option<Binding> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }

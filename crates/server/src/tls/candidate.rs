@@ -1,4 +1,5 @@
-//! The certificate of a node that is to be admitted: whom it names, and whether handshakes with it would succeed here.
+//! Checks the certificate of a joining node: which node it identifies, and whether a handshake with it would
+//! succeed here.
 
 use eunoe_node::identity::candidate::{Candidate, Unvouched};
 use eunoe_node::identity::peer::{IdentityError, PeerIdentity};
@@ -10,10 +11,10 @@ use sha2::{Digest as _, Sha256};
 
 use super::{TlsMaterial, identity};
 
-/// Bytes of a node's certificate in PEM, with those that lead from it to its authority.
+/// Maximum size of a node's PEM certificate, including intermediates.
 pub const CERTIFICATE_BYTES_MAX: usize = 64 << 10;
 
-/// Reads whom a certificate names. Nobody has vouched for it then.
+/// Parses the identity in a certificate without verifying its chain.
 pub fn read_candidate(pem: &str, realm: Realm) -> Result<Candidate, IdentityError> {
     candidate_of(&chain(pem)?, |certificate| identity::peer(certificate, realm))
 }
@@ -30,8 +31,8 @@ fn candidate_of(
 }
 
 impl TlsMaterial {
-    /// Whom a certificate names, if the authorities that this node trusts vouch for it now: the same checks are made in each handshake
-    /// with a peer.
+    /// Returns the identity in a certificate if it currently chains to an authority that this node trusts.
+    /// Every peer handshake makes the same checks.
     pub fn vouch_for(&self, pem: &str) -> Result<Candidate, Unvouched> {
         let chain = chain(pem)?;
         let candidate = candidate_of(&chain, |certificate| self.peer(certificate))?;

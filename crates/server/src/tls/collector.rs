@@ -1,5 +1,5 @@
-//! Connects to a collector of telemetry: TLS with the node's certificate, to a name that the cluster's authority
-//! has certified. A collector gets the node's metrics and traces, so it is held to the same authority as a peer.
+//! Connects to a telemetry collector over TLS, using the node's certificate. The collector receives the
+//! node's metrics and traces, so its host name must be certified by the cluster's authority, like a peer.
 
 use std::sync::Arc;
 use std::task::{Context, Poll};
@@ -20,7 +20,7 @@ use super::connector::CONNECT_DEADLINE;
 use super::verifier::OwnCertificate;
 use super::{ConnectError, TlsError, TlsMaterial};
 
-/// A connector to the collector, for tonic. It ignores the URI: it knows where to go.
+/// A tonic connector for the collector. It ignores the URI and uses its configured address.
 #[derive(Clone)]
 pub(crate) struct CollectorConnector {
     address: (Arc<str>, u16),
@@ -31,7 +31,7 @@ pub(crate) struct CollectorConnector {
 impl CollectorConnector {
     pub(crate) fn new(material: &TlsMaterial, collector: &Collector) -> Result<Self, TlsError> {
         let name = ServerName::try_from(collector.host.clone()).map_err(|_| {
-            rustls::Error::General("the collector's name is neither a host nor an address".into())
+            rustls::Error::General("the collector's name is neither a host name nor an IP address".into())
         })?;
         Ok(Self {
             address: (collector.host.as_str().into(), collector.port),
@@ -40,7 +40,8 @@ impl CollectorConnector {
         })
     }
 
-    /// With the certificates as they are now: a connection is rare, and they may have been renewed.
+    /// Builds a connector from the current certificates, which may have been renewed. Connections are rare,
+    /// so it is not cached.
     fn tls(&self) -> Result<TlsConnector, rustls::Error> {
         let mut config = ClientConfig::builder_with_provider(Arc::clone(self.material.provider()))
             .with_protocol_versions(&[&rustls::version::TLS13])?

@@ -1,4 +1,4 @@
-//! A TLS connection, with the identity that its handshake proved.
+//! A TLS connection with the identity that its handshake authenticated.
 
 use std::io;
 use std::pin::Pin;
@@ -13,30 +13,30 @@ use tonic::transport::server::Connected;
 
 use super::Binding;
 
-/// Whom a connection's handshake proved. On a listener, it is in the extensions of each request.
+/// The result of a connection's handshake. On a listener, it is in the extensions of each request.
 #[derive(Clone, Debug)]
 pub struct Proved<I> {
-    /// Who it is.
+    /// The authenticated identity.
     pub identity: I,
-    /// What this connection has in common with him alone.
+    /// The secret shared only with the other end of this connection.
     pub binding: Binding,
 }
 
-/// A TLS connection of somebody known.
+/// An authenticated TLS connection.
 ///
-/// It breaks when it is told to close: a graceful shutdown ends some time, even with streams that do not, and a
-/// certificate that is good no longer ends what it opened.
+/// It fails once it is signalled to close. This bounds a graceful shutdown even with endless streams, and
+/// ends a connection whose certificate has become invalid.
 pub struct TlsConnection<I, S = TlsStream<TcpStream>> {
     stream: S,
     proved: Proved<I>,
     close: BoxFuture<'static, ()>,
     is_closed: bool,
-    /// The place among the listener's connections.
+    /// The connection's permit from the listener's connection limit.
     _place: Option<OwnedSemaphorePermit>,
 }
 
 impl<I, S> TlsConnection<I, S> {
-    /// A connection that breaks when `close` ends.
+    /// Creates a connection that fails once `close` completes.
     pub(super) fn new(
         stream: S,
         proved: Proved<I>,
@@ -52,7 +52,7 @@ impl<I, S> TlsConnection<I, S> {
         }
     }
 
-    /// Whom the handshake proved.
+    /// The identity that the handshake authenticated.
     pub fn identity(&self) -> &I {
         &self.proved.identity
     }
@@ -73,7 +73,8 @@ impl<I: Unpin, S: AsyncRead + Unpin> AsyncRead for TlsConnection<I, S> {
         buf: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
         let read = Pin::new(&mut self.stream).poll_read(cx, buf);
-        // Reading is what an idle connection waits in, so here it is woken; busy ones come by as well.
+        // An idle connection waits in a read, so this is where the close signal wakes it. Busy connections
+        // reach this point too.
         if read.is_pending() {
             self.is_closed = self.is_closed || self.close.as_mut().poll(cx).is_ready();
             if self.is_closed {

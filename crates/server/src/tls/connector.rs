@@ -22,29 +22,29 @@ use tower::Service;
 use super::verifier::{OwnCertificate, PinnedServer};
 use super::{Binding, LastBinding, Proved, TlsConnection, TlsError, TlsMaterial, validity};
 
-/// Name and connection may take so long together.
+/// Timeout for name resolution and connecting, combined.
 pub(super) const CONNECT_DEADLINE: Duration = Duration::from_secs(2);
-/// In the handshake, in the place of a host name: the peer has one certificate only.
+/// Used instead of a host name in the handshake. The peer has only one certificate.
 const SERVER_NAME: &str = "peer";
 
-/// Why there is no connection. Nothing was sent that a peer could have acted on.
+/// Why connecting failed. Nothing was sent that a peer could have acted on.
 #[derive(Debug, thiserror::Error)]
 pub enum ConnectError {
-    /// The address does not answer.
-    #[error("the peer's address does not answer")]
+    /// The address is unreachable.
+    #[error("the peer's address is unreachable")]
     Tcp(#[source] io::Error),
-    /// It answers, but is not the node with the pinned key, or refuses this one.
+    /// The other end is not the node with the pinned key, or it rejected this node.
     #[error("the handshake with the peer failed")]
     Tls(#[source] io::Error),
-    /// It took too long.
-    #[error("the peer did not connect in time")]
+    /// Connecting timed out.
+    #[error("timed out connecting to the peer")]
     Deadline,
 }
 
 /// A connection to a peer.
 type Connection = TlsConnection<PeerIdentity, TlsStream<TcpStream>>;
 
-/// A connector to one peer, for tonic. It ignores the URI: it knows where to go.
+/// A tonic connector for one peer. It ignores the URI and uses the peer's address.
 #[derive(Clone)]
 pub(crate) struct PeerConnector {
     address: Arc<str>,
@@ -55,7 +55,7 @@ pub(crate) struct PeerConnector {
 }
 
 impl PeerConnector {
-    /// A connector to `node` as `entry` describes it.
+    /// Creates a connector to `node` as described by `entry`.
     pub(crate) fn new(
         material: &TlsMaterial,
         directory: PeerDirectory,
@@ -92,7 +92,7 @@ impl PeerConnector {
         })
     }
 
-    /// What the connection that it makes next, and the one after that, has in common with the peer alone.
+    /// A handle to the channel binding of this connector's latest connection, updated on each reconnect.
     pub(crate) fn binding(&self) -> LastBinding {
         self.binding.clone()
     }

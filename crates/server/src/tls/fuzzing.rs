@@ -1,4 +1,4 @@
-//! Certificates and what they name, as fuzzers show them.
+//! Fuzz targets for certificates and the identities in them.
 
 use eunoe_types::Realm;
 use eunoe_types::fuzzing::{Reader, text};
@@ -8,7 +8,8 @@ use super::{TenantScope, identity};
 /// The realm that certificates have to name.
 pub(crate) const REALM: Realm = Realm([0xab; 16]);
 
-/// DER of certificates, and the URIs in them; a URI that is taken is the only one of its kind.
+/// Parsers for DER certificates and the URIs in them. An accepted URI must be the only spelling of its
+/// identity.
 pub(crate) const READERS: &[Reader] = &[
     ("certificate", |der| {
         let key = identity::spki_sha256(der);
@@ -16,7 +17,7 @@ pub(crate) const READERS: &[Reader] = &[
         let peer = identity::peer(der, REALM);
         assert!(
             client.is_err() || peer.is_err(),
-            "a certificate names a client and a node"
+            "a certificate identifies both a client and a node"
         );
         assert!(key.is_ok() || peer.is_err(), "a node has no key");
         key.is_ok()

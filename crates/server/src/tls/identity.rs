@@ -1,7 +1,8 @@
-//! Who a certificate names: one SPIFFE URI, of this realm.
+//! The identity in a certificate: a single SPIFFE URI of this realm.
 //!
-//! A certificate must hold exactly one URI among its names. Host names and addresses beside it are allowed (a
-//! node's certificate needs them), a second URI is not: which of two identities counts must never be a question.
+//! A certificate must have exactly one URI among its subject alternative names. Additional host names and
+//! addresses are allowed, since a node's certificate needs them. A second URI is not, because the identity
+//! would be ambiguous.
 
 use std::fmt;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -15,12 +16,12 @@ use tokio_util::sync::CancellationToken;
 use x509_parser::extensions::GeneralName;
 use x509_parser::prelude::{FromDer as _, X509Certificate};
 
-/// For which tenants a caller may act.
+/// The tenants that a caller may act for.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum TenantScope {
-    /// For any (`*`).
+    /// Any tenant (`*`).
     Any,
-    /// For this one.
+    /// Only this tenant.
     Name(TenantId),
 }
 
@@ -34,24 +35,27 @@ impl TenantScope {
     }
 }
 
-/// A caller, as its certificate or its token names it. In the extensions of every request that may pass the gate.
+/// A caller, as identified by its certificate or token. It is in the extensions of every request that passes
+/// the gate.
 #[derive(Clone, PartialEq, Eq)]
 pub struct ClientIdentity {
-    /// For which tenants it may act.
+    /// The tenants that it may act for.
     pub tenant: TenantScope,
-    /// As what.
+    /// Its role.
     pub role: Role,
-    /// Whether a token proved it; else a certificate did.
+    /// Whether it was authenticated by a token rather than a certificate.
     pub by_token: bool,
-    /// The tenant's reference of the person who calls. Tokens name one, certificates do not.
+    /// The tenant's reference for the calling person. Tokens carry one; certificates do not.
     pub subject: Option<String>,
-    /// Where the caller is, by the word of whoever issued the certificate or the token; none if that says nothing.
+    /// The caller's country, as claimed by the issuer of the certificate or token. `None` if it is not
+    /// stated.
     pub country: Option<Country>,
-    /// When what proved it ends; a stream that lasts longer ends with it. Connections watch their certificates.
+    /// When the credential expires. A stream that is still open ends then. Certificate expiry is watched by
+    /// the connection.
     pub until: Option<SystemTime>,
 }
 
-/// Without the person.
+/// Omits the person's reference.
 impl fmt::Debug for ClientIdentity {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("ClientIdentity")
@@ -61,18 +65,19 @@ impl fmt::Debug for ClientIdentity {
     }
 }
 
-/// A connection of the client listener: whom its certificate names, before any token was looked at. In the
-/// extensions of every request, and no permission to do anything.
+/// A connection on the client listener, with the identity in its certificate, before any token is checked. It
+/// is in the extensions of every request and grants no permission.
 #[derive(Clone, Debug)]
 pub struct ClientConnection {
-    /// None when no certificate was shown, which only listeners allow where tokens are taken.
+    /// `None` if no certificate was presented, which only listeners that accept tokens allow.
     pub certified: Option<ClientIdentity>,
-    /// Cancelled once a good token came; a connection without a certificate does not live long without one.
+    /// Cancelled once a valid token arrives. A connection without a certificate is soon closed unless one
+    /// does.
     pub(crate) proved: CancellationToken,
 }
 
 impl ClientConnection {
-    /// A connection as its handshake left it.
+    /// Creates the state of a connection that has just completed its handshake.
     pub fn new(certified: Option<ClientIdentity>) -> Self {
         Self {
             certified,
@@ -82,10 +87,10 @@ impl ClientConnection {
 }
 
 impl ClientIdentity {
-    /// What tells two people apart, where something takes two. Whom a token names is one person, whatever its role:
-    /// several roles of one person must not become two people. Certificates name roles only, so that two of one role
-    /// are one person to the cluster. Nobody can say who stands behind a certificate, so that one and a token never are two
-    /// people.
+    /// The identity used to distinguish people where an action requires two. A token's subject is one person
+    /// whatever the role, so one person with several roles cannot count as two. Certificates carry only a
+    /// role, so two certificates with the same role count as one person. The person behind a certificate is
+    /// unknown, so a certificate and a token never count as two people.
     pub fn person(&self) -> Asker {
         let name = match &self.subject {
             Some(subject) => format!("person/{subject}"),
@@ -103,30 +108,30 @@ pub fn spki_sha256(certificate: &[u8]) -> Result<SpkiHash, IdentityError> {
     Ok(Sha256::digest(parse(certificate)?.public_key().raw).into())
 }
 
-/// When a certificate ends. One that ended before 1970 counts as if it ended with its first second.
+/// The expiry time of a certificate. An expiry before 1970 is clamped to the Unix epoch.
 pub(super) fn end(certificate: &[u8]) -> Result<SystemTime, IdentityError> {
     let seconds = parse(certificate)?.validity().not_after.timestamp();
     let after = Duration::from_secs(u64::try_from(seconds).unwrap_or_default());
     UNIX_EPOCH.checked_add(after).ok_or(IdentityError::Malformed)
 }
 
-/// Reads a client's certificate: `spiffe://<realm>/tenant/<name|*>/role/<role>`, with `/country/<code>` behind it if it says where the
-/// client is.
+/// Parses a client's certificate: `spiffe://<realm>/tenant/<name|*>/role/<role>`, optionally followed by
+/// `/country/<code>` for the client's location.
 pub(super) fn client(certificate: &[u8], realm: Realm) -> Result<ClientIdentity, IdentityError> {
     client_of(uri(&parse(certificate)?)?, realm)
 }
 
-/// The client that a URI names.
+/// Parses a client's URI.
 pub(super) fn client_of(uri: &str, realm: Realm) -> Result<ClientIdentity, IdentityError> {
     client_path(path(uri, realm)?)
 }
 
-/// Reads a node's certificate: `spiffe://<realm>/site/<country>/<place>/<facility>/node/<id>`.
+/// Parses a node's certificate: `spiffe://<realm>/site/<country>/<place>/<facility>/node/<id>`.
 pub(super) fn peer(certificate: &[u8], realm: Realm) -> Result<PeerIdentity, IdentityError> {
     peer_in(&parse(certificate)?, realm)
 }
 
-/// The same, for a certificate that lasts `days_max` days at most.
+/// Like `peer`, but rejects a certificate that is valid for more than `days_max` days.
 pub(super) fn short_lived_peer(
     certificate: &[u8],
     realm: Realm,
@@ -151,7 +156,7 @@ fn peer_in(certificate: &X509Certificate<'_>, realm: Realm) -> Result<PeerIdenti
     })
 }
 
-/// The node that a URI names, and where it stands.
+/// Parses a node's URI into its site and id.
 pub(super) fn node_of(uri: &str, realm: Realm) -> Result<(Site, NodeId), IdentityError> {
     node_path(path(uri, realm)?)
 }
@@ -199,7 +204,7 @@ fn client_path(path: &str) -> Result<ClientIdentity, IdentityError> {
         _ => return Err(IdentityError::Path),
     };
     let country = country.map(|code| {
-        // One spelling per country, as per site.
+        // Only the canonical spelling of a country is accepted, as for sites.
         let known = Country::from_lower_case(code);
         let known = known.filter(|country| country.code().eq_ignore_ascii_case(code));
         known.ok_or(IdentityError::Path)
@@ -224,7 +229,8 @@ fn node_path(path: &str) -> Result<(Site, NodeId), IdentityError> {
     let (text, id) = path.split_once("/node/").ok_or(IdentityError::Path)?;
     let site = Site::parse(text).ok().filter(|site| site.as_str() == text);
     let site = site.ok_or(IdentityError::Site)?;
-    // One spelling per node, as per site: digits only, no leading zero (which also leaves out node 0).
+    // Only the canonical spelling of an id is accepted, as for sites: digits only and no leading zero, which
+    // also excludes node 0.
     let canonical = id.bytes().all(|byte| byte.is_ascii_digit()) && !id.starts_with('0');
     let id = id.parse().ok().filter(|_| canonical).ok_or(IdentityError::Path)?;
     Ok((site, NodeId(id)))
@@ -342,7 +348,7 @@ mod tests {
             ("node/7", IdentityError::Path),
             ("tenant/*/role/agent", IdentityError::Path),
             ("site/DE/fra/fra1/node/7", IdentityError::Site),
-            // An alias is not the one spelling.
+            // An alias is not the canonical spelling.
             ("site/el/ath/ath1/node/7", IdentityError::Site),
             ("site/eu-central-2/node/7", IdentityError::Site),
             ("site/eu/central/2/node/7", IdentityError::Site),

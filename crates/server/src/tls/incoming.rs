@@ -1,4 +1,4 @@
-//! Accepts connections and runs their handshakes side by side.
+//! Accepts connections and runs their handshakes concurrently.
 
 use std::io;
 use std::pin::Pin;
@@ -26,28 +26,32 @@ use super::addresses::{Addresses, Counted};
 use super::verifier::{Admit, AdmittedClients, OwnCertificate};
 use super::{Binding, ClientConnection, Proved, TlsConnection, TlsError, TlsMaterial, identity, validity};
 
-/// Connections whose handshake is done and that the server has not taken yet.
+/// Maximum number of connections that have completed the handshake and are waiting for the server.
 const READY_MAX: usize = 64;
-/// A connection that showed no certificate must bring a good token in this time, or it gives its place back.
+/// A connection without a certificate must present a valid token within this time, or it is closed and its
+/// permit released.
 const PROOF_DEADLINE: Duration = Duration::from_secs(10);
-/// A node that is not admitted any more hears in this time that it was removed; then its connection is closed.
+/// How long the connection of a node that stops being admitted stays open, so that it can learn of its
+/// removal.
 const FAREWELL: Duration = Duration::from_secs(5);
-/// The pause after the system refused to accept (for want of file descriptors, mostly).
+/// Backoff after `accept` fails, usually for lack of file descriptors.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
-/// The log hears at most so often that connections are closed for want of places.
+/// Minimum interval between log lines about connections closed at the per-address limit.
 const TELL_PAUSE: Duration = Duration::from_secs(60);
 
-/// How much a listener takes before it has to wait.
+/// A listener's limits on handshakes and connections.
 #[derive(Clone, Copy, Debug)]
 pub struct HandshakeLimits {
-    /// Handshakes at once. When all are taken, accepting waits, at most `deadline`.
+    /// Maximum number of concurrent handshakes. At the limit, accepting waits for at most `deadline`.
     pub handshakes_max: usize,
-    /// A handshake may take so long.
+    /// The handshake timeout.
     pub deadline: Duration,
-    /// Connections at once, handshakes included. When all are open, accepting waits until one closes.
+    /// Maximum number of concurrent connections, including handshakes. At the limit, accepting waits until
+    /// one closes.
     pub connections_max: usize,
-    /// Connections at once from one address, handshakes included. What comes beyond that is closed. Less than `handshakes_max`, so
-    /// that nobody who says nothing keeps all others waiting.
+    /// Maximum number of concurrent connections from one address, including handshakes. Further connections
+    /// are closed. It is below `handshakes_max`, so that one client with idle connections cannot block all
+    /// others.
     pub connections_per_address: usize,
 }
 
@@ -62,10 +66,10 @@ impl Default for HandshakeLimits {
     }
 }
 
-/// Ends when a connection is to be closed because of whom its handshake proved.
+/// Returns a future that completes when a connection must be closed because of its authenticated identity.
 type Unwanted<I> = Arc<dyn Fn(&I) -> BoxFuture<'static, ()> + Send + Sync>;
 
-/// The TLS side of a listener. `I` is whom a handshake proves.
+/// The TLS side of a listener. `I` is the identity that a handshake authenticates.
 pub struct Acceptor<I> {
     config: Arc<ServerConfig>,
     material: TlsMaterial,
@@ -74,9 +78,10 @@ pub struct Acceptor<I> {
     limits: HandshakeLimits,
 }
 
-/// What a handshake may prove.
+/// An identity that a handshake can establish.
 pub trait Proof: Send + 'static {
-    /// Something that has to be cancelled soon, or the connection is closed; nothing for whoever is known.
+    /// A token that must be cancelled soon, or the connection is closed. `None` if the identity is already
+    /// authenticated.
     fn awaited(&self) -> Option<CancellationToken>;
 }
 
@@ -93,8 +98,9 @@ impl Proof for ClientConnection {
 }
 
 impl Acceptor<ClientConnection> {
-    /// For the client listener: clients of the realm. With `tokens`, also connections that show no certificate;
-    /// their requests then need a token. A bad certificate is refused either way.
+    /// An acceptor for the client listener, which admits clients of the realm. With `tokens`, it also admits
+    /// connections without a certificate, whose requests then need a token. An invalid certificate is always
+    /// rejected.
     pub fn clients(material: &TlsMaterial, tokens: bool, limits: HandshakeLimits) -> Result<Self, TlsError> {
         let realm = material.realm();
         let admit = move |certificate: Option<&[u8]>| match certificate {
@@ -110,8 +116,8 @@ impl Acceptor<ClientConnection> {
 }
 
 impl Acceptor<PeerIdentity> {
-    /// For the peer listener: nodes that the directory admits with the key that they show, and those that were removed.
-    /// The service tells the latter so, and nothing else.
+    /// An acceptor for the peer listener. It accepts nodes that the directory admits with the key that they
+    /// present, and removed nodes. The service only informs the latter of their removal.
     pub fn peers(
         material: &TlsMaterial,
         directory: PeerDirectory,
@@ -132,7 +138,7 @@ impl Acceptor<PeerIdentity> {
 }
 
 impl<I: Proof> Acceptor<I> {
-    /// Also lets callers speak HTTP/1.1.
+    /// Also allows HTTP/1.1.
     #[must_use]
     pub fn with_http1(mut self) -> Self {
         Arc::make_mut(&mut self.config)
@@ -157,7 +163,8 @@ impl<I: Proof> Acceptor<I> {
             .with_client_cert_verifier(Arc::new(verifier))
             .with_cert_resolver(Arc::new(OwnCertificate(material.clone())));
         config.alpn_protocols = vec![b"h2".to_vec()];
-        // A resumed session would not show its certificate, which may be expired or refused by now.
+        // Disable resumption: a resumed session would not present its certificate, which may have expired or
+        // been rejected since.
         config.session_storage = Arc::new(NoServerSessionStorage {});
         config.send_tls13_tickets = 0;
         Ok(Self {
@@ -169,8 +176,8 @@ impl<I: Proof> Acceptor<I> {
         })
     }
 
-    /// Connections of `listener` whose handshake succeeded. They break once `close` is cancelled. Dropping the
-    /// stream closes the listener and ends the handshakes.
+    /// The connections on `listener` whose handshake succeeded. They fail once `close` is cancelled. Dropping
+    /// the stream closes the listener and aborts pending handshakes.
     pub fn incoming(self, listener: TcpListener, close: CancellationToken) -> Incoming<I> {
         let (sender, ready) = mpsc::channel(READY_MAX);
         let task = AbortOnDropHandle::new(tokio::spawn(accept(self, listener, close, sender)));
@@ -215,7 +222,7 @@ async fn accept<I: Proof>(
         let (tcp, from) = match listener.accept().await {
             Ok((tcp, from)) => (tcp, from.ip()),
             Err(error) => {
-                tracing::warn!(kind = ?error.kind(), "a connection could not be accepted");
+                tracing::warn!(kind = ?error.kind(), "failed to accept a connection");
                 tokio::time::sleep(ACCEPT_PAUSE).await;
                 continue;
             }
@@ -224,7 +231,7 @@ async fn accept<I: Proof>(
             count(&metrics::CONNECTIONS_CLOSED, 1, &[]);
             if told.is_none_or(|at: Instant| at.elapsed() >= TELL_PAUSE) {
                 told = Some(Instant::now());
-                tracing::warn!("connections are closed: their address has as many as one may have");
+                tracing::warn!("closing connections from an address that has reached its connection limit");
             }
             continue;
         };
@@ -232,10 +239,10 @@ async fn accept<I: Proof>(
         handshakes.spawn(async move {
             let handshake = acceptor.handshake(tcp, close, (place, counted));
             match tokio::time::timeout(limits.deadline, handshake).await {
-                // The server takes connections as they come; if it is gone, so is this task.
+                // The server takes connections as they arrive. If it is dropped, so is this task.
                 Ok(Ok(connection)) => drop(ready.send(connection).await),
                 Ok(Err(error)) => tracing::debug!(%error, "a handshake was refused"),
-                Err(_) => tracing::debug!("a handshake was not done in time"),
+                Err(_) => tracing::debug!("a handshake timed out"),
             }
         });
     }
@@ -255,7 +262,7 @@ impl<I: Proof> Acceptor<I> {
             .iter()
             .map(|certificate| certificate.clone().into_owned())
             .collect();
-        // The verifier has said yes already; this also holds what changed since.
+        // The verifier has already accepted the certificate. Checking again also catches changes since then.
         let identity = (self.admit)(chain.first().map(AsRef::as_ref));
         let identity = identity.ok_or(io::ErrorKind::PermissionDenied)?;
         let binding = Binding::of(stream.get_ref().1).map_err(io::Error::other)?;
@@ -263,7 +270,7 @@ impl<I: Proof> Acceptor<I> {
         let awaited = identity.awaited();
         let unwanted = (self.unwanted)(&identity);
         let ended = async move {
-            // It is dropped with the connection.
+            // Dropped together with the connection.
             let _counted = counted;
             match awaited {
                 Some(proof) => unproved(proof).await,
@@ -281,7 +288,7 @@ impl<I: Proof> Acceptor<I> {
     }
 }
 
-/// Ends when nothing was proved in time; never afterwards.
+/// Completes if no valid token arrives before the deadline, and otherwise never.
 async fn unproved(proof: CancellationToken) {
     let proved = tokio::time::timeout(PROOF_DEADLINE, proof.cancelled()).await;
     if proved.is_ok() {

@@ -1,4 +1,4 @@
-//! The node's certificate, its key, and the authority that it trusts; read again when the files change.
+//! The node's certificate, its key and the authority that it trusts, reloaded when the files change.
 
 use std::fmt;
 use std::fs::File;
@@ -25,10 +25,10 @@ use super::identity;
 use super::verifier::verify_server;
 use crate::reload::Look;
 
-/// Bytes of one PEM file.
+/// Maximum size of a PEM file.
 const FILE_BYTES_MAX: u64 = 1 << 20;
 
-/// Why the TLS material cannot be used. It names files, never what is in them.
+/// Why the TLS material cannot be used. Errors name files but never quote their contents.
 #[derive(Debug, thiserror::Error)]
 pub enum TlsError {
     /// A file cannot be read, or is not PEM.
@@ -36,13 +36,13 @@ pub enum TlsError {
     Pem {
         /// The file.
         path: PathBuf,
-        /// What it should hold.
+        /// What it should contain.
         what: &'static str,
     },
-    /// rustls refuses what the files hold.
+    /// rustls rejects the contents of the files.
     #[error("the certificate or its key cannot be used")]
     Unusable(#[from] rustls::Error),
-    /// The node's own certificate names no node of the realm, or lasts too long.
+    /// The node's own certificate does not identify a node of the realm, or its validity period is too long.
     #[error("the node's own certificate: {0}")]
     Identity(#[from] IdentityError),
     /// The node's own certificate names another node.
@@ -51,15 +51,16 @@ pub enum TlsError {
     /// The node's own certificate names another site.
     #[error("the node's own certificate is for site {0}, not for the one in `site`")]
     OtherSite(Site),
-    /// The authority does not vouch for the node's own certificate today.
-    #[error("the node's own certificate does not pass the check that peers make: {0}")]
+    /// The node's own certificate does not currently verify against the authority.
+    #[error("the node's own certificate would fail its peers' verification: {0}")]
     NotVouchedFor(rustls::Error),
     /// The node's own key is not the one that the members expect.
     #[error("the node's own key is not the one in `members`")]
     OtherKey,
 }
 
-/// The node's TLS identity. Clones share it, and what [`TlsMaterial::reload`] reads; the key is never shown.
+/// The node's TLS identity. Clones share it, including updates from [`TlsMaterial::reload`]. The key is never
+/// displayed.
 #[derive(Clone)]
 pub struct TlsMaterial {
     inner: Arc<Inner>,
@@ -71,7 +72,7 @@ struct Inner {
     provider: Arc<CryptoProvider>,
     config: TlsConfig,
     current: watch::Sender<Arc<Loaded>>,
-    /// The files as they were looked at last: bad ones are told once.
+    /// The state of the files at the last reload, so that invalid files are reported only once.
     seen: Mutex<Seen>,
 }
 
@@ -80,19 +81,19 @@ struct Seen {
     good: bool,
 }
 
-/// What the files held when they were last good.
+/// The last valid contents of the files.
 pub(super) struct Loaded {
     pub(super) roots: RootCertStore,
-    /// The check of a client's chain to those roots.
+    /// Verifies a client's chain against those roots.
     pub(super) clients: Arc<dyn ClientCertVerifier>,
     pub(super) certified: Arc<CertifiedKey>,
-    /// When the first certificate of the node's own chain ends.
+    /// The earliest expiry in the node's own chain.
     ends: SystemTime,
 }
 
 impl TlsMaterial {
-    /// Reads the files that the configuration names and checks that they are this node's and good today: peers would
-    /// refuse them otherwise, each with a message that only its own log has.
+    /// Loads the configured files and checks that they belong to this node and are currently valid. Otherwise
+    /// peers would reject them, with errors that appear only in the peers' logs.
     pub fn load(config: &Config) -> Result<Self, TlsError> {
         let files = Files::read(&config.tls);
         let provider = Arc::new(aws_lc_rs::default_provider());
@@ -125,12 +126,13 @@ impl TlsMaterial {
         })
     }
 
-    /// Reads the files again, if they changed since they were last looked at.
+    /// Reloads the files if they have changed since the last call. Blocks on disk I/O.
     ///
-    /// Handshakes that begin later use them. A certificate that is renewed must be this node's, at its site, keep its key,
-    /// which its peers have pinned, be good today, last no longer than it may and lead to an authority in the same files. When
-    /// the files cannot be used, what was read before stays in use, and the error comes once for these contents; they are tried
-    /// again, because a certificate may not be good yet. It blocks on the disk.
+    /// Later handshakes use the new contents. A renewed certificate must identify this node at its site, keep
+    /// the key that peers have pinned, be currently valid, not exceed the maximum validity period, and chain
+    /// to an authority in the same files. If the files are unusable, the previous contents stay in use and
+    /// the error is returned once for these contents. They are still retried, because a certificate may not
+    /// be valid yet.
     pub fn reload(&self) -> Result<Look, TlsError> {
         let files = Files::read(&self.inner.config);
         let fingerprint = files.fingerprint();
@@ -171,7 +173,8 @@ impl TlsMaterial {
         Ok(loaded)
     }
 
-    /// Seconds until the certificate that is in use, or one between it and the authority, ends; negative when it is over.
+    /// Seconds until the current certificate or one of its intermediates expires. Negative once one has
+    /// expired.
     pub fn seconds_left(&self, now: SystemTime) -> f64 {
         let ends = self.current().ends;
         match ends.duration_since(now) {
@@ -180,12 +183,12 @@ impl TlsMaterial {
         }
     }
 
-    /// This node, as its certificate names it.
+    /// This node, as identified by its certificate.
     pub fn own(&self) -> PeerIdentity {
         self.inner.own
     }
 
-    /// The node that a certificate names, if it lasts no longer than one may.
+    /// The node that a certificate identifies, provided that its validity period is within the limit.
     pub(super) fn peer(&self, certificate: &[u8]) -> Result<PeerIdentity, IdentityError> {
         let Inner { config, realm, .. } = &*self.inner;
         identity::short_lived_peer(certificate, *realm, config.certificate_days_max)
@@ -216,7 +219,7 @@ impl fmt::Debug for TlsMaterial {
     }
 }
 
-/// The files' bytes; none for one that cannot be read or is too long.
+/// The contents of the files. `None` for a file that is unreadable or too large.
 struct Files {
     ca: Option<Vec<u8>>,
     cert: Option<Vec<u8>>,
@@ -284,7 +287,7 @@ impl Files {
 }
 
 impl Loaded {
-    /// The checks of a node's chain that peers make when it calls them, and when they call it.
+    /// Verifies a node's chain as peers do, both as a client and as a server certificate.
     pub(super) fn check(
         &self,
         chain: &[CertificateDer<'_>],
@@ -300,7 +303,7 @@ impl Loaded {
     }
 }
 
-/// When the first of these certificates ends.
+/// The earliest expiry among these certificates.
 fn end(chain: &[CertificateDer<'_>]) -> Result<SystemTime, IdentityError> {
     let ends = chain.iter().map(|certificate| identity::end(certificate));
     let ends = ends.collect::<Result<Vec<_>, _>>()?;

@@ -1,13 +1,15 @@
-//! TLS 1.3 for clients and peers: who may connect, and as whom.
+//! TLS 1.3 for clients and peers: who may connect, and with which identity.
 //!
-//! Between nodes it is mutual. A client shows a certificate as well, except where tokens are taken: there it may
-//! leave it out and is nobody until a request brings a token. A certificate that is foreign, expired, of another
-//! realm, without exactly one URI or with an unknown role ends the handshake (alert `access_denied` for what rustls
-//! has no alert of its own for). So does a node's that lasts longer than `tls.certificate_days_max` allows. Sessions are
-//! not resumed: every connection shows its certificate anew.
+//! TLS between nodes is mutual. Clients also present a certificate, except on listeners that accept tokens,
+//! where a client may omit it and stays anonymous until a request carries a token. The handshake fails for a
+//! certificate that is from an untrusted authority, expired or of another realm, does not have exactly one
+//! URI, or has an unknown role. It also fails for a node certificate that is valid for longer than
+//! `tls.certificate_days_max` allows. The alert is `access_denied` where rustls has no more specific one.
+//! Sessions are not resumed, so every connection presents its certificate.
 //!
-//! Certificates, keys and the authority are read again when their files change. Handshakes use the new ones at once;
-//! a connection whose certificate is no longer covered, or expired, is closed.
+//! Certificates, keys and the authority are reloaded when their files change. Handshakes use the new ones
+//! immediately, and a connection is closed once its certificate expires or stops chaining to a trusted
+//! authority.
 
 mod addresses;
 mod binding;

@@ -1,4 +1,5 @@
-//! How long a connection's certificate is good: an authority that no longer vouches for it ends the connection.
+//! Watches the validity of an open connection's certificate, so that the connection is closed once its chain
+//! stops verifying.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,13 +11,13 @@ use super::TlsMaterial;
 use super::material::Loaded;
 use super::verifier::verify_server;
 
-/// Certificates of open connections are checked whenever the material changes, and so often otherwise: that is how
-/// long one that expired is still served.
+/// Certificates of open connections are rechecked whenever the TLS material changes, and otherwise at this
+/// interval. An expired certificate can be served for up to this long.
 const CHECK_INTERVAL: Duration = Duration::from_secs(60);
 
 type Chain = Vec<CertificateDer<'static>>;
 
-/// Ends when the authority no longer vouches for a client's chain.
+/// Completes when a client's chain stops verifying against the trusted authorities.
 pub(super) async fn client_uncovered(material: TlsMaterial, chain: Chain) {
     uncovered(material.subscribe(), |loaded| {
         let (end_entity, intermediates) = chain.split_first()?;
@@ -28,7 +29,7 @@ pub(super) async fn client_uncovered(material: TlsMaterial, chain: Chain) {
     .await;
 }
 
-/// Ends when the authority no longer vouches for a server's chain.
+/// Completes when a server's chain stops verifying against the trusted authorities.
 pub(super) async fn server_uncovered(material: TlsMaterial, chain: Chain) {
     let algorithms = material.provider().signature_verification_algorithms;
     uncovered(material.subscribe(), |loaded| {
@@ -43,13 +44,13 @@ async fn uncovered(
     is_covered: impl Fn(&Loaded) -> Option<()> + Send,
 ) {
     loop {
-        // First of all: it may have changed since the handshake.
+        // Check before waiting, because the material may have changed since the handshake.
         let loaded = Arc::clone(&material.borrow_and_update());
         if is_covered(&loaded).is_none() {
             return;
         }
         if let Ok(Err(_)) = tokio::time::timeout(CHECK_INTERVAL, material.changed()).await {
-            // Nobody reads the files any more: the node stops, and its listeners close what is open.
+            // The reloader is gone: the node is shutting down, and its listeners close the open connections.
             return std::future::pending().await;
         }
     }

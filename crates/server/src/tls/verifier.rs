@@ -1,5 +1,5 @@
-//! Who may pass a handshake: rustls's checks of the chain, then ours of the identity. Both look at the material as
-//! it is now, so that what was reloaded counts from the next handshake on.
+//! Handshake verifiers: rustls checks the chain, then Eunoe checks the identity. Both use the current TLS
+//! material, so a reload takes effect from the next handshake.
 
 use std::fmt;
 use std::sync::Arc;
@@ -17,15 +17,15 @@ use rustls::{CertificateError, DigitallySignedStruct, DistinguishedName, Error, 
 use super::TlsMaterial;
 use super::material::Loaded;
 
-/// Reads who a certificate (none, when none was shown) names, or refuses it.
+/// Extracts the identity from a certificate (`None` if none was presented), or rejects it.
 pub(super) type Admit<I> = Arc<dyn Fn(Option<&[u8]>) -> Option<I> + Send + Sync>;
 
-/// The peer gets `access_denied`, and no reason: it knows its own certificate.
+/// The peer receives `access_denied` without a reason, since it knows its own certificate.
 fn denied() -> Error {
     Error::InvalidCertificate(CertificateError::ApplicationVerificationFailure)
 }
 
-/// The certificate that this node shows, as server and as client.
+/// The certificate that this node presents, as a server and as a client.
 #[derive(Debug)]
 pub(super) struct OwnCertificate(pub(super) TlsMaterial);
 
@@ -45,11 +45,11 @@ impl ResolvesClientCert for OwnCertificate {
     }
 }
 
-/// The server's side: a chain to the authority, and an identity that is admitted.
+/// The server-side verifier. It requires a chain to the authority and an admitted identity.
 pub(super) struct AdmittedClients<I> {
     pub(super) material: TlsMaterial,
     pub(super) admit: Admit<I>,
-    /// Whether a connection without a certificate is refused; a bad certificate always is.
+    /// Whether a connection without a certificate is rejected. An invalid certificate always is.
     pub(super) mandatory: bool,
 }
 
@@ -64,7 +64,8 @@ impl<I> ClientCertVerifier for AdmittedClients<I> {
         self.mandatory
     }
 
-    /// No hints: a caller has one certificate, and the authority may change while this is in use.
+    /// Sends no hints: a caller has only one certificate, and the authority may change while this verifier is
+    /// in use.
     fn root_hint_subjects(&self) -> &[DistinguishedName] {
         &[]
     }
@@ -109,9 +110,10 @@ impl<I> ClientCertVerifier for AdmittedClients<I> {
     }
 }
 
-/// The connecting side: a chain to the authority, and exactly this node with this key at this site.
+/// The client-side verifier. It requires a chain to the authority and exactly the expected node, key and
+/// site.
 ///
-/// The host name is not looked at: the pinned key says more, and addresses may change.
+/// The host name is not checked, because the pinned key is a stronger check and addresses may change.
 pub(super) struct PinnedServer {
     pub(super) material: TlsMaterial,
     pub(super) expected: PeerIdentity,
@@ -130,7 +132,7 @@ impl fmt::Debug for PinnedServer {
     }
 }
 
-/// Whether the authority vouches for a server's chain.
+/// Verifies a server's chain against the trusted authorities.
 pub(super) fn verify_server(
     loaded: &Loaded,
     end_entity: &CertificateDer<'_>,

@@ -1,4 +1,4 @@
-//! What auditors may ask a node for.
+//! The interface that a node offers to auditors.
 
 use eunoe_node::groups::SubmitError;
 use eunoe_types::{ErasureId, Fault};
@@ -7,54 +7,56 @@ use eunoe_types::{ErasureId, Fault};
 ///
 /// ### To ensure correctness
 ///
-/// - Each checkpoint continues every one that the node gave before.
-/// - A tile holds what every later checkpoint commits to.
+/// - Each checkpoint is consistent with every checkpoint that the node served before.
+/// - Every later checkpoint commits to the contents of a served tile.
 #[tonic::async_trait]
 pub trait Audit: Send + Sync + 'static {
-    /// A signed checkpoint of the log, the newest that this node can give.
+    /// Returns the newest signed checkpoint of the transparency log that this node can serve.
     async fn checkpoint(&self) -> Result<String, Unpublished>;
 
-    /// The bytes of the tile or entry bundle with this path.
+    /// Returns the bytes of the tile or entry bundle with this path.
     async fn tile(&self, path: &str) -> Result<Vec<u8>, Unpublished>;
 
-    /// What a verifier may trust, as this node says it.
+    /// Returns the verifier's trust policy, as reported by this node.
     async fn policy(&self) -> Result<String, Unpublished>;
 
-    /// A receipt of an erasure, whoever asks: who may see it is the caller's to check.
+    /// Returns the receipt of an erasure. The caller must check that the requester is authorised to see it.
     async fn receipt(&self, id: &ErasureId) -> Result<String, Unpublished>;
 
-    /// A report of where nodes and copies of the data stand, up to now.
+    /// Returns a report of where nodes and copies of the data have been located, up to now.
     async fn residency(&self) -> Result<String, Unpublished>;
 
-    /// Has the next epoch, which begins soon, bring another key for the log.
+    /// Requests a new signing key for the transparency log. It takes effect with the next epoch, which starts
+    /// soon.
     async fn replace_key(&self) -> Result<(), Unpublished>;
 }
 
-/// Why there is no answer.
+/// The reason why an audit request failed.
 #[derive(Debug, thiserror::Error)]
 pub enum Unpublished {
-    /// The node has not started, or was sealed since.
+    /// The node has not started, or has been sealed since.
     #[error("this node has no checkpoint of the log yet")]
     NotYet,
     /// The path names no tile, or one that the log does not have yet.
     #[error("the log has no such tile")]
     NoSuchTile,
-    /// The erasure is not DESTROYED, or there is none.
+    /// The erasure is not DESTROYED, or does not exist.
     #[error("the erasure is not destroyed yet")]
     NotDestroyed,
-    /// Too few nodes signed the log now.
+    /// Too few nodes have currently signed the transparency log.
     #[error("too few nodes signed the log")]
     NotCosigned,
-    /// More entries say where something stands than a report has room for.
-    #[error("the log has more entries about places than a report has room for")]
+    /// There are more residency entries than fit in a report.
+    #[error("the log has more residency entries than fit in a report")]
     TooManyPlaces,
-    /// The log's entries do not say enough together, although the erasure is DESTROYED, or they are too many.
-    #[error("the entries of the log make no receipt and no report")]
+    /// The transparency log's entries are insufficient although the erasure is DESTROYED, or there are too
+    /// many of them.
+    #[error("cannot build a receipt or report from the entries of the log")]
     Incomplete,
-    /// The control group did not answer that it took it.
+    /// The control group did not confirm that it accepted the request.
     #[error(transparent)]
     NotTaken(#[from] SubmitError),
-    /// The node is unfit.
+    /// The node is faulted.
     #[error("the log cannot be read")]
     Fault(#[from] Fault),
 }

@@ -1,4 +1,5 @@
-//! The transparency log as everybody may see it: checkpoints that this node signs, tiles and entries (erasure.md §6.2).
+//! The public view of the transparency log: checkpoints that this node signs, tiles and entries
+//! (docs/design/erasure.md#transparency-log).
 
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -28,17 +29,17 @@ use super::policy::policy;
 use super::witnesses::Witnesses;
 use super::{receipts, residency_report};
 
-/// Checkpoints that the nodes are asked to sign, one after the other, until enough do.
+/// Maximum successive checkpoints that the nodes are asked to cosign until enough of them do.
 const ATTEMPTS: u32 = 3;
 
 const TEXT: &str = "text/plain; charset=utf-8";
 const BYTES: &str = "application/octet-stream";
 
-/// The log of this node.
+/// This node's view of the transparency log.
 pub(crate) struct PublicLog {
     shared: Arc<Shared>,
     witnesses: Witnesses,
-    /// Served while the node signs nothing, and while nothing new is to be signed.
+    /// The last checkpoint. Served while the node cannot sign, and while there is nothing new to sign.
     last: Mutex<Option<SignedCheckpoint>>,
 }
 
@@ -51,7 +52,7 @@ impl PublicLog {
         })
     }
 
-    /// Reads the control group's state as far as it is applied here: what is applied is committed, and stays.
+    /// Reads the control group's applied state on this node. Applied entries are committed and never change.
     pub(super) async fn read<T: Send + 'static>(
         &self,
         read: impl FnOnce(&dyn StateView) -> Result<T, Fault> + Send + 'static,
@@ -65,8 +66,8 @@ impl PublicLog {
         }
     }
 
-    /// A checkpoint of what is applied now that more than half of the nodes sign, if there is one: a node that has signed a
-    /// larger one meanwhile does not sign a smaller one.
+    /// Signs a checkpoint of the applied state, if possible, and retries until a majority of nodes cosign it.
+    /// A node that has meanwhile cosigned a larger checkpoint does not sign a smaller one.
     pub(super) async fn sign(&self) -> Result<Option<SignedCheckpoint>, Unpublished> {
         let signers = cosign::signers(&self.shared)?.len();
         for attempt in 1.. {
@@ -87,8 +88,8 @@ impl PublicLog {
         Ok(None)
     }
 
-    /// Keeps a checkpoint to be served again, unless there is a larger one, or as large a one with more signatures: one that
-    /// was asked for earlier may be ready later.
+    /// Caches a checkpoint unless the cached one is larger, or equally large with more signatures. Requests
+    /// may complete out of order.
     fn remember(&self, signed: &SignedCheckpoint) {
         let rank = |signed: &SignedCheckpoint| {
             let signatures = signed.note().signatures().len();
@@ -100,7 +101,7 @@ impl PublicLog {
         }
     }
 
-    /// Signs what is applied now with the log's key, if this node holds it.
+    /// Signs the applied state with the log's key, if this node holds it.
     async fn sign_alone(&self) -> Result<Option<SignedCheckpoint>, Unpublished> {
         let now = |view: &dyn StateView| {
             Ok((
@@ -117,7 +118,7 @@ impl PublicLog {
         };
         let log_key = log_key::of(&genesis, keys.log_key())?;
         if current.as_ref() != Some(log_key.verifier().public_key()) {
-            // An epoch has just begun with another key, and this node is about to have it.
+            // An epoch with a new key has just started, and this node is about to receive it.
             return Ok(None);
         }
         let origin = log_key.verifier().name().as_str();
@@ -131,16 +132,16 @@ impl PublicLog {
         Ok(Some(signed))
     }
 
-    /// Whether this node leads the group whose log it is; none when the node ends.
+    /// Returns whether this node leads the control group. `None` when the node is shutting down.
     pub(super) fn leads(&self) -> Option<bool> {
         let control = self.shared.group(GroupId::CONTROL)?;
         Some(control.leadership().is_leader)
     }
 
-    /// What this node says that a verifier may trust.
+    /// Returns the verification policy that this node publishes.
     pub(super) async fn own_policy(&self) -> Result<Policy, Unpublished> {
         let policy = Policy::parse(self.policy().await?.as_bytes());
-        Ok(policy.map_err(|_| Fault::broken("this node's policy is none"))?)
+        Ok(policy.map_err(|_| Fault::broken("this node's verification policy is invalid"))?)
     }
 
     async fn propose(&self, command: &Command<'_>) -> Result<(), Unpublished> {
@@ -152,7 +153,7 @@ impl PublicLog {
         }
     }
 
-    /// The last checkpoint, if it is of this size and all nodes have signed it.
+    /// Returns the cached checkpoint if it has this size and all nodes have signed it.
     fn cosigned(&self, size: u64) -> Option<SignedCheckpoint> {
         let signers = cosign::signers(&self.shared).ok()?.len();
         let last = self.last.lock().unwrap_or_else(PoisonError::into_inner);
@@ -165,7 +166,7 @@ impl PublicLog {
 #[tonic::async_trait]
 impl Audit for PublicLog {
     async fn checkpoint(&self) -> Result<String, Unpublished> {
-        // What it signs is remembered; without keys, the last one is served.
+        // Signing updates the cache. Without keys, the cached checkpoint is served.
         self.sign().await?;
         let last = self.last.lock().unwrap_or_else(PoisonError::into_inner);
         last.as_ref().map(ToString::to_string).ok_or(Unpublished::NotYet)
@@ -194,19 +195,21 @@ impl Audit for PublicLog {
         let entries = entries.ok_or(Unpublished::NotDestroyed)?;
         let policy = self.own_policy().await?;
         let signed = self.sign().await?.ok_or(Unpublished::NotYet)?;
-        // It says DESTROYED only where whoever trusts that policy can see it (erasure.md R17).
+        // A receipt claims DESTROYED only if a verifier that trusts this policy can confirm it
+        // (docs/design/erasure.md, rule R17).
         policy.verify(&signed).map_err(|_| Unpublished::NotCosigned)?;
         let sha256 = *policy.sha256();
         let receipt = self.read(move |view| receipts::assemble(view, (&erasure, &entries), &signed, sha256));
         match receipt.await? {
             Ok(receipt) => match eunoe_evidence::verify(&receipt, &policy, Kept::default()) {
-                // By this policy a node that did not speak has destroyed nothing, whatever an operator has in his hands.
+                // Under this policy, a node without an attestation has destroyed nothing, whatever evidence
+                // an operator holds.
                 Err(Failed::OnEvidence { .. }) => Err(Unpublished::NotDestroyed),
                 Ok(_) | Err(_) => Ok(receipt.to_string()),
             },
             Err(error) => {
                 metrics::count(&metrics::RECEIPTS_INCOMPLETE, 1, &[]);
-                tracing::error!(%erasure, %error, "the log's entries make no receipt of a destroyed erasure");
+                tracing::error!(%erasure, %error, "the transparency log's entries do not form a receipt for a destroyed erasure");
                 Err(Unpublished::Incomplete)
             }
         }
@@ -230,7 +233,7 @@ impl Audit for PublicLog {
             Some(Ok(report)) => Ok(report.to_string()),
             Some(Err(ResidencyError::TooLong)) => Err(Unpublished::TooManyPlaces),
             Some(Err(error)) => {
-                tracing::error!(%error, "the log's entries make no residency report");
+                tracing::error!(%error, "the transparency log's entries do not form a residency report");
                 Err(Unpublished::Incomplete)
             }
             None => Err(Unpublished::NotYet),
@@ -242,13 +245,13 @@ impl Audit for PublicLog {
     }
 }
 
-/// The bytes of a tile, if the log has it already.
+/// Returns a tile's bytes, if the log is large enough to contain it.
 fn content(view: &dyn StateView, tile: &TileId) -> Result<Option<Vec<u8>>, Fault> {
     let last = tile.first() + u64::from(tile.width()) - 1;
     if TileId::holding(tile.kind(), last, control::event_count(view)?).is_none() {
         return Ok(None);
     }
-    let broken = || Fault::broken("the transparency log lacks what its size promises");
+    let broken = || Fault::broken("the transparency log has fewer entries than its size indicates");
     let bytes = match tile.kind() {
         TileKind::Hashes { .. } => {
             let hashes = tile_hashes(&LogTree(view), tile);
@@ -263,7 +266,7 @@ fn content(view: &dyn StateView, tile: &TileId) -> Result<Option<Vec<u8>>, Fault
     Ok(Some(bytes))
 }
 
-/// The log over plain HTTP, below `/log`.
+/// Routes that serve the log over plain HTTP under `/log`.
 pub(crate) fn routes(log: Arc<PublicLog>) -> Router {
     Router::new()
         .route("/log/checkpoint", get(checkpoint))

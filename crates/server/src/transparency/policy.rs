@@ -1,4 +1,4 @@
-//! What a verifier may trust, as this cluster says it (C2SP tlog-policy).
+//! The verification policy that this cluster publishes (C2SP tlog-policy).
 
 use eunoe_core::control::{GenesisRow, NodeKeys};
 use eunoe_evidence::{OWN_WORDS_LINE, SignatureType, VerifierKey};
@@ -6,8 +6,8 @@ use eunoe_node::config::AuditConfig;
 use eunoe_node::custody::attester::{cosigner, origin};
 use eunoe_types::Fault;
 
-/// The log's key, and who must have signed a checkpoint: more than half of the nodes, and as many witnesses as are
-/// configured.
+/// Builds the policy: the log's key and the required cosigners of a checkpoint, namely a majority of the
+/// nodes and the configured quorum of witnesses.
 pub(super) fn policy(
     genesis: &GenesisRow,
     log_key: &[u8; 32],
@@ -15,7 +15,7 @@ pub(super) fn policy(
     audit: &AuditConfig,
 ) -> Result<String, Fault> {
     let key = VerifierKey::new(origin(genesis)?, SignatureType::Ed25519, log_key);
-    let key = key.map_err(|_| Fault::broken("the log's public key is none"))?;
+    let key = key.map_err(|_| Fault::broken("the transparency log's public key is invalid"))?;
     let mut policy = String::new();
     if audit.own_words_only {
         policy += &format!("{OWN_WORDS_LINE}\n");

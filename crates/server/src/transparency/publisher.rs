@@ -1,5 +1,5 @@
-//! Checkpoints that nobody asks for: whoever leads the control group has what the log gained signed by the nodes and the
-//! witnesses, so that what they saw is never much older than the log.
+//! Periodic checkpoints. The control group's leader has the nodes and witnesses cosign new entries, so that
+//! their view never lags far behind the transparency log.
 
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -12,10 +12,10 @@ use tokio::time::Instant;
 use super::audit::Unpublished;
 use super::log::PublicLog;
 
-/// How often it is looked whether the log grew.
+/// How often the log is checked for new entries.
 const INTERVAL: Duration = Duration::from_secs(10);
 
-/// Since when entries wait for a checkpoint that this cluster's policy takes.
+/// The time since which entries have been waiting for a checkpoint that satisfies this cluster's policy.
 #[derive(Default)]
 struct Waiting(Mutex<Option<Instant>>);
 
@@ -35,8 +35,8 @@ impl Waiting {
     }
 }
 
-/// Publishes for as long as the node runs. One checkpoint at a time is under way, and each takes so long at most as the nodes
-/// and the witnesses are waited for.
+/// Publishes checkpoints for as long as the node runs. One is in progress at a time, bounded by the timeouts
+/// for nodes and witnesses.
 pub(crate) async fn publish(log: Arc<PublicLog>) -> Result<(), NodeError> {
     let waiting = Arc::new(Waiting::default());
     let shown = Arc::clone(&waiting);
@@ -50,7 +50,7 @@ pub(crate) async fn publish(log: Arc<PublicLog>) -> Result<(), NodeError> {
             return Ok(());
         };
         if !leads {
-            // Another node does it, and this one begins anew when it leads again.
+            // Another node publishes. This one starts over when it leads again.
             waiting.set(None);
             published = 0;
             continue;
@@ -58,12 +58,14 @@ pub(crate) async fn publish(log: Arc<PublicLog>) -> Result<(), NodeError> {
         match step(&log, published, &waiting).await {
             Ok(size) => published = size,
             Err(Unpublished::Fault(fault)) => return Err(fault.into()),
-            Err(error) => tracing::warn!(%error, "the transparency log gets no new checkpoint"),
+            Err(error) => {
+                tracing::warn!(%error, "failed to publish a new checkpoint of the transparency log")
+            }
         }
     }
 }
 
-/// Has the log signed if it has more entries than `published`. Says how many are published then.
+/// Has the log cosigned if it has more than `published` entries. Returns the number of published entries.
 async fn step(log: &PublicLog, published: u64, waiting: &Waiting) -> Result<u64, Unpublished> {
     if log.read(control::event_count).await? <= published {
         waiting.set(None);
@@ -75,7 +77,7 @@ async fn step(log: &PublicLog, published: u64, waiting: &Waiting) -> Result<u64,
     if log.own_policy().await?.verify(&signed).is_err() {
         return Err(Unpublished::NotCosigned);
     }
-    // What came meanwhile waits since then at most.
+    // Entries added in the meantime have been waiting since `now` at the earliest.
     let size = signed.checkpoint().size();
     let is_all = log.read(control::event_count).await? <= size;
     waiting.set((!is_all).then_some(now));

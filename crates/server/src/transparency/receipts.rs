@@ -1,7 +1,8 @@
-//! Receipts: which entries of the transparency log say that a key is destroyed (erasure.md §5, §6.3).
+//! Receipts: selects the transparency log entries that prove that a key is destroyed
+//! (docs/design/erasure.md#erasure-states, docs/design/erasure.md#receipts).
 //!
-//! Which ones are picked decides nothing: a receipt says only what follows from its entries, and whoever makes one out of too
-//! few gets none.
+//! The selection is not trusted: a receipt claims only what follows from its entries, and assembly fails if
+//! there are too few.
 
 use std::collections::BTreeSet;
 
@@ -11,15 +12,15 @@ use eunoe_evidence::merkle::inclusion_proof;
 use eunoe_evidence::{AssembleError, Object, Proof, Receipt, SignedCheckpoint};
 use eunoe_types::{ErasureId, Fault, NodeId};
 
-/// Events of the cluster that are looked at together.
+/// Cluster events read per batch.
 const EVENTS: usize = 256;
-/// Events that are looked at for one receipt.
+/// Maximum events scanned for one receipt.
 const EVENTS_MAX: usize = 100_000;
 
-/// The entries for an erasure's receipt, by their index.
+/// The indexes of the entries in an erasure's receipt.
 pub(super) type Entries = BTreeSet<u64>;
 
-/// Which entries a receipt of an erasure is made of; none before it is DESTROYED.
+/// Selects the entries for an erasure's receipt. `None` before it is DESTROYED.
 pub(super) fn entries(view: &dyn StateView, id: &ErasureId) -> Result<Option<Entries>, Fault> {
     let Some(erasure) = control::erasure(view, id)? else {
         return Ok(None);
@@ -29,15 +30,15 @@ pub(super) fn entries(view: &dyn StateView, id: &ErasureId) -> Result<Option<Ent
     };
     let key = control::key_state(view, &erasure.target)?.ok_or_else(|| missing("an erased key"))?;
     let KeyState::Erased { epoch } = key.state else {
-        return Err(missing("the end of an erased key"));
+        return Err(missing("the erased state of a key"));
     };
     let made = began(view, epoch)?;
     let switched = began(view, epoch + 1)?;
     let mut entries = Entries::from([key.created_leaf, made, switched]);
     entries.insert(left_out(view, switched, &key.commit)?);
-    // What ends by itself was never fenced.
+    // A key that expired through retention was never fenced.
     entries.extend(control::fence_event(view, id)?);
-    // Behind each of them words of before count for less, so that no receipt is without them.
+    // Every receipt includes all restores, because each one weakens the attestations made before it.
     let genesis = control::genesis(view)?.ok_or_else(|| missing("the realm"))?;
     entries.extend(genesis.former.iter().map(|life| life.leaf));
     let restored = genesis.former.last().map_or(0, |life| life.leaf);
@@ -63,7 +64,7 @@ pub(super) fn entries(view: &dyn StateView, id: &ErasureId) -> Result<Option<Ent
     Ok(Some(words.collect(made)?))
 }
 
-/// A receipt of these entries at a checkpoint, if they say enough.
+/// Assembles a receipt from these entries at a checkpoint, if they are sufficient.
 pub(super) fn assemble(
     view: &dyn StateView,
     (id, entries): (&ErasureId, &Entries),
@@ -96,15 +97,15 @@ fn leaf(view: &dyn StateView, index: u64) -> Result<Vec<u8>, Fault> {
 }
 
 fn read(bytes: &[u8]) -> Result<Object<'_>, Fault> {
-    Object::parse(bytes).map_err(|_| Fault::broken("a leaf of the transparency log is no canonical JSON"))
+    Object::parse(bytes).map_err(|_| Fault::broken("a leaf of the transparency log is not canonical JSON"))
 }
 
-/// The leaf that began an epoch.
+/// Returns the leaf that started an epoch.
 fn began(view: &dyn StateView, epoch: u64) -> Result<u64, Fault> {
-    control::epoch_event(view, epoch)?.ok_or_else(|| missing("the beginning of an epoch"))
+    control::epoch_event(view, epoch)?.ok_or_else(|| missing("the start of an epoch"))
 }
 
-/// The leaf that says that a key was left out: they all stand right before the switch.
+/// Returns the leaf that records that a re-key left a key out. These leaves immediately precede the switch.
 fn left_out(view: &dyn StateView, switched: u64, commit: &[u8; 32]) -> Result<u64, Fault> {
     for index in (0..switched).rev() {
         let bytes = leaf(view, index)?;
@@ -116,12 +117,12 @@ fn left_out(view: &dyn StateView, switched: u64, commit: &[u8; 32]) -> Result<u6
             return Ok(index);
         }
     }
-    Err(missing("the word that a key was left out"))
+    Err(missing("the leaf that records a key's erasure"))
 }
 
-/// Holders of an epoch's root, and nodes that had it in memory.
+/// Returns the holders of an epoch's root and the nodes that had it in memory.
 fn concerned(view: &dyn StateView, made: u64, switched: u64) -> Result<BTreeSet<u64>, Fault> {
-    let malformed = |_| Fault::broken("a leaf of the transparency log has not the fields of its type");
+    let malformed = |_| Fault::broken("a leaf of the transparency log lacks the fields of its type");
     let (root, switch) = (leaf(view, made)?, leaf(view, switched)?);
     let mut nodes: BTreeSet<u64> = read(&root)?
         .numbers("holders")
@@ -134,36 +135,36 @@ fn concerned(view: &dyn StateView, made: u64, switched: u64) -> Result<BTreeSet<
     Ok(nodes)
 }
 
-/// What nodes said about the destruction.
+/// Collects the nodes' attestations of the destruction.
 struct Words<'a> {
     view: &'a dyn StateView,
-    /// The key's first epoch, and its last.
+    /// The key's first epoch. `epoch` is its last.
     created: u64,
     epoch: u64,
     switched: u64,
-    /// The files of now are those of then: a restore may have brought back what they were free of.
+    /// Only file attestations after this leaf count, because a restore may have brought back purged data.
     files_since: u64,
     concerned: BTreeSet<u64>,
-    /// Go on until the log says that all have spoken.
+    /// Continue until the log records that all nodes have attested.
     until_full: bool,
-    /// Go on until the log says that all files are free of it.
+    /// Continue until the log records that all files are purged.
     until_purged: bool,
-    /// The last number of a key that died with this one.
+    /// The highest number of a key erased together with this one.
     dead: u64,
     entries: Entries,
-    /// Nodes whose word is among them.
+    /// Nodes whose attestation is among the entries.
     spoken: BTreeSet<u64>,
-    /// What is said about files, and the nodes that said it.
+    /// The entries about purged files. `clean` holds the nodes that attested them.
     purge: Entries,
     clean: BTreeSet<u64>,
-    /// Whether a summary of the log is among them.
+    /// Whether a destruction summary is among the entries.
     is_summed_up: bool,
-    /// Whether nothing more is needed for the destruction.
+    /// Whether the entries suffice to prove the destruction.
     is_destroyed: bool,
 }
 
 impl Words<'_> {
-    /// Adds the first word of each node concerned, the keys that it is signed with, and the log's own summary.
+    /// Adds the first attestation of each node concerned, the keys that signed it, and the log's own summary.
     fn collect(mut self, made: u64) -> Result<Entries, Fault> {
         let (mut from, mut seen) = (made, 0);
         while seen < EVENTS_MAX {
@@ -184,7 +185,7 @@ impl Words<'_> {
         self.entries
     }
 
-    /// Looks at one event; says whether nothing more is needed.
+    /// Processes one event and returns whether the receipt is complete.
     fn look(&mut self, index: u64) -> Result<bool, Fault> {
         let bytes = leaf(self.view, index)?;
         let said = read(&bytes)?;
@@ -244,7 +245,8 @@ impl Words<'_> {
         Ok(())
     }
 
-    /// What a summary takes for the words of nodes that may have had older roots which led to the key.
+    /// Returns the evidence that a summary accepts instead of attestations from nodes that may have held
+    /// older roots able to unwrap the key.
     fn evidence(&self, summary: u64) -> Result<Entries, Fault> {
         let named = control::Standing::read(self.view)?
             .evidence_for(self.created)
@@ -260,7 +262,7 @@ impl Words<'_> {
         Ok(())
     }
 
-    /// An entry and the keys of the node that signed it.
+    /// Returns an entry and the key registration of the node that signed it.
     fn signed(&self, index: u64, by: u64) -> Result<impl Iterator<Item = u64> + use<>, Fault> {
         let keys = control::keys_of(self.view, NodeId(by))?;
         Ok([index].into_iter().chain(keys.map(|keys| keys.leaf)))

@@ -1,4 +1,4 @@
-//! Reports of where nodes and copies of the data stand, made of the transparency log.
+//! Residency reports, built from the transparency log: where nodes and copies of the data are located.
 
 use eunoe_core::StateView;
 use eunoe_core::control::{self, LogTree};
@@ -6,7 +6,7 @@ use eunoe_evidence::merkle::inclusion_proof;
 use eunoe_evidence::{Proof, ResidencyError, ResidencyReport, SignedCheckpoint};
 use eunoe_types::Fault;
 
-/// The report of the last summary in the log, if there is one, at a checkpoint that has it.
+/// Builds the report for the log's last residency summary, if there is one and the checkpoint includes it.
 pub(super) fn report(
     view: &dyn StateView,
     signed: &SignedCheckpoint,

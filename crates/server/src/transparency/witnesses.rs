@@ -1,4 +1,5 @@
-//! Signatures of witnesses under a checkpoint: somebody else who remembers what this log was (erasure.md §6.2).
+//! Collects witness cosignatures for a checkpoint. A witness is an independent party that remembers the
+//! transparency log's earlier state (docs/design/erasure.md#transparency-log).
 
 use std::sync::Arc;
 
@@ -11,13 +12,13 @@ use eunoe_types::{Fault, GroupId};
 use eunoe_witness::WitnessClient;
 use futures::future::join_all;
 
-/// The witnesses of this cluster's log.
+/// The witnesses of this cluster's transparency log.
 pub(super) struct Witnesses {
     clients: Vec<Arc<WitnessClient>>,
 }
 
 impl Witnesses {
-    /// Those of the configuration. Nobody is asked yet.
+    /// Creates clients for the configured witnesses, without contacting them.
     pub(super) fn new(configured: &[WitnessConfig]) -> Result<Self, NodeError> {
         let client = |witness: &WitnessConfig| {
             let client = WitnessClient::new(&witness.url, witness.key.clone(), witness.ca.as_deref());
@@ -28,7 +29,7 @@ impl Witnesses {
         })
     }
 
-    /// Adds the signatures of all witnesses that give one now.
+    /// Adds the cosignature of every witness that provides one now.
     pub(super) async fn gather(
         &self,
         shared: &Arc<Shared>,
@@ -38,7 +39,7 @@ impl Witnesses {
         for line in join_all(asked).await.into_iter().flatten() {
             signed
                 .add(line)
-                .map_err(|_| Fault::broken("a checkpoint takes no more signatures"))?;
+                .map_err(|_| Fault::broken("a checkpoint cannot hold any more signatures"))?;
         }
         Ok(())
     }

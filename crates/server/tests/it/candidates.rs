@@ -1,4 +1,4 @@
-//! The certificate of a node that is to be admitted is looked at as a handshake would.
+//! A joining node's certificate is validated in the same way as in a handshake.
 
 use eunoe_node::identity::candidate::Unvouched;
 use eunoe_node::identity::peer::IdentityError;
@@ -21,7 +21,7 @@ async fn a_certificate_that_peers_would_take_names_its_node() {
         (id, entry.spki_sha256, entry.site)
     );
 
-    // An authority below the one that is trusted signed it.
+    // The certificate is signed by an intermediate of the trusted authority.
     let below = authority.below();
     let new = Node::at(&below, 4, SITE).await;
     assert_eq!(judge.vouch_for(&new.issued.cert), Err(Unvouched::NotTrusted));
@@ -42,7 +42,7 @@ async fn what_peers_would_refuse_is_refused_with_the_reason() {
         (authority.issue_until(&[uri], 2001), Unvouched::Expired),
         (authority.renew_as(own, SITE, 4000..4096), Unvouched::Expired),
         (authority.issue(&[of_another_realm]), IdentityError::Realm.into()),
-        // More days than any configuration allows.
+        // Valid for more days than any configuration allows.
         (
             authority.renew_as(own, SITE, 1975..9999),
             IdentityError::TooLong.into(),

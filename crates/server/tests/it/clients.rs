@@ -1,4 +1,4 @@
-//! Clients of the client listener.
+//! Tests of the client listener.
 
 use std::io::ErrorKind;
 use std::net::SocketAddr;
@@ -28,7 +28,7 @@ use tower::ServiceExt as _;
 
 use crate::support::{Authority, Issued, Node, REALM};
 
-/// A server that says whom it takes the caller for.
+/// A server that responds with the caller's authenticated identity.
 struct Server {
     authority: Authority,
     address: SocketAddr,
@@ -83,7 +83,7 @@ impl Server {
         }
     }
 
-    /// Whom the server takes the holder of `issued` for.
+    /// The identity that the server reports for the holder of `issued`.
     async fn ask(
         &self,
         issued: &Issued,
@@ -128,7 +128,7 @@ async fn certificates_that_name_nobody_end_the_handshake() {
         ),
         ("another realm", authority.issue(&[other_realm])),
         ("no such role", authority.client("tenant/acme/role/root")),
-        ("no tenant's name", authority.client("tenant/A/role/agent")),
+        ("invalid tenant name", authority.client("tenant/A/role/agent")),
         ("a node", authority.client("site/de/fra/fra1/node/1")),
     ] {
         let error = server.ask(&issued, &[&TLS13]).await.expect_err(what);
@@ -143,7 +143,7 @@ async fn foreign_and_expired_certificates_are_refused() {
     let server = Server::start(HandshakeLimits::default()).await;
     let foreign = Authority::new().client("tenant/acme/role/agent");
     let error = server.ask(&foreign, &[&TLS13]).await.unwrap_err();
-    // Both authorities have one name, so it is the signature that does not fit.
+    // Both authorities have the same name, so the failure is a signature mismatch.
     assert!(error.contains("DecryptError"), "{error}");
     let uri = format!("spiffe://{REALM}/tenant/acme/role/agent");
     let expired = server.authority.issue_until(&[uri], 2000);
@@ -174,12 +174,12 @@ async fn silent_connections_do_not_keep_others_out() {
     for _ in 0..3 {
         silent.push(TcpStream::connect(server.address).await.unwrap());
     }
-    // One place is left, so this one does not wait for the others' deadline;
+    // One handshake slot is free, so this call does not wait for the other connections to time out.
     assert!(server.ask(&agent, &[&TLS13]).await.is_ok());
     for _ in 0..20 {
         silent.push(TcpStream::connect(server.address).await.unwrap());
     }
-    // and when none is left, deadlines make room, and their connections' places are free again.
+    // With no slot free, the handshake deadline closes idle connections and releases their permits.
     assert!(server.ask(&agent, &[&TLS13]).await.is_ok());
 }
 
@@ -196,7 +196,7 @@ async fn an_address_with_too_many_connections_keeps_nobody_else_out() {
         socket.bind("127.0.0.2:0".parse().unwrap()).unwrap();
         greedy.push(socket.connect(server.address).await.unwrap());
     }
-    // The last one is closed at once, the others after the deadline of a handshake.
+    // The last connection is closed immediately, and the others only after the handshake deadline.
     let closed = greedy.pop().unwrap().read_u8().await.unwrap_err();
     let closed_by_server = [ErrorKind::UnexpectedEof, ErrorKind::ConnectionReset];
     assert!(closed_by_server.contains(&closed.kind()), "{closed}");
@@ -221,7 +221,7 @@ async fn a_server_that_stops_ends_requests_that_never_would() {
     };
     ask("/whoami").await.unwrap();
     let endless = tokio::spawn(ask("/never"));
-    // The request is on its way before the server is told to stop: they share a connection.
+    // Both requests share a connection, so the endless one is in flight before the server is stopped.
     ask("/whoami").await.unwrap();
     server.stop.cancel();
     server.served.await.unwrap();
@@ -239,7 +239,8 @@ async fn a_new_authority_counts_at_once_and_ends_what_the_old_one_opened() {
             .oneshot(Request::get(path).body(Body::empty()).unwrap())
     };
     get("/whoami").await.unwrap();
-    // Both authorities: nothing ends, and clients of the new one come in. The node shows its old certificate.
+    // With both authorities trusted, nothing is closed and clients of the new one can connect. The node
+    // presents its old certificate.
     server
         .node
         .write(server.folder.path(), &(Node::ca(old) + &Node::ca(&new)));
@@ -248,12 +249,14 @@ async fn a_new_authority_counts_at_once_and_ends_what_the_old_one_opened() {
     get("/whoami").await.unwrap();
     let other = new.client("tenant/acme/role/agent");
     assert!(ask(old.channel(server.address, &other, &[&TLS13])).await.is_ok());
-    // The new one alone does not vouch for the old certificate, which all peers would refuse: nothing changes yet.
+    // With only the new authority, the node's old certificate does not verify and all peers would reject it,
+    // so nothing changes yet.
     server.node.write(server.folder.path(), &Node::ca(&new));
     let error = server.material.reload().unwrap_err();
     assert!(matches!(error, TlsError::NotVouchedFor(_)), "{error}");
     get("/whoami").await.unwrap();
-    // With a certificate of its own: the connection that the old one opened is closed, and no other opens.
+    // With a certificate from the new authority, the connection opened under the old one is closed and no new
+    // one is accepted.
     server.node.issued = new.renew(&server.node, 4096);
     server.node.write(server.folder.path(), &Node::ca(&new));
     assert_eq!(server.material.reload().unwrap(), Look::New);
@@ -273,7 +276,8 @@ async fn a_renewed_certificate_is_shown_and_an_unusable_one_is_not() {
     let wrong = [
         Node::new(&server.authority, 1).await.issued,
         Node::new(&server.authority, 2).await.issued,
-        // The right node and key, and: over, not begun, somewhere else, of an authority that nobody trusts.
+        // The right node and key, but expired, not yet valid, at another site, or from an untrusted
+        // authority.
         server.authority.renew(node, 2000),
         server.authority.renew_as(node, node.site.as_str(), 4095..4096),
         server.authority.renew_as(node, "de/ber/ber1", 1975..4096),
@@ -287,7 +291,7 @@ async fn a_renewed_certificate_is_shown_and_an_unusable_one_is_not() {
         assert_eq!(
             server.material.reload().unwrap(),
             Look::StillBad,
-            "the same contents are told once"
+            "the same contents are reported only once"
         );
         assert!(server.ask(&agent, &[&TLS13]).await.is_ok());
         assert_eq!(server.authority.shown(server.address, &agent).await, shown);

@@ -1,4 +1,4 @@
-//! A node's certificate that lasts longer than it may is as good as none.
+//! A node certificate whose validity period exceeds the limit is rejected.
 
 use std::io::ErrorKind;
 
@@ -13,7 +13,7 @@ use crate::pair::Pair;
 use crate::placement::greeting;
 use crate::support::{Authority, Node};
 
-/// How long a certificate from 1975 to 2100 lasts.
+/// The validity period of a certificate from 1975 to 2100, in days.
 const DAYS: u32 = 45_656;
 
 fn is_too_long(error: &TlsError) -> bool {
@@ -43,7 +43,7 @@ async fn a_node_neither_starts_with_one_nor_changes_to_one() {
 async fn a_caller_with_one_gets_no_byte() {
     let mut pair = Pair::new().await;
     assert!(greeting(&pair).await.is_ok_and(|bytes| bytes > 0));
-    // More days than any configuration allows.
+    // Valid for more days than any configuration allows.
     pair.caller.issued = pair.authority.renew(&pair.caller, 9999);
     assert_eq!(greeting(&pair).await, Err(ErrorKind::InvalidData));
 }

@@ -1,5 +1,5 @@
-//! Who may connect to a node, and what nodes say to each other: real sockets, TLS and gRPC.
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on fails there")]
+//! Tests of who may connect to a node and of calls between nodes, over real sockets, TLS and gRPC.
+#![allow(clippy::unwrap_used, reason = "a panic fails the test at that point")]
 
 mod candidates;
 mod clients;

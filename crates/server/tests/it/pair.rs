@@ -1,4 +1,4 @@
-//! Two nodes with a link between them: one answers with what it was asked, the other asks.
+//! A fixture of two linked nodes: one makes calls, and the other echoes them.
 
 use std::io;
 use std::sync::{Arc, Mutex};
@@ -29,29 +29,29 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 use crate::support::{Authority, Node};
 
 pub(crate) const SOON: Duration = Duration::from_secs(30);
-/// The only root that there is.
+/// The slot of the only root.
 pub(crate) const SLOT: Slot = Slot { epoch: 6, attempt: 2 };
 
-/// Certificates that the server does not speak for, and why. It speaks for all others.
+/// Certificates that the server does not approve, with the reasons. It approves all others.
 pub(crate) const REFUSED: [(&str, VerdictRefusal); 6] = [
-    ("a site outside", VerdictRefusal::Outside),
-    ("of a stranger", VerdictRefusal::NotTrusted),
-    ("of last year", VerdictRefusal::Expired),
-    ("of another realm", VerdictRefusal::OtherRealm),
-    ("good for ten years", VerdictRefusal::TooLong),
-    ("without a log", VerdictRefusal::NotRecorded),
+    ("forbidden site", VerdictRefusal::Outside),
+    ("untrusted authority", VerdictRefusal::NotTrusted),
+    ("already expired", VerdictRefusal::Expired),
+    ("another realm", VerdictRefusal::OtherRealm),
+    ("valid for ten years", VerdictRefusal::TooLong),
+    ("log unavailable", VerdictRefusal::NotRecorded),
 ];
 
-/// A snapshot that arrived whole, or what cut it.
+/// A completely received snapshot, or the error that interrupted it.
 pub(crate) type Received = Result<Vec<u8>, io::ErrorKind>;
 
-/// Answers with what it was asked.
+/// Echoes Raft messages.
 #[derive(Clone, Default)]
 pub(crate) struct Echo {
     pub(crate) snapshots: Arc<Mutex<Vec<Received>>>,
 }
 
-/// Whether something is answered: in most groups, what node 2 says.
+/// Accepts messages from node 2 in groups below 8, and rejects all others.
 fn hears(from: NodeId, group: GroupId) -> Result<(), ServeError> {
     match (from, group) {
         (_, GroupId(9)) => Err(ServeError::UnknownGroup),
@@ -104,16 +104,16 @@ impl RaftInbound for Echo {
     }
 }
 
-/// The first byte of a command says what becomes of it.
+/// A mock handler. The first byte of a command selects its outcome.
 #[derive(Default)]
 pub(crate) struct Handler {
     pub(crate) typing: Mutex<Vec<(u32, bool)>>,
     pub(crate) changes: Mutex<Vec<(NodeId, GroupChange)>>,
-    /// Who asked this node to retire: it needs two attempts.
+    /// The nodes that asked this node to retire. Retiring succeeds on the second attempt.
     pub(crate) retired: Mutex<Vec<NodeId>>,
-    /// Whose key it signs with, if not its own.
+    /// The node whose key it signs with, if not its own.
     pub(crate) signs_as: Mutex<Option<NodeId>>,
-    /// How long it takes until rows are there: as if they had to come from somewhere else.
+    /// The delay before rows are available, which simulates fetching them from elsewhere.
     pub(crate) rows_take: Mutex<Duration>,
 }
 
@@ -128,7 +128,7 @@ impl HandOverKeys for Handler {
     }
 }
 
-/// Signs with the key of this node, and takes what is signed for it.
+/// Signs with this node's key, and verifies signatures addressed to this node.
 pub(crate) struct Signs(pub(crate) NodeId);
 
 impl HandOverKeys for Signs {
@@ -255,7 +255,7 @@ impl PeerHandler for Handler {
     }
 }
 
-/// The row under a key.
+/// The test row for a key.
 pub(crate) fn row(key: &[u8]) -> (Vec<u8>, Vec<u8>) {
     (key.to_vec(), [key, b" sealed"].concat())
 }
@@ -271,7 +271,7 @@ pub(crate) fn state() -> PeerState {
         started: true,
         boot: BootId([9; 16]),
         lease_left_ms: 4_000,
-        // To have none is another thing than not to know.
+        // `Some(false)` must stay distinct from `None` (unknown).
         share_kept: Some(false),
         vault_silent: true,
         vault: VaultClass::Hsm,
@@ -286,9 +286,9 @@ pub(crate) struct Pair {
     pub(crate) authority: Authority,
     pub(crate) server: Node,
     pub(crate) caller: Node,
-    /// As node 1 sees the world.
+    /// Node 1's directory.
     pub(crate) admitted: PeerDirectory,
-    /// As node 2 does.
+    /// Node 2's directory.
     pub(crate) known: PeerDirectory,
     pub(crate) echo: Echo,
     pub(crate) handler: Arc<Handler>,
@@ -302,7 +302,7 @@ impl Pair {
         Self::at(Policy::Eu27, ["de/fra/fra1"; 2]).await
     }
 
-    /// Where the server and the caller stand, and what both allow.
+    /// Creates a pair at the given server and caller sites, both using `policy`.
     pub(crate) async fn at(policy: Policy, [server, caller]: [&str; 2]) -> Self {
         let authority = Authority::new();
         let mut server = Node::at(&authority, 1, server).await;
@@ -358,7 +358,7 @@ impl Pair {
             .await
     }
 
-    /// An append stream that is open, and what feeds it.
+    /// Opens an append stream, and returns its request sender and its responses.
     pub(crate) async fn append(
         &self,
     ) -> (

@@ -1,4 +1,4 @@
-//! Nodes talk to nodes.
+//! Tests of calls between nodes.
 
 use std::io;
 use std::time::Duration;
@@ -45,7 +45,7 @@ async fn a_proposal_without_an_answer_is_unknown_once_it_may_have_been_sent() {
     assert_eq!(late.await, ProposeOutcome::Unknown);
     let nobody = pair.client.propose(NodeId(8), GroupId(1), command.clone(), SOON);
     assert_eq!(nobody.await, ProposeOutcome::Unreachable);
-    // Node 2 listens for nobody: its socket is closed here.
+    // Point node 2's entry at a closed port.
     let (id, mut entry) = pair.caller.entry();
     let closed = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     entry.address = closed.local_addr().unwrap().to_string();
@@ -127,14 +127,14 @@ async fn a_part_of_a_root_is_released_or_refused_with_the_reason() {
 async fn a_certificate_alone_gets_nothing_of_a_root() {
     let pair = Pair::new().await;
     let to = pair.server.id;
-    // Somebody with the caller's certificate, and without the key on its disk.
+    // A caller that has node 2's certificate but not the signing key on its disk.
     let asked = (RootPart::Share, SLOT);
     let released = pair
         .client
         .release_root(to, asked, BootId([0; 16]), &Signs(NodeId(5)), SOON);
     let refused = released.await.unwrap_err();
     assert_eq!(refused, GrantError::Refused(RefusedGrant::NotAdmitted));
-    // The same on the other end, when a root is brought to it.
+    // The same for the recipient, when a root is sent to it.
     *pair.handler.signs_as.lock().unwrap() = Some(NodeId(5));
     let given = GivenRoot {
         slot: SLOT,
@@ -156,21 +156,21 @@ async fn roots_leases_and_positions_cross_the_link() {
     };
     let both = given(Some(vec![7; 34]), Some(vec![8; 69]));
     assert!(client.install_root(to, both, &Signs(NodeId(2))).await.is_ok());
-    // The first share of a realm comes without its root.
+    // A realm's first share is sent without its root.
     assert!(
         client
             .install_root(to, given(None, Some(vec![9; 69])), &Signs(NodeId(2)))
             .await
             .is_ok()
     );
-    // A refusal is no answer that a share is kept.
+    // A refusal is not mistaken for confirmation that the share is stored.
     assert!(
         client
             .install_root(to, given(Some(vec![7; 34]), None), &Signs(NodeId(2)))
             .await
             .is_err()
     );
-    let lease = client.renew_lease(to, SOON).await.expect("it is granted");
+    let lease = client.renew_lease(to, SOON).await.expect("the lease is granted");
     assert_eq!((lease.ttl_ms, lease.control_index), (5_000, 77));
     assert!(client.await_applied(to, 77, SOON).await.is_ok());
     assert!(client.await_applied(to, 78, SOON).await.is_err());
@@ -226,7 +226,7 @@ async fn r4_a_key_that_is_near_answers_at_once_and_data_that_is_far_does_not() {
     let rows = || vec![row(b"one"), row(b"two")];
     assert!(pair.client.possession(id, rows()).await.is_ok());
     *pair.handler.rows_take.lock().unwrap() = far;
-    // The relay has the node's key: of some answers one is there at once.
+    // A relay that has the node's key can echo quickly, so at least one of these round trips is fast.
     let mut key = Duration::MAX;
     for _ in 0..32 {
         key = key.min(pair.client.round_trip(id).await.unwrap());
@@ -273,7 +273,7 @@ async fn raft_calls_are_answered_or_refused() {
     let pair = Pair::new().await;
     assert_eq!(pair.call(1).await, Ok(Bytes::from_static(b"\x02vote")));
     assert_eq!(pair.call(9).await, Err(TransportError::Refused));
-    // As if it spoke as another node.
+    // The mock treats group 8 as impersonation of another node.
     assert_eq!(pair.call(8).await, Err(TransportError::Refused));
 }
 
@@ -355,7 +355,8 @@ async fn a_caller_with_another_key_is_refused() {
     let (id, mut entry) = pair.caller.entry();
     entry.spki_sha256 = [0; 32];
     pair.admitted.replace([pair.server.entry(), (id, entry)]);
-    // The handshake fails after the caller thinks that it is done, so the error may come from either.
+    // The server rejects the handshake after the caller considers it complete, so the error may come from
+    // either side.
     assert!(pair.client.ping(pair.server.id).await.is_err());
     assert!(pair.call(1).await.is_err());
     pair.admitted.replace([pair.server.entry(), pair.caller.entry()]);
@@ -370,7 +371,7 @@ async fn a_server_with_another_key_gets_nothing() {
     pair.known.replace([(id, entry)]);
     assert_eq!(pair.client.ping(id).await, Err(TransportError::Unreachable));
     assert_eq!(pair.propose(b"x").await, ProposeOutcome::Unreachable);
-    // Raft's membership names another key than the directory: not called at all.
+    // Raft's membership has a different key than the directory, so the peer is not called at all.
     assert_eq!(pair.call(1).await, Err(TransportError::Refused));
 }
 
@@ -398,7 +399,7 @@ async fn a_removed_node_is_refused_on_its_open_connection() {
         Err(TransportError::Refused)
     );
     assert_eq!(pair.propose(b"x").await, ProposeOutcome::Unreachable);
-    // The stream that was open ends as well, without an answer to what comes now.
+    // The open stream also ends, without responding to further requests.
     let _ = sender.unbounded_send(Bytes::from_static(b"2"));
     assert!(!matches!(answers.next().await, Some(Ok(_))));
 }
@@ -421,7 +422,7 @@ async fn a_removed_node_is_told_so_and_nothing_else() {
     pair.admitted.replace([pair.server.entry()]);
     assert_eq!(pair.client.ping(id).await, Err(TransportError::Removed));
     assert_eq!(pair.propose(b"x").await, ProposeOutcome::Unreachable);
-    // On a connection that it opens now as well.
+    // The same applies to a connection opened after the removal.
     let late = Pair::new().await;
     late.admitted.replace_removed([late.caller.entry()]);
     late.admitted.replace([late.server.entry()]);

@@ -1,4 +1,4 @@
-//! A node outside the placement policy gets no byte, and gives none.
+//! No data is sent to or accepted from a node at a site that the placement policy forbids.
 
 use std::io::ErrorKind;
 use std::time::Duration;
@@ -26,7 +26,8 @@ use crate::support::{Authority, Node};
 const SOON: Duration = Duration::from_secs(30);
 const INSIDE: &str = "de/fra/fra1";
 
-/// Bytes that the server sends over TLS before the caller has said anything, until it closes or waits.
+/// The number of bytes that the server sends over TLS before the caller has sent anything, until it closes or
+/// waits.
 pub(crate) async fn greeting(pair: &Pair) -> Result<usize, ErrorKind> {
     let tcp = TcpStream::connect(pair.server.address).await.unwrap();
     let tls = pair.authority.tls(&pair.caller.issued, &[&TLS13]);
@@ -34,7 +35,7 @@ pub(crate) async fn greeting(pair: &Pair) -> Result<usize, ErrorKind> {
     let mut stream = tls.connect(name, tcp).await.map_err(|error| error.kind())?;
     let mut bytes = [0; 512];
     let read = timeout(SOON, stream.read(&mut bytes)).await;
-    read.expect("the server greets or closes")
+    read.expect("the server sends data or closes the connection")
         .map_err(|error| error.kind())
 }
 
@@ -47,9 +48,9 @@ async fn a_caller_outside_gets_no_byte() {
         "no/osl/osl1",
         "de/eu-central-2/az1",
     ] {
-        // The directories name it with this site: only the policy is against it.
+        // Both directories list the node at this site, so only the policy rejects it.
         let pair = Pair::at(Policy::Eu27, [INSIDE, site]).await;
-        // rustls tells a refusal by the other side as invalid data.
+        // rustls reports a rejection by the other side as invalid data.
         assert_eq!(greeting(&pair).await, Err(ErrorKind::InvalidData), "{site}");
         assert!(pair.client.ping(pair.server.id).await.is_err(), "{site}");
     }
@@ -73,7 +74,7 @@ async fn a_server_outside_is_not_called() {
         pair.client.ping(pair.server.id).await,
         Err(TransportError::Refused)
     );
-    // It is not even connected to: at an address that takes connections, none arrives.
+    // The caller does not even connect: a listener at the entry's address receives no connection.
     let listener = pair.caller.listener.take().unwrap().into_std().unwrap();
     let (id, mut entry) = pair.server.entry();
     entry.address = pair.caller.address.to_string();
@@ -133,7 +134,7 @@ async fn a_node_that_is_removed_keeps_no_connection() {
     directory.replace_removed([caller.entry()]);
     directory.replace([server.entry()]);
     let closed = timeout(SOON, accepted.read_u8()).await;
-    let closed = closed.expect("it is closed").unwrap_err();
+    let closed = closed.expect("the connection is closed").unwrap_err();
     assert_eq!(closed.kind(), ErrorKind::ConnectionAborted);
 }
 
@@ -162,7 +163,7 @@ async fn a_suspended_node_has_others_change_nothing() {
     assert_eq!(pair.handler.changes.lock().unwrap().len(), 1);
     assert_eq!(pair.client.drain(server).await, Err(TransportError::Refused));
     assert_eq!(judge().await, Err(VerdictRefusal::Silent));
-    // It still hears the control group.
+    // It still takes part in the control group.
     assert!(pair.call(0).await.is_ok());
 }
 

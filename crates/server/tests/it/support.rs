@@ -1,4 +1,4 @@
-//! An authority, certificates of all kinds, and nodes' material made of them.
+//! Test fixtures: a certificate authority, various certificates, and node TLS material built from them.
 
 use std::net::SocketAddr;
 use std::ops::Range;
@@ -45,7 +45,7 @@ impl Authority {
         }
     }
 
-    /// An authority whose certificate this one signed.
+    /// An intermediate authority signed by this one.
     pub(crate) fn below(&self) -> Self {
         let mut params = CertificateParams::new(Vec::new()).unwrap();
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
@@ -60,7 +60,7 @@ impl Authority {
         self.issue_until(uris, 4096)
     }
 
-    /// A certificate that ends with the year before `year`.
+    /// A certificate that expires at the start of `year`.
     pub(crate) fn issue_until(&self, uris: &[String], year: i32) -> Issued {
         self.issue_for(KeyPair::generate().unwrap(), uris, 1975..year)
     }
@@ -81,12 +81,12 @@ impl Authority {
         }
     }
 
-    /// A new certificate for a node's old key, until the year before `year`.
+    /// A new certificate for a node's existing key that expires at the start of `year`.
     pub(crate) fn renew(&self, node: &Node, year: i32) -> Issued {
         self.renew_as(node, node.site.as_str(), 1975..year)
     }
 
-    /// A new certificate for a node's old key that names this site and is good in these years.
+    /// A new certificate for a node's existing key, with this site and valid during these years.
     pub(crate) fn renew_as(&self, node: &Node, site: &str, years: Range<i32>) -> Issued {
         let key = KeyPair::from_pem(&node.issued.key).unwrap();
         let uri = format!("spiffe://{REALM}/site/{site}/node/{}", node.id);
@@ -97,7 +97,7 @@ impl Authority {
         self.issue(&[format!("spiffe://{REALM}/{path}")])
     }
 
-    /// The TLS of a caller who holds `issued` and trusts this authority.
+    /// A TLS connector that presents `issued` and trusts this authority.
     pub(crate) fn tls(
         &self,
         issued: &Issued,
@@ -118,7 +118,7 @@ impl Authority {
         TlsConnector::from(Arc::new(config))
     }
 
-    /// The certificate that the server at `address` shows to the holder of `issued`.
+    /// The certificate that the server at `address` presents to the holder of `issued`.
     pub(crate) async fn shown(&self, address: SocketAddr, issued: &Issued) -> Vec<u8> {
         let tcp = TcpStream::connect(address).await.unwrap();
         let name = ServerName::try_from("localhost").unwrap();
@@ -126,7 +126,7 @@ impl Authority {
         stream.get_ref().1.peer_certificates().unwrap()[0].to_vec()
     }
 
-    /// A channel to `address` as the holder of `issued`, connected when it is first used.
+    /// A channel to `address` that presents `issued` and connects on first use.
     pub(crate) fn channel(
         &self,
         address: SocketAddr,
@@ -146,7 +146,7 @@ impl Authority {
     }
 }
 
-/// A node's certificate and where it listens.
+/// A node's certificate and listener.
 pub(crate) struct Node {
     pub(crate) id: NodeId,
     pub(crate) site: Site,
@@ -187,7 +187,7 @@ impl Node {
         )
     }
 
-    /// The node's material, read from files as the program reads it.
+    /// The node's TLS material, loaded from files as the server loads it.
     pub(crate) fn material(&self, authority: &Authority) -> TlsMaterial {
         let dir = tempfile::tempdir().unwrap();
         self.write(dir.path(), &authority.issuer.pem());
@@ -204,7 +204,8 @@ impl Node {
         }
     }
 
-    /// A configuration for node `id` with this node's files. It allows certificates that last as long as those here.
+    /// A configuration for node `id` with this node's files. It allows the long validity periods of the test
+    /// certificates.
     pub(crate) fn config(&self, dir: &Path, id: u64) -> Config {
         let dir = dir.display();
         let spki = self.entry().1.spki_sha256;

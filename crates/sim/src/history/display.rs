@@ -1,4 +1,4 @@
-//! Calls as a person reads them.
+//! Human-readable formatting of calls.
 
 use std::fmt;
 
@@ -7,7 +7,7 @@ use super::{
     TailStart, Target,
 };
 
-/// Rows of a page that are printed; of a longer one, its ends.
+/// Maximum number of rows printed for a page. For a longer page, only the first and last rows are printed.
 const ROWS_SHOWN: usize = 12;
 
 impl fmt::Display for History {
@@ -52,30 +52,27 @@ impl fmt::Display for Operation {
             Self::Append(append) => append.fmt(f),
             Self::Edit(edit) => write!(
                 f,
-                "edit place {} of {} by {} to {} as {}",
+                "edit position {} of {} by {} to {} as {}",
                 edit.seq, edit.chat, edit.author, edit.text, edit.request
             ),
-            Self::Redact(chat, seq) => write!(f, "redact place {seq} of {chat}"),
-            Self::Upload(chat) => write!(f, "bring a file for {chat}"),
-            Self::Download(chat, seq) => write!(f, "read the file in place {seq} of {chat}"),
+            Self::Redact(chat, seq) => write!(f, "redact position {seq} of {chat}"),
+            Self::Upload(chat) => write!(f, "upload a file for {chat}"),
+            Self::Download(chat, seq) => write!(f, "download the file at position {seq} of {chat}"),
             Self::Read(chat) => write!(f, "read {chat}"),
             Self::Tail { chat, start } => match start {
                 TailStart::Now => write!(f, "tail {chat} from now"),
                 TailStart::After(seq) => write!(f, "tail {chat} after {seq}"),
                 TailStart::Position { seq, given } => {
-                    write!(
-                        f,
-                        "tail {chat} from the position after {seq} that was given at {given}"
-                    )
+                    write!(f, "tail {chat} from the token after {seq} issued at {given}")
                 }
             },
             Self::Erase(erase) => {
                 write!(f, "erase {}", erase.target)?;
                 erase.request.map_or(Ok(()), |request| write!(f, " as {request}"))
             }
-            Self::TakeBack(erasure) => write!(f, "take back {erasure}"),
-            Self::Look(erasure) => write!(f, "look at {erasure}"),
-            Self::Expire(chat) => write!(f, "the time of {chat} is over"),
+            Self::TakeBack(erasure) => write!(f, "cancel {erasure}"),
+            Self::Look(erasure) => write!(f, "get {erasure}"),
+            Self::Expire(chat) => write!(f, "{chat} expires"),
         }
     }
 }
@@ -106,7 +103,7 @@ impl fmt::Display for Target {
 impl fmt::Display for Outcome {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Pending => f.write_str("no answer"),
+            Self::Pending => f.write_str("no response"),
             Self::Ok(reply) => reply.fmt(f),
             Self::Refused(refusal) => write!(f, "refused: {refusal:?}"),
             Self::Unknown => f.write_str("outcome unknown"),

@@ -1,8 +1,8 @@
-//! What clients asked, when, and what they were told. Everything is named by small numbers that the world chose, so that
-//! a history holds no content and reads the same for the same seed.
+//! The history of client calls: each request, its timing and its outcome. Everything is identified by small
+//! numbers that the simulation chose, so a history holds no content and is identical for the same seed.
 //!
-//! A [`Tick`] is of one clock that the whole world shares. A call comes before another only if it ended on an earlier tick
-//! than the other began on; on the same tick they count as concurrent.
+//! A [`Tick`] comes from one clock shared by the whole simulation. A call precedes another only if it ended
+//! on an earlier tick than the other started on. Calls that meet on the same tick count as concurrent.
 
 mod display;
 mod operation;
@@ -15,10 +15,10 @@ pub use outcome::{
     Appended, Edited, Erasure, Outcome, Page, Refusal, Reply, Row, Shown, Step, TailEnd, TailEvent, TailLog,
 };
 
-/// A moment of the world's clock.
+/// An instant on the simulation's clock.
 pub type Tick = u64;
 
-/// A place in a conversation, from 1.
+/// A position in a conversation, starting at 1.
 pub type Seq = u64;
 
 macro_rules! numbers {
@@ -36,45 +36,45 @@ macro_rules! numbers {
 }
 
 numbers! {
-    /// Who calls.
+    /// A calling client.
     Client "client";
-    /// The node that was asked.
+    /// The node that was called.
     Node "node";
-    /// A controller.
+    /// A data controller.
     Tenant "tenant";
-    /// A name of a person. Somebody who comes back after an erasure may have the same one.
+    /// A person's name. A person who returns after an erasure may have the same one.
     Person "person";
     /// A conversation.
     Chat "chat";
     /// A request id, chosen by a caller.
     Request "request";
-    /// A text. The world uses each for one request of one conversation.
+    /// A message text. The simulation uses each for only one request in one conversation.
     Text "text";
-    /// An erasure, by the id that the server gave it.
+    /// An erasure, numbered by the id that the server assigned.
     ErasureNo "erasure";
 }
 
-/// A call by its place in the history.
+/// The index of a call in the history.
 pub type CallId = usize;
 
 /// One call.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Call {
-    /// Its place in the history.
+    /// Its index in the history.
     pub id: CallId,
-    /// Who called.
+    /// The caller.
     pub client: Client,
-    /// The node that was asked.
+    /// The node that was called.
     pub node: Node,
     /// When it was sent.
     pub begun: Tick,
-    /// When its answer arrived; a tail's, when it was accepted.
+    /// When its response arrived. For a tail, when it was accepted.
     pub ended: Option<Tick>,
-    /// What was asked.
+    /// The request.
     pub operation: Operation,
-    /// What was answered.
+    /// The outcome.
     pub outcome: Outcome,
-    /// What a tail told.
+    /// The events of a tail.
     pub tail: TailLog,
 }
 
@@ -87,12 +87,12 @@ impl Call {
         }
     }
 
-    /// Whether it had no effect for sure.
+    /// Whether it definitely had no effect.
     pub fn is_refused(&self) -> bool {
         matches!(self.outcome, Outcome::Refused(_))
     }
 
-    /// When it took effect at the latest: for ever open, if nobody was told.
+    /// The latest tick at which it can have taken effect. `Tick::MAX` if the outcome is unknown.
     pub fn answered(&self) -> Tick {
         match self.outcome {
             Outcome::Ok(_) | Outcome::Refused(_) => self.ended.unwrap_or(Tick::MAX),
@@ -108,7 +108,7 @@ pub struct History {
 }
 
 impl History {
-    /// A call was sent.
+    /// Records that a call was sent.
     pub fn begin(&mut self, at: Tick, client: Client, node: Node, operation: Operation) -> CallId {
         let id = self.calls.len();
         self.calls.push(Call {
@@ -124,7 +124,7 @@ impl History {
         id
     }
 
-    /// Its answer arrived. A call without one stays [`Outcome::Pending`].
+    /// Records a call's response. A call without one stays [`Outcome::Pending`].
     ///
     /// # Panics
     /// If there is no such call.
@@ -134,7 +134,7 @@ impl History {
         call.outcome = outcome;
     }
 
-    /// A tail told something.
+    /// Records an event of a tail.
     ///
     /// # Panics
     /// If there is no such call.
@@ -142,7 +142,7 @@ impl History {
         self.calls[call].tail.events.push((at, event));
     }
 
-    /// A tail ended.
+    /// Records the end of a tail.
     ///
     /// # Panics
     /// If there is no such call.
@@ -155,7 +155,7 @@ impl History {
         &self.calls
     }
 
-    /// All calls, to change what was written down.
+    /// Mutable access to all recorded calls.
     pub fn calls_mut(&mut self) -> &mut [Call] {
         &mut self.calls
     }

@@ -1,71 +1,72 @@
-//! What is asked.
+//! The requests of calls.
 
 use super::{Chat, ErasureNo, Person, Request, Seq, Tenant, Text, Tick};
 
 /// A call's request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Operation {
-    /// Opens a conversation.
+    /// Creates a conversation.
     Create(Create),
-    /// Ends one.
+    /// Closes a conversation.
     Close(Chat),
-    /// Adds a message.
+    /// Appends a message.
     Append(Append),
-    /// Gives a message another content.
+    /// Replaces a message's content.
     Edit(Edit),
-    /// Takes a message's content away.
+    /// Removes a message's content.
     Redact(Chat, Seq),
-    /// Brings a file for a message that is to come.
+    /// Uploads a file for a future message.
     Upload(Chat),
-    /// Reads the file of a message.
+    /// Downloads a message's file.
     Download(Chat, Seq),
-    /// One page of messages. However it was asked for, it is written down in ascending order.
+    /// Reads one page of messages. It is recorded in ascending order, whichever direction was requested.
     Read(Chat),
     /// Follows a conversation.
     Tail {
-        /// Which.
+        /// The conversation.
         chat: Chat,
-        /// From where.
+        /// The starting point.
         start: TailStart,
     },
-    /// Asks for an erasure.
+    /// Requests an erasure.
     Erase(Erase),
-    /// Takes one back.
+    /// Cancels an erasure.
     TakeBack(ErasureNo),
-    /// Looks at one.
+    /// Fetches an erasure's state.
     Look(ErasureNo),
-    /// By the rules that its tenant set, all of a conversation is over from now on. Nobody asks for it, and nobody answers.
+    /// Marks that the whole conversation has expired under its tenant's retention rules. No client sends
+    /// this, and it has no response.
     Expire(Chat),
 }
 
-/// Whose keys a conversation needs beside its own and the tenant's.
+/// Determines which keys a conversation needs in addition to its own and the tenant's.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Profile {
-    /// The principal's, for everything.
+    /// The principal's key, for all content.
     Support(Person),
-    /// The author's.
+    /// The key of each message's author.
     Peer,
 }
 
-/// Opens a conversation.
+/// A request to create a conversation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Create {
     /// The conversation.
     pub chat: Chat,
     /// Its tenant.
     pub tenant: Tenant,
-    /// Who owns what.
+    /// The ownership profile.
     pub profile: Profile,
 }
 
-/// Adds a message.
+/// A request to append a message.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Append {
-    /// Where.
+    /// The conversation.
     pub chat: Chat,
-    /// Who writes.
+    /// The author.
     pub author: Person,
-    /// Whom else it is about.
+    /// Other people that the message is about.
     pub about: Vec<Person>,
     /// The request id.
     pub request: Request,
@@ -73,16 +74,16 @@ pub struct Append {
     pub text: Text,
 }
 
-/// Gives a message another content.
+/// A request to replace a message's content.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Edit {
-    /// Where.
+    /// The conversation.
     pub chat: Chat,
-    /// Which message.
+    /// The message's position.
     pub seq: Seq,
     /// Its author.
     pub author: Person,
-    /// Whom else it is about: those whom the message was about, too.
+    /// Other people that it is about: the same as for the original message.
     pub about: Vec<Person>,
     /// The request id.
     pub request: Request,
@@ -90,24 +91,24 @@ pub struct Edit {
     pub text: Text,
 }
 
-/// Where a tail begins.
+/// Where a tail starts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TailStart {
-    /// After what is there.
+    /// After the current last message.
     Now,
     /// After this message.
     After(Seq),
     /// After a position token.
     Position {
-        /// The message that it stands behind.
+        /// The message that the token points after.
         seq: Seq,
-        /// When the answer that it came with arrived.
+        /// When the response that carried the token arrived.
         given: Tick,
     },
 }
 
 impl TailStart {
-    /// The message that it begins behind, where that is known.
+    /// The message that the tail starts after, if known.
     pub fn seq(self) -> Option<Seq> {
         match self {
             Self::Now => None,
@@ -116,22 +117,22 @@ impl TailStart {
     }
 }
 
-/// What is erased.
+/// The target of an erasure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Target {
-    /// A person, with the SUPPORT conversations whose principal it is.
+    /// A person, and the SUPPORT conversations in which they are the principal.
     Person(Tenant, Person),
     /// One conversation.
     Chat(Chat),
-    /// A controller with everything.
+    /// A data controller and all its data.
     Tenant(Tenant),
 }
 
-/// Asks for an erasure.
+/// A request for an erasure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Erase {
-    /// Of what.
+    /// What to erase.
     pub target: Target,
-    /// The request id, where one was sent.
+    /// The request id, if one was sent.
     pub request: Option<Request>,
 }

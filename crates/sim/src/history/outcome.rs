@@ -1,17 +1,17 @@
-//! What is answered.
+//! The outcomes of calls.
 
 use super::{ErasureNo, Person, Seq, Text, Tick};
 
 /// How a call ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Outcome {
-    /// Not at all: it may have had its effect, or may still.
+    /// The call has not completed. It may have taken effect, or may do so later.
     Pending,
-    /// With a reply.
+    /// The call returned a reply.
     Ok(Reply),
-    /// Without any effect.
+    /// The call was refused and had no effect.
     Refused(Refusal),
-    /// With an error that leaves open whether it had an effect.
+    /// The call failed with an error that leaves its effect unknown.
     Unknown,
 }
 
@@ -20,82 +20,83 @@ pub enum Outcome {
 pub enum Refusal {
     /// A key that it needs is erased.
     Erased,
-    /// There is nothing of this name.
+    /// The named object does not exist.
     NotFound,
     /// The conversation is closed.
     Closed,
-    /// The request id was used for another body.
+    /// The request id was already used for a different body.
     RequestReused,
-    /// The message has no content any more.
+    /// The message has been redacted.
     Redacted,
-    /// An erasure cannot be taken back any more.
+    /// The erasure can no longer be cancelled.
     TooLate,
-    /// The erasure that it asked for was taken back: it may have been in effect until then.
+    /// The requested erasure was cancelled. It may have been in effect until then.
     TakenBack,
-    /// The node could not: no leader, no lease, overload, stopping. Says nothing about the state.
+    /// The node could not serve the call: no leader, no lease, overload or shutdown. This implies nothing
+    /// about the state.
     Unavailable,
 }
 
-/// A reply. Each belongs to the operation of its name.
+/// A reply. Each variant belongs to the corresponding operation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Reply {
-    /// The conversation is there.
+    /// The conversation exists.
     Created,
     /// The conversation is closed.
     Closed,
-    /// The message is in its place.
+    /// The message is stored.
     Appended(Appended),
-    /// The message has this content.
+    /// The edit is stored.
     Edited(Edited),
-    /// The message has no content any more.
+    /// The message is redacted.
     Redacted,
-    /// The file is there.
+    /// The file is stored.
     Uploaded,
-    /// A file, as the message that its bytes belong to.
+    /// A file, represented by the message that its bytes belong to.
     Downloaded(Row),
     /// A page.
     Page(Page),
-    /// A tail was accepted; what it tells is in the call's log.
+    /// A tail was accepted. Its events are in the call's tail log.
     Tailing,
-    /// An erasure, asked for or looked at.
+    /// An erasure that was requested, cancelled or fetched.
     Erasure(Erasure),
 }
 
-/// Where a message stands.
+/// The acknowledgement of an append.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Appended {
-    /// Its place.
+    /// The message's position.
     pub seq: Seq,
-    /// Its time.
+    /// The message's timestamp.
     pub time: u64,
-    /// Whether an earlier call had added it.
+    /// Whether an earlier call had already appended it.
     pub replayed: bool,
-    /// Whether it was said to be erased already.
+    /// Whether it was reported as already erased.
     pub erased: bool,
 }
 
-/// Which content of a message an edit is.
+/// The acknowledgement of an edit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Edited {
-    /// The how-manieth edit of the message, from 1.
+    /// The message's edit number, starting at 1.
     pub number: u32,
-    /// Whether an earlier call had made it.
+    /// Whether an earlier call had already made the edit.
     pub replayed: bool,
 }
 
 /// A page of messages.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Page {
-    /// The first place that it shows, or would show.
+    /// The first position that it contains, or would contain.
     pub from: Seq,
-    /// Messages, ascending.
+    /// Messages in ascending order.
     pub rows: Vec<Row>,
-    /// Whether nothing was behind them.
+    /// Whether no messages follow them.
     pub end: bool,
 }
 
 impl Page {
-    /// The last place that it shows; the one before `from` if it is empty.
+    /// The last position that it contains, or the one before `from` if it is empty.
     pub fn last(&self) -> Seq {
         self.rows
             .last()
@@ -103,12 +104,12 @@ impl Page {
     }
 }
 
-/// A message as it was shown.
+/// A message as a client received it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Row {
-    /// Its place.
+    /// Its position.
     pub seq: Seq,
-    /// Its time.
+    /// Its timestamp.
     pub time: u64,
     /// Its author, if the reference was readable.
     pub author: Option<Person>,
@@ -116,21 +117,21 @@ pub struct Row {
     pub shown: Shown,
 }
 
-/// Content as it was shown.
+/// A message's content as a client received it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Shown {
-    /// Readable, as it was written.
+    /// Readable, with the original text.
     Text(Text),
-    /// Readable, as it was edited last: the how-manieth edit it is, and its text.
+    /// Readable, with the number and text of the latest edit.
     Edited(u32, Text),
-    /// Its content was taken away.
+    /// The content was redacted.
     Redacted,
-    /// A key it needs is gone.
+    /// A key that it needs is erased.
     Erased,
 }
 
 impl Shown {
-    /// The text that the message was written with, if that was readable.
+    /// The message's original text, if that was readable.
     pub fn text(self) -> Option<Text> {
         match self {
             Self::Text(text) => Some(text),
@@ -138,18 +139,18 @@ impl Shown {
         }
     }
 
-    /// Whether there was anything to read.
+    /// Whether any content was readable.
     pub fn is_readable(self) -> bool {
         matches!(self, Self::Text(_) | Self::Edited(..))
     }
 }
 
-/// What a tail told, and how it ended.
+/// The events of a tail, and how it ended.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TailLog {
-    /// Events with the ticks on which they arrived.
+    /// Events with their arrival ticks.
     pub events: Vec<(Tick, TailEvent)>,
-    /// The end, if it had one.
+    /// How the tail ended, if it did.
     pub end: Option<(Tick, TailEnd)>,
 }
 
@@ -158,11 +159,11 @@ pub struct TailLog {
 pub enum TailEvent {
     /// The next message.
     Message(Row),
-    /// A message of before has another content, or none.
+    /// An earlier message was edited or redacted.
     Changed(Row),
-    /// Something was erased since the position that the tail began at.
+    /// Something was erased since the position that the tail started from.
     Erased,
-    /// Nothing comes any more.
+    /// The conversation is closed, and no more events follow.
     Closed,
 }
 
@@ -173,44 +174,44 @@ pub enum TailEnd {
     Reset,
     /// Without an error.
     Whole,
-    /// The connection broke, the node stopped or could not go on. Says nothing about the state.
+    /// The connection broke, or the node stopped or could not continue. This implies nothing about the state.
     Broken,
-    /// The caller left.
+    /// The caller stopped listening.
     Left,
 }
 
-/// How far an erasure is, in the order of how much is gone.
+/// The state of an erasure, ordered by how much is erased.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Step {
-    /// Taken back: it keeps nothing from anybody.
+    /// Cancelled: it has no effect on any reader.
     TakenBack,
-    /// Taken back, and some of it is still on its way.
+    /// Cancelled, but some of its keys are still being reinstated.
     Returning,
     /// Recorded.
     Requested,
-    /// Nothing of it is read any more.
+    /// No reader can read the target.
     Fenced,
-    /// The current keys do not lead to it.
+    /// The current keys cannot unwrap the target's keys.
     Rekeyed,
-    /// Destroyed by so many holders that the rest cannot put a root together.
+    /// Destroyed by enough share holders that the rest cannot reconstruct a root.
     DestroyedByMost,
     /// Destroyed by every holder.
     Destroyed,
 }
 
-/// An erasure as it was shown. Times are the server's, in ms.
+/// An erasure as a client received it. Times are the server's, in ms.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Erasure {
-    /// Which.
+    /// Identifies the erasure.
     pub id: ErasureNo,
-    /// How far it is.
+    /// Its state.
     pub step: Step,
     /// When it was fenced.
     pub fenced: Option<u64>,
-    /// When it was rekeyed.
+    /// When it was re-keyed.
     pub rekeyed: Option<u64>,
     /// When it was destroyed.
     pub destroyed: Option<u64>,
-    /// How many holders are still awaited.
+    /// The number of holders that have not attested destruction yet.
     pub missing: u32,
 }

@@ -1,4 +1,4 @@
-//! Erasures: which were asked for, since when each is in effect for sure, and whether it was taken back.
+//! Tracks erasures: which were requested, when each was definitely in effect, and whether it was cancelled.
 
 use std::collections::BTreeMap;
 
@@ -6,44 +6,44 @@ use crate::history::{
     Call, Erase, ErasureNo, History, Operation, Outcome, Refusal, Reply, Step, Target, Tick,
 };
 
-/// An erasure that was asked for, by however many calls.
+/// An erasure that was requested by one or more calls.
 pub(super) struct Attempt<'h> {
     pub(super) target: Target,
-    /// It was not in effect before this call began: the first that may have begun it, or one that saw it wait for a second
-    /// person.
+    /// The erasure was not in effect before this call started. It is the first call that may have started the
+    /// erasure, or one that saw it awaiting a second person.
     pub(super) asked: &'h Call,
-    /// The first answer that said FENCED.
+    /// The first response that reported FENCED.
     pub(super) fenced: Option<&'h Call>,
-    /// The first call that may have taken it back.
+    /// The first call that may have cancelled it.
     returning: Option<&'h Call>,
-    /// The first answer that said that all of it is back.
+    /// The first response that reported it as fully cancelled.
     returned: Option<&'h Call>,
 }
 
 impl Attempt<'_> {
-    /// Since when it is in effect for sure.
+    /// The tick from which it is definitely in effect.
     pub(super) fn since(&self) -> Option<Tick> {
         self.fenced.map(Call::answered)
     }
 
-    /// From when on it may have been taken back.
+    /// The tick from which it may have been cancelled.
     pub(super) fn until(&self) -> Tick {
         self.returning.map_or(Tick::MAX, |call| call.begun)
     }
 
-    /// Since when it is taken back for sure.
+    /// The tick from which it is definitely cancelled.
     pub(super) fn over(&self) -> Tick {
         self.returned.map_or(Tick::MAX, Call::answered)
     }
 }
 
-/// All erasures that were asked for and not refused.
+/// All erasures that were requested and not refused.
 pub(super) struct Attempts<'h> {
     pub(super) all: Vec<Attempt<'h>>,
     pub(super) deaf_max: Tick,
 }
 
-/// What was seen of an erasure that has a number.
+/// The calls that observed a numbered erasure.
 #[derive(Clone, Copy, Default)]
 struct Seen<'h> {
     asked: Option<&'h Call>,
@@ -54,11 +54,13 @@ struct Seen<'h> {
 }
 
 impl<'h> Attempts<'h> {
-    /// Of nodes that may not have heard of a fence for `deaf_max` after its answer.
+    /// Collects the erasures in a history, allowing nodes to be unaware of a fence for `fence_lag_max` after
+    /// its response.
     pub(super) fn of(history: &'h History, deaf_max: Tick) -> Self {
         let mut seen = seen(history);
         let all = asked(history);
-        // A server answers with an erasure under way that covers the target, of a tenant say: it was asked for earlier.
+        // A server may respond with an in-progress erasure that covers the target, such as the tenant's. That
+        // one was requested earlier.
         for (id, attempt) in &all {
             if let Some(seen) = id.and_then(|id| seen.get_mut(&id)) {
                 seen.asked = first(seen.asked, Some(attempt.asked));
@@ -70,7 +72,8 @@ impl<'h> Attempts<'h> {
             Attempt {
                 asked: asked.max_by_key(|call| call.begun).unwrap_or(attempt.asked),
                 fenced: seen.fenced,
-                // One whose answer got lost may be what others were answered with since, and took back.
+                // An erasure whose response was lost may since have been returned to other callers, who may
+                // have cancelled it.
                 returning: match id {
                     Some(_) => seen.returning,
                     None => first_taken_back(history, attempt.asked),
@@ -86,10 +89,11 @@ impl<'h> Attempts<'h> {
     }
 }
 
-/// Requests by their targets: those of one request id, or that were answered with one erasure, are one.
+/// The requested erasures. Requests for one target are merged if they share a request id or were answered
+/// with the same erasure.
 fn asked(history: &History) -> Vec<(Option<ErasureNo>, Attempt<'_>)> {
     let mut all: Vec<(Erase, Option<ErasureNo>, Attempt<'_>)> = Vec::new();
-    // One that was taken back before its call was answered was in effect, too.
+    // An erasure that was cancelled before its call completed was still in effect for a time.
     let began = |call: &&Call| !call.is_refused() || call.outcome == Outcome::Refused(Refusal::TakenBack);
     for call in history.calls().iter().filter(began) {
         let Some(erase) = erase_of(&call.operation) else {
@@ -121,7 +125,8 @@ fn asked(history: &History) -> Vec<(Option<ErasureNo>, Attempt<'_>)> {
     all.into_iter().map(|(_, id, attempt)| (id, attempt)).collect()
 }
 
-/// What an operation asks to erase. What is over may be erased from then on, and nobody says when it is.
+/// What an operation requests to erase. Expired data may be erased at any later time, without a response to
+/// mark it.
 fn erase_of(operation: &Operation) -> Option<Erase> {
     if let Operation::Erase(erase) = operation {
         return Some(*erase);
@@ -162,7 +167,7 @@ fn seen(history: &History) -> BTreeMap<ErasureNo, Seen<'_>> {
     all
 }
 
-/// The first call behind `asked` that may have taken back an erasure, whichever.
+/// The first call after `requested` that may have cancelled any erasure.
 fn first_taken_back<'h>(history: &'h History, asked: &Call) -> Option<&'h Call> {
     let calls = history.calls().iter();
     let later = calls.filter(|call| call.begun > asked.begun && !call.is_refused());
@@ -178,12 +183,12 @@ fn said(call: &Call) -> Option<(ErasureNo, Step)> {
     }
 }
 
-/// Which was answered first.
+/// The call that was answered first.
 fn earlier<'h>(one: Option<&'h Call>, other: &'h Call) -> Option<&'h Call> {
     one.into_iter().chain([other]).min_by_key(|call| call.answered())
 }
 
-/// Which began first.
+/// The call that started first.
 fn first<'h>(one: Option<&'h Call>, other: Option<&'h Call>) -> Option<&'h Call> {
     one.into_iter().chain(other).min_by_key(|call| call.begun)
 }

@@ -1,5 +1,5 @@
-//! Edits and redactions: a message has one content after the other, in the order of their numbers, and none after it was
-//! redacted. Nobody sees an older one once a newer one was known.
+//! Checks edits and redactions. A message's revisions follow each other in edit-number order, and none
+//! follows a redaction. No read returns an older revision once a newer one was known.
 
 use std::collections::BTreeMap;
 
@@ -7,13 +7,13 @@ use super::facts::Facts;
 use super::{Kind, Violation};
 use crate::history::{Call, Edit, Edited, Operation, Reply, Seq, Shown, Text, Tick};
 
-/// The number of having no content: nothing comes behind it.
+/// The revision number of a redaction, which no revision follows.
 const REDACTED: u32 = u32::MAX;
 
-/// That a message had come so far.
+/// Evidence that a message had reached a revision.
 struct Known<'h> {
     number: u32,
-    /// By when.
+    /// The tick by which it had.
     at: Tick,
     call: &'h Call,
 }
@@ -34,7 +34,7 @@ pub(super) fn check(facts: &Facts<'_>, found: &mut Vec<Violation>) {
             Shown::Redacted | Shown::Erased => continue,
         };
         if let Some(newer) = before(seq, number, sighting.begun) {
-            let what = format!("place {seq} of {} as it was before", facts.chat);
+            let what = format!("an old revision at position {seq} of {}", facts.chat);
             found.push(Violation::new(
                 Kind::StaleRead,
                 what,
@@ -46,9 +46,12 @@ pub(super) fn check(facts: &Facts<'_>, found: &mut Vec<Violation>) {
         let Some(edited) = edited.filter(|edited| !edited.replayed) else {
             continue;
         };
-        // One that took effect stands behind all that was known when it was asked for.
+        // An edit that took effect must follow every revision that was known when it was requested.
         if let Some(newer) = before(edit.seq, edited.number - 1, call.begun) {
-            let what = format!("edit {} of place {} of {}", edited.number, edit.seq, facts.chat);
+            let what = format!(
+                "edit {} at position {} of {}",
+                edited.number, edit.seq, facts.chat
+            );
             found.push(Violation::new(Kind::EditWentBack, what, &[newer.call, call]));
         }
     }
@@ -64,7 +67,7 @@ fn edits<'h>(facts: &Facts<'h>) -> impl Iterator<Item = (&'h Call, &'h Edit, Opt
     })
 }
 
-/// How far each message was known to have come.
+/// The revisions that each message was known to have reached.
 fn known<'h>(facts: &Facts<'h>) -> BTreeMap<Seq, Vec<Known<'h>>> {
     let mut known: BTreeMap<Seq, Vec<Known<'h>>> = BTreeMap::new();
     let mut note = |seq, number, at, call| known.entry(seq).or_default().push(Known { number, at, call });
@@ -88,7 +91,7 @@ fn known<'h>(facts: &Facts<'h>) -> BTreeMap<Seq, Vec<Known<'h>>> {
     known
 }
 
-/// One number is one text, and that of somebody who asked for it before it was seen.
+/// Checks that each edit number has a single text, and that the text was submitted before it was seen.
 fn texts(facts: &Facts<'_>, found: &mut Vec<Violation>) {
     let mut made: BTreeMap<(Seq, u32), (Text, &Call)> = BTreeMap::new();
     let mut asked: BTreeMap<(Seq, Text), &Call> = BTreeMap::new();
@@ -114,12 +117,12 @@ fn texts(facts: &Facts<'_>, found: &mut Vec<Violation>) {
                 one_text(facts, (seq, number), (text, sighting.call), &mut made, found);
                 let first = asked.get(&(seq, text));
                 if first.is_none_or(|call| call.begun > sighting.seen) {
-                    let what = format!("{text} in place {seq} of {}", facts.chat);
+                    let what = format!("{text} at position {seq} of {}", facts.chat);
                     found.push(Violation::new(Kind::FromNowhere, what, &[sighting.call]));
                 }
             }
             Shown::Redacted if !facts.may_be_redacted(seq, sighting.seen) => {
-                let what = format!("place {seq} of {} without its content", facts.chat);
+                let what = format!("position {seq} of {} is redacted", facts.chat);
                 found.push(Violation::new(Kind::FromNowhere, what, &[sighting.call]));
             }
             Shown::Text(_) | Shown::Redacted | Shown::Erased => {}
@@ -137,7 +140,7 @@ fn one_text<'h>(
     let (known, other) = *made.entry(edit).or_insert((text, call));
     if known != text {
         let (seq, number) = edit;
-        let what = format!("edit {number} of place {seq} of {}", facts.chat);
+        let what = format!("edit {number} at position {seq} of {}", facts.chat);
         found.push(Violation::new(Kind::TwoInOnePlace, what, &[other, call]));
     }
 }

@@ -1,4 +1,4 @@
-//! Sorts a history into what is known of each conversation.
+//! Groups a history into per-conversation facts.
 
 use std::collections::BTreeMap;
 
@@ -6,7 +6,7 @@ use super::facts::{Appending, Body, Facts, Place, Reading, Sighting, Tailing};
 use super::{Kind, Violation};
 use crate::history::{Call, Chat, History, Operation, Reply, Seq, TailEvent, Text, Tick};
 
-/// What is known of every conversation. What cannot be put together is reported.
+/// The facts for every conversation. Inconsistent records are reported as violations.
 pub(super) fn by_chat<'h>(history: &'h History, found: &mut Vec<Violation>) -> BTreeMap<Chat, Facts<'h>> {
     let mut chats = BTreeMap::new();
     for call in history.calls() {
@@ -64,7 +64,7 @@ fn reply_fits(call: &Call) -> bool {
 fn note<'h>(facts: &mut Facts<'h>, call: &'h Call, found: &mut Vec<Violation>) {
     match (&call.operation, call.reply()) {
         (Operation::Create(new), _) if !call.is_refused() => {
-            // A retry is the same call to whoever asks when it was there.
+            // A retry counts as the same call when determining when the conversation existed.
             let earlier = facts
                 .create
                 .filter(|(_, known)| known.answered() <= call.answered());
@@ -78,7 +78,7 @@ fn note<'h>(facts: &mut Facts<'h>, call: &'h Call, found: &mut Vec<Violation>) {
             note_append(facts, Appending { call, asked, ack }, found);
         }
         (Operation::Read(_), Some(Reply::Page(page))) => facts.reads.push(Reading { call, page }),
-        // Whoever reads its file sees the message.
+        // Downloading a message's file counts as a sighting of the message.
         (Operation::Download(..), Some(Reply::Downloaded(row))) => facts.sightings.push(Sighting {
             call,
             row,
@@ -111,7 +111,7 @@ fn note_append<'h>(facts: &mut Facts<'h>, append: Appending<'h>, found: &mut Vec
         calls: Vec::new(),
     });
     if body.asked != append.asked {
-        let what = format!("{} is of two bodies", append.asked.text);
+        let what = format!("{} is used by two bodies", append.asked.text);
         let calls = [body.calls[0].call, append.call];
         found.push(Violation::new(Kind::Recording, what, &calls));
         return;
@@ -138,7 +138,7 @@ fn sightings(facts: &mut Facts<'_>) {
             let (TailEvent::Message(row) | TailEvent::Changed(row)) = event else {
                 continue;
             };
-            // A message cannot have been read before somebody began to write it.
+            // A message cannot have been read before its append started.
             let body = row.shown.text().and_then(|text| facts.bodies.get(&text));
             let written = body.and_then(Body::first).map_or(0, |call| call.begun);
             facts.sightings.push(Sighting {
@@ -151,7 +151,7 @@ fn sightings(facts: &mut Facts<'_>) {
     }
 }
 
-/// What somebody said of a place.
+/// What one response reported about a position.
 struct Claim<'h> {
     seq: Seq,
     text: Option<Text>,
@@ -188,7 +188,7 @@ fn places<'h>(facts: &mut Facts<'h>, found: &mut Vec<Violation>) {
             (None, _) | (_, None) => false,
         };
         if differs || place.time != claim.time {
-            let what = format!("place {} of {}", claim.seq, facts.chat);
+            let what = format!("position {} of {}", claim.seq, facts.chat);
             let calls = [place.first.0, claim.call];
             found.push(Violation::new(Kind::TwoInOnePlace, what, &calls));
         }

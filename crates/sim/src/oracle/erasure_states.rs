@@ -1,4 +1,5 @@
-//! Erasures only climb, and each step shows what it needs. One is taken back before anything of it is destroyed, or never.
+//! Checks that erasure states only advance, and that each state has the fields that it requires. An erasure
+//! can be cancelled only before any of it is destroyed.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +8,7 @@ use crate::history::{
     Call, Erasure, ErasureNo, History, Operation, Outcome, Refusal, Reply, Step, Target, Tick,
 };
 
-/// An erasure as a call showed it.
+/// An erasure as one call reported it.
 #[derive(Clone, Copy)]
 struct Look<'h> {
     call: &'h Call,
@@ -33,7 +34,7 @@ pub(super) fn check(history: &History, found: &mut Vec<Violation>) {
     }
 }
 
-/// What a single answer says wrong.
+/// Checks a single response for internal consistency.
 fn wrong(operation: &Operation, shown: &Erasure) -> Option<&'static str> {
     let times = [
         (shown.fenced, Step::Fenced),
@@ -44,22 +45,22 @@ fn wrong(operation: &Operation, shown: &Erasure) -> Option<&'static str> {
         .iter()
         .any(|(time, step)| time.is_some() != (shown.step >= *step))
     {
-        return Some("a step has no time, or a time comes before its step");
+        return Some("a state lacks its timestamp, or a timestamp is set before its state");
     }
     let is_back = shown.step <= Step::Returning;
     if let Operation::Erase(erase) = operation
         && (is_back || (shown.step == Step::Requested && !matches!(erase.target, Target::Tenant(_))))
     {
-        return Some("it was answered before it was fenced");
+        return Some("the request returned before the erasure was fenced");
     }
     if matches!(operation, Operation::TakeBack(_)) && !is_back {
-        return Some("it was answered before it was taken back");
+        return Some("the cancellation returned before the erasure was cancelled");
     }
     let waiting = matches!(shown.step, Step::Rekeyed | Step::DestroyedByMost);
-    (shown.missing > 0 && !waiting).then_some("holders are missing where none are waited for")
+    (shown.missing > 0 && !waiting).then_some("holders are listed as missing in a state that awaits none")
 }
 
-/// What was shown before a call began is not taken back.
+/// Checks that a call never reports an earlier state than was reported before it started.
 fn only_up(looks: &[Look<'_>], found: &mut Vec<Violation>) {
     let mut by_end = looks.to_vec();
     by_end.sort_by_key(|look| look.call.answered());
@@ -76,7 +77,7 @@ fn only_up(looks: &[Look<'_>], found: &mut Vec<Violation>) {
             continue;
         }
         if look.shown.step < highest.shown.step {
-            let what = format!("{} went back", look.shown.id);
+            let what = format!("{} regressed", look.shown.id);
             found.push(Violation::new(Kind::Ladder, what, &[highest.call, look.call]));
         }
         let times = |shown: &Erasure| [shown.fenced, shown.rekeyed, shown.destroyed];
@@ -85,13 +86,13 @@ fn only_up(looks: &[Look<'_>], found: &mut Vec<Violation>) {
             .into_iter()
             .any(|(before, now): (Option<Tick>, _)| before.is_some() && before != now)
         {
-            let what = format!("a time of {} changed", look.shown.id);
+            let what = format!("a timestamp of {} changed", look.shown.id);
             found.push(Violation::new(Kind::Ladder, what, &[highest.call, look.call]));
         }
     }
 }
 
-/// Nobody takes back what is destroyed, or destroys what was taken back; and it takes somebody who asks for it.
+/// Checks that no erasure is both cancelled and destroyed, and that every cancellation was requested.
 fn taken_back(asked: &[&Call], looks: &[Look<'_>], found: &mut Vec<Violation>) {
     let mut report = |what: String, calls: &[&Call]| found.push(Violation::new(Kind::Ladder, what, calls));
     let back = looks.iter().filter(|look| look.shown.step <= Step::Returning);
@@ -101,19 +102,19 @@ fn taken_back(asked: &[&Call], looks: &[Look<'_>], found: &mut Vec<Violation>) {
     let id = back.shown.id;
     let may_have = |call: &&Call| !call.is_refused() && call.begun <= back.call.answered();
     if !asked.iter().any(may_have) {
-        report(format!("{id} was taken back by nobody"), &[back.call]);
+        report(format!("{id} was cancelled without a request"), &[back.call]);
     }
     for look in looks {
-        // Whatever the order of the two: nobody comes from one to the other.
+        // The order does not matter, because neither state is reachable from the other.
         if look.shown.step >= Step::Rekeyed {
             report(
-                format!("{id} was taken back and destroyed"),
+                format!("{id} was both cancelled and destroyed"),
                 &[back.call, look.call],
             );
         }
         if look.shown.step > back.shown.step && back.call.answered() < look.call.begun {
             report(
-                format!("{id} was taken back and is there"),
+                format!("{id} was cancelled but is in effect again"),
                 &[back.call, look.call],
             );
         }
@@ -121,7 +122,10 @@ fn taken_back(asked: &[&Call], looks: &[Look<'_>], found: &mut Vec<Violation>) {
     let too_late = |call: &&Call| call.outcome == Outcome::Refused(Refusal::TooLate);
     for call in asked.iter().copied().filter(too_late) {
         if back.call.answered() < call.begun {
-            report(format!("{id} was taken back and cannot be"), &[back.call, call]);
+            report(
+                format!("{id} was cancelled, but a later cancellation was refused as too late"),
+                &[back.call, call],
+            );
         }
     }
 }

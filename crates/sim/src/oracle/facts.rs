@@ -1,4 +1,4 @@
-//! What is known of one conversation: its calls by kind, and for each place the message that anybody saw there.
+//! What is known about one conversation: its calls by kind, and the message observed at each position.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +7,7 @@ use crate::history::{
     TailStart, Text, Tick,
 };
 
-/// A call to append, with its acknowledgement if it got one.
+/// An append call, with its acknowledgement if it got one.
 #[derive(Clone, Copy)]
 pub(super) struct Appending<'h> {
     pub(super) call: &'h Call,
@@ -15,7 +15,7 @@ pub(super) struct Appending<'h> {
     pub(super) ack: Option<&'h Appended>,
 }
 
-/// A page and the call that got it.
+/// A page and the call that read it.
 #[derive(Clone, Copy)]
 pub(super) struct Reading<'h> {
     pub(super) call: &'h Call,
@@ -29,32 +29,32 @@ pub(super) struct Tailing<'h> {
     pub(super) start: TailStart,
 }
 
-/// A message that was shown, by a page or by a tail.
+/// A message returned by a page or a tail.
 #[derive(Clone, Copy)]
 pub(super) struct Sighting<'h> {
     pub(super) call: &'h Call,
     pub(super) row: &'h Row,
-    /// When the read of it began at the earliest, as far as can be told.
+    /// The earliest tick at which it can have been read, as far as the history shows.
     pub(super) begun: Tick,
     /// When it arrived.
     pub(super) seen: Tick,
 }
 
 impl Sighting<'_> {
-    /// When the message was opened.
+    /// The span in which the message was decrypted.
     pub(super) fn during(&self) -> (Tick, Tick) {
         (self.begun, self.seen)
     }
 }
 
-/// A body under a request id, with all calls that may have added it.
+/// A body under a request id, with all calls that may have appended it.
 pub(super) struct Body<'h> {
     pub(super) asked: &'h Append,
     pub(super) calls: Vec<Appending<'h>>,
 }
 
 impl<'h> Body<'h> {
-    /// The first call that may have added it.
+    /// The first call that may have appended it.
     pub(super) fn first(&self) -> Option<&'h Call> {
         let open = self.calls.iter().filter(|append| !append.call.is_refused());
         open.map(|append| append.call).min_by_key(|call| call.begun)
@@ -65,27 +65,27 @@ impl<'h> Body<'h> {
     }
 }
 
-/// What stands in a place.
+/// The message at a position.
 pub(super) struct Place<'h> {
     pub(super) text: Option<Text>,
     pub(super) time: u64,
-    /// Who said so first, and when.
+    /// The first call that reported it, and when.
     pub(super) first: (&'h Call, Tick),
 }
 
-/// What is known of one conversation.
+/// What is known about one conversation.
 pub(super) struct Facts<'h> {
     pub(super) chat: Chat,
     pub(super) create: Option<(&'h Create, &'h Call)>,
     pub(super) bodies: BTreeMap<Text, Body<'h>>,
-    /// Bodies by request id: more than one where a request id was used again.
+    /// Bodies by request id. There is more than one if a request id was reused.
     pub(super) requests: BTreeMap<Request, Vec<Text>>,
     pub(super) places: BTreeMap<Seq, Place<'h>>,
     pub(super) reads: Vec<Reading<'h>>,
     pub(super) tails: Vec<Tailing<'h>>,
     pub(super) closes: Vec<&'h Call>,
     pub(super) sightings: Vec<Sighting<'h>>,
-    /// All calls about it, whatever became of them.
+    /// All calls for the conversation, whatever their outcome.
     pub(super) calls: Vec<&'h Call>,
 }
 
@@ -105,13 +105,14 @@ impl<'h> Facts<'h> {
         }
     }
 
-    /// The body that stands in a place, where its text is known.
+    /// The body at a position, if its text is known.
     pub(super) fn body_at(&self, seq: Seq) -> Option<&Body<'h>> {
         self.bodies.get(&self.places.get(&seq)?.text?)
     }
 
-    /// Whether a body may stand anywhere: it was not refused because of another one, and nothing of its request because the
-    /// conversation was closed. A copy that has a request id says neither.
+    /// Whether a body may be stored at any position: it was not refused because of another body, and no call
+    /// with its request id was refused because the conversation was closed. A replica that had stored it
+    /// would return neither refusal.
     pub(super) fn may_stand(&self, body: &Body<'_>) -> bool {
         let refused = |body: &Body<'_>, refusal| {
             let mut calls = body.calls.iter();
@@ -122,14 +123,14 @@ impl<'h> Facts<'h> {
         !refused(body, Refusal::RequestReused) && !bodies.any(|body| refused(body, Refusal::Closed))
     }
 
-    /// Whether somebody had begun by then to take a message's content away.
+    /// Whether a redaction of the message had started by then.
     pub(super) fn may_be_redacted(&self, seq: Seq, by: Tick) -> bool {
         let mut calls = self.calls.iter().filter(|call| !call.is_refused());
         calls.any(|call| call.begun <= by && call.operation == Operation::Redact(self.chat, seq))
     }
 
-    /// Whether the message that an ack speaks of may say something else than its call: nothing is compared with a content
-    /// that was erased, or that was changed before the answer.
+    /// Whether the acknowledged message may differ from the call's body. The server does not compare a retry
+    /// with content that was erased, or changed before the response.
     pub(super) fn may_be_another(&self, append: &Appending<'_>, ack: &Appended) -> bool {
         let texts = self.requests.get(&append.asked.request);
         let by = append.call.answered();
@@ -138,7 +139,7 @@ impl<'h> Facts<'h> {
             && (ack.erased || self.may_be_redacted(ack.seq, by) || self.may_be_edited(ack.seq, by))
     }
 
-    /// Whether somebody had begun by then to give a message another content.
+    /// Whether an edit of the message had started by then.
     pub(super) fn may_be_edited(&self, seq: Seq, by: Tick) -> bool {
         let mut calls = self.calls.iter().filter(|call| !call.is_refused());
         calls.any(|call| {
@@ -146,7 +147,7 @@ impl<'h> Facts<'h> {
         })
     }
 
-    /// Every call to append.
+    /// Every append call.
     pub(super) fn appends(&self) -> impl Iterator<Item = Appending<'h>> + use<'_, 'h> {
         self.bodies.values().flat_map(|body| body.calls.iter().copied())
     }

@@ -1,5 +1,6 @@
-//! FENCED (erasure.md R2, R5, R6): no read that begins after the answer, on any node, shows anything of the target, and
-//! what is erased for good takes nothing more. Content of others stays, and nothing comes back.
+//! Checks FENCED (docs/design/erasure.md, rules R2, R5 and R6). No read that starts after the response
+//! returns any of the target's data, on any node, and a fully erased conversation accepts no more messages.
+//! Other people's content stays readable, and erased content never reappears.
 
 use std::collections::BTreeMap;
 
@@ -23,7 +24,7 @@ fn shown(facts: &Facts<'_>, attempts: &Attempts<'_>, sighting: &Sighting<'_>, fo
         .places
         .get(&row.seq)
         .map_or(Tick::MAX, |place| place.first.1);
-    // An edit is about whom the message was about.
+    // An edit is about the same people as the original message.
     let body = match row.shown.text() {
         Some(text) => facts.bodies.get(&text),
         None => facts.body_at(row.seq),
@@ -36,7 +37,7 @@ fn shown(facts: &Facts<'_>, attempts: &Attempts<'_>, sighting: &Sighting<'_>, fo
     });
     if let Some(attempt) = text.or(named) {
         let what = format!(
-            "place {} of {}, {} fenced since {}",
+            "position {} of {}, {} fenced since {}",
             row.seq,
             facts.chat,
             attempt.target,
@@ -62,7 +63,7 @@ fn has_reason(
         .next()
         .is_none();
     if sighting.row.shown == Shown::Erased && none {
-        let what = format!("place {seq} of {}", facts.chat);
+        let what = format!("position {seq} of {}", facts.chat);
         found.push(Violation::new(Kind::ErasedWithoutReason, what, &[sighting.call]));
     }
 }
@@ -73,12 +74,12 @@ fn accepted(facts: &Facts<'_>, attempts: &Attempts<'_>, found: &mut Vec<Violatio
         let body = body.filter(|_| !facts.may_be_another(&append, ack));
         let (begun, answered) = (append.call.begun, append.call.answered());
         if ack.erased && attempts.touching(facts, body, (begun, answered)).next().is_none() {
-            let what = format!("the ack of place {} of {}", ack.seq, facts.chat);
+            let what = format!("the ack for position {} of {}", ack.seq, facts.chat);
             found.push(Violation::new(Kind::ErasedWithoutReason, what, &[append.call]));
         }
         let known_since = begun.saturating_sub(attempts.deaf_max);
         if let Some(attempt) = attempts.whole(facts, (known_since, answered)).next() {
-            let what = format!("place {} of {}", ack.seq, facts.chat);
+            let what = format!("position {} of {}", ack.seq, facts.chat);
             let calls: Vec<&Call> = [attempt.asked, append.call]
                 .into_iter()
                 .chain(attempt.fenced)
@@ -88,7 +89,7 @@ fn accepted(facts: &Facts<'_>, attempts: &Attempts<'_>, found: &mut Vec<Violatio
     }
 }
 
-/// That something could not be read: when that was asked, and by when it was known.
+/// A read that found content erased: when it started, and when its result arrived.
 #[derive(Clone, Copy)]
 struct Gone<'h> {
     begun: Tick,
@@ -96,8 +97,8 @@ struct Gone<'h> {
     call: &'h Call,
 }
 
-/// Once something was shown as erased, no later read shows it, unless an erasure was taken back between the two. Where all
-/// erasures are of the whole conversation, that holds for all of it at once.
+/// Checks that content reported as erased is never readable later, unless an erasure was cancelled between
+/// the two reads. If every erasure covers the whole conversation, this applies to the conversation as a unit.
 fn restored(facts: &Facts<'_>, attempts: &Attempts<'_>, found: &mut Vec<Violation>) {
     let at_once = attempts.are_whole(facts);
     let part = |seq: Seq| if at_once { 0 } else { seq };
@@ -112,14 +113,14 @@ fn restored(facts: &Facts<'_>, attempts: &Attempts<'_>, found: &mut Vec<Violatio
         let Some(gone) = before else { continue };
         let mut touching = attempts.touching(facts, None, (gone.begun, sighting.seen));
         if touching.all(|attempt| sighting.seen < attempt.until()) {
-            let what = format!("place {seq} of {} was erased by {}", facts.chat, gone.seen);
+            let what = format!("position {seq} of {} was erased by {}", facts.chat, gone.seen);
             found.push(Violation::new(Kind::Restored, what, &[gone.call, sighting.call]));
         }
     }
 }
 
-/// What was unreadable, by its part of the conversation and in the order in which that was known. Each stands for those
-/// before it, too: of all that, it is what was asked last.
+/// The reads that found content erased, by part of the conversation and in order of arrival. Each entry also
+/// represents the earlier ones: it is the one among them that started last.
 fn gone<'h>(facts: &Facts<'h>, at_once: bool) -> BTreeMap<Seq, Vec<Gone<'h>>> {
     let mut parts: BTreeMap<Seq, Vec<Gone<'h>>> = BTreeMap::new();
     for sighting in &facts.sightings {

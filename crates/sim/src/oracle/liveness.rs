@@ -1,11 +1,12 @@
-//! What the world asks once all faults are over.
+//! Checks that apply once all faults are healed.
 
 use std::collections::BTreeMap;
 
 use super::{Kind, Violation};
 use crate::history::{Call, Chat, History, Operation, Outcome, Reply, Row, Seq, Shown, Tick};
 
-/// Every call that began at `from` or later was answered with OK. The world sends only calls that should be.
+/// Checks that every call that started at or after `from` succeeded. The simulation sends only calls that
+/// should.
 pub fn all_ok(history: &History, from: Tick) -> Vec<Violation> {
     let late = history.calls().iter().filter(|call| call.begun >= from);
     let failed = late.filter(|call| !matches!(call.outcome, Outcome::Ok(_)));
@@ -14,8 +15,8 @@ pub fn all_ok(history: &History, from: Tick) -> Vec<Violation> {
         .collect()
 }
 
-/// All reads that began at `from` or later show the same: the same message in each place, and the same end. Nothing may
-/// be written or erased from then on.
+/// Checks that all reads that started at or after `from` agree on the message at each position and on the
+/// end. Nothing may be written or erased from then on.
 pub fn all_agree(history: &History, from: Tick) -> Vec<Violation> {
     let mut rows: BTreeMap<(Chat, Seq), (&Call, &Row)> = BTreeMap::new();
     let mut ends: BTreeMap<Chat, (&Call, Seq)> = BTreeMap::new();
@@ -27,7 +28,7 @@ pub fn all_agree(history: &History, from: Tick) -> Vec<Violation> {
         for row in &page.rows {
             let (other, first) = *rows.entry((*chat, row.seq)).or_insert((call, row));
             if first != row {
-                let what = format!("place {} of {chat}", row.seq);
+                let what = format!("position {} of {chat}", row.seq);
                 found.push(Violation::new(Kind::NodesDiffer, what, &[other, call]));
             }
         }
@@ -42,8 +43,8 @@ pub fn all_agree(history: &History, from: Tick) -> Vec<Violation> {
     found
 }
 
-/// From `from` on, a message's file is read by whoever reads the message as it was written, and by nobody else. Nothing may be
-/// written or erased from then on.
+/// Checks that from `from` on, a message's file is readable if and only if the message is readable with its
+/// original content. Nothing may be written or erased from then on.
 pub fn files_agree(history: &History, from: Tick) -> Vec<Violation> {
     let late = || history.calls().iter().filter(|call| call.begun >= from);
     let mut pages: BTreeMap<(Chat, Seq), (&Call, bool)> = BTreeMap::new();
@@ -65,7 +66,7 @@ pub fn files_agree(history: &History, from: Tick) -> Vec<Violation> {
             continue;
         };
         if *is_as_written != matches!(call.outcome, Outcome::Ok(_)) {
-            let what = format!("place {seq} of {chat} and its file");
+            let what = format!("position {seq} of {chat} and its file");
             found.push(Violation::new(Kind::NodesDiffer, what, &[page, call]));
         }
     }

@@ -1,7 +1,9 @@
-//! Whether what clients saw was right. Pure: a history in, violations out, each with the calls that prove it.
+//! Checks whether what clients observed was correct. The checks are pure: they take a history and return
+//! violations, each with the calls that prove it.
 //!
-//! [`check`] is near-linear in the history: places in a conversation are given by the server, so that an order need not
-//! be searched. [`search::explain`] knows nothing of that and searches; it is for small histories, and both must agree.
+//! [`check`] is near-linear in the size of the history, because the server assigns positions in a
+//! conversation and no order has to be searched for. [`search::explain`] searches for an order instead. It is
+//! for small histories, and the two must agree.
 
 mod attempts;
 mod changes;
@@ -25,13 +27,14 @@ use crate::history::{Chat, History, Tick};
 use attempts::Attempts;
 use facts::Facts;
 
-/// Everything that is wrong with a history. Empty: all promises were kept, as far as clients saw.
+/// Returns all violations in a history. An empty result means that every guarantee held, as far as clients
+/// could observe.
 pub fn check(history: &History) -> Vec<Violation> {
     check_deaf(history, 0)
 }
 
-/// The same, of nodes that may not have heard of a fence for `deaf_max` ticks after it was answered: a node that is cut
-/// off takes appends, which nobody will read, until its key lease is over.
+/// Like [`check`], but allows nodes to be unaware of a fence for `fence_lag_max` ticks after its response. A
+/// partitioned node accepts appends, which no client can read, until its key lease expires.
 pub fn check_deaf(history: &History, deaf_max: Tick) -> Vec<Violation> {
     let attempts = Attempts::of(history, deaf_max);
     let mut found = Vec::new();
@@ -45,7 +48,7 @@ pub fn check_deaf(history: &History, deaf_max: Tick) -> Vec<Violation> {
 fn check_chat(facts: &Facts<'_>, attempts: &Attempts<'_>, found: &mut Vec<Violation>) {
     let before = found.len();
     pages::check(facts, found);
-    // Where messages have no order, nothing can be said about when they were seen.
+    // Timing can be checked only if the messages have a consistent order.
     if found.len() == before {
         order::check(facts, found);
     }
@@ -55,7 +58,8 @@ fn check_chat(facts: &Facts<'_>, attempts: &Attempts<'_>, found: &mut Vec<Violat
     fences::check(facts, attempts, found);
 }
 
-/// What is wrong with one conversation, of what [`search`] can find too: orders, pages, closing and fences.
+/// Returns the violations in one conversation that [`search`] can also find: ordering, pages, closing and
+/// fences.
 pub fn check_one(history: &History, chat: Chat) -> Vec<Violation> {
     let attempts = Attempts::of(history, 0);
     let mut found = Vec::new();

@@ -1,9 +1,9 @@
-//! Linearizability of a conversation, by one walk over its places.
+//! Checks the linearizability of a conversation in a single pass over its positions.
 //!
-//! The server says where a message stands, so the order of messages is known. What is left is when each took its place:
-//! not before anybody asked for it, nor before reads that had not seen it began; and not after its answer or a read that
-//! saw it. Times rise with the places, so giving each the earliest one that is possible is best, and if that is too late,
-//! nothing else works.
+//! The server reports each message's position, so the order of messages is known. What remains is to find
+//! when each took effect. That cannot be before it was requested or before the start of a read that missed
+//! it, and cannot be after its response or after a read that saw it. These times increase with position, so
+//! choosing the earliest possible time for each is optimal: if that is too late, no other choice works.
 
 use std::collections::BTreeMap;
 
@@ -21,10 +21,10 @@ pub(super) struct Bound<'h> {
 
 struct Walk<'a, 'h> {
     facts: &'a Facts<'h>,
-    /// The earliest time of the place before.
+    /// The earliest possible time of the previous position.
     now: Option<Bound<'h>>,
     deadlines: BTreeMap<Seq, Bound<'h>>,
-    /// What a place must not stand before: reads of the places in front of it that found nothing behind them.
+    /// Lower bounds by position, from reads that reached the end just before that position.
     releases: BTreeMap<Seq, Bound<'h>>,
     filled: Filled<'h>,
 }
@@ -57,7 +57,7 @@ impl<'h> Walk<'_, 'h> {
             };
             self.step(seq, release)?;
         }
-        // Requests that must have taken effect, and fit nowhere between the others, stand behind them.
+        // Requests that must have taken effect but fit in no gap go after all the others.
         for (seq, candidate) in (end + 1..).zip(std::mem::take(&mut self.filled.behind)) {
             self.note(seq, &candidate);
             self.step(seq, candidate.release)?;
@@ -77,7 +77,7 @@ impl<'h> Walk<'_, 'h> {
             .chain(self.deadlines.get(&seq).map(|bound| bound.call))
             .chain(self.now.map(|bound| bound.call))
             .chain(next.map(|(_, place)| place.first.0));
-        let what = format!("place {seq} of {} can be no call's", self.facts.chat);
+        let what = format!("no call can account for position {seq} of {}", self.facts.chat);
         Err(Violation::new(Kind::Gap, what, &seen.collect::<Vec<_>>()))
     }
 
@@ -127,13 +127,13 @@ impl<'h> Walk<'_, 'h> {
             (true, false) => Kind::AcknowledgedLost,
         };
         let what = format!(
-            "place {seq} of {} was taken by {} and not before {}",
+            "position {seq} of {} must have been filled by {}, but cannot have been before {}",
             self.facts.chat, deadline.tick, now.tick
         );
         Violation::new(kind, what, &[now.call, deadline.call])
     }
 
-    /// A conversation closes behind its last message.
+    /// Checks that the conversation was closed after its last message.
     fn close(mut self) -> Result<(), Violation> {
         let facts = self.facts;
         let refused = facts
@@ -156,7 +156,7 @@ impl<'h> Walk<'_, 'h> {
         else {
             return Ok(());
         };
-        // Without any call that closes by then, the refusal itself is without a reason, and is reported as that.
+        // If no close call had started by then, the refusal has no cause, and is reported as such elsewhere.
         let first = facts.closes.iter().filter(|close| close.begun <= tick);
         if let Some(first) = first.min_by_key(|close| close.begun) {
             self.wait(Bound {
@@ -179,7 +179,7 @@ pub(super) fn earliest<'h>(one: Bound<'h>, other: Bound<'h>) -> Bound<'h> {
     if other.tick < one.tick { other } else { one }
 }
 
-/// The last place that anybody spoke of.
+/// The last position that any response mentioned.
 pub(super) fn last_place(facts: &Facts<'_>, deadlines: &BTreeMap<Seq, Bound<'_>>) -> Seq {
     let last = |seq: Option<&Seq>| seq.copied().unwrap_or(0);
     last(facts.places.keys().next_back()).max(last(deadlines.keys().next_back()))

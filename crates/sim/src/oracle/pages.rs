@@ -1,4 +1,5 @@
-//! One order without gaps, each request once, and nothing that nobody wrote.
+//! Checks that messages form one order without gaps, that each request is stored once, and that every message
+//! was written by a client.
 
 use std::collections::BTreeMap;
 
@@ -26,7 +27,7 @@ fn pages_are_whole(facts: &Facts<'_>, found: &mut Vec<Violation>) {
             found.push(Violation::new(Kind::Gap, what, &[read.call]));
         }
         if read.page.rows.is_empty() && !read.page.end {
-            let what = "an empty page that is not the end";
+            let what = "an empty page that is not marked as the end";
             found.push(Violation::new(Kind::Gap, what, &[read.call]));
         }
     }
@@ -34,7 +35,7 @@ fn pages_are_whole(facts: &Facts<'_>, found: &mut Vec<Violation>) {
 
 fn places_begin_with_one(facts: &Facts<'_>, found: &mut Vec<Violation>) {
     if let Some(place) = facts.places.get(&0) {
-        let what = format!("a place 0 of {}", facts.chat);
+        let what = format!("position 0 of {}", facts.chat);
         found.push(Violation::new(Kind::Gap, what, &[place.first.0]));
     }
 }
@@ -46,7 +47,7 @@ fn was_written(facts: &Facts<'_>, sighting: &Sighting<'_>, found: &mut Vec<Viola
     let body = facts.bodies.get(&text);
     let written = body.and_then(|body| Some((body, body.first()?)));
     let Some((body, first)) = written.filter(|(_, call)| call.begun <= sighting.seen) else {
-        let what = format!("{text} in place {} of {}", sighting.row.seq, facts.chat);
+        let what = format!("{text} at position {} of {}", sighting.row.seq, facts.chat);
         found.push(Violation::new(Kind::FromNowhere, what, &[sighting.call]));
         return;
     };
@@ -74,17 +75,17 @@ fn requests_stand_once(facts: &Facts<'_>, found: &mut Vec<Violation>) {
             true => Kind::Twice,
             false => Kind::RequestReused,
         };
-        let what = format!("{} stands in places {other} and {seq}", body.asked.request);
+        let what = format!("{} is stored at positions {other} and {seq}", body.asked.request);
         found.push(Violation::new(kind, what, &[first.first.0, place.first.0]));
     }
 }
 
-/// Only one answer may say that it added the message.
+/// Checks that only one response claims to have appended each message.
 fn added_once(facts: &Facts<'_>, found: &mut Vec<Violation>) {
     let mut added: BTreeMap<Text, &Call> = BTreeMap::new();
     for (append, _) in facts.acks().filter(|(_, ack)| !ack.replayed) {
         if let Some(other) = added.insert(append.asked.text, append.call) {
-            let what = format!("{} was added by two calls", append.asked.request);
+            let what = format!("{} was appended by two calls", append.asked.request);
             found.push(Violation::new(Kind::Twice, what, &[other, append.call]));
         }
     }
@@ -93,7 +94,10 @@ fn added_once(facts: &Facts<'_>, found: &mut Vec<Violation>) {
 fn times_do_not_go_back(facts: &Facts<'_>, found: &mut Vec<Violation>) {
     for ((before, first), (after, second)) in facts.places.iter().zip(facts.places.iter().skip(1)) {
         if second.time < first.time {
-            let what = format!("place {after} is older than place {before} of {}", facts.chat);
+            let what = format!(
+                "position {after} is older than position {before} of {}",
+                facts.chat
+            );
             found.push(Violation::new(
                 Kind::TimeWentBack,
                 what,

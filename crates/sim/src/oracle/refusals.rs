@@ -1,4 +1,5 @@
-//! A refusal that says something about the state needs a call that made the state so.
+//! Checks that every refusal that reports something about the state is explained by a call that caused that
+//! state.
 
 use super::attempts::Attempts;
 use super::facts::Facts;
@@ -23,11 +24,11 @@ pub(super) fn check(facts: &Facts<'_>, attempts: &Attempts<'_>, found: &mut Vec<
                 None => is_of_another_person(facts, attempts, call),
             },
             Refusal::Redacted => is_of_redacted(facts, call),
-            // They are said of erasures alone.
+            // These apply only to erasures.
             Refusal::TooLate | Refusal::TakenBack => false,
         };
         if !reason {
-            let what = format!("nothing makes it {refusal:?}");
+            let what = format!("no call explains {refusal:?}");
             found.push(Violation::new(Kind::RefusedWithoutReason, what, &[call]));
         }
     }
@@ -51,7 +52,7 @@ fn append_of(call: &Call) -> Option<&Append> {
     }
 }
 
-/// A conversation is found from its creation on, until its tenant is erased.
+/// A conversation must be found from its creation until its tenant is erased.
 fn may_be_unknown(facts: &Facts<'_>, attempts: &Attempts<'_>, call: &Call) -> bool {
     let created = facts
         .create
@@ -60,14 +61,15 @@ fn may_be_unknown(facts: &Facts<'_>, attempts: &Attempts<'_>, call: &Call) -> bo
     !created || by.any(|attempt| matches!(attempt.target, Target::Tenant(_)))
 }
 
-/// A file goes with the content that names it.
+/// A file is removed together with the content that references it.
 fn has_no_file(facts: &Facts<'_>, call: &Call) -> bool {
     let by = call.answered();
     matches!(&call.operation, Operation::Download(_, seq)
         if facts.may_be_redacted(*seq, by) || facts.may_be_edited(*seq, by))
 }
 
-/// The first half of a file may be of somebody who was erased, and the second of who came later under the name.
+/// The first half of an upload may belong to a person who was then erased, and the second half to a later
+/// person with the same name.
 fn is_of_another_person(facts: &Facts<'_>, attempts: &Attempts<'_>, call: &Call) -> bool {
     let mut touching = attempts.touching(facts, None, (0, call.answered()));
     matches!(call.operation, Operation::Upload(_)) && touching.next().is_some()
@@ -77,7 +79,7 @@ fn is_of_redacted(facts: &Facts<'_>, call: &Call) -> bool {
     matches!(&call.operation, Operation::Edit(edit) if facts.may_be_redacted(edit.seq, call.answered()))
 }
 
-/// A closed conversation still knows the request ids that it has, so a refused one is not among them.
+/// A closed conversation still recognises its stored request ids, so a refused request cannot be among them.
 fn may_be_closed(facts: &Facts<'_>, call: &Call) -> bool {
     let closed = facts.closes.iter().any(|close| close.begun <= call.answered());
     let texts = append_of(call).and_then(|append| facts.requests.get(&append.request));
@@ -89,7 +91,7 @@ fn stands(facts: &Facts<'_>, text: Text) -> bool {
     facts.places.values().any(|place| place.text == Some(text))
 }
 
-/// Another body stands under the request id, or may; so this one does not.
+/// Whether another body is or may be stored under the request id, and this one is not.
 fn has_other_body(facts: &Facts<'_>, append: &Append, call: &Call) -> bool {
     let texts = facts.requests.get(&append.request).into_iter().flatten();
     let mut others = texts.filter(|text| **text != append.text);

@@ -1,19 +1,20 @@
-//! What erasures reach, for sure and perhaps.
+//! The scope of erasures: what each definitely covers, and what it may cover.
 //!
-//! A name has incarnations: a person who comes back after an erasure has new keys under the old name, and so has a tenant.
-//! An erasure is of the keys that its name has then. So what was written while one was under way may belong to either
-//! incarnation, and nothing is claimed about it; what was stored before it began is gone for sure. What an erasure took
-//! before is no later one's, and comes back when the earlier one is taken back.
+//! A name can have several generations of keys. A person or tenant that returns after an erasure gets new
+//! keys under the old name, and an erasure covers the keys that the name has at that time. Data written while
+//! an erasure was in progress may therefore belong to either generation, and nothing is asserted about it.
+//! Data stored before the erasure started is definitely erased. A key that one erasure already covers does
+//! not pass to a later erasure, and is reinstated if the earlier one is cancelled.
 
 use super::attempts::{Attempt, Attempts};
 use super::facts::{Body, Facts};
 use crate::history::{Person, Profile, Target, Tenant, Tick};
 
-/// From one tick to another, both included.
+/// An inclusive range of ticks.
 pub(super) type Span = (Tick, Tick);
 
 impl<'h> Attempts<'h> {
-    /// Those that keep a whole conversation from everybody during a span, for sure.
+    /// The erasures that definitely hide a whole conversation throughout a span.
     pub(super) fn whole<'a>(
         &'a self,
         facts: &'a Facts<'h>,
@@ -23,7 +24,7 @@ impl<'h> Attempts<'h> {
         all.filter(move |attempt| is_whole(attempt, facts) && self.keeps(attempt, facts, born, during))
     }
 
-    /// Those that keep a message from everybody during a span, for sure, that stood in its place at `stored`.
+    /// The erasures that definitely hide a message throughout a span, given that it was stored by `stored`.
     pub(super) fn killing<'a>(
         &'a self,
         facts: &'a Facts<'h>,
@@ -46,7 +47,8 @@ impl<'h> Attempts<'h> {
         self.whole(facts, during).chain(of_owner)
     }
 
-    /// Those that keep the name of somebody who had written by `stored` from everybody during a span, for sure.
+    /// The erasures that definitely hide an author's name throughout a span, given that the author had
+    /// written by `stored`.
     pub(super) fn unnaming<'a>(
         &'a self,
         facts: &'a Facts<'h>,
@@ -63,7 +65,8 @@ impl<'h> Attempts<'h> {
         self.whole(facts, during).chain(of_person)
     }
 
-    /// Those that took a whole conversation for sure after `given`, and keep it during a span.
+    /// The erasures that definitely covered a whole conversation after `issued`, and hide it throughout a
+    /// span.
     pub(super) fn missed<'a>(
         &'a self,
         facts: &'a Facts<'h>,
@@ -76,7 +79,8 @@ impl<'h> Attempts<'h> {
         })
     }
 
-    /// Those that may have made a message, or anything of the conversation, unreadable at some time of a span.
+    /// The erasures that may have made a message, or any part of the conversation, unreadable at some point
+    /// in a span.
     pub(super) fn touching<'a>(
         &'a self,
         facts: &'a Facts<'h>,
@@ -97,7 +101,7 @@ impl<'h> Attempts<'h> {
         })
     }
 
-    /// Whether nothing can make a part of the conversation unreadable and not the rest.
+    /// Whether every erasure that affects the conversation covers all of it.
     pub(super) fn are_whole(&self, facts: &Facts<'h>) -> bool {
         let mut touching = self.touching(facts, None, (0, Tick::MAX));
         touching.all(|attempt| is_whole(attempt, facts))
@@ -114,23 +118,24 @@ impl<'h> Attempts<'h> {
             new.profile == Profile::Support(person) && attempt.since().is_none_or(|since| call.begun <= since)
         });
         let Some(body) = body else {
-            // Whose message it was is not known.
+            // The message's owners are unknown.
             return true;
         };
-        // A node that does not know the fence yet seals under the keys of before.
+        // A node that does not know the fence yet encrypts under the old keys.
         let may_be_of_before = |since| written(body) <= since + self.deaf_max;
         principal
             || (body.owners().any(|owner| owner == person) && attempt.since().is_none_or(may_be_of_before))
     }
 
-    /// Whether an erasure is in effect during a span for sure, on a key that was in use since `born`.
+    /// Whether an erasure is definitely in effect throughout a span, for a key that has been in use since
+    /// `first_use`.
     fn keeps(&self, attempt: &Attempt<'h>, facts: &Facts<'h>, born: Tick, (from, to): Span) -> bool {
         let mut takers = self.takers(attempt, facts, born);
         attempt.since().is_some_and(|since| since < from) && takers.all(|taker| to < taker.until())
     }
 
-    /// Who may have the key that an erasure is of: the erasure itself, or one that had it when this one came, and then it
-    /// stayed with that.
+    /// The erasures that may own this erasure's key: the erasure itself, or one that already covered the key
+    /// and therefore retained it.
     fn takers<'a>(
         &'a self,
         attempt: &'a Attempt<'h>,
@@ -141,23 +146,23 @@ impl<'h> Attempts<'h> {
             takes_along(other.target, attempt.target, facts)
                 && attempt.since().is_none_or(|since| other.asked.begun <= since)
                 && attempt.asked.begun <= other.over()
-                // What came after it has another key.
+                // Data written after the other erasure has a different key.
                 && other.since().is_none_or(|since| born <= since + self.deaf_max)
         })
     }
 }
 
-/// When the keys were needed first that the whole conversation needs.
+/// When the keys that the whole conversation depends on were first needed.
 fn born(facts: &Facts<'_>) -> Tick {
     facts.create.map_or(0, |(_, call)| call.begun)
 }
 
-/// When somebody began to write a message.
+/// When the first append of a message started.
 fn written(body: &Body<'_>) -> Tick {
     body.first().map_or(0, |call| call.begun)
 }
 
-/// Whether an erasure of one takes the key of the other with it, as far as a conversation is concerned.
+/// Whether erasing `one` also erases the key of `other`, as far as this conversation is concerned.
 fn takes_along(one: Target, other: Target, facts: &Facts<'_>) -> bool {
     one == other
         || match (one, other) {
@@ -172,7 +177,7 @@ fn takes_along(one: Target, other: Target, facts: &Facts<'_>) -> bool {
         }
 }
 
-/// `None` where the conversation's creation is not in the history.
+/// Whether the conversation belongs to `tenant`. `None` if its creation is not in the history.
 fn of_tenant(facts: &Facts<'_>, tenant: Tenant) -> Option<bool> {
     facts.create.map(|(new, _)| new.tenant == tenant)
 }
@@ -193,7 +198,7 @@ fn is_whole(attempt: &Attempt<'_>, facts: &Facts<'_>) -> bool {
     })
 }
 
-/// Whether the message needs the person's keys, beside being in the person's conversation.
+/// Whether the message needs the person's keys for a reason other than being in the person's conversation.
 fn owns(facts: &Facts<'_>, body: &Body<'_>, person: Person) -> bool {
     match facts.create.map(|(new, _)| new.profile) {
         Some(Profile::Support(_)) => body.asked.about.contains(&person),

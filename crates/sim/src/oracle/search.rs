@@ -1,5 +1,6 @@
-//! The second checker: a search for an order of calls that one copy of a conversation could have answered so (Wing and
-//! Gong, with Lowe's memory of what was tried). It shares nothing with the walk over places, and is for small histories.
+//! The second checker. It searches for an order of calls in which a single copy of the conversation would
+//! have given these responses (Wing and Gong's algorithm with Lowe's memoisation). It shares no code with the
+//! pass over positions, and is for small histories.
 
 use std::collections::{BTreeSet, HashSet};
 
@@ -8,61 +9,62 @@ use crate::history::{
     Target, Text, Tick,
 };
 
-/// What a search found.
+/// The result of a search.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Explained {
-    /// There is such an order.
+    /// Such an order exists.
     Yes,
-    /// There is none.
+    /// No such order exists.
     No,
-    /// Too many calls, or too many states: nothing is known.
+    /// There are too many calls or states to decide.
     TooLarge,
 }
 
-/// Calls that a history may have at most.
+/// Maximum number of calls in a history.
 const MOVES_MAX: usize = 128;
 
-/// One copy of a conversation.
+/// A single copy of a conversation.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 struct Model {
     messages: Vec<(Request, Text)>,
     closed: bool,
     fenced: bool,
-    /// The erasure that fenced it, where that is known.
+    /// The erasure that fenced it, if known.
     by: Option<ErasureNo>,
-    /// Erasures that were taken back.
+    /// Erasures that were cancelled.
     back: BTreeSet<ErasureNo>,
 }
 
-/// What a call does to the model, or demands of it.
+/// What a call does to the model, or requires of it.
 enum Move<'h> {
     Append(&'h Append, Option<Seq>),
     AppendRefused(&'h Append, Refusal),
-    /// A page's places. What it shows of them is looked at later: keys are of another group.
+    /// The positions in a page. Their readability is checked separately, because keys are in another Raft
+    /// group.
     Rows(&'h Page),
-    /// That a page shows something readable.
+    /// A page contains readable content.
     Readable,
-    /// That a page shows something erased. A fence may come between two rows.
+    /// A page contains erased content. A fence may take effect between two rows.
     Erased,
     Close,
-    /// By an erasure that somebody was told of, or by one that nobody was.
+    /// A fence by an erasure whose number was returned to a client, or by an unknown one.
     Fence(Option<ErasureNo>),
-    /// That an erasure is taken back.
+    /// An erasure is cancelled.
     Return(ErasureNo),
 }
 
 struct Timed<'h> {
     begun: Tick,
-    /// For ever, if nobody was told.
+    /// `Tick::MAX` if the outcome is unknown.
     ended: Tick,
-    /// Whether it has taken effect for sure.
+    /// Whether it definitely took effect.
     must: bool,
     what: Move<'h>,
 }
 
-/// Whether the calls about `chat` can be explained: appends, pages, closing, erasures of this very conversation, which make all
-/// of it unreadable at once, and taking them back. Creating, edits, tails, looks and other erasures are not looked at. Tries
-/// `states_max` at most.
+/// Searches for an order that explains the calls for `chat`: appends, pages, closing, erasures of this
+/// conversation (which make all of it unreadable atomically) and their cancellations. Creation, edits, tails,
+/// erasure queries and other erasures are ignored. Visits at most `states_max` states.
 pub fn explain(history: &History, chat: Chat, states_max: usize) -> Explained {
     let told = history.calls().iter().filter_map(|call| told(call, chat));
     let erasures: BTreeSet<ErasureNo> = told.collect();
@@ -84,7 +86,7 @@ pub fn explain(history: &History, chat: Chat, states_max: usize) -> Explained {
     search.run()
 }
 
-/// The erasure of the conversation that a call asked for and was told of.
+/// The number of the erasure that a call received in response to a request to erase this conversation.
 fn told(call: &Call, chat: Chat) -> Option<ErasureNo> {
     match (&call.operation, call.reply()) {
         (Operation::Erase(erase), Some(Reply::Erasure(shown))) if erase.target == Target::Chat(chat) => {
@@ -94,7 +96,7 @@ fn told(call: &Call, chat: Chat) -> Option<ErasureNo> {
     }
 }
 
-/// Since when an erasure was in effect for sure, and until when.
+/// The first and last tick at which an erasure was definitely in effect.
 fn fence(moves: &[Timed<'_>], number: ErasureNo) -> (Tick, Tick) {
     let (mut since, mut until) = (Tick::MAX, Tick::MAX);
     for timed in moves {
@@ -156,7 +158,7 @@ fn moves<'h>(call: &'h Call, chat: Chat, erasures: &BTreeSet<ErasureNo>) -> Vec<
 
 struct Search<'h> {
     moves: Vec<Timed<'h>>,
-    /// Between which ticks it was fenced for sure.
+    /// The spans in which the conversation was definitely fenced.
     fences: Vec<(Tick, Tick)>,
     tried: HashSet<(u128, Model)>,
     states_max: usize,
@@ -189,7 +191,8 @@ impl Search<'_> {
         self.left(done).all(|(_, timed)| !timed.must)
     }
 
-    /// What may come next: nothing that began after another one ended that has not come yet.
+    /// The successor states. A move cannot come next if it started after the end of a move that is still
+    /// unapplied.
     fn next(&self, done: u128, model: &Model) -> Vec<(u128, Model)> {
         let first_end = self.left(done).map(|(_, timed)| timed.ended).min();
         let first_end = first_end.unwrap_or(Tick::MAX);
@@ -233,7 +236,8 @@ impl Search<'_> {
         }
     }
 
-    /// What was sealed before a fence may be stored behind it; what began after its answer may not, until it is taken back.
+    /// Applies an append. A message encrypted before a fence may be stored after it, but an append that
+    /// started after the fence's response may not succeed until the erasure is cancelled.
     fn append(&self, model: &Model, timed: &Timed<'_>, append: &Append, seq: Option<Seq>) -> Option<Model> {
         let mut fences = self.fences.iter();
         let is_refused = fences.any(|(since, until)| *since < timed.begun && timed.ended < *until);
@@ -261,7 +265,7 @@ impl Search<'_> {
 }
 
 impl Model {
-    /// Nobody is told of an erasure as in effect once it was taken back.
+    /// Applies a fence. An erasure is never reported as in effect once it was cancelled.
     fn fence(&self, by: Option<ErasureNo>) -> Option<Self> {
         let is_back = by.is_some_and(|by| self.back.contains(&by));
         (!is_back).then(|| Self {
@@ -271,7 +275,7 @@ impl Model {
         })
     }
 
-    /// Takes back the erasure that is in effect, or says once more that one is taken back.
+    /// Cancels the erasure that is in effect, or confirms an earlier cancellation.
     fn take_back(&self, number: ErasureNo) -> Option<Self> {
         if self.back.contains(&number) {
             return Some(self.clone());
@@ -288,7 +292,7 @@ impl Model {
         })
     }
 
-    /// Whether it would show these places. What is erased may be anything.
+    /// Whether the model would return these positions. Erased content matches any text.
     fn has(&self, page: &Page) -> bool {
         let count = self.messages.len() as Seq;
         let from = page.from.max(1);

@@ -1,4 +1,5 @@
-//! Tails: every message after the start, each once and in order; an end or a reset only with a reason.
+//! Checks that a tail delivers every message after its start exactly once and in order, and ends or resets
+//! only with a cause.
 
 use super::attempts::Attempts;
 use super::facts::{Facts, Tailing};
@@ -33,8 +34,8 @@ fn order(facts: &Facts<'_>, tail: &Tailing<'_>, found: &mut Vec<Violation>) {
             None => !begins_now(facts, tail, seq, found),
         };
         if broken {
-            let before = last.map_or("the present end".to_owned(), |last| last.to_string());
-            found.push(report(format!("place {seq} came after {before}"), None));
+            let before = last.map_or("the current end".to_owned(), |last| last.to_string());
+            found.push(report(format!("position {seq} came after {before}"), None));
             return;
         }
         last = Some(seq);
@@ -47,21 +48,25 @@ fn order(facts: &Facts<'_>, tail: &Tailing<'_>, found: &mut Vec<Violation>) {
         .position(|(_, event)| *event == TailEvent::Closed);
     let Some(closed) = closed else { return };
     if closed + 1 != tail.call.tail.events.len() {
-        found.push(report("something came after the end".into(), None));
+        found.push(report("an event came after the end".into(), None));
     }
-    // Where it began is known, or some message was told; else nothing says where "now" was.
+    // The tail's position is known from its start or from a delivered message. Otherwise nothing shows where
+    // "now" was.
     let missing = facts.acks().find(|(append, ack)| {
         last.is_some_and(|last| ack.seq > last)
             || (last.is_none() && !ack.replayed && append.call.begun > tail.call.answered())
     });
     if let Some((append, ack)) = missing {
-        let what = format!("the conversation was said to end before place {}", ack.seq);
+        let what = format!(
+            "the tail reported the conversation's end before position {}",
+            ack.seq
+        );
         found.push(report(what, Some(append.call)));
     }
 }
 
-/// Whether a tail from now may begin with `first`: behind what was acknowledged before it, and with nothing left out
-/// that somebody began to write after it was accepted.
+/// Whether a tail from now may start with `first`. It must come after everything acknowledged before the tail
+/// was sent, and must not skip an append that started after the tail was accepted.
 fn begins_now(facts: &Facts<'_>, tail: &Tailing<'_>, first: Seq, found: &mut Vec<Violation>) -> bool {
     let wrong = facts.acks().find(|(append, ack)| {
         let before = append.call.answered() < tail.call.begun && ack.seq >= first;
@@ -69,13 +74,16 @@ fn begins_now(facts: &Facts<'_>, tail: &Tailing<'_>, first: Seq, found: &mut Vec
         before || left_out
     });
     if let Some((append, ack)) = wrong {
-        let what = format!("it began at {first}, and place {} says otherwise", ack.seq);
+        let what = format!(
+            "the tail started at {first}, which contradicts the append at position {}",
+            ack.seq
+        );
         found.push(Violation::new(Kind::TailOrder, what, &[append.call, tail.call]));
     }
     wrong.is_none()
 }
 
-/// Who resumes from a position from before an erasure is told so first.
+/// Checks that a tail resumed from a position older than an erasure reports the erasure first.
 fn untold(facts: &Facts<'_>, attempts: &Attempts<'_>, tail: &Tailing<'_>, found: &mut Vec<Violation>) {
     let TailStart::Position { given, .. } = tail.start else {
         return;
@@ -88,7 +96,7 @@ fn untold(facts: &Facts<'_>, attempts: &Attempts<'_>, tail: &Tailing<'_>, found:
     }
     let during = (tail.call.begun, tail.call.answered());
     if let Some(attempt) = attempts.missed(facts, given, during).next() {
-        let what = format!("a tail of {} from a position of before", facts.chat);
+        let what = format!("a tail of {} from a position older than the erasure", facts.chat);
         found.push(Violation::new(
             Kind::ErasureUntold,
             what,
@@ -110,20 +118,20 @@ fn reasons(facts: &Facts<'_>, attempts: &Attempts<'_>, tail: &Tailing<'_>, found
             TailEvent::Erased => {
                 let from_position = matches!(tail.start, TailStart::Position { .. });
                 if at > 0 || !from_position || !erased_by(*tick) {
-                    report("it told of an erasure");
+                    report("the tail reported an erasure");
                 }
             }
             TailEvent::Closed => {
                 if !closed_by(*tick) {
-                    report("it told of the conversation's end");
+                    report("the tail reported that the conversation was closed");
                 }
             }
         }
     }
     let told_end = matches!(tail.call.tail.events.last(), Some((_, TailEvent::Closed)));
     match tail.call.tail.end {
-        Some((tick, TailEnd::Reset)) if !erased_by(tick) => report("it was reset"),
-        Some((_, TailEnd::Whole)) if !told_end => report("it ended and told no reason"),
+        Some((tick, TailEnd::Reset)) if !erased_by(tick) => report("the tail was reset"),
+        Some((_, TailEnd::Whole)) if !told_end => report("the tail ended without reporting a reason"),
         Some(_) | None => {}
     }
 }

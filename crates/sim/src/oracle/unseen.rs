@@ -1,8 +1,9 @@
-//! Which requests stand in the places whose text nobody read.
+//! Assigns requests to the positions whose text no client read.
 //!
-//! An order is possible exactly if no message was asked for after another one in front of it had to stand. So a place takes
-//! any request that was begun before the places from there on had to stand. Those that must be somewhere go first, each as
-//! far in front as it may; that leaves the later places, which are the easier ones, to the others.
+//! An order is possible if and only if no message was requested after the deadline of a message that follows
+//! it. A position can therefore take any request that started before the deadlines of all positions from
+//! there on. Requests that must be stored somewhere are assigned first, each as early as possible. That
+//! leaves the later, less constrained positions to the others.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,24 +11,24 @@ use super::facts::Facts;
 use super::order::{Bound, earliest, last_place};
 use crate::history::{Call, Outcome, Refusal, Request, Seq, Text, Tick};
 
-/// A request that nobody saw take effect, and that may have.
+/// A request that may have taken effect, although no client saw it do so.
 pub(super) struct Candidate<'h> {
     request: Request,
-    /// Not before.
+    /// It cannot have taken effect before this.
     pub(super) release: Bound<'h>,
-    /// It must have taken effect by then, because another body was refused for it.
+    /// It must have taken effect by then, because another body was refused on its account.
     pub(super) deadline: Option<Bound<'h>>,
 }
 
-/// Requests in their places.
+/// The assignment of requests to positions.
 pub(super) struct Filled<'h> {
-    /// Where there was a gap.
+    /// The requests that fill gaps.
     pub(super) gaps: BTreeMap<Seq, Candidate<'h>>,
-    /// Those that must be somewhere and fit into no gap, in their order.
+    /// The requests that must be stored but fit in no gap, in order.
     pub(super) behind: Vec<Candidate<'h>>,
 }
 
-/// Fills the gaps as far as they can be filled. `deadlines` are those of the places.
+/// Fills as many gaps as possible. `deadlines` holds the deadline of each position.
 pub(super) fn fill<'h>(facts: &Facts<'h>, deadlines: &BTreeMap<Seq, Bound<'h>>) -> Filled<'h> {
     let end = last_place(facts, deadlines);
     let mut open: BTreeSet<Seq> = (1..=end)
@@ -61,7 +62,7 @@ pub(super) fn fill<'h>(facts: &Facts<'h>, deadlines: &BTreeMap<Seq, Bound<'h>>) 
     filled
 }
 
-/// For each open place, when it or one behind it has to stand.
+/// For each open position, the earliest deadline of that position or any later one.
 fn standing_by(open: &BTreeSet<Seq>, deadlines: &BTreeMap<Seq, Bound<'_>>) -> BTreeMap<Seq, Tick> {
     let mut by = BTreeMap::new();
     let mut left = deadlines.iter().rev().peekable();
@@ -75,7 +76,7 @@ fn standing_by(open: &BTreeSet<Seq>, deadlines: &BTreeMap<Seq, Bound<'_>>) -> BT
     by
 }
 
-/// Calls that were refused because of another body, and the bodies that it may have been.
+/// The calls that were refused because of another body, each with the bodies that may have caused it.
 pub(super) fn reused<'h>(facts: &Facts<'h>) -> Vec<(&'h Call, Vec<Text>)> {
     let refused = facts
         .appends()

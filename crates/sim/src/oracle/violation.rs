@@ -1,57 +1,57 @@
-//! What can be wrong.
+//! The violations that the oracle reports.
 
 use std::fmt;
 
 use crate::history::Call;
 
-/// A broken promise.
+/// The kind of guarantee that was violated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Kind {
-    /// The history contradicts itself: whoever wrote it down is at fault, not the cluster.
+    /// The history contradicts itself. The recorder is at fault, not the cluster.
     Recording,
-    /// A message that was acknowledged is not there.
+    /// An acknowledged message is missing.
     AcknowledgedLost,
-    /// A read did not see what was acknowledged or read before it began.
+    /// A read missed something that was acknowledged or read before it started.
     StaleRead,
-    /// An order of calls that no single copy could have given.
+    /// No single copy could have produced this order of calls.
     NotLinearizable,
-    /// One place holds two messages, or two times.
+    /// One position has two messages, or two timestamps.
     TwoInOnePlace,
-    /// Times go back in a conversation.
+    /// Timestamps decrease within a conversation.
     TimeWentBack,
-    /// One request stands in two places, or was added twice.
+    /// One request is stored at two positions, or was appended twice.
     Twice,
-    /// Places are missing between messages.
+    /// Positions are missing between messages.
     Gap,
-    /// Something was shown that nobody had written.
+    /// A read returned something that no client wrote.
     FromNowhere,
     /// Two bodies were accepted under one request id.
     RequestReused,
-    /// An edit took effect where a later one, or the end of the content, was known already.
+    /// An edit took effect after a later edit or a redaction was already known.
     EditWentBack,
-    /// A message was added to a conversation after it was closed.
+    /// A message was appended to a conversation after it was closed.
     AfterClose,
-    /// A tail left out, repeated or reordered messages.
+    /// A tail skipped, repeated or reordered messages.
     TailOrder,
-    /// A tail ended or told of something without a reason.
+    /// A tail ended or reported an event without a cause.
     TailEnd,
-    /// A tail from a position before an erasure did not tell of it.
+    /// A tail from a position older than an erasure did not report the erasure.
     ErasureUntold,
-    /// A call was refused without a reason.
+    /// A call was refused without a cause.
     RefusedWithoutReason,
-    /// Something that was fenced was shown to a read that began later.
+    /// Fenced content was returned to a read that started after the fence.
     ShownAfterFence,
-    /// A message was accepted where everything is erased for good.
+    /// A message was accepted in a fully erased conversation.
     AcceptedAfterFence,
-    /// Something was shown as erased, and later not.
+    /// Content was reported as erased, and was later readable.
     Restored,
-    /// Something was shown as erased that nobody erased.
+    /// Content was reported as erased, but no erasure covers it.
     ErasedWithoutReason,
-    /// An erasure went back, skipped what it needs, or said what is not true of its step.
+    /// An erasure regressed, skipped a required step, or reported fields that contradict its state.
     Ladder,
-    /// A call of the liveness phase did not succeed.
+    /// A call in the liveness phase did not succeed.
     NotLive,
-    /// Nodes do not answer the same.
+    /// Nodes return different results.
     NodesDiffer,
 }
 
@@ -60,39 +60,39 @@ impl Kind {
         match self {
             Self::Recording => "the history contradicts itself",
             Self::AcknowledgedLost => "an acknowledged message is lost",
-            Self::StaleRead => "a read did not see what was there before it began",
-            Self::NotLinearizable => "no single copy could have answered so",
-            Self::TwoInOnePlace => "one place holds two messages",
-            Self::TimeWentBack => "time goes back in a conversation",
-            Self::Twice => "one request was added twice",
-            Self::Gap => "places are missing",
-            Self::FromNowhere => "something was shown that nobody had written",
+            Self::StaleRead => "a read missed something that was stored before it started",
+            Self::NotLinearizable => "no single copy could have given these responses",
+            Self::TwoInOnePlace => "one position holds two messages",
+            Self::TimeWentBack => "timestamps decrease within a conversation",
+            Self::Twice => "one request was appended twice",
+            Self::Gap => "positions are missing",
+            Self::FromNowhere => "a read returned something that no client wrote",
             Self::RequestReused => "two bodies were accepted under one request id",
-            Self::EditWentBack => "an edit took effect behind a later state of its message",
-            Self::AfterClose => "a closed conversation took a message",
-            Self::TailOrder => "a tail left out, repeated or reordered messages",
-            Self::TailEnd => "a tail ended without a reason",
-            Self::ErasureUntold => "a tail did not tell of an erasure that it had missed",
-            Self::RefusedWithoutReason => "a call was refused without a reason",
-            Self::ShownAfterFence => "something fenced was shown to a later read",
-            Self::AcceptedAfterFence => "a message was accepted where everything is erased",
-            Self::Restored => "something erased was readable again",
-            Self::ErasedWithoutReason => "something was shown as erased that nobody erased",
-            Self::Ladder => "an erasure does not climb its ladder",
-            Self::NotLive => "a call did not succeed although everything was in order",
-            Self::NodesDiffer => "nodes do not answer the same",
+            Self::EditWentBack => "an edit took effect after a later revision of its message",
+            Self::AfterClose => "a closed conversation accepted a message",
+            Self::TailOrder => "a tail skipped, repeated or reordered messages",
+            Self::TailEnd => "a tail ended without a cause",
+            Self::ErasureUntold => "a tail did not report an erasure that it had missed",
+            Self::RefusedWithoutReason => "a call was refused without a cause",
+            Self::ShownAfterFence => "fenced content was returned to a later read",
+            Self::AcceptedAfterFence => "a message was accepted in a fully erased conversation",
+            Self::Restored => "erased content became readable again",
+            Self::ErasedWithoutReason => "content was reported as erased, but no erasure covers it",
+            Self::Ladder => "an erasure violated its state machine",
+            Self::NotLive => "a call failed although all faults were healed",
+            Self::NodesDiffer => "nodes return different results",
         }
     }
 }
 
-/// A broken promise and its proof.
+/// A violated guarantee and the calls that prove it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Violation {
-    /// Which promise.
+    /// The guarantee that was violated.
     pub kind: Kind,
-    /// What exactly.
+    /// The details.
     pub what: String,
-    /// The calls that contradict it or each other, in the order in which they were sent.
+    /// The calls that contradict the guarantee or each other, in the order in which they were sent.
     pub calls: Vec<Call>,
 }
 

@@ -1,4 +1,4 @@
-//! Calls between hosts, over the network.
+//! Calls between hosts over the simulated network.
 
 use std::future::Future;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -13,14 +13,15 @@ use tokio_util::task::AbortOnDropHandle;
 
 use super::net::{Host, Micros, Net, Process};
 
-/// Items of a stream that wait for the one who takes them.
+/// Maximum number of stream items buffered for the receiver.
 const STREAM_ITEMS: usize = 4_096;
-/// Pieces of an upload that are under way at once: a connection takes no more of them before they have come.
+/// Maximum number of upload pieces in flight. The connection accepts no more until one has arrived.
 const WINDOW: usize = 4;
 
 type Answer<T> = oneshot::Sender<Result<T, TransportError>>;
 
-/// Asks a process on `to`; `serve` runs there. Nobody there: unreachable. The process ends meanwhile: broken.
+/// Calls the process on `to` and runs `serve` there. Fails with `Unreachable` if there is no process, and
+/// with `Broken` if it exits during the call.
 pub(super) async fn call<T, S>(
     net: &Net,
     way: (Host, Host),
@@ -37,7 +38,7 @@ where
     }
 }
 
-/// The same for as long as it takes: what is lost on the way is waited for until whoever asks gives up.
+/// Like [`call`], but without a timeout. If a packet is lost, it waits until the caller gives up.
 async fn ask<T, S>(net: &Net, (from, to): (Host, Host), serve: S) -> Result<T, TransportError>
 where
     T: Send + 'static,
@@ -65,15 +66,16 @@ fn reply<T: Send + 'static>(
     said: Result<T, TransportError>,
 ) {
     net.send(from, to, move |_| {
-        // Whoever asked may have given up.
+        // The caller may have given up.
         let _gone = answer.send(said);
     });
 }
 
-/// The end of a stream where items arrive. Shared with the parcels, and cleared when the other end goes.
+/// The end of a stream where items arrive. It is shared with the packets, and cleared when the other end goes
+/// away.
 type Inlet<T> = Arc<Mutex<Option<mpsc::Sender<T>>>>;
 
-/// Whether the items came to their end, rather than the process that sent them.
+/// Whether the stream ended normally, rather than because the sending process exited.
 type Ended = Arc<AtomicBool>;
 
 fn inlet<T>() -> (Inlet<T>, mpsc::Receiver<T>) {
@@ -81,7 +83,7 @@ fn inlet<T>() -> (Inlet<T>, mpsc::Receiver<T>) {
     (Arc::new(Mutex::new(Some(sender))), receiver)
 }
 
-/// Clears an inlet, so that the stream behind it ends.
+/// Clears an inlet on drop, which ends its stream.
 struct Closes<T>(Inlet<T>);
 
 impl<T> Drop for Closes<T> {
@@ -90,8 +92,8 @@ impl<T> Drop for Closes<T> {
     }
 }
 
-/// Moves the items of a stream to another host, in their order, for as long as both ends live. With a `window`, items are
-/// taken only while it has room for them.
+/// Forwards a stream's items to another host in order, while both ends exist. With a `window`, an item is
+/// pulled only when a permit is available.
 async fn carry<T: Send + 'static>(
     net: Net,
     (from, to): (Host, Host),
@@ -114,24 +116,25 @@ async fn carry<T: Send + 'static>(
         let into = Arc::clone(&into);
         net.send_after(from, to, &mut last, move |_| {
             let mut end = into.lock().unwrap_or_else(PoisonError::into_inner);
-            // Who takes too little or is gone gets no more: a stream has no holes.
+            // A receiver that is too slow or gone gets no more items, so a stream never has gaps.
             if end.as_ref().is_some_and(|end| end.try_send(item).is_err()) {
                 *end = None;
             }
             drop(room);
         });
     }
-    // The end of the items travels behind them.
+    // The end marker follows the last item.
     net.send_after(from, to, &mut last, move |_| {
         ended.store(true, Ordering::Relaxed);
         drop(closes);
     });
 }
 
-/// A stream of answers that may break.
+/// A response stream that may break.
 type Answers<A> = BoxStream<'static, Result<A, TransportError>>;
 
-/// Opens a stream to a process on `to`: its answers come back as they are given. The process may refuse it, and say why.
+/// Opens a stream to the process on `to`, whose responses arrive as they are produced. The process may refuse
+/// it with an error.
 pub(super) async fn open<Q, A, E, S>(
     net: &Net,
     (from, to): (Host, Host),
@@ -177,7 +180,7 @@ where
     Ok(Ok(answers.chain(broken).boxed()))
 }
 
-/// Moves items for as long as the handle is held; who takes them does not ask whether they came to their end.
+/// Forwards items while the handle is held. The receiver does not learn whether the stream ended normally.
 fn pump<T: Send + 'static>(
     net: &Net,
     way: (Host, Host),
@@ -199,7 +202,7 @@ fn receiving<T: Send + 'static>(mut receiver: mpsc::Receiver<T>) -> BoxStream<'s
     futures::stream::poll_fn(move |context| receiver.poll_recv(context)).boxed()
 }
 
-/// Sends a stream to a process on `to`, and awaits what it makes of it. How long that takes is for the caller to bound.
+/// Sends a stream to the process on `to` and awaits its result. The caller must apply a timeout.
 pub(super) async fn upload<Q, T, S>(
     net: &Net,
     way: (Host, Host),
@@ -217,12 +220,12 @@ where
     ask(net, way, move |process| serve(process, sent)).await
 }
 
-/// Something to be awaited by whoever asked.
+/// A boxed future that is immediately ready.
 pub(super) fn ready<T: Send + 'static>(value: T) -> BoxFuture<'static, T> {
     Box::pin(std::future::ready(value))
 }
 
-/// Boxes a future; shorter where closures must name their type.
+/// Boxes a future. This is shorter where a closure must name its return type.
 pub(super) fn boxed<T>(future: impl Future<Output = T> + Send + 'static) -> BoxFuture<'static, T> {
     Box::pin(future)
 }

@@ -1,4 +1,4 @@
-//! Clocks and randomness of the world's nodes.
+//! Clocks and entropy for the simulated nodes.
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
@@ -11,24 +11,24 @@ use rand::{Rng as _, SeedableRng as _};
 
 use super::net::{Host, Micros};
 
-/// When worlds begin: 2026-03-01, a minute before midnight, so that a day ends early.
+/// The simulation's start time: 2026-03-01, a minute before midnight, so that a day boundary comes early.
 const BEGINNING_MS: u64 = 1_772_409_540_000;
-/// What the clock of leases shows when a world begins.
+/// The lease clock's value at the start of a simulation.
 const BOOT_MS: u64 = 1_000_000;
 
-/// The clocks of all hosts. Which one counts is said before a host runs.
+/// The clocks of all hosts. The current host is selected before each host runs.
 pub(super) struct Clocks {
     now: Cell<Micros>,
     current: Cell<Host>,
-    /// By how many ms the time of day of a host is off.
+    /// Each host's wall-clock offset, in ms.
     off_ms: RefCell<BTreeMap<Host, i64>>,
-    /// What has passed beside the world's own time, on all hosts, in ms.
+    /// Wall-clock time added on all hosts on top of the simulated time, in ms.
     passed_ms: Cell<i64>,
     random: RefCell<SmallRng>,
 }
 
 impl Clocks {
-    /// Clocks that nodes of this thread read from now on, until the value is dropped.
+    /// Installs the clocks for the nodes on this thread, until the returned guard is dropped.
     pub(super) fn begin(seed: u64) -> Installed {
         let clocks = Rc::new(Self {
             now: Cell::new(0),
@@ -41,24 +41,24 @@ impl Clocks {
         Installed(clocks)
     }
 
-    /// What runs next, and the world's time.
+    /// Selects the host that runs next, and sets the simulated time.
     pub(super) fn turn(&self, host: Host, now: Micros) {
         self.current.set(host);
         self.now.set(now);
     }
 
-    /// Lets the time of day go on everywhere, also where nobody runs yet.
+    /// Advances the wall clock on all hosts, including those that have not started yet.
     pub(super) fn pass(&self, by_ms: i64) {
         self.passed_ms.set(self.passed_ms.get() + by_ms);
     }
 
-    /// Lets a host's time of day jump.
+    /// Makes one host's wall clock jump.
     pub(super) fn jump(&self, host: Host, by_ms: i64) {
         *self.off_ms.borrow_mut().entry(host).or_default() += by_ms;
     }
 }
 
-/// Clocks in use.
+/// Keeps the clocks installed until dropped.
 pub(super) struct Installed(Rc<Clocks>);
 
 impl std::ops::Deref for Installed {

@@ -1,4 +1,4 @@
-//! What happened: a run that met no fault proves nothing about faults.
+//! Counts the events that occurred, because a run that hit no fault proves nothing about faults.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -6,14 +6,14 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 macro_rules! events {
     ($($(#[$doc:meta])* $name:ident $word:literal;)*) => {
-        /// Something that happened in a world.
+        /// An event in a simulation.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
         pub enum Event {
             $($(#[$doc])* $name,)*
         }
 
         impl Event {
-            /// All of them.
+            /// All events.
             pub const ALL: &[Event] = &[$(Event::$name),*];
 
             fn word(self) -> &'static str {
@@ -26,111 +26,112 @@ macro_rules! events {
 }
 
 events! {
-    /// Links of a node were cut both ways.
+    /// A node's links were cut in both directions.
     NodeCutOff "a node cut off";
-    /// A link was cut one way.
+    /// A link was cut in one direction.
     OneWayCut "a link cut one way";
-    /// The cluster was cut in two.
+    /// The cluster was partitioned in two.
     Partition "a partition";
-    /// Links were clogged one by one and opened in another order.
-    Swizzle "links clogged and opened in another order";
-    /// A parcel was lost.
-    ParcelLost "parcels lost";
-    /// A parcel took very long, and was overtaken.
-    ParcelLate "parcels late and overtaken";
-    /// A process was killed; what it wrote was kept.
+    /// Links were clogged one by one and reopened in a different order.
+    Swizzle "links clogged and reopened in a different order";
+    /// A packet was lost.
+    ParcelLost "packets lost";
+    /// A packet was delayed and overtaken.
+    ParcelLate "packets delayed and overtaken";
+    /// A process was killed, and its writes survived.
     ProcessKilled "a process killed";
-    /// A machine lost its power, and with it what was not synced.
-    PowerLost "a machine without power";
-    /// Writes were lost by that.
+    /// A machine lost power, and with it any unsynced writes.
+    PowerLost "a power loss on one machine";
+    /// A power loss dropped writes.
     WritesLost "unsynced writes lost";
-    /// All machines lost their power at once.
-    AllPowerLost "all machines without power";
-    /// A process stood still.
-    ProcessPaused "a process stopped for a while";
-    /// A process stood still for longer than its lease.
-    PausedBeyondLease "a process stopped for longer than its lease";
-    /// The time of day jumped.
-    TimeJumped "the time of day jumped";
-    /// The time of day jumped by up to a day.
-    DayJumped "the time of day jumped by up to a day";
+    /// All machines lost power simultaneously.
+    AllPowerLost "a power loss on all machines";
+    /// A process was paused.
+    ProcessPaused "a process paused";
+    /// A process was paused for longer than its lease.
+    PausedBeyondLease "a process paused for longer than its lease";
+    /// The wall clock jumped.
+    TimeJumped "a wall-clock jump";
+    /// The wall clock jumped by up to a day.
+    DayJumped "a wall-clock jump of up to a day";
     /// A disk was slow.
     DiskSlow "a slow disk";
     /// A sync failed.
     SyncFailed "a failed sync";
-    /// Commits of the state failed.
+    /// State commits failed.
     CommitFailed "failed commits";
-    /// Reads of the disk failed.
+    /// Disk reads failed.
     ReadFailed "failed reads";
-    /// A flush of the state failed.
+    /// A state flush failed.
     FlushFailed "failed flushes";
-    /// A vault did not answer.
+    /// A vault did not respond.
     VaultFailed "a failed vault";
     /// A vault lost its share of the current root.
     ShareLost "a lost share of the current root";
-    /// A root counts that no erasure asked for: its holders changed, or one lost its share.
-    Refreshed "the root shared anew without an erasure";
-    /// An erasure was destroyed while a holder was silent.
-    DestroyedByMost "an erasure destroyed by enough holders";
-    /// A node found itself unfit and ended.
-    NodeUnfit "a node that ended itself";
+    /// A new root took effect without an erasure, because its holders changed or one lost its share.
+    Refreshed "the root reshared without an erasure";
+    /// An erasure was destroyed while a holder was unresponsive.
+    DestroyedByMost "an erasure destroyed by a threshold of holders";
+    /// A node faulted and shut down.
+    NodeUnfit "a node that faulted and shut down";
     /// A node was added.
     NodeAdded "a node added";
     /// A node was removed.
     NodeRemoved "a node removed";
-    /// A leader was asked to hand over.
-    LeaderMoved "a leader moved";
-    /// Another node leads a group than before.
-    LeaderChanged "a change of leaders";
+    /// A leader was asked to transfer leadership.
+    LeaderMoved "a leadership transfer requested";
+    /// A group's leader changed.
+    LeaderChanged "a leader change";
     /// A snapshot was installed on another node.
     SnapshotSent "a snapshot sent and installed";
     /// An erasure was fenced.
     Fenced "an erasure fenced";
-    /// An erasure was rekeyed.
-    Rekeyed "an erasure rekeyed";
+    /// An erasure was re-keyed.
+    Rekeyed "an erasure re-keyed";
     /// An erasure was destroyed on all nodes.
     Destroyed "an erasure destroyed in full";
-    /// An erasure was taken back.
-    TakenBack "an erasure taken back";
-    /// Somebody took an erasure back while the switch was under way that destroys it.
-    LastMoment "an erasure taken back in the last moment";
-    /// An erasure could not be taken back: it was destroyed already, or what it belongs to was being erased.
-    TooLate "an erasure that could not be taken back any more";
-    /// A message got another content.
+    /// An erasure was cancelled.
+    TakenBack "an erasure cancelled";
+    /// A client tried to cancel an erasure while the epoch switch that destroys it was in progress.
+    LastMoment "a cancellation racing an epoch switch";
+    /// An erasure could not be cancelled, because it was already destroyed or its parent was being erased.
+    TooLate "a cancellation that came too late";
+    /// A message was edited.
     Edited "a message edited";
-    /// A message lost its content.
+    /// A message was redacted.
     Redacted "a message redacted";
     /// A message was sent with a file.
     Attached "a message with a file";
     /// A file was read.
     FileRead "a file read";
-    /// A file could not be read any more: its message was erased, redacted or edited.
-    FileGone "a file that went with its message";
-    /// An operator set a rule of retention.
-    RuleSet "a rule of retention set";
-    /// One node's clock went ahead by more days than the rules keep.
+    /// A file was unreadable because its message was erased, redacted or edited.
+    FileGone "a file removed with its message";
+    /// An operator set a retention rule.
+    RuleSet "a retention rule set";
+    /// One node's clock jumped ahead by more than the retention period.
     OneClockAhead "one clock ahead by many days";
-    /// Nobody reads any more what was over when days had passed by all clocks.
-    Expired "a day and a closed conversation ended by their rules";
-    /// A node said that its files are free of what dead keys sealed, while things went wrong.
-    FilesFreed "files freed of what is dead, among faults";
-    /// Something that dead keys had sealed was looked for when all nodes had said that.
-    Purged "what was erased looked for in all engines";
-    /// A tail told of one of both.
-    ChangeTold "a tail that told of an edit or a redaction";
+    /// Expired data became unreadable after all clocks had passed its retention period.
+    Expired "a day and a closed conversation expired by retention rules";
+    /// During fault injection, a node attested that it had purged the ciphertext of erased keys from its
+    /// files.
+    FilesFreed "files purged during fault injection";
+    /// The nodes were searched for ciphertext of erased keys after all had attested their purge.
+    Purged "all engines searched for erased ciphertext";
+    /// A tail reported an edit or a redaction.
+    ChangeTold "a tail that reported an edit or a redaction";
     /// A tail was reset by an erasure.
     TailReset "a tail reset by an erasure";
-    /// A node refused because it had no keys, or no lease on them.
-    WithoutKeys "a call refused for want of keys or of a lease";
-    /// A call's outcome was unknown and it was sent again.
-    SentAgain "a call sent again with its request id";
-    /// And was answered as a repetition.
-    Replay "a repeated call answered as the first";
-    /// A read showed an erased message in its place.
-    ErasedShown "an erased message shown in its place";
+    /// A node refused a call because it had no keys or no lease.
+    WithoutKeys "a call refused for lack of keys or a lease";
+    /// A call was retried after an unknown outcome.
+    SentAgain "a call retried with its request id";
+    /// A retry was answered with the original result.
+    Replay "a retry answered with the original result";
+    /// A read returned an erased message at its position.
+    ErasedShown "an erased message returned at its position";
 }
 
-/// Counts events. Clones count together.
+/// Counts events. Clones share the counts.
 #[derive(Clone, Default)]
 pub struct Coverage(Arc<Mutex<BTreeMap<Event, u64>>>);
 
@@ -139,17 +140,17 @@ impl Coverage {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// It happened.
+    /// Counts one occurrence.
     pub fn count(&self, event: Event) {
         *self.lock().entry(event).or_default() += 1;
     }
 
-    /// How often it happened.
+    /// How often the event occurred.
     pub fn times(&self, event: Event) -> u64 {
         self.lock().get(&event).copied().unwrap_or_default()
     }
 
-    /// Adds another's counts.
+    /// Adds the counts of `other`.
     pub fn add(&self, other: &Coverage) {
         let other = other.lock().clone();
         let mut own = self.lock();
@@ -158,7 +159,7 @@ impl Coverage {
         }
     }
 
-    /// What never happened.
+    /// The events that never occurred.
     pub fn missing(&self) -> Vec<Event> {
         Event::ALL
             .iter()

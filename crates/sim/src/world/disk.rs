@@ -1,4 +1,4 @@
-//! What of a node outlives its processes.
+//! A node's simulated disk, which outlives its processes.
 
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -13,26 +13,26 @@ use rand::rngs::SmallRng;
 use super::net::Micros;
 use super::vault::MemVault;
 
-/// A disk that answers well, in µs from the call to the sync that has it.
+/// Maximum latency of a healthy disk, in µs from a call to the sync that covers it.
 const SYNC_MAX: Micros = 3_000;
-/// A slow one.
+/// Maximum latency of a slow disk.
 const SLOW_SYNC_MAX: Micros = 400_000;
 
-/// The engines of one node.
+/// The storage engines of one node.
 pub(super) struct Disk {
-    /// The log of all groups.
+    /// The Raft log of all groups.
     pub(super) log: MemLog,
-    /// Their states.
+    /// The groups' states.
     pub(super) states: Arc<MemStates>,
     /// The vault.
     pub(super) vault: Arc<MemVault>,
-    /// Whether the node ran here before.
+    /// The first-run marker: whether the node has run here before.
     pub(super) claimed: Arc<AtomicBool>,
-    /// What it cosigned last.
+    /// The last checkpoint that it cosigned.
     pub(super) cosigned: Cosigned,
-    /// Whether syncs take long.
+    /// Whether syncs are slow.
     pub(super) slow: bool,
-    /// When the sync under way ends, and how many calls it has.
+    /// When the sync in progress completes, and how many calls it covers.
     sync: Option<(Micros, usize)>,
 }
 
@@ -51,17 +51,17 @@ impl LastCosigned for Cosigned {
     }
 }
 
-/// How a process ends.
+/// How a process crashes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Crash {
-    /// It is killed: what it wrote is in the hands of the system.
+    /// The process is killed. Its writes have reached the operating system and survive.
     Killed,
-    /// The machine loses its power: what was not synced may be lost, from the end.
+    /// The machine loses power. A suffix of the unsynced writes may be lost.
     Power,
 }
 
 impl Disk {
-    /// An empty disk; snapshots go to `directory`.
+    /// Creates an empty disk that stores snapshots in `directory`.
     pub(super) fn new(directory: &Path) -> Self {
         let log = MemLog::new();
         log.hold();
@@ -76,7 +76,7 @@ impl Disk {
         }
     }
 
-    /// Ends the sync that is due, and begins the next one.
+    /// Completes the sync that is due, and starts the next one.
     pub(super) fn step(&mut self, now: Micros, random: &mut SmallRng) {
         if let Some((_, calls)) = self.sync.take_if(|(due, _)| *due <= now) {
             self.log.sync(calls);
@@ -87,7 +87,7 @@ impl Disk {
         }
     }
 
-    /// What is left when the process ends. Says how many calls to the log were lost.
+    /// Applies a crash to the disk. Returns the number of log calls that were lost.
     pub(super) fn crash(&mut self, how: Crash, random: &mut SmallRng) -> usize {
         let waiting = self.log.waiting();
         let kept = match how {
@@ -96,14 +96,14 @@ impl Disk {
         };
         self.log = self.log.crash(kept);
         self.log.hold();
-        // Rows are in the memory of the process until they are flushed, whoever ends it.
+        // Rows stay in process memory until they are flushed, so either kind of crash can lose them.
         self.states.crash(random.random_range(0..=2));
         self.recover();
         self.sync = None;
         waiting - kept
     }
 
-    /// Faults are over.
+    /// Clears all injected faults.
     pub(super) fn recover(&mut self) {
         self.slow = false;
         self.log.fail_reads(false);
@@ -113,7 +113,7 @@ impl Disk {
         self.vault.fail(false);
     }
 
-    /// Whether the node ran here before.
+    /// Whether the node has run here before.
     pub(super) fn is_claimed(&self) -> bool {
         self.claimed.load(Ordering::Relaxed)
     }

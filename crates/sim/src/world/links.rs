@@ -1,4 +1,4 @@
-//! What a node says to other nodes, over the simulated network: Raft's messages and the calls beside them.
+//! Raft messages and other peer calls over the simulated network.
 
 use std::io;
 use std::time::Duration;
@@ -28,13 +28,15 @@ const INSTALL_TIMEOUT: Duration = Duration::from_secs(10);
 const PING_TIMEOUT: Duration = Duration::from_secs(2);
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// What nodes sign when they take a part of a root: nothing is sealed on its way here.
+/// The keys that nodes sign to receive root material. They are empty, because the simulation does not encrypt
+/// it in transit.
 const KEYS: &[u8] = b"";
 
-/// A piece of a snapshot.
+/// A chunk of a snapshot.
 type Chunk = Result<Bytes, io::Error>;
 
-/// The chunks of a snapshot as they come. They end without an error only if the sender said so: it may have given up.
+/// The chunks of a snapshot as they arrive. The stream ends without an error only if the sender marked the
+/// end, since it may have given up.
 fn arriving(pieces: BoxStream<'static, Option<Chunk>>) -> BoxStream<'static, Chunk> {
     let chunks = stream::unfold(Some(pieces), |pieces| async move {
         let mut pieces = pieces?;
@@ -47,7 +49,7 @@ fn arriving(pieces: BoxStream<'static, Option<Chunk>>) -> BoxStream<'static, Chu
     chunks.boxed()
 }
 
-/// A node's links to the others.
+/// A node's links to its peers.
 #[derive(Clone)]
 pub(super) struct Links {
     net: Net,
@@ -55,7 +57,7 @@ pub(super) struct Links {
 }
 
 impl Links {
-    /// The links of `own`.
+    /// Creates the links of `own`.
     pub(super) fn new(net: Net, own: NodeId) -> Self {
         Self { net, own }
     }
@@ -64,7 +66,7 @@ impl Links {
         (Host(self.own.0), Host(to.0))
     }
 
-    /// Asks the node in the process on `to`; where there is none, the answer is `none`.
+    /// Calls the node in the process on `to`. Returns `none` if the process has no node.
     async fn ask<T, F>(&self, to: NodeId, timeout: Duration, none: T, serve: F) -> Result<T, TransportError>
     where
         T: Send + 'static,
@@ -144,7 +146,7 @@ impl PeerTransport for Links {
             })
         };
         boxed(async move {
-            // As between real nodes: only silence says that it is stuck.
+            // As between real nodes, only a lack of progress counts as a timeout.
             let (chunks, silent) = until_silent(chunks, timeout);
             let pieces = chunks.map(Some).chain(stream::iter([None])).boxed();
             let answer = tokio::select! {

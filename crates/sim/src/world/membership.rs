@@ -1,4 +1,4 @@
-//! Changes of members, as an operator asks for them.
+//! Membership changes, as an operator would request them.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -17,10 +17,10 @@ use super::coverage::Event;
 use super::links::Links;
 use super::{Shape, World, settings};
 
-/// How long a change looks for a leader.
+/// How long a change may take to find a leader.
 const WITHIN: Duration = Duration::from_secs(5);
 
-/// A node that serves, its groups and its links.
+/// Picks a serving node, and returns it with its groups and links.
 fn operator(world: &mut World) -> Option<(usize, Arc<Groups>, Peers)> {
     let serving: Vec<usize> = (0..world.nodes.len())
         .filter(|node| world.nodes[*node].serves())
@@ -34,7 +34,7 @@ fn operator(world: &mut World) -> Option<(usize, Arc<Groups>, Peers)> {
     Some((at, node.core()?.groups().ok()?, Arc::new(links)))
 }
 
-/// Asks a leader to hand over.
+/// Asks a leader to transfer leadership.
 pub(super) fn move_leader(world: &mut World) {
     let Some((at, groups, peers)) = operator(world) else {
         return;
@@ -49,7 +49,7 @@ pub(super) fn move_leader(world: &mut World) {
     });
 }
 
-/// Adds a node that never ran, once a world.
+/// Adds a new node, at most once per simulation.
 pub(super) fn add(world: &mut World) {
     if world.shape.load(Ordering::Relaxed) != Shape::Founded as u8 {
         return;
@@ -88,7 +88,8 @@ async fn grow(groups: &Groups, peers: &Peers, id: NodeId) -> Option<()> {
     change_all(groups, peers, &GroupChange::Promote(id)).await
 }
 
-/// Has all nodes look at the certificate of a new one, and proposes it, until enough of them speak for it.
+/// Asks all approvers to validate a joining node's certificate and proposes its admission, retrying until
+/// enough have approved it.
 async fn admit(groups: &Groups, peers: &Peers, node: NodeRow) -> Option<()> {
     let certificate = settings::certificate(node.id);
     for _ in 0..20 {
@@ -108,7 +109,7 @@ async fn admit(groups: &Groups, peers: &Peers, node: NodeRow) -> Option<()> {
     None
 }
 
-/// Removes a node for good, if there is one more than the cluster began with.
+/// Permanently removes a node, if the cluster has one more than it started with.
 pub(super) fn remove(world: &mut World) {
     if world.shape.load(Ordering::Relaxed) != Shape::Grown as u8 {
         return;
@@ -121,7 +122,7 @@ pub(super) fn remove(world: &mut World) {
     let (shape, coverage) = (Arc::clone(&world.shape), world.coverage.clone());
     shape.store(Shape::Shrinking as u8, Ordering::Relaxed);
     let removed = Arc::clone(&world.removed);
-    // From here on it may be out of a group: nobody may count on it any more.
+    // From here on it may have left a group, so nothing may rely on it.
     removed.store(id.0, Ordering::Relaxed);
     let _within = world.nodes[at].enter();
     tokio::spawn(async move {
@@ -132,7 +133,7 @@ pub(super) fn remove(world: &mut World) {
     });
 }
 
-/// Takes a node out of the control group, and does nothing else of its removal.
+/// Removes a node from the control group, and skips the rest of its removal.
 pub(super) fn begin_to_remove(world: &mut World, id: NodeId) {
     let Some((at, groups, peers)) = operator(world) else {
         return;
@@ -149,7 +150,8 @@ pub(super) fn begin_to_remove(world: &mut World, id: NodeId) {
     });
 }
 
-/// In order: without a share, out of the groups, without keys, and only then without admission.
+/// Removes a node gracefully: it gives up its share, leaves the groups, destroys its keys, and only then
+/// loses its admission.
 async fn shrink(groups: &Groups, peers: &Peers, id: NodeId) -> Option<()> {
     propose(groups, &Command::LetLeave(id)).await?;
     let mut attempts = 0..60;
@@ -171,7 +173,7 @@ fn shares_root(groups: &Groups, id: NodeId) -> Option<bool> {
     shares.ok()?.ok()
 }
 
-/// Until it is done, as an operator would: asking again is safe.
+/// Applies a change to every group, retrying as an operator would. Retries are safe.
 async fn change_all(groups: &Groups, peers: &Peers, wanted: &GroupChange) -> Option<()> {
     for group in groups.all() {
         let mut attempts = 0..20;

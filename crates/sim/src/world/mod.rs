@@ -1,8 +1,9 @@
-//! A cluster in one thread: real nodes over a simulated network, disks and clocks. One seed says everything that
-//! happens; the same seed gives the same trace.
+//! A cluster in one thread: real nodes on a simulated network, disks and clocks. The seed determines
+//! everything that happens, so the same seed gives the same trace.
 //!
-//! Every node has a runtime of its own, whose clock only goes when the world says so. All are stepped in turn, a
-//! millisecond at a time; what they send arrives between steps. A crash drops a runtime with all of its tasks.
+//! Every node has its own runtime, whose clock advances only when the simulation steps it. The runtimes are
+//! stepped in turn, one millisecond at a time, and messages are delivered between steps. A crash drops a
+//! runtime with all its tasks.
 
 mod calls;
 mod checks;
@@ -42,13 +43,13 @@ use workload::ledger::{Ledger, TICK};
 pub use faults::injected_bugs::Broken;
 pub use run::{Options, Report, run};
 
-/// Nodes that a world begins with.
+/// Number of bootstrap nodes.
 const FOUNDERS: u64 = 3;
 
-/// A lease, and a moment for the call that it was asked with.
+/// The lease duration, plus a margin for the call that requested it.
 const LEASE_MAX: Micros = settings::LEASE_S as Micros * 1_000 * MS + 50 * MS;
 
-/// How the cluster's membership stands.
+/// The state of the cluster's membership.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Shape {
     Founded,
@@ -58,7 +59,7 @@ enum Shape {
     Shrunk,
 }
 
-/// A world.
+/// One simulation.
 struct World {
     now: Micros,
     random: SmallRng,
@@ -72,24 +73,24 @@ struct World {
     coverage: Coverage,
     trace: Trace,
     shape: Arc<AtomicU8>,
-    /// The node that is being removed or was, or 0.
+    /// The node that is being or was removed, or 0.
     removed: Arc<AtomicU64>,
     directory: TempDir,
     unfit: Vec<(NodeId, String)>,
     broken: Option<Broken>,
-    /// Since when nodes cannot reach any other.
+    /// Since when each node has been cut off from all others, by direction.
     isolated: BTreeMap<(NodeId, usize), Micros>,
     roots: checks::roots::Roots,
     roots_noted: Option<eunoe_vault::Slot>,
-    /// The last attempt at an epoch that somebody may have come in between.
+    /// The last re-key attempt that was considered for a late cancellation.
     regretted: u32,
-    /// Steps at which nodes end.
+    /// The failpoints at which nodes crash.
     failpoints: Option<faults::failpoints::Shared>,
-    /// What was seen to be wrong on the way.
+    /// Violations detected during the run.
     seen: BTreeSet<String>,
-    /// The chance of clients that attach files, if there are any.
+    /// The RNG of the client that attaches files, if enabled.
     attaching: Option<SmallRng>,
-    /// Days that pass, if they do.
+    /// The state of day jumps, if enabled.
     days: Option<faults::day_jumps::Days>,
 }
 
@@ -109,7 +110,7 @@ impl World {
         disk
     }
 
-    /// Puts up the nodes that the cluster begins with.
+    /// Creates and starts the bootstrap nodes.
     fn found(&mut self) {
         let founders: Vec<NodeId> = (1..=FOUNDERS).map(NodeId).collect();
         for id in &founders {
@@ -127,7 +128,7 @@ impl World {
         }
     }
 
-    /// Puts up a node that is to join.
+    /// Creates and starts a node that will join.
     fn join(&mut self) -> NodeId {
         let founders: Vec<NodeId> = (1..=FOUNDERS).map(NodeId).collect();
         let id = NodeId(self.nodes.len() as u64 + 1);
@@ -150,7 +151,8 @@ impl World {
     }
 
     fn crash(&mut self, at: usize, how: Crash) {
-        // What it alone has applied is known from here on: its vault may be ahead of what the others know.
+        // Record what only this node has applied, because its vault may be ahead of what the other nodes
+        // know.
         self.look_at_roots();
         let node = &mut self.nodes[at];
         let lost = node.crash(&self.net, how, &mut self.random);
@@ -165,17 +167,17 @@ impl World {
         }
         if self.broken == Some(Broken::UnflushedSnapshot) && how == Crash::Power {
             let directory = self.directory.path().join(format!("node-{}", self.nodes[at].id));
-            // There may be none yet.
+            // The directory may not exist yet.
             let _gone = std::fs::remove_dir_all(directory);
         }
         let node = &self.nodes[at];
         self.trace.note(
             self.now,
-            format_args!("node {} ends: {how:?}, {lost} lost", node.id),
+            format_args!("node {} crashes: {how:?}, {lost} lost", node.id),
         );
     }
 
-    /// Lets a millisecond pass.
+    /// Advances the simulation by one millisecond.
     fn step(&mut self) {
         self.now += TICK;
         self.fate();
@@ -202,8 +204,10 @@ impl World {
         self.trace.look(self.now, &self.nodes, &self.coverage);
     }
 
-    /// A node that hears nobody, or that nobody hears, has no key that may be used once its lease is over (erasure.md R3). Where some links
-    /// are shut one way and some the other, a question may get out and its answer in when the next one opens.
+    /// Checks that a node whose inbound or outbound links are all blocked has no usable key once its lease
+    /// has expired (docs/design/erasure.md, rule R3). The directions are tracked separately: if some links
+    /// are blocked one way and some the other, a request may get out and its response get in when the next
+    /// link opens.
     fn look_at_leases(&mut self) {
         let hosts: Vec<Host> = self.nodes.iter().map(Node::host).collect();
         for node in &self.nodes {
@@ -226,7 +230,7 @@ impl World {
         }
     }
 
-    /// A node that says it is unfit has ended; whoever runs it starts it again.
+    /// Restarts nodes that have faulted, as a supervisor would, and stops a node whose removal is complete.
     fn look_after_nodes(&mut self) {
         for at in 0..self.nodes.len() {
             if let Some(why) = self.nodes[at].unfit() {

@@ -1,7 +1,9 @@
-//! The network between hosts: parcels that take their time, links that are cut one way or both, clogged, slow or lossy.
+//! The simulated network. Packets are delayed, and links can be cut in one or both directions, clogged, slow
+//! or lossy.
 //!
-//! A parcel is what happens at the other end. What is lost is kept until the world ends: the sender hears nothing of it
-//! and gives up by itself, as behind a dead cable. What waits behind a clog comes later, in its order.
+//! A packet is a closure that runs at the destination. A lost packet is retained until the simulation ends,
+//! so the sender gets no signal and has to time out, as with a broken cable. Packets held by a clog are
+//! delivered later, in order.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -12,62 +14,62 @@ use rand::{RngExt as _, SeedableRng as _};
 
 use super::coverage::{Coverage, Event};
 
-/// A host: a node, or where the clients are.
+/// A host: a node, or the clients' machine.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) struct Host(pub u64);
 
-/// Where all clients are.
+/// The host of all clients.
 pub(super) const CLIENTS: Host = Host(0);
 
-/// Microseconds of the world's clock.
+/// Microseconds of simulated time.
 pub(super) type Micros = u64;
 
-/// A process that runs on a host, as a parcel meets it.
+/// The process on a host, as seen by an arriving packet.
 #[derive(Clone)]
 pub(super) struct Process {
     /// Its runtime.
     pub(super) runtime: tokio::runtime::Handle,
-    /// The node in it; none where the clients are.
+    /// The node in the process. `None` on the clients' host.
     pub(super) core: Option<Core>,
-    /// What serves clients, once it does.
+    /// The edge that serves clients, once the node is serving.
     pub(super) edge: Arc<Mutex<Option<eunoe_node::chat::Edge>>>,
 }
 
 impl Process {
-    /// What serves clients here, once it does.
+    /// The edge that serves clients, once the node is serving.
     pub(super) fn edge(&self) -> Option<eunoe_node::chat::Edge> {
         self.edge.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 }
 
-/// What happens where a parcel arrives. `None`: nobody runs there.
+/// The closure that runs when a packet arrives. It gets `None` if no process is running there.
 type Arrival = Box<dyn FnOnce(Option<&Process>) + Send>;
 
-/// How a link is, in one direction.
+/// The state of a link in one direction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Link {
-    /// Parcels arrive.
+    /// Packets are delivered.
     Open,
-    /// Parcels are lost; streams stand still.
+    /// Packets are lost, and streams stall.
     Cut,
-    /// Everything waits until it opens.
+    /// Packets are held until the link reopens.
     Clogged,
 }
 
-/// What parcels suffer.
+/// The delay and loss that apply to packets.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Weather {
-    /// The shortest way, in µs.
+    /// The minimum delay, in µs.
     pub(super) delay_min: Micros,
-    /// The longest way of most, in µs.
+    /// The maximum delay of most packets, in µs.
     pub(super) delay_max: Micros,
-    /// One in so many takes up to a hundred times as long; 0: none.
+    /// One packet in this many takes up to a hundred times as long. 0 disables this.
     pub(super) late_one_in: u32,
-    /// One in so many is lost; 0: none.
+    /// One packet in this many is lost. 0 disables this.
     pub(super) lost_one_in: u32,
 }
 
-/// Everything is quick and nothing is lost.
+/// Short delays and no loss.
 pub(super) const FAIR: Weather = Weather {
     delay_min: 100,
     delay_max: 900,
@@ -78,7 +80,7 @@ pub(super) const FAIR: Weather = Weather {
 struct Parcel {
     from: Host,
     to: Host,
-    /// Whether it belongs to a stream, whose parcels are never lost one by one.
+    /// Whether it belongs to a stream. A stream's packets are never lost individually.
     streamed: bool,
     arrival: Arrival,
 }
@@ -89,21 +91,21 @@ struct State {
     weather: Weather,
     links: BTreeMap<(Host, Host), Link>,
     processes: BTreeMap<Host, Process>,
-    /// By time of arrival and number.
+    /// Packets in flight, by arrival time and sequence number.
     under_way: BTreeMap<(Micros, u64), Parcel>,
-    /// Behind a clog, or in a stream behind a cut.
+    /// Packets held by a clog, or stream packets held by a cut.
     held: Vec<Parcel>,
     lost: Vec<Parcel>,
     sent: u64,
     coverage: Coverage,
 }
 
-/// The network. Clones are the same.
+/// The network. Clones share it.
 #[derive(Clone)]
 pub(super) struct Net(Arc<Mutex<State>>);
 
 impl Net {
-    /// A network in fair weather, without hosts.
+    /// Creates a network with normal link conditions and no hosts.
     pub(super) fn new(seed: u64, coverage: Coverage) -> Self {
         Self(Arc::new(Mutex::new(State {
             now: 0,
@@ -123,17 +125,17 @@ impl Net {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Something happened.
+    /// Counts a coverage event.
     pub(super) fn count(&self, event: Event) {
         self.lock().coverage.count(event);
     }
 
-    /// The world's clock.
+    /// The simulated time.
     pub(super) fn now(&self) -> Micros {
         self.lock().now
     }
 
-    /// A process runs on `host` from now on, or none does.
+    /// Sets or clears the process on `host`.
     pub(super) fn set_process(&self, host: Host, process: Option<Process>) {
         let mut state = self.lock();
         match process {
@@ -142,7 +144,8 @@ impl Net {
         };
     }
 
-    /// Forgets all hosts and parcels. Both know the network, so that neither would ever be freed.
+    /// Drops all hosts and packets. Both hold references to the network, so they would otherwise never be
+    /// freed.
     pub(super) fn end(&self) {
         let mut state = self.lock();
         let processes = std::mem::take(&mut state.processes);
@@ -151,12 +154,12 @@ impl Net {
             std::mem::take(&mut state.held),
             std::mem::take(&mut state.lost),
         );
-        // What they hold may look at the network once more.
+        // Release the lock first, because their destructors may use the network.
         drop(state);
         drop((processes, parcels));
     }
 
-    /// Whether nothing comes to `host` from any of `others`, and whether nothing gets from it to any.
+    /// Whether all inbound links from `others` to `host` are blocked, and whether all outbound links are.
     pub(super) fn ways_shut(&self, host: Host, others: &[Host]) -> [bool; 2] {
         let state = self.lock();
         let is_shut = |from, to| from == to || state.links.contains_key(&(from, to));
@@ -166,7 +169,7 @@ impl Net {
         ]
     }
 
-    /// Makes the weather of all links.
+    /// Sets the conditions of all links.
     pub(super) fn set_weather(&self, weather: Weather) {
         self.lock().weather = weather;
     }
@@ -198,7 +201,7 @@ impl Net {
         }
     }
 
-    /// Sends a parcel.
+    /// Sends a packet.
     pub(super) fn send(&self, from: Host, to: Host, arrival: impl FnOnce(Option<&Process>) + Send + 'static) {
         let mut state = self.lock();
         let delay = state.delay();
@@ -218,7 +221,7 @@ impl Net {
         state.enqueue(at, parcel);
     }
 
-    /// Sends a parcel that must not overtake the one that was sent before with the same `last`.
+    /// Sends a packet that must not overtake the previous one sent with the same `last`.
     pub(super) fn send_after(
         &self,
         from: Host,
@@ -238,7 +241,7 @@ impl Net {
         state.enqueue(at, parcel);
     }
 
-    /// Moves the clock to `now`, and lets everything arrive that is due.
+    /// Advances the clock to `now`, and delivers every packet that is due.
     pub(super) fn advance(&self, now: Micros) {
         self.lock().now = now;
         loop {

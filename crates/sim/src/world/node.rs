@@ -1,4 +1,4 @@
-//! One node: a process with a runtime and a clock of its own, over a disk that outlives it.
+//! One simulated node: a process with its own runtime and clock, on a disk that outlives it.
 
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -25,12 +25,12 @@ pub(super) struct Node {
     pub(super) id: NodeId,
     /// Its configuration.
     pub(super) config: Config,
-    /// What outlives its processes.
+    /// Its disk, which outlives its processes.
     pub(super) disk: Disk,
-    /// Until when it stands still.
+    /// The time until which it is paused.
     pub(super) paused: Option<Micros>,
     life: Option<Life>,
-    /// How far behind the world its runtime is.
+    /// How far its runtime lags behind the simulated time.
     behind: Micros,
 }
 
@@ -41,17 +41,17 @@ struct Life {
     unfit: Arc<Mutex<Option<String>>>,
 }
 
-/// What nodes are made of beside their disk.
+/// The state machines that nodes run.
 #[derive(Clone)]
 pub(super) struct Machines {
-    /// Of the control group.
+    /// The control group's state machine.
     pub(super) control: Arc<dyn Machine>,
-    /// Of data groups.
+    /// The data groups' state machine.
     pub(super) data: Arc<dyn Machine>,
 }
 
 impl Node {
-    /// A node that never ran.
+    /// Creates a node that has never run.
     pub(super) fn new(config: Config, disk: Disk) -> Self {
         Self {
             id: config.node_id,
@@ -63,17 +63,17 @@ impl Node {
         }
     }
 
-    /// Where it is.
+    /// Its host.
     pub(super) fn host(&self) -> Host {
         Host(self.id.0)
     }
 
-    /// Whether a process runs.
+    /// Whether its process is running.
     pub(super) fn is_up(&self) -> bool {
         self.life.is_some()
     }
 
-    /// The node in the process that runs.
+    /// The server node in the running process.
     pub(super) fn core(&self) -> Option<&Core> {
         self.life.as_ref().map(|life| &life.core)
     }
@@ -85,17 +85,17 @@ impl Node {
             .is_some_and(|life| lock(&life.process.edge).is_some())
     }
 
-    /// How far the process is, for people.
+    /// The process's health, formatted for messages.
     pub(super) fn health(&self) -> Option<String> {
         Some(format!("{:?}", self.core()?.health()))
     }
 
-    /// Why the process must not go on, if it says so.
+    /// The fault that requires the process to shut down, if it has reported one.
     pub(super) fn unfit(&self) -> Option<String> {
         lock(&self.life.as_ref()?.unfit).clone()
     }
 
-    /// Starts a process. Why it does not start is what [`Node::unfit`] says then.
+    /// Starts a process. If start-up fails, [`Node::fault`] returns the reason.
     pub(super) fn start(&mut self, net: &Net, machines: &Machines) {
         let runtime = settings::runtime();
         let links = Arc::new(Links::new(net.clone(), self.id));
@@ -124,7 +124,7 @@ impl Node {
         };
         let core = {
             let _within = runtime.enter();
-            Core::new(parts).expect("a simulated node is put together")
+            Core::new(parts).expect("a simulated node can be constructed")
         };
         let (edge, unfit) = (Arc::default(), Arc::default());
         let process = Process {
@@ -144,17 +144,17 @@ impl Node {
         net.set_process(self.host(), Some(process));
     }
 
-    /// Ends the process, at once. Says how many calls to its log were lost.
+    /// Crashes the process immediately. Returns the number of log calls that were lost.
     pub(super) fn crash(&mut self, net: &Net, how: Crash, random: &mut rand::rngs::SmallRng) -> usize {
         net.set_process(self.host(), None);
         self.paused = None;
         let lost = self.disk.crash(how, random);
-        // Tasks are dropped where they wait.
+        // Tasks are dropped at their await points.
         drop(self.life.take());
         lost
     }
 
-    /// Runs for a step of the world's time, unless it stands still.
+    /// Runs for one step of simulated time, unless it is paused.
     pub(super) fn step(&mut self, now: Micros, step: Micros) {
         let Some(life) = &self.life else { return };
         if self.paused.is_some_and(|until| now < until) {
@@ -171,13 +171,13 @@ impl Node {
         });
     }
 
-    /// Lets its disk end and begin what is due.
+    /// Completes and starts the disk syncs that are due.
     pub(super) fn sync(&mut self, now: Micros, random: &mut rand::rngs::SmallRng) {
         let _within = self.life.as_ref().map(|life| life.runtime.enter());
         self.disk.step(now, random);
     }
 
-    /// Where its runtime's tasks may be spawned.
+    /// Enters its runtime, so that tasks can be spawned on it.
     pub(super) fn enter(&self) -> Option<tokio::runtime::EnterGuard<'_>> {
         self.life.as_ref().map(|life| life.runtime.enter())
     }

@@ -1,5 +1,5 @@
-//! One seed from its beginning to its verdict: a realm begins, things go wrong while clients do as they do, faults end,
-//! and then everything must be as promised.
+//! Runs one seed from start to verdict: bootstrap a realm, inject faults while clients run, heal the faults,
+//! and check every guarantee.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -27,32 +27,33 @@ use super::{Shape, World, clock, settings};
 use crate::history::{Client, History, Node as Asked, Outcome, Reply, Step};
 use crate::oracle::{self, liveness};
 
-/// A realm begins in this time, or it is not live.
+/// The realm must bootstrap within this time, or liveness is violated.
 pub(super) const BEGIN_MAX: Micros = 60_000 * MS;
-/// All nodes serve again in this time after all faults are over.
+/// All nodes must serve again within this time after the faults are healed.
 pub(super) const RECOVER_MAX: Micros = 90_000 * MS;
-/// What was under way has ended this long after all faults are over: a node gives a command up after 15 s.
+/// In-flight commands have completed this long after the faults are healed, because a node abandons a command
+/// after 15 s.
 const SETTLE: Micros = 20_000 * MS;
-/// Tells the chance of what came later from that of all else.
+/// Separates the RNG of the optional workloads (attachments and day jumps) from the main RNG.
 const LATER: u64 = 0x6c61_7465_7220_6f6e;
-/// Clients that live at the same time.
+/// Number of concurrent clients.
 pub(super) const CLIENTS: u32 = 4;
 
-/// How a world is run.
+/// Options for a simulation.
 #[derive(Clone, Copy, Debug)]
 pub struct Options {
-    /// How long things go wrong, in ms of the world.
+    /// How long faults are injected, in simulated ms.
     pub safety_ms: u64,
-    /// Whether the trace's lines are kept.
+    /// Whether to keep the trace's lines.
     pub keeps_trace: bool,
-    /// A fault on purpose.
+    /// A bug to inject into the simulated environment.
     pub broken: Option<Broken>,
-    /// Whether there may also be clients that attach files, and days that pass. Without, a seed does as it did before there were.
+    /// Whether attachments and day jumps may occur. Regression seeds recorded without them need this off.
     pub wide: bool,
-    /// A fault on purpose in the code of nodes.
+    /// A bug to inject into the nodes' code.
     #[cfg(feature = "sabotage")]
     pub sabotage: Option<eunoe_types::sabotage::Sabotage>,
-    /// Whether nodes end at steps of the protocol, too.
+    /// Whether nodes also crash at protocol failpoints.
     #[cfg(feature = "failpoints")]
     pub failpoints: bool,
 }
@@ -72,36 +73,36 @@ impl Default for Options {
     }
 }
 
-/// What became of a seed.
+/// The result of a seed.
 pub struct Report {
-    /// What was promised and not kept. Empty: all is well.
+    /// The violated guarantees. Empty if all held.
     pub violations: Vec<String>,
-    /// What happened.
+    /// The events that occurred.
     pub coverage: Coverage,
-    /// How often nodes ended at which step.
+    /// How often nodes crashed at each failpoint.
     pub ended_at: BTreeMap<failpoints::Place, u64>,
-    /// The digest of the trace and of what clients saw.
+    /// The digest of the trace and the client history.
     pub digest: u64,
     /// The trace, if it was kept.
     pub trace: Vec<String>,
-    /// What clients saw.
+    /// What clients observed.
     pub history: History,
-    /// How long the world lasted, in ms of its clock.
+    /// The duration of the run, in simulated ms.
     pub lasted_ms: u64,
 }
 
-/// Runs a seed on a thread of its own: whatever a thread remembers must not tell one seed of another.
+/// Runs a seed on its own thread, so that thread-local state cannot leak between seeds.
 pub fn run(seed: u64, options: Options) -> Report {
     alone(seed, move || World::new(seed, options).live(options))
 }
 
-/// Runs a world on a thread of its own.
+/// Runs a simulation on its own thread.
 pub(super) fn alone<T: Send + 'static>(seed: u64, world: impl FnOnce() -> T + Send + 'static) -> T {
     let thread = std::thread::Builder::new().name(format!("seed-{seed}"));
     match thread.spawn(world).map(std::thread::JoinHandle::join) {
         Ok(Ok(report)) => report,
         Ok(Err(panic)) => std::panic::resume_unwind(panic),
-        Err(error) => panic!("no thread for a seed: {error}"),
+        Err(error) => panic!("failed to spawn a thread for a seed: {error}"),
     }
 }
 
@@ -114,7 +115,7 @@ impl World {
         let clocks = clock::Clocks::begin(random.random());
         let coverage = Coverage::default();
         let net = Net::new(random.random(), coverage.clone());
-        // What came later has a chance of its own, so that all else of a seed stays as it was.
+        // The optional workloads have their own RNG, so that they do not change the seed's other choices.
         let mut later = SmallRng::seed_from_u64(seed ^ LATER);
         let mut has = || (later.random_range(0..2) == 0, SmallRng::from_rng(&mut later));
         let [attaching, days] = [has(), has()].map(|(has, random)| (has && options.wide).then_some(random));
@@ -165,7 +166,7 @@ impl World {
         let mut violations = Vec::new();
         self.found();
         if !self.pass_until(BEGIN_MAX, World::all_serve) {
-            violations.push(format!("the realm did not begin: {}", self.who_is_late()));
+            violations.push(format!("the realm did not bootstrap: {}", self.who_is_late()));
             return self.report(violations);
         }
         let stop = self.begin_clients();
@@ -179,7 +180,7 @@ impl World {
         stop.store(true, Ordering::Relaxed);
         self.heal();
         if !self.pass_until(RECOVER_MAX, World::all_serve) {
-            violations.push(format!("not all nodes serve again: {}", self.who_is_late()));
+            violations.push(format!("not all nodes resumed serving: {}", self.who_is_late()));
             return self.report(violations);
         }
         self.rest(&mut violations);
@@ -197,7 +198,7 @@ impl World {
         false
     }
 
-    /// Lets time pass until clients have done something, for `most` at most; says whether they have.
+    /// Steps the simulation until a client task finishes, for at most `limit`. Returns whether it finished.
     pub(super) fn pass_while(&mut self, most: Micros, doing: &JoinHandle<()>) -> bool {
         let end = self.now + most;
         while !doing.is_finished() && self.now < end {
@@ -210,7 +211,8 @@ impl World {
         self.members().all(super::node::Node::serves)
     }
 
-    /// Nodes that belong to the cluster for sure: not one that was removed, nor one whose joining was not finished.
+    /// The nodes that definitely belong to the cluster. Excludes a removed node and one that has not finished
+    /// joining.
     pub(super) fn members(&self) -> impl Iterator<Item = &super::node::Node> {
         let shape = self.shape.load(Ordering::Relaxed);
         let (removed, joined) = (self.removed.load(Ordering::Relaxed), shape >= Shape::Grown as u8);
@@ -228,7 +230,7 @@ impl World {
             .iter()
             .map(|(node, why)| format!("node {node}: {why}"))
             .collect();
-        format!("{}; unfit were [{}]", late.join(", "), unfit.join("; "))
+        format!("{}; faults: [{}]", late.join(", "), unfit.join("; "))
     }
 
     pub(super) fn asker(&self, client: u32) -> Asker {
@@ -269,7 +271,7 @@ impl World {
         stop
     }
 
-    /// All faults are over.
+    /// Heals all faults.
     fn heal(&mut self) {
         self.plan.end();
         self.net.open_all();
@@ -279,10 +281,10 @@ impl World {
             self.nodes[at].disk.recover();
             self.start(at);
         }
-        self.trace.note(self.now, format_args!("all faults are over"));
+        self.trace.note(self.now, format_args!("all faults are healed"));
     }
 
-    /// Everything can be asked on every node, and erasures come to their end.
+    /// Runs the final checks: every node serves every read, and erasures complete.
     fn rest(&mut self, violations: &mut Vec<String>) {
         let settled = self.now + SETTLE;
         while self.now < settled {
@@ -299,10 +301,10 @@ impl World {
         let (asker, nodes) = (self.asker(CLIENTS + 1), self.asked());
         let looking = self.clients.spawn(look_around(asker, nodes));
         if !self.pass_while(RECOVER_MAX, &looking) {
-            violations.push("reads did not end after all faults were over".to_owned());
+            violations.push("reads did not complete after all faults were healed".to_owned());
         }
         if !self.look_at_roots() {
-            violations.push("nobody could tell which shares must be there and which must not".to_owned());
+            violations.push("could not determine which shares must and must not exist".to_owned());
         }
         violations.extend(states::check(&self.nodes));
         let history = self.ledger.book().history.clone();
@@ -319,17 +321,18 @@ impl World {
         );
         for call in history.calls().iter().filter(|call| call.begun >= quiet) {
             use crate::history::Refusal::{Erased, NotFound};
-            // What was erased as a whole may be unknown; everything else is answered.
+            // Data that was erased as a whole may be reported as erased or not found. Every other call must
+            // succeed.
             if !matches!(call.outcome, Outcome::Ok(_) | Outcome::Refused(Erased | NotFound)) {
-                violations.push(format!("not answered after all faults were over: {call:?}"));
+                violations.push(format!("a call failed after all faults were healed: {call:?}"));
             }
         }
     }
 
-    /// Waits until every erasure that was fenced is destroyed; says which is not.
+    /// Waits until every fenced erasure is destroyed. Returns a violation that lists those that are not.
     pub(super) fn await_erasures(&mut self) -> Option<String> {
         let end = self.now + RECOVER_MAX;
-        // A node that was not removed to the end, or not added to it, keeps what it held and is named for it.
+        // A node whose removal or addition did not complete keeps its shares, and is listed as missing.
         let shape = self.shape.load(Ordering::Relaxed);
         let lost = shape == Shape::Shrinking as u8 || shape == Shape::Growing as u8;
         let goal = if lost {
@@ -343,7 +346,7 @@ impl World {
                 return None;
             }
             if self.now >= end {
-                return Some(format!("erasures did not come to their end: {pending:?}"));
+                return Some(format!("erasures did not complete: {pending:?}"));
             }
             let asker = self.asker(CLIENTS + 1);
             let (node, numbers) = (self.asked()[0], pending);
@@ -359,7 +362,7 @@ impl World {
         }
     }
 
-    /// Erasures that, as far as anybody was told, are fenced and not as far as `goal`, and not taken back.
+    /// The erasures that clients saw as fenced, but neither at `goal` nor cancelled.
     fn unfinished(&self, goal: Step) -> Vec<crate::history::ErasureNo> {
         let book = self.ledger.book();
         let (mut steps, mut back) = (BTreeMap::new(), BTreeSet::new());

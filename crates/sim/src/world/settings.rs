@@ -1,4 +1,4 @@
-//! How simulated nodes are set: as in production, with shorter times.
+//! The configuration of simulated nodes: as in production, but with shorter timeouts.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
@@ -16,23 +16,23 @@ use eunoe_types::{NodeId, Realm};
 use tokio::runtime::Runtime;
 use tracing::level_filters::LevelFilter;
 
-/// Data groups of a world.
+/// Number of data groups.
 pub(super) const DATA_GROUPS: u32 = 2;
-/// How long keys may be used without hearing from the cluster, in s: the shortest that a configuration may say.
+/// The key lease duration in seconds: the shortest that a configuration allows.
 pub(super) const LEASE_S: u32 = 3;
-/// How long an erasure that is not urgent waits for an epoch, in s.
+/// How long a non-urgent erasure waits for a re-key, in seconds.
 const EPOCH_PERIOD_S: u32 = 3;
 
-/// A runtime of one thread whose clock stands still unless it is told to go.
+/// A single-threaded runtime whose clock is paused until it is advanced.
 pub(super) fn runtime() -> Runtime {
     tokio::runtime::Builder::new_current_thread()
         .enable_time()
         .start_paused(true)
         .build()
-        .expect("a runtime of one thread")
+        .expect("a single-threaded runtime")
 }
 
-/// Short times and small logs, so that much happens.
+/// Short timeouts and small logs, so that a short run exercises a lot.
 pub(super) fn raft() -> RaftConfig {
     RaftConfig {
         snapshot_log_bytes: 48 << 10,
@@ -44,7 +44,7 @@ pub(super) fn raft() -> RaftConfig {
     }
 }
 
-/// A node of a cluster that begins with `founders`; others join it.
+/// The configuration of a node in a cluster bootstrapped by `bootstrap_nodes`. Any other node joins it.
 pub(super) fn node(id: NodeId, founders: &[NodeId]) -> Config {
     let nowhere = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));
     let mut members: Vec<Member> = founders.iter().map(|id| member(*id)).collect();
@@ -100,7 +100,7 @@ fn site() -> Site {
     Site::parse("de/fra/fra1").expect("a site")
 }
 
-/// A node as others know it.
+/// A node's entry in the member list.
 pub(super) fn member(id: NodeId) -> Member {
     let [.., last] = id.0.to_be_bytes();
     Member {
@@ -112,12 +112,12 @@ pub(super) fn member(id: NodeId) -> Member {
     }
 }
 
-/// The certificate of a node has nothing but its id.
+/// A simulated certificate, which contains only the node's id.
 pub(super) fn certificate(id: NodeId) -> String {
     id.to_string()
 }
 
-/// Whom a certificate names. Every node trusts its authority.
+/// The identity in a simulated certificate. Every node trusts its authority.
 pub(super) fn candidate(certificate: &str) -> Result<Candidate, Unvouched> {
     let id = certificate.parse().map_err(|_| IdentityError::Malformed)?;
     let member = member(NodeId(id));

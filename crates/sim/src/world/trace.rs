@@ -1,4 +1,4 @@
-//! What happened, in lines that are the same for the same seed.
+//! The trace of a simulation, whose lines are identical for the same seed.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -9,10 +9,10 @@ use super::coverage::{Coverage, Event};
 use super::net::Micros;
 use super::node::Node;
 
-/// Lines that are kept for people; all count for the digest.
+/// Maximum number of lines kept for display. All lines count towards the digest.
 const LINES_MAX: usize = 200_000;
 
-/// What is watched of a group on a node.
+/// The traced state of a group on a node.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 struct Seen {
     term: u64,
@@ -20,7 +20,7 @@ struct Seen {
     applied: u64,
 }
 
-/// The trace of a world.
+/// The trace of a simulation.
 #[derive(Default)]
 pub(super) struct Trace {
     digest: u64,
@@ -31,7 +31,7 @@ pub(super) struct Trace {
 }
 
 impl Trace {
-    /// An empty trace, which keeps its lines or only their digest.
+    /// Creates an empty trace that keeps either its lines or only their digest.
     pub(super) fn new(keeps: bool) -> Self {
         Self {
             keeps,
@@ -42,7 +42,7 @@ impl Trace {
     /// Writes a line.
     pub(super) fn note(&mut self, now: Micros, what: fmt::Arguments<'_>) {
         let line = format!("{:>9.3} {what}", now as f64 / 1e3);
-        // FNV-1a: enough to tell traces apart.
+        // FNV-1a is enough to distinguish traces.
         for byte in line.bytes().chain([b'\n']) {
             self.digest = (self.digest ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3);
         }
@@ -51,12 +51,13 @@ impl Trace {
         }
     }
 
-    /// Notes what changed on the nodes.
+    /// Records what changed on the nodes.
     pub(super) fn look(&mut self, now: Micros, nodes: &[Node], coverage: &Coverage) {
         for node in nodes {
             let Some(core) = node.core() else { continue };
             for group in core.raft().groups() {
-                // Looked at every millisecond: it is not copied with all members.
+                // This runs every millisecond, so borrow the leadership instead of cloning it with all its
+                // members.
                 let (watched, applied) = (group.watch_leadership(), group.applied());
                 let lead = watched.borrow();
                 let seen = Seen {

@@ -1,4 +1,4 @@
-//! A vault in memory, which outlives the processes of its node.
+//! An in-memory vault that outlives its node's processes.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -14,7 +14,7 @@ struct State {
     fails: bool,
 }
 
-/// A vault that forgets when it is told to, and fails when the world says so.
+/// A vault that destroys shares on request, and fails when the simulation injects a fault.
 #[derive(Default)]
 pub(super) struct MemVault(Mutex<State>);
 
@@ -23,17 +23,17 @@ impl MemVault {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Lets every call fail, or not.
+    /// Sets whether every call fails.
     pub(super) fn fail(&self, fails: bool) {
         self.lock().fails = fails;
     }
 
-    /// Whether it has anything in a slot, whether it answers or not.
+    /// Whether a slot is occupied, even while the vault is failing.
     pub(super) fn has(&self, slot: Slot) -> bool {
         self.lock().secrets.contains_key(&slot)
     }
 
-    /// Loses what is in a slot.
+    /// Loses the contents of a slot.
     pub(super) fn lose(&self, slot: Slot) {
         self.lock().secrets.remove(&slot);
     }
@@ -41,9 +41,9 @@ impl MemVault {
     fn answering(&self) -> Result<MutexGuard<'_, State>, VaultError> {
         let state = self.lock();
         if state.fails {
-            let source = io::Error::other("the vault does not answer");
+            let source = io::Error::other("the vault is not responding");
             return Err(VaultError::Io {
-                what: "ask the vault",
+                what: "call the vault",
                 source,
             });
         }

@@ -1,4 +1,4 @@
-//! Seeds of worlds: some always, those that found something for good, and worlds that are broken on purpose.
+//! Runs simulation seeds: a fixed range, regression seeds, and simulations with injected bugs.
 
 use std::collections::BTreeSet;
 
@@ -6,101 +6,102 @@ use eunoe_sim::world::coverage::Coverage;
 use eunoe_sim::world::faults::scenarios::half_removed;
 use eunoe_sim::world::{Broken, Options, run};
 
-/// Seeds that found something once, with what they found. The state of the code decides what a seed does, so that these
-/// are no proof that it cannot come back; they are worth their moment.
+/// Regression seeds, each with the bug that it found. What a seed does depends on the current code, so
+/// passing does not prove that the bug is absent, but they are cheap to run.
 const FOUND: &[(u64, &str)] = &[
-    (
-        1,
-        "a node waited for the realm in a loop without a pause (custodian)",
-    ),
+    (1, "a node busy-looped while waiting for the realm (custodian)"),
     (
         4,
-        "a node whose group had failed asked for its leader in a loop without a pause (founding)",
+        "a node whose group had failed busy-looped asking for its leader (bootstrap)",
     ),
     (
         8,
-        "a node whose group had failed asked whether it had recovered in a loop without a pause (start)",
+        "a node whose group had failed busy-looped checking whether it had recovered (start)",
     ),
     (
         9,
-        "a cut-off node accepts appends after a fence, for its lease at most",
+        "a partitioned node accepts appends after a fence, for at most its lease",
     ),
-    (12, "reads began before a command that was under way was over"),
+    (12, "reads started before an in-flight command had completed"),
     (
         45,
-        "a call was told that it had no effect when only its answer could not be made",
+        "a call was reported as having no effect when only its response could not be built",
     ),
     (
         57,
-        "too few shares could be reached and one memory had the root: nothing could mend that",
+        "too few shares were reachable and one node had the root in memory, which was unrecoverable",
     ),
     (88, "the same, with a node that was leaving"),
     (
         10_546,
-        "a node that does not know a fence yet stores under the keys of before",
+        "a node that does not know a fence yet stores data under the old keys",
     ),
-    (10_576, "the share of a node that leaves was out of reach"),
+    (10_576, "the share of a leaving node was unreachable"),
     (10_703, "the same"),
     (11_138, "the same"),
     (
         50_042,
-        "what was below the second key of a name was fenced a moment after the answer",
+        "data under a name's second key was fenced shortly after the response",
     ),
     (
         50_065,
-        "a node that had left the control group and never said so held up erasures",
+        "a node that had left the control group without attesting blocked erasures",
     ),
     (
         50_229,
-        "the oracle wanted a tail to tell of somebody who came later under a name",
+        "the oracle expected a tail to report the erasure of a later person with the same name",
     ),
 ];
 
-/// The same, with files and days that pass.
+/// Regression seeds that run with attachments and day jumps.
 const FOUND_WIDE: &[(u64, &str)] = &[
     (
         224,
-        "a former leader never purged from its log what a follower had needed",
+        "a former leader never purged log entries that a follower had needed",
     ),
     (
         557,
-        "the oracle did not know that days passed after what was written last",
+        "the oracle did not know that the clocks jumped after the last write",
     ),
     (
         1_115,
-        "the oracle took a repeated answer for a message that came after a tail began",
+        "the oracle mistook a replayed response for a message appended after a tail started",
     ),
     (
         3_572,
-        "a tenant was taken back in the moment in which its name was used again",
+        "a tenant's erasure was cancelled just as its name was reused",
     ),
     (
         3_579,
-        "the oracle did not know that an erasure whose answer got lost was taken back by somebody who asked for less",
+        "the oracle did not know that an erasure with a lost response was cancelled by a client that had \
+         requested a narrower one",
     ),
-    (6_206, "a node that came after all was purged was to say so, too"),
+    (
+        6_206,
+        "a node that joined after the purge was also expected to attest it",
+    ),
     (
         6_443,
-        "a node counted as cut off whose questions got out one way and whose answers came in later",
+        "a node counted as cut off although its requests got out one way and the responses came in later",
     ),
     (
         8_106,
-        "the oracle did not know that an erasure may be taken back before its call is answered",
+        "the oracle did not know that an erasure may be cancelled before its call returns",
     ),
 ];
 
-/// Seeds of every run, beside those.
+/// Seeds that always run, in addition to the regression seeds.
 const ALWAYS: std::ops::Range<u64> = 1_000..1_030;
-/// Seeds in which a node is removed to the end, which one in fifteen is.
+/// Seeds in which a node's removal completes, which happens in one seed in fifteen.
 const REMOVING: [u64; 2] = [78, 106];
-/// A broken world is found out within so many seeds.
+/// An injected bug must be detected within these seeds.
 const SOON: std::ops::Range<u64> = 1..41;
 
 fn violations(seed: u64, options: Options) -> Vec<String> {
     run(seed, options).violations
 }
 
-/// Seeds as they were when they found something.
+/// The options that the regression seeds were recorded with.
 fn narrow() -> Options {
     Options {
         wide: false,
@@ -152,13 +153,13 @@ fn the_same_seed_does_the_same() {
             (two.digest, two.history),
             "seed {seed}"
         );
-        assert!(one.trace.len() > 100, "a trace says something");
+        assert!(one.trace.len() > 100, "the trace is too short");
         digests.insert(one.digest);
     }
-    assert_eq!(digests.len(), 3, "other seeds do other things");
+    assert_eq!(digests.len(), 3, "different seeds must give different traces");
 }
 
-/// Seed 50065 found it, before clients took erasures back.
+/// A directed version of the bug that seed 50065 found in a workload without cancellations.
 #[test]
 fn a_node_whose_removal_stopped_halfway_holds_up_no_erasure() {
     assert_eq!(half_removed(1), Ok(()));
@@ -200,7 +201,7 @@ fn broken(broken: Broken) {
     found_soon(&format!("{broken:?}"), options);
 }
 
-/// Nodes that end where it hurts, by seeds that also have everything else go wrong.
+/// Crashes nodes at protocol failpoints, in addition to all other faults.
 #[cfg(feature = "failpoints")]
 mod failpoints {
     use std::collections::BTreeMap;
@@ -209,7 +210,8 @@ mod failpoints {
 
     use super::*;
 
-    /// Each begins with another step, so that all have their turn. 2012 and 2030 found something once (docs/testing.md).
+    /// Each seed starts at a different failpoint, so that all are covered. 2012 and 2030 are regression seeds
+    /// (docs/testing.md).
     const SEEDS: std::ops::Range<u64> = 2_000..2_031;
 
     #[test]
@@ -235,7 +237,7 @@ mod failpoints {
             .into_iter()
             .filter(|place| !ended.contains_key(place))
             .collect();
-        assert!(missing.is_empty(), "nobody ended at {missing:?}: {ended:#?}");
+        assert!(missing.is_empty(), "no node crashed at {missing:?}: {ended:#?}");
         eprintln!("{ended:#?}");
     }
 }

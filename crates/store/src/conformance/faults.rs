@@ -1,5 +1,5 @@
-//! What engines must do when the machine or the disk fails: what was acknowledged survives, what is left is a
-//! prefix, an I/O fault is reported, and after it nothing is acknowledged any more.
+//! Required behaviour of engines when the machine or the disk fails. Acknowledged writes survive, the
+//! surviving writes form a prefix, I/O faults are reported, and nothing is acknowledged after a fault.
 
 use bytes::Bytes;
 
@@ -7,20 +7,20 @@ use super::log::{A, B, LogHarness, append, completion, indexes, record, wait};
 use super::state::{StateHarness, everything, put};
 use crate::{LogEngine, StateEngine, StateFactory};
 
-/// Writes after which a broken disk must have shown.
+/// A broken disk must cause an error within this many writes.
 const WRITES_MAX: u64 = 1000;
 
-/// A place for a log whose machine and disk can fail.
+/// A log harness that can inject crashes and disk faults.
 pub trait LogFaults: LogHarness {
-    /// Ends `log` as a crash does, after an arbitrary part of what was not durable, and opens it again, on a disk
-    /// that works.
+    /// Crashes `log`, keeping an arbitrary part of the writes that were not durable, and reopens it on a
+    /// working disk.
     fn crash(&mut self, log: Self::Log) -> Self::Log;
 
-    /// From now on the disk fails, at the latest after some more writes.
+    /// Makes the disk fail, either immediately or after a few more writes.
     fn break_disk(&mut self, log: &Self::Log);
 }
 
-/// Checks every promise of [`LogEngine`] about crashes and I/O errors.
+/// Checks every guarantee of [`LogEngine`] about crashes and I/O errors.
 pub fn log_fault_suite<H: LogFaults>(harness: &mut H) {
     what_completed_survives_a_crash(harness);
     a_failed_write_is_reported_and_the_last(harness);
@@ -62,10 +62,13 @@ fn a_failed_write_is_reported_and_the_last<H: LogFaults>(harness: &mut H) {
     let mut acknowledged = 5;
     let failed = loop {
         let next = acknowledged + 1;
-        assert!(next < WRITES_MAX, "the disk is broken and every write succeeds");
+        assert!(
+            next < WRITES_MAX,
+            "every write succeeds although the disk is broken"
+        );
         let (done, receiver) = completion();
         log.append(A, vec![record(next, 100)], done);
-        match receiver.recv().expect("it is called") {
+        match receiver.recv().expect("the completion is called") {
             Ok(()) => acknowledged = next,
             Err(_) => break next,
         }
@@ -75,39 +78,43 @@ fn a_failed_write_is_reported_and_the_last<H: LogFaults>(harness: &mut H) {
         log.append(A, vec![record(next, 100)], done);
         receiver
             .recv()
-            .expect("it is called")
+            .expect("the completion is called")
             .expect_err("after a failure every write fails");
         let (done, receiver) = completion();
         log.save_vote(B, Bytes::from_static(b"late"), done);
         receiver
             .recv()
-            .expect("it is called")
-            .expect_err("of every group");
+            .expect("the completion is called")
+            .expect_err("after a failure the writes of every group fail");
     }
     let log = harness.crash(log);
     let held = indexes(&log, A);
-    assert_eq!(held, (1..=held.len() as u64).collect::<Vec<_>>(), "a prefix");
+    assert_eq!(
+        held,
+        (1..=held.len() as u64).collect::<Vec<_>>(),
+        "the log is a prefix of the writes"
+    );
     assert!(
         held.len() as u64 >= acknowledged,
-        "no shorter than what completed"
+        "the log contains every completed write"
     );
     append(&log, A, held.len() as u64 + 1..=held.len() as u64 + 1);
 }
 
-/// A place for states whose machine and disk can fail.
+/// A state harness that can inject crashes and disk faults.
 pub trait StateFaults: StateHarness {
-    /// Ends the factory and its engines as a crash does, and begins again, on a disk that works.
+    /// Crashes the factory and its engines, and restarts on a working disk.
     fn crash(
         &mut self,
         factory: Self::Factory,
         engines: Vec<<Self::Factory as StateFactory>::Engine>,
     ) -> Self::Factory;
 
-    /// From now on flushes fail.
+    /// Makes all further flushes fail.
     fn break_disk(&mut self, factory: &Self::Factory);
 }
 
-/// Checks every promise of [`StateEngine`] about crashes and I/O errors.
+/// Checks every guarantee of [`StateEngine`] about crashes and I/O errors.
 pub fn state_fault_suite<H: StateFaults>(harness: &mut H) {
     what_is_left_is_a_prefix(harness);
     a_failed_flush_is_reported_and_stops_the_state(harness);
@@ -121,7 +128,7 @@ fn commit<E: StateEngine>(engine: &E, position: u64) {
         .expect("it commits");
 }
 
-/// Checks that the rows are those of the applied position, and answers it.
+/// Checks that the rows match the applied position, and returns that position.
 fn prefix<E: StateEngine>(engine: &E) -> u64 {
     let applied = engine.applied().expect("it reads").unwrap_or_else(|| vec![0; 8]);
     let applied = u64::from_le_bytes(applied.try_into().expect("the suite writes 8 bytes"));
@@ -132,7 +139,7 @@ fn prefix<E: StateEngine>(engine: &E) -> u64 {
     assert_eq!(
         everything(&engine.view()),
         expected,
-        "the state is not that of its position"
+        "the state does not match its applied position"
     );
     applied
 }
@@ -169,7 +176,7 @@ fn a_failed_flush_is_reported_and_stops_the_state<H: StateFaults>(harness: &mut 
     let refused = engine.commit(put(&[("later", "x")]), b"later");
     assert!(
         refused.is_err(),
-        "nothing is committed that cannot become durable"
+        "a commit that cannot become durable is rejected"
     );
     let factory = harness.crash(factory, vec![engine]);
     let engine = factory.open(super::state::A).expect("it opens");

@@ -1,4 +1,4 @@
-//! The suite of log engines.
+//! The conformance suite for log engines.
 
 use std::io;
 use std::sync::mpsc::{Receiver, sync_channel};
@@ -8,19 +8,19 @@ use eunoe_types::GroupId;
 
 use crate::{Completion, GroupLog, LogEngine, LogRecord};
 
-/// A place in which a log lives.
+/// Creates and reopens the log under test.
 pub trait LogHarness {
     /// The engine under test.
     type Log: LogEngine;
 
-    /// An empty log in an empty place.
+    /// Creates an empty log in an empty location.
     fn create(&mut self) -> Self::Log;
 
-    /// Ends `log` in an orderly way and opens it again.
+    /// Shuts `log` down cleanly and reopens it.
     fn reopen(&mut self, log: Self::Log) -> Self::Log;
 }
 
-/// Checks every promise of [`LogEngine`] that needs no fault.
+/// Checks every guarantee of [`LogEngine`] that needs no fault injection.
 pub fn log_suite<H: LogHarness>(harness: &mut H) {
     an_empty_log_is_empty(harness);
     records_are_read_back(harness);
@@ -37,7 +37,7 @@ pub fn log_suite<H: LogHarness>(harness: &mut H) {
 pub(super) const A: GroupId = GroupId(0);
 pub(super) const B: GroupId = GroupId(7);
 
-/// A completion, and where its result arrives.
+/// A completion callback and the receiver of its result.
 pub(super) fn completion() -> (Completion, Receiver<Result<(), io::Error>>) {
     let (sender, receiver) = sync_channel(1);
     let done: Completion = Box::new(move |result| sender.send(result).expect("the suite waits for it"));
@@ -71,7 +71,7 @@ pub(super) fn indexes<L: LogEngine>(log: &L, group: GroupId) -> Vec<u64> {
     let sound = read
         .iter()
         .all(|found| *found == record(found.index, found.data.len()));
-    assert!(sound, "a record is not what was appended");
+    assert!(sound, "a record differs from the one appended");
     read.iter().map(|record| record.index).collect()
 }
 
@@ -80,7 +80,7 @@ fn ends<L: LogEngine>(log: &L, group: GroupId) -> (Option<u64>, Option<u64>) {
     (first, last)
 }
 
-/// Runs `check` before and after the log was reopened.
+/// Runs `check` before and after reopening the log.
 fn twice<H: LogHarness>(harness: &mut H, log: H::Log, check: impl Fn(&H::Log)) {
     check(&log);
     check(&harness.reopen(log));
@@ -189,8 +189,11 @@ fn completions_come_in_order<H: LogHarness>(harness: &mut H) {
     let (sender, receiver) = sync_channel(1000);
     for index in 1..=200 {
         let sender = sender.clone();
-        let done: Completion =
-            Box::new(move |result| sender.send((index, result.is_ok())).expect("room for all"));
+        let done: Completion = Box::new(move |result| {
+            sender
+                .send((index, result.is_ok()))
+                .expect("the channel has capacity")
+        });
         match index % 4 {
             0 => log.save_vote(A, Bytes::from(vec![index as u8]), done),
             1 => log.purge(A, 0, Bytes::from_static(b"again"), done),
@@ -203,7 +206,7 @@ fn completions_come_in_order<H: LogHarness>(harness: &mut H) {
     let expected: Vec<(u64, bool)> = (1..=200).map(|index| (index, true)).collect();
     assert_eq!(
         seen, expected,
-        "all complete, in order, the last of them before the log is gone"
+        "all writes complete in order before the log is dropped"
     );
 }
 
@@ -225,11 +228,11 @@ fn a_hole_stops_the_log<H: LogHarness>(harness: &mut H) {
     append(&log, A, 1..=3);
     let (done, refused) = completion();
     log.append(A, vec![record(5, 20)], done);
-    assert!(refused.recv().expect("it is called").is_err());
+    assert!(refused.recv().expect("the completion is called").is_err());
     let (done, stopped) = completion();
     log.save_vote(B, Bytes::from_static(b"later"), done);
     assert!(
-        stopped.recv().expect("it is called").is_err(),
+        stopped.recv().expect("the completion is called").is_err(),
         "after a failure every write fails"
     );
     let log = harness.reopen(log);

@@ -1,8 +1,9 @@
-//! What every engine must do, whatever it is made of: the same suites run over the production engines and
-//! their in-memory twins.
+//! Conformance suites for every storage engine. The same suites run against the production engines and the
+//! in-memory ones.
 //!
-//! A suite panics with the broken promise. It needs only a harness that opens an engine over a place that it
-//! owns, and opens it again as after an orderly end; the fault suites need one that can also crash and break it.
+//! A suite panics at the first violated guarantee. It needs only a harness that opens an engine in a location
+//! that the harness owns, and reopens it as after a clean shutdown. The fault suites need a harness that can
+//! also inject crashes and disk faults.
 
 mod faults;
 mod log;

@@ -1,4 +1,4 @@
-//! A log engine against the simplest model of it: a map per group.
+//! Model-based test of a log engine. The model is one map per group.
 
 use std::collections::BTreeMap;
 
@@ -8,14 +8,14 @@ use eunoe_types::GroupId;
 use super::log::{LogHarness, completion, record};
 use crate::{GroupLog, LogEngine, LogRecord};
 
-/// One call, in terms that always make a legal one.
+/// One log call, with relative arguments so that every value is a legal call.
 #[derive(Clone, Debug)]
 pub enum LogStep {
-    /// Append so many records of so many bytes.
+    /// Append records: group, number of records, bytes per record.
     Append(u8, u8, u16),
-    /// Drop so many records from the end; `None` drops all.
+    /// Drop this many records from the end; `None` drops all.
     Truncate(u8, Option<u8>),
-    /// Purge up to so many before the end, or beyond it.
+    /// Purge up to this offset from the last index. A positive offset purges beyond the end.
     Purge(u8, i8),
     /// Save a vote.
     Vote(u8, u8),
@@ -23,7 +23,7 @@ pub enum LogStep {
     Committed(u8, u8),
     /// Read back a range and compare.
     Read(u8, u8, u8, u16),
-    /// End in an orderly way and open again.
+    /// Close the log cleanly and reopen it.
     Reopen,
 }
 
@@ -91,7 +91,7 @@ pub fn check_log_steps<H: LogHarness>(harness: &mut H, steps: &[LogStep]) {
     }
     let log = harness.reopen(log);
     for (group, model) in &models {
-        let all = log.read(*group, 0, u64::MAX, usize::MAX).expect("it reads");
+        let all = log.read(*group, 0, u64::MAX, usize::MAX).expect("read succeeds");
         assert_eq!(
             all,
             model.read(0, u64::MAX, usize::MAX),
@@ -113,7 +113,7 @@ fn run<L: LogEngine>(log: &L, models: &mut BTreeMap<GroupId, Model>, step: &LogS
     let group = GroupId(u32::from(*group));
     let model = models.entry(group).or_default();
     let next = model.next();
-    // Completions are checked elsewhere; here calls overlap.
+    // Completions are checked elsewhere. This test does not wait for them, so calls overlap.
     let (done, _completed) = completion();
     let done: crate::Completion = Box::new(move |result| {
         result.expect("every step is legal");
@@ -156,7 +156,7 @@ fn run<L: LogEngine>(log: &L, models: &mut BTreeMap<GroupId, Model>, step: &LogS
         LogStep::Read(_, back, count, bytes_max) => {
             let from = next.saturating_sub(u64::from(*back));
             let (to, bytes_max) = (from + u64::from(*count), usize::from(*bytes_max));
-            let read = log.read(group, from, to, bytes_max).expect("it reads");
+            let read = log.read(group, from, to, bytes_max).expect("read succeeds");
             assert_eq!(read, model.read(from, to, bytes_max), "{step:?}");
         }
         LogStep::Reopen => {}

@@ -1,4 +1,4 @@
-//! The suite of state engines.
+//! Conformance suite for state engines.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::path::Path;
@@ -9,19 +9,19 @@ use eunoe_types::GroupId;
 
 use crate::{StateEngine, StateFactory, snapshot};
 
-/// A place in which the states of a node live.
+/// Provides the storage for the state stores of one node.
 pub trait StateHarness {
     /// The factory under test.
     type Factory: StateFactory;
 
-    /// A factory over an empty place.
+    /// Creates a factory over empty storage.
     fn create(&mut self) -> Self::Factory;
 
-    /// Ends the factory, whose engines are closed, in an orderly way, and begins it again.
+    /// Closes the factory cleanly and reopens it. Its engines must already be closed.
     fn reopen(&mut self, factory: Self::Factory) -> Self::Factory;
 }
 
-/// Checks every promise of [`StateEngine`] and [`StateFactory`] that needs no fault.
+/// Checks every guarantee of [`StateEngine`] and [`StateFactory`] that can be tested without fault injection.
 pub fn state_suite<H: StateHarness>(harness: &mut H) {
     a_commit_is_seen_whole(harness);
     a_view_does_not_move(harness);
@@ -35,7 +35,7 @@ pub fn state_suite<H: StateHarness>(harness: &mut H) {
     groups_are_apart(harness);
 }
 
-/// Copies that are made while others commit.
+/// Number of checkpoints taken while another thread commits.
 const COPIES: u32 = 4;
 
 pub(super) const A: GroupId = GroupId(1);
@@ -55,7 +55,7 @@ pub(super) fn everything(view: &impl StateView) -> Vec<String> {
         rows_max: usize::MAX,
         bytes_max: usize::MAX,
     };
-    let rows = view.scan(&range).expect("it reads");
+    let rows = view.scan(&range).expect("read succeeds");
     let text = |bytes: Vec<u8>| String::from_utf8(bytes).expect("the suite writes text");
     rows.into_iter()
         .map(|(key, value)| format!("{}={}", text(key), text(value)))
@@ -64,48 +64,50 @@ pub(super) fn everything(view: &impl StateView) -> Vec<String> {
 
 fn a_commit_is_seen_whole<H: StateHarness>(harness: &mut H) {
     let factory = harness.create();
-    let engine = factory.open(A).expect("it opens");
-    assert_eq!(engine.applied().expect("it reads"), None);
+    let engine = factory.open(A).expect("open succeeds");
+    assert_eq!(engine.applied().expect("read succeeds"), None);
     engine
         .commit(put(&[("a", "1"), ("b", "2")]), b"7")
-        .expect("it commits");
+        .expect("commit succeeds");
     let mut changes = put(&[("b", "3"), ("c", "")]);
     changes.insert(b"a".to_vec(), None);
-    engine.commit(changes, b"8").expect("it commits");
+    engine.commit(changes, b"8").expect("commit succeeds");
     assert_eq!(everything(&engine.view()), ["b=3", "c="]);
-    assert_eq!(engine.view().get(b"a").expect("it reads"), None);
-    assert_eq!(engine.view().get(b"c").expect("it reads"), Some(Vec::new()));
-    assert_eq!(engine.applied().expect("it reads"), Some(b"8".to_vec()));
+    assert_eq!(engine.view().get(b"a").expect("read succeeds"), None);
+    assert_eq!(engine.view().get(b"c").expect("read succeeds"), Some(Vec::new()));
+    assert_eq!(engine.applied().expect("read succeeds"), Some(b"8".to_vec()));
     engine
         .commit(Changes::new(), b"9")
-        .expect("a commit may move the position only");
-    assert_eq!(engine.applied().expect("it reads"), Some(b"9".to_vec()));
+        .expect("a commit may change only the applied position");
+    assert_eq!(engine.applied().expect("read succeeds"), Some(b"9".to_vec()));
 }
 
 fn a_view_does_not_move<H: StateHarness>(harness: &mut H) {
     let factory = harness.create();
-    let engine = factory.open(A).expect("it opens");
-    engine.commit(put(&[("a", "old")]), b"1").expect("it commits");
+    let engine = factory.open(A).expect("open succeeds");
+    engine
+        .commit(put(&[("a", "old")]), b"1")
+        .expect("commit succeeds");
     let view = engine.view();
     engine
         .commit(put(&[("a", "new"), ("b", "new")]), b"2")
-        .expect("it commits");
-    engine.flush().expect("it flushes");
+        .expect("commit succeeds");
+    engine.flush().expect("flush succeeds");
     assert_eq!(everything(&view), ["a=old"]);
-    assert_eq!(view.get(b"b").expect("it reads"), None);
+    assert_eq!(view.get(b"b").expect("read succeeds"), None);
     assert_eq!(everything(&engine.view()), ["a=new", "b=new"]);
 }
 
 fn scans_are_ordered_and_bounded<H: StateHarness>(harness: &mut H) {
     let factory = harness.create();
-    let engine = factory.open(A).expect("it opens");
+    let engine = factory.open(A).expect("open succeeds");
     engine
         .commit(put(&[("a", "1111"), ("b", "2222"), ("ba", "3333")]), b"1")
-        .expect("it commits");
-    engine.flush().expect("it flushes");
+        .expect("commit succeeds");
+    engine.flush().expect("flush succeeds");
     engine
         .commit(put(&[("c", "4444"), ("d", "5555")]), b"2")
-        .expect("it commits");
+        .expect("commit succeeds");
     let view = engine.view();
     let scan = |from: &str, to: &str, backward, rows_max, bytes_max| -> String {
         let range = ScanRange {
@@ -115,7 +117,7 @@ fn scans_are_ordered_and_bounded<H: StateHarness>(harness: &mut H) {
             rows_max,
             bytes_max,
         };
-        let rows = view.scan(&range).expect("it reads");
+        let rows = view.scan(&range).expect("read succeeds");
         rows.into_iter()
             .map(|(key, _)| String::from_utf8(key).expect("text") + " ")
             .collect()
@@ -126,31 +128,36 @@ fn scans_are_ordered_and_bounded<H: StateHarness>(harness: &mut H) {
     assert_eq!(
         scan("b", "c", false, many, many),
         "b ba ",
-        "the end is not in the range"
+        "the upper bound is exclusive"
     );
     assert_eq!(
         scan("b", "c", true, many, many),
         "ba b ",
-        "nor from the other side"
+        "also in a backward scan"
     );
-    assert_eq!(scan("aa", "bb", true, many, many), "ba b ", "ends need not exist");
+    assert_eq!(
+        scan("aa", "bb", true, many, many),
+        "ba b ",
+        "bounds need not be existing keys"
+    );
     assert_eq!(scan("a", "z", true, 2, many), "d c ");
     assert_eq!(scan("a", "z", false, 0, many), "");
     assert_eq!(scan("a", "z", false, many, 0), "a ", "one row always fits");
     assert_eq!(
         scan("a", "z", false, many, 5),
         "a b ",
-        "it stops after the row that crosses"
+        "the scan stops after the row that exceeds the limit"
     );
     assert_eq!(scan("a", "z", false, many, 8), "a b ");
     assert_eq!(scan("d", "a", false, many, many), "", "an empty range");
     assert_eq!(scan("e", "z", true, many, many), "");
 }
 
-/// Rows come and go in front of others, and whoever looked before sees what there was then.
+/// Rows are inserted and deleted at the start of a table. Scans find them, and older views still see their
+/// own state.
 fn rows_are_found_wherever_others_were<H: StateHarness>(harness: &mut H) {
     let factory = harness.create();
-    let engine = factory.open(A).expect("it opens");
+    let engine = factory.open(A).expect("open succeeds");
     let mut present = BTreeMap::new();
     let mut views = VecDeque::new();
     let mut random = 1_u32;
@@ -162,7 +169,7 @@ fn rows_are_found_wherever_others_were<H: StateHarness>(harness: &mut H) {
         let mut changes = Changes::new();
         for _ in 0..=next(3) {
             let key = vec![b'a' + next(3) as u8, b'a' + next(12) as u8];
-            // Mostly the first ones go, as in a queue.
+            // Mostly delete the first row, as a queue does.
             match next(3) {
                 0 => changes.insert(key, Some(vec![b'v'])),
                 _ => present
@@ -178,7 +185,9 @@ fn rows_are_found_wherever_others_were<H: StateHarness>(harness: &mut H) {
                 None => present.remove(key),
             };
         }
-        engine.commit(changes, &step.to_be_bytes()).expect("it commits");
+        engine
+            .commit(changes, &step.to_be_bytes())
+            .expect("commit succeeds");
         views.push_back((engine.view(), present.clone()));
         if views.len() > 4 {
             views.pop_front();
@@ -193,7 +202,7 @@ fn rows_are_found_wherever_others_were<H: StateHarness>(harness: &mut H) {
             rows_max: 1 + next(4) as usize,
             bytes_max: usize::MAX,
         };
-        let found = view.scan(&range).expect("it reads");
+        let found = view.scan(&range).expect("read succeeds");
         let wanted = seen
             .iter()
             .filter(|(key, _)| key[..] >= *from && key[..] < to[..]);
@@ -208,56 +217,62 @@ fn rows_are_found_wherever_others_were<H: StateHarness>(harness: &mut H) {
 
 fn the_stores_own_keys_are_out_of_reach<H: StateHarness>(harness: &mut H) {
     let factory = harness.create();
-    let engine = factory.open(A).expect("it opens");
-    engine.commit(put(&[("a", "1")]), b"1").expect("it commits");
+    let engine = factory.open(A).expect("open succeeds");
+    engine.commit(put(&[("a", "1")]), b"1").expect("commit succeeds");
     assert_eq!(everything(&engine.view()), ["a=1"]);
     for key in ["\0applied", "\0", ""] {
         assert!(engine.commit(put(&[("b", "2"), (key, "x")]), b"2").is_err());
     }
     assert_eq!(everything(&engine.view()), ["a=1"]);
-    assert_eq!(engine.applied().expect("it reads"), Some(b"1".to_vec()));
+    assert_eq!(engine.applied().expect("read succeeds"), Some(b"1".to_vec()));
 }
 
 fn flushed_state_survives<H: StateHarness>(harness: &mut H) {
     let factory = harness.create();
-    let engine = factory.open(A).expect("it opens");
-    engine.commit(put(&[("a", "1")]), b"1").expect("it commits");
-    engine.flush().expect("it flushes");
+    let engine = factory.open(A).expect("open succeeds");
+    engine.commit(put(&[("a", "1")]), b"1").expect("commit succeeds");
+    engine.flush().expect("flush succeeds");
     assert!(engine.disk_bytes() > 0);
     drop(engine);
     let factory = harness.reopen(factory);
-    let engine = factory.open(A).expect("it opens");
+    let engine = factory.open(A).expect("open succeeds");
     assert_eq!(everything(&engine.view()), ["a=1"]);
-    assert_eq!(engine.applied().expect("it reads"), Some(b"1".to_vec()));
+    assert_eq!(engine.applied().expect("read succeeds"), Some(b"1".to_vec()));
 }
 
 fn a_snapshot_is_the_state<H: StateHarness>(harness: &mut H) {
     let factory = harness.create();
-    let engine = factory.open(A).expect("it opens");
-    engine.commit(put(&[("a", "1")]), b"1").expect("it commits");
-    let built = snapshot::build(&engine, &factory.snapshot_dir(A), "1", b"meta").expect("it builds");
-    engine.commit(put(&[("a", "later")]), b"2").expect("it commits");
-    built.verify().expect("it is whole");
-    let found = snapshot::list(&factory.snapshot_dir(A)).expect("it lists");
+    let engine = factory.open(A).expect("open succeeds");
+    engine.commit(put(&[("a", "1")]), b"1").expect("commit succeeds");
+    let built = snapshot::build(&engine, &factory.snapshot_dir(A), "1", b"meta").expect("build succeeds");
+    engine
+        .commit(put(&[("a", "later")]), b"2")
+        .expect("commit succeeds");
+    built.verify().expect("the snapshot is intact");
+    let found = snapshot::list(&factory.snapshot_dir(A)).expect("list succeeds");
     assert_eq!(
         found.iter().map(|found| found.meta()).collect::<Vec<_>>(),
         [b"meta"]
     );
     let engine = factory
         .replace(A, engine, &built.state_dir())
-        .expect("it replaces");
-    assert_eq!(everything(&engine.view()), ["a=1"], "back to the snapshot");
-    assert_eq!(engine.applied().expect("it reads"), Some(b"1".to_vec()));
+        .expect("replace succeeds");
+    assert_eq!(
+        everything(&engine.view()),
+        ["a=1"],
+        "the state is reset to the snapshot"
+    );
+    assert_eq!(engine.applied().expect("read succeeds"), Some(b"1".to_vec()));
 }
 
 fn a_copy_is_of_the_position_that_it_says<H: StateHarness>(harness: &mut H) {
     let factory = harness.create();
-    let engine = factory.open(A).expect("it opens");
+    let engine = factory.open(A).expect("open succeeds");
     let commit = |at: u32| {
         let at = at.to_string();
         engine
             .commit(put(&[("a", &at)]), at.as_bytes())
-            .expect("it commits");
+            .expect("commit succeeds");
     };
     commit(0);
     let (copies, done) = (AtomicU32::new(0), |copies: u32| copies == COPIES);
@@ -267,18 +282,24 @@ fn a_copy_is_of_the_position_that_it_says<H: StateHarness>(harness: &mut H) {
                 commit(*at);
                 done(copies.load(Ordering::Relaxed))
             });
-            assert!(last > Some(COPIES), "it commits beside the copies");
+            assert!(
+                last > Some(COPIES),
+                "commits run concurrently with the checkpoints"
+            );
         });
         for copy in 1..=COPIES {
             let dir = factory.snapshot_dir(B);
             let built = snapshot::build_with(&dir, &copy.to_string(), |into| engine.checkpoint(into));
-            let (built, other) = (built.expect("it builds"), factory.open(B).expect("it opens"));
+            let (built, other) = (
+                built.expect("build succeeds"),
+                factory.open(B).expect("open succeeds"),
+            );
             let said = String::from_utf8(built.meta().to_vec()).expect("the suite writes text");
             let other = factory
                 .replace(B, other, &built.state_dir())
-                .expect("it replaces");
+                .expect("replace succeeds");
             assert_eq!(everything(&other.view()), [format!("a={said}")]);
-            assert_eq!(other.applied().expect("it reads"), Some(said.into_bytes()));
+            assert_eq!(other.applied().expect("read succeeds"), Some(said.into_bytes()));
             copies.store(copy, Ordering::Relaxed);
         }
     });
@@ -287,43 +308,47 @@ fn a_copy_is_of_the_position_that_it_says<H: StateHarness>(harness: &mut H) {
 fn a_replaced_state_is_the_snapshot<H: StateHarness>(harness: &mut H) {
     let factory = harness.create();
     let (source, target) = (
-        factory.open(A).expect("it opens"),
-        factory.open(B).expect("it opens"),
+        factory.open(A).expect("open succeeds"),
+        factory.open(B).expect("open succeeds"),
     );
     source
         .commit(put(&[("a", "1"), ("b", "2")]), b"5")
-        .expect("it commits");
-    target.commit(put(&[("x", "9")]), b"3").expect("it commits");
-    let built = snapshot::build(&source, &factory.snapshot_dir(B), "1", b"").expect("it builds");
+        .expect("commit succeeds");
+    target.commit(put(&[("x", "9")]), b"3").expect("commit succeeds");
+    let built = snapshot::build(&source, &factory.snapshot_dir(B), "1", b"").expect("build succeeds");
     let target = factory
         .replace(B, target, &built.state_dir())
-        .expect("it replaces");
+        .expect("replace succeeds");
     assert!(!Path::exists(&built.state_dir()), "the snapshot is consumed");
     target
         .commit(put(&[("c", "3")]), b"6")
-        .expect("the new state goes on");
-    target.flush().expect("it flushes");
+        .expect("the new state accepts commits");
+    target.flush().expect("flush succeeds");
     drop((source, target));
     let factory = harness.reopen(factory);
-    let target = factory.open(B).expect("it opens");
+    let target = factory.open(B).expect("open succeeds");
     assert_eq!(everything(&target.view()), ["a=1", "b=2", "c=3"]);
-    assert_eq!(target.applied().expect("it reads"), Some(b"6".to_vec()));
+    assert_eq!(target.applied().expect("read succeeds"), Some(b"6".to_vec()));
 }
 
 fn groups_are_apart<H: StateHarness>(harness: &mut H) {
     let factory = harness.create();
     let (first, second) = (
-        factory.open(A).expect("it opens"),
-        factory.open(B).expect("it opens"),
+        factory.open(A).expect("open succeeds"),
+        factory.open(B).expect("open succeeds"),
     );
-    first.commit(put(&[("a", "first")]), b"1").expect("it commits");
-    second.commit(put(&[("a", "second")]), b"2").expect("it commits");
-    second.flush().expect("it flushes");
+    first
+        .commit(put(&[("a", "first")]), b"1")
+        .expect("commit succeeds");
+    second
+        .commit(put(&[("a", "second")]), b"2")
+        .expect("commit succeeds");
+    second.flush().expect("flush succeeds");
     drop(first);
-    factory.remove(A).expect("it removes");
-    factory.remove(A).expect("what is gone is gone");
+    factory.remove(A).expect("remove succeeds");
+    factory.remove(A).expect("remove is idempotent");
     assert_eq!(everything(&second.view()), ["a=second"]);
-    let first = factory.open(A).expect("it opens anew");
+    let first = factory.open(A).expect("reopen succeeds");
     assert!(everything(&first.view()).is_empty());
-    assert_eq!(first.applied().expect("it reads"), None);
+    assert_eq!(first.applied().expect("read succeeds"), None);
 }

@@ -1,4 +1,4 @@
-//! The log's twin.
+//! The in-memory log engine.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::io;
@@ -26,7 +26,7 @@ enum Change {
     Purge(u64, Bytes),
     Vote(Bytes),
     Committed(Bytes),
-    /// There are no files: it only waits for its turn.
+    /// There are no files to rotate, so this only completes in order.
     Renew,
 }
 
@@ -74,7 +74,7 @@ struct Pending {
     group: GroupId,
     change: Change,
     done: Option<Completion>,
-    /// A sync lied about it: the caller takes it for durable.
+    /// A lost sync reported success for this call, so the caller considers it durable.
     told: bool,
 }
 
@@ -83,7 +83,7 @@ struct Disk {
     durable: BTreeMap<GroupId, Group>,
     called: BTreeMap<GroupId, Group>,
     pending: VecDeque<Pending>,
-    /// Completions to be called in order, by one caller at a time, without the lock.
+    /// Completions to run in order, by one thread at a time, without the lock.
     ready: VecDeque<(Completion, bool)>,
     completing: bool,
     held: bool,
@@ -95,7 +95,7 @@ struct Disk {
     syncs: u64,
 }
 
-/// A log in memory. As long as nothing else is ordered, each call is synced and completed before it returns.
+/// An in-memory log. By default each call is synced and completed before it returns.
 #[derive(Clone)]
 pub struct MemLog {
     disk: Arc<Mutex<Disk>>,
@@ -113,18 +113,20 @@ impl MemLog {
         Self { disk: Arc::default() }
     }
 
-    /// From now on calls wait, readable and not durable, until [`MemLog::sync`] or [`MemLog::release`].
+    /// Holds back later calls: they are readable but not durable until [`MemLog::sync`] or
+    /// [`MemLog::release`].
     pub fn hold(&self) {
         self.lock().held = true;
     }
 
-    /// Syncs all that waits, and from now on each call at once.
+    /// Syncs all waiting calls, and syncs each later call immediately.
     pub fn release(&self) {
         self.lock().held = false;
         self.sync(usize::MAX);
     }
 
-    /// Makes the first `count` waiting calls durable and completes them, saved committed positions counted too.
+    /// Makes the first `count` waiting calls durable and completes them. Saving a committed position counts
+    /// as a call.
     pub fn sync(&self, count: usize) {
         let mut disk = self.lock();
         disk.sync(count);
@@ -132,35 +134,36 @@ impl MemLog {
         self.complete();
     }
 
-    /// Calls that wait, saved committed positions counted too.
+    /// Returns the number of waiting calls, including saved committed positions.
     pub fn waiting(&self) -> usize {
         self.lock().pending.iter().filter(|pending| !pending.told).count()
     }
 
-    /// Syncs made so far.
+    /// Returns the number of syncs so far.
     pub fn syncs(&self) -> u64 {
         self.lock().syncs
     }
 
-    /// Lets the next sync fail, and with it, as the contract says, every write after it.
+    /// Makes the next sync fail and, as the contract requires, every write after it.
     pub fn fail_next_sync(&self) {
         self.lock().sync_fails = true;
     }
 
-    /// Lets syncs report success and make nothing durable, as disks do that ignore a flush, or no more: the next
-    /// sync that does not lie makes durable what the others did not. It breaks the contract: a test that does not
-    /// notice after a crash tests nothing.
+    /// Sets whether syncs report success without making anything durable, like a disk that ignores flushes.
+    /// The next real sync also persists the writes of the lost ones. This breaks the contract, so a test that
+    /// does not detect it after a crash is ineffective.
     pub fn lose_syncs(&self, lose: bool) {
         self.lock().syncs_lie = lose;
     }
 
-    /// Lets reads fail, or not.
+    /// Sets whether reads fail.
     pub fn fail_reads(&self, fail: bool) {
         self.lock().reads_fail = fail;
     }
 
-    /// Crashes and reopens: of the calls that were not durable the first `kept` survive, as when the last batch
-    /// is torn; those that a sync lied about are counted. This handle and its clones are dead.
+    /// Simulates a crash and reopens the log. The first `kept` calls that were not durable survive, as with a
+    /// torn last batch. Calls whose sync was lost count as not durable. This handle and its clones become
+    /// unusable.
     pub fn crash(&self, kept: usize) -> Self {
         let mut disk = self.lock();
         disk.dead = true;
@@ -168,7 +171,7 @@ impl MemLog {
         let mut durable = std::mem::take(&mut disk.durable);
         for pending in disk.pending.drain(..).take(kept) {
             let applied = durable.entry(pending.group).or_default().apply(&pending.change);
-            applied.expect("it was applied to the callers' view, of which this is a prefix");
+            applied.expect("this is a prefix of the changes already applied to the callers' view");
         }
         disk.pending.clear();
         let called = durable.clone();
@@ -192,7 +195,7 @@ impl MemLog {
         }
         disk.failed |= disk.called.entry(group).or_default().apply(&change).is_err();
         if disk.failed {
-            // It never reaches the disk, as in the production log.
+            // The change never reaches the disk, as in the production log.
             disk.ready.extend(done.map(|done| (done, false)));
         } else {
             let syncs = done.is_some() && !disk.held;
@@ -210,7 +213,7 @@ impl MemLog {
         self.complete();
     }
 
-    /// Calls what is ready. A completion that makes calls of its own only adds to the queue.
+    /// Runs the ready completions. A completion that calls the log again only adds to the queue.
     fn complete(&self) {
         let mut disk = self.lock();
         if std::mem::replace(&mut disk.completing, true) {
@@ -234,7 +237,7 @@ impl Disk {
         self.failed |= std::mem::take(&mut self.sync_fails);
         self.syncs += 1;
         if self.failed {
-            // The changes stay: whether they survive is for the crash to say.
+            // Keep the changes: `crash` decides whether they survive.
             self.ready.extend(
                 self.pending
                     .iter_mut()
@@ -256,12 +259,13 @@ impl Disk {
                 .entry(pending.group)
                 .or_default()
                 .apply(&pending.change);
-            applied.expect("it was applied to the callers' view, of which this is a prefix");
+            applied.expect("this is a prefix of the changes already applied to the callers' view");
             self.ready.extend(pending.done.map(|done| (done, true)));
         }
     }
 
-    /// The end of the first `count` calls that wait, and of those before them that a sync lied about.
+    /// Returns the queue position after the first `count` waiting calls and any earlier calls whose sync was
+    /// lost.
     fn nth_waiting(&self, count: usize) -> usize {
         let waiting = self.pending.iter().enumerate().filter(|(_, it)| !it.told);
         waiting.map(|(at, _)| at).nth(count).unwrap_or(self.pending.len())
@@ -315,7 +319,7 @@ impl LogEngine for MemLog {
         if disk.reads_fail || disk.dead {
             return Err(Fault::io(
                 "read the log",
-                io::Error::other("the disk does not answer"),
+                io::Error::other("the disk is not responding"),
             ));
         }
         let mut bytes = 0usize;

@@ -1,4 +1,4 @@
-//! The twins pass the suites of the engines, with torn writes, lost syncs and I/O errors.
+//! Runs the conformance suites on the in-memory engines, with torn writes, lost syncs and I/O errors.
 
 use std::panic::catch_unwind;
 use std::sync::mpsc::sync_channel;
@@ -17,7 +17,7 @@ use crate::{LogEngine, LogRecord, StateEngine, StateFactory};
 
 const A: GroupId = GroupId(1);
 
-/// Makes logs; of what was not durable `kept` calls survive a crash.
+/// A log harness in which `kept` non-durable calls survive a crash.
 struct Logs {
     kept: usize,
     syncs_are_lost: bool,
@@ -49,7 +49,7 @@ impl LogFaults for Logs {
     }
 }
 
-/// Makes states; of what was not flushed `kept` commits survive a crash.
+/// A state harness in which `kept` unflushed commits survive a crash.
 struct States {
     root: tempfile::TempDir,
     kept: usize,
@@ -124,9 +124,9 @@ fn the_suites_notice_lost_syncs() {
             syncs_are_lost: true,
         })
     });
-    assert!(log.is_err(), "a log on a disk that lies was accepted");
+    assert!(log.is_err(), "the suite accepted a log that loses syncs");
     let state = catch_unwind(|| state_fault_suite(&mut states(0, true)));
-    assert!(state.is_err(), "a state on a disk that lies was accepted");
+    assert!(state.is_err(), "the suite accepted a state that loses flushes");
 }
 
 #[test]
@@ -141,13 +141,20 @@ fn calls_wait_while_they_are_held_and_a_crash_keeps_any_prefix() {
             let done = Box::new(move |result: std::io::Result<()>| sender.send(result.is_ok()).unwrap());
             log.append(A, vec![LogRecord { index, data }], done);
         }
-        assert_eq!(log.group(A).last, Some(3), "what waits can be read");
+        assert_eq!(log.group(A).last, Some(3), "waiting records are readable");
         assert_eq!((log.waiting(), completed.try_iter().count()), (3, 0));
         let after = log.crash(kept);
         assert_eq!(after.group(A).last, (kept > 0).then_some(kept as u64));
-        assert!(log.read(A, 0, 9, 100).is_err(), "the handle from before is dead");
+        assert!(
+            log.read(A, 0, 9, 100).is_err(),
+            "the pre-crash handle is unusable"
+        );
         log.release();
-        assert_eq!(completed.try_iter().count(), 0, "and completes nothing");
+        assert_eq!(
+            completed.try_iter().count(),
+            0,
+            "the pre-crash handle completes nothing"
+        );
     }
 }
 
@@ -166,7 +173,7 @@ fn a_renewal_is_done_when_the_purges_before_it_are() {
     assert_eq!(log.crash(0).group(A).first, Some(3));
 }
 
-/// Appends records that nobody waits for.
+/// Appends records without waiting for their completion.
 fn append(log: &MemLog, indexes: std::ops::RangeInclusive<u64>) {
     for index in indexes {
         let data = Bytes::from_static(b"data");
@@ -216,11 +223,11 @@ fn syncs_lie_for_a_while_and_the_next_honest_one_makes_up_for_it() {
     let log = MemLog::new();
     log.lose_syncs(true);
     append(&log, 1..=2);
-    assert_eq!(log.waiting(), 0, "the callers take them for durable");
+    assert_eq!(log.waiting(), 0, "the callers consider them durable");
     log.hold();
     append(&log, 3..=4);
     log.sync(1);
-    assert_eq!(log.waiting(), 1, "a lie goes on where the last one ended");
+    assert_eq!(log.waiting(), 1, "a lost sync continues after the previous one");
     log.lose_syncs(false);
     log.sync(1);
     append(&log, 5..=5);
@@ -229,7 +236,11 @@ fn syncs_lie_for_a_while_and_the_next_honest_one_makes_up_for_it() {
     let lost = MemLog::new();
     lost.lose_syncs(true);
     append(&lost, 1..=2);
-    assert_eq!(lost.crash(1).group(A).last, Some(1), "a crash shows the lie");
+    assert_eq!(
+        lost.crash(1).group(A).last,
+        Some(1),
+        "a crash reveals the lost sync"
+    );
 }
 
 #[test]
@@ -270,7 +281,7 @@ fn what_was_opened_before_a_crash_shows_nothing_any_more() {
     assert!(view.get(b"key").is_err());
     assert!(
         engine.view().get(b"key").is_err(),
-        "an empty state would be a lie"
+        "a pre-crash engine must fail instead of appearing empty"
     );
     assert!(factory.open(A).unwrap().view().get(b"key").is_ok());
 }
@@ -297,11 +308,14 @@ fn after_a_failed_commit_the_state_refuses_to_go_on() {
     factory.fail_commits(false);
     assert!(engine.commit(Changes::new(), b"1").is_err());
     assert!(engine.flush().is_err());
-    assert!(other.commit(Changes::new(), b"1").is_ok(), "other groups go on");
+    assert!(
+        other.commit(Changes::new(), b"1").is_ok(),
+        "other groups are unaffected"
+    );
     factory.crash(0);
     assert!(
         engine.commit(Changes::new(), b"1").is_err(),
-        "a handle from before is dead"
+        "a pre-crash handle is unusable"
     );
     factory.open(A).unwrap().commit(Changes::new(), b"1").unwrap();
 }

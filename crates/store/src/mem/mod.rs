@@ -1,8 +1,9 @@
-//! In-memory twins of both engines, for tests and the simulator: no thread, no clock, no chance, and every
-//! fault a disk can have, on command.
+//! In-memory implementations of both engines, for tests and the simulator. They use no threads, clock or
+//! randomness, and can inject every kind of disk fault.
 //!
-//! A twin keeps what is durable apart from what was called, so that a crash can lose any part that the
-//! contract lets it lose. Handles from before a crash are dead: they fail, and their completions never come.
+//! Each engine tracks durable and pending writes separately, so that a crash can lose anything the contract
+//! allows it to lose. Handles from before a crash are unusable: their calls fail and their completions never
+//! run.
 
 mod log;
 mod state;

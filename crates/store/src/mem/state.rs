@@ -1,4 +1,4 @@
-//! The state stores' twin. Only snapshots touch the filesystem.
+//! The in-memory state engine. Only snapshots use the file system.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -23,14 +23,14 @@ struct Store {
     rows: Arc<Rows>,
     /// Commits after the last flush.
     unflushed: Vec<Changes>,
-    /// A write failed: until the node begins again nothing is written any more.
+    /// A write failed. All writes fail until the node restarts.
     failed: bool,
 }
 
 #[derive(Default)]
 struct Disk {
     stores: BTreeMap<GroupId, Store>,
-    /// Counts crashes: a handle of an earlier life is dead.
+    /// Number of crashes. A handle from an earlier generation is unusable.
     life: u64,
     commits_fail: bool,
     flushes_fail: bool,
@@ -52,7 +52,7 @@ pub struct MemState {
     life: u64,
 }
 
-/// A view: the rows as they were when it was opened.
+/// A view of the rows as they were when it was opened.
 pub struct MemView {
     disk: Arc<Mutex<Disk>>,
     rows: Arc<Rows>,
@@ -60,7 +60,7 @@ pub struct MemView {
 }
 
 fn refused(action: &'static str) -> Fault {
-    Fault::io(action, io::Error::other("the disk does not answer"))
+    Fault::io(action, io::Error::other("the disk is not responding"))
 }
 
 fn lock(disk: &Mutex<Disk>) -> MutexGuard<'_, Disk> {
@@ -78,7 +78,7 @@ fn apply(rows: &mut Arc<Rows>, changes: &Changes) {
 }
 
 impl MemStates {
-    /// Empty stores; snapshots go below `snapshot_root`.
+    /// Creates empty stores that keep their snapshots below `snapshot_root`.
     pub fn new(snapshot_root: PathBuf) -> Self {
         Self {
             disk: Arc::default(),
@@ -86,14 +86,14 @@ impl MemStates {
         }
     }
 
-    /// Crashes: of each group's commits after its last flush the first `kept` survive. Engines opened before, and
-    /// their views, are dead.
+    /// Simulates a crash. In each group the first `kept` commits after the last flush survive. Existing
+    /// engines and their views become unusable.
     pub fn crash(&self, kept: usize) {
         self.crash_keeping(|_, _| kept);
     }
 
-    /// Crashes as [`Self::crash`] does, with another part kept of each group: `kept` is told the group and how many
-    /// of its commits were not flushed, in the order of the groups' ids.
+    /// Like [`Self::crash`], but with a different number of surviving commits per group. `kept` is called in
+    /// order of group id, with the group and its number of unflushed commits.
     pub fn crash_keeping(&self, mut kept: impl FnMut(GroupId, usize) -> usize) {
         let mut disk = lock(&self.disk);
         disk.life += 1;
@@ -107,24 +107,24 @@ impl MemStates {
         }
     }
 
-    /// Lets commits fail, or not. A group of which one failed refuses all writes until the crash.
+    /// Sets whether commits fail. After a failed commit, the group rejects all writes until the next crash.
     pub fn fail_commits(&self, fail: bool) {
         lock(&self.disk).commits_fail = fail;
     }
 
-    /// Lets flushes, checkpoints and replacements fail, or not. A group of which a flush failed refuses all writes
-    /// until the crash.
+    /// Sets whether flushes, checkpoints and replacements fail. After a failed flush, the group rejects all
+    /// writes until the next crash.
     pub fn fail_flushes(&self, fail: bool) {
         lock(&self.disk).flushes_fail = fail;
     }
 
-    /// Lets flushes report success and make nothing durable, or no more. It breaks the contract: a test that does
-    /// not notice after a crash tests nothing.
+    /// Sets whether flushes report success without making anything durable. This breaks the contract, so a
+    /// test that does not detect it after a crash is ineffective.
     pub fn lose_flushes(&self, lose: bool) {
         lock(&self.disk).flushes_lie = lose;
     }
 
-    /// Lets reads fail, or not.
+    /// Sets whether reads fail.
     pub fn fail_reads(&self, fail: bool) {
         lock(&self.disk).reads_fail = fail;
     }
@@ -143,7 +143,7 @@ impl MemState {
         run(&mut disk)
     }
 
-    /// Writes, unless `fails` says that the disk does not, or did not before.
+    /// Runs a write, unless `fails` returns true or an earlier write failed.
     fn write(
         &self,
         action: &'static str,
@@ -213,7 +213,7 @@ impl StateEngine for MemState {
     fn view(&self) -> MemView {
         MemView {
             disk: self.disk.clone(),
-            // Of a dead engine there are none, and the view says so when it is read.
+            // An engine from before a crash has no rows. The view reports the fault when it is read.
             rows: self.rows().unwrap_or_default(),
             life: self.life,
         }
@@ -245,7 +245,7 @@ impl StateEngine for MemState {
     }
 
     fn checkpoint(&self, into: &Path) -> Result<Vec<u8>, Fault> {
-        // In this order: what is in the copy is durable.
+        // Read the rows before flushing, so that everything in the checkpoint is durable.
         let rows = self.rows()?;
         self.flush()?;
         let mut out = Encoder::new();
@@ -259,7 +259,7 @@ impl StateEngine for MemState {
     }
 
     fn rewrite(&self, _from: &[u8], _to: &[u8]) -> Result<(), Fault> {
-        // Nothing is kept of what was replaced but what was not flushed.
+        // Overwritten values remain only until the next flush.
         self.flush()
     }
 

@@ -16,13 +16,14 @@ use super::seek_bounds::Fronts;
 use crate::rows::{self, APPLIED_KEY, Room};
 use crate::{StateEngine, disk};
 
-/// Files of a database that is only read that are open at once: all of them would be opened, and looked at, before the first read.
+/// Limit on the open files of a read-only database. Without it RocksDB would open and inspect every file
+/// before the first read.
 const READ_ONLY_FILES: i32 = 64;
-/// What a row of a batch has beside key and value, at most: a tag and two lengths.
+/// Maximum overhead of a row in a write batch: a tag and two lengths.
 const RECORD_BYTES_MAX: usize = 11;
-/// What a batch has beside its rows, and room for the row of what is applied.
+/// Fixed overhead of a write batch, including space for the applied-position row.
 const BATCH_BYTES: usize = 64;
-/// What the names of RocksDB's tables end with.
+/// File name suffix of RocksDB's table files.
 const TABLE_SUFFIX: &str = ".sst";
 
 /// The state of one group in RocksDB.
@@ -33,14 +34,15 @@ pub struct RocksState {
     fronts: Fronts,
 }
 
-/// A RocksDB snapshot. It pins files: keep it short.
+/// A RocksDB snapshot. It pins files, so keep it short-lived.
 pub struct RocksView<'a> {
     group: GroupId,
     db: &'a DB,
     snapshot: SnapshotWithThreadMode<'a, DB>,
-    /// What every lookup reads with: the snapshot.
+    /// Read options for all lookups, bound to the snapshot.
     read: ReadOptions,
-    /// With how many commits it has seen. None of a database that is only checked.
+    /// The seek bounds, and the number of commits that this view includes. `None` for a database opened only
+    /// for checking.
     fronts: Option<(&'a Fronts, u64)>,
 }
 
@@ -57,7 +59,8 @@ impl RocksState {
         })
     }
 
-    /// A failed flush or compaction stops this node: RocksDB would go on taking commits into memory.
+    /// Fails if a flush or compaction has failed, which stops this node. RocksDB itself would keep accepting
+    /// commits into memory.
     fn check_background(&self) -> Result<(), Fault> {
         match self.number(properties::BACKGROUND_ERRORS) {
             Some(0) | None => Ok(()),
@@ -80,8 +83,8 @@ impl RocksState {
 
 impl Drop for RocksState {
     fn drop(&mut self) {
-        // Background threads must have ended before the database is freed (rust-rocksdb issue 767). This also
-        // flushes, so that an orderly restart replays nothing.
+        // Background threads must stop before the database is freed (rust-rocksdb issue 767). This also
+        // flushes, so that a clean restart replays nothing.
         self.db.cancel_all_background_work(true);
     }
 }
@@ -136,7 +139,7 @@ impl StateView for RocksView<'_> {
         } else {
             cursor.seek_to_first()
         }
-        // An iterator that failed looks as if it had ended.
+        // A failed iterator is indistinguishable from an exhausted one unless its status is checked.
         let failed = |error: rocksdb::Error| fault("scan", self.group, &error);
         if let Some((fronts, seen)) = fronts {
             cursor.status().map_err(failed)?;
@@ -162,7 +165,8 @@ impl StateEngine for RocksState {
     type View<'a> = RocksView<'a>;
 
     fn view(&self) -> RocksView<'_> {
-        // Before the snapshot is made: it has seen as many commits at least.
+        // Read the count before taking the snapshot, so that the snapshot includes at least that many
+        // commits.
         let seen = self.fronts.seen();
         RocksView::new(self.group, &self.db, Some((&self.fronts, seen)))
     }
@@ -203,7 +207,7 @@ impl StateEngine for RocksState {
 
     fn checkpoint(&self, into: &Path) -> Result<Vec<u8>, Fault> {
         self.check_background()?;
-        // It flushes first, and what is committed meanwhile is in it whole or not at all.
+        // RocksDB flushes first. A concurrent commit is included completely or not at all.
         let made = Checkpoint::new(&self.db).and_then(|checkpoint| checkpoint.create_checkpoint(into));
         let applied = made.and_then(|()| read_only(into)?.get(APPLIED_KEY));
         let applied = applied.map_err(|error| fault("checkpoint", self.group, &error))?;
@@ -213,13 +217,14 @@ impl StateEngine for RocksState {
     fn rewrite(&self, from: &[u8], to: &[u8]) -> Result<(), Fault> {
         self.flush()?;
         let mut how = CompactOptions::default();
-        // Also the files of the last level, where a compaction sees no reason to look; those that it wrote itself only if one may be among
-        // them that was written by another, which began while older values were in use.
+        // Include the bottommost level, which a compaction normally skips. Files that this compaction wrote
+        // itself are rewritten only if another compaction is running: it may have started while older values
+        // were in use, and its output may be among them.
         how.set_bottommost_level_compaction(match self.is_compacting()? {
             true => BottommostLevelCompaction::Force,
             false => BottommostLevelCompaction::ForceOptimized,
         });
-        // Others may go on meanwhile.
+        // Allow other compactions to run concurrently.
         how.set_exclusive_manual_compaction(false);
         self.db.compact_range_opt(Some(from), Some(to), &how);
         self.check_background()
@@ -227,7 +232,7 @@ impl StateEngine for RocksState {
 
     fn is_compacting(&self) -> Result<bool, Fault> {
         let running = self.db.property_int_value(properties::NUM_RUNNING_COMPACTIONS);
-        let running = running.map_err(|error| fault("look at", self.group, &error))?;
+        let running = running.map_err(|error| fault("inspect", self.group, &error))?;
         Ok(running != Some(0))
     }
 
@@ -248,7 +253,7 @@ impl StateEngine for RocksState {
     }
 }
 
-/// Opens a database to which nothing is written, not even that it was opened.
+/// Opens a database without writing anything to it, not even a record of the open.
 fn read_only(path: &Path) -> Result<DB, rocksdb::Error> {
     let mut options = Options::default();
     options.set_paranoid_checks(true);
@@ -256,8 +261,8 @@ fn read_only(path: &Path) -> Result<DB, rocksdb::Error> {
     DB::open_for_read_only(&options, path, false)
 }
 
-/// Reads every row of a database without writing, so that every block's checksum is checked, and then what the rows say:
-/// the number of rows, and the rules that they break, once for each row at which it is seen.
+/// Checks a database without writing. Reads every row to verify all block checksums, then checks the
+/// invariants. Returns the number of rows and the violated invariants, once for each offending row.
 pub(crate) fn check(group: GroupId, path: &Path) -> Result<(u64, Vec<Invariant>), Fault> {
     let as_fault = |error: rocksdb::Error| fault("check", group, &error);
     let db = read_only(path).map_err(as_fault)?;

@@ -16,7 +16,7 @@ const FORMAT: &[u8] = b"eunoe state 1\n";
 const FORMAT_BYTES_MAX: u64 = 64;
 const DOOMED: &str = "removed-";
 
-/// Opens the state of groups below one directory, sharing caches and limits.
+/// Opens the state stores of groups below one directory. They share caches and limits.
 pub struct RocksStates {
     root: PathBuf,
     options: Options,
@@ -24,7 +24,7 @@ pub struct RocksStates {
 }
 
 impl RocksStates {
-    /// Databases below `root`, which is created if need be.
+    /// Creates a factory for databases below `root`, creating the directory if necessary.
     pub fn new(root: &Path, options: &RocksOptions) -> Result<Self, Fault> {
         disk::create_dir(root)?;
         for path in disk::list(root)?
@@ -41,7 +41,7 @@ impl RocksStates {
         })
     }
 
-    /// Bytes in the block cache now.
+    /// Returns the current size of the block cache in bytes.
     pub fn cached_bytes(&self) -> usize {
         self.cache.get_usage()
     }
@@ -64,11 +64,11 @@ pub(crate) fn check_format(group_dir: &Path) -> Result<bool, Fault> {
     match disk::read_small(&path, FORMAT_BYTES_MAX)?.as_deref() {
         Some(FORMAT) => Ok(true),
         Some(_) => Err(Fault::broken(format!(
-            "{} names a format that this release does not know",
+            "{} names a format that this release does not support",
             path.display()
         ))),
         None if group_dir.join(STATE_DIR).exists() => Err(Fault::broken(format!(
-            "{} is missing beside a state",
+            "{} is missing although a state directory exists",
             path.display()
         ))),
         None => Ok(false),
@@ -100,7 +100,7 @@ impl StateFactory for RocksStates {
         self.group_dir(group).join("snapshots")
     }
 
-    /// The directory loses its name first: a crash must not leave half a state to be opened.
+    /// Renames the directory first, so that a crash cannot leave a partly deleted state that could be opened.
     fn remove(&self, group: GroupId) -> Result<(), Fault> {
         let dir = self.group_dir(group);
         if !dir.is_dir() {

@@ -1,11 +1,11 @@
-//! State in RocksDB, one database per group: no write-ahead log, one column family, the applied position in
-//! the same batch as the changes it covers.
+//! The RocksDB state engine. Each group has one database with one column family and no write-ahead log. The
+//! applied position is written in the same batch as the changes it covers.
 //!
-//! With one column family the memtables are flushed in the order in which they were filled, so that what a
-//! crash leaves is a prefix of the commits (with several, `atomic_flush` would be needed). The Raft log
-//! replays the rest. Values are ciphertext: nothing is compressed.
+//! With one column family, memtables are flushed in the order in which they were filled, so a crash leaves a
+//! prefix of the commits (several would require `atomic_flush`). The rest is replayed from the Raft log.
+//! Values are ciphertext, so compression is off.
 //!
-//! Only this module may name `rocksdb`.
+//! Only this module may use `rocksdb`.
 
 mod engine;
 mod factory;
@@ -22,7 +22,7 @@ pub(crate) use swap::is_unfinished as is_replacement_unfinished;
 
 use eunoe_types::{Fault, GroupId};
 
-/// RocksDB's messages name files and never content, so they may be shown.
+/// Converts a RocksDB error. Its messages contain file names but never content, so they are safe to show.
 fn fault(action: &str, group: GroupId, error: &rocksdb::Error) -> Fault {
     Fault::broken(format!("cannot {action} the state of group {group}: {error}"))
 }

@@ -1,4 +1,4 @@
-//! How the databases of a node share memory, files and disk bandwidth.
+//! Options for sharing memory, files and disk bandwidth among the databases of a node.
 
 use eunoe_types::Fault;
 use rocksdb::{
@@ -6,23 +6,24 @@ use rocksdb::{
 };
 use rustix::process::{Resource, getrlimit};
 
-/// Limits for all groups of a node together, unless it says "of one".
+/// Limits for all groups of a node together, unless a field is documented as per group.
 #[derive(Clone, Debug)]
 pub struct RocksOptions {
-    /// Bytes of the block cache; index and filter blocks are in it too.
+    /// Size of the block cache in bytes, including index and filter blocks.
     pub cache_bytes: usize,
-    /// Bytes of all memtables; beyond, the one that is written to is flushed. No less than 3 MiB for each group are taken.
+    /// Total size of all memtables in bytes. Above it, the memtable being written is flushed. The effective
+    /// value is at least 3 MiB per group.
     pub memtables_bytes: usize,
-    /// Bytes of one memtable of one group.
+    /// Size of a single memtable in bytes, per group.
     pub memtable_bytes: usize,
     /// Bytes per second that flushes and compactions may write.
     pub background_bytes_per_second: i64,
     /// Threads for flushes and compactions.
     pub background_threads: i32,
-    /// Groups that this node hosts, among which open files are shared. More groups may be opened; each then
-    /// has the same number of files.
+    /// Number of groups on this node, used to divide the open-file limit. More groups may be opened; each
+    /// gets the same number of files.
     pub groups: u32,
-    /// Open files; `None` takes half of what the process may open, at most 10,000.
+    /// Limit on open files. `None` uses half of the process limit, at most 10,000.
     pub open_files_max: Option<u32>,
 }
 
@@ -40,19 +41,21 @@ impl Default for RocksOptions {
     }
 }
 
-/// Threads that use different parts of the block cache do not wait for each other.
+/// Maximum number of block cache shards. Threads that use different shards do not contend.
 const CACHE_PARTS_MAX: usize = 64;
 const CACHE_PART_BYTES_MIN: usize = 4 << 20;
-/// A memtable takes more than a megabyte with its first rows: with little more than that for each, all would be flushed all the time.
+/// A memtable allocates more than a megabyte for its first rows. With little more than that per group, all
+/// memtables would be flushed constantly.
 const MEMTABLE_BYTES_PER_GROUP_MIN: usize = 3 << 20;
 const OPEN_FILES_PER_GROUP_MIN: u32 = 64;
-/// What is allowed for so long is written in one go, and the syncs of the log wait behind it.
+/// Refill period of the rate limiter. The allowance of one period is written in a burst, which delays the
+/// syncs of the Raft log.
 const RATE_LIMITER_REFILL_US: i64 = 5_000;
 const RATE_LIMITER_FAIRNESS: i32 = 10;
 
 impl RocksOptions {
-    /// The options that every database of a node is opened with: opening copies references to cache, write
-    /// buffer manager, rate limiter and threads, so that one value must serve all.
+    /// Builds the options for all databases of a node. Use the same value for each: opening a database copies
+    /// its references to the cache, write buffer manager, rate limiter and threads.
     pub(super) fn build(&self, cache: &Cache) -> Result<Options, Fault> {
         let mut options = Options::default();
         options.create_if_missing(true);
@@ -63,19 +66,21 @@ impl RocksOptions {
         Ok(options)
     }
 
-    /// Begins the threads that compact all databases of this process, with the priority of the thread that calls this. Without it they
-    /// have that of the one which opens the first database, as those that flush.
+    /// Starts the compaction threads for all databases of this process, with the priority of the calling
+    /// thread. Otherwise they inherit the priority of the thread that opens the first database, as the flush
+    /// threads do.
     pub fn begin_compactors(&self) -> Result<(), Fault> {
-        let mut threads =
-            Env::new().map_err(|error| Fault::broken(format!("RocksDB has no threads: {error}")))?;
-        // As many as databases that share so many threads compact with.
+        let mut threads = Env::new()
+            .map_err(|error| Fault::broken(format!("cannot access the RocksDB thread pool: {error}")))?;
+        // Start as many threads as RocksDB assigns to compaction for this number of background jobs.
         let flushes = (self.background_threads / 4).max(1);
         threads.set_low_priority_background_threads((self.background_threads - flushes).max(1));
         Ok(())
     }
 
     fn bound_memory(&self, options: &mut Options) {
-        // Memtables are charged to the cache's capacity apart: a flood of writes must not evict all blocks.
+        // Memtables are budgeted separately from the cache, so that a burst of writes cannot evict all
+        // blocks.
         let allow_stall = false;
         let bytes = self
             .memtables_bytes
@@ -84,7 +89,7 @@ impl RocksOptions {
         options.set_write_buffer_manager(&manager);
         options.set_write_buffer_size(self.memtable_bytes);
         options.set_max_write_buffer_number(4);
-        // Most lookups of a request id find nothing: the filter answers them before the skip list is searched.
+        // Most lookups of a request id miss. The bloom filter answers them without searching the skip list.
         options.set_memtable_prefix_bloom_ratio(0.02);
         options.set_memtable_whole_key_filtering(true);
     }
@@ -102,12 +107,13 @@ impl RocksOptions {
         options.set_stats_dump_period_sec(0);
         options.set_stats_persist_period_sec(0);
         options.set_max_manifest_file_size(16 << 20);
-        // Five groups would reserve 20 MB otherwise, more than all that a small realm has.
+        // By default five groups would preallocate 20 MB, more than all the data of a small realm.
         options.set_manifest_preallocation_size(64 << 10);
         Ok(())
     }
 
-    /// A part that has no room for the filter of a table reads and hashes half a megabyte again for each row that is looked up.
+    /// Creates the block cache. Shards have a minimum size: if a table's filter does not fit in its shard,
+    /// every lookup reads and hashes half a megabyte again.
     pub(super) fn cache(&self) -> Cache {
         let parts = (self.cache_bytes / CACHE_PART_BYTES_MIN).clamp(1, CACHE_PARTS_MAX);
         let mut options = LruCacheOptions::default();
@@ -125,13 +131,15 @@ impl RocksOptions {
         table.set_bloom_filter(10.0, false);
         table.set_optimize_filters_for_memory(true);
         table.set_format_version(6);
-        // A page of fifty small messages is a few blocks; keys share long prefixes, which blocks store once.
+        // A page of fifty small messages spans a few blocks. Keys share long prefixes, which a block stores
+        // once.
         table.set_block_size(8 << 10);
         options.set_block_based_table_factory(&table);
         options.set_compression_type(DBCompressionType::None);
         options.set_bottommost_compression_type(DBCompressionType::None);
         options.set_level_compaction_dynamic_level_bytes(true);
-        // Every new table overlaps all of the level below, which is written again each time: about as much should come as is there.
+        // Every new table overlaps the whole level below, which each compaction rewrites. Wait until the new
+        // data is about as large as that level.
         options.set_level_zero_file_num_compaction_trigger(8);
         options.set_target_file_size_base(32 << 20);
         options.set_max_bytes_for_level_base(128 << 20);

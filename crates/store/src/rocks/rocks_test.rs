@@ -1,4 +1,4 @@
-//! RocksDB passes the suites; groups are apart; a replacement is atomic over crashes.
+//! Tests of the RocksDB engine: conformance, isolation of groups, and crash atomicity of state replacement.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -21,7 +21,7 @@ use crate::{StateEngine, StateFactory, disk, snapshot};
 const A: GroupId = GroupId(1);
 const B: GroupId = GroupId(2);
 
-/// The states of one node after another, each in a directory of its own.
+/// Storage for successive runs of a node, each in its own directory.
 struct Place {
     root: tempfile::TempDir,
     lives: u32,
@@ -36,7 +36,7 @@ impl Place {
     }
 
     fn dir(&self) -> PathBuf {
-        self.root.path().join(format!("life-{}", self.lives))
+        self.root.path().join(format!("run-{}", self.lives))
     }
 
     fn states(&self) -> RocksStates {
@@ -62,13 +62,14 @@ impl StateHarness for Place {
     }
 }
 
-/// Where a group's database is while the disk is broken: flushes do not find its directory.
+/// Returns the path to which a group's database is moved to simulate a broken disk. Flushes then fail to find
+/// its directory.
 fn away(state: &Path) -> PathBuf {
     state.with_extension("away")
 }
 
 impl StateFaults for Place {
-    /// The files are copied while the database is open: what is only in memory is lost.
+    /// Copies the files while the database is open, so that data held only in memory is lost.
     fn crash(&mut self, factory: RocksStates, engines: Vec<RocksState>) -> RocksStates {
         for state in disk::list(&self.dir())
             .unwrap()
@@ -110,7 +111,7 @@ fn it_passes_the_suites() {
     state_fault_suite(&mut Place::new());
 }
 
-/// Every file below `dir`: path, content and time of the last change.
+/// Returns the path, content and modification time of every file below `dir`.
 fn files(dir: &Path) -> Vec<(PathBuf, Vec<u8>, SystemTime)> {
     let mut found = Vec::new();
     for path in disk::list(dir).unwrap() {
@@ -137,7 +138,7 @@ fn damage_in_a_snapshot_is_not_vouched_for_by_the_next_one() {
     let first = snapshot::build(&engine, &dir, "1", b"").unwrap();
     let is_table = |path: &PathBuf| disk::name(path).ends_with(".sst");
     let table = disk::list(&first.state_dir()).unwrap().into_iter().find(is_table);
-    // The next snapshot has the same file: it is written once, and read once for all of them.
+    // The next snapshot shares this file. It is immutable, so it is hashed only once for all snapshots.
     let table = table.unwrap();
     let mut bytes = fs::read(&table).unwrap();
     let middle = bytes.len() / 2;
@@ -187,7 +188,7 @@ fn a_removal_that_a_crash_cut_short_is_finished() {
     assert_eq!(states.open(A).unwrap().applied().unwrap(), None);
 }
 
-/// A group with an old state, and a snapshot of a newer one beside it.
+/// Creates a group with an old state and a snapshot of a newer state.
 fn group_and_snapshot() -> (Place, PathBuf) {
     let place = Place::new();
     let states = place.states();
@@ -204,7 +205,7 @@ fn group_and_snapshot() -> (Place, PathBuf) {
 fn a_crash_at_any_point_of_an_installation_leaves_the_old_state_or_the_new() {
     let (place, from) = group_and_snapshot();
     fs::remove_file(from.join("CURRENT")).unwrap();
-    assert_eq!(applied(&place.states(), A), "old", "half a copy counts nothing");
+    assert_eq!(applied(&place.states(), A), "old", "a partial copy is ignored");
     for steps_done in 0..=STEPS.len() {
         let (place, from) = group_and_snapshot();
         let group_dir = place.dir().join("group-1");
@@ -254,7 +255,7 @@ fn fsck_names_the_rules_that_whole_rows_break() {
     let engine = place.states().open(A).unwrap();
     let mut changes = a_conversation(&engine);
     engine.commit(changes.clone(), b"1").unwrap();
-    // Its head goes, which no command does.
+    // Delete the conversation's head row, which no command does.
     changes.retain(|key, _| key[0] == 0x11);
     changes.values_mut().for_each(|change| *change = None);
     engine.commit(changes, b"2").unwrap();
@@ -269,7 +270,7 @@ fn fsck_names_the_rules_that_whole_rows_break() {
     );
 }
 
-/// The rows of an empty conversation, as the machine of a data group writes them.
+/// Returns the rows that the data state machine writes for an empty conversation.
 fn a_conversation(engine: &RocksState) -> Changes {
     let create = Operation::Create(CreateConversation {
         id: ConversationId([1; 16]),

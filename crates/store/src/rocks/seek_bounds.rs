@@ -1,28 +1,28 @@
-//! Where the rows of a table begin.
+//! Seek lower bounds of tables.
 //!
-//! A queue loses its first rows all the time, and RocksDB steps over what was deleted until a compaction drops it. Whoever asked for the
-//! first row of a table would pay for all that were ever before it, again and again. So it is remembered below which key there is
-//! nothing.
+//! A table used as a queue constantly loses its first rows, and RocksDB iterates over the tombstones until a
+//! compaction drops them. Every scan for the first row would then pay for all the rows deleted before it. To
+//! avoid that, this module caches the key below which each table is empty.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use eunoe_core::Changes;
 
-/// The first keys of the tables of one database. A table is what begins with the same byte.
+/// The seek lower bounds of the tables of one database. A table is the set of keys with the same first byte.
 #[derive(Default)]
 pub(super) struct Fronts(Mutex<Known>);
 
 #[derive(Default)]
 struct Known {
-    /// Commits that have begun.
+    /// Number of commits started.
     begun: u64,
-    /// Commits that have ended.
+    /// Number of commits finished.
     ended: u64,
     tables: BTreeMap<u8, Front>,
 }
 
-/// Before `key` the table is empty, in every state that `since` or more commits had made.
+/// The table has no row before `key` in any state that includes at least `since` commits.
 struct Front {
     key: Vec<u8>,
     since: u64,
@@ -30,16 +30,18 @@ struct Front {
 
 impl Fronts {
     fn lock(&self) -> MutexGuard<'_, Known> {
-        // Each call leaves it whole.
+        // Every call leaves the state consistent, so poisoning can be ignored.
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// How many commits a view has seen at least. To be asked before it is taken.
+    /// Returns a lower bound on the number of commits that a new view includes. Call it before taking the
+    /// view.
     pub(super) fn seen(&self) -> u64 {
         self.lock().ended
     }
 
-    /// To be called before the changes are written: whoever sees them must find them.
+    /// Lowers the bounds for inserted rows. Call it before writing the changes, so that no view that includes
+    /// them skips them.
     pub(super) fn begin_commit(&self, changes: &Changes) {
         let mut known = self.lock();
         known.begun += 1;
@@ -53,27 +55,27 @@ impl Fronts {
         }
     }
 
-    /// To be called after them.
+    /// Marks the commit as finished. Call it after writing the changes.
     pub(super) fn end_commit(&self) {
         self.lock().ended += 1;
     }
 
-    /// Where a scan from `first` on may begin as well, if that is further on.
+    /// Returns a later key at which a scan from `first` can safely start, if one is known.
     pub(super) fn skip(&self, first: &[u8], seen: u64) -> Option<Vec<u8>> {
         let known = self.lock();
         let front = known.tables.get(first.first()?)?;
         (seen >= front.since && *first < front.key[..]).then(|| front.key.clone())
     }
 
-    /// A view that has seen so many has nothing from `first` up to `found`.
+    /// Records that a view which includes `commit_count` commits has no row from `first` up to `found`.
     pub(super) fn learn(&self, first: &[u8], found: &[u8], seen: u64) {
         let Some(table) = first.first() else { return };
-        // Rows of the next table say nothing of what comes into it before them.
+        // Cap the bound at the end of this table: inserts into the next table do not lower it.
         let next = [table.saturating_add(1)];
         let found = if next[0] > *table { found.min(&next) } else { found };
         let mut known = self.lock();
-        // Only of the newest state it is known what came after it: nothing. A commit that was under way when the view was taken has
-        // begun, too, so that neither number fits.
+        // Only the newest state is known to have no later inserts. A commit that was in progress when the
+        // view was taken has already been counted as started, so the counts do not match in that case either.
         if (known.begun, known.ended) != (seen, seen) {
             return;
         }
@@ -109,13 +111,13 @@ mod tests {
         assert_eq!(fronts.skip(&[7], seen), Some(vec![7, 50]));
         assert_eq!(fronts.skip(&[7, 50], seen), None);
         assert_eq!(fronts.skip(&[8], seen), None);
-        // What follows the last row of a table is another table.
+        // The row after the last row of a table belongs to another table.
         fronts.learn(&[1], &[7, 50], seen);
         assert_eq!(fronts.skip(&[1], seen), Some(vec![2]));
-        // One that began behind the front says nothing of what is between.
+        // A scan that started after the bound proves nothing about the keys in between.
         fronts.learn(&[7, 60], &[7, 70], seen);
         assert_eq!(fronts.skip(&[7], seen), Some(vec![7, 50]));
-        // A row before it is found, and one behind it, or one that is deleted, changes nothing.
+        // An insert before the bound lowers it. An insert after it, or a deletion, changes nothing.
         commit(&fronts, &[7, 40], None);
         commit(&fronts, &[7, 60], Some(Vec::new()));
         assert_eq!(fronts.skip(&[7], fronts.seen()), Some(vec![7, 50]));

@@ -1,7 +1,7 @@
-//! Putting a snapshot in the place of a group's state, atomic over crashes.
+//! Crash-atomic replacement of a group's state with a snapshot.
 //!
-//! One rename decides: once the snapshot stands beside the state as `state.new`, the new state has won and
-//! whoever opens the group finishes the rest; before, nothing happened. Every step may be repeated.
+//! The commit point is the rename of the snapshot to `state.new`. Before it, nothing has changed. After it,
+//! opening the group completes the remaining steps. Every step is idempotent.
 
 use std::path::{Path, PathBuf};
 
@@ -18,7 +18,7 @@ pub(super) struct Swap {
 
 pub(super) type Step = fn(&Swap) -> Result<(), Fault>;
 
-/// What is left to do after the deciding rename, in order.
+/// The steps after the commit point, in order.
 pub(super) const STEPS: [Step; 3] = [Swap::set_old_aside, Swap::put_new_in_place, Swap::remove_old];
 
 impl Swap {
@@ -32,7 +32,7 @@ impl Swap {
         }
     }
 
-    /// Decides for the snapshot in `from`, after making sure that all of it is durable.
+    /// Syncs the snapshot in `from`, then commits the replacement by renaming it.
     pub(super) fn decide(&self, from: &Path) -> Result<(), Fault> {
         for path in disk::list(from)? {
             disk::sync_file(&path)?;
@@ -41,7 +41,7 @@ impl Swap {
         disk::rename(from, &self.new)
     }
 
-    /// Finishes what was decided; does nothing if nothing was.
+    /// Completes a committed replacement, if there is one.
     pub(super) fn finish(&self) -> Result<(), Fault> {
         STEPS.iter().try_for_each(|step| step(self))
     }
@@ -68,7 +68,7 @@ impl Swap {
     }
 }
 
-/// Whether a replacement was decided in a group's directory and is not finished.
+/// Whether a group's directory contains a replacement that is committed but not finished.
 pub(crate) fn is_unfinished(group_dir: &Path) -> bool {
     let Swap { new, old, .. } = Swap::new(group_dir);
     new.is_dir() || old.is_dir()

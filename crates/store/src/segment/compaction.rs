@@ -1,9 +1,9 @@
-//! Carrying old records forward: what keeps the log's disk use within a multiple of what it must hold.
+//! Segment compaction, which keeps the log's disk use within a multiple of its live data.
 //!
-//! Segments go in order, the oldest first. A group that cannot purge (it lost its quorum, or lags) would keep
-//! every segment written after its oldest record. So whenever a segment is begun and the files take much more
-//! than what is held in them, records of the oldest segment are written again into the new one. It costs at
-//! most a fixed share of the new segment, and nothing as long as all groups purge.
+//! Segments are removed oldest first. A group that cannot purge its log (it lost its quorum, or lags) would
+//! pin every segment written after its oldest record. So when a new segment starts and the files are much
+//! larger than the live data, records from the oldest segment are relocated to the new one. This uses at most
+//! a fixed fraction of the new segment, and costs nothing while all groups purge.
 
 use bytes::Bytes;
 use eunoe_types::{Fault, GroupId};
@@ -12,22 +12,23 @@ use super::file;
 use super::frame::{Damage, FRAME_HEAD_BYTES, Location};
 use super::shared::{OpenSegment, Shared, State};
 
-/// Files may take this many times the bytes that are held, and so many segments more.
+/// The files may use this multiple of the live bytes, plus this many segments.
 const SLACK: u64 = 4;
-/// The share of a new segment that carried records may take: one in so many.
+/// Relocated records may use `1 / SHARE` of a new segment.
 const SHARE: u64 = 4;
 
-/// A record that is written again.
+/// A record to be rewritten in a new segment.
 pub(crate) struct Carried {
     pub(crate) group: GroupId,
     pub(crate) index: u64,
     pub(crate) data: Bytes,
 }
 
-/// What the next segment, of `segment_bytes`, must take over; mostly nothing.
+/// Selects the records to relocate to the next segment, whose size is `segment_bytes`. Usually there are
+/// none.
 ///
-/// Contents are read from the file: memory may already hold another record under the index, one that was
-/// appended after a truncation that still waits to be written.
+/// Contents are read from the file, because memory may already hold a different record at the same index,
+/// appended after a truncation that is not yet written.
 pub(crate) fn choose(shared: &Shared, segment_bytes: u64) -> Result<Vec<Carried>, Fault> {
     let chosen = shared.lock().to_carry(segment_bytes);
     let Some((open, records)) = chosen else {
@@ -40,7 +41,7 @@ pub(crate) fn choose(shared: &Shared, segment_bytes: u64) -> Result<Vec<Carried>
     read.collect()
 }
 
-/// Takes note of where the records stand now.
+/// Records the new locations of the relocated records.
 pub(crate) fn publish(state: &mut State, carried: &[Carried], to: &[Location]) -> Result<(), Damage> {
     for (Carried { group, index, .. }, at) in carried.iter().zip(to) {
         state

@@ -1,7 +1,7 @@
-//! What the segment files hold of a group: the meaning of frames, in the order they were written.
+//! A group's log as stored in the segment files: the result of applying its frames in order.
 //!
-//! Recovery builds it from the files; the writer keeps it in step with what it made durable. A segment's
-//! checkpoint and the question which segments may go are answered from here, never from calls that still wait.
+//! Recovery builds it from the files, and the writer updates it after each durable batch. Checkpoints and
+//! decisions about which segments to remove are based on this view, never on pending calls.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -11,24 +11,25 @@ use eunoe_types::GroupId;
 use super::frame::{BatchEncoder, Damage, Frame, Kind, Location};
 use crate::span::Span;
 
-/// A group as written.
+/// The durable part of a group's log.
 #[derive(Debug, Default)]
 pub(crate) struct Written {
     pub(crate) vote: Option<Bytes>,
     pub(crate) committed: Option<Bytes>,
     pub(crate) purged: Option<(u64, Bytes)>,
     pub(crate) span: Span,
-    /// Of the last records of `span`, those that were read or written since the oldest checkpoint.
+    /// Locations of the last records of `span`: those read or written since the oldest checkpoint.
     locations: VecDeque<Location>,
-    /// Of records before those, where they were carried to. The others of them are nowhere while recovery has not yet
-    /// read the purge that let their segment go, or the segment that they were carried to. Nothing stands for these: a
-    /// checkpoint may say that it holds any number of records, and memory must not follow it.
+    /// New locations of earlier records that were relocated. Other earlier records have no location until
+    /// recovery reads either the purge that freed their segment or the segment they were relocated to. They
+    /// get no placeholder, because a checkpoint can claim any number of records and must not determine memory
+    /// use.
     carried: BTreeMap<u64, Location>,
-    /// How many records stand in each segment.
+    /// Number of live records in each segment.
     in_segments: BTreeMap<u64, u64>,
 }
 
-/// What a checkpoint says of a group.
+/// A group's state in a checkpoint.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct Checkpoint {
     vote: Option<Bytes>,
@@ -38,7 +39,7 @@ pub(crate) struct Checkpoint {
 }
 
 impl Written {
-    /// Takes in a frame found or written at `at`.
+    /// Applies a frame that was read or written at `at`.
     pub(crate) fn apply(&mut self, frame: &Frame<'_>, at: Location) -> Result<(), Damage> {
         let data = || Bytes::copy_from_slice(frame.data);
         match frame.kind {
@@ -48,7 +49,7 @@ impl Written {
             Kind::Committed => self.committed = Some(data()),
             Kind::Truncate => self.truncate_after((frame.data != [0]).then_some(frame.index)),
             Kind::Purge => self.purge(frame.index, data()),
-            Kind::Held => return Err(Damage("a checkpoint's frame stands outside a checkpoint")),
+            Kind::Held => return Err(Damage("a checkpoint frame appears outside a checkpoint")),
         }
         Ok(())
     }
@@ -61,10 +62,10 @@ impl Written {
         Ok(())
     }
 
-    /// Takes note that a held record stands at `at` from now on.
+    /// Records that a live record is now stored at `at`.
     pub(crate) fn carry(&mut self, index: u64, at: Location) -> Result<(), Damage> {
         let held = self.offset(index).filter(|offset| *offset < self.span.count());
-        let offset = held.ok_or(Damage("a record was carried that is not held"))?;
+        let offset = held.ok_or(Damage("a relocated record is not in the log"))?;
         let place = self.place(offset);
         let before = match place.and_then(|place| self.locations.get_mut(place)) {
             Some(place) => Some(std::mem::replace(place, at)),
@@ -78,7 +79,7 @@ impl Written {
     pub(crate) fn truncate_after(&mut self, keep: Option<u64>) {
         let before = self.before_locations();
         self.span.truncate_after(keep);
-        // Those that were carried come before them and may stay: what goes is at the end.
+        // Truncation removes from the end. Relocated records precede `locations` and may remain.
         while before + self.locations.len() as u64 > self.span.count()
             && let Some(dropped) = self.locations.pop_back()
         {
@@ -97,7 +98,7 @@ impl Written {
         self.forget_carried();
     }
 
-    /// Forgets the carried records that are held no longer.
+    /// Drops the relocated records that are outside `span`.
     fn forget_carried(&mut self) {
         let span = self.span;
         while let Some(first) = self.carried.first_entry()
@@ -126,12 +127,12 @@ impl Written {
         }
     }
 
-    /// Whether every record it holds is in a segment that exists.
+    /// Whether every live record is in an existing segment.
     pub(crate) fn is_whole(&self) -> bool {
         self.carried.len() as u64 == self.before_locations()
     }
 
-    /// How many held records come before those of `locations`.
+    /// Returns the number of live records that precede those in `locations`.
     fn before_locations(&self) -> u64 {
         self.span.count() - self.locations.len() as u64
     }
@@ -140,12 +141,12 @@ impl Written {
         index.checked_sub(self.span.first()?)
     }
 
-    /// The place in `locations` of the held record of this offset, if it is not before them.
+    /// Returns the index into `locations` of the live record at `offset`, or `None` if it precedes them.
     fn place(&self, offset: u64) -> Option<usize> {
         offset.checked_sub(self.before_locations())?.try_into().ok()
     }
 
-    /// Where the record `index` is.
+    /// Returns the location of the record at `index`.
     pub(crate) fn locate(&self, index: u64) -> Option<Location> {
         match self.place(self.offset(index)?) {
             Some(place) => self.locations.get(place).copied(),
@@ -153,7 +154,7 @@ impl Written {
         }
     }
 
-    /// The records in `segment`: index and place.
+    /// Returns the index and location of each record in `segment`.
     pub(crate) fn records_in(&self, segment: u64) -> impl Iterator<Item = (u64, Location)> {
         let indexes = self.span.first().unwrap_or_default() + self.before_locations()..;
         let carried = self.carried.iter().map(|(index, at)| (*index, *at));
@@ -162,18 +163,18 @@ impl Written {
             .filter(move |(_, at)| at.segment == segment)
     }
 
-    /// Bytes of all its records.
+    /// Returns the total size of the records.
     pub(crate) fn data_bytes(&self) -> u64 {
         let known = self.carried.values().chain(&self.locations);
         known.map(|at| u64::from(at.data_bytes)).sum()
     }
 
-    /// The oldest segment that it needs.
+    /// Returns the oldest segment that this group needs.
     pub(crate) fn oldest_segment(&self) -> Option<u64> {
         self.in_segments.keys().next().copied()
     }
 
-    /// Writes what a checkpoint keeps of it.
+    /// Writes this group's checkpoint frames.
     pub(crate) fn write_checkpoint(&self, group: GroupId, out: &mut BatchEncoder<'_>) {
         if let Some(vote) = &self.vote {
             out.push(Kind::Vote, group, 0, vote);
@@ -189,7 +190,7 @@ impl Written {
         }
     }
 
-    /// What a checkpoint written now would say.
+    /// Returns the contents of a checkpoint written now.
     pub(crate) fn checkpoint(&self) -> Checkpoint {
         let Self {
             vote,
@@ -208,7 +209,7 @@ impl Written {
 }
 
 impl Checkpoint {
-    /// Takes in a checkpoint's frame.
+    /// Applies a checkpoint frame.
     pub(crate) fn apply(&mut self, frame: &Frame<'_>) -> Result<(), Damage> {
         let data = Bytes::copy_from_slice(frame.data);
         match frame.kind {
@@ -224,13 +225,14 @@ impl Checkpoint {
                 self.span = Span::between(first, frame.index);
             }
             Kind::Entry | Kind::Truncate | Kind::Carried => {
-                return Err(Damage("a checkpoint holds other frames"));
+                return Err(Damage("a checkpoint contains a frame of another kind"));
             }
         }
         Ok(())
     }
 
-    /// The group as this checkpoint, the oldest there is, leaves it: its records are yet to be found or purged.
+    /// Converts the oldest checkpoint into the group's initial state. Its records have yet to be located or
+    /// purged.
     pub(crate) fn into_written(self) -> Written {
         let Self {
             vote,
@@ -260,7 +262,8 @@ mod tests {
         }
     }
 
-    /// Records 1 to 3 were carried to the segment behind the one that begins with a checkpoint of them, then 4 to 6 came.
+    /// Builds a log whose oldest checkpoint lists records 1 to 3. They were relocated to the next segment,
+    /// then records 4 to 6 were appended.
     fn recovered() -> Written {
         let checkpoint = Checkpoint {
             span: Span::between(1, 3),
@@ -268,10 +271,14 @@ mod tests {
         };
         let mut written = checkpoint.into_written();
         for index in 1..=3 {
-            written.carry(index, at(2, index as u32)).expect("it is held");
+            written
+                .carry(index, at(2, index as u32))
+                .expect("the record is in the log");
         }
         for index in 4..=6 {
-            written.append(index, at(3, index as u32)).expect("it follows");
+            written
+                .append(index, at(3, index as u32))
+                .expect("the index is consecutive");
         }
         written
     }
@@ -281,7 +288,9 @@ mod tests {
         for (keep, append) in [(5, 6), (4, 5), (3, 4), (2, 3)] {
             let mut written = recovered();
             written.truncate_after(Some(keep));
-            written.append(append, at(4, append as u32)).expect("it follows");
+            written
+                .append(append, at(4, append as u32))
+                .expect("the index is consecutive");
             assert!(written.is_whole());
             for index in 1..=append {
                 let segment = match index {

@@ -1,8 +1,8 @@
-//! Segment files: how they are named, prepared, begun and read.
+//! Naming, preallocation, activation and reading of segment files.
 //!
-//! A file is written full of zeros and synced under a name that recovery ignores; it gets its own name when
-//! its header and checkpoint are durable. So a file under a segment's name always begins well, and syncing
-//! it later changes no metadata, which halves the time of a sync.
+//! A file is filled with zeros and synced under a draft name that recovery ignores. It gets its final name
+//! once its header and checkpoint are durable. A file with a segment name therefore always has a valid start,
+//! and later syncs change no metadata, which halves their duration.
 
 use std::fs::{self, File, OpenOptions};
 use std::io;
@@ -16,11 +16,11 @@ use super::frame::{self, FRAME_HEAD_BYTES, Kind, Location};
 use crate::disk;
 
 static ZEROS: [u8; 256 * 1024] = [0; 256 * 1024];
-/// Zeros go to the disk in steps: the syncs of the log would wait behind a whole segment of them. In few, because the writer waits
-/// for all of them if it needs the segment early.
+/// Zeros are synced in steps of this size, because a whole segment of them would delay the log's syncs. The
+/// steps are large because the writer waits for all of them if it needs the segment early.
 const ZEROS_SYNCED_BYTES: usize = 4 << 20;
 
-/// The file of a segment.
+/// Returns the path of a segment.
 pub(crate) fn path(dir: &Path, segment: u64) -> PathBuf {
     dir.join(format!("seg-{segment:016x}.log"))
 }
@@ -29,7 +29,7 @@ fn draft_path(dir: &Path, segment: u64) -> PathBuf {
     dir.join(format!("seg-{segment:016x}.next"))
 }
 
-/// The numbers of the segments in a directory, in order. Files of other names are not the log's.
+/// Returns the sorted numbers of the segments in a directory. Files with other names are ignored.
 pub(crate) fn list(dir: &Path) -> Result<Vec<u64>, Fault> {
     let number = |path: &PathBuf| {
         let digits = disk::name(path).strip_prefix("seg-")?.strip_suffix(".log")?;
@@ -40,7 +40,7 @@ pub(crate) fn list(dir: &Path) -> Result<Vec<u64>, Fault> {
     Ok(disk::list(dir)?.iter().filter_map(number).collect())
 }
 
-/// Removes files that were prepared and never begun.
+/// Removes files that were prepared but never activated.
 pub(crate) fn remove_drafts(dir: &Path) -> Result<(), Fault> {
     for path in disk::list(dir)?
         .iter()
@@ -62,7 +62,7 @@ pub(crate) fn zero(file: &File, from: u64, to: u64) -> io::Result<()> {
     Ok(())
 }
 
-/// Writes again what is there already.
+/// Rewrites a part of a file with its current contents.
 pub(crate) fn write_again(file: &File, from: u64, to: u64) -> io::Result<()> {
     let mut bytes = vec![0; (to - from) as usize];
     file.read_exact_at(&mut bytes, from)?;
@@ -76,7 +76,7 @@ pub(crate) struct Prepared {
     pub(crate) bytes: u64,
 }
 
-/// Makes a file of `bytes` zeros for `segment`.
+/// Creates a file of `bytes` zeros for `segment`.
 pub(crate) fn prepare(dir: &Path, segment: u64, bytes: u64) -> io::Result<Prepared> {
     let path = draft_path(dir, segment);
     let filled = || -> io::Result<File> {
@@ -97,8 +97,8 @@ pub(crate) fn prepare(dir: &Path, segment: u64, bytes: u64) -> io::Result<Prepar
     match filled() {
         Ok(file) => Ok(Prepared { segment, file, bytes }),
         Err(error) => {
-            // On a full disk half a file would keep the space that is missing. If it stays, the next try
-            // empties it.
+            // On a full disk a partial file would waste scarce space. If the removal fails, the next attempt
+            // truncates it.
             let _ = fs::remove_file(&path);
             Err(error)
         }
@@ -106,7 +106,7 @@ pub(crate) fn prepare(dir: &Path, segment: u64, bytes: u64) -> io::Result<Prepar
 }
 
 impl Prepared {
-    /// Makes it part of the log: writes its first bytes durably, then gives it its name.
+    /// Adds the file to the log: durably writes its first bytes, then renames it to its segment name.
     pub(crate) fn begin(&mut self, dir: &Path, first_bytes: &[u8]) -> io::Result<()> {
         self.file.write_all_at(first_bytes, 0)?;
         self.bytes = self.bytes.max(first_bytes.len() as u64);
@@ -116,7 +116,7 @@ impl Prepared {
     }
 }
 
-/// Reads the record `index` of `group` and checks that it is that.
+/// Reads the record `index` of `group` and verifies that the frame is that record.
 pub(crate) fn read_record(file: &File, at: Location, group: GroupId, index: u64) -> Result<Bytes, Fault> {
     let name = || format!("record {index} of group {group} in segment {:016x}", at.segment);
     let mut bytes = vec![0; FRAME_HEAD_BYTES + at.data_bytes as usize];
@@ -128,7 +128,7 @@ pub(crate) fn read_record(file: &File, at: Location, group: GroupId, index: u64)
     let is_record = matches!(frame.kind, Kind::Entry | Kind::Carried);
     let is_it = is_record && frame.group == group && frame.index == index;
     if !is_it || frame_bytes != bytes.len() {
-        return Err(Fault::broken(format!("{} is another frame", name())));
+        return Err(Fault::broken(format!("{}: found a different frame", name())));
     }
     Ok(Bytes::from(bytes).slice(FRAME_HEAD_BYTES..))
 }

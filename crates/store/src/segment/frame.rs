@@ -1,4 +1,4 @@
-//! The bytes of a segment file, format version 1. All numbers are little-endian.
+//! On-disk format of a segment file, version 1. All numbers are little-endian.
 //!
 //! ```text
 //! segment  header, batch, batch, …, zeros
@@ -7,14 +7,14 @@
 //! frame    bytes after the crc (4) · crc32c (4) · kind (1) · group (4) · index (8) · data
 //! ```
 //!
-//! Checksums of batch heads and frames are salted with the segment's number and the place in it: bytes that
-//! were once valid somewhere else never are valid here. Batches are numbered without gaps over the whole life
-//! of a log, and one is durable before the next is written, so that recovery can tell a torn write (nothing
-//! after it) from damage (later batches exist).
+//! Checksums of batch heads and frames are salted with the segment number and the offset, so bytes that were
+//! valid at another location are not valid here. Batches are numbered without gaps over the lifetime of a
+//! log, and each is durable before the next is written. Recovery can therefore distinguish a torn write
+//! (nothing follows it) from damage (later batches exist).
 
 use eunoe_types::GroupId;
 
-/// The format of this file.
+/// The format version that this module implements.
 pub(crate) const FORMAT_VERSION: u8 = 1;
 /// Bytes of a segment's header.
 pub(crate) const HEADER_BYTES: usize = 24;
@@ -27,7 +27,7 @@ const MAGIC: &[u8; 8] = b"EUNOELOG";
 const CHECKED_FROM: usize = 8;
 const FRAME_FIELDS_BYTES: usize = FRAME_HEAD_BYTES - CHECKED_FROM;
 
-/// What a frame says of its group.
+/// The type of a frame.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {
     /// A record: index and content.
@@ -40,9 +40,10 @@ pub(crate) enum Kind {
     Truncate = 4,
     /// Records up to the index are dropped; the data is the log id of the last.
     Purge = 5,
-    /// In the checkpoint that begins a segment: the last index held, and in the data the first.
+    /// Part of the checkpoint at the start of a segment. The index is the group's last stored index and the
+    /// data is its first.
     Held = 6,
-    /// A held record again, so that the segment that it stood in can go.
+    /// A copy of a stored record, written so that its old segment can be removed.
     Carried = 7,
 }
 
@@ -64,7 +65,7 @@ pub(crate) struct Frame<'a> {
     pub(crate) data: &'a [u8],
 }
 
-/// Where an entry's frame is.
+/// The location of an entry's frame.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Location {
     pub(crate) segment: u64,
@@ -72,7 +73,7 @@ pub(crate) struct Location {
     pub(crate) data_bytes: u32,
 }
 
-/// Bytes are not a frame, batch head or header.
+/// The reason why bytes are not a valid frame, batch head or header.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub(crate) struct Damage(pub(crate) &'static str);
@@ -88,7 +89,7 @@ fn salted(segment: u64, offset: u64, checked: &[&[u8]]) -> u32 {
 
 fn number<const N: usize>(bytes: &[u8], at: usize) -> Result<[u8; N], Damage> {
     let field = bytes.get(at..).and_then(|rest| rest.first_chunk::<N>());
-    field.copied().ok_or(Damage("the file ends inside it"))
+    field.copied().ok_or(Damage("unexpected end of file"))
 }
 
 /// The header of segment `segment`.
@@ -102,7 +103,7 @@ pub(crate) fn header(segment: u64) -> [u8; HEADER_BYTES] {
     out
 }
 
-/// Checks that `bytes` begin with the header of segment `segment`.
+/// Checks that `bytes` start with the header of segment `segment`.
 pub(crate) fn check_header(segment: u64, bytes: &[u8]) -> Result<(), Damage> {
     let found = number::<HEADER_BYTES>(bytes, 0)?;
     if found == header(segment) {
@@ -114,13 +115,13 @@ pub(crate) fn check_header(segment: u64, bytes: &[u8]) -> Result<(), Damage> {
     }
     let unknown_version = found[8] != FORMAT_VERSION;
     Err(Damage(if unknown_version {
-        "its format version is unknown"
+        "unknown format version"
     } else {
-        "it carries another number"
+        "the header has a different segment number"
     }))
 }
 
-/// Bytes of frames and sequence of the batch at `offset`, if its head is whole.
+/// Returns the size of the frames and the sequence number of the batch at `offset`, if its head is intact.
 pub(crate) fn read_batch_head(segment: u64, offset: u64, bytes: &[u8]) -> Result<(usize, u64), Damage> {
     let head = number::<BATCH_HEAD_BYTES>(bytes, 0)?;
     let frames_bytes = u32::from_le_bytes(number(&head, 0)?);
@@ -132,7 +133,7 @@ pub(crate) fn read_batch_head(segment: u64, offset: u64, bytes: &[u8]) -> Result
     Ok((frames_bytes as usize, sequence))
 }
 
-/// The frame at `offset`, and its bytes in all.
+/// Returns the frame at `offset` and its total size.
 pub(crate) fn read_frame(segment: u64, offset: u64, bytes: &[u8]) -> Result<(Frame<'_>, usize), Damage> {
     let checked_bytes = u32::from_le_bytes(number(bytes, 0)?) as usize;
     let crc = u32::from_le_bytes(number(bytes, 4)?);
@@ -155,7 +156,7 @@ pub(crate) fn read_frame(segment: u64, offset: u64, bytes: &[u8]) -> Result<(Fra
     Ok((frame, end))
 }
 
-/// Encodes one batch for a given place.
+/// Encodes one batch for a given segment and offset.
 pub(crate) struct BatchEncoder<'a> {
     segment: u64,
     offset: u64,
@@ -164,7 +165,7 @@ pub(crate) struct BatchEncoder<'a> {
 }
 
 impl<'a> BatchEncoder<'a> {
-    /// Begins a batch at the end of `out`, which will stand at `offset` of `segment`.
+    /// Starts a batch at the end of `out`. The batch will be written at `offset` of `segment`.
     pub(crate) fn begin(segment: u64, offset: u64, out: &'a mut Vec<u8>) -> Self {
         let start = out.len();
         out.extend_from_slice(&[0; BATCH_HEAD_BYTES]);
@@ -176,7 +177,7 @@ impl<'a> BatchEncoder<'a> {
         }
     }
 
-    /// Adds a frame and says where it is.
+    /// Adds a frame and returns its location.
     pub(crate) fn push(&mut self, kind: Kind, group: GroupId, index: u64, data: &[u8]) -> Location {
         let at = self.out.len();
         let offset = self.offset + (at - self.start) as u64;
@@ -197,12 +198,12 @@ impl<'a> BatchEncoder<'a> {
         }
     }
 
-    /// Whether it has no frame yet.
+    /// Whether the batch has no frames yet.
     pub(crate) fn is_empty(&self) -> bool {
         self.out.len() == self.start + BATCH_HEAD_BYTES
     }
 
-    /// Completes the head; a batch without frames leaves nothing.
+    /// Fills in the batch head. A batch without frames is removed from the output.
     pub(crate) fn finish(self, sequence: u64) {
         if self.is_empty() {
             return self.out.truncate(self.start);

@@ -1,4 +1,4 @@
-//! Golden bytes, computed by another implementation of CRC-32C: format version 1 never changes.
+//! Golden tests that pin format version 1. The checksums come from an independent CRC-32C implementation.
 
 use eunoe_types::GroupId;
 
@@ -90,13 +90,10 @@ fn a_header_of_another_version_or_segment_is_refused() {
     newer[8] = 2;
     let crc = crc32c::crc32c(&newer[..20]);
     newer[20..].copy_from_slice(&crc.to_le_bytes());
-    assert_eq!(
-        check_header(7, &newer),
-        Err(Damage("its format version is unknown"))
-    );
+    assert_eq!(check_header(7, &newer), Err(Damage("unknown format version")));
     assert_eq!(
         check_header(8, &header(7)),
-        Err(Damage("it carries another number"))
+        Err(Damage("the header has a different segment number"))
     );
     assert_eq!(check_header(7, &header(7)), Ok(()));
 }

@@ -1,4 +1,5 @@
-//! Segment files as fuzzers write them: any frames in any order, with the right checksums, which no mutation finds.
+//! Builds segment files for fuzzers: arbitrary frames in any order, with valid checksums, which mutation
+//! alone would not produce.
 
 use eunoe_types::fuzzing::Reader;
 use eunoe_types::{DecodeError, Decoder, GroupId};
@@ -6,7 +7,7 @@ use eunoe_types::{DecodeError, Decoder, GroupId};
 use super::frame::{BatchEncoder, Kind, header};
 use super::recovery::Recovered;
 
-/// Recovery of whole files.
+/// Readers that run recovery on whole files.
 pub(crate) const READERS: &[Reader] = &[
     ("segment", |bytes| recovers(&[bytes])),
     ("segment of frames", |script| recovers(&[&segment(1, script)])),
@@ -16,7 +17,7 @@ pub(crate) const READERS: &[Reader] = &[
     }),
 ];
 
-/// Whether the files are a log; asks it everything that opening a log asks.
+/// Returns whether the files form a valid log. Runs every query that opening a log runs.
 fn recovers(files: &[&[u8]]) -> bool {
     let mut recovered = Recovered::default();
     for (segment, bytes) in (1..).zip(files) {
@@ -38,8 +39,8 @@ fn recovers(files: &[&[u8]]) -> bool {
     recovered.check_whole().is_ok()
 }
 
-/// The file of a segment whose frames `script` tells: a tag, then the parts of a frame or of a batch's head. The
-/// first batch is the checkpoint. The script ends where it is none.
+/// Builds a segment file from `script`, which encodes batch heads and tagged frames. The first batch is the
+/// checkpoint. The script ends at the first byte that cannot be decoded.
 pub fn segment(number: u64, script: &[u8]) -> Vec<u8> {
     let mut out = header(number).to_vec();
     let mut d = Decoder::new(script);
@@ -55,7 +56,7 @@ pub fn segment(number: u64, script: &[u8]) -> Vec<u8> {
     out
 }
 
-/// The frames of one batch, up to a tag that is none.
+/// Decodes the frames of one batch, up to the first invalid tag.
 fn frames(d: &mut Decoder<'_>, batch: &mut BatchEncoder<'_>) -> Result<(), DecodeError> {
     const KINDS: [Kind; 7] = [
         Kind::Entry,
@@ -68,7 +69,8 @@ fn frames(d: &mut Decoder<'_>, batch: &mut BatchEncoder<'_>) -> Result<(), Decod
     ];
     while let Some(kind) = KINDS.get(usize::from(d.u8()?)) {
         let (group, index) = (d.u8()?, d.varint()?);
-        // A held span is given by two numbers, because eight bytes of one are rarely a near one.
+        // Encode the first index of a `Held` frame as a varint, because eight random bytes are rarely close
+        // to the last index.
         let first = match kind {
             Kind::Held => Some(d.varint()?.to_le_bytes()),
             Kind::Entry | Kind::Vote | Kind::Committed | Kind::Truncate | Kind::Purge | Kind::Carried => None,

@@ -1,4 +1,4 @@
-//! The thread that makes and removes segment files, so that neither stands between a write and its sync.
+//! The thread that creates and removes segment files, so that neither delays the sync of a write.
 
 use std::io;
 use std::path::PathBuf;
@@ -9,7 +9,7 @@ use super::file::{self, Prepared};
 use super::shared::Shared;
 use crate::disk;
 
-/// What the writer asks for.
+/// A request from the writer.
 pub(crate) enum Job {
     /// Prepare the file of this segment.
     Prepare(u64),
@@ -26,7 +26,7 @@ pub(crate) struct Housekeeper {
 }
 
 impl Housekeeper {
-    /// Works until the writer ends.
+    /// Runs jobs until the writer exits.
     pub(crate) fn run(self) {
         while let Ok(job) = self.jobs.recv() {
             match job {
@@ -41,8 +41,8 @@ impl Housekeeper {
         }
     }
 
-    /// The directory is synced after each file: were a younger one gone and an older one not, the log would
-    /// look as if a segment were missing.
+    /// Syncs the directory after each removal. If a newer file were gone after a crash and an older one were
+    /// not, the log would appear to be missing a segment.
     fn remove_before(&self, segment: u64) {
         loop {
             let oldest = self.shared.lock().segments.keys().next().copied();
@@ -52,7 +52,7 @@ impl Housekeeper {
             let path = file::path(&self.dir, oldest);
             let removed = std::fs::remove_file(&path).map_err(disk::fault("remove", &path));
             if let Err(fault) = removed.and_then(|()| disk::sync_dir(&self.dir)) {
-                tracing::error!(error = %fault, "the log stops: a segment cannot be removed");
+                tracing::error!(error = %fault, "stopping the Raft log: cannot remove a segment");
                 self.shared.lock().failed.get_or_insert(Arc::new(fault.into()));
                 return;
             }

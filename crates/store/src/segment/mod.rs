@@ -1,12 +1,16 @@
-//! The production log: numbered, preallocated files that all groups share, written by one thread.
+//! The production Raft log: numbered, preallocated files that all groups share, written by one thread.
 //!
-//! - [`SegmentLog`]: the handle; calls update the callers' view in memory (`called`) and queue for the writer.
-//! - `writer`: one batch, one `pwrite`, one `fdatasync`; `housekeeper`: makes and removes files meanwhile.
-//! - `frame`: the bytes; `written`: their meaning; `recovery`: reading them back, and what a crash explains.
+//! - [`SegmentLog`] is the handle. Calls update the callers' view in memory (`pending_log`) and are queued
+//!   for the writer.
+//! - `writer` issues one `pwrite` and one `fdatasync` per batch. `housekeeper` creates and removes files in
+//!   the background.
+//! - `frame` defines the encoding and `durable_log` the effect of each frame. `recovery` reads the files back
+//!   and distinguishes torn writes from damage.
 //!
-//! A segment begins with a checkpoint of every group's vote, committed position, purge and held indexes, so
-//! that the oldest segments go as soon as no group holds a record in them, whatever else they said. The records
-//! of a group that lags are carried forward (`carry`), so that it cannot keep all that was written after them.
+//! Each segment starts with a checkpoint of every group's vote, committed position, purge position and stored
+//! index range. The oldest segments can therefore be removed as soon as no group has a live record in them,
+//! regardless of their other frames. The records of a lagging group are relocated (`compaction`), so that
+//! they do not pin all later segments.
 
 mod compaction;
 mod durable_log;
@@ -40,19 +44,19 @@ use shared::{Bounds, Change, Group, OpenSegment, Shared, State};
 pub use stats::LogStats;
 use writer::Writer;
 
-/// Removals that may wait for the housekeeper; a removal that finds no place is asked for again.
+/// Capacity of the housekeeper's queue. A removal that does not fit is requested again later.
 const JOBS_MAX: usize = 4;
 
-/// How a [`SegmentLog`] uses disk and memory.
+/// Disk and memory limits of a [`SegmentLog`].
 #[derive(Clone, Debug)]
 pub struct SegmentLogOptions {
-    /// Bytes of a segment file. A batch that is larger gets a file of its size.
+    /// Size of a segment file in bytes. A larger batch gets a file of its own size.
     pub segment_bytes: u64,
-    /// Bytes of calls after which a batch takes no more; one call is never split.
+    /// Maximum size of a batch in bytes. A single call is never split.
     pub batch_bytes_max: usize,
-    /// Bytes of calls that may wait; a caller blocks while there are more.
+    /// Maximum bytes of queued calls. Callers block while the queue is full.
     pub queue_bytes_max: usize,
-    /// Calls that may wait; a caller blocks while there are more.
+    /// Maximum number of queued calls. Callers block while the queue is full.
     pub queue_calls_max: usize,
     /// Bytes of written records kept in memory, shared evenly by the groups.
     pub cache_bytes: usize,
@@ -70,9 +74,9 @@ impl Default for SegmentLogOptions {
     }
 }
 
-/// The log of a node, in a directory of its own. Its files take a small multiple of what it must hold, however
-/// unevenly the groups purge. Clones share it; dropping the last one writes what waits,
-/// completes it, and ends the threads.
+/// The Raft log of a node, in its own directory. Its files use a small multiple of the live data, however
+/// unevenly the groups purge. Clones share the log. Dropping the last one writes and completes the queued
+/// calls and stops the threads.
 #[derive(Clone)]
 pub struct SegmentLog {
     handle: Arc<Handle>,
@@ -84,7 +88,7 @@ struct Handle {
 }
 
 impl SegmentLog {
-    /// Opens the log in `dir`, creating both if need be. Only one process at a time can have it open.
+    /// Opens the log in `dir`, creating both if necessary. Only one process at a time can have it open.
     pub fn open(dir: &Path, options: &SegmentLogOptions) -> Result<Self, Fault> {
         disk::create_dir(dir)?;
         let lock = DirLock::take(dir)?;
@@ -122,7 +126,7 @@ impl SegmentLog {
         };
         let housekeeper = spawn("log-files", move || housekeeper.run())?;
         let first_job = jobs.send(Job::Prepare(tail.segment + 1));
-        first_job.map_err(|_| Fault::broken("the log's housekeeper ended at its start"))?;
+        first_job.map_err(|_| Fault::broken("the log's housekeeper thread exited at start-up"))?;
         let Tail {
             open,
             segment,
@@ -151,12 +155,12 @@ impl SegmentLog {
         })
     }
 
-    /// The log's counters now.
+    /// Returns the log's current counters.
     pub fn stats(&self) -> LogStats {
         self.handle.shared.lock().stats()
     }
 
-    /// Why the log stopped, if it did.
+    /// Returns the error that stopped the log, if any.
     pub fn failure(&self) -> Option<String> {
         self.handle.shared.lock().failed.as_ref().map(ToString::to_string)
     }
@@ -170,7 +174,7 @@ impl Drop for Handle {
             .get_mut()
             .unwrap_or_else(PoisonError::into_inner)
             .take();
-        // A completion may own the last clone; the writer cannot wait for itself.
+        // A completion may own the last clone, and the writer cannot join itself.
         let others = writer.filter(|writer| writer.thread().id() != thread::current().id());
         if others.is_some_and(|writer| writer.join().is_err()) {
             tracing::error!("the log's writer panicked");
@@ -185,7 +189,7 @@ fn spawn(name: &str, run: impl FnOnce() + Send + 'static) -> Result<JoinHandle<(
         .map_err(|error| Fault::io("start a thread of the log", error))
 }
 
-/// Whether `dir` has a log. One that was ever opened has a segment, whatever was written to it.
+/// Whether `dir` contains a log. A log that was ever opened has a segment, even if nothing was written to it.
 pub fn has_log(dir: &Path) -> Result<bool, Fault> {
     Ok(dir.exists() && !file::list(dir)?.is_empty())
 }
@@ -197,7 +201,7 @@ fn create_first_segment(dir: &Path, segment_bytes: u64) -> Result<(), Fault> {
     begun.map_err(disk::fault("create the first segment in", dir))
 }
 
-/// Where the writer goes on.
+/// The position at which the writer resumes.
 struct Tail {
     open: OpenSegment,
     segment: u64,
@@ -205,11 +209,12 @@ struct Tail {
     sequence: u64,
 }
 
-/// Opens the recovered segments' files, cuts a torn tail, and makes durable what was read.
+/// Opens the recovered segment files, zeroes a torn tail, and makes the recovered data durable.
 ///
-/// The last batch may be in the system's memory alone: the process ended before its sync, or that failed, after which the system takes
-/// for written what it did not write, and no later sync would. So it is written again before anybody builds on it. A
-/// segment may also have its name in memory alone.
+/// The last batch may exist only in the page cache: the process exited before its sync, or the sync failed.
+/// After a failed sync the kernel marks the unwritten pages clean, so no later sync would write them. The
+/// batch is therefore rewritten before anything depends on it. A segment's directory entry may also not be
+/// durable yet.
 fn reopen(dir: &Path, recovered: recovery::Recovered, segment_bytes: u64) -> Result<(State, Tail), Fault> {
     let mut segments = BTreeMap::new();
     for segment in &recovered.segments {
@@ -217,24 +222,24 @@ fn reopen(dir: &Path, recovered: recovery::Recovered, segment_bytes: u64) -> Res
     }
     let (Some((&segment, last)), Some(sequence)) = (segments.last_key_value(), recovered.next_sequence)
     else {
-        return Err(Fault::broken(format!("{} holds no segment", dir.display())));
+        return Err(Fault::broken(format!("{} contains no segment", dir.display())));
     };
     let mut open = last.clone();
     let again = file::write_again(&open.file, recovered.last, recovered.end);
     again.map_err(disk::fault(
-        "write the last batch again in",
+        "rewrite the last batch in",
         &file::path(dir, segment),
     ))?;
     if recovered.torn || open.bytes < segment_bytes {
-        // Also a last file that is too short gets its zeros, which makes its syncs cheap again.
+        // A last file that is too short is also padded with zeros, which makes its syncs cheap again.
         open.bytes = open.bytes.max(segment_bytes);
         let cut = file::zero(&open.file, recovered.end, open.bytes);
-        cut.map_err(disk::fault("cut the torn tail of", &file::path(dir, segment)))?;
+        cut.map_err(disk::fault("zero the torn tail of", &file::path(dir, segment)))?;
         tracing::info!(
             segment,
             end = recovered.end,
             torn = recovered.torn,
-            "cut the log's tail"
+            "zeroed the tail of the Raft log"
         );
     }
     open.file
@@ -357,7 +362,7 @@ impl LogEngine for SegmentLog {
     }
 
     fn renew(&self, done: Completion) {
-        // Of which group it is says nothing: it is of the whole log.
+        // The group is irrelevant: rotation applies to the whole log.
         self.handle
             .shared
             .call(GroupId::CONTROL, done, |_, _| Change::Renew);

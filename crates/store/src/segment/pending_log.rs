@@ -1,6 +1,6 @@
-//! A group's log as its callers see it: every call made counts, durable or not.
+//! A group's log as its callers see it, with all calls applied whether or not they are durable.
 //!
-//! Holds the records that are not written yet and, within its share of memory, the newest of the others.
+//! It holds the records that are not yet written and, within its memory budget, the newest written records.
 
 use std::collections::VecDeque;
 
@@ -10,22 +10,22 @@ use super::durable_log::Written;
 use crate::span::Span;
 use crate::{GroupLog, LogRecord};
 
-/// A group as called.
+/// A group's log including pending writes.
 #[derive(Debug, Default)]
 pub(crate) struct Called {
     pub(crate) vote: Option<Bytes>,
     pub(crate) committed: Option<Bytes>,
     pub(crate) purged: Option<(u64, Bytes)>,
     pub(crate) span: Span,
-    /// Bytes of all records of `span`.
+    /// Total size of the records in `span`.
     pub(crate) live_bytes: u64,
-    /// The last records of `span`, each with the number of the call that brought it.
+    /// The last records of `span`, each with the number of the call that appended it.
     tail: VecDeque<(u64, Bytes)>,
     tail_bytes: usize,
 }
 
 impl Called {
-    /// The callers' view of a group that was just recovered.
+    /// Creates the callers' view of a group that was just recovered.
     pub(crate) fn recovered(written: &Written) -> Self {
         Self {
             vote: written.vote.clone(),
@@ -47,7 +47,7 @@ impl Called {
         }
     }
 
-    /// Takes in the records of call number `call`, all or none.
+    /// Appends the records of call number `call`, all or none.
     pub(crate) fn append(&mut self, call: u64, records: &[LogRecord]) -> Result<(), &'static str> {
         let purged = self.purged.as_ref().map(|(index, _)| *index);
         let mut span = self.span;
@@ -95,15 +95,15 @@ impl Called {
         self.live_bytes -= in_memory.unwrap_or_else(in_file) as u64;
     }
 
-    /// The record `index`, if memory holds it.
+    /// Returns the record at `index` if it is in memory.
     pub(crate) fn cached(&self, index: u64) -> Option<&Bytes> {
         let from_end = self.span.last()?.checked_sub(index)?;
         let at = (self.tail.len() as u64).checked_sub(from_end + 1)?;
         self.tail.get(at as usize).map(|(_, data)| data)
     }
 
-    /// Lets go of the oldest records in memory that call number `written` or an earlier one brought, until the
-    /// rest fits `bytes_max`.
+    /// Evicts the oldest records from memory until the rest fits in `bytes_max`. Only records appended by
+    /// calls up to number `written_call` are evicted.
     pub(crate) fn evict(&mut self, written: u64, bytes_max: usize) {
         while self.tail_bytes > bytes_max {
             match self.tail.front() {

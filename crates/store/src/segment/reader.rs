@@ -1,4 +1,4 @@
-//! Reading records back: from memory if they are there, else from the segment files.
+//! Reads records from memory if they are cached, and otherwise from the segment files.
 
 use bytes::Bytes;
 use eunoe_types::{Fault, GroupId};
@@ -15,8 +15,8 @@ enum Source {
     File(OpenSegment, Location),
 }
 
-/// Reads records of `[from, to)`, at least one if there is any, then as many as fit `bytes_max`. Files are read
-/// without the lock.
+/// Reads records in `[from, to)`: at least one if any exists, then as many as fit in `bytes_max`. Files are
+/// read without holding the lock.
 pub(crate) fn read(
     shared: &Shared,
     group: GroupId,
@@ -36,7 +36,8 @@ pub(crate) fn read(
 }
 
 impl State {
-    /// Where the records of a range are, as many as fit. An open file stays readable after it was removed.
+    /// Locates the records of a range, as many as fit in `bytes_max`. An open file stays readable after it is
+    /// removed.
     fn wanted(
         &self,
         group: GroupId,

@@ -1,8 +1,8 @@
-//! Reads the segment files back and decides what a crash can explain.
+//! Reads the segment files back and distinguishes torn writes from damage.
 //!
-//! A crash can explain one thing: that the last batch of the last segment is not whole, with nothing after it;
-//! such a tail is cut. All else is damage and a fault: nothing is ever dropped to make a log readable.
-//! This module only reads, so that `fsck` can use it too.
+//! A crash can cause only one defect: an incomplete last batch in the last segment, with nothing after it.
+//! Such a tail is discarded. Anything else is damage and results in a fault; no data is ever dropped to make
+//! a log readable. This module only reads, so that `fsck` can use it too.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -14,23 +14,24 @@ use super::file;
 use super::frame::{self, BATCH_HEAD_BYTES, Damage, FRAME_HEAD_BYTES, Frame, HEADER_BYTES, Kind, Location};
 use crate::disk;
 
-/// What the segments read so far hold.
+/// The state recovered from the segments read so far.
 #[derive(Debug, Default)]
 pub(crate) struct Recovered {
     pub(crate) groups: BTreeMap<GroupId, Written>,
     pub(crate) segments: Vec<u64>,
-    /// The sequence of the next batch; unknown before the first segment.
+    /// The sequence number of the next batch; unknown before the first segment.
     pub(crate) next_sequence: Option<u64>,
-    /// Where the last batch behind the last segment's checkpoint begins, or its checkpoint ends.
+    /// Offset of the last batch after the last segment's checkpoint, or the end of the checkpoint if there is
+    /// no such batch.
     pub(crate) last: u64,
-    /// Where the last segment's batches end.
+    /// Offset of the end of the last segment's batches.
     pub(crate) end: u64,
-    /// Whether bytes of a torn batch stand behind the end.
+    /// Whether bytes of a torn batch follow `end`.
     pub(crate) torn: bool,
     pub(crate) records: u64,
 }
 
-/// Where in a segment file damage is.
+/// Damage and its offset in a segment file.
 #[derive(Debug)]
 pub(crate) struct DamageAt {
     pub(crate) offset: u64,
@@ -59,11 +60,11 @@ pub(crate) fn recover(dir: &Path) -> Result<Recovered, Fault> {
 }
 
 impl Recovered {
-    /// Takes in the next segment's bytes.
+    /// Applies the bytes of the next segment.
     pub(crate) fn read_segment(&mut self, segment: u64, bytes: &[u8], is_last: bool) -> Result<(), DamageAt> {
         let at = |offset| move |damage| DamageAt { offset, damage };
         if self.segments.last().is_some_and(|before| before + 1 != segment) {
-            return Err(at(0)(Damage("a segment is missing before it")));
+            return Err(at(0)(Damage("the preceding segment is missing")));
         }
         frame::check_header(segment, bytes).map_err(at(0))?;
         self.end = HEADER_BYTES as u64;
@@ -84,11 +85,11 @@ impl Recovered {
         }
     }
 
-    /// Checks that no group misses a record.
+    /// Checks that no group is missing a record.
     pub(crate) fn check_whole(&self) -> Result<(), Fault> {
         match self.groups.iter().find(|(_, written)| !written.is_whole()) {
             Some((group, _)) => Err(Fault::broken(format!(
-                "the log of group {group} has a hole: a segment is missing"
+                "the log of group {group} has a gap: a segment is missing"
             ))),
             None => Ok(()),
         }
@@ -100,12 +101,13 @@ impl Recovered {
         }
         let next = found
             .checked_add(1)
-            .ok_or(Damage("a batch's sequence is out of its range"))?;
+            .ok_or(Damage("a batch's sequence number is out of range"))?;
         self.next_sequence = Some(next);
         Ok(())
     }
 
-    /// The oldest checkpoint is where the log begins; every other must say what was read before it.
+    /// The oldest checkpoint sets the initial state. Every later one must match the state recovered before
+    /// it.
     fn take_checkpoint(&mut self, batch: &Batch<'_>) -> Result<(), Damage> {
         let mut found: BTreeMap<GroupId, Checkpoint> = BTreeMap::new();
         for (frame, _) in &batch.frames {
@@ -123,7 +125,7 @@ impl Recovered {
                 .map(|(group, written)| (*group, written.checkpoint()));
             let is_known = |(_, checkpoint): &(GroupId, Checkpoint)| *checkpoint != Checkpoint::default();
             if !expected.filter(is_known).eq(found.into_iter().filter(is_known)) {
-                return Err(Damage("its checkpoint contradicts the segments before it"));
+                return Err(Damage("the checkpoint contradicts the preceding segments"));
             }
         }
         self.end = batch.end;
@@ -143,7 +145,7 @@ impl Recovered {
         Ok(())
     }
 
-    /// Judges what stands behind the last whole batch.
+    /// Classifies the bytes after the last intact batch as zeros, a torn tail or damage.
     fn end_segment(
         &mut self,
         segment: u64,
@@ -165,7 +167,8 @@ impl Recovered {
         Ok(())
     }
 
-    /// Whether a batch that can only have been written after the one at the end was durable stands behind it.
+    /// Whether a later batch follows the one at `end`. It can only have been written after that one was
+    /// durable.
     fn later_batch_exists(&self, segment: u64, bytes: &[u8]) -> bool {
         let head =
             |at: usize| frame::read_batch_head(segment, at as u64, bytes.get(at..).unwrap_or_default());
@@ -186,7 +189,7 @@ struct Batch<'a> {
     end: u64,
 }
 
-/// The batch at `offset`, if all of it is whole.
+/// Reads the batch at `offset`, if it is intact.
 fn read_batch(segment: u64, offset: u64, bytes: &[u8]) -> Result<Batch<'_>, Damage> {
     let at_offset = bytes.get(offset as usize..).unwrap_or_default();
     let (frames_bytes, sequence) = frame::read_batch_head(segment, offset, at_offset)?;

@@ -1,4 +1,4 @@
-//! What callers, the writer and the housekeeper of one log share, behind one lock held for short moments.
+//! State shared by the callers, the writer and the housekeeper of one log, behind one briefly held lock.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::fs::File;
@@ -15,21 +15,21 @@ use super::pending_log::Called;
 use super::stats::LogStats;
 use crate::{Completion, LogRecord};
 
-/// What a call changes.
+/// The effect of a call.
 pub(crate) enum Change {
     Append(Vec<LogRecord>),
     Truncate(Option<u64>),
     Purge(u64, Bytes),
     Vote(Bytes),
-    /// It holds already; only its place in the order counts.
+    /// The change is already in effect. The call only has to complete in order.
     Nothing,
-    /// What comes after it goes into another segment.
+    /// Later writes go into a new segment.
     Renew,
-    /// It breaks the contract. The log stops rather than guess.
+    /// The call violates the contract. The log stops instead of guessing its intent.
     Refused(&'static str),
 }
 
-/// A call that waits for the writer.
+/// A call queued for the writer.
 pub(crate) struct Call {
     pub(crate) group: GroupId,
     pub(crate) change: Change,
@@ -38,7 +38,7 @@ pub(crate) struct Call {
 }
 
 impl Call {
-    /// Bytes that it takes in a batch.
+    /// Returns the size of the call in a batch.
     pub(crate) fn bytes(&self) -> usize {
         match &self.change {
             Change::Append(records) => records
@@ -51,7 +51,7 @@ impl Call {
         }
     }
 
-    /// Why it cannot be written, if it cannot.
+    /// Returns the reason why the call cannot be written, if any.
     pub(crate) fn refusal(&self) -> Option<&'static str> {
         if let Change::Refused(why) = self.change {
             Some(why)
@@ -65,15 +65,15 @@ impl Call {
 #[derive(Default)]
 pub(crate) struct Batch {
     pub(crate) calls: Vec<Call>,
-    /// Committed positions that ride along.
+    /// Committed positions written with the batch.
     pub(crate) committed: Vec<(GroupId, Bytes)>,
-    /// Bytes in the file.
+    /// Size of the batch in the file.
     pub(crate) bytes: usize,
     /// The number of its last call.
     pub(crate) last_call: u64,
 }
 
-/// A group from both sides.
+/// The pending and durable views of a group.
 #[derive(Default)]
 pub(crate) struct Group {
     pub(crate) called: Called,
@@ -87,7 +87,7 @@ pub(crate) struct OpenSegment {
     pub(crate) bytes: u64,
 }
 
-/// Bounds on what waits and on what is remembered.
+/// Limits on batches, the queue and the cache.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Bounds {
     pub(crate) batch_bytes: usize,
@@ -102,16 +102,17 @@ pub(crate) struct State {
     pub(crate) segments: BTreeMap<u64, OpenSegment>,
     pub(crate) queue: VecDeque<Call>,
     pub(crate) queue_bytes: usize,
-    /// Number of the last call made, of the last one given to the writer, and of the last one written.
+    /// Number of the last call made. The next two fields are the last call passed to the writer and the last
+    /// call written.
     pub(crate) last_call: u64,
     pub(crate) taken_call: u64,
     pub(crate) written_call: u64,
-    /// Committed positions to be written, with the number of the call before them.
+    /// Committed positions to be written, each with the number of the preceding call.
     pub(crate) committed: BTreeMap<GroupId, (u64, Bytes)>,
     pub(crate) stats: LogStats,
     pub(crate) oldest_since: Option<Instant>,
     pub(crate) closing: bool,
-    /// Why the log stopped.
+    /// The error that stopped the log.
     pub(crate) failed: Option<Arc<io::Error>>,
 }
 
@@ -132,8 +133,8 @@ impl Shared {
         }
     }
 
-    /// The state. A thread that panicked with the lock held left it between two whole changes or is the
-    /// writer, after whose end nothing completes any more; reading on is safe in both cases.
+    /// Locks the state, ignoring poisoning. A thread that panicked with the lock held either left the state
+    /// consistent or was the writer, in which case no further call completes. Reading is safe in both cases.
     pub(crate) fn lock(&self) -> MutexGuard<'_, State> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -142,7 +143,8 @@ impl Shared {
         state.queue_bytes >= self.bounds.queue_bytes || state.queue.len() >= self.bounds.queue_calls
     }
 
-    /// Makes a call: waits for room, lets `change` update the callers' view, and queues what it returns.
+    /// Submits a call: waits for queue capacity, lets `change` update the callers' view, and queues its
+    /// result.
     pub(crate) fn call(
         &self,
         group: GroupId,
@@ -169,7 +171,8 @@ impl Shared {
         self.work.notify_one();
     }
 
-    /// The next batch: all that waits, as far as it fits. `None` when the log closes and nothing waits.
+    /// Waits for the next batch, which contains as many queued calls as fit. Returns `None` when the log is
+    /// closing and nothing is queued.
     pub(crate) fn next_batch(&self) -> Option<Batch> {
         let mut state = self.lock();
         while state.queue.is_empty() && !state.closing {
@@ -192,14 +195,14 @@ impl Shared {
         batch.last_call = state.taken_call;
         state.take_committed(&mut batch);
         drop(state);
-        // It is a system call, whether somebody waits or not.
+        // Notifying is a system call even if no thread is waiting.
         if was_full {
             self.room.notify_all();
         }
         (!batch.calls.is_empty() || !batch.committed.is_empty()).then_some(batch)
     }
 
-    /// Lets the writer finish what waits and end.
+    /// Signals the writer to finish the queued calls and exit.
     pub(crate) fn close(&self) {
         self.lock().closing = true;
         self.work.notify_all();
@@ -207,7 +210,8 @@ impl Shared {
 }
 
 impl State {
-    /// A committed position must not be durable before the records that were appended before it was saved.
+    /// Moves committed positions into the batch. A position must not become durable before the records that
+    /// were appended before it was saved.
     fn take_committed(&mut self, batch: &mut Batch) {
         let taken = self.taken_call;
         self.committed.retain(|group, (call, data)| {
@@ -220,7 +224,7 @@ impl State {
         });
     }
 
-    /// The counters now.
+    /// Returns the current counters.
     pub(crate) fn stats(&self) -> LogStats {
         let stalled_us = self
             .oldest_since
@@ -232,7 +236,7 @@ impl State {
         }
     }
 
-    /// The oldest segment that a group needs, and that group.
+    /// Returns the oldest segment that any group needs, and that group.
     pub(crate) fn oldest_needed(&self) -> Option<(u64, GroupId)> {
         let needs = self
             .groups

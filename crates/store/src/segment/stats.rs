@@ -1,6 +1,6 @@
-//! What the log counts, for metrics and for the watchdog over a hanging disk.
+//! Log counters, for metrics and for the watchdog that detects a hung disk.
 
-/// A snapshot of a log's counters; all but the last two only grow.
+/// A snapshot of a log's counters. All but the last two are monotonic.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct LogStats {
     /// Syncs of segment files.
@@ -11,14 +11,14 @@ pub struct LogStats {
     pub bytes: u64,
     /// Records written.
     pub records: u64,
-    /// Records of those that lagged, written again so that old segments can go.
+    /// Records of lagging groups that were rewritten so that old segments can be removed.
     pub carried: u64,
     /// Calls completed.
     pub calls: u64,
-    /// The time that completed calls waited between the call and its completion, summed, in microseconds.
+    /// Total time from call to completion over all completed calls, in microseconds.
     pub wait_us: u64,
-    /// Bytes of calls that wait now.
+    /// Bytes of calls currently queued.
     pub queued_bytes: u64,
-    /// How long the oldest unfinished call has waited, in microseconds: when it grows, the disk hangs.
+    /// Age of the oldest unfinished call, in microseconds. If it keeps growing, the disk is hung.
     pub stalled_us: u64,
 }

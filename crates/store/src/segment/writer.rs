@@ -1,5 +1,5 @@
-//! The one thread that writes: it takes all calls that wait as one batch, writes it with one `pwrite`, makes it
-//! durable with one `fdatasync`, and completes its calls in order. While it syncs, the next batch gathers.
+//! The writer thread. It takes all queued calls as one batch, writes it with one `pwrite`, makes it durable
+//! with one `fdatasync`, and completes its calls in order. The next batch accumulates during the sync.
 //!
 //! Performance-critical path.
 
@@ -17,7 +17,7 @@ use super::housekeeper::Job;
 use super::shared::{Batch, Call, Change, OpenSegment, Shared, State};
 use crate::disk::DirLock;
 
-/// A batch's encoding buffer is given back when it grew beyond this.
+/// The encoding buffer is shrunk to this size after each batch.
 const BUFFER_BYTES_KEPT: usize = 8 << 20;
 
 pub(crate) struct Writer {
@@ -25,31 +25,31 @@ pub(crate) struct Writer {
     pub(crate) shared: Arc<Shared>,
     pub(crate) jobs: SyncSender<Job>,
     pub(crate) prepared: Receiver<io::Result<Prepared>>,
-    /// The segment that is written, its number, and where its next batch goes.
+    /// The active segment. The next two fields are its number and the offset of its next batch.
     pub(crate) open: OpenSegment,
     pub(crate) segment: u64,
     pub(crate) offset: u64,
-    /// The sequence of the next batch.
+    /// The sequence number of the next batch.
     pub(crate) sequence: u64,
     pub(crate) buffer: Vec<u8>,
     /// The housekeeper was asked to remove the segments before this one.
     pub(crate) removed_before: u64,
-    /// The next batch begins a segment, whatever room there is.
+    /// The next batch starts a new segment, even if the current one has space.
     pub(crate) renews: bool,
     pub(crate) housekeeper: JoinHandle<()>,
-    /// Held until nothing touches the directory any more.
+    /// Held until no thread uses the directory.
     pub(crate) lock: DirLock,
 }
 
 impl Writer {
-    /// Works until the log closes. After the first failure it only fails what is called.
+    /// Writes batches until the log closes. After the first failure, every call fails.
     pub(crate) fn run(mut self) {
         while let Some(batch) = self.shared.next_batch() {
             let failed = self.shared.lock().failed.clone();
             let written = match failed {
                 Some(error) => Err(io::Error::new(
                     error.kind(),
-                    format!("the log stopped before: {error}"),
+                    format!("the log stopped after an earlier error: {error}"),
                 )),
                 None => self.write(&batch),
             };
@@ -74,7 +74,7 @@ impl Writer {
         drop(lock);
     }
 
-    /// Makes a batch durable and says where its entries are.
+    /// Makes a batch durable and returns the locations of its entries.
     fn write(&mut self, batch: &Batch) -> io::Result<Vec<Location>> {
         if let Some(why) = batch.calls.iter().find_map(Call::refusal) {
             return Err(io::Error::new(io::ErrorKind::InvalidInput, why));
@@ -85,7 +85,7 @@ impl Writer {
                 "one call is too large for the log",
             ));
         }
-        // What was purged before is known by now, so that nothing of it is carried.
+        // All earlier purges are applied by now, so no purged record is relocated.
         if std::mem::take(&mut self.renews) || self.offset + batch.bytes as u64 > self.open.bytes {
             return self.write_into_next_segment(batch);
         }
@@ -98,11 +98,12 @@ impl Writer {
         Ok(locations)
     }
 
-    /// Begins the next segment with a checkpoint and the batch behind it, durable together.
+    /// Starts the next segment with a checkpoint followed by the batch, and makes both durable together.
     fn write_into_next_segment(&mut self, batch: &Batch) -> io::Result<Vec<Location>> {
         let mut next = self.take_prepared().or_else(|error| {
-            // It failed when this segment was begun, perhaps hours ago: a disk that was full may have room now.
-            tracing::warn!(%error, "a segment could not be prepared; trying once more");
+            // Preparation failed when the current segment was started, possibly hours ago. A disk that was
+            // full may have space now.
+            tracing::warn!(%error, "failed to prepare a segment; retrying once");
             self.prepare_next()?;
             self.take_prepared()
         })?;
@@ -127,18 +128,18 @@ impl Writer {
         Ok(locations)
     }
 
-    /// Has the file of the next segment prepared.
+    /// Asks the housekeeper to prepare the next segment file.
     fn prepare_next(&self) -> io::Result<()> {
         self.jobs
             .send(Job::Prepare(self.segment + 1))
-            .map_err(|_| io::Error::other("the housekeeper ended"))
+            .map_err(|_| io::Error::other("the housekeeper thread exited"))
     }
 
-    /// The file that was prepared, or why there is none.
+    /// Waits for the prepared file, or for the error from preparing it.
     fn take_prepared(&self) -> io::Result<Prepared> {
         self.prepared
             .recv()
-            .map_err(|_| io::Error::other("the housekeeper ended"))?
+            .map_err(|_| io::Error::other("the housekeeper thread exited"))?
     }
 
     fn encode_carried(&mut self, carried: &[Carried], segment: u64) -> Vec<Location> {
@@ -183,7 +184,8 @@ impl Writer {
         state.stats.bytes += self.buffer.len() as u64;
     }
 
-    /// Publishes what is durable now, completes the calls, and lets go of segments that nobody needs.
+    /// Publishes the durable state, completes the calls, and requests removal of segments that no group
+    /// needs.
     fn complete(&mut self, batch: Batch, locations: &[Location]) {
         self.offset += self.buffer.len() as u64;
         let mut state = self.shared.lock();
@@ -202,7 +204,7 @@ impl Writer {
             (call.done)(Ok(()));
         }
         if oldest < needed && self.removed_before < needed {
-            // A full queue means that the housekeeper is busy; the next batch asks again.
+            // If the queue is full the housekeeper is busy. The next batch retries.
             let asked = self.jobs.try_send(Job::RemoveBefore(needed));
             self.removed_before = if asked.is_ok() { needed } else { 0 };
         }
@@ -212,7 +214,7 @@ impl Writer {
         let same = || io::Error::new(error.kind(), error.to_string());
         let mut state = self.shared.lock();
         if state.failed.is_none() {
-            tracing::error!(%error, "the log stops: a write failed");
+            tracing::error!(%error, "stopping the Raft log: a write failed");
             state.failed = Some(Arc::new(same()));
         }
         state.count_calls(&batch);
@@ -223,11 +225,11 @@ impl Writer {
     }
 }
 
-/// The header and the checkpoint that begin a segment.
+/// Encodes the header and checkpoint at the start of a segment.
 pub(crate) fn first_bytes(segment: u64, sequence: u64, state: &State, out: &mut Vec<u8>) {
     out.extend_from_slice(&frame::header(segment));
     let mut checkpoint = BatchEncoder::begin(segment, out.len() as u64, out);
-    // A batch is never empty: the checkpoint of an empty log says so of group 0.
+    // A batch must not be empty, so always write an empty span for group 0.
     checkpoint.push(Kind::Held, eunoe_types::GroupId(0), 0, &1u64.to_le_bytes());
     for (id, group) in &state.groups {
         group.written.write_checkpoint(*id, &mut checkpoint);
@@ -235,7 +237,7 @@ pub(crate) fn first_bytes(segment: u64, sequence: u64, state: &State, out: &mut 
     checkpoint.finish(sequence);
 }
 
-/// Brings the written side of the groups in step with a batch.
+/// Applies a batch to the groups' durable view.
 fn publish(state: &mut State, batch: &Batch, locations: &[Location]) -> Result<(), frame::Damage> {
     let mut locations = locations.iter();
     for Call { group, change, .. } in &batch.calls {
@@ -261,7 +263,7 @@ fn publish(state: &mut State, batch: &Batch, locations: &[Location]) -> Result<(
 }
 
 impl State {
-    /// Every group has the same share of the memory for records that are written.
+    /// Evicts written records from memory. Every group gets an equal share of the cache.
     fn evict(&mut self, batch: &Batch, cache_bytes: usize) {
         let share = cache_bytes / self.groups.len().max(1);
         for call in &batch.calls {

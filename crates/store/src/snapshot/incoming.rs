@@ -1,7 +1,7 @@
-//! Receives a snapshot that a peer sends: nothing it says is trusted until every hash was checked.
+//! Receives a snapshot from a peer. None of it is trusted until every hash is verified.
 //!
-//! Chunks come in the order of the manifest, without gaps, so that hashes are computed as bytes arrive and
-//! nothing is written beyond the sizes that were accepted at the beginning.
+//! Chunks must arrive in manifest order without gaps. Hashes are therefore computed as bytes arrive, and
+//! nothing is written beyond the sizes accepted at the start.
 
 use std::fs::File;
 use std::io::Write;
@@ -17,7 +17,7 @@ pub struct Incoming {
     draft: PathBuf,
     manifest: Manifest,
     open: Option<Open>,
-    /// The file that comes next.
+    /// Index of the next file to receive.
     next: usize,
 }
 
@@ -28,7 +28,8 @@ struct Open {
 }
 
 impl Incoming {
-    /// Begins to receive into `dir`, under `name`, what `manifest` (encoded) announces: at most `bytes_max` bytes.
+    /// Starts receiving the snapshot described by the encoded `manifest` into `dir`, under `name`. Rejects
+    /// one larger than `bytes_max`.
     pub fn begin(dir: &Path, name: &str, manifest: &[u8], bytes_max: u64) -> Result<Self, SnapshotError> {
         let manifest = Manifest::decode(manifest)?;
         if manifest.bytes() > bytes_max {
@@ -36,7 +37,7 @@ impl Incoming {
         }
         let draft = begin(dir, name)?;
         let state = draft.join(STATE_DIR);
-        // It deletes the draft whatever fails from here on.
+        // From here on, `Drop` deletes the draft on any failure.
         let mut incoming = Self {
             dir: dir.to_owned(),
             name: name.to_owned(),
@@ -50,17 +51,17 @@ impl Incoming {
         Ok(incoming)
     }
 
-    /// Takes the next chunk.
+    /// Writes the next chunk.
     pub fn write(&mut self, chunk: &Chunk) -> Result<(), SnapshotError> {
         let (Some(open), Some(entry)) = (&mut self.open, self.manifest.files.get(self.next)) else {
-            return Err(SnapshotError::Refused("it goes on after its end"));
+            return Err(SnapshotError::Refused("it has data after its last file"));
         };
         let at = open.hasher.count();
         if chunk.file as usize != self.next || chunk.offset != at {
             return Err(SnapshotError::Refused("a chunk is out of order"));
         }
         if chunk.data.is_empty() || chunk.data.len() as u64 > entry.bytes - at {
-            return Err(SnapshotError::Refused("a chunk is empty or goes beyond its file"));
+            return Err(SnapshotError::Refused("a chunk is empty or exceeds its file"));
         }
         open.file
             .write_all(&chunk.data)
@@ -69,26 +70,26 @@ impl Incoming {
         self.advance()
     }
 
-    /// Whether all bytes are here.
+    /// Whether all bytes have been received.
     pub fn is_complete(&self) -> bool {
         self.next == self.manifest.files.len()
     }
 
-    /// The caller's bytes in the manifest.
+    /// The caller's metadata in the manifest.
     pub fn meta(&self) -> &[u8] {
         &self.manifest.meta
     }
 
-    /// Makes the verified snapshot durable and gives it its name.
+    /// Makes the verified snapshot durable and renames it to its final name.
     pub fn finish(mut self) -> Result<Snapshot, SnapshotError> {
         if !self.is_complete() {
-            return Err(SnapshotError::Refused("it ends too early"));
+            return Err(SnapshotError::Refused("it is incomplete"));
         }
         let manifest = std::mem::take(&mut self.manifest);
         finish(&self.dir, &self.name, &self.draft, manifest)
     }
 
-    /// Closes the file that is complete and opens the next; files without bytes come and go at once.
+    /// Verifies and closes the completed file and opens the next. Empty files are completed immediately.
     fn advance(&mut self) -> Result<(), SnapshotError> {
         while let Some(entry) = self.manifest.files.get(self.next) {
             let path = self.draft.join(STATE_DIR).join(&entry.name);
@@ -114,14 +115,14 @@ impl Incoming {
     }
 }
 
-/// What was given up is not left lying about: it may be full of what others have removed. After a crash
-/// [`clean`](super::clean) does it.
+/// Deletes an abandoned draft, which may contain data that has been purged elsewhere. After a crash
+/// [`clean`](super::clean) deletes it.
 impl Drop for Incoming {
     fn drop(&mut self) {
         self.open = None;
-        // Once it is finished there is nothing under this name.
+        // After `finish` the draft does not exist, so this does nothing.
         if let Err(error) = disk::remove_dir(&self.draft) {
-            tracing::warn!(%error, "a snapshot that was given up was not deleted");
+            tracing::warn!(%error, "failed to delete an abandoned snapshot");
         }
     }
 }

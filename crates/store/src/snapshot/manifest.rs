@@ -19,17 +19,17 @@ pub struct FileEntry {
     pub hash: [u8; 32],
 }
 
-/// What a snapshot consists of. The files are in the order of their names.
+/// The contents of a snapshot. Files are sorted by name.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Manifest {
-    /// The caller's bytes.
+    /// Opaque metadata of the caller.
     pub meta: Vec<u8>,
     /// The files.
     pub files: Vec<FileEntry>,
 }
 
 impl Manifest {
-    /// Its stored and sent form.
+    /// Returns the encoding used on disk and on the wire.
     pub fn encode(&self) -> Vec<u8> {
         let mut out = Encoder::new();
         out.u8(VERSION).bytes(&self.meta).varint(self.files.len() as u64);
@@ -41,13 +41,13 @@ impl Manifest {
         out.finish()
     }
 
-    /// Decodes and checks it; a flipped bit is found by its own hash.
+    /// Decodes and validates a manifest. Its trailing hash detects corruption.
     pub fn decode(bytes: &[u8]) -> Result<Self, SnapshotError> {
         let refused = SnapshotError::Refused;
         let body = bytes
             .len()
             .checked_sub(HASH_BYTES)
-            .ok_or(refused("its manifest is cut"))?;
+            .ok_or(refused("its manifest is truncated"))?;
         let (body, hash) = bytes.split_at(body);
         if blake3::hash(body).as_bytes() != hash {
             return Err(refused("its manifest is damaged"));
@@ -55,7 +55,7 @@ impl Manifest {
         if body.first() != Some(&VERSION) {
             return Err(refused("its manifest's version is unknown"));
         }
-        let manifest = Self::decode_body(body).map_err(|_| refused("its manifest does not decode"))?;
+        let manifest = Self::decode_body(body).map_err(|_| refused("its manifest is malformed"))?;
         manifest.check()?;
         Ok(manifest)
     }
@@ -76,7 +76,7 @@ impl Manifest {
         Ok(Self { meta, files })
     }
 
-    /// Bytes of all files.
+    /// Returns the total size of the files.
     pub fn bytes(&self) -> u64 {
         self.files
             .iter()
@@ -93,9 +93,7 @@ impl Manifest {
         match (within_limits, names_are_plain && names_ascend) {
             (true, true) => Ok(()),
             (false, _) => Err(SnapshotError::Refused("it has too many files")),
-            (_, false) => Err(SnapshotError::Refused(
-                "a file's name is not plain or not in order",
-            )),
+            (_, false) => Err(SnapshotError::Refused("a file name is invalid or out of order")),
         }
     }
 }

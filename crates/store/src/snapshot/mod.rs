@@ -1,13 +1,13 @@
-//! Snapshots on disk and on their way between nodes: a checkpoint of a state engine and a manifest that tells
-//! every file's size and BLAKE3 hash, so that a flipped byte anywhere is found before anything is installed.
+//! Snapshots on disk and in transfer between nodes. A snapshot is a checkpoint of a state engine plus a
+//! manifest with every file's size and BLAKE3 hash, so that any corruption is detected before installation.
 //!
 //! ```text
 //! <dir>/<name>/MANIFEST     and   <dir>/<name>/state/<files>
-//! <dir>/tmp-…               whatever was not finished; removed by clean()
+//! <dir>/tmp-…               unfinished snapshots; removed by clean()
 //! ```
 //!
-//! A snapshot gets its name by one rename, after all of it is durable. What the caller keeps in `meta`
-//! (position, membership) is opaque here.
+//! A snapshot gets its final name by a single rename, after all of it is durable. The caller's `meta`
+//! (position, membership) is opaque to this module.
 
 mod incoming;
 mod manifest;
@@ -26,34 +26,34 @@ pub use incoming::Incoming;
 pub use manifest::{FileEntry, Manifest};
 pub use outgoing::{Chunk, Chunks};
 
-/// Files of one snapshot.
+/// Maximum number of files in a snapshot.
 pub const FILES_MAX: usize = 100_000;
-/// Bytes of a snapshot's or a file's name.
+/// Maximum length in bytes of a snapshot name or file name.
 pub const NAME_BYTES_MAX: usize = 128;
-/// Bytes of an encoded manifest.
+/// Maximum size in bytes of an encoded manifest.
 pub const MANIFEST_BYTES_MAX: usize = 32 << 20;
 
 const MANIFEST_FILE: &str = "MANIFEST";
 const STATE_DIR: &str = "state";
-/// RocksDB writes a table once and never again.
+/// Suffix of RocksDB's table files, which are immutable.
 const SEALED_SUFFIX: &str = ".sst";
 const UNFINISHED: &str = "tmp-";
-/// What follows it in the name of one that is being deleted.
+/// Follows `UNFINISHED` in the name of a snapshot that is being deleted.
 const OLD: &str = "old-";
 const READ_BYTES: usize = 256 * 1024;
 
-/// Why a snapshot cannot be taken from a peer or from disk.
+/// An error in receiving a snapshot from a peer or reading it from disk.
 #[derive(Debug, thiserror::Error)]
 pub enum SnapshotError {
-    /// What was received or read is not a whole and unchanged snapshot. Fetch another.
+    /// The snapshot is incomplete or corrupt. Fetch another.
     #[error("the snapshot is refused: {0}")]
     Refused(&'static str),
-    /// This node is unfit.
+    /// A local fault: this node cannot continue.
     #[error(transparent)]
     Fault(#[from] Fault),
 }
 
-/// A snapshot under its name, whole when it got it.
+/// A named snapshot on disk. It was complete when it got its name.
 #[derive(Debug)]
 pub struct Snapshot {
     path: PathBuf,
@@ -61,7 +61,7 @@ pub struct Snapshot {
 }
 
 impl Snapshot {
-    /// Reads the manifest of the snapshot in `path`; the files are not looked at.
+    /// Reads the manifest of the snapshot in `path`, without checking the files.
     pub fn open(path: &Path) -> Result<Self, SnapshotError> {
         let bytes = disk::read_small(&path.join(MANIFEST_FILE), MANIFEST_BYTES_MAX as u64)?;
         let bytes = bytes.ok_or(SnapshotError::Refused("it has no manifest"))?;
@@ -71,7 +71,7 @@ impl Snapshot {
         })
     }
 
-    /// Checks size and hash of every file, and that there is no other.
+    /// Checks the size and hash of every file, and that there are no extra files.
     pub fn verify(&self) -> Result<(), SnapshotError> {
         let found = disk::list(&self.state_dir())?;
         if !found.iter().map(|path| disk::name(path)).eq(self
@@ -80,7 +80,7 @@ impl Snapshot {
             .iter()
             .map(|file| file.name.as_str()))
         {
-            return Err(SnapshotError::Refused("its files are not those of its manifest"));
+            return Err(SnapshotError::Refused("its files do not match its manifest"));
         }
         for (path, expected) in found.iter().zip(&self.manifest.files) {
             if hash_file(path)? != (expected.bytes, expected.hash) {
@@ -100,33 +100,33 @@ impl Snapshot {
         &self.path
     }
 
-    /// The directory that the state engine wrote, and that [`crate::StateFactory::replace`] takes.
+    /// The directory that the state engine wrote, as input for [`crate::StateFactory::replace`].
     pub fn state_dir(&self) -> PathBuf {
         self.path.join(STATE_DIR)
     }
 
-    /// The caller's bytes.
+    /// The caller's metadata.
     pub fn meta(&self) -> &[u8] {
         &self.manifest.meta
     }
 
-    /// The manifest: what a receiver needs first.
+    /// The manifest, which a receiver needs first.
     pub fn manifest(&self) -> &Manifest {
         &self.manifest
     }
 
-    /// Bytes of all files.
+    /// Total size of the files.
     pub fn bytes(&self) -> u64 {
         self.manifest.bytes()
     }
 
-    /// The files' content in chunks of at most `chunk_bytes`, read as they are asked for.
+    /// Returns the files' contents in chunks of at most `chunk_bytes`, read on demand.
     pub fn chunks(&self, chunk_bytes: usize) -> Chunks<&Self> {
         Chunks::new(self, chunk_bytes)
     }
 
-    /// Copies the state into the new directory `into`, for [`crate::StateFactory::replace`] to consume while the
-    /// snapshot stays. Files that no engine ever writes again are linked, not copied.
+    /// Copies the state into the new directory `into`, so that [`crate::StateFactory::replace`] can consume
+    /// it while the snapshot remains. Immutable files are hard-linked instead of copied.
     pub fn copy_state(&self, into: &Path) -> Result<(), Fault> {
         disk::remove_dir(into)?;
         fs::create_dir(into).map_err(disk::fault("create directory", into))?;
@@ -141,32 +141,33 @@ impl Snapshot {
         Ok(())
     }
 
-    /// Deletes it, which takes its time.
+    /// Deletes the snapshot. This can be slow.
     pub fn remove(self) -> Result<(), Fault> {
         self.set_aside()?.delete()
     }
 
-    /// Takes its name away at once: nobody finds it any more, and [`clean`] deletes what is left of it.
+    /// Renames the snapshot so that it immediately disappears from listings. [`clean`] deletes whatever
+    /// remains of it.
     pub fn set_aside(self) -> Result<SetAside, Fault> {
         set_aside(&self.path)
     }
 }
 
-/// A snapshot without its name.
+/// A snapshot that was renamed for deletion.
 #[derive(Debug)]
-#[must_use = "its files are still there"]
+#[must_use = "its files still exist"]
 pub struct SetAside(PathBuf);
 
 impl SetAside {
-    /// Deletes it slowly, so that the disk can do what others want.
+    /// Deletes the files slowly, so that the disk stays available for other I/O.
     pub fn delete(self) -> Result<(), Fault> {
-        // No crash may leave half of it under its old name.
+        // Make the rename durable first: a crash must not leave a partial snapshot under its old name.
         disk::sync_dir(disk::parent(&self.0)?)?;
         disk::remove_dir_slowly(&self.0)
     }
 }
 
-/// Makes a snapshot of `engine` in `dir`, under `name`, in the place of one that had that name.
+/// Builds a snapshot of `engine` in `dir`, under `name`, replacing any snapshot of that name.
 pub fn build<E: StateEngine>(
     engine: &E,
     dir: &Path,
@@ -179,7 +180,8 @@ pub fn build<E: StateEngine>(
     })
 }
 
-/// Makes a snapshot of what `checkpoint` writes into the new directory it is given; it answers the caller's bytes.
+/// Builds a snapshot from the files that `checkpoint` writes into the new directory passed to it.
+/// `checkpoint` returns the caller's metadata.
 pub fn build_with(
     dir: &Path,
     name: &str,
@@ -209,11 +211,12 @@ pub fn build_with(
     finish(dir, name, &draft, manifest)
 }
 
-/// Sizes and hashes of tables in snapshots that are there, by inode. A table is linked into each snapshot that is made while it is in
-/// use: to sync and read it again each time would cost as much as the whole state, and damage would get a hash of its own.
+/// Returns the sizes and hashes of the tables in existing snapshots, by inode. A table is linked into every
+/// snapshot built while it is in use. Syncing and hashing it each time would cost as much as reading the
+/// whole state, and would give a damaged file a valid hash.
 fn hashed_files(dir: &Path) -> BTreeMap<u64, (u64, [u8; 32])> {
     let mut known = BTreeMap::new();
-    // If one cannot be read, all is hashed anew; whoever needs that one refuses it.
+    // If a snapshot is unreadable, every file is hashed again. The error surfaces when that snapshot is used.
     for snapshot in list(dir).unwrap_or_default() {
         for file in &snapshot.manifest.files {
             if let Some(inode) = sealed_inode(&snapshot.state_dir().join(&file.name)) {
@@ -224,7 +227,7 @@ fn hashed_files(dir: &Path) -> BTreeMap<u64, (u64, [u8; 32])> {
     known
 }
 
-/// The inode of a file that is never written again.
+/// Returns the inode of `path` if the file is immutable.
 fn sealed_inode(path: &Path) -> Option<u64> {
     if !disk::name(path).ends_with(SEALED_SUFFIX) {
         return None;
@@ -232,7 +235,7 @@ fn sealed_inode(path: &Path) -> Option<u64> {
     Some(fs::metadata(path).ok()?.ino())
 }
 
-/// The snapshots in `dir`, in the order of their names. One whose manifest is damaged is an error.
+/// Lists the snapshots in `dir`, sorted by name. A damaged manifest is an error.
 pub fn list(dir: &Path) -> Result<Vec<Snapshot>, SnapshotError> {
     let finished = disk::list(dir)?
         .into_iter()
@@ -240,7 +243,7 @@ pub fn list(dir: &Path) -> Result<Vec<Snapshot>, SnapshotError> {
     finished.map(|path| Snapshot::open(&path)).collect()
 }
 
-/// Removes what was left unfinished; to be called once at start, before anything is built or received.
+/// Removes unfinished snapshots. Call it once at start-up, before building or receiving any.
 pub fn clean(dir: &Path) -> Result<(), Fault> {
     for path in disk::list(dir)?.iter().filter(|path| is_unfinished(path)) {
         disk::remove_dir(path)?;
@@ -248,7 +251,7 @@ pub fn clean(dir: &Path) -> Result<(), Fault> {
     Ok(())
 }
 
-/// The names of all snapshots of which anything is in `dir`, also of those that are being made, received or deleted.
+/// Returns the names of all snapshots with files in `dir`, including those being built, received or deleted.
 pub fn names(dir: &Path) -> Result<BTreeSet<String>, Fault> {
     let name = |path: &PathBuf| {
         let name = disk::name(path);
@@ -259,12 +262,12 @@ pub fn names(dir: &Path) -> Result<BTreeSet<String>, Fault> {
     Ok(disk::list(dir)?.iter().map(name).collect())
 }
 
-/// Whether something was left unfinished here.
+/// Whether `path` is an unfinished snapshot.
 pub(crate) fn is_unfinished(path: &Path) -> bool {
     disk::name(path).starts_with(UNFINISHED)
 }
 
-/// Whether `name` is one that a snapshot or a file in it can have: no separator, nothing hidden, not temporary.
+/// Whether `name` is valid for a snapshot or one of its files: no separator, not hidden, not temporary.
 fn is_name(name: &str) -> bool {
     let allowed = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'.' | b'-' | b'_');
     (1..=NAME_BYTES_MAX).contains(&name.len())
@@ -284,7 +287,7 @@ fn begin(dir: &Path, name: &str) -> Result<PathBuf, SnapshotError> {
     Ok(draft)
 }
 
-/// Makes the draft durable, then gives it its name.
+/// Makes the draft durable, then renames it to its final name.
 fn finish(dir: &Path, name: &str, draft: &Path, manifest: Manifest) -> Result<Snapshot, SnapshotError> {
     disk::write_whole(&draft.join(MANIFEST_FILE), &manifest.encode())?;
     disk::sync_dir(&draft.join(STATE_DIR))?;

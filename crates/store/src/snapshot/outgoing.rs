@@ -1,4 +1,4 @@
-//! Reads a snapshot in chunks, one at a time, in the order in which a receiver takes them.
+//! Reads a snapshot one chunk at a time, in the order that the receiver expects.
 
 use std::borrow::Borrow;
 use std::fs::File;
@@ -13,15 +13,15 @@ use crate::disk;
 /// A piece of one of the manifest's files.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Chunk {
-    /// Which file of the manifest.
+    /// Index of the file in the manifest.
     pub file: u32,
-    /// Where in the file it begins.
+    /// Offset in the file.
     pub offset: u64,
     /// Its bytes.
     pub data: Bytes,
 }
 
-/// The chunks of a snapshot. After an error it ends.
+/// An iterator over the chunks of a snapshot. It ends after an error.
 pub struct Chunks<S> {
     snapshot: S,
     chunk_bytes: u64,
@@ -31,7 +31,7 @@ pub struct Chunks<S> {
 }
 
 impl<S: Borrow<Snapshot>> Chunks<S> {
-    /// The chunks of `snapshot`, of at most `chunk_bytes`, read as they are asked for.
+    /// Iterates over `snapshot` in chunks of at most `chunk_bytes`, read on demand.
     pub fn new(snapshot: S, chunk_bytes: usize) -> Self {
         Self {
             snapshot,
@@ -45,7 +45,7 @@ impl<S: Borrow<Snapshot>> Chunks<S> {
     fn read(&mut self) -> Result<Option<Chunk>, Fault> {
         let snapshot = self.snapshot.borrow();
         let files = &snapshot.manifest().files;
-        // Files without bytes need no chunk: the receiver makes them from the manifest.
+        // Empty files need no chunk: the receiver creates them from the manifest.
         while files.get(self.file).is_some_and(|file| file.bytes == self.offset) {
             (self.file, self.offset, self.open) = (self.file + 1, 0, None);
         }

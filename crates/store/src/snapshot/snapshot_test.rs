@@ -1,4 +1,4 @@
-//! A snapshot survives the way to another node whole, or is refused.
+//! A snapshot either reaches another node intact or is rejected.
 
 use std::fs;
 
@@ -89,7 +89,7 @@ fn a_flipped_byte_anywhere_is_found() {
         fs::write(&file, &sound).unwrap();
     }
     built.verify().unwrap();
-    fs::write(built.state_dir().join("stranger"), b"").unwrap();
+    fs::write(built.state_dir().join("extra"), b"").unwrap();
     assert!(matches!(built.verify(), Err(SnapshotError::Refused(_))));
 }
 

@@ -1,4 +1,4 @@
-//! The codec of stored forms: its bytes, and that it reads exactly what it wrote.
+//! Tests of the on-disk codec: golden bytes and exact round trips.
 
 use eunoe_types::{DecodeError, Decoder, Encoder};
 use proptest::prelude::*;
@@ -37,7 +37,7 @@ fn values_have_their_golden_bytes() {
     );
 }
 
-/// One value of a stored form.
+/// One encodable value.
 #[derive(Clone, Debug)]
 enum Value {
     Byte(u8),
@@ -92,7 +92,7 @@ proptest! {
     #[test]
     fn what_was_written_is_read(values in prop::collection::vec(value(), 0..8)) {
         let bytes = write(&values);
-        let back = read(&bytes, &values).expect("reads its own bytes");
+        let back = read(&bytes, &values).expect("encoded values decode");
         prop_assert_eq!(format!("{back:?}"), format!("{values:?}"));
     }
 

@@ -1,4 +1,4 @@
-//! Every byte of a vault's file that matters, read and changed by nobody.
+//! A read-only check of every significant byte of a vault's file.
 
 use std::path::Path;
 
@@ -8,12 +8,13 @@ use super::{FileVault, unseal};
 use crate::{SLOTS, VaultCheck, VaultError, VaultFlaw};
 
 impl FileVault {
-    /// Checks the vault at `path`, which nobody has open: both copies of its header, every record, and whether each secret
-    /// can be unsealed. It ends nothing that a crash left unfinished.
+    /// Checks the vault at `path`, which no process may have open: both copies of its header, every record,
+    /// and whether each secret can be decrypted. It does not recover changes that a crash interrupted.
     ///
     /// # Errors
     ///
-    /// If it cannot be looked into: no file, in use, others may read it, or both copies of the header are damaged.
+    /// If the file is missing, in use or accessible to other users, or if both copies of the header are
+    /// damaged.
     pub fn check(path: &Path) -> Result<VaultCheck, VaultError> {
         let disk = Disk::open(path)?;
         let header = Header::read(&disk)?;
@@ -22,7 +23,7 @@ impl FileVault {
             if Header::decode(&read(&disk, offset)?).is_none() {
                 found.flaws.push(VaultFlaw {
                     offset,
-                    what: "one copy of the header is damaged; the other one serves".to_owned(),
+                    what: "one copy of the header is damaged; the other is used instead".to_owned(),
                     is_repairable: true,
                 });
             }
@@ -35,7 +36,7 @@ impl FileVault {
                 Ok(record) => unseal(&disk, &header, index, record).err(),
                 Err(_) => Some(VaultError::Damaged("a slot's record")),
             };
-            // Whatever a change that a crash ended left of its slot, the next start ends it.
+            // If a crash interrupted a change of this slot, the next start recovers it.
             let is_repairable = header.busy == Some(index);
             match flaw {
                 Some(flaw) => found.flaws.push(VaultFlaw {

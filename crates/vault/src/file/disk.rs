@@ -1,4 +1,4 @@
-//! Reads and writes that reach the medium: direct, synchronous, in place, read back.
+//! Reads and writes that reach the medium: direct, synchronous, in place, and verified by reading back.
 
 use std::fs::{File, OpenOptions};
 use std::io;
@@ -58,14 +58,15 @@ pub(super) struct Disk {
 }
 
 impl Disk {
-    /// Makes a whole file of zeros with `header` in it, under another name until it is durable and accepted.
+    /// Creates a full-size file of zeros that contains `header`. The file has a temporary name until it is
+    /// durable and accepted.
     pub(super) fn create(
         path: &Path,
         header: &Block,
         accept: impl FnOnce(&File) -> Result<(), VaultError>,
     ) -> Result<(), VaultError> {
         let unfinished = path.with_extension("unfinished");
-        // It never held a secret: what a crash left there may go by unlinking.
+        // A file left here by a crash never held a secret, so unlinking it is enough.
         match std::fs::remove_file(&unfinished) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => {
                 return Err(VaultError::io("removing an unfinished vault")(error));
@@ -80,8 +81,9 @@ impl Disk {
             .map_err(VaultError::io("creating the vault's file"))?;
         accept(&file)?;
         write_whole(&file, header).map_err(VaultError::io("preallocating the vault's file"))?;
-        // A hard link, unlike a rename, never replaces a vault that is there already.
-        std::fs::hard_link(&unfinished, path).map_err(VaultError::io("naming the vault's file"))?;
+        // Unlike a rename, a hard link never replaces an existing vault.
+        std::fs::hard_link(&unfinished, path)
+            .map_err(VaultError::io("linking the vault's file into place"))?;
         std::fs::remove_file(&unfinished).map_err(VaultError::io("removing an unfinished vault"))?;
         sync_directory_of(path).map_err(VaultError::io("syncing the vault's directory"))
     }
@@ -107,7 +109,7 @@ impl Disk {
         })
     }
 
-    /// Refuses to go on with a file that is not found again.
+    /// Fails if the path does not refer to the open file.
     pub(super) fn check_place(&self) -> Result<(), VaultError> {
         let own = self
             .file
@@ -129,7 +131,7 @@ impl Disk {
 
     pub(super) fn read(&self, offset: u64, block: &mut Block) -> Result<(), VaultError> {
         if !self.direct {
-            // Only advice, but the nearest to reading the medium itself.
+            // This is only advisory, but it is the closest available to reading the medium itself.
             let whole = std::num::NonZero::new(FILE_BYTES);
             rustix::fs::fadvise(&self.file, 0, whole, Advice::DontNeed)
                 .map_err(VaultError::io("dropping the vault's cached pages"))?;
@@ -139,7 +141,7 @@ impl Disk {
             .map_err(VaultError::io("reading the vault"))
     }
 
-    /// Writes in place and durably, and reads back.
+    /// Writes durably in place, and verifies by reading back.
     pub(super) fn write(&self, offset: u64, block: &Block) -> Result<(), VaultError> {
         self.file
             .write_all_at(block.as_ref(), offset)
@@ -156,7 +158,8 @@ impl Disk {
 
 fn write_whole(file: &File, header: &Block) -> io::Result<()> {
     rustix::fs::fallocate(file, FallocateFlags::empty(), 0, FILE_BYTES)?;
-    // Written, not only allocated: a first write to an allocated block changes the file system's map.
+    // Write the blocks as well as allocating them, because the first write to an allocated block changes the
+    // file system's extent map.
     let zeros = vec![0; BLOCK_BYTES * 16];
     for offset in (0..FILE_BYTES).step_by(zeros.len()) {
         let rest = usize::try_from(FILE_BYTES - offset)
@@ -175,7 +178,7 @@ fn sync_directory_of(path: &Path) -> io::Result<()> {
     File::open(parent.unwrap_or(Path::new(".")))?.sync_all()
 }
 
-/// Opens for direct I/O, or for synchronous I/O where the file system has no direct one.
+/// Opens for direct I/O, or for synchronous I/O if the file system does not support direct I/O.
 fn open_direct(path: &Path) -> io::Result<(File, bool)> {
     let open = |flags: OFlags| {
         let flags = (flags | OFlags::DSYNC | OFlags::NOFOLLOW).bits();
@@ -192,7 +195,7 @@ fn open_direct(path: &Path) -> io::Result<(File, bool)> {
     }
 }
 
-/// A crash may have left a vault that was just made with the name that it had before, too.
+/// Removes the temporary name, which a crash during creation may have left linked to the vault.
 fn end_creation(path: &Path, file: &File) -> Result<(), VaultError> {
     let (inspecting, removing) = ("inspecting the vault's file", "removing an unfinished vault");
     let vault = file.metadata().map_err(VaultError::io(inspecting))?;
@@ -214,10 +217,10 @@ fn check_metadata(file: &File) -> Result<(), VaultError> {
         return Err(VaultError::Permissions(mode));
     }
     if metadata.nlink() > 1 {
-        return Err(VaultError::Damaged("its file has several names"));
+        return Err(VaultError::Damaged("its file has several hard links"));
     }
     if metadata.len() != FILE_BYTES {
-        return Err(VaultError::Damaged("its file's length"));
+        return Err(VaultError::Damaged("its file has the wrong length"));
     }
     if metadata.blocks() * 512 < FILE_BYTES {
         return Err(VaultError::Damaged("its file is sparse"));

@@ -1,4 +1,5 @@
-//! Where on the disk a file lies. The only module of this crate with `unsafe`: it asks the kernel.
+//! Checks a file's extents on disk. This is the only module of this crate with `unsafe`, which it needs for
+//! the ioctl.
 #![allow(unsafe_code)]
 
 use std::fs::File;
@@ -8,21 +9,21 @@ use rustix::ioctl::{Opcode, Updater, ioctl, opcode};
 use super::layout::FILE_BYTES;
 use crate::VaultError;
 
-/// A file of this size cannot be in more pieces of a block.
+/// More extents than the file can have, even with one per block.
 const EXTENTS_MAX: usize = 512;
 const _: () = assert!(FILE_BYTES / 4096 < EXTENTS_MAX as u64);
 
 // Documentation/filesystems/fiemap.rst
 const FS_IOC_FIEMAP: Opcode = opcode::read_write::<Head>(b'f', 11);
 const FLAG_SYNC: u32 = 0x1;
-/// The disk has it only later, elsewhere, transformed, or for others too.
+/// Extent flags that mean the data is written later, elsewhere, transformed or shared.
 const NOT_IN_PLACE: [(u32, &str); 6] = [
     (0x2000, "is shared with another file (a reflink or snapshot)"),
     (0x0008, "is compressed or encrypted by the file system"),
-    (0x0200, "lies among the file system's own"),
+    (0x0200, "is stored inline with the file system's metadata"),
     (0x0800, "was never written"),
-    (0x0004, "has no place on the disk yet"),
-    (0x0002, "has no known place on the disk"),
+    (0x0004, "is not allocated on the disk yet"),
+    (0x0002, "has no known location on the disk"),
 ];
 
 #[repr(C)]
@@ -52,7 +53,7 @@ struct Map {
     extents: [Extent; EXTENTS_MAX],
 }
 
-/// Why overwriting the file would leave bytes behind, if it would.
+/// The reason why overwriting the file would leave old bytes behind, if there is one.
 pub(super) fn problem(file: &File) -> Result<Option<String>, VaultError> {
     const NONE: Extent = Extent {
         logical: 0,
@@ -73,10 +74,10 @@ pub(super) fn problem(file: &File) -> Result<Option<String>, VaultError> {
         },
         extents: [NONE; EXTENTS_MAX],
     });
-    // SAFETY: the kernel reads a `struct fiemap` and writes at most `room` extents behind it, all of which are in `Map`;
-    // any bytes are valid values of its fields.
+    // SAFETY: the kernel reads a `struct fiemap` and writes at most `capacity` extents after it, all of which
+    // are within `Map`. Any bytes are valid values of its fields.
     let asked = unsafe { ioctl(file, Updater::<FS_IOC_FIEMAP, Map>::new(&mut map)) };
-    asked.map_err(VaultError::io("asking where the vault's file lies"))?;
+    asked.map_err(VaultError::io("querying the extents of the vault's file"))?;
     let mapped = usize::try_from(map.head.mapped).unwrap_or(usize::MAX);
     let extents = map.extents.get(..mapped).unwrap_or(&map.extents);
     Ok(judge(extents.iter().map(|extent| (extent.length, extent.flags))))

@@ -1,4 +1,4 @@
-//! Blocks of a vault's file as fuzzers write them.
+//! Fuzzing support for the blocks of a vault's file.
 
 use eunoe_types::DecodeError;
 use eunoe_types::fuzzing::{Bytes, Form};
@@ -7,7 +7,7 @@ use super::disk::Block;
 use super::layout::{BLOCK_BYTES, CHECKSUM_BYTES, HEADER_OFFSETS, Header, Record, record_offset};
 use crate::SLOTS;
 
-/// Where the headers and the slots' records are in the file.
+/// File offsets of the headers and the slot records.
 pub const BLOCKS: [u64; 2 + SLOTS] = {
     let mut blocks = [0; 2 + SLOTS];
     blocks[0] = HEADER_OFFSETS[0];
@@ -20,7 +20,7 @@ pub const BLOCKS: [u64; 2 + SLOTS] = {
     blocks
 };
 
-/// Headers and records without the zeros behind them.
+/// Headers and records without their trailing zeros.
 pub(crate) const FORMS: &[Form] = &[
     ("vault header", |bytes| {
         let header = Header::decode(&block(bytes)?).ok_or(DecodeError::Range)?;
@@ -32,7 +32,7 @@ pub(crate) const FORMS: &[Form] = &[
     }),
 ];
 
-/// Gives a block the checksum that its content needs.
+/// Writes the correct checksum into a block.
 pub fn repair(block: &mut [u8]) {
     let (body, checksum) = block.split_at_mut(BLOCK_BYTES - CHECKSUM_BYTES);
     checksum.copy_from_slice(blake3::hash(body).as_bytes());

@@ -1,5 +1,5 @@
-//! Golden bytes of the vault's file: a vault that a release cannot read has lost the root. The hashes were computed with
-//! another implementation of BLAKE3.
+//! Golden bytes of the vault's file. If a release cannot read a vault, the root is lost. The hashes were
+//! computed with another implementation of BLAKE3.
 
 use super::layout::{FILE_BYTES, HEADER_OFFSETS, Header, Record, blob_offset, record_offset};
 use crate::Slot;
@@ -8,7 +8,7 @@ fn hex(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
-/// What a block begins with, that zeros follow up to its checksum, and the checksum.
+/// Asserts that a block consists of `prefix`, zeros and `checksum`.
 fn is(block: &[u8], begins: &str, checksum: &str) {
     assert_eq!(block.len(), 4096);
     assert_eq!(hex(&block[..begins.len() / 2]), begins);

@@ -1,11 +1,11 @@
-//! Where everything is in the file: two copies of the header, then per slot a record and its blob.
+//! The file layout: two copies of the header, then a record and a blob for each slot.
 
 use eunoe_types::{Decoder, Encoder};
 
 use super::disk::{Block, Disk};
 use crate::{SLOTS, Slot, VaultError};
 
-/// Everything is written in multiples of this, which direct I/O asks for.
+/// All writes are multiples of this size, as direct I/O requires.
 pub(super) const BLOCK_BYTES: usize = 4096;
 pub(super) const BLOB_BYTES: usize = 64 * 1024;
 const SLOT_BYTES: usize = BLOCK_BYTES + BLOB_BYTES;
@@ -26,11 +26,11 @@ pub(super) fn blob_offset(index: usize) -> u64 {
     record_offset(index) + BLOCK_BYTES as u64
 }
 
-/// What the file says of itself, kept twice: a crash while one copy is written leaves the other.
+/// The file header. It is stored twice, so that a crash while writing one copy leaves the other intact.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Header {
     pub(super) id: [u8; 16],
-    /// Changes so far.
+    /// The number of changes so far.
     pub(super) counter: u64,
     /// The slot that is being changed.
     pub(super) busy: Option<usize>,
@@ -47,7 +47,7 @@ impl Header {
         checksummed(e.as_slice())
     }
 
-    /// The newest intact copy.
+    /// Reads the newest intact copy.
     pub(super) fn read(disk: &Disk) -> Result<Self, VaultError> {
         let mut newest: Option<Self> = None;
         for offset in HEADER_OFFSETS {
@@ -55,7 +55,7 @@ impl Header {
             disk.read(offset, &mut block)?;
             let copy = Self::decode(&block);
             newest = match (newest, copy) {
-                // The first copy is written first, so of two with one counter it is the newer.
+                // The first copy is written first, so it is the newer one if the counters are equal.
                 (Some(one), Some(other)) if other.counter > one.counter => Some(other),
                 (Some(one), _) => Some(one),
                 (None, copy) => copy,
@@ -75,12 +75,12 @@ impl Header {
     }
 }
 
-/// What a slot's record says.
+/// The content of a slot's record.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Record {
-    /// Nothing: all zeros.
+    /// An empty slot: all zeros.
     Free,
-    /// A secret, sealed under the slot's blob.
+    /// A secret, encrypted under a key derived from the slot's blob.
     Held { slot: Slot, sealed: Vec<u8> },
 }
 

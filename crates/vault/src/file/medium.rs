@@ -1,4 +1,5 @@
-//! Which file systems overwrite in place. One that keeps the old block somewhere else cannot forget.
+//! Checks that the file system overwrites in place. One that keeps old blocks elsewhere cannot guarantee
+//! erasure.
 
 use std::fs::File;
 use std::os::unix::fs::MetadataExt;
@@ -7,12 +8,12 @@ use rustix::fs::IFlags;
 
 use crate::VaultError;
 
-/// What the system says of the file's place.
+/// What the kernel reports about the file and its file system.
 struct Place {
     magic: u64,
     /// The file system's own mount options, if the mount was found.
     options: Option<String>,
-    /// The file's own data is journalled, compressed or copied on write.
+    /// Whether the file's own data is journalled, compressed or copied on write.
     moves: bool,
 }
 
@@ -34,12 +35,12 @@ const FILE_SYSTEMS: [(u64, &str); 12] = [
 const EXT: u64 = 0xef53;
 const IN_PLACE: &[&str] = &["ext4", "xfs"];
 
-/// Refuses a place where overwriting leaves the old bytes behind, or where nothing is durable.
+/// Rejects a file system where overwriting leaves the old bytes behind, or where nothing is durable.
 pub(super) fn check(file: &File) -> Result<(), VaultError> {
     judge(&place_of(file)?).map_err(VaultError::Medium)
 }
 
-/// The medium in words, for the descriptor.
+/// Describes the medium for the descriptor.
 pub(super) fn describe(file: &File, direct: bool) -> Result<String, VaultError> {
     let how = if direct {
         "direct and synchronous"
@@ -77,18 +78,18 @@ fn judge(place: &Place) -> Result<(), String> {
 }
 
 fn place_of(file: &File) -> Result<Place, VaultError> {
-    let statfs = rustix::fs::fstatfs(file).map_err(VaultError::io("asking for the file system"))?;
+    let statfs = rustix::fs::fstatfs(file).map_err(VaultError::io("querying the file system"))?;
     let device = file
         .metadata()
         .map_err(VaultError::io("inspecting the vault's file"))?
         .dev();
     let mounts =
         std::fs::read_to_string("/proc/self/mountinfo").map_err(VaultError::io("reading the mounts"))?;
-    // Some file systems have no such flags; those that move data have them.
+    // Some file systems do not support these flags, but those that relocate data do.
     let moving = IFlags::JOURNALING | IFlags::COMPRESSED;
     let moves = rustix::fs::ioctl_getflags(file).is_ok_and(|flags| flags.intersects(moving));
     let device = format!("{}:{}", rustix::fs::major(device), rustix::fs::minor(device));
-    // Of a negative constant only the low 32 bits are the magic number.
+    // If the constant is negative, only its low 32 bits are the magic number.
     let magic = statfs.f_type as u64 & 0xffff_ffff;
     Ok(Place {
         magic,

@@ -1,8 +1,8 @@
-//! The `file` provider: a fixed, preallocated file whose slots are forgotten by overwriting in place.
+//! The `file` provider: a fixed, preallocated file whose slots are destroyed by overwriting in place.
 //!
-//! A slot's secret is sealed under a hash of 64 KiB of random bytes, its *blob*: losing any part of the blob
-//! loses the secret, so a half-finished destruction is already a destruction. The file never grows, shrinks
-//! or moves, because all of that leaves old blocks behind.
+//! A slot's secret is encrypted under a hash of 64 KiB of random bytes, its *blob*. Losing any part of the
+//! blob loses the secret, so even an interrupted destruction is effective. The file never grows, shrinks or
+//! moves, because each of those leaves old blocks behind.
 
 mod check;
 mod disk;
@@ -23,11 +23,11 @@ use self::layout::{BLOB_BYTES, Header, Record, blob_offset, record_offset};
 use crate::vault::check_secret;
 use crate::{Destroyed, ErasableVault, SLOTS, Slot, VaultClass, VaultDescriptor, VaultError};
 
-/// How a vault's file is opened.
+/// Options for opening a vault's file.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct FileVaultOptions {
-    /// Development only: accept a file system that may keep copies of what is overwritten. The descriptor,
-    /// and so every receipt, says so.
+    /// Development only: accept a file system that may retain copies of overwritten data. The descriptor
+    /// records this, and so does every receipt.
     pub allow_unsafe_medium: bool,
 }
 
@@ -45,10 +45,10 @@ struct State {
 }
 
 impl FileVault {
-    /// Makes a vault at `path`, where there must be nothing, and opens it.
+    /// Creates a vault at `path`, which must not exist, and opens it.
     ///
-    /// Only a new node does this: a known node whose vault is missing has lost it, and must not get an empty
-    /// one in silence.
+    /// Only a new node calls this. An existing node whose vault is missing has lost it, and must not silently
+    /// get an empty one.
     pub fn create(
         path: &Path,
         options: FileVaultOptions,
@@ -65,7 +65,7 @@ impl FileVault {
         Self::open(path, options, entropy)
     }
 
-    /// Opens the vault at `path` and ends what a crash left unfinished.
+    /// Opens the vault at `path` and recovers any change that a crash interrupted.
     pub fn open(
         path: &Path,
         options: FileVaultOptions,
@@ -91,7 +91,7 @@ impl FileVault {
         })
     }
 
-    /// Refuses to change what lies in a copy too by now: the old bytes would stay with it.
+    /// Refuses to modify blocks that have since become shared with a copy, which would retain the old bytes.
     fn check_extents(&self, state: &State) -> Result<(), VaultError> {
         if self.unsafe_medium.is_some() {
             return Ok(());
@@ -100,7 +100,8 @@ impl FileVault {
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
-        // Each call begins by ending what the one before left unfinished, so a panic in between does no harm.
+        // Each call first recovers any change that the previous one left unfinished, so a panic under the
+        // lock is harmless.
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -155,7 +156,7 @@ impl ErasableVault for FileVault {
     fn destroy(&self, slot: Slot) -> Result<Destroyed, VaultError> {
         let mut state = self.lock();
         state.recover()?;
-        // One place holds it, unless the file was damaged: then each is wiped.
+        // Only one record holds the slot unless the file is damaged, in which case all of them are wiped.
         while let Some(index) = position(&state.records()?, slot) {
             self.check_extents(&state)?;
             state.begin(index)?;
@@ -172,7 +173,7 @@ impl ErasableVault for FileVault {
     }
 }
 
-/// Refuses an unsafe medium, or accepts it and says why it is one.
+/// Rejects an unsafe medium or, if the options allow it, returns the reason why it is unsafe.
 fn accept(file: &File, options: FileVaultOptions) -> Result<Option<String>, VaultError> {
     match medium::check(file) {
         Ok(()) => Ok(None),
@@ -181,7 +182,7 @@ fn accept(file: &File, options: FileVaultOptions) -> Result<Option<String>, Vaul
     }
 }
 
-/// As [`accept`], for where the file lies.
+/// Like [`accept`], but for the file's extents.
 fn accept_extents(file: &File, options: FileVaultOptions) -> Result<Option<String>, VaultError> {
     match extents::problem(file)? {
         Some(why) if !options.allow_unsafe_medium => Err(VaultError::Medium(why)),
@@ -205,7 +206,8 @@ impl State {
         Record::decode(&block)
     }
 
-    /// Notes on disk that slot `index` is about to change, so that a crash leaves no doubt which one.
+    /// Records on disk that slot `index` is about to change, so that recovery after a crash knows which slot
+    /// to check.
     fn begin(&mut self, index: usize) -> Result<(), VaultError> {
         let counter = self.header.counter.checked_add(1);
         self.write_header(Header {
@@ -223,7 +225,7 @@ impl State {
     }
 
     fn write_header(&mut self, header: Header) -> Result<(), VaultError> {
-        // In memory first: if the write fails half-way, the next call must treat the slot as unfinished.
+        // Update memory first. If the write fails half-way, the next call must treat the slot as unfinished.
         self.header = header;
         let block = header.encode();
         layout::HEADER_OFFSETS
@@ -231,7 +233,7 @@ impl State {
             .try_for_each(|offset| self.disk.write(*offset, &block))
     }
 
-    /// Ends an unfinished change: a slot that gives its secret stays, any other is wiped.
+    /// Recovers an unfinished change. The slot is kept if its secret decrypts, and wiped otherwise.
     fn recover(&mut self) -> Result<(), VaultError> {
         let Some(index) = self.header.busy else {
             return Ok(());
@@ -267,7 +269,7 @@ impl State {
         unseal(&self.disk, &self.header, index, record)
     }
 
-    /// Overwrites blob and record with random bytes, then with zeros, and reads each back.
+    /// Overwrites the blob and the record with random bytes and then with zeros, reading back each write.
     fn wipe(&mut self, index: usize) -> Result<(), VaultError> {
         for (offset, bytes) in [
             (blob_offset(index), BLOB_BYTES),
@@ -284,7 +286,7 @@ impl State {
     }
 }
 
-/// The secret of a slot whose record was read.
+/// Decrypts the secret of a slot, given its record.
 fn unseal(disk: &Disk, header: &Header, index: usize, record: &Record) -> Result<SecretBytes, VaultError> {
     let Record::Held { slot, sealed } = record else {
         return Err(VaultError::Damaged("an empty slot"));

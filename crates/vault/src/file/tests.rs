@@ -1,4 +1,4 @@
-//! What a crash or a failing source of randomness in the middle of a change leaves behind.
+//! Tests of the state that a crash or a failing source of randomness leaves in the middle of a change.
 
 use eunoe_crypto::{EntropyError, OsEntropy};
 
@@ -34,7 +34,7 @@ fn is_zero(state: &State, index: usize) -> bool {
 fn a_put_cut_off_before_its_record_leaves_an_empty_slot() {
     let (directory, vault) = create();
     let mut state = vault.lock();
-    state.begin(0).expect("begins");
+    state.begin(0).expect("starts the change");
     let mut blob = Block::zeroed(BLOB_BYTES);
     blob.as_mut().fill(7);
     state.disk.write(blob_offset(0), &blob).expect("writes");
@@ -49,7 +49,7 @@ fn a_put_cut_off_before_its_record_leaves_an_empty_slot() {
 fn a_put_with_a_torn_record_leaves_an_empty_slot() {
     let (directory, vault) = create();
     let mut state = vault.lock();
-    state.begin(0).expect("begins");
+    state.begin(0).expect("starts the change");
     state.fill(0, SLOT, &secret()).expect("fills");
     let mut record = state.record(0).expect("decodes").encode();
     record.as_mut()[4000..].fill(0);
@@ -65,7 +65,7 @@ fn a_put_with_a_torn_record_leaves_an_empty_slot() {
 fn a_put_that_was_only_not_confirmed_is_kept() {
     let (directory, vault) = create();
     let mut state = vault.lock();
-    state.begin(0).expect("begins");
+    state.begin(0).expect("starts the change");
     state.fill(0, SLOT, &secret()).expect("fills");
     drop(state);
     drop(vault);
@@ -79,7 +79,7 @@ fn a_destruction_cut_off_anywhere_in_the_blob_is_completed() {
     let (directory, vault) = create();
     vault.put(SLOT, &secret()).expect("kept");
     let mut state = vault.lock();
-    state.begin(0).expect("begins");
+    state.begin(0).expect("starts the change");
     state
         .disk
         .write(
@@ -113,7 +113,7 @@ fn a_header_torn_in_its_first_copy_is_read_from_the_second() {
 fn every_change_moves_the_counter_and_no_other_call_does() {
     let (_directory, vault) = create();
     vault.put(SLOT, &secret()).expect("kept");
-    vault.put(SLOT, &secret()).expect("kept already");
+    vault.put(SLOT, &secret()).expect("already stored");
     vault.get(SLOT).expect("there");
     assert_eq!(vault.descriptor().counter, 1);
     vault.destroy(SLOT).expect("destroyed");
@@ -121,7 +121,7 @@ fn every_change_moves_the_counter_and_no_other_call_does() {
     assert_eq!(vault.descriptor().counter, 2);
 }
 
-/// Works `left` times.
+/// Succeeds `left` times, then fails.
 struct FailingEntropy {
     left: usize,
 }

@@ -1,4 +1,4 @@
-//! The `pkcs11` provider: an AES key per slot in a token, which cannot leave it and is destroyed with the slot.
+//! The `pkcs11` provider: one non-extractable AES key per slot in a token, destroyed together with the slot.
 
 mod token;
 mod worker;
@@ -14,28 +14,28 @@ use crate::wrapped::{KeyName, Keys, Retention, WrappedVault};
 use crate::{Destroyed, ErasableVault, Slot, VaultClass, VaultDescriptor, VaultError};
 
 const KIND: &str = "pkcs11";
-/// A token at the other end of a network, behind others' work.
+/// Timeout per call. It allows for a networked token that is busy with other clients.
 const PATIENCE: Duration = Duration::from_secs(30);
 
-/// Which token keeps the keys.
+/// Selects the token that stores the keys.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Pkcs11Options {
-    /// The library of the token's vendor.
+    /// The token vendor's PKCS#11 library.
     pub module: PathBuf,
     /// The token's label. Exactly one token may have it.
     pub token: String,
-    /// A file with the user's PIN in one line.
+    /// A file that contains the user PIN on one line.
     pub pin_file: PathBuf,
 }
 
-/// A vault whose keys are in a PKCS#11 token. A process has one at most per library.
+/// A vault whose keys are in a PKCS#11 token. A process can have at most one per library.
 pub struct Pkcs11Vault {
     vault: WrappedVault<TokenKeys>,
     facts: TokenFacts,
 }
 
 impl Pkcs11Vault {
-    /// Makes a vault with its catalog at `path`, where there must be nothing, once the token is found fit.
+    /// Checks the token, then creates a vault with its catalog at `path`, which must not exist.
     pub fn create(
         path: &Path,
         options: Pkcs11Options,
@@ -56,7 +56,7 @@ impl Pkcs11Vault {
 
 fn connect(options: Pkcs11Options) -> Result<(TokenKeys, TokenFacts), VaultError> {
     let worker = Worker::start(PATIENCE, "opening the token", move || Token::open(&options))?;
-    let facts = worker.call("asking the token what it is", |token| token.facts())?;
+    let facts = worker.call("querying the token's information", |token| token.facts())?;
     Ok((TokenKeys(worker), facts))
 }
 
@@ -94,7 +94,7 @@ impl ErasableVault for Pkcs11Vault {
     }
 }
 
-/// The token behind its thread.
+/// The key backend, which calls the token on its worker thread.
 struct TokenKeys(Worker<Token>);
 
 impl Keys for TokenKeys {

@@ -1,4 +1,4 @@
-//! The token itself: which one, how it is entered, and its keys.
+//! Access to the token: finding it, logging in, and managing its keys.
 
 use std::path::PathBuf;
 
@@ -21,11 +21,11 @@ const WRAP_DOMAIN: &[u8] = b"eunoe/vault/pkcs11/v1";
 const KEY_BYTES: u64 = 32;
 const NONCE_BYTES: usize = 12;
 const TAG_BITS: u64 = 128;
-/// Keys of one vault, at most: far more than there are slots.
+/// Maximum number of keys per vault. Far more than the number of slots.
 const KEYS_MAX: usize = 1024;
 const ID_BYTES: usize = 20;
 
-/// Tokens in software, by words in what they say of themselves. They keep keys in files.
+/// Substrings of the manufacturer or model that identify software tokens, which store keys in files.
 const SOFTWARE: &[&str] = &[
     "softhsm",
     "kryoptic",
@@ -36,26 +36,27 @@ const SOFTWARE: &[&str] = &[
     "swtpm",
 ];
 
-/// What a token says of itself.
+/// The information that a token reports about itself.
 pub(super) struct TokenFacts {
-    /// Maker, model and serial number.
+    /// Manufacturer, model and serial number.
     pub(super) description: String,
-    /// The device itself computes with the keys, and it is no known software.
+    /// Whether the device itself performs the key operations and is not a known software token.
     pub(super) is_hardware: bool,
 }
 
-/// A token that keys are kept in.
+/// A token that stores keys.
 pub(super) struct Token {
-    // Taken when it is dropped, to leave the library in order.
+    // Taken on drop, to finalise the library.
     library: Option<Pkcs11>,
     slot: TokenSlot,
     pin_file: PathBuf,
-    // Tokens lock themselves after a few wrong ones.
+    // Tokens lock after a few wrong PINs.
     is_pin_wrong: bool,
 }
 
 impl Token {
-    /// Loads the library, finds the token and sees whether it lets us in and does what is needed.
+    /// Loads the library, finds the token, and checks that login works and the required mechanism is
+    /// supported.
     pub(super) fn open(options: &Pkcs11Options) -> Result<Self, VaultError> {
         let library = Pkcs11::new(&options.module).map_err(failed("loading the token's library"))?;
         library
@@ -78,9 +79,9 @@ impl Token {
         Ok(token)
     }
 
-    /// What the token says of itself.
+    /// Queries the token's information.
     pub(super) fn facts(&mut self) -> Result<TokenFacts, VaultError> {
-        let what = "asking the token what it is";
+        let what = "querying the token's information";
         let info = self.library()?.get_token_info(self.slot).map_err(failed(what))?;
         let slot = self.library()?.get_slot_info(self.slot).map_err(failed(what))?;
         let mechanism = self
@@ -101,7 +102,8 @@ impl Token {
             .generate_key(&Mechanism::AesKeyGen, &template(name))
             .map_err(failed("generating a key in the token"))?;
         check_key(&session, key)?;
-        // Each key encrypts once, so that any nonce will do; a token that insists on its own writes it here.
+        // Each key encrypts only once, so any nonce is safe. A token that insists on its own nonce writes it
+        // here.
         let mut nonce = [0; NONCE_BYTES];
         let context = name.context(WRAP_DOMAIN);
         let what = "wrapping with the token";
@@ -167,18 +169,21 @@ impl Token {
                         None
                     }
                 });
-                name.ok_or(VaultError::Damaged("a key of the token has no slot's id"))
+                name.ok_or(VaultError::Damaged(
+                    "the id of a key in the token matches no slot",
+                ))
             })
             .collect()
     }
 
-    /// A session that is logged in. One for each call: it does not matter then what became of the last one.
+    /// Opens a session and logs in. Each call uses a new session, so the state of the previous one does not
+    /// matter.
     fn session(&mut self) -> Result<Session, VaultError> {
         if self.is_pin_wrong {
             return Err(VaultError::Pin);
         }
         let pin = secret_file::read_line(&self.pin_file, "the PIN file")?;
-        // Visible ASCII, and as long as it is: nothing is moved.
+        // The PIN is visible ASCII and is allocated at its exact length, so no reallocation leaves a copy.
         let pin = AuthPin::from(String::from_utf8_lossy(pin.expose()).into_owned());
         let session = self
             .library()?
@@ -202,7 +207,7 @@ impl Token {
     }
 
     fn check_mechanism(&self) -> Result<(), VaultError> {
-        let what = "asking for AES-GCM";
+        let what = "checking for AES-GCM support";
         let info = self
             .library()?
             .get_mechanism_info(self.slot, MechanismType::AES_GCM)
@@ -212,7 +217,7 @@ impl Token {
         }
         Err(VaultError::Token {
             what,
-            problem: "the token does not encrypt and decrypt with it".to_owned(),
+            problem: "the token cannot encrypt and decrypt with it".to_owned(),
         })
     }
 
@@ -227,7 +232,7 @@ impl Token {
 impl Drop for Token {
     fn drop(&mut self) {
         if let Some(library) = self.library.take() {
-            // The process may go on without it either way.
+            // The process can continue whether or not this succeeds.
             drop(library.finalize());
         }
     }
@@ -250,7 +255,7 @@ fn find_token(library: &Pkcs11, label: &str) -> Result<TokenSlot, VaultError> {
     found.ok_or_else(|| problem("no token has the label"))
 }
 
-/// A token is believed to be hardware only if it says so and is no software that we know.
+/// A token counts as hardware only if it reports so and is not a known software token.
 fn is_hardware(maker: &str, model: &str, says_so: bool) -> bool {
     let words = format!("{maker} {model}").to_lowercase();
     says_so && !SOFTWARE.iter().any(|software| words.contains(software))
@@ -260,7 +265,7 @@ fn class() -> Attribute {
     Attribute::Class(ObjectClass::SECRET_KEY)
 }
 
-/// All keys of a vault have one label, for that is what a token can search for.
+/// All keys of a vault share one label, because a token can search by label.
 fn label(vault: &[u8; 16]) -> Attribute {
     let hex: String = vault.iter().map(|byte| format!("{byte:02x}")).collect();
     Attribute::Label(format!("eunoe-{hex}").into_bytes())
@@ -306,7 +311,7 @@ fn template(name: &KeyName) -> Vec<Attribute> {
     ]
 }
 
-/// Refuses a key that could leave the token, whatever it was asked to be.
+/// Rejects a key that could leave the token, regardless of the attributes that were requested.
 fn check_key(session: &Session, key: ObjectHandle) -> Result<(), VaultError> {
     let wanted = [
         Attribute::Token(true),
@@ -321,7 +326,7 @@ fn check_key(session: &Session, key: ObjectHandle) -> Result<(), VaultError> {
     if wanted.iter().all(|attribute| is.contains(attribute)) {
         Ok(())
     } else {
-        Err(VaultError::Medium("the token's keys can leave it".to_owned()))
+        Err(VaultError::Medium("the token's keys can be extracted".to_owned()))
     }
 }
 
@@ -341,13 +346,13 @@ fn find_all(
     if found.len() > KEYS_MAX {
         return Err(VaultError::Token {
             what,
-            problem: "there are more than 1024".to_owned(),
+            problem: "more than 1024 keys match".to_owned(),
         });
     }
     Ok(found)
 }
 
-/// For `map_err`. The library's errors are codes and names of calls.
+/// For `map_err`. The library's errors contain only codes and function names.
 fn failed(what: &'static str) -> impl FnOnce(Error) -> VaultError {
     move |error| VaultError::Token {
         what,

@@ -1,4 +1,4 @@
-//! A thread of its own for calls into a library that may hang.
+//! A dedicated thread for calls into a library that may hang.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
@@ -10,17 +10,17 @@ use crate::VaultError;
 
 type Job<T> = Box<dyn FnOnce(&mut T) + Send>;
 
-/// Runs one call at a time on its thread and waits for each so long and no longer.
+/// Runs one call at a time on its thread, and waits for each up to a timeout.
 pub(super) struct Worker<T> {
     jobs: Option<SyncSender<Job<T>>>,
-    /// Whether the call that was waited for last has ended, if it was given up.
+    /// If a call timed out, a flag that is set once that call has finished.
     given_up: Mutex<Option<Arc<AtomicBool>>>,
     patience: Duration,
     thread: Option<JoinHandle<()>>,
 }
 
 impl<T: 'static> Worker<T> {
-    /// A thread that makes its own `T`; fails as that does.
+    /// Starts a thread that constructs its own `T`. Fails if `make` fails.
     pub(super) fn start(
         patience: Duration,
         what: &'static str,
@@ -39,7 +39,7 @@ impl<T: 'static> Worker<T> {
                     Ok(state) => (state, made.send(Ok(()))),
                     Err(error) => return drop(made.send(Err(error))),
                 };
-                // Whoever started this may have left, and then nothing is asked either.
+                // If the caller of `start` has stopped waiting, no jobs will arrive.
                 while told.is_ok()
                     && let Ok(job) = incoming.recv()
                 {
@@ -57,7 +57,7 @@ impl<T: 'static> Worker<T> {
         Ok(worker)
     }
 
-    /// Runs `call`. One that takes too long is left alone, and no other is begun before it ended.
+    /// Runs `call`. A call that times out keeps running, and no other starts until it has finished.
     pub(super) fn call<R: Send + 'static>(
         &self,
         what: &'static str,
@@ -72,7 +72,7 @@ impl<T: 'static> Worker<T> {
         let job: Job<T> = Box::new(move |state| {
             let result = call(state);
             call_ended.store(true, Ordering::Release);
-            // Nobody may wait any more.
+            // The caller may have stopped waiting.
             drop(answer.send(result));
         });
         let jobs = self.jobs.as_ref().ok_or_else(|| ended(what))?;
@@ -112,11 +112,11 @@ impl<T> Worker<T> {
 impl<T> Drop for Worker<T> {
     fn drop(&mut self) {
         self.jobs = None;
-        // The library is left in order, unless it hangs.
+        // Join the thread so that the library shuts down cleanly, unless it hangs.
         if !self.is_stuck()
             && let Some(thread) = self.thread.take()
         {
-            // If it panicked, whoever called then was told.
+            // If the thread panicked, the caller at that time already got an error.
             drop(thread.join());
         }
     }
@@ -125,7 +125,7 @@ impl<T> Drop for Worker<T> {
 fn ended(what: &'static str) -> VaultError {
     VaultError::Token {
         what,
-        problem: "the vault's thread ended".to_owned(),
+        problem: "the vault's thread exited".to_owned(),
     }
 }
 
@@ -169,18 +169,20 @@ mod tests {
             Ok(())
         });
         assert!(matches!(hung, Err(VaultError::TimedOut { what: "hanging" })));
-        let refused = worker.call("asking", |_| -> Result<(), _> { panic!("begun") });
+        let refused = worker.call("asking", |_| -> Result<(), _> {
+            panic!("the call must not start")
+        });
         assert!(matches!(refused, Err(VaultError::TimedOut { what: "asking" })));
         release.send(()).expect("it waits");
         has_ended.recv().expect("ends");
-        // Joins the thread: a worker that still thought it stuck would leave it.
+        // This joins the thread. A worker that still considered it stuck would detach it.
         drop(worker);
     }
 
     #[test]
     fn a_call_that_panics_ends_the_worker_and_not_the_caller() {
         let worker = worker(LONG);
-        let failed = worker.call("failing", |_| -> Result<(), _> { panic!("on purpose") });
+        let failed = worker.call("failing", |_| -> Result<(), _> { panic!("deliberate panic") });
         assert!(matches!(failed, Err(VaultError::Token { .. })));
         assert!(worker.call("asking", |_| Ok(())).is_err());
     }

@@ -1,4 +1,4 @@
-//! Where the server of the keys is.
+//! The address of the key server.
 
 use std::net::IpAddr;
 
@@ -9,10 +9,10 @@ const ADDRESS_BYTES_MAX: usize = 256;
 /// Why a server's address or mount cannot be used.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum TransitAddressError {
-    /// The address.
+    /// The address is invalid.
     #[error("the address {0}")]
     Address(&'static str),
-    /// The mount.
+    /// The mount is invalid.
     #[error("the mount {0}")]
     Mount(&'static str),
 }
@@ -25,14 +25,14 @@ pub struct TransitAddress {
 }
 
 impl TransitAddress {
-    /// `address` is `https://HOST[:PORT]`; plain `http` is taken for this machine alone. `mount` is the path of the
-    /// engine, with the namespace before it if there is one.
+    /// Validates an address and a mount. `address` is `https://HOST[:PORT]`, and plain `http` is accepted
+    /// only for loopback. `mount` is the engine's path, prefixed with the namespace if there is one.
     pub fn new(address: &str, mount: &str) -> Result<Self, TransitAddressError> {
         use TransitAddressError::{Address, Mount};
         if address.len() > ADDRESS_BYTES_MAX || mount.len() > ADDRESS_BYTES_MAX {
-            return Err(Address("and the mount have at most 256 bytes each"));
+            return Err(Address("and the mount must each be at most 256 bytes"));
         }
-        let uri: Uri = address.parse().map_err(|_| Address("is no URL"))?;
+        let uri: Uri = address.parse().map_err(|_| Address("is not a URL"))?;
         let authority = uri.authority().ok_or(Address("has no host"))?;
         if authority.as_str().contains('@') {
             return Err(Address("must not have a user or password"));
@@ -43,7 +43,7 @@ impl TransitAddress {
         let is_https = match uri.scheme_str() {
             Some("https") => true,
             Some("http") if is_loopback(authority.host()) => false,
-            Some("http") => return Err(Address("must be https, but for this machine itself")),
+            Some("http") => return Err(Address("must be https unless the host is loopback")),
             _ => return Err(Address("must be https")),
         };
         let is_name = |part: &str| {
@@ -52,7 +52,7 @@ impl TransitAddress {
         };
         if !mount.split('/').all(is_name) {
             return Err(Mount(
-                "must be names of letters, digits, - and _, with single / between them",
+                "must consist of names made of letters, digits, - and _, separated by a single /",
             ));
         }
         Ok(Self {
@@ -61,7 +61,7 @@ impl TransitAddress {
         })
     }
 
-    /// Whether the server shows a certificate.
+    /// Whether the connection uses TLS.
     pub fn is_https(&self) -> bool {
         self.is_https
     }

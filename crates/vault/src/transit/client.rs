@@ -15,13 +15,13 @@ use zeroize::Zeroizing;
 use super::TransitAddress;
 use crate::{VaultError, secret_file};
 
-/// For a whole call, from the server's name to the last byte.
+/// Timeout for a whole call, from name resolution to the last byte.
 const PATIENCE: Duration = Duration::from_secs(10);
-/// The names of some thousand keys.
+/// Maximum response size. Enough for the names of a few thousand keys.
 const ANSWER_BYTES_MAX: usize = 256 * 1024;
 const CA_BYTES_MAX: u64 = 1 << 20;
 
-/// What is asked.
+/// The method and body of a request.
 #[derive(Clone, Copy)]
 pub(super) enum Request<'a> {
     Get,
@@ -29,27 +29,27 @@ pub(super) enum Request<'a> {
     Delete,
 }
 
-/// A server's answer, whatever its status.
+/// A server's response, with any status.
 pub(super) struct Answer {
     what: &'static str,
     status: u16,
-    // It may be a key.
+    // The body may contain a key.
     body: Zeroizing<Vec<u8>>,
 }
 
 impl Answer {
-    /// Whether it did what it was asked.
+    /// Whether the status is 2xx.
     pub(super) fn is_success(&self) -> bool {
         (200..300).contains(&self.status)
     }
 
-    /// Whether the request made no sense to the server, as with a key that there is not.
+    /// Whether the server rejected the request as invalid, for example because the key does not exist.
     pub(super) fn is_bad_request(&self) -> bool {
         self.status == 400
     }
 
-    /// Whether the engine has nothing of that name. An engine that is not mounted, or another server's page, says 404 too,
-    /// but not in these words.
+    /// Whether the engine reports that the name does not exist. An unmounted engine or an unrelated server
+    /// also returns 404, but with a different body.
     pub(super) fn is_missing(&self) -> bool {
         #[derive(serde::Deserialize)]
         struct Missing {
@@ -59,7 +59,7 @@ impl Answer {
         self.status == 404 && errors().is_ok_and(|errors| errors.is_empty())
     }
 
-    /// The data of a success.
+    /// Parses the `data` field of a successful response.
     pub(super) fn data<T: DeserializeOwned>(&self) -> Result<T, VaultError> {
         #[derive(serde::Deserialize)]
         struct Success<T> {
@@ -73,7 +73,7 @@ impl Answer {
             .map_err(|_| VaultError::Malformed { what: self.what })
     }
 
-    /// The error that this is. The server's own words stay here: they may repeat what it was sent.
+    /// Converts the response into an error. The body is omitted, because it may echo the request.
     pub(super) fn refused(&self) -> VaultError {
         VaultError::Refused {
             what: self.what,
@@ -82,7 +82,7 @@ impl Answer {
     }
 }
 
-/// A transit engine at the other end of a network.
+/// A client of a remote transit engine.
 pub(super) struct Client {
     agent: Agent,
     address: TransitAddress,
@@ -90,7 +90,7 @@ pub(super) struct Client {
 }
 
 impl Client {
-    /// Reads the authority's certificates and asks the server nothing.
+    /// Reads the CA certificates. Does not contact the server.
     pub(super) fn new(
         address: TransitAddress,
         ca_file: Option<&Path>,
@@ -116,10 +116,10 @@ impl Client {
             .https_only(address.is_https())
             .timeout_global(Some(PATIENCE))
             .http_status_as_error(false)
-            // The token is for this server alone, and directly.
+            // Send the token only to this server, and never through a proxy.
             .max_redirects(0)
             .proxy(None)
-            // One that idled through an epoch is mostly dead, and nothing here asks twice.
+            // A connection that was idle for an epoch is usually dead, and nothing here retries.
             .max_idle_connections(0)
             .max_idle_connections_per_host(0)
             .build()
@@ -131,7 +131,8 @@ impl Client {
         })
     }
 
-    /// Asks for `path` below the mount. The token is read anew: whoever renews it writes another into the file.
+    /// Sends a request for `path` below the mount. The token file is read on every call, because renewing the
+    /// token rewrites it.
     pub(super) fn ask(
         &self,
         what: &'static str,
@@ -141,7 +142,7 @@ impl Client {
         let url = self.address.url(path);
         let token = secret_file::read_line(&self.token_file, "the file").map_err(no_token)?;
         let mut token = HeaderValue::from_bytes(token.expose()).map_err(|_| VaultError::NoToken {
-            problem: "the file holds none".to_owned(),
+            problem: "the file does not contain a valid token".to_owned(),
         })?;
         token.set_sensitive(true);
         const TOKEN: &str = "X-Vault-Token";
@@ -164,7 +165,8 @@ impl Client {
     }
 }
 
-/// Logs show an error without its source, and here that is what helps.
+/// Puts the source of an I/O error into the message, because logs omit the source and here it is the useful
+/// part.
 fn no_token(error: VaultError) -> VaultError {
     let problem = if let VaultError::Io { source, .. } = &error {
         source.to_string()
@@ -175,7 +177,7 @@ fn no_token(error: VaultError) -> VaultError {
 }
 
 fn read(body: Body) -> io::Result<Zeroizing<Vec<u8>>> {
-    // As large as it may get, so that it never moves and leaves a copy behind.
+    // Reserve the maximum size, so that no reallocation leaves a copy behind.
     let mut bytes = Zeroizing::new(Vec::with_capacity(ANSWER_BYTES_MAX));
     let limit = ANSWER_BYTES_MAX as u64;
     body.into_with_config()
@@ -206,13 +208,13 @@ fn certificates(path: &Path) -> Result<Vec<Certificate<'static>>, VaultError> {
         .map_err(VaultError::io("reading the CA file"))?;
     let items: Result<Vec<PemItem<'static>>, _> = parse_pem(&pem).collect();
     let mut certificates = Vec::new();
-    for item in items.map_err(|_| bad("is no PEM"))? {
+    for item in items.map_err(|_| bad("is not valid PEM"))? {
         if let PemItem::Certificate(certificate) = item {
             certificates.push(certificate);
         }
     }
     if certificates.is_empty() {
-        return Err(bad("holds no certificate"));
+        return Err(bad("contains no certificate"));
     }
     Ok(certificates)
 }

@@ -1,4 +1,4 @@
-//! Keys of the transit engine: named after their slots, made once, used once, deleted.
+//! Keys in the transit engine. Each is named after its slot, created once, used once and then deleted.
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
@@ -12,10 +12,10 @@ use crate::{Slot, VaultError};
 
 const WRAP_DOMAIN: &[u8] = b"eunoe/vault/transit/v1";
 const KEY_TYPE: &str = "aes256-gcm96";
-/// Larger than any of 32 bytes in base64 with its nonce, tag and version.
+/// Larger than any ciphertext of 32 bytes in base64, including nonce, tag and version.
 const CIPHERTEXT_BYTES_MAX: usize = 256;
 
-/// The keys of one node's vaults at a server.
+/// The keys of one node's vaults on a server.
 pub(super) struct ServerKeys {
     client: Client,
     node: u64,
@@ -83,7 +83,7 @@ impl ServerKeys {
     }
 
     fn post(&self, what: &'static str, path: &str, body: &impl Serialize) -> Result<Answer, VaultError> {
-        // Large enough not to move: it may be a key.
+        // Reserve enough to avoid reallocation, because the body may contain a key.
         let mut json = Zeroizing::new(Vec::with_capacity(1024));
         serde_json::to_writer(&mut *json, body).map_err(|_| VaultError::Malformed { what })?;
         self.client.ask(what, path, Request::Post(&json))
@@ -91,7 +91,7 @@ impl ServerKeys {
 
     /// Whether the server has no such key.
     fn is_gone(&self, name: &str) -> Result<bool, VaultError> {
-        let what = "looking for a key";
+        let what = "looking up a key";
         let answer = self.client.ask(what, &format!("keys/{name}"), Request::Get)?;
         if answer.is_missing() {
             return Ok(true);
@@ -99,9 +99,9 @@ impl ServerKeys {
         answer.data::<KeyFacts>().map(|_| false)
     }
 
-    /// Makes the key and sees that it is one that stays where it is.
+    /// Creates the key and verifies that it cannot be exported.
     fn make(&self, name: &str) -> Result<(), VaultError> {
-        let what = "making a key";
+        let what = "creating a key";
         let path = format!("keys/{name}");
         let wanted = NewKey {
             kind: KEY_TYPE,
@@ -114,7 +114,7 @@ impl ServerKeys {
         }
         let is: KeyFacts = self.client.ask(what, &path, Request::Get)?.data()?;
         if is.exportable || is.allow_plaintext_backup {
-            return Err(VaultError::Medium("the server's keys can leave it".to_owned()));
+            return Err(VaultError::Medium("the server's keys can be exported".to_owned()));
         }
         if is.kind != KEY_TYPE || is.latest_version != 1 {
             return Err(VaultError::Malformed { what });
@@ -167,7 +167,7 @@ impl Keys for ServerKeys {
         let deletable = Deletable {
             deletion_allowed: true,
         };
-        // Whether a refusal means that the key is gone shows when it is looked for.
+        // A bad request may mean that the key is already gone. The lookup below decides.
         let allowed = self.post(what, &format!("{path}/config"), &deletable)?;
         if !allowed.is_success() && !allowed.is_bad_request() {
             return Err(allowed.refused());
@@ -203,7 +203,7 @@ fn prefix(node: u64, vault: &[u8; 16]) -> String {
     format!("eunoe-{node}-{:032x}-", u128::from_be_bytes(*vault))
 }
 
-/// What the server calls a key. A policy can name the keys of a node by how they begin.
+/// A key's name on the server. A policy can match a node's keys by prefix.
 fn text(node: u64, name: &KeyName) -> String {
     let Slot { epoch, attempt } = name.slot;
     format!(

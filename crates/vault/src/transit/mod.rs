@@ -1,7 +1,7 @@
-//! The `transit` provider: a key per slot at an OpenBao or Vault server, which is told to delete it with the slot.
+//! The `transit` provider: one key per slot on an OpenBao or Vault server, deleted together with the slot.
 //!
-//! The server sees neither the secret nor what is sealed: it wraps the key of a slot. How well it forgets is its
-//! operator's affair: its disks, its Raft log, its snapshots and its backups.
+//! The server only wraps a slot's key, and sees neither the secret nor its ciphertext. How thoroughly it
+//! erases deleted keys from its disks, Raft log, snapshots and backups is its operator's responsibility.
 
 mod address;
 mod client;
@@ -22,18 +22,19 @@ use crate::{Destroyed, ErasableVault, Slot, VaultClass, VaultDescriptor, VaultEr
 const KIND: &str = "transit";
 const SECONDS_PER_DAY: u64 = 86_400;
 
-/// Which server keeps the keys.
+/// Selects the server that stores the keys.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TransitOptions {
-    /// Where it is.
+    /// The server's address.
     pub address: TransitAddress,
-    /// The authority of its certificate; needed for `https`.
+    /// The CA of the server's certificate. Required for `https`.
     pub ca_file: Option<PathBuf>,
-    /// A file with a token in one line, read at each call.
+    /// A file that contains a token on one line. It is read on every call.
     pub token_file: PathBuf,
-    /// Whose keys these are: part of their names.
+    /// The id of the node that owns the keys. It is part of their names.
     pub node: u64,
-    /// Days for which the server's operator keeps copies of a deleted key. The slot counts as alive for so long.
+    /// The number of days for which the server's operator retains copies of a deleted key. Until then the
+    /// slot does not count as destroyed.
     pub retention_days: u32,
 }
 
@@ -44,8 +45,8 @@ pub struct TransitVault {
 }
 
 impl TransitVault {
-    /// Makes a vault with its catalog at `path`, where there must be nothing, once the server has let us in. `now` tells
-    /// the time of day.
+    /// Checks access to the server, then creates a vault with its catalog at `path`, which must not exist.
+    /// `now` returns the wall-clock time.
     pub fn create(
         path: &Path,
         options: &TransitOptions,
@@ -61,7 +62,8 @@ impl TransitVault {
         })
     }
 
-    /// Opens the vault with its catalog at `path`. The server need not answer yet: a node may start before it.
+    /// Opens the vault with its catalog at `path`. The server need not be reachable, because a node may start
+    /// before it.
     pub fn open(
         path: &Path,
         options: &TransitOptions,

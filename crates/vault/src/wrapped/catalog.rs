@@ -1,5 +1,5 @@
-//! The file beside the keys: which slot is sealed under which key, and the sealed secrets. Without the keys it is
-//! noise, so it may be copied, backed up and replaced by renaming.
+//! The catalog file, which stores the encrypted secrets and records which key protects each slot. It is
+//! useless without the keys, so it may be copied, backed up and replaced by renaming.
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, Read as _, Write as _};
@@ -11,7 +11,8 @@ use rustix::fs::FlockOperation;
 
 use crate::{SLOTS, Slot, VaultError};
 
-/// Destroyed slots that a keeper may still have copies of, at most: one an hour for five months.
+/// The maximum number of destroyed slots that the key backend may still have copies of. Enough for one an
+/// hour for five months.
 pub(crate) const PENDING_MAX: usize = 4096;
 
 const MAGIC: &[u8; 8] = b"EUNOEWRP";
@@ -22,21 +23,21 @@ const CHECKSUM_BYTES: usize = 32;
 const FILE_BYTES_MAX: u64 = 1 << 20;
 const OWNER_ONLY: u32 = 0o600;
 
-/// What the catalog knows of one slot.
+/// The catalog's entry for one slot.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum State {
-    /// A secret is in it.
+    /// The slot holds a secret.
     Held {
-        /// Which key of the vault.
+        /// Identifies the key within the vault.
         serial: u64,
-        /// What the key gives the sealing key for.
+        /// The slot's encryption key, wrapped by the backend's key.
         wrapped: Vec<u8>,
-        /// The secret under the sealing key.
+        /// The secret, encrypted under the slot's encryption key.
         sealed: Vec<u8>,
     },
-    /// Its key is deleted; copies of the key end then.
+    /// The slot's key is deleted, but copies of it may still exist.
     Pending {
-        /// When.
+        /// When the last copy expires.
         until: TimeMs,
     },
 }
@@ -44,24 +45,24 @@ pub(crate) enum State {
 /// The content of the file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Catalog {
-    /// The provider whose keys these are.
+    /// The provider that stores the keys.
     pub(crate) kind: String,
-    /// Tells one vault from another.
+    /// Identifies the vault.
     pub(crate) id: [u8; 16],
-    /// Changes so far.
+    /// The number of changes so far.
     pub(crate) counter: u64,
-    /// The slots, in order, each once.
+    /// The slots, sorted and without duplicates.
     pub(crate) slots: Vec<(Slot, State)>,
 }
 
 impl Catalog {
-    /// What is known of `slot`.
+    /// The entry for `slot`.
     pub(crate) fn get(&self, slot: Slot) -> Option<&State> {
         let at = self.slots.binary_search_by_key(&slot, |(slot, _)| *slot).ok()?;
         Some(&self.slots[at].1)
     }
 
-    /// Changes what is known of `slot`.
+    /// Sets or removes the entry for `slot`.
     pub(crate) fn set(&mut self, slot: Slot, state: Option<State>) {
         match (self.slots.binary_search_by_key(&slot, |(slot, _)| *slot), state) {
             (Ok(at), Some(state)) => self.slots[at].1 = state,
@@ -71,13 +72,13 @@ impl Catalog {
         }
     }
 
-    /// Drops what nothing is left of.
+    /// Removes pending slots whose copies have expired.
     pub(crate) fn forget_expired(&mut self, now: TimeMs) {
         self.slots
             .retain(|(_, state)| !matches!(state, State::Pending { until } if *until <= now));
     }
 
-    /// How many slots hold a secret, and how many wait for the end of copies.
+    /// The numbers of held and of pending slots.
     pub(crate) fn counts(&self) -> (usize, usize) {
         let held = |(_, state): &&(Slot, State)| matches!(state, State::Held { .. });
         let held = self.slots.iter().filter(held).count();
@@ -91,7 +92,7 @@ impl Catalog {
         bytes
     }
 
-    /// All but the checksum.
+    /// Encodes everything except the checksum.
     pub(crate) fn encode_body(&self) -> Vec<u8> {
         let mut e = Encoder::new();
         e.fixed(MAGIC)
@@ -159,27 +160,27 @@ impl Catalog {
     }
 }
 
-/// Where the catalog is, locked against other processes.
+/// The catalog's file, locked against other processes.
 pub(crate) struct CatalogFile {
     path: PathBuf,
-    // Another file than the catalog, which is replaced by each change. Closing it ends the lock.
+    // A separate lock file, because each change replaces the catalog. Closing it releases the lock.
     _lock: File,
 }
 
 impl CatalogFile {
-    /// Makes the file, where there must be none.
+    /// Creates the file, which must not exist.
     pub(crate) fn create(path: &Path, catalog: &Catalog) -> Result<Self, VaultError> {
         let file = Self::lock(path)?;
         let written = file.write_aside(catalog)?;
-        // A hard link, unlike a rename, never replaces a catalog that is there already.
+        // Unlike a rename, a hard link never replaces an existing catalog.
         let named = std::fs::hard_link(&written, path);
         std::fs::remove_file(&written).map_err(VaultError::io("removing an unfinished catalog"))?;
-        named.map_err(VaultError::io("naming the vault's catalog"))?;
+        named.map_err(VaultError::io("linking the vault's catalog into place"))?;
         file.sync_directory()?;
         Ok(file)
     }
 
-    /// Takes the file over. Whether there is one shows when it is read.
+    /// Acquires the lock. A missing catalog is only detected when it is read.
     pub(crate) fn lock(path: &Path) -> Result<Self, VaultError> {
         let lock = OpenOptions::new()
             .write(true)
@@ -202,7 +203,7 @@ impl CatalogFile {
         Self::peek(&self.path)
     }
 
-    /// What is in the file, whoever has it.
+    /// Reads the file without acquiring the lock.
     pub(crate) fn peek(path: &Path) -> Result<Catalog, VaultError> {
         let file = File::open(path).map_err(VaultError::io("opening the vault's catalog"))?;
         let metadata = file
@@ -219,7 +220,7 @@ impl CatalogFile {
         Catalog::decode(&bytes).ok_or(VaultError::Damaged("its catalog"))
     }
 
-    /// Replaces the content: after a crash it is the old or the new one.
+    /// Replaces the content atomically: a crash leaves either the old or the new version.
     pub(crate) fn write(&self, catalog: &Catalog) -> Result<(), VaultError> {
         let written = self.write_aside(catalog)?;
         std::fs::rename(&written, &self.path).map_err(VaultError::io("renaming the vault's catalog"))?;
@@ -231,7 +232,7 @@ impl CatalogFile {
         }
     }
 
-    /// Makes sure that what is read is also on the disk: the writer may have ended before it was.
+    /// Ensures that the readable content is durable, because its writer may have exited before syncing.
     pub(crate) fn sync(&self) -> Result<(), VaultError> {
         File::open(&self.path)
             .and_then(|file| file.sync_all())

@@ -1,5 +1,5 @@
-//! Golden bytes of the catalog: a vault that a release cannot read has lost its share. The checksum was computed with another
-//! implementation of BLAKE3.
+//! Golden bytes of the catalog. If a release cannot read a vault, its share is lost. The checksum was
+//! computed with another implementation of BLAKE3.
 
 use eunoe_types::TimeMs;
 

@@ -1,22 +1,22 @@
-//! What a wrapped vault needs of whoever keeps its keys.
+//! The interface that a wrapped vault requires of its key backend.
 
 use eunoe_crypto::SecretBytes;
 
 use crate::{Slot, VaultError};
 
-/// The name of one key. No two keys ever have the same: a vault's id and its keys' serials are random.
+/// The name of one key. Names are unique, because vault ids and key serials are random.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct KeyName {
     /// The vault that the key belongs to.
     pub(crate) vault: [u8; 16],
     /// The slot whose secret it protects.
     pub(crate) slot: Slot,
-    /// Which key of that vault.
+    /// Identifies the key within that vault.
     pub(crate) serial: u64,
 }
 
 impl KeyName {
-    /// What a ciphertext under this key is bound to.
+    /// The associated data of a ciphertext under this key.
     pub(crate) fn context(&self, domain: &[u8]) -> Vec<u8> {
         [
             domain,
@@ -29,22 +29,22 @@ impl KeyName {
     }
 }
 
-/// Keys that live elsewhere and cannot leave it: each wraps one secret of 32 bytes, once, and is then only deleted.
+/// An external store of non-exportable keys. Each key wraps one 32-byte secret, once, and is later deleted.
 ///
 /// ### To ensure correctness
 ///
-/// - Every call ends in bounded time.
-/// - `wrap` returns only after the key is durable where it lives.
-/// - `delete` succeeds only after the keeper was asked again and knew of no such key.
-/// - `list` names every key of the vault that exists. A keeper that cannot tell fails.
+/// - Every call returns in bounded time.
+/// - `wrap` returns only after the key is durable in the backend.
+/// - `delete` succeeds only after a further query confirms that the backend has no such key.
+/// - `list` returns every existing key of the vault. A backend that cannot determine this must fail.
 pub(crate) trait Keys: Send + Sync {
-    /// Makes the key `name`, which there was not, and wraps `secret` under it.
+    /// Creates the key `name`, which must be new, and wraps `secret` under it.
     fn wrap(&self, name: &KeyName, secret: &SecretBytes) -> Result<Vec<u8>, VaultError>;
 
-    /// What was wrapped; nothing if the key is gone or did not wrap this.
+    /// Unwraps a secret. Returns `None` if the key is gone or did not wrap this ciphertext.
     fn unwrap(&self, name: &KeyName, wrapped: &[u8]) -> Result<Option<SecretBytes>, VaultError>;
 
-    /// Deletes the key; succeeds if there is none.
+    /// Deletes the key. Succeeds if it does not exist.
     fn delete(&self, name: &KeyName) -> Result<(), VaultError>;
 
     /// The keys of `vault` that exist.

@@ -1,7 +1,8 @@
-//! Vaults whose keys live elsewhere: a secret is sealed under a key of its own, that key is wrapped by one that never
-//! leaves its keeper, and what is left lies in a file of ciphertext. Forgetting is deleting the keeper's key.
+//! Vaults with an external key backend. Each secret is encrypted under its own key, which is wrapped by a key
+//! that never leaves the backend. Both ciphertexts are stored in a catalog file. Destroying a secret deletes
+//! the backend's key.
 //!
-//! The keeper never sees the secret, and the file's copies are worth nothing without the keeper.
+//! The backend never sees the secret, and copies of the file are useless without the backend.
 
 mod catalog;
 mod keys;
@@ -21,14 +22,14 @@ use crate::{Destroyed, SLOTS, Slot, VaultError};
 
 const SEAL_DOMAIN: &[u8] = b"eunoe/vault/wrapped/v1";
 
-/// How long copies of a deleted key live on, and what tells the time.
+/// How long copies of a deleted key are retained, and the clock that measures it.
 pub(crate) struct Retention {
     pub(crate) period: Duration,
     pub(crate) now: Box<dyn Fn() -> TimeMs + Send + Sync>,
 }
 
 impl Retention {
-    /// A deleted key is gone.
+    /// No retention: a deleted key is gone immediately.
     pub(crate) fn none() -> Self {
         Self {
             period: Duration::ZERO,
@@ -36,7 +37,8 @@ impl Retention {
         }
     }
 
-    /// When copies of a key end that is deleted now, `passed` being what most clocks have reached.
+    /// When the copies of a key that is deleted now will expire. `passed` is the time that a majority of
+    /// clocks have reached.
     fn ends(&self, passed: Option<TimeMs>) -> TimeMs {
         let period = u64::try_from(self.period.as_millis()).unwrap_or(u64::MAX);
         let now = (self.now)().max(passed.unwrap_or_default());
@@ -44,11 +46,11 @@ impl Retention {
     }
 }
 
-/// A vault over keys that are kept elsewhere.
+/// A vault whose keys are in an external backend.
 pub(crate) struct WrappedVault<K> {
     keys: K,
     retention: Retention,
-    // Held for whole calls: what they read must not change until they write.
+    // Held for the whole of each call, so that the data it read cannot change before it writes.
     state: Mutex<Inner>,
 }
 
@@ -57,12 +59,12 @@ struct Inner {
     entropy: Box<dyn Entropy>,
     id: [u8; 16],
     counter: u64,
-    /// What most nodes' clocks have reached, once that was said.
+    /// The time that a majority of the nodes' clocks have reached, once it has been reported.
     passed: Option<TimeMs>,
 }
 
 impl<K: Keys> WrappedVault<K> {
-    /// Makes a vault at `path`, where there must be nothing.
+    /// Creates a vault at `path`, which must not exist.
     pub(crate) fn create(
         path: &Path,
         kind: &str,
@@ -93,7 +95,9 @@ impl<K: Keys> WrappedVault<K> {
         let file = CatalogFile::lock(path)?;
         let catalog = file.read()?;
         if catalog.kind != kind {
-            return Err(VaultError::Damaged("its catalog is of another kind of vault"));
+            return Err(VaultError::Damaged(
+                "its catalog belongs to another kind of vault",
+            ));
         }
         Ok(Self::over(file, &catalog, keys, retention, entropy))
     }
@@ -118,7 +122,7 @@ impl<K: Keys> WrappedVault<K> {
         }
     }
 
-    /// The vault's id and how often it changed.
+    /// The vault's id and change counter.
     pub(crate) fn identity(&self) -> ([u8; 16], u64) {
         let inner = self.lock();
         (inner.id, inner.counter)
@@ -138,14 +142,14 @@ impl<K: Keys> WrappedVault<K> {
                     Err(VaultError::Taken(slot))
                 };
             }
-            // What copies may give back is alive: it is not replaced.
+            // The secret may still be recoverable from copies, so the slot must not be reused.
             Some(State::Pending { .. }) => return Err(VaultError::Dead(slot)),
             None => {}
         }
         if catalog.counts().0 >= SLOTS {
             return Err(VaultError::Full);
         }
-        // An earlier call may have ended between its key and the catalog.
+        // An earlier call may have stopped after creating its key but before writing the catalog.
         self.delete_all(&catalog, slot)?;
         let name = KeyName {
             vault: catalog.id,
@@ -171,13 +175,14 @@ impl<K: Keys> WrappedVault<K> {
         let mut inner = self.lock();
         let mut catalog = self.read(&inner)?;
         let is_full = catalog.counts().1 >= PENDING_MAX && !self.retention.period.is_zero();
-        // Only its key tells of such a slot: without the key and without a note it would seem to be gone.
+        // Only its key shows that such a slot exists. Deleting the key without a catalog entry would make the
+        // slot appear fully destroyed.
         if is_full && catalog.get(slot).is_none() {
             return Err(VaultError::Full);
         }
         let deleted = self.delete_all(&catalog, slot)?;
         let pending = match catalog.get(slot) {
-            // A key that came back was copied: its copies end later than was thought.
+            // A key that reappeared must have been copied, so its copies expire later than recorded.
             Some(State::Pending { until }) if !deleted => Some(*until),
             _ if deleted && !self.retention.period.is_zero() => Some(self.retention.ends(inner.passed)),
             _ => None,
@@ -209,7 +214,7 @@ impl<K: Keys> WrappedVault<K> {
         let inner = self.lock();
         let catalog = self.read(&inner)?;
         let keys = self.keys.list(&catalog.id)?;
-        // A key that came back is to be deleted again.
+        // A key that reappeared must be deleted again.
         let is_pending = |(slot, state): &&(Slot, State)| {
             matches!(state, State::Pending { .. }) && !keys.iter().any(|name| name.slot == *slot)
         };
@@ -222,7 +227,7 @@ impl<K: Keys> WrappedVault<K> {
         self.lock().passed = Some(time);
     }
 
-    /// The catalog as it is now, without what nothing is left of.
+    /// Reads the current catalog, without pending slots that have expired.
     fn read(&self, inner: &Inner) -> Result<Catalog, VaultError> {
         let mut catalog = inner.file.read()?;
         let now = (self.retention.now)();
@@ -231,7 +236,7 @@ impl<K: Keys> WrappedVault<K> {
     }
 
     fn lock(&self) -> MutexGuard<'_, Inner> {
-        // Each call reads anew what is there, so a panic in one does the next no harm.
+        // Each call reads the catalog again, so a panic in one call does not affect the next.
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -273,7 +278,8 @@ impl<K: Keys> WrappedVault<K> {
             .ok_or(VaultError::Dead(slot))
     }
 
-    /// Deletes every key of `slot`, and looks again; says whether the slot had one or should have.
+    /// Deletes every key of `slot` and verifies the deletion. Returns whether the slot had a key, or should
+    /// have had one.
     fn delete_all(&self, catalog: &Catalog, slot: Slot) -> Result<bool, VaultError> {
         let of_slot = || -> Result<Vec<KeyName>, VaultError> {
             let mut names = self.keys.list(&catalog.id)?;
@@ -282,7 +288,7 @@ impl<K: Keys> WrappedVault<K> {
         };
         let mut names = of_slot()?;
         if let Some(State::Held { serial, .. }) = catalog.get(slot) {
-            // Also if it is not listed: whether it is gone is for its keeper to say.
+            // Delete it even if it is not listed, because only the backend can confirm that it is gone.
             let held = KeyName {
                 vault: catalog.id,
                 slot,
@@ -302,7 +308,7 @@ impl<K: Keys> WrappedVault<K> {
 }
 
 impl Inner {
-    /// Writes the catalog as the next one.
+    /// Increments the counter and writes the catalog.
     fn write(&mut self, catalog: &mut Catalog) -> Result<(), VaultError> {
         catalog.counter = next(catalog.counter)?;
         self.file.write(catalog)?;
@@ -315,7 +321,7 @@ fn next(counter: u64) -> Result<u64, VaultError> {
     counter.checked_add(1).ok_or(VaultError::Damaged("its counter"))
 }
 
-/// Random, so that a catalog put back from a copy names no key again.
+/// A random serial, so that a catalog rolled back to a copy never reuses a key name.
 fn serial(entropy: &mut dyn Entropy) -> Result<u64, VaultError> {
     let mut serial = [0; 8];
     entropy.fill(&mut serial).map_err(SealError::from)?;

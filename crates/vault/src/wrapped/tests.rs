@@ -1,4 +1,4 @@
-//! What failures of the keeper, crashes and the end of copies leave behind.
+//! Tests of the state left by backend failures, crashes and the expiry of copies.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -12,16 +12,16 @@ use super::*;
 const SLOT: Slot = Slot { epoch: 3, attempt: 1 };
 const DAY: u64 = 86_400_000;
 
-/// Keys in memory that fail when told so: all keepers of one test share them.
+/// An in-memory key backend that fails on demand. All clones in one test share the keys.
 #[derive(Clone, Default)]
 struct MemKeys(Arc<Mutex<Keeper>>);
 
 #[derive(Default)]
 struct Keeper {
     keys: BTreeMap<(u64, u32, u64), (KeyName, Vec<u8>)>,
-    /// Calls that still succeed, if they fail one day.
+    /// The number of calls that still succeed, or `None` to never fail.
     left: Option<u32>,
-    /// Says that it deleted and does not.
+    /// Reports successful deletions without deleting.
     lies: bool,
 }
 
@@ -76,7 +76,7 @@ impl Keys for MemKeys {
     }
 }
 
-/// A vault over such keys, and its time.
+/// A vault over such a backend, and its clock.
 struct World {
     directory: tempfile::TempDir,
     keys: MemKeys,
@@ -121,7 +121,7 @@ impl World {
         self.now.fetch_add(days * DAY, Ordering::Relaxed);
     }
 
-    /// Lets the keeper fail after so many more calls, or never.
+    /// Makes the backend fail after this many more calls, or never.
     fn fail_after(&self, calls: Option<u32>) {
         self.keys.lock().left = calls;
     }
@@ -140,7 +140,7 @@ fn a_put_that_fails_anywhere_is_repeated_and_leaves_one_key() {
         let put = vault.put(SLOT, &secret());
         world.fail_after(None);
         if put.is_ok() {
-            assert!(calls > 2, "too few calls to be a test");
+            assert!(calls > 2, "too few calls for a meaningful test");
             break;
         }
         let is_key_there = !world.keys.lock().keys.is_empty();
@@ -164,7 +164,7 @@ fn a_destruction_that_fails_anywhere_stays_listed_and_is_repeated() {
         let destroyed = vault.destroy(SLOT);
         world.fail_after(None);
         if destroyed.is_ok() {
-            assert!(calls > 2, "too few calls to be a test");
+            assert!(calls > 2, "too few calls for a meaningful test");
             break;
         }
         assert_eq!(vault.list().expect("lists"), [SLOT], "after {calls}");
@@ -278,7 +278,7 @@ fn a_slot_whose_end_cannot_be_noted_stays_listed() {
     vault.put(unknown, &secret()).expect("kept");
     drop(vault);
     let mut catalog = Catalog::decode(&std::fs::read(world.path()).expect("reads")).expect("whole");
-    // As if the vault were put back from a copy that is older than the slot.
+    // Simulate a rollback of the catalog to a copy that predates the slot.
     catalog.set(unknown, None);
     let until = TimeMs(1030 * DAY);
     for epoch in (1000..).take(PENDING_MAX) {
@@ -287,7 +287,7 @@ fn a_slot_whose_end_cannot_be_noted_stays_listed() {
     std::fs::write(world.path(), catalog.encode()).expect("writes");
     let vault = world.open("mem").expect("opens");
     for slot in [SLOT, unknown, SLOT, unknown] {
-        let refused = vault.destroy(slot).expect_err("no room");
+        let refused = vault.destroy(slot).expect_err("the catalog is full");
         assert!(matches!(refused, VaultError::Full) && refused.is_passing());
         assert_eq!(vault.list().expect("lists")[..2], [SLOT, unknown]);
     }

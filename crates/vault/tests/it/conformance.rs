@@ -1,21 +1,21 @@
-//! The promises of [`ErasableVault`]. Each provider's tests run them all over a place of its own.
+//! The conformance suite for [`ErasableVault`]. Each provider's tests run it with their own harness.
 
 use eunoe_crypto::SecretBytes;
 use eunoe_vault::{Destroyed, ErasableVault, SECRET_BYTES_MAX, SLOTS, Slot, VaultError};
 
-/// A place for one vault after another.
+/// Creates and reopens vaults, one at a time.
 pub(crate) trait Harness {
-    /// A new vault in a new place.
+    /// Creates a vault in a new location.
     fn create(&mut self) -> Box<dyn ErasableVault>;
 
-    /// The vault that was made last, which is closed.
+    /// Reopens the most recently created vault, which must be closed.
     fn open(&mut self) -> Box<dyn ErasableVault>;
 
     /// Tries to open that vault a second time.
     fn open_again(&mut self) -> Result<(), VaultError>;
 }
 
-/// Panics with the promise that is broken.
+/// Runs all checks, and panics at the first violated guarantee.
 pub(crate) fn suite(harness: &mut dyn Harness) {
     an_empty_vault_holds_nothing(&*harness.create());
     what_is_put_is_read_back_and_listed(&*harness.create());
@@ -127,19 +127,19 @@ fn secrets_of_all_sizes_and_no_others(vault: &dyn ErasableVault) {
     assert_eq!(
         vault.list().expect("lists"),
         sizes.map(|size| slot(size as u64)),
-        "what is refused leaves nothing"
+        "a rejected secret leaves nothing behind"
     );
 }
 
 fn a_full_vault_says_so_and_destroying_makes_room(vault: &dyn ErasableVault) {
     for epoch in 0..SLOTS as u64 {
-        vault.put(slot(epoch), &secret(1)).expect("room");
+        vault.put(slot(epoch), &secret(1)).expect("a slot is free");
     }
     let full = vault.put(slot(99), &secret(2));
     assert!(matches!(full, Err(VaultError::Full)), "{full:?}");
-    vault.put(slot(0), &secret(1)).expect("no room is needed");
+    vault.put(slot(0), &secret(1)).expect("no free slot is needed");
     vault.destroy(slot(5)).expect("destroyed");
-    vault.put(slot(99), &secret(2)).expect("room");
+    vault.put(slot(99), &secret(2)).expect("a slot is free");
     assert_eq!(vault.list().expect("lists").len(), SLOTS);
 }
 

@@ -1,4 +1,4 @@
-//! The suite over a file; `tests/file_vault.rs` has what only a file does.
+//! The conformance suite for the `file` vault. `tests/file_vault.rs` has the file-specific tests.
 
 use std::path::PathBuf;
 
@@ -7,7 +7,7 @@ use eunoe_vault::{ErasableVault, FileVault, FileVaultOptions, VaultError};
 
 use crate::conformance::{Harness, suite};
 
-/// The machine that runs the tests may have any file system below its build folder.
+/// The build directory of the test machine may be on any file system.
 const ANYWHERE: FileVaultOptions = FileVaultOptions {
     allow_unsafe_medium: true,
 };
@@ -16,7 +16,7 @@ struct Files(Vec<tempfile::TempDir>);
 
 impl Files {
     fn path(&self) -> PathBuf {
-        self.0.last().expect("one was made").path().join("vault")
+        self.0.last().expect("a vault was created").path().join("vault")
     }
 
     fn try_open(&self) -> Result<FileVault, VaultError> {

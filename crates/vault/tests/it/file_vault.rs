@@ -1,4 +1,4 @@
-//! The `file` vault on a real directory: it keeps, it forgets, and it refuses what it cannot stand on.
+//! The `file` vault in a real directory: it stores and destroys secrets, and rejects unsuitable media.
 
 use std::fs::{File, OpenOptions, Permissions};
 use std::os::unix::fs::{FileExt, PermissionsExt};
@@ -11,12 +11,12 @@ use eunoe_vault::{
 };
 use proptest::prelude::*;
 
-/// Of the file format: two header blocks, then per slot a record block and 64 KiB of blob.
+/// Offsets in the file format: two header blocks, then a record block and a 64 KiB blob for each slot.
 const FIRST_RECORD: usize = 2 * 4096;
 const FIRST_BLOB: usize = FIRST_RECORD + 4096;
 const FIRST_END: usize = FIRST_BLOB + 64 * 1024;
 
-/// The machine that runs the tests may have any file system below its build folder.
+/// The build directory of the test machine may be on any file system.
 const ANYWHERE: FileVaultOptions = FileVaultOptions {
     allow_unsafe_medium: true,
 };
@@ -111,9 +111,9 @@ fn nothing_of_a_destroyed_slot_is_left_in_the_file() {
     let before = place.bytes();
     assert!(
         !contains(&before, canary.expose()),
-        "a secret lies in the file in the clear"
+        "a secret is in the file as plaintext"
     );
-    // Positive control: what is looked for below is there as long as the slot lives.
+    // Positive control: the bytes searched for below are present while the slot exists.
     let pieces: Vec<&[u8]> = before[FIRST_BLOB..FIRST_END]
         .chunks_exact(4096)
         .map(|page| &page[..32])
@@ -158,11 +158,11 @@ fn a_full_vault_says_so() {
     let place = Place::new();
     let vault = place.create();
     for epoch in 0..SLOTS as u64 {
-        vault.put(slot(epoch), &secret(1)).expect("room");
+        vault.put(slot(epoch), &secret(1)).expect("a slot is free");
     }
     assert!(matches!(vault.put(slot(99), &secret(1)), Err(VaultError::Full)));
     vault.destroy(slot(7)).expect("destroyed");
-    vault.put(slot(99), &secret(1)).expect("room again");
+    vault.put(slot(99), &secret(1)).expect("a slot is free again");
     assert!(matches!(
         vault.put(slot(100), &SecretBytes::new(vec![1; SECRET_BYTES_MAX + 1])),
         Err(VaultError::TooLarge)
@@ -212,7 +212,7 @@ fn a_vault_that_is_there_is_not_replaced_and_one_that_is_missing_not_made() {
     assert!(place.open().expect("opens").get(slot(1)).is_ok());
 }
 
-/// What is written to a file without a name goes with the process: no share is kept there.
+/// Data written to an unlinked file is lost when the process exits, so no share may be stored there.
 #[test]
 fn a_vault_whose_file_is_deleted_while_it_is_open_is_gone() {
     let place = Place::new();
@@ -223,7 +223,10 @@ fn a_vault_whose_file_is_deleted_while_it_is_open_is_gone() {
     assert!(matches!(vault.list(), Err(VaultError::Gone(_))));
     assert!(matches!(vault.get(slot(1)), Err(VaultError::Gone(_))));
     let error = vault.put(slot(2), &secret(2)).expect_err("is refused");
-    assert!(error.is_passing(), "the node goes on with what it has in memory");
+    assert!(
+        error.is_passing(),
+        "the node continues with the keys it has in memory"
+    );
     std::fs::write(place.path(), b"another file").expect("writes");
     assert!(matches!(vault.list(), Err(VaultError::Gone(_))));
     std::fs::rename(&aside, place.path()).expect("renames");
@@ -253,7 +256,7 @@ fn a_sparse_or_cut_or_doubly_named_file_is_refused() {
 
 #[test]
 fn memory_is_no_medium_unless_a_developer_says_so_and_then_the_descriptor_does() {
-    // tmpfs on every Linux; it loses everything with the power.
+    // This is tmpfs on every Linux, which loses everything on power loss.
     let directory = tempfile::tempdir_in(Path::new("/dev/shm")).expect("a directory");
     let path = directory.path().join("vault");
     let strict = FileVaultOptions::default();
@@ -288,7 +291,7 @@ fn e18_every_bit_of_a_record_of_a_slot_matters() {
     assert!(vault.get(slot(1)).is_ok());
 }
 
-/// The two headers stand in for each other; what is not in use is not looked at, and gives nothing either.
+/// Each header copy backs up the other. Unused regions are not checked, and yield no secret either.
 #[test]
 fn e18_a_flipped_bit_anywhere_in_a_vault_gives_no_other_secret_and_a_cut_or_longer_one_is_refused() {
     const HEADER_BITS: usize = 64 * 8;
@@ -306,16 +309,16 @@ fn e18_a_flipped_bit_anywhere_in_a_vault_gives_no_other_secret_and_a_cut_or_long
                 assert_eq!(
                     found.expose(),
                     secret(1).expose(),
-                    "bit {bit} gave another secret"
+                    "bit {bit} yielded another secret"
                 );
             }
             let others = vault.list().unwrap_or_default();
             assert!(
                 others.iter().all(|listed| *listed == slot(1)),
-                "bit {bit} made a secret"
+                "bit {bit} created a slot"
             );
         }
-        // What opened the vault may have repaired it.
+        // Opening the vault may have repaired it.
         std::fs::write(place.path(), &whole).expect("writes");
     }
     for len in [
@@ -363,7 +366,7 @@ fn a_check_finds_what_is_damaged_and_changes_nothing() {
     vault.put(slot(2), &secret(2)).expect("put");
     assert!(matches!(FileVault::check(&place.path()), Err(VaultError::InUse)));
     drop(vault);
-    let check = || FileVault::check(&place.path()).expect("it can be looked into");
+    let check = || FileVault::check(&place.path()).expect("the vault can be checked");
     let whole = check();
     assert_eq!((whole.held, whole.flaws.len()), (2, 0));
 

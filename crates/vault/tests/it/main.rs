@@ -1,4 +1,4 @@
-//! What every vault promises, asked of every provider: a file, a real token library, a real server.
+//! Tests the vault guarantees against every provider: a file, a real token library and a real server.
 
 mod conformance;
 mod file;

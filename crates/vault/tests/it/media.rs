@@ -1,5 +1,6 @@
-//! File systems that the file vault refuses, and what is left on one that it takes: real ones, in files, mounted where only
-//! the test sees them. zfs, f2fs and NFS are judged by their magic number alone, in `file/medium.rs`.
+//! Tests which file systems the file vault rejects, and what remains on one that it accepts. They are real
+//! file systems in image files, mounted in a private namespace. zfs, f2fs and NFS are tested only by their
+//! magic numbers, in `file/medium.rs`.
 
 use std::fs::{self, File};
 use std::os::unix::fs::FileExt as _;
@@ -15,7 +16,7 @@ use crate::own_process::run_again;
 const DIRECTORY: &str = "EUNOE_TEST_MOUNTS";
 const MIB: u64 = 1 << 20;
 
-/// Runs `body` with a directory and mounts of its own, which end with its process.
+/// Runs `body` with its own directory and mount namespace, which end with its process.
 fn with_mounts(test: &str, body: impl FnOnce(&Path)) {
     if let Some(directory) = std::env::var_os(DIRECTORY) {
         return body(Path::new(&directory));
@@ -47,7 +48,7 @@ fn text(path: &Path) -> &str {
     path.to_str().expect("a path in UTF-8")
 }
 
-/// A new file system of `kind`, mounted; its image and where it is.
+/// Creates and mounts a file system of `kind`. Returns its image and mount point.
 fn mounted(place: &Path, kind: &str, make: &[&str], options: &str, bytes: u64) -> (PathBuf, PathBuf) {
     let (image, at) = (place.join(format!("{kind}.image")), place.join(kind));
     File::create(&image)
@@ -74,7 +75,7 @@ fn open(directory: &Path) -> Result<FileVault, VaultError> {
     FileVault::open(&directory.join("vault"), strict, Box::new(OsEntropy))
 }
 
-/// Asserts that it is refused for the medium, with this word in the reason.
+/// Asserts that the medium was rejected, with `fragment` in the reason.
 fn assert_refused<T>(result: Result<T, VaultError>, word: &str) {
     match result {
         Err(VaultError::Medium(why)) => assert!(why.contains(word), "{why}"),
@@ -126,7 +127,8 @@ fn e20_ext4_that_journals_data_is_refused_by_mount_and_by_file() {
             run("umount", &[text(&at)]);
             run("mount", &["-o", "loop", text(&image), text(&at)]);
             drop(create(&at).expect("ordered data"));
-            // What chattr +j does, for which root alone is not enough: the flags "extents" and "journals its data".
+            // Set the flags "extents" and "journal data", as chattr +j does. Being root is not enough for
+            // chattr itself.
             run("umount", &[text(&at)]);
             let journal = "set_inode_field /vault flags 0x84000";
             run("debugfs", &["-w", "-R", journal, text(&image)]);
@@ -152,10 +154,10 @@ fn e20_a_file_that_shares_its_blocks_is_refused_until_it_does_not() {
             drop(vault);
             assert_refused(open(&at), "shared");
             fs::remove_file(&copy).expect("removes");
-            // xfs gives back what it removed some time later, and at the latest now.
+            // xfs frees the blocks of a removed file lazily, at the latest on unmount.
             run("umount", &[text(&at)]);
             run("mount", &["-o", "loop", text(&image), text(&at)]);
-            let vault = open(&at).expect("its own again");
+            let vault = open(&at).expect("the blocks are exclusive again");
             vault.destroy(slot(1)).expect("destroyed");
             assert_eq!(vault.list().expect("lists"), []);
         },
@@ -178,7 +180,8 @@ fn e20_nothing_of_a_destroyed_slot_is_left_in_an_image_of_the_disk() {
             let file = File::open(at.join("vault")).expect("opens");
             file.read_exact_at(&mut blob, FIRST_BLOB).expect("reads");
             drop(file);
-            // Of the blob all is needed, so pieces from all over it are looked for, wherever they may be.
+            // The whole blob is needed to recover the secret, so search the entire image for pieces from all
+            // over it.
             let pieces: Vec<&[u8]> = blob.chunks_exact(8192).map(|piece| &piece[..16]).collect();
             let mut begins = vec![false; 1 << 16];
             for piece in &pieces {
@@ -193,7 +196,7 @@ fn e20_nothing_of_a_destroyed_slot_is_left_in_an_image_of_the_disk() {
                     .filter(|window| pieces.contains(window));
                 hits.count()
             };
-            assert_eq!(found(), 8, "the search finds what is there");
+            assert_eq!(found(), 8, "the search finds data that is present");
             vault.destroy(slot(1)).expect("destroyed");
             assert_eq!(found(), 0);
         },

@@ -1,4 +1,5 @@
-//! An OpenBao server in development mode for one test: on this machine alone, in memory, ended with the test.
+//! An OpenBao server in development mode for one test: on loopback, in memory, and stopped when the test
+//! ends.
 
 use std::io::{BufRead as _, BufReader, Read as _};
 use std::net::TcpListener;
@@ -15,16 +16,16 @@ use ureq::{Agent, http};
 /// As in scripts/tools/openbao.sh.
 const VERSION: &str = "2.7.2";
 const ROOT: &str = "root-of-this-test";
-/// What docs/operations/vaults.md tells operators to write.
+/// The policy that docs/operations/vaults.md gives operators.
 const POLICY: &str = include_str!("../../../../docs/operations/transit-policy.hcl");
 /// The node that the policy is for.
 const NODE: u64 = 1;
 
-/// A running server with a transit engine and a token that may do what the policy says.
+/// A running server with a transit engine and a token that has the policy's permissions.
 pub(crate) struct OpenBao {
     place: tempfile::TempDir,
     process: Child,
-    /// Where it listens.
+    /// The address that it listens on.
     pub(crate) address: String,
     agent: Agent,
 }
@@ -59,10 +60,10 @@ impl OpenBao {
         let mut process = command.spawn().expect("starts");
         let mut output = BufReader::new(process.stdout.take().expect("piped"));
         let mut said = String::new();
-        // It says so when it listens, unless it ends before.
+        // The server prints this once it is listening, unless it exits first.
         while !said.contains("Development mode should") {
             let read = output.read_line(&mut said).expect("reads");
-            assert!(read > 0, "OpenBao ended: {said}");
+            assert!(read > 0, "OpenBao exited: {said}");
         }
         std::thread::spawn(move || std::io::copy(&mut output.by_ref().take(1 << 30), &mut std::io::sink()));
         let agent = agent(&place.path().join("tls"));
@@ -82,7 +83,7 @@ impl OpenBao {
         self.give_token();
     }
 
-    /// Mounts the engine, or a new and empty one.
+    /// Mounts a new, empty transit engine.
     pub(crate) fn mount(&self) {
         self.ask("POST", "sys/mounts/transit", &json!({ "type": "transit" }));
     }
@@ -121,14 +122,14 @@ impl OpenBao {
         }
     }
 
-    /// Asks as root, and panics unless the server does it.
+    /// Sends a request with the root token, and panics unless it succeeds.
     pub(crate) fn ask(&self, method: &str, path: &str, body: &Value) -> Value {
         let (status, answer) = self.try_ask(method, path, body);
         assert!((200..300).contains(&status), "{method} {path}: {status} {answer}");
         answer
     }
 
-    /// Asks as root; the status and what is said.
+    /// Sends a request with the root token. Returns the status and the body.
     pub(crate) fn try_ask(&self, method: &str, path: &str, body: &Value) -> (u16, Value) {
         let request = http::Request::builder()
             .method(method)
@@ -146,7 +147,7 @@ impl OpenBao {
         (answer.status().as_u16(), said)
     }
 
-    /// Moves an engine, and waits until it is there: the server answers before.
+    /// Moves an engine and waits for the migration, which continues after the server responds.
     pub(crate) fn remount(&self, from: &str, to: &str) {
         let asked = self.ask("POST", "sys/remount", &json!({ "from": from, "to": to }));
         let id = asked["data"]["migration_id"]
@@ -171,9 +172,9 @@ impl OpenBao {
         names.into_iter().map(name).collect()
     }
 
-    /// Ends the server at once.
+    /// Kills the server immediately.
     pub(crate) fn kill(&mut self) {
-        // It may have ended already.
+        // It may have exited already.
         let _killed_or_gone = self.process.kill();
         self.process.wait().expect("ends");
     }
@@ -190,7 +191,7 @@ fn program() -> PathBuf {
     let cache = cache("EUNOE_CACHE", "")
         .or_else(|| cache("XDG_CACHE_HOME", "eunoe"))
         .or_else(|| cache("HOME", ".cache/eunoe"))
-        .expect("a home");
+        .expect("a home directory");
     let program = cache.join(format!("openbao-{VERSION}/bin/bao"));
     assert!(
         program.exists(),
@@ -200,7 +201,7 @@ fn program() -> PathBuf {
     program
 }
 
-/// A port that is free now, and so is the next one, which the server takes too.
+/// A currently free port. The next port is free too, because the server also uses it.
 fn free_port() -> u16 {
     (0..100)
         .find_map(|_| {

@@ -1,9 +1,10 @@
-//! A test that needs an environment or a view of the file system that its own process must not have.
+//! Runs a test in a child process, when it needs an environment or a view of the file system that the main
+//! test process must not have.
 
 use std::process::Command;
 
-/// Runs the test `test` once more as `command` with this program's path behind it, and panics if it fails there. The caller
-/// tells by a variable that it sets in `command` that it is there.
+/// Runs `test` again through `command`, with this binary's path appended, and panics if it fails. The caller
+/// sets an environment variable in `command` to detect that it is in the child.
 pub(crate) fn run_again(test: &str, mut command: Command) {
     let output = command
         .arg(std::env::current_exe().expect("this program"))

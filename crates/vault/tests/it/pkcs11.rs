@@ -1,4 +1,4 @@
-//! The `pkcs11` vault on SoftHSM: the suite, and what only a token does.
+//! The `pkcs11` vault on SoftHSM: the conformance suite and token-specific tests.
 
 use std::fs;
 use std::path::Path;
@@ -43,7 +43,7 @@ fn open(token: &Token, name: &str) -> Result<Pkcs11Vault, VaultError> {
     Pkcs11Vault::open(&token.path(name), token.options(), Box::new(OsEntropy))
 }
 
-/// Files of the token that hold objects.
+/// The contents of the token's object files.
 fn objects(store: &Path) -> Vec<Vec<u8>> {
     let token = fs::read_dir(store).expect("reads").next().expect("a token");
     let files = fs::read_dir(token.expect("reads").path()).expect("reads");
@@ -98,7 +98,7 @@ fn one_key_per_slot_goes_with_it_and_the_file_alone_gives_nothing_back() {
         assert_eq!(vault.destroy(slot(1)).expect("destroyed"), Destroyed::Now);
         assert_eq!(objects(&token.store()).len(), 1);
         drop(vault);
-        // The file is put back from a copy: it names the slot, and nothing opens it.
+        // Roll the catalog back to a copy. It lists the slot, but no key can decrypt it.
         fs::write(token.path("vault"), catalog).expect("writes");
         let vault = open(token, "vault").expect("opens");
         assert_eq!(vault.list().expect("lists"), [slot(1), slot(2)]);
@@ -129,13 +129,13 @@ fn e21_a_key_put_back_from_a_copy_of_the_token_is_listed_and_destroyed_again() {
         fs::remove_dir_all(token.store()).expect("removes");
         copy(&stolen, &token.store());
         let vault = open(token, "vault").expect("opens");
-        // The key alone is not the secret, but it may be what a copy of the file needs.
+        // The key alone is not the secret, but it may decrypt a copy of the catalog.
         assert_eq!(vault.list().expect("lists"), [slot(1)]);
         assert!(matches!(vault.get(slot(1)), Err(VaultError::NotFound(_))));
         assert_eq!(vault.destroy(slot(1)).expect("destroyed"), Destroyed::Now);
         assert_eq!(vault.list().expect("lists"), []);
         drop(vault);
-        // Why a software token claims nothing: whoever has copies of both has the secret.
+        // This is why a software token claims no guarantee: an attacker with copies of both has the secret.
         fs::remove_dir_all(token.store()).expect("removes");
         copy(&stolen, &token.store());
         fs::write(token.path("vault"), stolen_catalog).expect("writes");
@@ -155,7 +155,7 @@ fn a_wrong_pin_is_shown_to_the_token_once() {
             assert!(matches!(refused, VaultError::Pin), "{refused}");
             assert!(!format!("{refused} {refused:?}").contains("13371337"));
         }
-        // Only opening anew asks again.
+        // The vault tries the PIN again only after it is reopened.
         fs::write(token.path("pin"), "47110815").expect("writes");
         assert!(matches!(vault.get(slot(1)), Err(VaultError::Pin)));
         drop(vault);

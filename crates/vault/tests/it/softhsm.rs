@@ -1,4 +1,4 @@
-//! A SoftHSM token for one test: made afresh, used in a process of its own.
+//! A new SoftHSM token for one test, used in a separate process.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -12,13 +12,13 @@ const PIN: &str = "47110815";
 const DIRECTORY: &str = "EUNOE_TEST_TOKEN_DIR";
 pub(crate) const LABEL: &str = "eunoe test";
 
-/// A directory with a token in it and room for vaults.
+/// A directory that holds a token and the test's vaults.
 pub(crate) struct Token {
     directory: PathBuf,
 }
 
-/// Runs `body` with a fresh token, in a process of its own: the library reads where its tokens are from the environment
-/// of its process. `test` is the name of the test that calls this, which the new process runs again.
+/// Runs `body` with a new token in a separate process, because the library reads the location of its tokens
+/// from the process environment. `test` is the name of the calling test, which the new process runs again.
 pub(crate) fn with_token(test: &str, body: impl FnOnce(&Token)) {
     if let Some(directory) = std::env::var_os(DIRECTORY) {
         return body(&Token {
@@ -33,14 +33,14 @@ pub(crate) fn with_token(test: &str, body: impl FnOnce(&Token)) {
 }
 
 impl Token {
-    /// Makes a token in a directory.
+    /// Creates a token in a directory.
     pub(crate) fn new(directory: PathBuf) -> Self {
         let token = Self { directory };
         token.make();
         token
     }
 
-    /// What the library reads to find it.
+    /// The configuration file through which the library finds the token.
     pub(crate) fn settings(&self) -> PathBuf {
         self.path("softhsm2.conf")
     }

@@ -1,4 +1,4 @@
-//! The `transit` vault on OpenBao: the suite, and what only a server does.
+//! The `transit` vault on OpenBao: the conformance suite and server-specific tests.
 
 use std::fs;
 use std::io::{Read as _, Write as _};
@@ -60,7 +60,7 @@ fn open(server: &OpenBao, name: &str) -> Result<TransitVault, VaultError> {
     TransitVault::open(&server.path(name), &server.options(), never(), entropy)
 }
 
-/// The status that a call was refused with.
+/// The HTTP status that a call was rejected with.
 fn status<T>(result: Result<T, VaultError>) -> u16 {
     match result {
         Err(VaultError::Refused { status, .. }) => status,
@@ -105,7 +105,7 @@ fn one_key_per_slot_goes_with_it_and_the_file_alone_gives_nothing_back() {
         (400, json!({ "errors": ["encryption key not found"] }))
     );
     drop(vault);
-    // The file is put back from a copy: it names the slot, and nothing opens it.
+    // Roll the catalog back to a copy. It lists the slot, but no key can decrypt it.
     fs::write(server.path("vault"), catalog).expect("writes");
     let vault = open(&server, "vault").expect("opens");
     assert_eq!(vault.list().expect("lists"), [slot(1), slot(2)]);
@@ -123,7 +123,7 @@ fn e21_a_key_that_comes_back_at_the_server_is_listed_and_deleted_again() {
     let key = server.keys().remove(0);
     vault.destroy(slot(1)).expect("destroyed");
     server.ask("POST", &format!("transit/keys/{key}"), &json!({}));
-    // Another node's, and of nobody: not this vault's to delete.
+    // Another node's key and an unrelated key, which this vault must not delete.
     let foreign = [
         "eunoe-2-00000000000000000000000000000000-1-1-0000000000000000",
         "other",
@@ -178,12 +178,12 @@ fn nothing_is_called_destroyed_that_the_server_did_not_delete() {
     assert!(!format!("{refused} {refused:?}").contains("not-a-token"));
     assert_eq!(status(vault.destroy(slot(1))), 403);
     assert_eq!(status(vault.get(slot(1))), 403);
-    // Whoever renews tokens writes another into the file: nothing is opened anew for it.
+    // Renewing the token rewrites the file. The vault need not be reopened.
     server.give_token();
     assert!(vault.get(slot(1)).expect("held").matches(&secret(1)));
     fs::write(server.token_file(), token).expect("writes");
 
-    // An engine that is not there says 404, as does one that has no such key.
+    // An unmounted engine returns 404, just like an engine that lacks the key.
     server.remount("transit", "elsewhere");
     assert_eq!(status(vault.destroy(slot(1))), 404);
     assert_eq!(status(vault.list()), 404);
@@ -199,7 +199,7 @@ fn nothing_is_called_destroyed_that_the_server_did_not_delete() {
     ));
     assert!(matches!(vault.list(), Err(VaultError::Unreachable { .. })));
     drop(vault);
-    // A node may start before its server, but a new one's vault is made only where keys can be.
+    // A node may start before its server, but creating a vault requires a working server.
     let vault = open(&server, "vault").expect("opens");
     assert!(matches!(vault.get(slot(1)), Err(VaultError::Unreachable { .. })));
     let created = try_create(&server.path("other"), &server.options());
@@ -236,7 +236,7 @@ fn the_servers_certificate_must_be_of_the_authority() {
     }
 }
 
-/// A server that is none: it reads a request's head and gives one answer to each.
+/// A fake server that reads each request's head and sends one canned response.
 fn pretend(answer: impl Fn(&mut TcpStream) + Send + 'static) -> (tempfile::TempDir, TransitOptions) {
     let listener = TcpListener::bind("127.0.0.1:0").expect("listens");
     let address = format!("http://{}", listener.local_addr().expect("an address"));
@@ -266,11 +266,13 @@ fn pretend(answer: impl Fn(&mut TcpStream) + Send + 'static) -> (tempfile::TempD
 
 fn answered_with(answer: Vec<u8>) -> VaultError {
     let (place, options) = pretend(move |stream| {
-        // A client that refuses closes before the end.
+        // A client that rejects the response closes the connection early.
         let _sent_or_closed = stream.write_all(&answer);
     });
     let created = try_create(&place.path().join("vault"), &options);
-    created.err().expect("no transit engine answers so")
+    created
+        .err()
+        .expect("the response is invalid for a transit engine")
 }
 
 fn response(status: &str, headers: &str, body: &str) -> Vec<u8> {
@@ -318,7 +320,7 @@ fn a_token_that_is_not_taken_or_not_there_may_be_another_one_later() {
             "{error}"
         );
     }
-    let (place, options) = pretend(|_| panic!("there is no token to ask with"));
+    let (place, options) = pretend(|_| panic!("no request may be sent without a token"));
     let assert_said = || {
         let created = try_create(&place.path().join("vault"), &options);
         let error = created.err().expect("no token");
@@ -346,7 +348,7 @@ fn the_token_follows_no_redirect() {
         "{error}"
     );
     elsewhere.set_nonblocking(true).expect("sets");
-    let connected = elsewhere.accept().expect_err("nobody came");
+    let connected = elsewhere.accept().expect_err("the redirect was not followed");
     assert_eq!(connected.kind(), std::io::ErrorKind::WouldBlock);
 }
 

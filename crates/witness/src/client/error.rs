@@ -1,66 +1,68 @@
-//! Why there is no cosignature.
+//! Errors of the witness client.
 
 use std::io;
 use std::path::PathBuf;
 
 use eunoe_evidence::{AddCheckpointError, AnswerError};
 
-/// Why a witness cannot be asked at all.
+/// Why a witness client cannot be created.
 #[derive(Debug, thiserror::Error)]
 pub enum ClientError {
-    /// The key is one of a log's signatures, not of cosignatures.
-    #[error("a key that does not cosign")]
+    /// The key is a log signing key, not a cosignature key.
+    #[error("the key is not a cosignature key")]
     NotACosigner,
-    /// HTTPS, and nothing to check the witness's certificate with.
-    #[error("https needs a file with certificates of authorities")]
+    /// The URL is HTTPS, but there are no CA certificates to verify the witness's certificate.
+    #[error("https requires a file of CA certificates")]
     NoAuthorities,
-    /// The authorities' file cannot be read.
+    /// The CA file cannot be read.
     #[error("{}: {source}", path.display())]
     Io {
-        /// Which.
+        /// The file's path.
         path: PathBuf,
-        /// What the system says.
+        /// The I/O error.
         source: io::Error,
     },
-    /// The authorities' file holds no certificate in PEM.
-    #[error("{}: no certificates in PEM", path.display())]
+    /// The CA file contains no PEM certificate.
+    #[error("{}: no PEM certificates found", path.display())]
     NoCertificate {
-        /// Which.
+        /// The file's path.
         path: PathBuf,
     },
 }
 
-/// Why a witness did not cosign. `E` is why no consistency proof could be made.
+/// Why a witness did not cosign. `E` is the error of generating the consistency proof.
 #[derive(Debug, thiserror::Error)]
 pub enum AskError<E: std::error::Error + 'static> {
-    /// The log has no consistency proof between two of its sizes.
-    #[error("no consistency proof: {0}")]
+    /// The log failed to generate a consistency proof between two of its sizes.
+    #[error("failed to generate a consistency proof: {0}")]
     Prove(#[source] E),
-    /// The request has no form that a witness would read.
+    /// The request would be malformed.
     #[error(transparent)]
     Request(AddCheckpointError),
-    /// It did not answer in time. It may have cosigned all the same.
-    #[error("the witness did not answer in time")]
+    /// The request timed out. The witness may still have cosigned.
+    #[error("the witness did not respond in time")]
     TimedOut,
-    /// No connection, or none that held until the answer's end. It may have cosigned all the same.
-    #[error("the witness cannot be reached: {0}")]
+    /// The connection failed, or closed before the end of the response. The witness may still have cosigned.
+    #[error("the witness is unreachable: {0}")]
     Unreachable(#[source] io::Error),
-    /// What it answers is not of the protocol; a redirection is not.
-    #[error("the witness answered {0}")]
+    /// The response violates the protocol. This includes redirects.
+    #[error("invalid response from the witness: {0}")]
     Answer(#[from] AnswerError),
-    /// It refuses: 400, 403 (it has another key for the log), 404 (it does not know the log) or 422.
-    #[error("the witness refused with status {0}")]
+    /// The witness rejected the request: 400, 403 (it has a different key for the log), 404 (unknown log) or
+    /// 422.
+    #[error("the witness rejected the request with status {0}")]
     Refused(u16),
-    /// It cosigned a larger tree already: another node asked, or this one is behind.
-    #[error("the witness has cosigned {0} leaves already")]
+    /// The witness has already cosigned a larger tree: another node submitted it, or this node is behind.
+    #[error("the witness has already cosigned {0} leaves")]
     Ahead(u64),
-    /// It was asked from the size that it names, and says that this is not so: its tree of that size is another one.
-    #[error("the witness has another tree of {0} leaves")]
+    /// The witness reported a conflict although the request started from its own size, so its tree of that
+    /// size differs.
+    #[error("the witness has a different tree of {0} leaves")]
     Contradicted(u64),
-    /// Others asked meanwhile, so that it was somewhere else again.
-    #[error("the witness moved on to {0} leaves meanwhile")]
+    /// Concurrent requests changed the witness's size again.
+    #[error("the witness advanced to {0} leaves in the meantime")]
     Moved(u64),
-    /// Its cosignature is missing or wrong.
-    #[error("no right cosignature of the witness's key")]
+    /// The cosignature is missing or invalid.
+    #[error("the response has no valid cosignature from the witness's key")]
     NotCosigned,
 }

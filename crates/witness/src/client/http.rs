@@ -1,4 +1,4 @@
-//! One request to a witness and its answer: bounded in time and size, to that address and no other.
+//! One HTTP exchange with a witness: bounded in time and size, and sent only to the configured address.
 
 use std::fs::File;
 use std::io::{self, Read as _};
@@ -12,9 +12,9 @@ use ureq::tls::{Certificate, PemItem, RootCerts, TlsConfig, parse_pem};
 
 use super::{AskError, ClientError, WitnessUrl};
 
-/// For a whole exchange, from the witness's name to the last byte.
+/// Timeout for a whole exchange, from name resolution to the last byte.
 const PATIENCE: Duration = Duration::from_secs(10);
-/// Some hundred certificates; a system has half as many.
+/// Enough for several hundred certificates, about twice the size of a system's bundle.
 const AUTHORITIES_BYTES_MAX: u64 = 1 << 20;
 
 pub(super) struct Http {
@@ -38,10 +38,12 @@ impl Http {
             .https_only(url.is_https())
             .timeout_global(Some(PATIENCE))
             .http_status_as_error(false)
-            // A redirection is another witness's word at best; it comes back as a status that no witness answers with.
+            // A redirect leads to a different witness at best. It is returned as a status that the protocol
+            // does not allow.
             .max_redirects(0)
             .proxy(None)
-            // A log asks every some seconds: a connection that idled so long is mostly dead, and nothing here asks twice.
+            // A log sends a request every few seconds. A connection idle for that long is usually closed, and
+            // this client does not retry.
             .max_idle_connections(0)
             .max_idle_connections_per_host(0)
             .build()
@@ -63,7 +65,7 @@ impl Http {
             .send(request.to_string());
         let answer = answered.map_err(failed)?;
         let status = answer.status().as_u16();
-        // One byte more than an answer may have, so that a longer one is seen.
+        // Read one byte more than the limit, to detect an oversized response.
         let mut body = Vec::new();
         answer
             .into_body()

@@ -1,4 +1,4 @@
-//! Asking a witness for its cosignature.
+//! The client that requests cosignatures from a witness.
 
 mod error;
 mod http;
@@ -17,26 +17,27 @@ use http::Http;
 pub use error::{AskError, ClientError};
 pub use url::{WitnessUrl, WitnessUrlError};
 
-/// A witness's line for a checkpoint, which its key was checked to have signed.
+/// A witness's signature line for a checkpoint, verified against the witness's key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Cosignature {
-    /// To be added to the checkpoint.
+    /// The line to add to the checkpoint.
     pub line: SignatureLine,
-    /// When the witness says that it signed, in seconds since the Epoch.
+    /// The witness's timestamp, in seconds since the Unix epoch.
     pub time_s: u64,
 }
 
-/// A witness at the other end of a network, and what is known of it.
+/// A client for one remote witness.
 pub struct WitnessClient {
     http: Http,
     key: VerifierKey,
-    /// Where it was last, so that mostly one request is enough. It need not be right.
+    /// The witness's last known tree size, so that one request is usually enough. It is only a hint.
     size: AtomicU64,
 }
 
 impl WitnessClient {
-    /// A witness at `url` with this key. `authorities` is a PEM file with the certificates that a witness's over HTTPS must lead
-    /// to, such as the system's; the key alone decides what is believed. Nobody is asked yet.
+    /// Creates a client for the witness at `url` with this key, without connecting. `authorities` is a PEM
+    /// file of CA certificates, such as the system's, for verifying an HTTPS witness. Trust in a cosignature
+    /// depends only on the key.
     pub fn new(url: &WitnessUrl, key: VerifierKey, authorities: Option<&Path>) -> Result<Self, ClientError> {
         if key.signature_type() != SignatureType::Cosignature {
             return Err(ClientError::NotACosigner);
@@ -48,15 +49,17 @@ impl WitnessClient {
         })
     }
 
-    /// What its cosignatures are checked with.
+    /// The key that verifies the witness's cosignatures.
     pub fn key(&self) -> &VerifierKey {
         &self.key
     }
 
-    /// Asks for a cosignature on a checkpoint that the log has signed. `prove(old, new)` makes the consistency proof between two sizes
-    /// of the log, empty if there is nothing to show ([`eunoe_evidence::prove_consistency`]).
+    /// Requests a cosignature on a checkpoint that the log has signed. `prove(old, new)` returns the
+    /// consistency proof between two sizes of the log, which is empty if there is nothing to prove
+    /// ([`eunoe_evidence::prove_consistency`]).
     ///
-    /// It blocks, for two exchanges of ten seconds at most: one more if the witness is at another size than the last time.
+    /// Blocks for at most two exchanges of ten seconds each. The second is needed if the witness's size has
+    /// changed since the last call.
     ///
     /// ```no_run
     /// use eunoe_evidence::{SignedCheckpoint, VerifierKey, prove_consistency};
@@ -67,7 +70,7 @@ impl WitnessClient {
     /// # ) -> Result<(), Box<dyn std::error::Error>> {
     /// let url = WitnessUrl::new("http://witness.example:7480")?;
     /// let witness = WitnessClient::new(&url, VerifierKey::parse(vkey)?, None)?;
-    /// let cosignature = witness.ask(&signed, |old, new| prove_consistency(leaves, old, new))?;
+    /// let cosignature = witness.request_cosignature(&signed, |old, new| prove_consistency(leaves, old, new))?;
     /// signed.add(cosignature.line)?;
     /// # Ok(())
     /// # }
@@ -111,7 +114,7 @@ impl WitnessClient {
         }
     }
 
-    /// The line among those of an answer that the key signed.
+    /// Finds the line of a response that is a valid cosignature from the witness's key.
     fn checked(&self, checkpoint: &SignedCheckpoint, lines: Vec<SignatureLine>) -> Option<Cosignature> {
         let text = checkpoint.note().text();
         lines.into_iter().find_map(|line| {

@@ -1,16 +1,16 @@
-//! Where a witness is.
+//! The URL of a witness.
 
 use ureq::http::Uri;
 
 const URL_BYTES_MAX: usize = 256;
 
-/// Why a witness's URL cannot be used.
+/// Why a witness URL is invalid.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("a witness's URL {0}")]
 pub struct WitnessUrlError(&'static str);
 
-/// A witness's submission prefix: `http[s]://HOST[:PORT][/PATH]`. Plain HTTP gives nothing away and can fake nothing: checkpoints are
-/// public, and cosignatures are checked.
+/// A witness's submission prefix: `http[s]://HOST[:PORT][/PATH]`. Plain HTTP neither leaks data nor allows
+/// forgery, because checkpoints are public and cosignatures are verified.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct WitnessUrl {
     prefix: String,
@@ -18,20 +18,20 @@ pub struct WitnessUrl {
 }
 
 impl WitnessUrl {
-    /// Reads a URL.
+    /// Parses a URL.
     pub fn new(url: &str) -> Result<Self, WitnessUrlError> {
         if url.len() > URL_BYTES_MAX {
-            return Err(WitnessUrlError("has at most 256 bytes"));
+            return Err(WitnessUrlError("must be at most 256 bytes"));
         }
-        // Of a fragment the parser says nothing.
+        // The parser does not report fragments.
         if url.contains('#') {
             return Err(WitnessUrlError("must not have a fragment"));
         }
-        let uri: Uri = url.parse().map_err(|_| WitnessUrlError("is none"))?;
+        let uri: Uri = url.parse().map_err(|_| WitnessUrlError("is not a valid URL"))?;
         let is_https = match uri.scheme_str() {
             Some("https") => true,
             Some("http") => false,
-            _ => return Err(WitnessUrlError("must begin with https:// or http://")),
+            _ => return Err(WitnessUrlError("must start with https:// or http://")),
         };
         let authority = uri.authority().ok_or(WitnessUrlError("has no host"))?;
         if authority.as_str().contains('@') {
@@ -44,7 +44,7 @@ impl WitnessUrl {
         Ok(Self { prefix, is_https })
     }
 
-    /// Whether the witness shows a certificate.
+    /// Whether the URL uses HTTPS.
     pub fn is_https(&self) -> bool {
         self.is_https
     }

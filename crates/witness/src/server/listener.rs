@@ -1,4 +1,4 @@
-//! Connections: only so many at once, and each only for so long, whatever it does or does not do.
+//! Limits the number of concurrent connections and the lifetime of each, whether it is active or idle.
 
 use std::io;
 use std::net::SocketAddr;
@@ -13,9 +13,10 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Sleep, sleep};
 
-/// Connections at once; more wait.
+/// Maximum number of concurrent connections; further ones wait.
 const CONNECTIONS_MAX: usize = 64;
-/// Long enough for some requests of a log one after another, and for the slowest one.
+/// Maximum lifetime of a connection: enough for a few consecutive requests from a log, and for the slowest
+/// request.
 const CONNECTION_AGE_MAX: Duration = Duration::from_secs(30);
 
 /// A listener with a limited number of connections.
@@ -31,7 +32,7 @@ impl Bounded {
     }
 }
 
-/// A connection with a place and a time to end.
+/// A connection with a permit and a deadline.
 pub(super) struct BoundedStream {
     tcp: TcpStream,
     end: Pin<Box<Sleep>>,
@@ -52,7 +53,7 @@ impl Listener for Bounded {
     type Addr = SocketAddr;
 
     async fn accept(&mut self) -> (BoundedStream, SocketAddr) {
-        // The semaphore is never closed, so there is always a place some time.
+        // The semaphore is never closed, so a permit is always acquired eventually.
         let place = Arc::clone(&self.places).acquire_owned().await.ok();
         let (tcp, address) = Listener::accept(&mut self.listener).await;
         let end = Box::pin(sleep(CONNECTION_AGE_MAX));

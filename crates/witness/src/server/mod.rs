@@ -1,4 +1,4 @@
-//! A witness over plain HTTP: `POST /add-checkpoint` as tlog-witness has it, and `GET /key`.
+//! Serves a witness over plain HTTP: `POST /add-checkpoint` as specified by tlog-witness, and `GET /key`.
 
 mod listener;
 
@@ -24,17 +24,17 @@ use crate::store::{Fork, Keeper, KeeperError, Outcome};
 use listener::Bounded;
 
 const TEXT: &str = "text/plain; charset=utf-8";
-/// After the end was announced, requests in flight have so long.
+/// How long in-flight requests may run after shutdown starts.
 const GRACE: Duration = Duration::from_secs(5);
 
-/// Why a witness ended before it was told to.
+/// Why a witness stopped before shutdown was requested.
 #[derive(Debug, thiserror::Error)]
 pub enum ServeError {
-    /// Its memory.
+    /// The state store failed.
     #[error(transparent)]
     Keeper(#[from] KeeperError),
-    /// Its socket.
-    #[error("the listener: {0}")]
+    /// The listener failed.
+    #[error("the listener failed: {0}")]
     Listener(#[from] io::Error),
 }
 
@@ -42,14 +42,15 @@ type Told = Arc<dyn Fn(&Fork) + Send + Sync>;
 
 #[derive(Clone)]
 struct Shared {
-    /// One lock for all logs: reading a head, deciding and writing the next one are one step.
+    /// One lock for all logs, so that reading a head, deciding and writing the next head are atomic.
     keeper: Arc<Mutex<Keeper>>,
     key: Arc<str>,
     told: Told,
     failed: Arc<watch::Sender<Option<KeeperError>>>,
 }
 
-/// Serves a witness until `shutdown` ends or its memory fails. `told` hears of each log that forks, once.
+/// Serves a witness until `shutdown` completes or its store fails. `on_fork` is called once for each log that
+/// forks.
 pub async fn serve(
     listener: TcpListener,
     keeper: Keeper,
@@ -81,7 +82,7 @@ pub async fn serve(
         result = served.into_future() => result?,
         () = async { let _ = announced.await; sleep(GRACE).await } => {}
     }
-    // What is being written is written to its end.
+    // Wait for any write in progress to finish.
     drop(shared.keeper.lock().await);
     match shared.failed.send_replace(None) {
         Some(error) => Err(error.into()),
@@ -99,7 +100,7 @@ async fn add_checkpoint(State(shared): State<Shared>, body: Bytes) -> Response {
         Err(error) => return (StatusCode::BAD_REQUEST, format!("{error}\n")).into_response(),
     };
     let mut keeper = Arc::clone(&shared.keeper).lock_owned().await;
-    // It goes on to its end when the caller goes away, and keeps the lock until then.
+    // The task runs to completion and holds the lock even if the caller disconnects.
     let decided = tokio::task::spawn_blocking(move || keeper.decide(&request, now_s())).await;
     match decided {
         Ok(Ok(Outcome::Cosigned(line))) => cosigned(line),
@@ -111,12 +112,12 @@ async fn add_checkpoint(State(shared): State<Shared>, body: Bytes) -> Response {
             refused(&refusal)
         }
         Ok(Err(error)) => failed(&shared, error),
-        // It did not end as it should, so what it left behind is not known.
+        // The task did not finish normally, so the state on disk is unknown.
         Err(_) => failed(&shared, KeeperError::Stopped),
     }
 }
 
-/// Ends the witness. The first failure says why; those behind it say only that there was one.
+/// Shuts down the witness. Only the first error is kept, because later ones merely report that there was one.
 fn failed(shared: &Shared, error: KeeperError) -> Response {
     shared.failed.send_if_modified(|failed| {
         let is_first = failed.is_none();
@@ -142,7 +143,7 @@ fn refused(refusal: &Refusal) -> Response {
         WitnessAnswer::Conflict { .. } => {
             (status, [(CONTENT_TYPE, SIZE_CONTENT_TYPE)], answer.body()).into_response()
         }
-        // People read it; programs need the status alone.
+        // The body is for humans; programs need only the status.
         WitnessAnswer::Cosigned(_)
         | WitnessAnswer::BadRequest
         | WitnessAnswer::Forbidden
@@ -151,7 +152,7 @@ fn refused(refusal: &Refusal) -> Response {
     }
 }
 
-/// Seconds since the Epoch. A clock before it gives a time that no witness signs.
+/// Returns seconds since the Unix epoch. An earlier clock gives a time that the witness refuses to sign.
 fn now_s() -> u64 {
     let since = SystemTime::now().duration_since(UNIX_EPOCH);
     since.map_or(u64::MAX, |time| time.as_secs())

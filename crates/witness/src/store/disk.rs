@@ -1,4 +1,5 @@
-//! Files of a witness's folder: read whole or not at all, replaced as one step that outlasts a power failure.
+//! File access in a witness's directory. A file is read completely or not at all, and is replaced atomically
+//! and durably.
 
 use std::fs::{self, DirBuilder, File, OpenOptions};
 use std::io::{self, Read as _, Write as _};
@@ -10,15 +11,15 @@ use zeroize::Zeroizing;
 
 use super::KeeperError;
 
-/// A witness's folder, which no other process uses as long as this is held.
+/// A witness's directory, locked against other processes while this value exists.
 pub(super) struct Folder {
     path: PathBuf,
-    /// Holds the lock, and is what makes renames durable.
+    /// Holds the lock, and is synced to make renames durable.
     directory: File,
 }
 
 impl Folder {
-    /// Takes the folder; makes it if it is not there.
+    /// Locks the directory, creating it if necessary.
     pub(super) fn take(path: &Path) -> Result<Self, KeeperError> {
         let io = |error| KeeperError::io(path, error);
         DirBuilder::new()
@@ -27,7 +28,7 @@ impl Folder {
             .create(path)
             .map_err(io)?;
         let directory = File::open(path).map_err(io)?;
-        // Two processes would cosign two trees upon one memory.
+        // Two processes sharing one state could cosign two different trees.
         match flock(&directory, FlockOperation::NonBlockingLockExclusive) {
             Ok(()) => Ok(Self {
                 path: path.to_owned(),
@@ -40,12 +41,13 @@ impl Folder {
         }
     }
 
-    /// The place of a file.
+    /// Returns the path of a file.
     pub(super) fn file(&self, name: &str) -> PathBuf {
         self.path.join(name)
     }
 
-    /// A file's bytes, unless there is no such file. One that is longer than `bytes_max` is damaged.
+    /// Reads a file, or returns `None` if it does not exist. A file longer than `bytes_max` counts as
+    /// damaged.
     pub(super) fn read(
         &self,
         name: &str,
@@ -61,19 +63,20 @@ impl Folder {
         let limit = u64::try_from(bytes_max).unwrap_or(u64::MAX).saturating_add(1);
         file.take(limit).read_to_end(&mut bytes).map_err(io)?;
         if bytes.len() > bytes_max {
-            return Err(KeeperError::damaged(&path, "it is longer than any"));
+            return Err(KeeperError::damaged(&path, "it exceeds the size limit"));
         }
         Ok(Some(bytes))
     }
 
-    /// Whether others than the owner may read a file.
+    /// Whether users other than the owner have access to a file.
     pub(super) fn is_open_to_others(&self, name: &str) -> Result<bool, KeeperError> {
         let path = self.file(name);
         let found = fs::metadata(&path).map_err(|error| KeeperError::io(&path, error))?;
         Ok(found.permissions().mode() & 0o077 != 0)
     }
 
-    /// Replaces a file. When this returns, the new bytes are there for good; when it fails, it is not known which are.
+    /// Replaces a file. On success the new contents are durable. On failure the file may have either the old
+    /// or the new contents.
     pub(super) fn replace(&self, name: &str, bytes: &[u8]) -> Result<(), KeeperError> {
         let (path, next) = (self.file(name), self.file(&format!("{name}.next")));
         let replaced = OpenOptions::new()

@@ -1,62 +1,62 @@
-//! Why a witness cannot be, or go on.
+//! Errors of the witness state store.
 
 use std::io;
 use std::path::{Path, PathBuf};
 
 use eunoe_evidence::{KeyError, KeyName};
 
-/// Why a witness cannot start, or must end.
+/// Why a witness cannot start or must shut down.
 #[derive(Debug, thiserror::Error)]
 pub enum KeeperError {
-    /// Another process uses the folder.
-    #[error("another witness runs in {}", path.display())]
+    /// Another process has locked the directory.
+    #[error("another witness is running in {}", path.display())]
     Taken {
-        /// The folder.
+        /// The directory.
         path: PathBuf,
     },
-    /// A file or the folder cannot be read or written. After a write it is not known what is there.
+    /// A file or the directory cannot be read or written. After a failed write, its contents are unknown.
     #[error("{}: {source}", path.display())]
     Io {
-        /// Which.
+        /// The affected path.
         path: PathBuf,
-        /// What the system says.
+        /// The I/O error.
         source: io::Error,
     },
-    /// A file is not what a witness wrote. There is no repair: a witness that has lost its memory needs a new key, so a
-    /// new folder.
+    /// A file differs from what the witness wrote. It cannot be repaired: a witness that has lost its state
+    /// needs a new key, and therefore a new directory.
     #[error("{} is damaged: {problem}", path.display())]
     Damaged {
-        /// Which.
+        /// The file's path.
         path: PathBuf,
         /// What is wrong with it.
         problem: &'static str,
     },
-    /// The key is there for others to read.
-    #[error("{} can be read by others: whoever did has the key (chmod 600 if nobody did)", path.display())]
+    /// Other users can read the key file.
+    #[error("{} is readable by other users: anyone who read it has the key (if no one did, run chmod 600)", path.display())]
     OpenToOthers {
-        /// The key's file.
+        /// The key file.
         path: PathBuf,
     },
-    /// The folder's key has another name.
-    #[error("the witness of this folder is called {0}")]
+    /// The key in the directory has a different name.
+    #[error("the witness in this directory is named {0}")]
     OtherName(KeyName),
-    /// A key of a log is none, or is the witness's own.
-    #[error("a log's key: {0}")]
+    /// A configured log key is not a log signing key, or is the witness's own key.
+    #[error("invalid log key: {0}")]
     LogKey(KeyError),
-    /// The witness's own key cannot be made.
-    #[error("the witness's key: {0}")]
+    /// The witness's own key cannot be created.
+    #[error("invalid witness key: {0}")]
     Key(KeyError),
-    /// More than [`crate::LOG_KEYS_MAX`] keys of logs.
-    #[error("more than {} keys of logs", crate::LOG_KEYS_MAX)]
+    /// There are more than [`crate::LOG_KEYS_MAX`] log keys.
+    #[error("more than {} log keys", crate::LOG_KEYS_MAX)]
     TooManyKeys,
-    /// More than [`crate::ORIGINS_MAX`] logs with what the folder remembers.
-    #[error("more than {} logs, those of before included", crate::ORIGINS_MAX)]
+    /// There are more than [`crate::ORIGINS_MAX`] logs, including those stored in the directory.
+    #[error("more than {} logs, including those witnessed earlier", crate::ORIGINS_MAX)]
     TooManyLogs,
-    /// The system has no randomness.
-    #[error("no randomness: {0}")]
+    /// The system's random number generator failed.
+    #[error("the random number generator failed: {0}")]
     Randomness(getrandom::Error),
-    /// A write failed before.
-    #[error("it is not known what the last write left behind")]
+    /// An earlier write failed.
+    #[error("the state on disk is unknown after a failed write")]
     Stopped,
 }
 

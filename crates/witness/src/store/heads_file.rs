@@ -1,6 +1,6 @@
-//! The file with what a witness cosigned last, for all its logs: their number, then each checkpoint with the log's signature
-//! and the witness's. The witness's own key shows that nothing was changed, and the number that nothing is missing; one file
-//! for all is there as soon as the key is, so that a log's head cannot get lost and look like a new log.
+//! The file of last cosigned checkpoints for all logs: their count, then each checkpoint with the log's
+//! signature and the witness's. The witness's signature detects changes, and the count detects omissions.
+//! This single file exists whenever the key does, so a lost head cannot be mistaken for a new log.
 
 use std::collections::BTreeMap;
 
@@ -13,19 +13,19 @@ pub(super) const NAME: &str = "heads";
 const HEADER: &str = "eunoe/witness-heads@v1 ";
 const BYTES_MAX: usize = 64 + ORIGINS_MAX * (1 + NOTE_BYTES_MAX);
 
-/// What was cosigned last, by origin.
+/// The last cosigned checkpoints, by origin.
 pub(super) type Heads = BTreeMap<String, SignedCheckpoint>;
 
-/// The heads of a folder, whoever signed them, if it has the file.
+/// Reads the heads without verifying their signatures. Returns `None` if the file does not exist.
 pub(super) fn read(folder: &Folder) -> Result<Option<Heads>, KeeperError> {
     let Some(bytes) = folder.read(NAME, BYTES_MAX)? else {
         return Ok(None);
     };
-    let damaged = || KeeperError::damaged(&folder.file(NAME), "it is no list of tree heads");
+    let damaged = || KeeperError::damaged(&folder.file(NAME), "it is not a list of tree heads");
     parse(&bytes).ok_or_else(damaged).map(Some)
 }
 
-/// Checks that the witness with this key cosigned every one.
+/// Checks that the witness with this key cosigned every head.
 pub(super) fn check(folder: &Folder, heads: &Heads, key: &VerifierKey) -> Result<(), KeeperError> {
     let known = std::slice::from_ref(key);
     if heads.values().all(|head| head.verify(known).is_ok()) {
@@ -36,7 +36,7 @@ pub(super) fn check(folder: &Folder, heads: &Heads, key: &VerifierKey) -> Result
     }
 }
 
-/// Replaces the heads of a folder.
+/// Replaces the stored heads.
 pub(super) fn write(folder: &Folder, heads: &Heads) -> Result<(), KeeperError> {
     folder.replace(NAME, render(heads).as_bytes())
 }
@@ -49,7 +49,8 @@ fn render(heads: &Heads) -> String {
     text
 }
 
-/// A checkpoint's text and its signature lines have no empty line in them, so empty lines are what is between.
+/// Parses the file. Empty lines are separators, because neither a checkpoint's text nor its signature lines
+/// contain one.
 fn parse(bytes: &[u8]) -> Option<Heads> {
     let text = std::str::from_utf8(bytes).ok()?;
     let mut parts = text.strip_suffix('\n')?.split("\n\n").skip(1);
@@ -59,7 +60,8 @@ fn parse(bytes: &[u8]) -> Option<Heads> {
         let head = SignedCheckpoint::parse(note.as_bytes()).ok()?;
         heads.insert(head.checkpoint().origin().to_owned(), head);
     }
-    // What was written is found again byte for byte: the header, the number, the order, no origin twice.
+    // Re-encoding must give the same bytes. This checks the header, the count, the order and that no origin
+    // is repeated.
     (heads.len() <= ORIGINS_MAX && render(&heads) == text).then_some(heads)
 }
 

@@ -1,4 +1,4 @@
-//! The file with a witness's key: its verifier key, then the seed, so that a flipped bit of either is seen.
+//! The witness's key file: the verifier key followed by the seed, so that a bit flip in either is detected.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -9,11 +9,11 @@ use super::KeeperError;
 use super::disk::Folder;
 
 pub(super) const NAME: &str = "key";
-/// A verifier key, a seed and two newlines are shorter.
+/// Upper bound for a verifier key, a seed and two newlines.
 const BYTES_MAX: usize = 1024;
 const SEED_BYTES: usize = 32;
 
-/// The key of a folder, if it has one.
+/// Reads the key, or returns `None` if the directory has none.
 pub(super) fn read(folder: &Folder, name: &KeyName) -> Result<Option<Cosigner>, KeeperError> {
     let Some(bytes) = folder.read(NAME, BYTES_MAX)? else {
         return Ok(None);
@@ -23,11 +23,11 @@ pub(super) fn read(folder: &Folder, name: &KeyName) -> Result<Option<Cosigner>, 
             path: folder.file(NAME),
         });
     }
-    let (verifier, seed) =
-        parse(&bytes).ok_or_else(|| KeeperError::damaged(&folder.file(NAME), "it is no key"))?;
+    let (verifier, seed) = parse(&bytes)
+        .ok_or_else(|| KeeperError::damaged(&folder.file(NAME), "it does not contain a valid key"))?;
     let cosigner = Cosigner::from_seed(verifier.name().clone(), &seed).map_err(KeeperError::Key)?;
     if *cosigner.verifier() != verifier {
-        let problem = "its seed is not that of its verifier key";
+        let problem = "its seed does not match its verifier key";
         return Err(KeeperError::damaged(&folder.file(NAME), problem));
     }
     if verifier.name() != name {
@@ -36,12 +36,12 @@ pub(super) fn read(folder: &Folder, name: &KeyName) -> Result<Option<Cosigner>, 
     Ok(Some(cosigner))
 }
 
-/// Makes a key and writes it.
+/// Generates and stores a key.
 pub(super) fn make(folder: &Folder, name: KeyName) -> Result<Cosigner, KeeperError> {
     let mut seed = Zeroizing::new([0; SEED_BYTES]);
     getrandom::fill(&mut *seed).map_err(KeeperError::Randomness)?;
     let cosigner = Cosigner::from_seed(name, &seed).map_err(KeeperError::Key)?;
-    // As large as it gets, so that it never moves and leaves a copy behind.
+    // Preallocated, so that no reallocation leaves a copy of the seed behind.
     let mut text = Zeroizing::new(String::with_capacity(BYTES_MAX));
     text.push_str(&cosigner.verifier().to_string());
     text.push('\n');

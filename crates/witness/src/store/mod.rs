@@ -1,5 +1,5 @@
-//! A witness's memory: its key and what it cosigned last of each log, in a folder. A cosignature is given out only after the
-//! head that it is of is on the disk for good.
+//! The witness state store: the witness's key and the last cosigned checkpoint of each log, in a directory. A
+//! cosignature is returned only after its tree head is durable.
 
 mod disk;
 mod error;
@@ -18,49 +18,51 @@ use heads_file::Heads;
 
 pub use error::KeeperError;
 
-/// Keys of logs of one witness at most.
+/// Maximum number of log keys per witness.
 pub const LOG_KEYS_MAX: usize = 32;
-/// Logs that one witness ever cosigned at most.
+/// Maximum number of logs that one witness can ever cosign.
 pub const ORIGINS_MAX: usize = 64;
 
-/// Two trees of one size, both signed by the log: evidence against whoever holds its key.
+/// Two trees of the same size, both signed by the log: evidence against the holder of its key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Fork {
-    /// What the witness cosigned.
+    /// The checkpoint that the witness cosigned.
     pub cosigned: SignedCheckpoint,
-    /// What it was shown afterwards.
+    /// The conflicting checkpoint that was submitted later.
     pub shown: SignedCheckpoint,
 }
 
-/// What became of a request.
+/// The result of a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Outcome {
-    /// It is cosigned.
+    /// The checkpoint was cosigned.
     Cosigned(SignatureLine),
-    /// It is not.
+    /// The checkpoint was rejected.
     Refused {
-        /// Why.
+        /// The reason.
         refusal: Refusal,
-        /// That the log forked, where that is seen and was not told of this log before.
+        /// Proof of a fork, if one was detected and none has been reported for this log yet.
         fork: Option<Box<Fork>>,
     },
-    /// It is right, and has no room for another signature.
+    /// The checkpoint is valid, but another signature would exceed its size limit.
     TooLarge,
 }
 
-/// A witness with its memory. Whoever has it decides alone, so that no two requests are judged upon one head.
+/// A witness and its persistent state. Deciding requires exclusive access, so that no two requests are
+/// checked against the same head.
 pub struct Keeper {
     folder: Folder,
     witness: Witness,
     heads: Heads,
-    /// Logs whose fork was told.
+    /// Logs for which a fork has been reported.
     forked: BTreeSet<String>,
     stopped: bool,
 }
 
 impl Keeper {
-    /// The witness of a folder; a folder that is new or empty gets a key and no heads. `logs` are the keys of the logs that it
-    /// witnesses; of two of one log the last one counts. What it cosigned under a key before is remembered all the same.
+    /// Opens the witness in a directory. A new or empty directory gets a fresh key and no heads. `logs` are
+    /// the keys of the logs to witness; if two belong to one log, the last is used. Heads cosigned under a
+    /// log's earlier key are retained.
     pub fn open(path: &Path, name: KeyName, logs: Vec<VerifierKey>) -> Result<Self, KeeperError> {
         if logs.len() > LOG_KEYS_MAX {
             return Err(KeeperError::TooManyKeys);
@@ -71,14 +73,14 @@ impl Keeper {
         let (cosigner, heads) = match (key, heads) {
             (Some(key), Some(heads)) => (key, heads),
             (Some(_), None) => {
-                let problem = "it is missing, and the key beside it is not";
+                let problem = "it is missing, although the key file exists";
                 return Err(KeeperError::damaged(&folder.file(heads_file::NAME), problem));
             }
             (None, Some(heads)) if !heads.is_empty() => {
-                let problem = "it is missing, and the tree heads beside it are not";
+                let problem = "it is missing, although tree heads exist";
                 return Err(KeeperError::damaged(&folder.file(key_file::NAME), problem));
             }
-            // The heads come first: a key without them is that of a witness that lost its memory.
+            // Write the heads first, because a key without them indicates a witness that lost its state.
             (None, _) => {
                 heads_file::write(&folder, &Heads::new())?;
                 (key_file::make(&folder, name)?, Heads::new())
@@ -100,13 +102,14 @@ impl Keeper {
         })
     }
 
-    /// What others check its cosignatures with.
+    /// The key that verifies this witness's cosignatures.
     pub fn verifier(&self) -> &VerifierKey {
         self.witness.cosigner().verifier()
     }
 
-    /// Decides about a request at `time_s` (seconds since the Epoch), and remembers what it cosigns. After an error it does
-    /// nothing any more: what is on the disk is not known, and another decision could contradict it.
+    /// Decides a request at `time_s` (seconds since the Unix epoch) and persists what it cosigns. After an
+    /// error all further calls fail, because the state on disk is unknown and another decision could
+    /// contradict it.
     pub fn decide(&mut self, request: &AddCheckpoint, time_s: u64) -> Result<Outcome, KeeperError> {
         if self.stopped {
             return Err(KeeperError::Stopped);
@@ -138,7 +141,8 @@ impl Keeper {
         self.heads.get(origin).map_or_else(TreeHead::empty, head_of)
     }
 
-    /// What is remembered of a checkpoint. Lines of strangers are not: they say nothing, and anyone may add them.
+    /// Builds the checkpoint to store. Lines from unknown keys are dropped, because they prove nothing and
+    /// anyone can add them.
     fn head(&self, shown: &SignedCheckpoint, cosignature: &SignatureLine) -> Option<SignedCheckpoint> {
         let log = self.witness.log_key(shown.checkpoint().origin());
         let log = log.map(|key| (key.name(), key.id()));
@@ -149,7 +153,7 @@ impl Keeper {
     }
 
     fn remember(&mut self, head: SignedCheckpoint) -> Result<(), KeeperError> {
-        // Until the disk has it, nothing may be decided upon it.
+        // No decision may rely on the new head until it is on disk.
         self.stopped = true;
         self.heads.insert(head.checkpoint().origin().to_owned(), head);
         heads_file::write(&self.folder, &self.heads)?;
@@ -157,7 +161,8 @@ impl Keeper {
         Ok(())
     }
 
-    /// Whether what was refused, and is signed by the log, is another tree of the size that was cosigned last.
+    /// Returns a fork if the rejected checkpoint is signed by the log and has the last cosigned size with a
+    /// different root hash.
     fn fork(&mut self, shown: &SignedCheckpoint, refusal: &Refusal) -> Option<Fork> {
         let is_signed = match refusal {
             Refusal::UnknownOrigin | Refusal::Signature(_) => false,

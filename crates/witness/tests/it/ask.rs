@@ -1,4 +1,4 @@
-//! What one who asks makes of witnesses that are broken, lie or send him elsewhere.
+//! How the client handles witnesses that are broken, lie or redirect it.
 
 use std::io::{Read as _, Write as _};
 use std::net::TcpListener;
@@ -34,7 +34,8 @@ fn prove(old: u64, new: u64) -> Result<Vec<Hash>, Unprovable> {
     prove_consistency(&leaves()[..], old, new).map_err(|_| Unprovable)
 }
 
-/// A pretended witness that gives these answers, each on a connection of its own, and returns what it was asked.
+/// Starts a fake witness that sends these responses, each on its own connection, and returns the requests it
+/// received.
 fn pretend(answers: Vec<String>) -> (WitnessClient, JoinHandle<Vec<String>>) {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let url = WitnessUrl::new(&format!("http://{}/w", listener.local_addr().unwrap())).unwrap();
@@ -52,7 +53,7 @@ fn exchange(listener: &TcpListener, answer: &str) -> String {
         stream.read_exact(&mut byte).unwrap();
         request.push(byte[0]);
     }
-    // Who has heard enough may be gone.
+    // The client may have stopped reading and disconnected.
     let _ = stream.write_all(answer.as_bytes());
     String::from_utf8(request).unwrap()
 }
@@ -67,7 +68,7 @@ fn cosigned(name: &str, size: u64) -> String {
     http(200, &format!("{line}\n"))
 }
 
-/// What comes of asking for 9 leaves, and from which sizes it was asked.
+/// Requests a cosignature for 9 leaves. Returns the result and the old size of each request sent.
 fn ask(answers: Vec<String>) -> (Asked, Vec<String>) {
     let (client, served) = pretend(answers);
     let asked = client.ask(&signed(9), prove);
@@ -90,7 +91,7 @@ fn it_asks_again_from_where_the_witness_is() {
         (asked.unwrap().time_s, old),
         (7, vec!["old 0".to_owned(), "old 5".to_owned()])
     );
-    // And the next time begins there.
+    // The next call starts from the size that was last cosigned.
     let (client, served) = pretend(vec![cosigned("w", 9), cosigned("w", 11)]);
     client.ask(&signed(9), prove).unwrap();
     client.ask(&signed(11), prove).unwrap();
@@ -141,7 +142,7 @@ fn refusals_redirections_and_nonsense_are_told_apart() {
         assert!(matches!(asked, Err(AskError::Answer(_))), "{asked:?}");
     }
     elsewhere.set_nonblocking(true).unwrap();
-    assert!(elsewhere.accept().is_err(), "a redirection was followed");
+    assert!(elsewhere.accept().is_err(), "the client followed a redirect");
     for answer in [
         "",
         "HTTP/1.1 200 X\r\ncontent-length: 100\r\n\r\nshort",

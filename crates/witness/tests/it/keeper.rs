@@ -1,4 +1,4 @@
-//! A witness's memory: a bit that flips in it is seen, and after a write that fails nothing is cosigned.
+//! The witness state store detects bit flips, and cosigns nothing after a failed write.
 
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt as _;
@@ -68,8 +68,8 @@ fn a_bit_that_flips_in_any_byte_of_its_memory_is_seen() {
             fs::write(&path, bytes).unwrap();
             match open(folder.path()) {
                 Err(KeeperError::Damaged { path: said, .. }) => assert_eq!(said, path),
-                // A line of the log's key with another name or id says nothing any more; the witness's own line
-                // vouches for the checkpoint all the same.
+                // A log signature line with a changed name or id is ignored. The witness's own line still
+                // authenticates the checkpoint.
                 Ok(_) => assert!(is_in_a_line_of_a_log(&good, at), "{file}, {at}"),
                 Err(other) => panic!("{file}, {at}: {other}"),
             }
@@ -106,7 +106,7 @@ fn a_memory_without_its_other_half_is_not_started_with() {
         );
         fs::rename(&aside, &path).unwrap();
     }
-    // A first start that ended between the two files is begun again.
+    // A first start that was interrupted between the two files is repeated.
     let folder = tempfile::tempdir().unwrap();
     drop(open(folder.path()).unwrap());
     fs::remove_file(folder.path().join("key")).unwrap();
@@ -118,7 +118,7 @@ fn after_a_write_that_failed_nothing_is_cosigned() {
     let folder = tempfile::tempdir().unwrap();
     let mut keeper = open(folder.path()).unwrap();
     cosign(&mut keeper, "a", 0, 3);
-    // Where the next file would be written is a folder.
+    // A directory blocks the path of the temporary file.
     let next = folder.path().join("heads.next");
     fs::create_dir(&next).unwrap();
     let failed = keeper.decide(&request("a", 3, 4, Vec::new()), TIME_S).err();
@@ -148,7 +148,7 @@ fn a_log_goes_on_under_its_next_key_alone() {
     };
     let refusal = refused(&log_key("a"), (3, 4));
     assert!(matches!(refusal, Refusal::Signature(_)), "{refusal}");
-    // The log goes on from what was cosigned under the key before.
+    // The log continues from the head that was cosigned under the previous key.
     assert_eq!(refused(&next, (0, 4)), Refusal::OtherSize(3));
     let cosigned = keeper.decide(&request_by(&next, (3, 4), Vec::new()), TIME_S);
     assert!(matches!(cosigned, Ok(Outcome::Cosigned(_))), "{cosigned:?}");

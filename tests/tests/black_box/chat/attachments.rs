@@ -1,4 +1,5 @@
-//! Attachments on real nodes: whole and the same on each, over a killed leader, and gone with whom they are about.
+//! Attachments on real nodes: they are complete and identical on every node, survive a killed leader, and are
+//! erased with the people that they are about.
 
 use std::io::Cursor;
 
@@ -43,7 +44,7 @@ async fn put(client: &Client, header: AttachmentHeader, content: &[u8]) -> Resul
         .await
 }
 
-/// Adds a message with an attachment; its place.
+/// Appends a message with an attachment and returns its sequence number.
 async fn send(
     client: &Client,
     conversation: &str,
@@ -79,7 +80,8 @@ fn random(bytes: usize) -> Vec<u8> {
         .collect()
 }
 
-/// Uploads a content three times, and kills each node in the middle of one; the last upload's id.
+/// Uploads the content three times, killing a different node during each upload. Returns the id of the last
+/// upload.
 async fn upload_over_killed_leaders(
     cluster: &mut Cluster,
     client: &Client,
@@ -88,7 +90,7 @@ async fn upload_over_killed_leaders(
 ) -> String {
     let mut attachment = String::new();
     for (number, node) in cluster.nodes().into_iter().enumerate() {
-        // Whichever leads the conversation's group dies once in the middle of an upload.
+        // Each node is killed once, so the leader of the conversation's group dies during an upload.
         let (half_way, reached) = tokio::sync::oneshot::channel();
         let uploading = tokio::spawn({
             let (client, content) = (client.clone(), content.to_vec());
@@ -122,7 +124,8 @@ async fn every_byte_comes_back_from_every_node_over_killed_leaders() {
     let id = talk(&client).await;
     let content = random(5 << 20);
     let attachment = upload_over_killed_leaders(&mut cluster, &client, &id, &content).await;
-    // The same request gives the same attachment, and another content is refused.
+    // Retrying the request returns the same attachment. Different content under the same request id is
+    // rejected.
     assert_eq!(
         put(&client, header(&id, "upload 2", &[]), &content)
             .await
@@ -134,7 +137,7 @@ async fn every_byte_comes_back_from_every_node_over_killed_leaders() {
         .err()
         .unwrap();
     assert_eq!(other.reason, "REQUEST_ID_REUSED");
-    // Nobody reads what no message names.
+    // An attachment cannot be read until a message refers to it.
     let early = get(&client, &id, &attachment, 0).await.err().unwrap();
     assert_eq!(
         (early.code, early.field.as_deref()),
@@ -216,7 +219,7 @@ async fn attachments_are_one_messages_and_go_with_it_or_whom_they_are_about() {
             let gone = get(&cluster.client_of(node, TENANT).await, &id, &attachment, 0).await;
             assert_eq!(gone.err().unwrap().code, ErrorCode::NotFound, "node {node}");
         }
-        // The message was stored once, and is still in its place.
+        // The retry is deduplicated: the message keeps its sequence number.
         assert_eq!(send(&client, &id, &attachment, &[]).await.unwrap(), seq);
     }
 
@@ -251,9 +254,9 @@ async fn what_no_message_takes_is_forgotten_after_a_while() {
     .await;
     let client = cluster.client(TENANT).await;
     let id = talk(&client).await;
-    // Another content is taken under the same request id once the first one is gone.
+    // Different content is accepted under the same request id once the first upload has expired.
     put(&client, header(&id, "left", &[]), b"one").await.unwrap();
-    until_true("an upload that nobody took is forgotten", async || {
+    until_true("the unreferenced upload expires", async || {
         put(&client, header(&id, "left", &[]), b"two").await.is_ok()
     })
     .await;

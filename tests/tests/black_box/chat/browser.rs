@@ -1,4 +1,5 @@
-//! gRPC-Web as a browser speaks it that knows no HTTP/2: who calls shows a token, and which pages may call says the configuration.
+//! gRPC-Web as used by a browser without HTTP/2. The caller presents a token, and the configuration lists the
+//! allowed origins.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -23,19 +24,19 @@ use crate::security::bad_calls::caller::{Address, Caller};
 
 const PAGE: &str = "https://chat.example";
 const CHAT: &str = "https://localhost/eunoe.chat.v1.ChatService";
-/// A node whose configuration says nothing of pages.
+/// A node with no allowed origins in its configuration.
 const CLOSED: u64 = 3;
-/// The flag of the last frame, which has what HTTP/2 has as trailers.
+/// The flag of the last frame, which carries what HTTP/2 sends as trailers.
 const TRAILERS: u8 = 0x80;
 
-/// A page that talks to a node.
+/// A web page that calls a node.
 struct Page<'a> {
     origin: &'static str,
     token: &'a str,
     node: Address,
 }
 
-/// What came back: headers, the one message, and the text of the last frame.
+/// A response: the headers, the single message, and the text of the trailer frame.
 struct Answer {
     headers: HeaderMap,
     message: Bytes,
@@ -59,7 +60,7 @@ impl Page<'_> {
         connection.request(request).await.unwrap()
     }
 
-    /// What a browser asks before it sends anything that not every page may send.
+    /// Sends the CORS preflight request and returns the response headers.
     async fn preflight(&self) -> HeaderMap {
         let request = Request::options(format!("{CHAT}/AppendMessage"))
             .header("origin", self.origin)
@@ -163,7 +164,7 @@ async fn a_page_writes_and_reads_over_http_1_and_others_cannot() {
     let (listed, _) = page.ok::<ListMessagesResponse>("ListMessages", &list).await;
     assert_eq!(listed.messages.len(), 2);
 
-    // Nobody without a token, and no answer that another page's browser would show.
+    // A call without a token is rejected, and another origin gets no response that its browser would expose.
     let nobody = Page {
         token: "",
         ..page_of(1)
@@ -184,17 +185,21 @@ async fn a_page_writes_and_reads_over_http_1_and_others_cannot() {
             .await
             .contains_key("access-control-allow-origin")
     );
-    // Closed unless it is opened: such a node does not even speak HTTP/1.1.
+    // Browser access is off by default: such a node does not even accept HTTP/1.1.
     let closed = page_of(CLOSED);
     let request = Request::post(CHAT).body(Body::empty()).unwrap();
     let refused = Caller::default()
         .connect_http1(&closed.node)
         .request(request)
         .await;
-    assert!(refused.is_err(), "a node serves browsers unasked");
+    assert!(
+        refused.is_err(),
+        "a node serves browsers without being configured to"
+    );
 }
 
-/// Each node says who leads the conversation's group, unless it does: to whoever writes, and to whoever asks for `list`.
+/// Asserts that each node other than the leader of the conversation's group names that leader, in its
+/// responses to an append and to `list`.
 async fn names_the_leader(cluster: &Cluster, pages: &[Page<'_>], id: &str, list: &ListMessagesRequest) {
     let shard = VirtualShard(u8::from_str_radix(&id[..2], 16).unwrap());
     let leader = until("the group has a leader", async || {

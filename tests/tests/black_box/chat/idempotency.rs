@@ -1,5 +1,5 @@
-//! What is sent again, on whichever node: messages are compared with what is stored for as long as that can be read, conversations are
-//! there already.
+//! Idempotent retries on any node. A retried message is compared with the stored one while that is readable.
+//! A retried conversation is returned as it exists.
 
 use eunoe_client::types::{
     ContentState, EditMessageRequest, MessageInput, Participant, ParticipantKind, Profile,
@@ -18,7 +18,7 @@ fn anna() -> Participant {
     input::participant(ParticipantKind::Visitor, "visitor/anna")
 }
 
-/// A message about bert, under a request id.
+/// A message about Bert with the given request id.
 fn message(conversation: &str, request: &str, said: &str) -> MessageInput {
     let mut message = input::text_message(conversation, anna(), PURPOSE, said);
     message.request_id = request.into();
@@ -26,14 +26,14 @@ fn message(conversation: &str, request: &str, said: &str) -> MessageInput {
     message
 }
 
-/// Sends it again on every node; the states that the acks have.
+/// Retries the message on every node and returns the content state of each ack.
 async fn again(cluster: &Cluster, message: &MessageInput) -> Vec<Result<ContentState, ClientError>> {
     let mut states = Vec::new();
     for node in cluster.nodes() {
         let client = cluster.client_of(node, TENANT).await;
         let ack = client.append(message.clone()).await;
         states.push(ack.map(|ack| {
-            assert!(ack.replayed, "it was stored twice");
+            assert!(ack.replayed, "the message was stored twice");
             ack.state()
         }));
     }
@@ -44,7 +44,7 @@ async fn is_answered(cluster: &Cluster, message: &MessageInput, state: ContentSt
     for answer in again(cluster, message).await {
         assert!(
             answer.unwrap() == state,
-            "{} is answered as {}",
+            "the retry of {} should be acknowledged as {}",
             message.request_id,
             state.as_str_name()
         );
@@ -95,7 +95,7 @@ async fn another_content_under_a_request_id_is_refused_while_the_first_one_is_th
         is_answered(&cluster, &message(&id, request, "yes"), ContentState::Ok).await;
         is_refused(&cluster, &message(&id, request, "no")).await;
     }
-    // What is not there any more is not compared: a hash of it would have to be kept.
+    // Content that was replaced or removed is not compared, because that would require keeping its hash.
     edit(&client, &id, 2).await;
     is_answered(&cluster, &message(&id, "edited", "no"), ContentState::Ok).await;
     redact(&client, &id, 3).await;
@@ -110,7 +110,7 @@ async fn whoever_creates_a_conversation_is_told_what_everybody_reads() {
     for (node, profile) in [(1, Profile::Support), (2, Profile::Peer), (3, Profile::Support)] {
         let mut new = input::support(format!("talk-{node}"), anna(), PURPOSE);
         new.set_profile(profile);
-        new.title = "Where is my parcel?".into();
+        new.title = "Where is my order?".into();
         new.purposes.push("quality".into());
         let agent = input::participant(ParticipantKind::Agent, format!("agent/{node}"));
         new.participants.push(agent);
@@ -121,7 +121,10 @@ async fn whoever_creates_a_conversation_is_told_what_everybody_reads() {
         for reader in cluster.nodes() {
             let reader = cluster.client_of(reader, TENANT).await;
             let read = reader.get_conversation(name.clone(), PURPOSE).await.unwrap();
-            assert!(read == first.conversation, "another one is read than was created");
+            assert!(
+                read == first.conversation,
+                "the conversation that was read differs from the one created"
+            );
             let again = reader.create_conversation(new.clone()).await.unwrap();
             assert!(!again.created && again.conversation == read);
         }

@@ -1,5 +1,5 @@
-//! A file of conversations comes back as it went in: every byte, in order, both ways, through every node, also after
-//! all nodes were killed at once; and a second import adds nothing.
+//! An imported conversation file is read back byte for byte: in order, in both directions, through every
+//! node, and after all nodes were killed simultaneously. A second import adds nothing.
 
 use std::sync::Arc;
 
@@ -12,7 +12,7 @@ use tokio::task::JoinSet;
 
 const TENANT: &str = "demo";
 const PURPOSE: &str = "support";
-/// Conversations read at the same time.
+/// Number of conversations that are read concurrently.
 const READERS: usize = 8;
 
 #[tokio::test(flavor = "multi_thread")]
@@ -20,11 +20,11 @@ async fn a_chat_file_comes_back_byte_for_byte_in_order_both_ways_through_every_n
     let file = chats::file();
     let chats = Arc::new(chats::read(&file));
     let messages: usize = chats.iter().map(|chat| chat.turns.len()).sum();
-    assert!(messages > 0, "an empty file proves nothing");
+    assert!(messages > 0, "the chat file has no messages");
     let mut cluster = Cluster::start().await;
     let import = [
         "import",
-        file.to_str().expect("a path is text"),
+        file.to_str().expect("the path is UTF-8"),
         "--tenant",
         TENANT,
     ];
@@ -53,8 +53,8 @@ async fn a_chat_file_comes_back_byte_for_byte_in_order_both_ways_through_every_n
 }
 
 fn count(printed: &Value, name: &str) -> usize {
-    let count = printed[name].as_u64().expect("a count is printed");
-    usize::try_from(count).expect("a count is small")
+    let count = printed[name].as_u64().expect("the output contains the count");
+    usize::try_from(count).expect("the count fits in usize")
 }
 
 async fn read_through_every_node(cluster: &Cluster, chats: &Arc<Vec<Chat>>) {
@@ -71,7 +71,7 @@ async fn read_through_every_node(cluster: &Cluster, chats: &Arc<Vec<Chat>>) {
             });
         }
         while let Some(read) = readers.join_next().await {
-            read.expect("a reader finds what was imported");
+            read.expect("the reader finds the imported data");
         }
     }
     eprintln!(
@@ -99,11 +99,11 @@ async fn read(client: &Client, chat: &Chat, order: Order) -> Vec<(u64, String, S
         purpose: PURPOSE.to_owned(),
         order,
         start: MessageStart::End,
-        // Several pages for most conversations.
+        // Small, so that most conversations span several pages.
         page_size: 7,
     });
     let mut messages = Vec::new();
-    while let Some(page) = pages.next_page().await.expect("a page is read") {
+    while let Some(page) = pages.next_page().await.expect("read a page") {
         messages.extend(page.messages.into_iter().map(what_it_says));
     }
     messages
@@ -118,7 +118,7 @@ fn what_it_says(message: Message) -> (u64, String, String) {
         .into_iter()
         .map(|part| match part.content {
             Some(part::Content::Text(text)) => text,
-            _ => panic!("an imported part is text"),
+            _ => panic!("expected a text part"),
         })
         .collect();
     (message.seq, from, text)

@@ -1,14 +1,14 @@
-//! Lists of conversations that are longer than an answer may be.
+//! Conversation lists that exceed the response size limit.
 
 use eunoe_client::input;
 use eunoe_client::types::ParticipantKind;
 
 use crate::erasure::{PATIENT, PURPOSE, TENANT, start};
 
-/// Sealed references of so many people are most of a conversation's row.
+/// With this many participants, their encrypted references make up most of a conversation's row.
 const PEOPLE: usize = 256;
 const CONVERSATIONS: usize = 100;
-/// What an answer may be at most, names and framing included.
+/// Maximum size of a response, including names and framing.
 const ANSWER_BYTES_MAX: usize = 5 << 20;
 
 #[tokio::test(flavor = "multi_thread")]
@@ -36,6 +36,9 @@ async fn a_page_of_conversations_ends_early_and_the_next_one_goes_on_exactly_the
         listed.extend(page.conversations.into_iter().map(|conversation| conversation.id));
         count += 1;
     }
-    assert!(count > 1, "all fitted into one page: nothing was shown");
+    assert!(
+        count > 1,
+        "everything fitted into one page, so the test proves nothing"
+    );
     assert_eq!(listed, created);
 }

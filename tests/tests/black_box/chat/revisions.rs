@@ -1,4 +1,5 @@
-//! Messages are edited and redacted in their places: on every node at once, told to tails, over the death of leaders.
+//! Messages are edited and redacted in place. Changes are immediately visible on every node, are delivered to
+//! tails, and survive leader failures.
 
 use eunoe_client::types::{
     ContentState, EditMessageRequest, Message, Participant, ParticipantKind, RedactMessageRequest,
@@ -54,12 +55,12 @@ async fn get(client: &Client, conversation: &str, seq: u64) -> Message {
 async fn next(tail: &mut Tail) -> TailEvent {
     let event = tokio::time::timeout(PATIENCE, tail.next()).await;
     event
-        .expect("something is told")
-        .expect("it goes on")
-        .expect("it does not fail")
+        .expect("an event arrives")
+        .expect("the tail stays open")
+        .expect("the tail does not fail")
 }
 
-/// A conversation of anna's with three messages.
+/// Creates a conversation of Anna's with three messages.
 async fn talk(client: &Client) -> String {
     let new = input::support("talk", anna(), PURPOSE);
     let id = client.create_conversation(new).await.unwrap().conversation.id;
@@ -83,13 +84,16 @@ async fn a_changed_message_shows_on_every_node_at_once_and_tails_tell_of_it() {
         assert!(matches!(next(&mut tail).await, TailEvent::Message(message) if message.seq == 3));
         tails.push(tail);
     }
-    let position = tails[0].position().expect("something was told").to_owned();
+    let position = tails[0]
+        .position()
+        .expect("the tail has delivered an event")
+        .to_owned();
 
     edits_are_told(&cluster, &id, &mut tails).await;
     repetitions_change_nothing(&client, &id).await;
     a_redaction_is_told(&cluster, &client, &id, &mut tails).await;
 
-    // Who was away is told of the last change of each message, on any node, and of the end after that.
+    // A client that resumes on any node gets the last change of each message, and then the close.
     client.edit_message(edit(&id, 2, "second", "2")).await.unwrap();
     client
         .close_conversation(input::by_id(&id), PURPOSE)
@@ -123,7 +127,7 @@ async fn edits_are_told(cluster: &Cluster, id: &str, tails: &mut [Tail]) {
         }
         for tail in tails.iter_mut() {
             let TailEvent::Edited(message) = next(tail).await else {
-                panic!("an edit was to be told");
+                panic!("expected an edit event");
             };
             assert_eq!((message.seq, text(&message)), (1, Some(said.as_str())));
         }
@@ -131,7 +135,8 @@ async fn edits_are_told(cluster: &Cluster, id: &str, tails: &mut [Tail]) {
 }
 
 async fn repetitions_change_nothing(client: &Client, id: &str) {
-    // A late repetition changes nothing, and the same id with another text is refused as long as the first one is there.
+    // A late retry changes nothing. The same id with a different text is refused while the original text
+    // still exists.
     let again = client
         .edit_message(edit(id, 1, "edit 1", "edit 1"))
         .await
@@ -159,7 +164,7 @@ async fn a_redaction_is_told(cluster: &Cluster, client: &Client, id: &str, tails
         let message = get(&reader, id, 1).await;
         assert!(message.state() == ContentState::Redacted && message.parts.is_empty());
         assert!(message.redaction == redacted.redaction && message.seq == 1);
-        // Once is enough: who asks again is told of the first time.
+        // Redacting again returns the first redaction.
         let again = reader
             .redact_message(redact(id, 1, RedactionReason::Other))
             .await
@@ -177,7 +182,7 @@ async fn a_redaction_is_told(cluster: &Cluster, client: &Client, id: &str, tails
     }
     for tail in tails {
         let TailEvent::Redacted(message) = next(tail).await else {
-            panic!("a redaction was to be told");
+            panic!("expected a redaction event");
         };
         assert!(message.seq == 1 && message.parts.is_empty());
     }
@@ -191,13 +196,13 @@ async fn edits_outlive_leaders_and_go_with_their_owner() {
     let id = talk(&client).await;
     let mut number = 0;
     for node in cluster.nodes() {
-        // Whichever leads the conversation's group dies once while edits go on.
+        // Each node is killed once, so the leader of the conversation's group dies between edits.
         cluster.kill(node).await;
         for _ in 0..5 {
             number += 1;
             let said = format!("edit {number}");
             let edited = client.edit_message(edit(&id, 2, &said, &said)).await.unwrap();
-            assert_eq!(edited.edit, number, "an edit was lost or made twice");
+            assert_eq!(edited.edit, number, "an edit was lost or applied twice");
         }
         cluster.restart(&[node]).await;
     }

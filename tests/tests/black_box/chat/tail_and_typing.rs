@@ -1,4 +1,4 @@
-//! Tails reach across nodes and outlive them; typing is told and never kept.
+//! Tails work across nodes and survive node shutdowns. Typing notices are delivered but never stored.
 
 use std::fs;
 
@@ -32,7 +32,7 @@ async fn tail(client: &Client, conversation: &str, start: TailStart) -> Tail {
         .unwrap()
 }
 
-/// The next message; typing is passed over.
+/// The next message, skipping typing notices.
 async fn next_message(tail: &mut Tail) -> Message {
     let next = async {
         loop {
@@ -40,19 +40,19 @@ async fn next_message(tail: &mut Tail) -> Message {
                 .next()
                 .await
                 .expect("the conversation is open")
-                .expect("the tail goes on")
+                .expect("the tail does not fail")
             {
                 TailEvent::Message(message) => return *message,
                 TailEvent::Typing(_) => {}
                 TailEvent::Closed(_) | TailEvent::Erased | TailEvent::Edited(_) | TailEvent::Redacted(_) => {
-                    panic!("nobody closed, erased or changed the conversation")
+                    panic!("unexpected close, erasure or change event")
                 }
             }
         }
     };
     tokio::time::timeout(PATIENCE, next)
         .await
-        .expect("a message comes")
+        .expect("a message arrives")
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -66,14 +66,14 @@ async fn typing_is_told_on_every_node_and_kept_on_none() {
         let mut tail = tail(&reader, &conversation, TailStart::AfterSeq(0)).await;
         assert_eq!(next_message(&mut tail).await.seq, 1);
         for active in [true, false] {
-            // A notice may be lost, so it is given until it is heard.
-            let notice = until("a notice of typing is told", async || {
+            // A notice may be lost, so repeat it until it is received.
+            let notice = until("the typing notice is delivered", async || {
                 writer.typing(&conversation, visitor(), active).await.unwrap();
                 let brief = std::time::Duration::from_millis(500);
                 match tokio::time::timeout(brief, tail.next()).await {
                     Ok(Some(Ok(TailEvent::Typing(notice)))) if notice.active == active => Some(notice),
                     Ok(Some(Ok(TailEvent::Typing(_)))) | Err(_) => None,
-                    Ok(_) => panic!("the tail tells something else"),
+                    Ok(_) => panic!("the tail delivered an unexpected event"),
                 }
             })
             .await;
@@ -92,7 +92,8 @@ async fn typing_is_told_on_every_node_and_kept_on_none() {
         let data = groups.into_iter().filter(|group| group.kind == "data");
         data.map(|group| group.last_log).collect::<Vec<_>>()
     };
-    // Notices are given until a read that came after them is answered: had they been proposed, the log would show.
+    // Send notices, then complete a later read. If they had been proposed, the Raft log would have grown by
+    // then.
     let before = logged().await;
     for _ in 0..100 {
         writer.typing(&conversation, visitor(), true).await.unwrap();
@@ -112,7 +113,7 @@ async fn a_tail_goes_on_elsewhere_when_its_node_is_asked_to_end() {
     let client = cluster.client(TENANT).await;
     let conversation = create(&client, "talk").await;
     append(&client, &conversation, "1").await;
-    // A tail of every start, so that each node serves some of them.
+    // Open enough tails that each node serves some of them.
     let mut tails = Vec::new();
     for _ in 0..6 {
         let mut tail = tail(&client, &conversation, TailStart::AfterSeq(0)).await;
@@ -134,10 +135,10 @@ async fn a_tail_goes_on_elsewhere_when_its_node_is_asked_to_end() {
         cluster.restart(&[node]).await;
     }
 
-    // A caller of its own keeps the position, and goes on with it on another node.
+    // A caller can also keep the position itself and resume from it on another node.
     let position = tails[0]
         .position()
-        .expect("a tail that told something has a position")
+        .expect("a tail that has delivered an event has a position")
         .to_owned();
     drop(tails);
     append(&client, &conversation, "last").await;

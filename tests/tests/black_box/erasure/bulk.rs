@@ -1,5 +1,5 @@
-//! E13: people come, come back and go on talking while epochs leave many others out and freeze the pages that new keys
-//! would be filed in.
+//! E13: people arrive, return and keep writing while re-keys erase many others and freeze the pages that
+//! would store the new keys.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -12,19 +12,20 @@ use tokio::task::{JoinHandle, JoinSet};
 use super::{PATIENT, PURPOSE, TENANT, erase, reason, say, shown, start, subject, talk, visitor, wait_for};
 use crate::load::Load;
 
-/// Epochs, each of so many people: they lock a good part of the 1,024 pages that a tree of these nodes has.
+/// Number of re-keys, and people erased by each. They lock a large part of the 1,024 pages of a key tree on
+/// these nodes.
 const ROUNDS: usize = 2;
 const CROWD: usize = 120;
-/// People of a crowd that are worked on at a time.
+/// Number of people that are processed concurrently.
 const LANES: usize = 8;
 
-/// Somebody and what was said, in order.
+/// A conversation and its texts, in order.
 struct Talk {
     conversation: String,
     texts: Vec<String>,
 }
 
-/// Two messages of somebody in a new conversation.
+/// Creates a conversation with two messages from one person.
 async fn visit(client: &Client, name: &str, reference: &str) -> Talk {
     let request = input::support(reference, visitor(name), PURPOSE);
     let conversation = client.create_conversation(request).await.unwrap().conversation.id;
@@ -37,7 +38,7 @@ async fn visit(client: &Client, name: &str, reference: &str) -> Talk {
     Talk { conversation, texts }
 }
 
-/// Strangers who arrive until they are told to stop.
+/// Keeps creating new visitors until `ended` is set.
 fn newcomers(client: Client, ended: Arc<AtomicBool>, lane: usize) -> JoinHandle<Vec<Talk>> {
     tokio::spawn(async move {
         let mut talks = Vec::new();
@@ -49,8 +50,8 @@ fn newcomers(client: Client, ended: Arc<AtomicBool>, lane: usize) -> JoinHandle<
     })
 }
 
-/// Somebody who is erased in the middle of talking, and comes back at once: the talk that dies with how many messages it
-/// has, and the one that lives.
+/// Erases a person while they are writing; the person then returns immediately. Returns the erased
+/// conversation with its message count, and the new conversation.
 async fn erased_while_talking(client: Client, name: String) -> ((String, u64), Talk) {
     let first = visit(&client, &name, &format!("{name} once")).await;
     let (talking, conversation, speaker) = (client.clone(), first.conversation.clone(), name.clone());
@@ -95,7 +96,7 @@ async fn e13_nothing_that_is_made_or_said_during_epochs_is_lost_or_goes_to_an_er
             dead.push(erased);
             living.push(back);
         }
-        // One in a hurry takes the whole crowd along.
+        // One urgent erasure starts a re-key that includes all waiting erasures.
         let last = format!("last-{round}");
         talk(&client, &last).await;
         let erasure = erase(&client, subject(&last, true)).await;
@@ -103,15 +104,22 @@ async fn e13_nothing_that_is_made_or_said_during_epochs_is_lost_or_goes_to_an_er
         wait_for(&client, &erasure.id, ErasureState::Destroyed).await;
         assert!(
             load.progress().acks() > before,
-            "nobody said anything during the epoch"
+            "no message was acknowledged during the re-key"
         );
     }
     ended.store(true, Ordering::Relaxed);
     for lane in arriving {
         living.extend(lane.await.unwrap());
     }
-    eprintln!("{} talks live, {} were erased", living.len(), dead.len());
-    assert!(living.len() > ROUNDS * CROWD, "nobody came during epochs");
+    eprintln!(
+        "{} conversations are live, {} were erased",
+        living.len(),
+        dead.len()
+    );
+    assert!(
+        living.len() > ROUNDS * CROWD,
+        "no new visitor arrived during the re-keys"
+    );
     crowds_are_gone(&client).await;
     for node in cluster.nodes() {
         are_right(&cluster, node, &living, &dead).await;
@@ -119,7 +127,7 @@ async fn e13_nothing_that_is_made_or_said_during_epochs_is_lost_or_goes_to_an_er
     load.end_and_check(&cluster).await;
 }
 
-/// Every erasure of the test is destroyed with all of its keys.
+/// Asserts that every erasure of the test is destroyed, with all of its keys.
 async fn crowds_are_gone(client: &Client) {
     let (mut all, mut destroyed) = (client.erasures().list(0), 0);
     while let Some(page) = all.next_page().await.unwrap() {
@@ -131,7 +139,7 @@ async fn crowds_are_gone(client: &Client) {
     assert_eq!(destroyed, ROUNDS * (CROWD + 1));
 }
 
-/// What one node shows of everybody.
+/// Asserts that a node shows the live conversations intact and the erased ones as erased.
 async fn are_right(cluster: &Cluster, node: u64, living: &[Talk], dead: &[(String, u64)]) {
     let client = cluster.client_of(node, TENANT).await;
     for talk in living {

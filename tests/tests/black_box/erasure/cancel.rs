@@ -1,4 +1,5 @@
-//! E15: erasures that are held and taken back, and names that come again meanwhile, on every node.
+//! E15: erasures that are held and cancelled, and names that are reused in the meantime, checked on every
+//! node.
 
 use eunoe_client::erasure_types::{Erasure, ErasureState, RequestErasureRequest};
 use eunoe_client::{Client, Waited};
@@ -12,7 +13,7 @@ use super::{
 
 const HOUR: u32 = 3_600;
 
-/// Somebody, for whom there is time to think again.
+/// A request to erase a subject, with a hold during which it can be cancelled.
 fn held(name: &str) -> RequestErasureRequest {
     RequestErasureRequest {
         hold_seconds: HOUR,
@@ -21,22 +22,27 @@ fn held(name: &str) -> RequestErasureRequest {
 }
 
 async fn refusal(client: &Client, id: &str) -> String {
-    let refused = client.erasures().cancel(id).await.err().expect("it is refused");
+    let refused = client
+        .erasures()
+        .cancel(id)
+        .await
+        .err()
+        .expect("the cancellation is refused");
     reason(&refused).to_owned()
 }
 
-/// Waits until all keys are back.
+/// Waits until all keys of a cancelled erasure are reinstated.
 async fn taken_back(client: &Client, id: &str) -> Erasure {
     let mut watch = client.erasures().watch(id);
     tokio::time::timeout(PATIENCE, async {
         let mut last = None;
         while let Some(step) = watch.next().await {
-            last = Some(step.expect("it is watched"));
+            last = Some(step.expect("the watch yields an update"));
         }
-        last.expect("it was told")
+        last.expect("the watch yields at least one update")
     })
     .await
-    .expect("a watch ends when it is taken back")
+    .expect("the watch ends when the erasure is cancelled")
 }
 
 async fn assert_everywhere_intact(cluster: &Cluster, conversation: &str) {
@@ -61,7 +67,7 @@ async fn e15_an_erasure_waits_for_its_hold_and_is_taken_back_until_keys_are_dest
     );
     assert_eq!(end.seconds, fence.seconds + i64::from(HOUR));
 
-    // An epoch passes it by, urgent as it is.
+    // A re-key skips the held erasure, even though it is urgent.
     let other = erase(&client, subject("bert", true)).await;
     wait_for(&client, &other.id, ErasureState::Destroyed).await;
     assert_eq!(refusal(&client, &other.id).await, "TOO_LATE");
@@ -72,7 +78,7 @@ async fn e15_an_erasure_waits_for_its_hold_and_is_taken_back_until_keys_are_dest
     }
 
     for node in cluster.nodes() {
-        // Again is no error, wherever it is asked for.
+        // Cancelling again succeeds, on any node.
         let of_node = cluster.client_of(node, TENANT).await;
         let cancelled = of_node.erasures().cancel(&erasure.id).await.unwrap();
         assert_eq!(
@@ -91,7 +97,7 @@ async fn e15_an_erasure_waits_for_its_hold_and_is_taken_back_until_keys_are_dest
     let again = client.erasures().request(request).await.err().unwrap();
     assert_eq!(reason(&again), "CANCELLED");
 
-    // What came back is what every process finds.
+    // The reinstated keys survive a restart of all nodes.
     cluster.kill_all().await;
     cluster.start_again().await;
     assert_everywhere_intact(&cluster, &anna).await;
@@ -152,7 +158,7 @@ async fn e15_a_name_that_came_again_has_both_keys_when_the_first_is_taken_back_a
     }
     let both = erase(&client, subject("anna", true)).await;
     let both = wait_for(&client, &both.id, ErasureState::Destroyed).await;
-    // Two people of one name, a conversation each.
+    // Two subject keys for the same name, and one conversation key for each.
     assert_eq!((both.keys, both.keys_left), (4, 0));
     for node in cluster.nodes() {
         let of_node = cluster.client_of(node, TENANT).await;

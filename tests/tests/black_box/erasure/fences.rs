@@ -1,4 +1,4 @@
-//! FENCED, asked of every node, whatever became of it meanwhile.
+//! FENCED holds on every node, including nodes that were paused or killed in the meantime.
 
 use eunoe_client::erasure_types::{ErasureGrade, ErasureState, RequestErasureRequest};
 use eunoe_client::types::ContentState;
@@ -18,7 +18,7 @@ async fn e14_a_fence_holds_for_every_read_on_every_node_and_for_nobody_else() {
     let mut nodes = Vec::new();
     for node in cluster.nodes() {
         let of_node = cluster.client_of(node, TENANT).await;
-        // The first page is read before, the token of the second is used after the fence.
+        // Read the first page before the fence, and use the token for the second page after it.
         let query = MessageQuery {
             page_size: 5,
             ..MessageQuery::all(input::by_id(&anna), PURPOSE)
@@ -60,12 +60,12 @@ async fn e14_a_fence_holds_for_every_read_on_every_node_and_for_nobody_else() {
         assert!(whole.external_ref.is_empty() && whole.participants[0].subject.is_empty());
         let refused = say(of_node, &anna, "anna", "too late").await.unwrap_err();
         assert_eq!(reason(&refused), "ERASED");
-        // Asking again gives the same erasure.
+        // Repeating the request returns the same erasure.
         let again = of_node.erasures().request(request.clone()).await.unwrap();
         assert_eq!((again.erasure.id, again.created), (erasure.id.clone(), false));
     }
 
-    // The person comes back as somebody new, at once; the old conversation stays as it is.
+    // The person can return immediately as a new subject. The old conversation stays erased.
     let new = talk(&client, "anna").await;
     assert_ne!(new, anna);
     for (of_node, ..) in &nodes {
@@ -92,11 +92,11 @@ async fn e19_a_node_that_stood_still_for_longer_than_its_lease_wakes_to_what_was
     cluster.process(sleeper).signal(Signal::STOP);
     let erasure = erase(&awake, subject("anna", true)).await;
     assert_erased(&awake, &anna).await;
-    // Its memory still has the old root: only the end of its lease speaks for it.
+    // The paused node still has the old root in memory, so destruction relies on its lease expiring.
     let destroyed = wait_for(&awake, &erasure.id, ErasureState::Destroyed).await;
     assert!(
         destroyed.grade() == ErasureGrade::Threshold,
-        "a node that stands still spoke"
+        "a paused node attested the destruction"
     );
     assert_eq!(destroyed.missing_nodes, [sleeper]);
     let reads: Vec<_> = (0..8)
@@ -122,7 +122,7 @@ async fn a_fence_survives_every_kill() {
     let client = cluster.client(TENANT).await;
     let (anna, bert) = (talk(&client, "anna").await, talk(&client, "bert").await);
     erase(&client, subject("anna", false)).await;
-    // Nothing of it is flushed yet: the state comes back from the log.
+    // Nothing is flushed yet, so the state is rebuilt from the Raft log.
     cluster.kill_all().await;
     cluster.start_again().await;
     for node in cluster.nodes() {
@@ -130,7 +130,7 @@ async fn a_fence_survives_every_kill() {
         assert_erased(&of_node, &anna).await;
         assert_intact(&of_node, &bert).await;
     }
-    // And the epoch that was due goes on.
+    // The pending erasure also continues.
     let dora = talk(&client, "dora").await;
     let erasure = erase(&client, subject("dora", true)).await;
     wait_for(&client, &erasure.id, ErasureState::Destroyed).await;
@@ -141,7 +141,10 @@ async fn a_fence_survives_every_kill() {
             .filter(|erasure| erasure.state() == ErasureState::Destroyed)
             .count();
     }
-    assert_eq!(rekeyed, 2, "an urgent erasure takes the waiting ones along");
+    assert_eq!(
+        rekeyed, 2,
+        "an urgent erasure's re-key includes the waiting erasures"
+    );
     assert_erased(&client, &dora).await;
     assert_intact(&client, &bert).await;
 }

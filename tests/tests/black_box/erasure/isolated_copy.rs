@@ -1,4 +1,4 @@
-//! A copy of what a stopped node keeps, started where no other node answers.
+//! A copy of a stopped node's data, started while no other node is reachable.
 
 use std::fs;
 use std::time::{Duration, Instant};
@@ -13,14 +13,15 @@ use crate::faults::steps::list;
 
 /// Longer than a key lease of [`super::SHORT_LEASE`].
 const WATCHED: Duration = Duration::from_secs(7);
-/// A call to a node that has no keys is over after so long.
+/// Timeout for a call to a node that has no keys.
 const CALL_TIME: Duration = Duration::from_secs(1);
 
-/// A copy of a stopped node runs for longer than a key lease while the other nodes are stopped, and opens nothing. Then it is gone,
-/// and the others serve again. The node itself stays as it was.
+/// Runs a copy of a stopped node for longer than a key lease while the other nodes are stopped, and asserts
+/// that it decrypts nothing. Then removes the copy and restarts the other nodes. The original node is
+/// unchanged.
 pub(super) async fn stays_sealed(cluster: &mut Cluster, node: u64, conversation: &str) {
     let others = cluster.alive();
-    assert!(!others.contains(&node), "the node runs");
+    assert!(!others.contains(&node), "the node is still running");
     for other in &others {
         cluster.kill(*other).await;
     }
@@ -29,24 +30,24 @@ pub(super) async fn stays_sealed(cluster: &mut Cluster, node: u64, conversation:
     copy_dir(&aside, &place);
     assert!(
         !list(&place.join("vault")).is_empty(),
-        "it has no share of any root"
+        "the copy has no root share"
     );
 
     let (mut copy, process) = cluster.start_here(node).await;
     let mut context = cluster.context("platform", TENANT, Some(node));
     context.timeouts.call = CALL_TIME;
     let client = connect(context).await;
-    until_true("the copy says that it has no root", async || {
+    until_true("the copy reports that it has no root", async || {
         let refused = shows_nothing(&client, conversation).await;
-        refused.expect_err("a copy that is alone serves").reason == "NODE_SEALED"
+        refused.expect_err("an isolated copy served a read").reason == "NODE_SEALED"
     })
     .await;
     let begun = Instant::now();
     while begun.elapsed() < WATCHED {
         assert_does_not_answer(&client, conversation).await;
-        assert!(!cluster.readiness(node).await.0, "a copy that is alone is ready");
+        assert!(!cluster.readiness(node).await.0, "an isolated copy is ready");
     }
-    assert!(process.is_alive(), "the copy ended");
+    assert!(process.is_alive(), "the copy exited");
     copy.kill().await.unwrap();
     fs::remove_dir_all(&place).unwrap();
     fs::rename(&aside, &place).unwrap();

@@ -1,4 +1,4 @@
-//! Nodes come and go while erasures go on.
+//! Nodes join and leave while erasures are in progress.
 
 use eunoe_crypto::OsEntropy;
 use eunoe_vault::{ErasableVault as _, FileVault, FileVaultOptions};
@@ -22,7 +22,7 @@ async fn a_node_joins_during_epochs_and_leaves_in_order_and_keeps_nothing_from_b
     let new = tokio::select! {
         biased;
         new = cluster.add_node() => new,
-        () = erasing => panic!("erasing does not end by itself"),
+        () = erasing => panic!("the erasure loop ended unexpectedly"),
     };
     for id in &erasures {
         in_full(&client, id).await;
@@ -41,14 +41,14 @@ async fn a_node_joins_during_epochs_and_leaves_in_order_and_keeps_nothing_from_b
     assert_eq!(
         vault.list().unwrap(),
         [],
-        "a node that left has a share in its vault"
+        "a removed node still has a share in its vault"
     );
     let talked = talk(&client, "anna").await;
     let erasure = erase(&client, subject("anna", true)).await;
     in_full(&client, &erasure.id).await;
     assert_erased(&client, &talked).await;
     assert_intact(&client, &kept).await;
-    // Again, after an answer that got lost.
+    // Repeat the removal, as after a lost response.
     let removed = cluster.cli(&removal).await;
     assert_eq!(removed[0]["state"], "REMOVED", "{removed:?}");
 }

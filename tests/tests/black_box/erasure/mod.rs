@@ -1,4 +1,4 @@
-//! What FENCED, REKEYED and DESTROYED mean, asked of every node.
+//! The guarantees of FENCED, REKEYED and DESTROYED, checked on every node.
 
 mod bulk;
 mod cancel;
@@ -24,16 +24,16 @@ pub(crate) use shares::until_shared_among;
 pub(crate) const TENANT: &str = "demo";
 pub(crate) const PURPOSE: &str = "support";
 pub(crate) const MESSAGES: u64 = 12;
-/// Epochs begin only when somebody is in a hurry.
+/// Arguments with which only an urgent erasure starts a re-key.
 pub(crate) const PATIENT: &[&str] = &["--epoch-period", "86400"];
-/// The shortest lease.
+/// The same, with the shortest lease.
 pub(crate) const SHORT_LEASE: &[&str] = &["--epoch-period", "86400", "--lease", "5"];
 
 pub(crate) fn visitor(name: &str) -> Participant {
     input::participant(ParticipantKind::Visitor, format!("visitor/{name}"))
 }
 
-/// A conversation with some messages; its id.
+/// Creates a conversation with [`MESSAGES`] messages and returns its id.
 pub(crate) async fn talk(client: &Client, name: &str) -> String {
     let request = input::support(name, visitor(name), PURPOSE);
     let id = client.create_conversation(request).await.unwrap().conversation.id;
@@ -65,7 +65,7 @@ pub(crate) async fn erase(client: &Client, request: RequestErasureRequest) -> Er
     requested.erasure
 }
 
-/// What one node shows of a conversation: readable texts, and how many messages show nothing.
+/// Reads a conversation. Returns the readable texts and the number of erased messages.
 pub(crate) async fn shown(client: &Client, id: &str) -> (Vec<String>, u64) {
     let mut pages = client.list_messages(MessageQuery::all(input::by_id(id), PURPOSE));
     let (mut texts, mut erased) = (Vec::new(), 0);
@@ -83,7 +83,7 @@ pub(crate) async fn shown(client: &Client, id: &str) -> (Vec<String>, u64) {
                     }))
                 }
                 ContentState::Unspecified | ContentState::PartlyErased | ContentState::Redacted => {
-                    panic!("a message of one owner is readable or erased")
+                    panic!("a message with one owner is either readable or erased")
                 }
             }
         }
@@ -111,12 +111,12 @@ fn state(erasure: &Erasure) -> &'static str {
 pub(crate) async fn wait_for(client: &Client, id: &str, state: ErasureState) -> Erasure {
     match client.erasures().wait_for(id, state, PATIENCE).await.unwrap() {
         Waited::Reached(erasure) => erasure,
-        Waited::Cancelled(_) => panic!("the erasure was taken back"),
-        Waited::TimeOver(_) => panic!("the erasure does not come to {}", state.as_str_name()),
+        Waited::Cancelled(_) => panic!("the erasure was cancelled"),
+        Waited::TimeOver(_) => panic!("the erasure did not reach {}", state.as_str_name()),
     }
 }
 
-/// An erasure as it is now. Before it is DESTROYED nobody is given a receipt of it.
+/// Returns an erasure's current state, and asserts that no receipt is issued before it is DESTROYED.
 pub(crate) async fn look_at(client: &Client, id: &str) -> Erasure {
     let before = client.erasures().get(id).await.unwrap();
     if before.state() >= ErasureState::Destroyed {
@@ -135,11 +135,11 @@ pub(crate) async fn look_at(client: &Client, id: &str) -> Erasure {
     after
 }
 
-/// Waits until an erasure is DESTROYED, and asks for a receipt all the while. Says also how often there was none because it was
-/// only REKEYED.
+/// Waits until an erasure is DESTROYED, requesting a receipt on every poll. Also returns how many polls found
+/// it only REKEYED, and so without a receipt.
 pub(crate) async fn until_destroyed(client: &Client, id: &str) -> (Erasure, u32) {
     let mut rekeyed = 0;
-    let erasure = until("an erasure is destroyed", async || {
+    let erasure = until("the erasure is destroyed", async || {
         let erasure = look_at(client, id).await;
         rekeyed += u32::from(erasure.state() == ErasureState::Rekeyed);
         (erasure.state() >= ErasureState::Destroyed).then_some(erasure)
@@ -148,7 +148,7 @@ pub(crate) async fn until_destroyed(client: &Client, id: &str) -> (Erasure, u32)
     (erasure, rekeyed)
 }
 
-/// Three nodes.
+/// Starts three nodes.
 pub(crate) async fn start(arguments: &'static [&'static str]) -> Cluster {
     Cluster::start_with(Setup {
         arguments,
@@ -157,9 +157,10 @@ pub(crate) async fn start(arguments: &'static [&'static str]) -> Cluster {
     .await
 }
 
-/// Waits until no node is left that may have anything of what was erased, by its word or by evidence.
+/// Waits until every node is accounted for, by its own attestation or by decommissioning evidence, so that
+/// none can hold anything that was erased.
 pub(crate) async fn by_all(client: &Client, id: &str) -> Erasure {
-    until("an erasure is destroyed, and no node is missing", async || {
+    until("the erasure is destroyed and no node is missing", async || {
         let erasure = client.erasures().get(id).await.unwrap();
         let is_over = erasure.state() == ErasureState::Destroyed && erasure.missing_nodes.is_empty();
         is_over.then_some(erasure)
@@ -167,9 +168,9 @@ pub(crate) async fn by_all(client: &Client, id: &str) -> Erasure {
     .await
 }
 
-/// Waits until every node has said that it has nothing left of what was erased.
+/// Waits until every node has attested that it holds nothing of what was erased.
 pub(crate) async fn in_full(client: &Client, id: &str) {
-    until_true("an erasure is destroyed by everybody's word", async || {
+    until_true("all nodes attest the destruction", async || {
         let erasure = client.erasures().get(id).await.unwrap();
         erasure.grade() == ErasureGrade::Full && erasure.missing_nodes.is_empty()
     })

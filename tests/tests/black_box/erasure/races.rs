@@ -1,4 +1,4 @@
-//! Writers and readers that a fence meets on their way.
+//! Writes and reads that race with a fence.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! E7: a node is started from files of before an erasure.
+//! E7: a node is started from files that predate an erasure.
 
 use std::fs;
 use std::path::Path;
@@ -13,19 +13,19 @@ use crate::faults::partition::{impatient, shows_nothing_from_the_first};
 use crate::faults::steps::list;
 
 const NODE: u64 = 3;
-/// What the process writes for people.
+/// The process log.
 const LOG: &str = "eunoed.log";
 const VAULT: &str = "vault";
-const PUT_BACK: &str = "the vault was put back from a copy";
+const PUT_BACK: &str = "the vault was rolled back to a copy";
 
-/// Which of a node's files are old.
+/// Which of a node's files are rolled back.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Old {
-    /// The states and snapshots of its groups, under the whole log.
+    /// The states and snapshots of its groups. The Raft log stays current.
     States,
-    /// All but the vault.
+    /// All files except the vault.
     AllButVault,
-    /// All.
+    /// All files.
     Everything,
 }
 
@@ -38,7 +38,7 @@ impl Old {
         }
     }
 
-    /// Puts the old files in the place of the new ones.
+    /// Replaces the current files with the old ones.
     fn put_back(self, from: &Path, to: &Path) {
         let names = |folder: &Path| {
             let entries = fs::read_dir(folder).unwrap();
@@ -54,7 +54,7 @@ impl Old {
             }
         }
         let names = names(from);
-        assert!(!names.is_empty(), "nothing is old");
+        assert!(!names.is_empty(), "no file to roll back");
         for name in names {
             if from.join(&name).is_dir() {
                 copy_dir(&from.join(&name), &to.join(&name));
@@ -79,17 +79,19 @@ async fn e7_a_node_started_from_old_files_shows_nothing_erased_and_ends_as_its_p
         copy_dir(&cluster.node_dir(NODE), folder.path());
         cluster.restart(&[NODE]).await;
         let of_node = impatient(&cluster, NODE).await;
-        // What comes now is in none of the old files.
+        // The following changes are in none of the old files.
         assert_intact(&of_node, &anna).await;
         let erasure = erase(&client, subject(&name, true)).await;
         in_full(&client, &erasure.id).await;
         living.push(talk(&client, &format!("{name}-later")).await);
 
-        // A log that went back must be unknown to whoever leads: docs/adr/0001-openraft-version.md.
+        // The leader must not know the previous position of a Raft log that was rolled back: see
+        // docs/adr/0001-openraft-version.md.
         match old {
             Old::States => cluster.terminate(NODE).await,
             Old::AllButVault | Old::Everything => {
-                // Alone first, so that both others have what it acknowledged: it forgets that.
+                // Stop this node first, so that both others have everything that it acknowledged and is about
+                // to forget.
                 cluster.terminate(NODE).await;
                 living.push(talk(&client, &format!("{name}-last")).await);
                 cluster.stop().await;
@@ -100,7 +102,7 @@ async fn e7_a_node_started_from_old_files_shows_nothing_erased_and_ends_as_its_p
         old.put_back(folder.path(), &cluster.node_dir(NODE));
         let before = list(&cluster.node_dir(NODE).join(VAULT));
         assert_eq!(before != current, old == Old::Everything, "{old:?}: {before:?}");
-        // From before it is up until it answers.
+        // Read continuously, from before the node is up until it responds.
         let (read, again) = (
             shows_nothing_from_the_first(&of_node, &anna),
             shows_nothing_from_the_first(&of_node, &anna),
@@ -125,7 +127,8 @@ async fn e7_a_node_started_from_old_files_shows_nothing_erased_and_ends_as_its_p
     }
 }
 
-/// It shows what the others show, has applied what they have, and its only share is one of the current root.
+/// Asserts that the node shows the same data as the others, has applied as much, and holds only a share of
+/// the current root.
 async fn is_as_its_peers(cluster: &mut Cluster, living: &[String], erased: &[String]) {
     for node in cluster.nodes() {
         let of_node = cluster.client_of(node, TENANT).await;
@@ -137,7 +140,7 @@ async fn is_as_its_peers(cluster: &mut Cluster, living: &[String], erased: &[Str
         }
     }
     until_shared_among(cluster, &[1, 2, 3]).await;
-    until_true("the node has applied what another one has", async || {
+    until_true("the node catches up with another node", async || {
         let applied = async |node: u64| {
             let groups = cluster.status_of(node).await.groups;
             groups.iter().map(|group| group.applied).collect::<Vec<u64>>()
@@ -147,7 +150,7 @@ async fn is_as_its_peers(cluster: &mut Cluster, living: &[String], erased: &[Str
     })
     .await;
     let vault = async |node: u64| list(&cluster.node_dir(node).join(VAULT));
-    until_true("every vault has one share, all of one root", async || {
+    until_true("every vault has one share, all of the same root", async || {
         let first = vault(1).await;
         first.len() == 1 && vault(2).await == first && vault(NODE).await == first
     })

@@ -1,4 +1,5 @@
-//! How far a fence reaches: to what is about somebody, to lists, to open streams; and who may read of it.
+//! The scope of a fence: message parts about a person, lists and open streams. Also covers who may see the
+//! erasure.
 
 use eunoe_client::erasure_types::{ErasureReason, ErasureState, RequestErasureRequest, Target};
 use eunoe_client::types::ContentState;
@@ -23,7 +24,7 @@ async fn one_node() -> Cluster {
     .await
 }
 
-/// Somebody who acts for one tenant only.
+/// A DPO client whose token is valid for one tenant only.
 async fn dpo_of(cluster: &Cluster, tenant: &str) -> Client {
     by_token(cluster, tenant, "dpo").await
 }
@@ -60,7 +61,8 @@ async fn a_tail_is_reset_by_the_fence_of_somebody_whom_a_part_is_about() {
         erase(&client, subject(&bert, false)).await;
         let next = tokio::time::timeout(PATIENCE, tails[0].next()).await.unwrap();
         assert!(matches!(next.unwrap().unwrap(), TailEvent::Erased));
-        // It begins behind what it has told; what it tells from the start shows nothing of him.
+        // The reset tail resumes after the messages that it has delivered. A new tail from before the message
+        // shows it as erased.
         let start = TailStart::AfterSeq(told - 1);
         let mut again = of_node.tail(input::by_id(&anna), PURPOSE, start).await.unwrap();
         let first = tokio::time::timeout(PATIENCE, again.next()).await.unwrap();
@@ -70,7 +72,7 @@ async fn a_tail_is_reset_by_the_fence_of_somebody_whom_a_part_is_about() {
             | TailEvent::Edited(_)
             | TailEvent::Redacted(_)
             | TailEvent::Closed(_)
-            | TailEvent::Typing(_) => panic!("a message was due"),
+            | TailEvent::Typing(_) => panic!("expected a message"),
         }
         say(&client, &carl, "carl", "one more").await.unwrap();
         let next = tokio::time::timeout(PATIENCE, tails[1].next()).await.unwrap();
@@ -112,11 +114,12 @@ async fn a_tail_after_pages_tells_of_what_was_erased_between_them() {
         first_after(read(1, Some("bert")).await).await,
         TailEvent::Erased
     ));
-    // Whoever read everything since hears of what is new only, also if nothing was left to read.
+    // A client that read all pages after the erasure gets only new messages, even if there was nothing left
+    // to read.
     let head = MESSAGES + 2;
     for (from, seq) in [(1, head + 1), (head + 2, head + 2)] {
         let TailEvent::Message(message) = first_after(read(from, None).await).await else {
-            panic!("a message was due");
+            panic!("expected a message");
         };
         assert_eq!(message.seq, seq);
     }
@@ -139,7 +142,7 @@ async fn a_fenced_subject_has_no_conversations_to_list() {
     assert_eq!(state(&erasure), "ERASURE_STATE_FENCED");
     assert_eq!(reason(&list("anna").await.err().unwrap()), "NOT_FOUND");
     assert_eq!(list("bert").await.unwrap(), [bert]);
-    // As somebody new, they have what is new.
+    // As a new subject, the person has only the new conversation.
     let new = talk(&client, "anna").await;
     assert_eq!(list("anna").await.unwrap(), [new]);
 }
@@ -162,7 +165,8 @@ async fn a_tenants_erasure_is_nobody_elses_business_and_no_open_stream_holds_it_
     };
     let (own, stranger) = (dpo_of(&cluster, TENANT).await, dpo_of(&cluster, "other").await);
     own.erasures().request(request.clone()).await.unwrap();
-    // Somebody with a certificate may be somebody with a token.
+    // A caller with a certificate may be the same person as a caller with a token, so this is not a second
+    // approval.
     let alone = client.erasures().request(request.clone()).await.unwrap();
     assert_eq!(state(&alone.erasure), "ERASURE_STATE_REQUESTED");
     let erasure = erase(&by_token(&cluster, TENANT, "platform").await, request).await;
@@ -170,7 +174,7 @@ async fn a_tenants_erasure_is_nobody_elses_business_and_no_open_stream_holds_it_
     let refused = stranger.erasures().get(&erasure.id).await;
     assert_eq!(reason(&refused.err().unwrap()), "NOT_FOUND");
 
-    // The stream is open all the while.
+    // The stream stays open throughout.
     erase(&other, subject("anna", true)).await;
     let erasure = wait_for(&client, &erasure.id, ErasureState::Destroyed).await;
     assert_eq!(erasure.keys_left, 0);

@@ -1,4 +1,5 @@
-//! The shared root on real nodes: cold starts, lost, stale and false vaults, nodes that leave, the seal.
+//! The shared root on real nodes: cold starts, lost, stale and invalid vaults, node removal, and the
+//! operator's seal.
 
 use std::fs;
 use std::path::Path;
@@ -17,10 +18,14 @@ use crate::security::attack::removed::opens_nobody;
 use crate::transparency::log::verify;
 use crate::transparency::receipts::{log_key, path, until_another_log_key};
 
-/// What the first node says of the root.
+/// The root's status, as reported by the first running node.
 async fn root(cluster: &Cluster) -> eunoe_client::cluster_types::Root {
     let node = cluster.alive()[0];
-    cluster.status_of(node).await.root.expect("the realm has begun")
+    cluster
+        .status_of(node)
+        .await
+        .root
+        .expect("the realm is bootstrapped")
 }
 
 pub(crate) async fn until_shared_among(cluster: &Cluster, holders: &[u64]) {
@@ -37,10 +42,10 @@ async fn one_vault_alone_unseals_nothing_and_two_of_three_do() {
     let client = cluster.client(TENANT).await;
     let anna = talk(&client, "anna").await;
     cluster.kill_all().await;
-    // On its own, a node has neither a lease nor enough shares: it does not even serve a reading.
+    // A single node has neither a lease nor enough shares, so it does not even serve reads.
     let (mut child, process) = cluster.start_here(1).await;
     tokio::time::sleep(Duration::from_secs(3)).await;
-    assert!(process.is_alive(), "a node that is alone waits");
+    assert!(process.is_alive(), "an isolated node keeps running");
     assert!(!cluster.readiness(1).await.0);
     child.kill().await.unwrap();
     cluster.restart(&[1, 2]).await;
@@ -66,11 +71,11 @@ async fn e21_a_vault_put_back_from_a_copy_is_noticed_destroyed_and_given_a_new_s
     cluster.terminate(3).await;
     fs::write(&vault, copy).unwrap();
     cluster.restart(&[3]).await;
-    until_true("the node says that its vault was put back", async || {
-        cluster.log(3).contains("the vault was put back from a copy")
+    until_true("the node logs that its vault was rolled back", async || {
+        cluster.log(3).contains("the vault was rolled back to a copy")
     })
     .await;
-    // It has no share of the current root any more: the others see to that.
+    // The node has lost its share of the current root, so the others reshare.
     until_shared_among(&cluster, &[1, 2, 3]).await;
     let metrics = cluster.metrics(3).await;
     assert!(metrics.contains("eunoe_root_share_kept 1"), "{metrics}");
@@ -119,13 +124,14 @@ async fn e22_a_lost_node_is_replaced_by_the_others_words_and_evidence_stands_in_
     let of_all = by_all(&client, &erasure.id).await;
     assert!(
         of_all.grade() != ErasureGrade::Full,
-        "evidence is not the node's word"
+        "decommissioning evidence does not count as the node's attestation"
     );
     assert_intact(&client, &bert).await;
     opens_nobody(&cluster, 3).await;
 }
 
-/// Whoever had the root may have the log's key. An auditor with the policy of before follows to the next one.
+/// A node that had the root may also have the transparency log's key. Asserts that the key is replaced, and
+/// that an auditor with the old policy can follow the change.
 async fn the_log_has_another_key_and_leads_to_it(cluster: &Cluster, before: &Path) {
     let (now, copy) = (cluster.dir().join("policy-now"), cluster.dir().join("copy"));
     until_another_log_key(cluster, &log_key(before), &now).await;
@@ -145,7 +151,7 @@ async fn a_sealed_cluster_reads_and_writes_nothing_until_it_is_unsealed() {
     let anna = talk(&client, "anna").await;
     cluster.cli(&["cluster", "seal", "--role", "operator"]).await;
     for node in cluster.nodes() {
-        until_true("the node forgets the root", async || {
+        until_true("the node drops the root", async || {
             let status = cluster.status_of(node).await;
             let of_it = status.nodes.iter().find(|known| known.id == node);
             status.root.is_some_and(|root| root.sealed)
@@ -171,7 +177,8 @@ async fn a_sealed_cluster_reads_and_writes_nothing_until_it_is_unsealed() {
     }
 }
 
-/// Nodes of a sealed cluster that were all restarted have no key to serve anybody with, and one caller who can change that.
+/// After all nodes of a sealed cluster restart, they have no keys and serve no clients. Only an operator can
+/// change that.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make test-all"]
 async fn a_sealed_cluster_that_was_restarted_answers_operators_alone_and_is_unsealed() {
@@ -185,12 +192,12 @@ async fn a_sealed_cluster_that_was_restarted_answers_operators_alone_and_is_unse
     }
     cluster.restart_waiting(&nodes).await;
     for node in &nodes {
-        until_true("the node says that the cluster is sealed", async || {
+        until_true("the node reports that the cluster is sealed", async || {
             let root = cluster.status_of(*node).await.root;
             root.is_some_and(|root| root.sealed && root.present == nodes)
         })
         .await;
-        until_true("the probe says what it waits for", async || {
+        until_true("the readiness probe names what the node waits for", async || {
             let (is_ready, why) = cluster.readiness(*node).await;
             assert!(!is_ready, "a sealed node is ready");
             why.contains("eunoe cluster unseal")
@@ -201,7 +208,7 @@ async fn a_sealed_cluster_that_was_restarted_answers_operators_alone_and_is_unse
             .await
             .unwrap_err();
         assert_eq!(refused.reason, "NODE_SEALED", "{refused}");
-        let refused = say(&reader, &anna, "anna", "anybody here?").await.unwrap_err();
+        let refused = say(&reader, &anna, "anna", "anyone here?").await.unwrap_err();
         assert_eq!(
             (&*refused.reason, refused.outcome),
             ("NODE_SEALED", Outcome::NoEffect),

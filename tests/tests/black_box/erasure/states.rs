@@ -13,7 +13,7 @@ use super::{
 
 #[tokio::test(flavor = "multi_thread")]
 async fn e8_a_silent_node_is_named_does_not_stop_destruction_and_makes_it_full_when_it_spoke() {
-    // The memory of a node that is silent is waited for as long as its lease lasts.
+    // Destruction waits for an unresponsive node's lease to expire, because its memory may still hold keys.
     let mut cluster = start(SHORT_LEASE).await;
     let client = cluster.client(TENANT).await;
     let (anna, bert, carl) = (
@@ -43,13 +43,13 @@ async fn e8_a_silent_node_is_named_does_not_stop_destruction_and_makes_it_full_w
     let (destroyed, _) = until_destroyed(&client, &erasure.id).await;
     assert!(
         destroyed.grade() == ErasureGrade::Threshold,
-        "node 3 said nothing"
+        "node 3 did not attest"
     );
     assert_eq!(destroyed.missing_nodes, [3]);
     assert_erased(&client, &bert).await;
     stays_sealed(&mut cluster, 3, &carl).await;
     cluster.restart(&[3]).await;
-    until_true("the node that was silent said so, too", async || {
+    until_true("the restarted node attests the destruction too", async || {
         let erasure = client.erasures().get(&erasure.id).await.unwrap();
         assert_eq!(state(&erasure), "ERASURE_STATE_DESTROYED");
         erasure.grade() == ErasureGrade::Full && erasure.missing_nodes.is_empty()
@@ -91,7 +91,7 @@ async fn a_conversation_is_erased_alone() {
             "ERASED"
         );
     }
-    // Its name is free again.
+    // The conversation's external reference can be reused.
     assert_ne!(talk(&client, "anna").await, first);
 }
 
@@ -112,7 +112,7 @@ async fn a_tenant_goes_when_two_people_ask_and_leaves_the_others_alone() {
     assert_eq!(reason(&alone.err().unwrap()), "ROLE");
     let dpo = connect(cluster.context("dpo", TENANT, None)).await;
     for _ in 0..2 {
-        // The same person twice is one person.
+        // Two requests from the same person count as one approval.
         let asked = dpo.erasures().request(request.clone()).await.unwrap().erasure;
         assert_eq!(state(&asked), "ERASURE_STATE_REQUESTED");
     }

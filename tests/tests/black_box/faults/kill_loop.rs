@@ -1,5 +1,5 @@
-//! Nodes are killed one after another, sometimes two at once, while messages are written in every way: nothing that
-//! was acknowledged is lost, nothing is there twice, nothing changes its place, and no subscriber misses a word.
+//! Kills nodes one after another, sometimes two together, while messages are written through every append
+//! method. No acknowledged message may be lost, duplicated or moved, and no subscriber may miss one.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -16,13 +16,13 @@ use super::partition::{impatient, read_erased};
 use crate::erasure::{PATIENT, TENANT, assert_erased, erase, start, subject, talk};
 use crate::load::{Amiss, Load, Progress};
 
-/// Kills when `EUNOE_KILLS` does not say how many.
+/// Number of kills. `EUNOE_KILLS` overrides it.
 const KILLS_DEFAULT: u64 = 6;
-/// Acknowledged messages that show that the cluster works again.
+/// Number of acknowledged messages that count as evidence of recovery.
 const ADVANCE: u64 = 200;
-/// How many of those who were erased last are asked for in a round.
+/// Number of most recently erased people that are read in each round.
 const READ_AGAIN: usize = 8;
-/// Between two rounds.
+/// Delay between rounds.
 const PAUSE: Duration = Duration::from_millis(50);
 
 #[tokio::test(flavor = "multi_thread")]
@@ -68,17 +68,18 @@ async fn kill_many(cluster: &mut Cluster, load: &Load) {
     progress.advance(ADVANCE).await;
 }
 
-/// Somebody who has one person after another erased, and somebody at each node who tries to read them.
+/// A task that erases one person after another, and one reader per node that tries to read their
+/// conversations.
 pub(crate) struct Erasing {
     ended: Arc<AtomicBool>,
-    /// How often a node said something when it was asked for somebody who is erased.
+    /// Number of completed reads of erased conversations.
     answers: Arc<AtomicU64>,
     eraser: JoinHandle<Vec<String>>,
     readers: Vec<JoinHandle<Amiss>>,
 }
 
 impl Erasing {
-    /// Begins. The names of all begin with `name`.
+    /// Starts the tasks. `name` is the prefix of all the people's names.
     pub(crate) async fn begin(cluster: &Cluster, name: &str) -> Self {
         let (ended, answers) = (Arc::new(AtomicBool::new(false)), Arc::new(AtomicU64::new(0)));
         let (fenced, seen) = watch::channel(Vec::new());
@@ -102,11 +103,11 @@ impl Erasing {
         }
     }
 
-    /// Ends it, and not before somebody was erased and asked for; answers the conversations of those who were erased, and what could
-    /// be read of them.
+    /// Stops the tasks, once at least one person was erased and read. Returns the erased conversations and
+    /// any anomalies found in them.
     pub(crate) async fn end(self) -> (Vec<String>, Amiss) {
-        until_true("somebody is erased, and a node says so", async || {
-            // It ends by itself only if it fails, and says why below.
+        until_true("a person is erased and a node reports it", async || {
+            // The eraser finishes early only if it fails, which is reported below.
             self.eraser.is_finished() || self.answers.load(Ordering::Relaxed) > 0
         })
         .await;
@@ -116,15 +117,12 @@ impl Erasing {
             amiss.include(reader.await.unwrap());
         }
         let answers = self.answers.load(Ordering::Relaxed);
-        eprintln!(
-            "{} people were erased and asked for {answers} times",
-            fenced.len()
-        );
+        eprintln!("{} people were erased and read {answers} times", fenced.len());
         (fenced, amiss)
     }
 }
 
-/// Every second one is in a hurry, so that roots are changed and destroyed meanwhile.
+/// Every second erasure is urgent, so that roots are replaced and destroyed during the test.
 async fn erase_people(
     client: Client,
     names: String,
@@ -143,7 +141,8 @@ async fn erase_people(
     fenced.borrow().clone()
 }
 
-/// Reads those who are erased, again and again, and counts how often the node says something. Answers of whom it showed a word.
+/// Repeatedly reads the erased conversations and counts the completed reads. Returns the conversations in
+/// which anything was readable.
 async fn read_fenced(
     client: Client,
     mut fenced: watch::Receiver<Vec<String>>,
@@ -165,16 +164,17 @@ async fn read_fenced(
     amiss
 }
 
-/// Stops the nodes and checks what they keep.
+/// Stops the nodes and runs `fsck` on each.
 pub(crate) async fn all_files_are_sound(cluster: &Cluster) {
     cluster.stop().await;
     for node in cluster.nodes() {
         let (sound, findings) = cluster.fsck(node).await;
-        assert!(sound, "fsck finds damage on node {node}: {findings}");
+        assert!(sound, "fsck found damage on node {node}: {findings}");
     }
 }
 
-/// Kills one node or two, with or without a while in which the others work alone; says how many.
+/// Kills and restarts one or two nodes, sometimes letting the others make progress in between. Returns the
+/// number killed.
 async fn kill_and_restart(cluster: &mut Cluster, progress: &Progress, random: &mut Random) -> u64 {
     let nodes = cluster.nodes();
     let victim = *random.pick(&nodes);
@@ -184,7 +184,7 @@ async fn kill_and_restart(cluster: &mut Cluster, progress: &Progress, random: &m
             let others: Vec<u64> = nodes.into_iter().filter(|node| *node != victim).collect();
             let second = *random.pick(&others);
             cluster.kill(second).await;
-            // The majority is gone with them: nothing is acknowledged until both are back.
+            // The majority is lost, so nothing is acknowledged until the nodes restart.
             cluster.restart(&[victim, second]).await;
             2
         }

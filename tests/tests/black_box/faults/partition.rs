@@ -1,4 +1,4 @@
-//! Erasures while one node is cut off from the others, or comes back from an older state.
+//! Erasures while one node is partitioned from the others, or restarts from an older state.
 
 use std::time::Duration;
 
@@ -16,25 +16,26 @@ use crate::erasure::{
 };
 use crate::security::forensics::kid;
 
-/// A call to a node that cannot answer is over after so long.
+/// Timeout for a call to a node that cannot respond.
 const CALL_TIME: Duration = Duration::from_secs(4);
 const CONTROL: u32 = 0;
 
-/// A client of one node that gives up soon.
+/// A client for one node, with a short timeout.
 pub(crate) async fn impatient(cluster: &Cluster, node: u64) -> Client {
     let mut context = cluster.context("platform", TENANT, Some(node));
     context.timeouts.call = CALL_TIME;
     connect(context).await
 }
 
-/// Reads a conversation: whether the node answered. What it answers must show nothing of an erased one.
+/// Reads an erased conversation and asserts that nothing in it is readable. Returns an error if the node does
+/// not serve the read.
 pub(crate) async fn shows_nothing(client: &Client, id: &str) -> Result<(), ClientError> {
     let (is_readable, answered) = read_erased(client, id).await;
     assert!(!is_readable, "a message is readable");
     answered
 }
 
-/// Reads an erased conversation: whether anything of it can be read, and whether the node answered to the end.
+/// Reads an erased conversation. Returns whether anything was readable, and whether the read completed.
 pub(crate) async fn read_erased(client: &Client, id: &str) -> (bool, Result<(), ClientError>) {
     let is_erased = |message: &Message| {
         message.state() == ContentState::Erased && message.parts.iter().all(|part| part.content.is_none())
@@ -60,7 +61,7 @@ async fn begin_reading(client: &Client, id: &str) -> MessagePages {
     pages
 }
 
-/// Follows a conversation and has all messages that it holds.
+/// Opens a tail and consumes the conversation's existing messages.
 async fn begin_tail(client: &Client, id: &str) -> Tail {
     let begun = client.tail(input::by_id(id), PURPOSE, TailStart::AfterSeq(0));
     let mut tail = begun.await.unwrap();
@@ -73,10 +74,11 @@ async fn begin_tail(client: &Client, id: &str) -> Tail {
     tail
 }
 
-/// The lease of a node that is cut off ends whatever it believes, and with it the keys in its memory.
+/// Waits until a partitioned node has dropped its keys. Its lease expires regardless of its own view of the
+/// cluster.
 pub(crate) async fn until_it_holds_no_keys(cluster: &Cluster, node: u64, client: &Client, id: &str) {
-    until_true("the node that is cut off holds no keys", async || {
-        // Some are always under way, in the moment that the lease ends, too.
+    until_true("the partitioned node holds no keys", async || {
+        // Stagger the reads, so that some are in flight at the moment the lease expires.
         let reads = (0..4).map(async |turn| {
             tokio::time::sleep(turn * Duration::from_millis(400)).await;
             assert_does_not_answer(client, id).await;
@@ -89,21 +91,23 @@ pub(crate) async fn until_it_holds_no_keys(cluster: &Cluster, node: u64, client:
     .await;
 }
 
-/// A node that cannot know what was fenced says that it cannot answer, or says nothing until the call is over.
+/// Asserts that a read fails as unavailable or times out, as it must on a node that cannot know what was
+/// fenced.
 pub(crate) async fn assert_does_not_answer(client: &Client, id: &str) {
     let refused = shows_nothing(client, id).await.unwrap_err();
     let unanswered = [ErrorCode::Unavailable, ErrorCode::DeadlineExceeded];
     assert!(unanswered.contains(&refused.code), "{refused}");
 }
 
-/// The leader of the control group, as a node sees it.
+/// The leader of the control group, according to `node`.
 pub(crate) async fn leader(cluster: &Cluster, node: u64) -> Option<u64> {
     let groups = cluster.status_of(node).await.groups;
     let control = groups.into_iter().find(|group| group.id == CONTROL);
     control.unwrap().leader
 }
 
-/// Cuts off a node (the control group's leader, or another) and erases meanwhile.
+/// Partitions the node that `is_cut` selects (the control group's leader or another node) and erases a person
+/// in the meantime.
 async fn erase_behind_the_back_of(is_cut: impl Fn(u64, u64) -> bool) {
     let cluster = Cluster::start_with(Setup {
         arguments: SHORT_LEASE,
@@ -118,7 +122,7 @@ async fn erase_behind_the_back_of(is_cut: impl Fn(u64, u64) -> bool) {
     let at = nodes.iter().position(|node| is_cut(*node, leads)).unwrap();
     let cut = nodes.remove(at);
     let of_cut = impatient(&cluster, cut).await;
-    // Whatever it could keep in memory of them it has now.
+    // Warm the node's caches with both conversations.
     for id in [&anna, &bert] {
         assert_intact(&of_cut, id).await;
     }
@@ -145,11 +149,11 @@ async fn erase_behind_the_back_of(is_cut: impl Fn(u64, u64) -> bool) {
     }
     assert!(
         begun[0].next_page().await.is_err(),
-        "a page token is good for more than a call"
+        "an earlier page token bypassed the partition check"
     );
 
     cluster.heal();
-    until_true("the node answers again", async || {
+    until_true("the node responds again", async || {
         shows_nothing(&of_cut, &anna).await.is_ok()
     })
     .await;
@@ -189,7 +193,7 @@ async fn a_node_that_falls_back_to_an_older_state_shows_nothing_that_was_erased_
     })
     .await;
     let client = cluster.client(TENANT).await;
-    // What comes before this restart is flushed, what comes after it is in the log alone.
+    // Data written before this restart is flushed. Later data is only in the Raft log.
     let kept = talk(&client, "bert").await;
     cluster.stop().await;
     cluster.start_again().await;
@@ -200,14 +204,14 @@ async fn a_node_that_falls_back_to_an_older_state_shows_nothing_that_was_erased_
     for id in [&anna, &carl, &kept] {
         assert_intact(&of_killed, id).await;
     }
-    // One fence that it knew and has not flushed, one that it never heard of.
+    // One fence that the node has applied but not flushed, and one that it never received.
     erase(&client, subject("anna", false)).await;
     assert_erased(&of_killed, &anna).await;
     cluster.kill(killed).await;
     let fallen = Carried::from(&cluster.node_dir(killed));
     assert!(
         !fallen.keys().contains_key(&kid(&anna)),
-        "all that happened was flushed"
+        "the state was flushed, so the node does not fall back"
     );
     drop(fallen);
     let awake = cluster.client_of(1, TENANT).await;
@@ -229,9 +233,9 @@ async fn a_node_that_falls_back_to_an_older_state_shows_nothing_that_was_erased_
     assert_intact(&back, &kept).await;
 }
 
-/// Reads from before a node is up until it answers.
+/// Reads continuously from before a node is up until it responds, asserting that nothing erased is readable.
 pub(crate) async fn shows_nothing_from_the_first(client: &Client, id: &str) {
-    until_true("the node answers", async || {
+    until_true("the node responds", async || {
         shows_nothing(client, id).await.is_ok()
     })
     .await;

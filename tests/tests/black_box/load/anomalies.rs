@@ -1,5 +1,6 @@
-//! Messages as somebody is shown them, against what their writers were told: what is lost, doubled, out of order or read after a
-//! fence, each by itself, so that none of these reads like another one, or like a node that was slow.
+//! Compares the messages that a reader sees with their writers' acks. Lost, duplicated and reordered messages
+//! and reads after a fence are each counted separately, so that none is mistaken for another or for a slow
+//! node.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{self, Display, Formatter};
@@ -10,17 +11,17 @@ use eunoe_client::types::{Message, Timestamp};
 use super::{Followed, text_of};
 use crate::erasure::MESSAGES;
 
-/// So many are named of each sort.
+/// Number of examples that are printed for each kind of anomaly.
 const NAMED: usize = 5;
 
-/// Where the acknowledged messages of a conversation are, by their texts, of which none is sent twice.
+/// The positions of a conversation's acknowledged messages, keyed by their texts, which are unique.
 pub(super) type Places = BTreeMap<String, Place>;
 
-/// The number of a message in its conversation, and what else never changes.
+/// A message's sequence number in its conversation, and a digest of its other immutable fields.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) struct Place {
     seq: u64,
-    /// Of its id and its time.
+    /// Hash of its id and its time.
     digest: u64,
 }
 
@@ -35,18 +36,18 @@ impl Place {
     }
 }
 
-/// What must never be, by the names of what it is with.
+/// Violations of the guarantees, with the names of the affected messages or conversations.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct Amiss {
-    /// Acknowledged, and not there.
+    /// Acknowledged but missing.
     pub(crate) lost: BTreeSet<String>,
-    /// There more than once.
+    /// Present more than once.
     pub(crate) doubled: BTreeSet<String>,
-    /// Not in the place that was acknowledged, or behind what was sent later.
+    /// Not at the acknowledged position, or after a message that was sent later.
     pub(crate) out_of_order: BTreeSet<String>,
-    /// Conversations of which something was read after FENCED.
+    /// Conversations in which something was readable after FENCED.
     pub(crate) read_again: BTreeSet<String>,
-    /// Whatever else is wrong, in words. What did not come in time is here: it is not lost.
+    /// Descriptions of other problems. A message that did not arrive in time is listed here, not as lost.
     pub(crate) other: Vec<String>,
 }
 
@@ -55,7 +56,7 @@ impl Amiss {
         *self == Self::default()
     }
 
-    /// Adds what was found elsewhere.
+    /// Merges in other anomalies.
     pub(crate) fn include(&mut self, more: Self) {
         self.lost.extend(more.lost);
         self.doubled.extend(more.doubled);
@@ -64,14 +65,14 @@ impl Amiss {
         self.other.extend(more.other);
     }
 
-    /// Looks through a conversation as somebody was shown it. All that is in `places` must be there, and nothing else.
+    /// Checks a conversation as a reader saw it. It must contain exactly the messages in `positions`.
     pub(super) fn look(&mut self, conversation: &str, places: &Places, shown: &[Message]) {
         let name = |text: &str| format!("{text} in {conversation}");
         let (mut known, mut newest, mut last) = (BTreeSet::new(), BTreeMap::new(), 0u64);
         for message in shown {
             let is_behind = message.seq <= last;
             last = last.max(message.seq);
-            // What cannot be read is lost to whoever wrote it.
+            // An unreadable message counts as lost.
             let Some(text) = text_of(&message.parts) else {
                 continue;
             };
@@ -90,11 +91,12 @@ impl Amiss {
             if is_behind || is_late || told.is_some_and(|told| told.seq != place.seq) {
                 self.out_of_order.insert(name(text));
             } else if told != Some(&place) {
-                let what = "is there, and nobody was told so, or with another id or time";
+                let what = "is present but was not acknowledged, or has a different id or time";
                 self.other.push(format!("{} {what}", name(text)));
             }
         }
-        // If the second of two was acknowledged, the first one is where nobody was told.
+        // If the second copy of a duplicate was acknowledged, the first is at an unacknowledged position.
+        // Count it only as a duplicate.
         let doubled = &self.doubled;
         self.out_of_order.retain(|name| !doubled.contains(name));
         let lost = places.keys().filter(|text| !known.contains(text.as_str()));
@@ -102,12 +104,13 @@ impl Amiss {
         if shown.len() as u64 != last {
             let count = shown.len();
             self.other.push(format!(
-                "{conversation} has {count} messages and the number {last}"
+                "{conversation} has {count} messages but its last seq is {last}"
             ));
         }
     }
 
-    /// Looks at what a subscriber was told of what is stored. If it broke off, what comes after that is late, and not lost.
+    /// Checks the messages that a subscriber received against the stored ones. If the subscriber stopped
+    /// early, the remaining messages count as late, not as lost.
     pub(super) fn look_at_told(
         &mut self,
         conversation: &str,
@@ -122,11 +125,13 @@ impl Amiss {
         let same = pairs.take_while(|(told, stored)| told == stored).count();
         let missing = stored.get(same).and_then(|message| text_of(&message.parts));
         self.other.push(format!(
-            "a subscriber of {conversation} was told {} of {} messages; the first that it misses is {}: {}",
+            "a subscriber of {conversation} received {} of {} messages; the first missing one is {}: {}",
             told.messages.len(),
             stored.len(),
             missing.unwrap_or("none"),
-            told.broken_off.as_deref().unwrap_or("it was told something else"),
+            told.broken_off
+                .as_deref()
+                .unwrap_or("it received different messages"),
         ));
         let came = told.messages.last().map_or(0, |message| message.seq);
         let due = places
@@ -136,7 +141,8 @@ impl Amiss {
         self.look(conversation, &due, &told.messages);
     }
 
-    /// Looks at what a node shows of somebody who was erased: the texts that can be read, and how many messages show nothing.
+    /// Checks an erased conversation as a node shows it, given the readable texts and the number of erased
+    /// messages.
     pub(crate) fn look_at_erased(&mut self, conversation: &str, shown: &(Vec<String>, u64)) {
         let (texts, erased) = shown;
         if !texts.is_empty() {
@@ -164,11 +170,11 @@ impl Display for Amiss {
             writeln!(f, "{what}: {} {some:?}", names.len())?;
         }
         let some: Vec<&String> = self.other.iter().take(NAMED).collect();
-        write!(f, "anything else: {} {some:?}", self.other.len())
+        write!(f, "other: {} {some:?}", self.other.len())
     }
 }
 
-/// Who sent a text, and as which of his.
+/// Parses a text into its writer and that writer's message number.
 fn sent_as(text: &str) -> (&str, u64) {
     let parts = text.rsplit_once(':');
     let sent = parts.and_then(|(writer, number)| Some((writer, number.parse().ok()?)));

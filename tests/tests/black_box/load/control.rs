@@ -1,4 +1,5 @@
-//! Controls of the comparison: what is done to messages on purpose must be counted, and as what it is.
+//! Controls for the comparison: each deliberate change to the messages must be counted, and as the right kind
+//! of anomaly.
 
 use std::collections::BTreeSet;
 
@@ -22,7 +23,7 @@ fn stored() -> Vec<Message> {
     (0..4).map(message).collect()
 }
 
-/// What their writer was told.
+/// The positions that their writer's acks reported.
 fn places(stored: &[Message]) -> Places {
     let sent = stored.iter().map(|message| Sent {
         conversation: TALK.to_owned(),
@@ -37,7 +38,8 @@ fn places(stored: &[Message]) -> Places {
     acknowledged(&sent).remove(TALK).unwrap()
 }
 
-/// What is found after something happened to them: lost, doubled, out of order, read after a fence.
+/// Applies a change to the messages and returns the counts: lost, duplicated, out of order, read after a
+/// fence.
 fn found_after(happen: impl FnOnce(&mut Vec<Message>)) -> [usize; 4] {
     let (mut shown, mut amiss) = (stored(), Amiss::default());
     happen(&mut shown);
@@ -68,7 +70,7 @@ fn a_missing_a_doubled_and_a_swapped_message_are_counted_each_as_what_it_is() {
     assert_eq!(found_after(|shown| drop(shown.remove(1))), [1, 0, 0, 0]);
     assert_eq!(found_after(|shown| drop(shown.pop())), [1, 0, 0, 0]);
     assert_eq!(found_after(|shown| shown[2].parts.clear()), [1, 0, 0, 0]);
-    // The same one twice, and one that was stored twice, with a place of its own.
+    // The same message shown twice, then a message stored twice at different positions.
     assert_eq!(
         found_after(|shown| shown.insert(2, shown[1].clone())),
         [0, 1, 0, 0]
@@ -82,7 +84,8 @@ fn a_missing_a_doubled_and_a_swapped_message_are_counted_each_as_what_it_is() {
         shown.push(again);
     };
     assert_eq!(found_after(again), [0, 1, 0, 0]);
-    // Shown in another order, and stored in one: then both have the place of the other one.
+    // Two messages shown in the wrong order, then stored in the wrong order, so that each has the other's
+    // position.
     assert_eq!(found_after(|shown| shown.swap(1, 2)), [0, 0, 1, 0]);
     let exchanged = |shown: &mut Vec<Message>| {
         shown.swap(1, 2);
@@ -143,7 +146,7 @@ fn a_subscriber_that_waits_in_vain_has_lost_nothing_but_what_it_was_never_told()
 #[test]
 fn whoever_can_be_read_after_a_fence_is_counted_once() {
     let mut amiss = Amiss::default();
-    let shown = (vec!["a word".to_owned(), "another".to_owned()], MESSAGES - 2);
+    let shown = (vec!["some text".to_owned(), "another".to_owned()], MESSAGES - 2);
     amiss.look_at_erased(TALK, &shown);
     amiss.look_at_erased(TALK, &shown);
     assert_eq!(counts(&amiss), [0, 0, 0, 1]);

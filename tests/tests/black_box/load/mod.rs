@@ -1,4 +1,5 @@
-//! Writers and subscribers that remember what they were told, and the comparison of all that with what is stored.
+//! Writers and subscribers that record their acks and events, and the comparison of these records with the
+//! stored data.
 
 mod anomalies;
 mod control;
@@ -21,24 +22,25 @@ use writer::{Sent, WRITERS, Writer};
 
 const PURPOSE: &str = "support";
 const TENANT: &str = "demo";
-/// So late a writer that has to hold a pace may be and still catch up.
+/// How far a rate-limited writer may fall behind and still catch up.
 const LATE_MAX: Duration = Duration::from_millis(100);
-/// After so many messages, by far, all is there that messages bring about: logs are purged, and small disks are full.
+/// Far more messages than are needed to trigger every effect of writing, such as log purges and filling a
+/// small disk.
 const ENOUGH: u64 = 50_000;
-/// Every call of a writer is over sooner, whatever became of it.
+/// Upper bound on the duration of a writer's call, whatever its outcome.
 const LAST_CALLS: Duration = Duration::from_secs(3 * PATIENCE.as_secs());
 
-/// Loads of this program, each with conversations of its own.
+/// Number of loads started by this process. Each has its own conversations.
 static LOADS: AtomicU64 = AtomicU64::new(0);
 
-/// What a subscriber was told.
+/// The messages that a subscriber received.
 struct Followed {
     messages: Vec<Message>,
-    /// Why that is all, if it did not come to the end.
+    /// The reason, if the subscriber stopped before the end.
     broken_off: Option<String>,
 }
 
-/// Load that runs until it is told to end.
+/// A load that runs until it is stopped.
 pub(crate) struct Load {
     progress: Progress,
     writers: Vec<JoinHandle<Vec<Sent>>>,
@@ -46,7 +48,7 @@ pub(crate) struct Load {
     heads: watch::Sender<Option<BTreeMap<String, u64>>>,
 }
 
-/// How far the load is.
+/// The progress of a load.
 #[derive(Clone, Default)]
 pub(crate) struct Progress {
     acks: Arc<AtomicU64>,
@@ -54,7 +56,7 @@ pub(crate) struct Progress {
     pace: Arc<Mutex<Option<Pace>>>,
 }
 
-/// The writers' common pace.
+/// The rate limit shared by all writers.
 struct Pace {
     every: Duration,
     next: Instant,
@@ -66,13 +68,14 @@ impl Progress {
         self.acks.load(Ordering::Relaxed)
     }
 
-    /// Returns when `more` messages were acknowledged after this call.
+    /// Waits until `more` further messages are acknowledged.
     pub(crate) async fn advance(&self, more: u64) {
         let goal = self.acks() + more;
         until_true("messages are acknowledged", async || self.acks() >= goal).await;
     }
 
-    /// Returns when something is so that only messages bring about. A slow load has as long as it takes.
+    /// Waits for a condition that only further writes can make true. A slow load gets as much time as it
+    /// needs.
     pub(crate) async fn bring_about(&self, what: &str, mut holds: impl AsyncFnMut() -> bool) {
         let (begun, enough) = (Instant::now(), self.acks() + ENOUGH);
         while !holds().await {
@@ -82,18 +85,19 @@ impl Progress {
         }
     }
 
-    /// All writers together write so many messages a second from now on, rather than as many as they can.
+    /// Limits all writers together to `per_second` messages per second. By default they write as fast as they
+    /// can.
     pub(crate) fn hold_to(&self, per_second: u64) {
-        let per_second = u32::try_from(per_second.max(1)).expect("nobody writes as many");
+        let per_second = u32::try_from(per_second.max(1)).expect("the rate fits in u32");
         *self.pace.lock().unwrap() = Some(Pace {
             every: Duration::from_secs(1) / per_second,
             next: Instant::now(),
         });
     }
 
-    /// Returns when so many messages may be sent.
+    /// Waits until the rate limit allows `messages` more messages.
     async fn turn(&self, messages: usize) {
-        let messages = u32::try_from(messages).expect("a batch is small");
+        let messages = u32::try_from(messages).expect("the batch size fits in u32");
         let at = self.pace.lock().unwrap().as_mut().map(|pace| {
             let at = pace.next.max(Instant::now() - LATE_MAX);
             pace.next = at + pace.every * messages;
@@ -108,21 +112,22 @@ impl Progress {
         self.ended.load(Ordering::Relaxed)
     }
 
-    /// Ends the writers; answers what they sent.
+    /// Stops the writers and returns what they sent.
     async fn end(&self, writers: Vec<JoinHandle<Vec<Sent>>>) -> Vec<Sent> {
         self.ended.store(true, Ordering::Relaxed);
         let mut sent = Vec::new();
         for (writer, way) in writers.into_iter().zip(WRITERS) {
             let ended = tokio::time::timeout(LAST_CALLS, writer).await;
             let ended = ended.unwrap_or_else(|_| panic!("a writer hangs in its last call: {way:?}"));
-            sent.extend(ended.expect("a writer ends"));
+            sent.extend(ended.expect("the writer task finishes"));
         }
         sent
     }
 }
 
 impl Load {
-    /// Begins: each writer has a conversation of its own and all share one; each conversation has a subscriber.
+    /// Starts the load. Each writer has its own conversation and all share one more. Each conversation has a
+    /// subscriber.
     pub(crate) async fn begin(client: &Client) -> Self {
         let progress = Progress::default();
         let load = LOADS.fetch_add(1, Ordering::Relaxed);
@@ -155,12 +160,13 @@ impl Load {
         }
     }
 
-    /// How far it is.
+    /// Returns a handle to the load's progress.
     pub(crate) fn progress(&self) -> Progress {
         self.progress.clone()
     }
 
-    /// Ends the load, lets something happen, and answers the acknowledged messages that the client does not find then.
+    /// Stops the load and runs `event`. Returns the acknowledged messages that the resulting client cannot
+    /// find.
     pub(crate) async fn end_and_find_lost(self, happen: impl AsyncFnOnce() -> Client) -> BTreeSet<String> {
         let sent = self.progress.end(self.writers).await;
         for (_, subscriber) in &self.subscribers {
@@ -174,19 +180,20 @@ impl Load {
         amiss.lost
     }
 
-    /// Ends the load, and compares what every writer and subscriber was told with what every node has; answers what that is.
+    /// Stops the load and asserts that the records of all writers and subscribers match the data on every
+    /// node. Returns the acknowledged messages.
     pub(crate) async fn end_and_check(self, cluster: &Cluster) -> Kept {
         let (kept, amiss) = self.end_and_compare(cluster).await;
         assert!(amiss.is_nothing(), "{amiss}");
         kept
     }
 
-    /// The same, for whoever counts what is amiss.
+    /// Like [`Self::end_and_check`], but returns the anomalies instead of asserting.
     pub(crate) async fn end_and_compare(self, cluster: &Cluster) -> (Kept, Amiss) {
         let sent = self.progress.end(self.writers).await;
         print_outcomes(&sent);
         let (mut acknowledged, mut amiss) = (acknowledged(&sent), Amiss::default());
-        // A majority was back within a call's patience each time, so that every call had to succeed.
+        // A majority always recovered within the call timeout, so every call must have succeeded.
         let failed = sent.iter().filter_map(|sent| sent.result.as_ref().err());
         amiss
             .other
@@ -203,7 +210,7 @@ impl Load {
             .map(|(id, messages)| (id.clone(), messages.len() as u64));
         self.heads.send_replace(Some(heads.collect()));
         for (conversation, subscriber) in self.subscribers {
-            let told = subscriber.await.expect("a subscriber ends");
+            let told = subscriber.await.expect("the subscriber task finishes");
             let (places, stored) = (&kept[&conversation], &stored[&conversation]);
             amiss.look_at_told(&conversation, places, stored, &told);
         }
@@ -215,19 +222,19 @@ impl Load {
     }
 }
 
-/// What a load left, which must stay as it is.
+/// The messages that a load stored, which must remain unchanged.
 pub(crate) struct Kept {
     pub(crate) messages: usize,
     places: BTreeMap<String, Places>,
 }
 
 impl Kept {
-    /// Whether a client reads exactly that.
+    /// Whether a client reads exactly these messages.
     pub(crate) async fn is_there(&self, client: &Client) -> bool {
         self.compare(client).await.is_nothing()
     }
 
-    /// What is amiss with it, as a client reads it.
+    /// Compares these messages with what a client reads.
     pub(crate) async fn compare(&self, client: &Client) -> Amiss {
         let mut amiss = Amiss::default();
         for (conversation, places) in &self.places {
@@ -237,7 +244,7 @@ impl Kept {
     }
 }
 
-/// Compares a conversation on every node with what its writers were told; answers what the first one has.
+/// Compares a conversation on every node with its writers' acks. Returns the messages on the first node.
 async fn compare_nodes(
     cluster: &Cluster,
     conversation: &str,
@@ -248,13 +255,13 @@ async fn compare_nodes(
     for node in cluster.nodes() {
         let client = cluster.client_of(node, TENANT).await;
         let messages = read(&client, conversation).await;
-        // What is like the first one was looked at with it.
+        // A copy that equals the first has already been checked.
         if first.as_ref() == Some(&messages) {
             continue;
         }
         amiss.look(conversation, places, &messages);
         if first.is_some() {
-            let other = format!("node {node} has other messages in {conversation} than another node");
+            let other = format!("node {node} differs from another node in {conversation}");
             amiss.other.push(other);
         } else {
             first = Some(messages);
@@ -263,7 +270,7 @@ async fn compare_nodes(
     first.expect("a cluster has nodes")
 }
 
-/// The places of all messages that were acknowledged, by their conversations.
+/// The positions of all acknowledged messages, by conversation.
 fn acknowledged(sent: &[Sent]) -> BTreeMap<String, Places> {
     let mut acknowledged: BTreeMap<String, Places> = BTreeMap::new();
     for sent in sent {
@@ -276,14 +283,14 @@ fn acknowledged(sent: &[Sent]) -> BTreeMap<String, Places> {
     acknowledged
 }
 
-/// Prints what became of all that was sent.
+/// Prints the outcome counts of all sent messages.
 fn print_outcomes(sent: &[Sent]) {
     let unclear = sent.iter().filter(|sent| sent.result.is_err()).count();
     let replayed = sent
         .iter()
         .filter(|sent| sent.result.as_ref().is_ok_and(|ack| ack.replayed));
     eprintln!(
-        "{} messages sent, {} answered from a first attempt that was lost, {unclear} not acknowledged",
+        "{} messages sent, {} acknowledged by a retry after a lost response, {unclear} not acknowledged",
         sent.len(),
         replayed.count(),
     );
@@ -300,7 +307,7 @@ fn visitor() -> Participant {
     input::participant(ParticipantKind::Visitor, "visitor/1")
 }
 
-/// What a message says, if that can be read.
+/// A message's text, if it is readable.
 fn text_of(parts: &[Part]) -> Option<&str> {
     match &parts.first()?.content {
         Some(part::Content::Text(text)) => Some(text),
@@ -308,8 +315,8 @@ fn text_of(parts: &[Part]) -> Option<&str> {
     }
 }
 
-/// Every message that a tail tells, until the head of the conversation is known and told. When it is known, all there is to tell
-/// is there, and whoever waits in vain for the next message waits no longer than a call would.
+/// Collects the messages of a tail until the conversation's final head is known and reached. Once the head is
+/// known, all messages are stored, so the wait for the next one is limited to the call timeout.
 async fn subscribe(
     mut tail: Tail,
     conversation: String,
@@ -330,16 +337,16 @@ async fn subscribe(
                 Some(Ok(TailEvent::Typing(_))) => {}
                 Some(Ok(
                     TailEvent::Closed(_) | TailEvent::Erased | TailEvent::Edited(_) | TailEvent::Redacted(_),
-                )) => break Some("nobody closed, erased or changed it, and the tail said so".to_owned()),
+                )) => break Some("the tail reported a close, an erasure or a change that did not happen".to_owned()),
                 Some(Err(error)) => break Some(format!("the tail failed: {error}")),
                 None => break Some("the tail ended".to_owned()),
             },
             changed = heads.changed() => if changed.is_err() {
-                // The test has failed, and says why elsewhere.
+                // The test has failed and reports the cause elsewhere.
                 break None;
             },
             () = tokio::time::sleep(PATIENCE), if head.is_some() => {
-                break Some(format!("nothing more came for {} s", PATIENCE.as_secs()));
+                break Some(format!("no message arrived for {} s", PATIENCE.as_secs()));
             }
         }
     };
@@ -351,7 +358,7 @@ async fn read(client: &Client, conversation: &str) -> Vec<Message> {
     query.page_size = 1_000;
     let mut pages = client.list_messages(query);
     let mut messages = Vec::new();
-    while let Some(page) = pages.next_page().await.expect("a page is read") {
+    while let Some(page) = pages.next_page().await.expect("read a page") {
         messages.extend(page.messages);
     }
     messages

@@ -1,4 +1,4 @@
-//! Those who write: one message after another, in streams and in batches.
+//! The load's writers, which use unary, streaming and batch appends.
 
 use std::collections::VecDeque;
 use std::sync::atomic::Ordering;
@@ -8,12 +8,12 @@ use eunoe_client::{Client, ClientError, StreamOptions, input};
 
 use super::{PURPOSE, Progress, text_of, visitor};
 
-/// Messages of a batch.
+/// Messages per batch.
 const BATCH: usize = 20;
-/// Messages of a stream without an ack: enough that a crash finds some.
+/// Number of unacknowledged messages in a stream, enough that a crash interrupts some.
 const WINDOW: usize = 32;
 
-/// How a writer writes.
+/// The append method that a writer uses.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Way {
     Unary,
@@ -31,14 +31,14 @@ pub(super) const WRITERS: &[Way] = &[
     Way::Batch,
 ];
 
-/// What a writer sent and was told.
+/// A message that a writer sent, and its result.
 pub(super) struct Sent {
     pub(super) conversation: String,
     pub(super) text: String,
     pub(super) result: Result<Ack, ClientError>,
 }
 
-/// Somebody who writes to two conversations in turn until the load ends.
+/// Writes to two conversations alternately until the load ends.
 pub(super) struct Writer {
     client: Client,
     progress: Progress,
@@ -49,7 +49,7 @@ pub(super) struct Writer {
 }
 
 impl Writer {
-    /// All texts begin with the name.
+    /// Creates a writer whose texts all start with `name`.
     pub(super) fn new(
         client: &Client,
         progress: &Progress,
@@ -75,7 +75,7 @@ impl Writer {
         self.sent
     }
 
-    /// The next message, to one conversation and the other in turn.
+    /// The next message, alternating between the two conversations.
     fn message(&mut self) -> MessageInput {
         let conversation = &self.conversations[self.next % 2];
         let text = format!("{}:{}", self.name, self.next);
@@ -87,7 +87,7 @@ impl Writer {
         if result.is_ok() {
             self.progress.acks.fetch_add(1, Ordering::Relaxed);
         }
-        let text = text_of(&message.parts).expect("what is sent is text");
+        let text = text_of(&message.parts).expect("the sent part is text");
         self.sent.push(Sent {
             conversation: message.conversation_id.clone(),
             text: text.to_owned(),
@@ -125,7 +125,10 @@ impl Writer {
         while !self.progress.is_ended() {
             self.progress.turn(1).await;
             let message = self.message();
-            let pending = stream.send(message.clone()).await.expect("a stream goes on");
+            let pending = stream
+                .send(message.clone())
+                .await
+                .expect("the stream accepts the message");
             waiting.push_back((message, pending));
             if waiting.len() == WINDOW
                 && let Some((message, pending)) = waiting.pop_front()

@@ -1,4 +1,5 @@
-//! A node comes in by the verdicts of most others, and the log has them.
+//! A node is admitted once a majority of the members approve it, and the transparency log records their
+//! approvals.
 
 use std::fs;
 
@@ -9,7 +10,7 @@ use serde_json::{Value, json};
 
 use crate::residency::report::{authority, issue, report};
 
-/// The certificate of a new node, which this authority signed.
+/// Issues a certificate for a new node from this CA and returns its path.
 async fn certified(cluster: &Cluster, authority: &Issuer<'_, KeyPair>, id: u64) -> String {
     let realm = cluster.status_of(1).await.realm;
     let uri = format!("spiffe://{realm}/site/fr/par/par1/node/{id}");
@@ -18,7 +19,7 @@ async fn certified(cluster: &Cluster, authority: &Issuer<'_, KeyPair>, id: u64) 
     path.to_str().unwrap().to_owned()
 }
 
-/// What has an operator add a node, which never runs.
+/// The operator command that adds a node. The node never runs.
 fn add(certificate: &str) -> Vec<&str> {
     let order = "cluster add --role operator --client 127.0.0.1:1 --peer 127.0.0.1:2 --certificate";
     order.split(' ').chain([certificate]).collect()
@@ -39,8 +40,8 @@ async fn a_node_comes_in_if_most_others_find_its_certificate_right() {
     let stranger = Issuer::new(CertificateParams::default(), KeyPair::generate().unwrap());
     let forged = certified(&cluster, &stranger, 4).await;
     let refused = cluster.cli_refused(&add(&forged)).await;
-    assert_not_judged(&refused, "0 of 3 nodes speak for the certificate");
-    assert_not_judged(&refused, "does not lead to an authority");
+    assert_not_judged(&refused, "0 of 3 nodes approve the certificate");
+    assert_not_judged(&refused, "does not chain to an authority");
 
     let own = authority(&cluster);
     let [fourth, fifth] = [
@@ -49,13 +50,16 @@ async fn a_node_comes_in_if_most_others_find_its_certificate_right() {
     ];
     cluster.kill(3).await;
     cluster.cli(&add(&fourth)).await;
-    // Of four nodes two are silent then.
+    // Two of the four nodes are now unresponsive.
     let refused = cluster.cli_refused(&add(&fifth)).await;
-    assert_not_judged(&refused, "2 of 4 nodes speak for the certificate, and it takes 3");
+    assert_not_judged(
+        &refused,
+        "2 of 4 nodes approve the certificate, but the required number is 3",
+    );
     let known = cluster.status_of(1).await.nodes.into_iter();
     assert_eq!(known.map(|node| node.id).collect::<Vec<_>>(), [1, 2, 3, 4]);
     cluster.restart(&[3]).await;
-    until_true("it comes in once three answer", async || {
+    until_true("the node is admitted once three members respond", async || {
         let added = cluster.eunoe(&add(&fifth)).output().await;
         added.unwrap().status.success()
     })

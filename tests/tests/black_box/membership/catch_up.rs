@@ -1,5 +1,5 @@
-//! A node that was away while the log was purged catches up by snapshot; a lost node is replaced under a new id; a
-//! node that lost its disk is refused under its old id. The Raft log stays bounded meanwhile.
+//! A node that was down during a log purge catches up by snapshot. A lost node is replaced under a new id. A
+//! node that lost its disk is refused under its old id. The Raft log stays bounded throughout.
 
 use std::fs;
 use std::sync::Arc;
@@ -12,16 +12,16 @@ use tokio::task::JoinSet;
 
 const TENANT: &str = "demo";
 const PURPOSE: &str = "support";
-/// Messages that arrive while a node is away, when `EUNOE_CATCH_UP_MESSAGES` does not say how many.
+/// Number of messages written while a node is down. `EUNOE_CATCH_UP_MESSAGES` overrides it.
 const MESSAGES_DEFAULT: usize = 20_000;
-/// Small, so that the log is purged behind the node that is away.
+/// Small, so that the log is purged past the position of the node that is down.
 const LIMITS: &str = "snapshot_log_bytes = 1048576";
-/// One segment is written and one is prepared; another one or two wait to be freed.
+/// One segment is being written, one is preallocated, and one or two more are waiting to be freed.
 const LOG_DISK_BYTES_MAX: u64 = 5 * (32 << 20);
-/// Conversations that the messages go to, enough to use every group.
+/// Number of conversations written to, enough to use every group.
 const CONVERSATIONS: usize = 16;
 const BATCH: usize = 500;
-/// Bytes of a message: with these the default makes each group's log several times as long as its limit.
+/// Message size. With the default count, each group's log grows to several times its limit.
 const TEXT_BYTES: usize = 512;
 
 #[tokio::test(flavor = "multi_thread")]
@@ -41,15 +41,15 @@ async fn a_node_catches_up_by_snapshot_and_a_lost_one_is_replaced() {
     let applied_before = applied(&cluster, 3).await;
     cluster.kill(3).await;
     written.write(&client, &conversations, messages).await;
-    until_true("the log is purged behind a node that is away", async || {
+    until_true("the log is purged past the stopped node's position", async || {
         is_purged_behind(&cluster, &applied_before).await
     })
     .await;
     cluster.restart(&[3]).await;
     wait_until_caught_up(&cluster, 3, 1).await;
     let jumped = came_by_snapshot(&cluster, 3, &applied_before).await;
-    eprintln!("{jumped} groups came by snapshot");
-    assert!(jumped > 0, "no group came by snapshot");
+    eprintln!("{jumped} groups caught up by snapshot");
+    assert!(jumped > 0, "no group caught up by snapshot");
     the_log_is_bounded(&cluster).await;
     written.is_complete_on(&cluster, 3, &conversations).await;
 
@@ -72,7 +72,7 @@ async fn a_node_catches_up_by_snapshot_and_a_lost_one_is_replaced() {
             .all(|group| group.voters == [1, 3, new] && group.learners.is_empty())
     );
 
-    // The new one bears its share: with it a majority stands without another old node.
+    // The new node counts towards the quorum: it forms a majority with one old node.
     cluster.kill(3).await;
     written.write(&client, &conversations, CONVERSATIONS).await;
     written.is_complete_on(&cluster, new, &conversations).await;
@@ -88,7 +88,7 @@ async fn a_node_that_joined_later_is_bound_to_its_disk_like_the_first_ones() {
     a_blank_disk_is_refused(&cluster, new).await;
 }
 
-/// How many messages went to each conversation.
+/// Counts the messages written to the conversations.
 #[derive(Default)]
 struct Written {
     total: usize,
@@ -99,7 +99,8 @@ impl Written {
         format!("message number {number:>TEXT_BYTES$}")
     }
 
-    /// Writes to all conversations in turn; `count` is a multiple of their number or made one.
+    /// Writes `count` messages round-robin to all conversations. `count` is rounded up to a multiple of their
+    /// number.
     async fn write(&mut self, client: &Client, conversations: &Arc<Vec<String>>, count: usize) {
         let rounds = count.div_ceil(CONVERSATIONS);
         let first = self.total;
@@ -117,13 +118,13 @@ impl Written {
                         input::text_message(&conversation, visitor.clone(), PURPOSE, Self::text(*number))
                     });
                     for result in client.append_many(messages.collect()).await {
-                        result.expect("a message is taken");
+                        result.expect("append a message");
                     }
                 }
             });
         }
         while let Some(writer) = writers.join_next().await {
-            writer.expect("a writer ends");
+            writer.expect("the writer task finishes");
         }
     }
 
@@ -134,14 +135,14 @@ impl Written {
             query.page_size = 1_000;
             let mut pages = client.list_messages(query);
             let mut texts = Vec::new();
-            while let Some(page) = pages.next_page().await.expect("a page is read") {
+            while let Some(page) = pages.next_page().await.expect("read a page") {
                 texts.extend(page.messages.iter().map(text));
             }
             let expected: Vec<String> = (index..self.total)
                 .step_by(CONVERSATIONS)
                 .map(Self::text)
                 .collect();
-            assert!(texts == expected, "node {node} has other messages");
+            assert!(texts == expected, "node {node} has different messages");
         }
     }
 }
@@ -149,7 +150,7 @@ impl Written {
 fn text(message: &Message) -> String {
     match &message.parts[0].content {
         Some(part::Content::Text(text)) => text.clone(),
-        _ => panic!("a message of this test is text"),
+        _ => panic!("expected a text part"),
     }
 }
 
@@ -170,7 +171,8 @@ pub(crate) async fn applied(cluster: &Cluster, node: u64) -> Vec<(u32, u64)> {
     data.map(|group| (group.id, group.applied)).collect()
 }
 
-/// Whether what a node needs next is gone from the logs of all others, in some group: whoever leads that can only send a snapshot.
+/// Whether, in some group, all running nodes have purged the entries that follow `applied`. That group's
+/// leader can then only send a snapshot.
 pub(crate) async fn is_purged_behind(cluster: &Cluster, applied: &[(u32, u64)]) -> bool {
     let mut gone = applied.to_vec();
     for node in cluster.alive() {
@@ -185,15 +187,16 @@ pub(crate) async fn is_purged_behind(cluster: &Cluster, applied: &[(u32, u64)]) 
 }
 
 async fn wait_until_caught_up(cluster: &Cluster, node: u64, other: u64) {
-    until_true("a node has applied what another one has", async || {
+    until_true("the node catches up with another node", async || {
         let (mine, others) = (applied(cluster, node).await, applied(cluster, other).await);
         mine.iter().zip(&others).all(|(mine, other)| mine.1 >= other.1)
     })
     .await;
 }
 
-/// Groups that came to a node by snapshot. One that took part by entries alone has purged no more than it had snapshotted by
-/// itself: it begins behind what was purged elsewhere, so its log begins with a snapshot from somebody else.
+/// Counts the groups in which a node installed a snapshot. A node that caught up by entries alone has purged
+/// no further than its own snapshots. This node restarted behind the others' purge point, so its log starts
+/// with another node's snapshot.
 pub(crate) async fn came_by_snapshot(cluster: &Cluster, node: u64, applied_before: &[(u32, u64)]) -> usize {
     let groups = cluster.status_of(node).await.groups;
     let jumped = applied_before.iter().filter(|(id, applied)| {
@@ -207,12 +210,13 @@ pub(crate) async fn came_by_snapshot(cluster: &Cluster, node: u64, applied_befor
 async fn the_log_is_bounded(cluster: &Cluster) {
     for node in cluster.alive() {
         let bytes = cluster.status_of(node).await.log_disk_bytes;
-        eprintln!("node {node}: the Raft log takes {bytes} bytes");
+        eprintln!("node {node}: the Raft log uses {bytes} bytes");
         assert!(bytes <= LOG_DISK_BYTES_MAX, "the log grows without bound");
     }
 }
 
-/// Starting a node without its data fails with an error that says why, and leaves nothing running.
+/// Asserts that starting a node without its data fails with an error that gives the cause, and leaves nothing
+/// running.
 async fn a_blank_disk_is_refused(cluster: &Cluster, node: u64) {
     let id = node.to_string();
     let mut command = cluster.eunoe(&["dev", "start-node", &id, "--timeout", "60", "--dir"]);
@@ -220,6 +224,6 @@ async fn a_blank_disk_is_refused(cluster: &Cluster, node: u64) {
     let errors = String::from_utf8_lossy(&output.stderr);
     assert!(!output.status.success(), "a blank node was started");
     let expected =
-        format!("node {node} is a member of a realm that has begun, but its data directory is empty");
+        format!("node {node} is a member of a bootstrapped realm, but its data directory is empty");
     assert!(errors.contains(&expected), "{errors}");
 }

@@ -1,5 +1,5 @@
-//! Nodes that come and go as operators want it: what would leave a cluster without a majority is refused, what was interrupted
-//! goes on, and who was removed learns of it.
+//! Membership changes by operators. A change that would leave the cluster without a majority is refused, an
+//! interrupted change can be resumed, and a removed node learns of its removal.
 
 use eunoe_client::input;
 use eunoe_tests::cluster::{Cluster, Setup};
@@ -22,7 +22,7 @@ async fn refused(cluster: &Cluster, node: &str, more: &[&str]) -> String {
     error["reason"].as_str().expect("a reason").to_owned()
 }
 
-/// The voters of all groups, which are the same.
+/// The voters, which must be the same in all groups.
 async fn voters(cluster: &Cluster, asked: u64) -> Vec<u64> {
     let groups = cluster.status_of(asked).await.groups;
     assert!(
@@ -44,7 +44,7 @@ async fn a_removal_that_the_others_could_not_do_without_is_refused_and_a_removed
     let id = talk(&client, "anna").await;
     assert_eq!(refused(&cluster, "2", &[]).await, "NO_SPARE");
     cluster.kill(3).await;
-    // Of 1 and 3 no majority would answer, whoever allows what.
+    // Nodes 1 and 3 would have no responsive majority, whatever the operator allows.
     assert_eq!(refused(&cluster, "2", &["--allow-no-spare"]).await, "NO_MAJORITY");
     assert_eq!(refused(&cluster, "3", &[]).await, "NODE_SILENT");
     assert_eq!(
@@ -54,22 +54,25 @@ async fn a_removal_that_the_others_could_not_do_without_is_refused_and_a_removed
     assert_eq!(
         voters(&cluster, 1).await,
         [1, 2, 3],
-        "a refusal changed something"
+        "a refused removal changed the voters"
     );
     for _ in 0..2 {
         assert_eq!(state(&cluster.cli(&removal("3", &["--lost"])).await), "REMOVED");
     }
     assert_eq!(voters(&cluster, 1).await, [1, 2]);
 
-    // The first time it asks the others, the second time it knows.
+    // On the first start it learns of its removal from the others. On the second it already knows.
     for _ in 0..2 {
         let (mut child, _) = cluster.start_here(3).await;
         let ended = tokio::time::timeout(PATIENCE, child.wait()).await;
-        assert_eq!(ended.expect("a removed node ends").unwrap().code(), Some(REMOVED));
+        assert_eq!(
+            ended.expect("the removed node exits").unwrap().code(),
+            Some(REMOVED)
+        );
         assert!(
             cluster
                 .log(3)
-                .contains("node 3 was removed from its cluster for good")
+                .contains("node 3 was permanently removed from its cluster")
         );
     }
     cluster.forget(3);
@@ -78,7 +81,7 @@ async fn a_removal_that_the_others_could_not_do_without_is_refused_and_a_removed
     assert_eq!(cluster.nodes(), [1, 2], "a removed node was started again");
     assert_intact(&client, &id).await;
 
-    // Of two that answer one may go; then it is the last.
+    // One of two responsive voters may be removed. The remaining one may not.
     assert_eq!(state(&cluster.cli(&removal("2", &[])).await), "REMOVED");
     assert_eq!(refused(&cluster, "1", &["--allow-no-spare"]).await, "LAST_VOTER");
     assert_intact(&cluster.client_of(1, TENANT).await, &id).await;
@@ -95,15 +98,15 @@ async fn a_removal_that_stopped_halfway_keeps_others_from_leaving_until_it_is_fi
     .await;
     let client = cluster.client(TENANT).await;
     let id = talk(&client, "anna").await;
-    // Of all nodes the one that leads the control group: another one takes over meanwhile.
+    // Remove the control group's leader, so that another node takes over during the removal.
     let leaving = until("the control group has a leader", async || {
         leader(&cluster, 1).await
     })
     .await;
     let asked = if leaving == 1 { 2 } else { 1 };
     let name = leaving.to_string();
-    let mut first = cluster.eunoe(&removal(&name, &[])).spawn().expect("eunoe starts");
-    until_true("the node is about to leave", async || {
+    let mut first = cluster.eunoe(&removal(&name, &[])).spawn().expect("start eunoe");
+    until_true("the node is marked as leaving", async || {
         let nodes = cluster.status_of(asked).await.nodes;
         let node = nodes.iter().find(|node| node.id == leaving);
         node.is_some_and(|node| node.state().as_str_name() == "NODE_STATE_LEAVING")
@@ -111,13 +114,13 @@ async fn a_removal_that_stopped_halfway_keeps_others_from_leaving_until_it_is_fi
     .await;
     let process = cluster.process(leaving);
     process.signal(Signal::STOP);
-    first.kill().await.expect("eunoe is killed");
+    first.kill().await.expect("kill eunoe");
 
     let other = cluster
         .nodes()
         .into_iter()
         .find(|node| ![leaving, asked].contains(node));
-    let other = other.expect("there are four").to_string();
+    let other = other.expect("the cluster has four nodes").to_string();
     let reason = refused(&cluster, &other, &["--allow-no-spare"]).await;
     assert_eq!(reason, "REMOVAL_UNDER_WAY");
     say(&client, &id, "anna", "still here").await.unwrap();
@@ -128,7 +131,7 @@ async fn a_removal_that_stopped_halfway_keeps_others_from_leaving_until_it_is_fi
             .eunoe(&removal(&name, &[]))
             .output()
             .await
-            .expect("eunoe runs");
+            .expect("run eunoe");
         output.status.success().then_some(output.stdout)
     })
     .await;
@@ -159,18 +162,18 @@ async fn the_root_is_replaced_on_demand_and_once() {
         (&rotated[0]["replaced"], &rotated[0]["current"]),
         (&before.into(), &true.into())
     );
-    // One epoch for the root, and some for the pages below it.
+    // One epoch replaces the root, and further epochs replace the pages below it.
     assert_eq!(rotated[0]["pages_left"], 0);
     let epoch = rotated[0]["epoch"].as_u64().unwrap();
     assert!(epoch > before + 1);
     let named = before.to_string();
     for _ in 0..2 {
         let again = cluster.cli(&[&rotate[..], &["--epoch", &named]].concat()).await;
-        assert_eq!(again[0]["epoch"], epoch, "it was replaced twice");
+        assert_eq!(again[0]["epoch"], epoch, "the root was replaced twice");
     }
-    // Of the old root no vault keeps a share.
+    // No vault keeps a share of the old root.
     for node in cluster.nodes() {
-        until_true("a vault keeps the new share only", async || {
+        until_true("the vault holds only the new share", async || {
             let slots = crate::faults::steps::list(&cluster.node_dir(node).join("vault"));
             slots.iter().all(|slot| slot.epoch == epoch) && slots.len() == 1
         })

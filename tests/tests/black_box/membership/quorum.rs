@@ -1,4 +1,5 @@
-//! Most voters are gone under load, and come back as docs/operations/members.md says under "The quorum is lost".
+//! A majority of voters is lost under load, and recovered as described in docs/operations/members.md under
+//! "The quorum is lost".
 
 use std::fs;
 
@@ -16,12 +17,12 @@ use crate::faults::partition::{impatient, until_it_holds_no_keys};
 use crate::load::{Load, Progress};
 use crate::security::bad_calls::caller::{Address, Caller, Http, Identity};
 
-/// The node of three that is left.
+/// The one node of three that keeps running.
 const LEFT: u64 = 1;
-/// Acknowledged messages that show that the cluster works.
+/// Number of acknowledged messages that count as evidence of progress.
 const ADVANCE: u64 = 1_000;
 
-/// Calls to one node without the SDK, which asks again until its time is over.
+/// A raw gRPC client for one node. The SDK would retry until its timeout.
 fn calls_to(cluster: &Cluster, node: u64) -> ChatServiceClient<Http> {
     let tls = cluster.dir().join("tls");
     let platform = Caller {
@@ -35,15 +36,17 @@ fn calls_to(cluster: &Cluster, node: u64) -> ChatServiceClient<Http> {
     ChatServiceClient::with_origin(platform.connect(&to), Uri::from_static("https://localhost"))
 }
 
-/// What a call is refused with.
+/// The error that a call fails with.
 async fn refusal<T>(call: impl Future<Output = Result<Response<T>, Status>>) -> ClientError {
     let answered = tokio::time::timeout(PATIENCE, call).await;
-    let refused = answered.expect("a node answers").err();
-    refused.expect("a node alone reads and writes nothing").into()
+    let refused = answered.expect("the node responds").err();
+    refused
+        .expect("an isolated node serves no reads or writes")
+        .into()
 }
 
-/// The node that is left reads nothing, acknowledges nothing, and says why, first with its keys and then without them.
-/// Returns how it refused the message while it had them.
+/// Asserts that the remaining node rejects reads and writes with the right reasons, first while it has its
+/// keys and then without them. Returns the error of the write made while it had them.
 async fn refuses(cluster: &Cluster, progress: &Progress, message: &MessageInput) -> ClientError {
     let mut node = calls_to(cluster, LEFT);
     let id = &message.conversation_id;
@@ -59,7 +62,7 @@ async fn refuses(cluster: &Cluster, progress: &Progress, message: &MessageInput)
     };
     let unread = refusal(node.list_messages(read.clone())).await;
     assert_eq!(unread.reason, "NO_QUORUM", "{unread}");
-    // What a majority had before the others were gone is acknowledged by now.
+    // By now, everything that a majority stored before the kills has been acknowledged.
     let acks = progress.acks();
     let unwritten = refusal(node.append_message(write.clone())).await;
     let is_named = matches!(&*unwritten.reason, "NO_LEADER" | "OUTCOME_UNKNOWN");
@@ -73,7 +76,7 @@ async fn refuses(cluster: &Cluster, progress: &Progress, message: &MessageInput)
     for refused in sealed {
         assert_eq!(refused.reason, "NODE_SEALED", "{refused}");
     }
-    assert_eq!(progress.acks(), acks, "a node alone acknowledged something");
+    assert_eq!(progress.acks(), acks, "an isolated node acknowledged a message");
     unwritten
 }
 
@@ -85,8 +88,8 @@ async fn a_node_alone_acknowledges_nothing_and_with_the_others_back_nothing_ackn
     let client = cluster.client(TENANT).await;
     let anna = talk(&client, "anna").await;
     let message = MessageInput {
-        request_id: "anybody".to_owned(),
-        ..input::text_message(&anna, visitor("anna"), PURPOSE, "Is anybody there?")
+        request_id: "anyone".to_owned(),
+        ..input::text_message(&anna, visitor("anna"), PURPOSE, "Is anyone there?")
     };
     let load = Load::begin(&client).await;
     let progress = load.progress();
@@ -96,17 +99,17 @@ async fn a_node_alone_acknowledges_nothing_and_with_the_others_back_nothing_ackn
     }
     let refused = refuses(&cluster, &progress, &message).await;
 
-    // On their own disks, in any order; two of three are enough.
+    // Restart the nodes on their own disks, in any order. Two of three are enough.
     for node in [3, 2] {
         cluster.restart(&[node]).await;
         progress.advance(ADVANCE).await;
     }
     load.end_and_check(&cluster).await;
-    // Whoever was refused asks again, and has said it once.
+    // The rejected client retries, and its message is stored once.
     let ack = client.append(message).await.unwrap();
     assert!(
         refused.outcome == Outcome::Unknown || !ack.replayed,
-        "a message is stored that was refused without effect"
+        "a message was stored although it was rejected as having no effect"
     );
     assert_eq!(ack.seq, MESSAGES + 1);
     assert_eq!(shown(&client, &anna).await.0.len() as u64, MESSAGES + 1);

@@ -1,4 +1,4 @@
-//! The page about installing, word for word.
+//! Runs the installation guide verbatim.
 
 use std::path::Path;
 
@@ -14,7 +14,7 @@ async fn three_machines_are_installed_extended_and_upgraded_as_the_page_says() {
         .kill_on_drop(true)
         .output()
         .await;
-    let output = output.expect("the script runs");
+    let output = output.expect("run the script");
     let (said, errors) = (
         String::from_utf8_lossy(&output.stdout),
         String::from_utf8_lossy(&output.stderr),

@@ -1,4 +1,4 @@
-//! A node alone; a node that is asked to end; a node that is asked for too much.
+//! A single node: running without peers, shutting down on request, and enforcing its limits.
 
 use std::fs;
 
@@ -68,7 +68,7 @@ async fn a_node_that_is_asked_to_end_hands_over_its_groups_and_exits_with_0() {
 
         process.signal(Signal::TERM);
         let ended = tokio::time::timeout(PATIENCE, child.wait()).await;
-        let status = ended.expect("a node ends when it is asked to").unwrap();
+        let status = ended.expect("the node exits after SIGTERM").unwrap();
         assert_eq!(status.code(), Some(0), "{status}");
         let other = cluster.alive()[0];
         let groups = cluster.status_of(other).await.groups;
@@ -85,7 +85,7 @@ async fn a_node_that_is_asked_to_end_hands_over_its_groups_and_exits_with_0() {
     load.end_and_check(&cluster).await;
 }
 
-/// Groups that the node leads, as it sees it; none while it does not answer.
+/// The groups that the node reports that it leads. Empty while it does not respond.
 async fn leads(cluster: &Cluster, node: u64) -> Vec<u32> {
     let operator = connect(cluster.context("operator", "", Some(node))).await;
     let Ok(status) = operator.cluster().status().await else {
@@ -103,7 +103,7 @@ async fn a_node_that_knows_no_majority_is_not_ready_until_it_does() {
     for node in [2, 3] {
         cluster.kill(node).await;
     }
-    let why = until("a node alone is not ready", async || {
+    let why = until("the isolated node is not ready", async || {
         let (ready, why) = cluster.readiness(1).await;
         (!ready).then_some(why)
     })
@@ -116,21 +116,21 @@ async fn a_node_that_knows_no_majority_is_not_ready_until_it_does() {
             .any(|line| line.starts_with("eunoe_serving") && line.ends_with(" 0"))
     );
     cluster.restart(&[2, 3]).await;
-    until_true("it is ready again", async || cluster.readiness(1).await.0).await;
+    until_true("the node is ready again", async || cluster.readiness(1).await.0).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make test-all"]
 async fn a_node_that_starts_alone_calls_no_share_lost_and_nobody_who_is_gone_a_leader() {
     let cluster = Cluster::start().await;
-    // What it led it hands over, so that it knows others as leaders.
+    // A graceful shutdown transfers leadership, so the node last knew the others as leaders.
     cluster.terminate(1).await;
     for node in [2, 3] {
         cluster.kill(node).await;
     }
     let (_alone, _) = cluster.start_here(1).await;
     let operator = cluster.operator_of(1).await;
-    let status = until("it has applied again what it knew", async || {
+    let status = until("the node has replayed its Raft log", async || {
         let status = operator.cluster().status().await.ok()?;
         (status.nodes.len() == 3 && status.root.is_some()).then_some(status)
     })
@@ -148,12 +148,14 @@ async fn a_node_that_starts_alone_calls_no_share_lost_and_nobody_who_is_gone_a_l
     );
 }
 
-/// A tail from the first message on, once that came.
+/// Opens a tail from the first message and waits for that message.
 async fn tail(client: &Client, conversation: &str) -> Result<Tail, ClientError> {
     let name = input::by_id(conversation);
     let mut tail = client.tail(name, PURPOSE, TailStart::AfterSeq(0)).await?;
     let first = tokio::time::timeout(PATIENCE, tail.next()).await;
-    first.expect("a tail tells").expect("it goes on")?;
+    first
+        .expect("the tail yields an event")
+        .expect("the tail stays open")?;
     Ok(tail)
 }
 
@@ -174,7 +176,7 @@ async fn a_caller_has_so_many_tails_and_gives_their_places_back() {
         open.push(tail(&patient, &conversation).await.unwrap());
     }
     let mut context = cluster.context("platform", TENANT, Some(1));
-    // Shorter than the server asks to wait: the refusal is returned rather than waited out.
+    // Shorter than the server's retry delay, so the client returns the error instead of waiting.
     context.timeouts.call = std::time::Duration::from_millis(250);
     let impatient = connect(context).await;
     let refusal = tail(&impatient, &conversation).await.err().unwrap();
@@ -186,7 +188,7 @@ async fn a_caller_has_so_many_tails_and_gives_their_places_back() {
         matches!(refusal.retry, Retry::AfterMs(ms) if ms > 0),
         "{refusal:?}"
     );
-    // Another tenant's places are its own: it is told that there is no such conversation, and not that there is no place.
+    // Each tenant has its own limit: the error is about the missing conversation, not about the tail limit.
     let other = cluster.client_of(1, "other").await;
     assert_ne!(
         tail(&other, &conversation).await.err().unwrap().reason,
@@ -206,7 +208,7 @@ async fn more_than_the_quota_is_refused_with_a_time_to_come_back() {
     .await;
     let conversation = create(&cluster).await;
     let mut context = cluster.context("platform", TENANT, Some(1));
-    // Shorter than the server asks to wait: the refusal is returned rather than waited out.
+    // Shorter than the server's retry delay, so the client returns the error instead of waiting.
     context.timeouts.call = std::time::Duration::from_millis(250);
     let impatient = connect(context).await;
     let refusal = until("the quota is used up", async || {
@@ -220,7 +222,7 @@ async fn more_than_the_quota_is_refused_with_a_time_to_come_back() {
         matches!(refusal.retry, Retry::AfterMs(ms) if ms > 0),
         "{refusal:?}"
     );
-    // Another tenant is not concerned, and whoever waits as long as he is told gets through.
+    // Other tenants are unaffected, and a client that waits for the retry delay succeeds.
     let other = cluster.client_of(1, "other").await;
     let visitor = input::participant(ParticipantKind::Visitor, "visitor/1");
     let request = input::support("talk", visitor, PURPOSE);
@@ -235,7 +237,8 @@ async fn more_than_the_quota_is_refused_with_a_time_to_come_back() {
     }
 }
 
-/// It would have forgotten what it acknowledged, and three such nodes would found another cluster of the same name.
+/// Such a node would have forgotten what it acknowledged, and three of them would bootstrap a second cluster
+/// with the same name.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make test-all"]
 async fn a_node_that_lost_its_log_does_not_start() {
@@ -244,16 +247,17 @@ async fn a_node_that_lost_its_log_does_not_start() {
     cluster.kill(2).await;
     let (log, aside) = (cluster.data_dir(2).join("log"), cluster.data_dir(2).join("aside"));
     fs::rename(&log, &aside).unwrap();
-    // As somebody leaves it who makes space at night, and as it is without its volume.
+    // An empty directory, as after an operator deletes the files to free space, then a missing one, as
+    // without its volume.
     for is_there in [true, false] {
         if is_there {
             fs::create_dir(&log).unwrap();
         }
         let (mut child, _process) = cluster.start_here(2).await;
         let ended = tokio::time::timeout(PATIENCE, child.wait()).await;
-        assert!(!ended.expect("it ends").unwrap().success());
+        assert!(!ended.expect("the node exits").unwrap().success());
         assert!(
-            cluster.log(2).contains("this node ran before"),
+            cluster.log(2).contains("this node has run before"),
             "{}",
             cluster.log(2)
         );

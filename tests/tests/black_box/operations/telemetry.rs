@@ -1,5 +1,5 @@
-//! What nodes say about themselves: a client's trace goes through the nodes that served it, metrics arrive at a
-//! collector and at Prometheus, all of them as documented; and a collector that is gone stalls nothing.
+//! Node telemetry. A client's trace spans the nodes that served it. Metrics reach a collector and Prometheus,
+//! and all match the documentation. An unavailable collector stalls nothing.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -31,7 +31,7 @@ async fn append(client: &Client, conversation: &str) {
     client.append(message).await.unwrap();
 }
 
-/// A trace id for a node, which its client makes up.
+/// The client-chosen trace id for calls through a node.
 fn trace_id(node: u64) -> String {
     format!("0af7651916cd43dd8448eb211c8031{node:02x}")
 }
@@ -87,14 +87,14 @@ async fn traces_cross_nodes_and_metrics_are_as_documented() {
     the_error_is_traced(&collector, error.code).await;
     assert!(
         collector.trace(quiet).is_empty(),
-        "a trace that its caller does not keep"
+        "a trace was exported although its caller did not sample it"
     );
     assert!(
         collector
             .spans()
             .iter()
             .all(|sent| hex(&sent.span.trace_id).starts_with("0af765")),
-        "a trace that nobody asked for"
+        "a trace was exported although no caller requested it"
     );
 
     for node in cluster.nodes() {
@@ -105,7 +105,7 @@ async fn traces_cross_nodes_and_metrics_are_as_documented() {
     cluster.stop().await;
 }
 
-/// The spans of an append through `node`; whether another node led.
+/// Checks the spans of an append through `node`. Returns whether another node was the leader.
 async fn the_trace_is_whole(collector: &Collector, node: u64) -> bool {
     let id = trace_id(node);
     let find = |spans: &[SentSpan], name: &str| spans.iter().find(|sent| sent.span.name == name).cloned();
@@ -132,7 +132,8 @@ async fn the_trace_is_whole(collector: &Collector, node: u64) -> bool {
             .iter()
             .all(|sent| sent.span.events.is_empty() && sent.span.trace_state.is_empty())
     );
-    // The forwarded span ends before the one that waits for it, but comes from another node.
+    // The forwarded span ends before the span that waits for it, but is exported by another node and may
+    // arrive later.
     let leads = leader_of_traced_group(collector, &propose).await;
     let Some(leader) = leads.filter(|leader| *leader != node.to_string()) else {
         return false;
@@ -146,7 +147,7 @@ async fn the_trace_is_whole(collector: &Collector, node: u64) -> bool {
     true
 }
 
-/// The node that the other nodes' appends to the same group were forwarded to.
+/// The node to which the other nodes forwarded their appends for the same group.
 async fn leader_of_traced_group(collector: &Collector, propose: &SentSpan) -> Option<String> {
     let group = text(&propose.span.attributes);
     until("some append was forwarded to the leader", async || {
@@ -179,7 +180,7 @@ async fn the_error_is_traced(collector: &Collector, code: ErrorCode) {
     .await;
 }
 
-/// A row of the documentation.
+/// A row of the metrics documentation.
 struct Documented {
     name: String,
     kind: String,
@@ -206,13 +207,14 @@ fn documented() -> Vec<Documented> {
             }
         })
         .collect();
-    assert!(rows.len() > 20, "the table is not read");
+    assert!(rows.len() > 20, "failed to parse the metrics table");
     rows
 }
 
-/// A collector that loses nothing is told of no lost span, where nobody is erased no fence takes time, a sound state
-/// breaks no rule, good files are read, nobody puts a vault back, all nodes sign the transparency log, it makes receipts, no
-/// address has too many connections, no law ends, and where backups have no destination nothing is missing there.
+/// Metrics that are absent in this test because their events do not occur: no span is dropped, no erasure is
+/// fenced, no invariant is violated, no reload fails, no vault is rolled back, no cosignature is missed, no
+/// receipt is incomplete, no address exceeds its connection limit, no legal basis of the placement expires,
+/// and there is no backup destination to export to.
 const ONLY_IF_IT_HAPPENS: [&str; 10] = [
     "eunoe_key_trees_exported",
     "eunoe_invariant_violations_total",
@@ -225,7 +227,7 @@ const ONLY_IF_IT_HAPPENS: [&str; 10] = [
     "eunoe_telemetry_spans_dropped_total",
     "eunoe_fence_duration_seconds",
 ];
-/// What only some node has: who leads, who refused.
+/// Metrics that only some nodes have, such as a leader or a node that refused a call.
 const ONLY_ON_SOME: [&str; 3] = [
     "eunoe_group_follower_lag_entries",
     "eunoe_refusals_total",
@@ -314,7 +316,7 @@ async fn a_collector_that_is_gone_stalls_nothing() {
     append(&client, &conversation).await;
     until_true("a span arrives", async || !collector.spans().is_empty()).await;
     collector.stop();
-    until_true("lost spans are counted, and appends go on", async || {
+    until_true("dropped spans are counted while appends continue", async || {
         append(&client, &conversation).await;
         let families = exposition::parse(&cluster.metrics(1).await).unwrap();
         let dropped = families.get("eunoe_telemetry_spans_dropped_total");
@@ -323,7 +325,7 @@ async fn a_collector_that_is_gone_stalls_nothing() {
     .await;
     cluster.terminate(1).await;
     assert!(
-        cluster.log(1).contains("the node ends"),
-        "it ends as it was asked to"
+        cluster.log(1).contains("the node is shutting down"),
+        "the node did not shut down gracefully"
     );
 }

@@ -1,4 +1,4 @@
-//! Nodes of a release take the place of those of the one before, one after the other, while people write.
+//! A rolling upgrade from the previous release, under write load.
 
 use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
@@ -11,10 +11,11 @@ use eunoe_tests::wait::until_true;
 use crate::erasure::{TENANT, assert_erased, assert_intact, by_all, erase, subject, talk};
 use crate::load::Load;
 
-/// The `eunoed` of the release before. `scripts/upgrade.sh` builds it; without one all nodes are of this release, and only restarted.
+/// The variable that names the previous release's `eunoed`, which `scripts/upgrade.sh` builds. If it is
+/// unset, all nodes run this release and are only restarted.
 const BEFORE: &str = "EUNOE_BEFORE";
 
-/// Has what nodes run be this program from their next start on.
+/// Repoints the symlink, so that nodes run `program` from their next start.
 pub(crate) fn run_from_now_on(link: &Path, program: &Path) {
     let next = link.with_extension("next");
     symlink(program, &next).unwrap();
@@ -37,7 +38,7 @@ async fn nodes_of_the_next_release_take_over_under_load_and_then_its_commands_ar
     let client = cluster.client(TENANT).await;
     let (anna, bert) = (talk(&client, "anna").await, talk(&client, "bert").await);
     let erased = erase(&client, subject("anna", true)).await;
-    // What later replicas must still be able to apply.
+    // Commands that replicas of the new release must still be able to apply.
     let other = erase(&client, subject("bert", false)).await;
     client.erasures().cancel(&other.id).await.unwrap();
     by_all(&client, &erased.id).await;

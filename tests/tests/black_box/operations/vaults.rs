@@ -1,12 +1,12 @@
-//! Nodes whose vaults are of different kinds: a file, a token, a server. They share a root, destroy, and start cold.
-//! And nodes that lost their vaults, replaced as the page about vaults says.
+//! Nodes with different kinds of vault (file, PKCS#11 token, key server) share a root, destroy keys and start
+//! cold. Nodes that lose their vaults are replaced as the vault documentation describes.
 
-#[expect(dead_code, reason = "the suite of the vaults themselves uses all of it")]
+#[expect(dead_code, reason = "the vault crate's own tests use all of it")]
 #[path = "../../../../crates/vault/tests/it/openbao.rs"]
 mod openbao;
 #[path = "../../../../crates/vault/tests/it/own_process.rs"]
 mod own_process;
-#[expect(dead_code, reason = "the suite of the vaults themselves uses all of it")]
+#[expect(dead_code, reason = "the vault crate's own tests use all of it")]
 #[path = "../../../../crates/vault/tests/it/softhsm.rs"]
 mod softhsm;
 
@@ -25,11 +25,11 @@ use crate::load::Load;
 use openbao::OpenBao;
 use softhsm::Token;
 
-/// The node with a token.
+/// The node that uses a PKCS#11 token.
 const TOKEN: u64 = 2;
-/// The one with a server, whose policy is for this node.
+/// The node that uses a key server. The server's policy is written for this node id.
 const SERVER: u64 = 1;
-/// Messages a second, so that new nodes have little to catch up with.
+/// Messages per second. The rate is low, so that new nodes have little to catch up on.
 const PACE: u64 = 200;
 
 #[tokio::test(flavor = "multi_thread")]
@@ -58,7 +58,7 @@ async fn a_cluster_with_vaults_of_all_kinds_destroys_starts_cold_and_survives_th
     assert_eq!(
         server.keys().len(),
         1,
-        "the server has the key of the current share alone"
+        "the key server should hold only the key of the current share"
     );
 
     let nodes = cluster.nodes();
@@ -70,10 +70,10 @@ async fn a_cluster_with_vaults_of_all_kinds_destroys_starts_cold_and_survives_th
         assert_intact(&of_node, &bert).await;
     }
 
-    // The shares of the two others are enough, for a node that starts as well.
+    // The shares of the other two nodes are enough, even for a node that is starting.
     server.kill();
     cluster.kill(TOKEN).await;
-    // One vault alone could not unseal the cluster, so it is not sealed.
+    // Sealing is refused, because one vault alone could not unseal the cluster.
     let refused = cluster
         .cli_refused(&["cluster", "seal", "--role", "operator"])
         .await;
@@ -107,22 +107,24 @@ fn of_server(server: &OpenBao) -> String {
     )
 }
 
-/// How many more vaults may be lost, by the command that the page begins with; none if too few give their shares.
+/// How many more vault losses the cluster tolerates, from the first command in the documented procedure.
+/// `None` if too few vaults provide their shares.
 async fn losses_left(cluster: &Cluster) -> Option<u64> {
     let status = cluster.cli(&["cluster", "status", "--role", "operator"]).await;
     status[0]["root"]["losses_left"].as_u64()
 }
 
-/// A node that lost its vault ends when it is started, and makes no empty one in silence.
+/// Asserts that a node that lost its vault exits at start-up instead of creating an empty vault unnoticed.
 async fn assert_does_not_start(cluster: &Cluster, node: u64) {
     let (mut child, _process) = cluster.start_here(node).await;
     let ended = tokio::time::timeout(PATIENCE, child.wait()).await;
-    assert!(!ended.expect("it ends").unwrap().success());
+    assert!(!ended.expect("the node exits").unwrap().success());
     let log = cluster.log(node);
     assert!(log.contains("there is no vault at"), "{log}");
 }
 
-/// A node that lost its vault cannot say that it destroyed its share: it is not removed as one that works, and stays as it was.
+/// Asserts that a graceful removal is refused and changes nothing, because a node that lost its vault cannot
+/// attest that it destroyed its share.
 async fn assert_does_not_leave(cluster: &Cluster, id: &str) {
     let removal = ["cluster", "remove", id, "--role", "operator"];
     let refused = cluster.cli_refused(&removal).await;
@@ -136,8 +138,8 @@ async fn assert_does_not_leave(cluster: &Cluster, id: &str) {
     assert!(node.is_some_and(|node| node.state() == NodeState::Voter));
 }
 
-/// Deletes vaults of nodes that run, and does what docs/operations/vaults.md says under "A vault is lost", while people
-/// write. So many more may be lost then, as the page's first step shows it.
+/// Deletes the vaults of running nodes and follows "A vault is lost" in docs/operations/vaults.md, under
+/// write load. `left` is the number of further tolerated losses that the procedure's first step must show.
 async fn lose_and_replace(lost: &[u64], left: Option<u64>) {
     let mut cluster = start(PATIENT).await;
     until_shared_among(&cluster, &[1, 2, 3]).await;
@@ -157,7 +159,7 @@ async fn lose_and_replace(lost: &[u64], left: Option<u64>) {
         cluster.add_node().await;
     }
     for node in lost {
-        until_true("enough vaults give their shares", async || {
+        until_true("enough vaults provide their shares", async || {
             losses_left(&cluster).await.is_some()
         })
         .await;
@@ -170,20 +172,23 @@ async fn lose_and_replace(lost: &[u64], left: Option<u64>) {
         assert_eq!(removed[0]["state"], "REMOVED", "{removed:?}");
         cluster.forget(*node);
     }
-    until_true("a vault may be lost again", async || {
+    until_true("the cluster tolerates a vault loss again", async || {
         losses_left(&cluster).await > Some(0)
     })
     .await;
     progress.advance(PACE).await;
     let kept = load.end_and_check(&cluster).await;
 
-    // Now nodes may restart. With no root in any memory it takes the vaults to read all that again.
+    // Restarting is safe now. With the root in no node's memory, reading the data back requires the vaults.
     let nodes = cluster.nodes();
     cluster.kill_all().await;
     cluster.restart(&nodes).await;
     for node in nodes {
         let of_node = cluster.client_of(node, TENANT).await;
-        assert!(kept.is_there(&of_node).await, "node {node} has other messages");
+        assert!(
+            kept.is_there(&of_node).await,
+            "node {node} has different messages"
+        );
     }
     let client = cluster.client(TENANT).await;
     let anna = talk(&client, "anna").await;
@@ -196,7 +201,8 @@ async fn a_node_whose_vault_is_lost_is_replaced_as_the_page_says_and_nothing_is_
     lose_and_replace(&[3], Some(0)).await;
 }
 
-/// The one vault that is left opens nothing: until the new nodes have shares, the root is in memories alone.
+/// The one remaining vault cannot reconstruct the root. Until the new nodes have shares, the root exists only
+/// in memory.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make test-all"]
 async fn two_lost_vaults_of_three_are_made_up_for_as_the_page_says_and_nothing_is_missing() {

@@ -1,4 +1,5 @@
-//! How soon nodes answer each other shows who cannot be where he claims, and who is not shown to be near.
+//! Round-trip times between nodes reveal a node that cannot be at its claimed location, or that is not proven
+//! to be within the distance limit.
 
 use std::fs;
 use std::time::Duration;
@@ -11,15 +12,15 @@ use serde_json::Value;
 use super::suspension::{order, until_dark};
 use crate::erasure::{SHORT_LEASE, TENANT, assert_intact, talk, until_shared_among};
 
-/// The last one claims to be 9,000 km from the others: light needs 60 ms for the way there and back.
+/// The last site claims to be 9,000 km from the others, a round trip of 60 ms at the speed of light.
 const SITES: &[&str] = &["de/fra/fra1", "de/fra/fra2", "re/run/run1"];
 const FRANKFURT: &str = "50.110,8.682";
 const NEARBY: &str = "50.120,8.740";
 const REUNION: &str = "-20.882,55.450";
-/// An answer within 20 ms comes from no farther away.
+/// A round trip within 20 ms proves a distance of at most this many km.
 const WITHIN: [&str; 2] = ["--within", "3000"];
 
-/// Says which nodes stand there.
+/// Records a site's coordinates and returns the nodes located there.
 async fn record(cluster: &Cluster, site: &str, at: &str) -> Value {
     let evidence = cluster.dir().join("site-record.txt");
     fs::write(&evidence, "signed by two people").unwrap();
@@ -31,12 +32,13 @@ async fn record(cluster: &Cluster, site: &str, at: &str) -> Value {
     recorded[0]["nodes"].clone()
 }
 
-/// Gets a report, and the arguments that check it.
+/// Fetches a residency report and returns the arguments that verify it.
 pub(crate) async fn report(cluster: &Cluster) -> [String; 5] {
     let [policy, report] = ["policy", "places.eunoe-residency"].map(|name| cluster.dir().join(name));
     let [policy, file] = [&policy, &report].map(|path| path.to_str().unwrap());
-    // A policy names the nodes that spoke until then, which a cluster that begins has more of every moment.
-    until_true("a report is made for the policy of now", async || {
+    // A policy lists the nodes that have attested so far, and that list keeps growing while a cluster starts
+    // up.
+    until_true("the policy is unchanged while a report is fetched", async || {
         cluster.cli(&["audit", "policy", "-o", policy]).await;
         cluster.cli(&["residency", "report", "-o", file]).await;
         let known = fs::read(policy).unwrap();
@@ -47,7 +49,7 @@ pub(crate) async fn report(cluster: &Cluster) -> [String; 5] {
     ["verify", "residency", file, "--policy", policy].map(str::to_owned)
 }
 
-/// What the report says of distances.
+/// The distances in the report.
 async fn distances(cluster: &Cluster) -> Vec<Value> {
     let verify = report(cluster).await;
     let verify = verify.each_ref().map(String::as_str);
@@ -55,7 +57,7 @@ async fn distances(cluster: &Cluster) -> Vec<Value> {
     said["distances"].as_array().unwrap().clone()
 }
 
-/// Why the report does not show that all nodes are near each other.
+/// The reason why the report does not prove that all nodes are within the distance limit.
 async fn refusal(cluster: &Cluster) -> String {
     let verify = report(cluster).await;
     let verify = verify.each_ref().map(String::as_str);
@@ -81,18 +83,18 @@ async fn r1_and_r3_an_answer_convicts_a_false_claim_and_a_node_that_moves_away_i
     }
     let nobody = record(&cluster, "de/fra/frq1", FRANKFURT).await;
     assert_eq!(nobody, serde_json::json!([]));
-    until_true("node 3 is found out by both others", async || {
+    until_true("both other nodes disprove the location of node 3", async || {
         let known = distances(&cluster).await;
         let of_it = known.iter().filter(|one| one["node"] == 3);
         of_it.filter(|one| one["too_near"] == true).count() == 2
     })
     .await;
     let convicted = refusal(&cluster).await;
-    assert!(convicted.contains("sooner than light"), "{convicted}");
+    assert!(convicted.contains("faster than light travels"), "{convicted}");
 
-    // It was the record that was wrong.
+    // Correct the site record.
     record(&cluster, SITES[2], NEARBY).await;
-    until_true("all are near each other", async || {
+    until_true("all nodes are within the distance limit", async || {
         let known = distances(&cluster).await;
         let is_near = |one: &Value| {
             let data_km = one["data_within_km"].as_u64();
@@ -108,7 +110,7 @@ async fn r1_and_r3_an_answer_convicts_a_false_claim_and_a_node_that_moves_away_i
     cluster.cli(&[&verify[..], &WITHIN].concat()).await;
 
     cluster.move_away(2, Duration::from_millis(30));
-    // Nodes measure again when a record changes, and every ten minutes.
+    // Nodes probe latency again when a record changes, and every ten minutes.
     record(&cluster, SITES[2], FRANKFURT).await;
     until_true("node 2 is far from both others", async || {
         let known = distances(&cluster).await;
@@ -119,7 +121,7 @@ async fn r1_and_r3_an_answer_convicts_a_false_claim_and_a_node_that_moves_away_i
     let moved = refusal(&cluster).await;
     assert!(moved.contains("node 2 is within 3000 km"), "{moved}");
 
-    // That is for an operator to judge. Without the node the others are near each other.
+    // The operator decides what to do. With the node suspended, the others are within the limit.
     order(&cluster, &["suspend", "--reason", "no-evidence"], 2).await;
     until_dark(&cluster, 1, 2, true).await;
     until_shared_among(&cluster, &[1, 3]).await;
@@ -128,7 +130,7 @@ async fn r1_and_r3_an_answer_convicts_a_false_claim_and_a_node_that_moves_away_i
     cluster.cli(&[&verify[..], &WITHIN].concat()).await;
 }
 
-/// Where an operator wants it, a node that moves away is found out and put out of service without anybody's doing.
+/// If the operator sets a distance limit, a node that moves away is detected and suspended automatically.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make test-all"]
 async fn r3_a_node_that_moves_away_is_suspended_after_three_looks_and_back_when_it_is() {
@@ -147,12 +149,12 @@ async fn r3_a_node_that_moves_away_is_suspended_after_three_looks_and_back_when_
         record(&cluster, site, at).await;
     }
     let limit = ["cluster", "within", WITHIN[1], "--role", "operator"];
-    until_true("all nodes know the version that has it", async || {
+    until_true("the cluster version supports distance limits", async || {
         cluster.status_of(1).await.cluster_version > 1
     })
     .await;
     cluster.cli(&limit).await;
-    until_true("all are near each other", async || {
+    until_true("all distances are measured", async || {
         distances(&cluster).await.len() == 6
     })
     .await;
@@ -173,9 +175,10 @@ async fn r3_a_node_that_moves_away_is_suspended_after_three_looks_and_back_when_
     assert_eq!(refused["reason"], "TOO_FAR", "{refused}");
 
     cluster.move_away(2, Duration::ZERO);
-    until_true("it is admitted where it is near again", async || {
-        cluster.eunoe(&admit).status().await.unwrap().success()
-    })
+    until_true(
+        "the node is admitted once it is within the limit again",
+        async || cluster.eunoe(&admit).status().await.unwrap().success(),
+    )
     .await;
     until_shared_among(&cluster, &[1, 2, 3]).await;
     assert_intact(&cluster.client_of(2, TENANT).await, &anna).await;

@@ -1,4 +1,5 @@
-//! A node outside the placement policy does not start, does not join and gets no byte; it says which rule stopped it.
+//! A node that violates the placement policy does not start, does not join and receives no data. It reports
+//! the rule that it violates.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -9,30 +10,30 @@ use eunoe_tests::wait::until;
 use serde_json::Value;
 use tokio::process::Command;
 
-/// Sites that policy EU27 refuses, and what is said of each.
+/// Sites that policy EU27 refuses, each with the expected message.
 const OUTSIDE: &[(&str, &str)] = &[
     (
         "ch/zrh/zrh1",
-        "country CH) is not allowed by placement policy EU27: the country is outside (rule COUNTRY_OUTSIDE)",
+        "country CH) is not allowed by placement policy EU27: the country is outside the permitted area (rule COUNTRY_OUTSIDE)",
     ),
     (
         "gb/lon/lon1",
-        "country GB) is not allowed by placement policy EU27: the country is outside since 2021-01-01 (rule NO_LONGER)",
+        "country GB) is not allowed by placement policy EU27: the country has been outside the permitted area since 2021-01-01 (rule NO_LONGER)",
     ),
     (
         "us/iad/iad1",
-        "country US) is not allowed by placement policy EU27: the country is outside (rule COUNTRY_OUTSIDE)",
+        "country US) is not allowed by placement policy EU27: the country is outside the permitted area (rule COUNTRY_OUTSIDE)",
     ),
     (
         "no/osl/osl1",
-        "country NO) is not allowed by placement policy EU27: the country is outside (rule COUNTRY_OUTSIDE)",
+        "country NO) is not allowed by placement policy EU27: the country is outside the permitted area (rule COUNTRY_OUTSIDE)",
     ),
     (
         "de/eu-central-2/az1",
-        "the region that it names is in CH (rule REGION_ELSEWHERE)",
+        "the cloud region in its name is in CH (rule REGION_ELSEWHERE)",
     ),
 ];
-/// A region's name is no site.
+/// A region name is not a valid site.
 const REGION: &str = "eu-central-2";
 
 #[tokio::test(flavor = "multi_thread")]
@@ -71,9 +72,9 @@ async fn a_cluster_of_eu27_refuses_what_is_outside_and_takes_its_territories() {
     assert_eq!(joined, id + 1);
     let status = cluster.status_of(1).await;
     let ids: Vec<_> = status.nodes.iter().map(|node| node.id).collect();
-    assert_eq!(ids, [1, 2, id + 1], "of those refused none is known");
+    assert_eq!(ids, [1, 2, id + 1], "a refused node is a member");
 
-    // The one in Norway.
+    // The node in Norway.
     who_allows_itself_more_gets_no_byte(&cluster, 6).await;
 }
 
@@ -97,7 +98,8 @@ async fn a_cluster_by_an_adequacy_decision_takes_the_eea_and_its_country_alone()
     assert_eq!(joined["id"], 3);
 }
 
-/// A node `id` at `site`, with a good certificate, ends at once and says why; so does the check of its configuration.
+/// Asserts that node `id` at `site`, with a valid certificate, exits immediately and logs the cause. The
+/// configuration check must fail in the same way.
 async fn does_not_start(cluster: &Cluster, id: u64, site: &str, expected: &str) {
     let error = cluster.dev_refused(&["add-node", "--site", site]).await;
     let said = message(&error);
@@ -108,7 +110,7 @@ async fn does_not_start(cluster: &Cluster, id: u64, site: &str, expected: &str) 
     assert!(said.contains(expected), "{site}: {error}");
     assert!(
         !cluster.node_dir(id).join("node").exists(),
-        "its disk is not claimed"
+        "the node claimed its data directory"
     );
     let checked = eunoed(&["check-config"], &config(cluster, id))
         .output()
@@ -119,7 +121,8 @@ async fn does_not_start(cluster: &Cluster, id: u64, site: &str, expected: &str) 
     assert!(said.contains(expected), "{site}: {said}");
 }
 
-/// A node that would be refused says itself that all of the EEA will do. The others go by their own policy.
+/// Configures a non-compliant node with the wider EEA policy, and asserts that the other nodes still enforce
+/// their own policy.
 async fn who_allows_itself_more_gets_no_byte(cluster: &Cluster, id: u64) {
     let path = config(cluster, id);
     let text = fs::read_to_string(&path).unwrap();
@@ -128,27 +131,28 @@ async fn who_allows_itself_more_gets_no_byte(cluster: &Cluster, id: u64) {
     fs::write(&path, &bold).unwrap();
     let mut child = eunoed(&[], &path).stderr(Stdio::null()).spawn().unwrap();
 
-    // It calls the others, and they look at its certificate.
-    until("a node refuses the one that is outside", async || {
+    // The node connects to the others, which validate its certificate.
+    until("a node refuses the non-compliant node", async || {
         let logs = [1, 2].map(|node| cluster.log(node));
         let refused = logs.iter().flat_map(|log| log.lines());
-        let mut refused = refused.filter(|line| line.contains("refused for where it stands"));
+        let mut refused = refused
+            .filter(|line| line.contains("rejected a node because the placement policy forbids its site"));
         refused.any(|line| line.contains("no/osl/osl1")).then_some(())
     })
     .await;
     assert!(
         child.try_wait().unwrap().is_none(),
-        "it runs, and waits for an answer"
+        "the node should keep running and wait for a response"
     );
     assert!(
         !cluster.node_dir(id).join("node").exists(),
-        "its disk is not claimed"
+        "the node claimed its data directory"
     );
     assert!(!cluster.node_dir(id).join("state/group-0").exists());
     child.kill().await.unwrap();
 }
 
-/// Has an operator add a node that did not start, with the certificate that it was given.
+/// As an operator, tries to add a node that did not start, using the certificate that it was issued.
 async fn add(cluster: &Cluster, id: u64) -> Value {
     let certificate = cluster.dir().join(format!("tls/node-{id}.pem"));
     let certificate = certificate.to_str().unwrap();

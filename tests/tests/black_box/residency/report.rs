@@ -1,4 +1,5 @@
-//! Who has a connection to whom, who reads from where, and what the log says of it.
+//! Which nodes connect to each other, which countries clients read from, and what the transparency log
+//! records about both.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -21,12 +22,13 @@ use super::distance;
 use crate::erasure::{SHORT_LEASE, TENANT, assert_intact, say, start, talk};
 use crate::security::bad_calls::caller::{Address, Caller, Identity};
 
-/// A handshake may take five seconds, and a node that was removed is given five more to hear that. This program may look late.
+/// A handshake may take five seconds, and a removed node gets five more to learn of its removal. The rest
+/// allows for late polling.
 const STRANGER_MAX: Duration = Duration::from_secs(15);
-/// Between two looks at the connections.
+/// Interval between polls of the connections.
 const LOOK_PAUSE: Duration = Duration::from_millis(250);
 
-/// What a report says that somebody can check who asks nobody.
+/// The verified contents of a residency report, as checked offline.
 pub(crate) async fn report(cluster: &Cluster) -> Value {
     let verify = distance::report(cluster).await;
     cluster
@@ -35,7 +37,7 @@ pub(crate) async fn report(cluster: &Cluster) -> Value {
         .remove(0)
 }
 
-/// Each node of those that are admitted by the log, with each other one.
+/// All ordered pairs of distinct nodes that the transparency log shows as admitted.
 async fn admitted(cluster: &Cluster) -> BTreeSet<(Option<u64>, u64)> {
     let said = report(cluster).await;
     let nodes = said["nodes"].as_array().unwrap().iter();
@@ -47,11 +49,11 @@ async fn admitted(cluster: &Cluster) -> BTreeSet<(Option<u64>, u64)> {
     pairs.filter(|(one, other)| *one != Some(*other)).collect()
 }
 
-/// Waits until exactly those nodes are connected that the log admitted.
+/// Waits until exactly the admitted nodes are connected.
 async fn until_connected_as_admitted(cluster: &Cluster, pairs: usize) {
-    until_true("the system's connections are those of the log", async || {
+    until_true("the open connections match the transparency log", async || {
         for node in cluster.alive() {
-            // It asks all others how they are.
+            // A status request makes the node contact all its peers.
             cluster.status_of(node).await;
         }
         let admitted = admitted(cluster).await;
@@ -60,7 +62,7 @@ async fn until_connected_as_admitted(cluster: &Cluster, pairs: usize) {
     .await;
 }
 
-/// Fails as soon as somebody stays connected to a node who is none of those that the log admits.
+/// Panics if a caller that is not an admitted node stays connected to a node.
 async fn watch(cluster: &Cluster, admitted: &RefCell<BTreeSet<u64>>) -> Infallible {
     let mut strangers: BTreeMap<SocketAddr, Instant> = BTreeMap::new();
     loop {
@@ -79,7 +81,7 @@ async fn watch(cluster: &Cluster, admitted: &RefCell<BTreeSet<u64>>) -> Infallib
     }
 }
 
-/// Where a node listens for its peers.
+/// The address of a node's peer listener.
 fn door(cluster: &Cluster, node: u64) -> Address {
     Address {
         endpoint: format!("https://{}", cluster.peer_listener(node)),
@@ -94,7 +96,8 @@ fn with(identity: Identity) -> Caller {
     }
 }
 
-/// The certificate of a node opens the others' doors; one that says the same and is of another authority opens none.
+/// Asserts that peer listeners accept a node's certificate, and reject one with the same name from another
+/// CA.
 async fn a_forger_is_refused(cluster: &Cluster) {
     let status = cluster.status_of(1).await;
     let own = with(Identity::of_cluster(&cluster.dir().join("tls"), "node-1"));
@@ -120,8 +123,8 @@ async fn r7_nodes_are_connected_to_exactly_those_that_the_log_admitted() {
         let removal = ["cluster", "remove", "3", "--role", "operator", "--allow-no-spare"];
         cluster.cli(&removal).await;
         nodes.borrow_mut().remove(&3);
-        until_true("a removed node ends", async || !cluster.process(3).is_alive()).await;
-        // Whoever has its certificate is told that it was removed, and would stay.
+        until_true("the removed node exits", async || !cluster.process(3).is_alive()).await;
+        // A caller with the removed node's certificate gets an error and does not disconnect by itself.
         let removed = with(Identity::of_cluster(&cluster.dir().join("tls"), "node-3"));
         let removed = removed.connect(&door(&cluster, 1));
         let mut calls = PeerServiceClient::with_origin(removed, Uri::from_static("https://localhost"));
@@ -136,14 +139,14 @@ async fn r7_nodes_are_connected_to_exactly_those_that_the_log_admitted() {
     }
 }
 
-/// The cluster's authority.
+/// The cluster's certificate authority.
 pub(crate) fn authority(cluster: &Cluster) -> Issuer<'static, KeyPair> {
     let read = |name: &str| fs::read_to_string(cluster.dir().join("tls").join(name)).unwrap();
     let key = KeyPair::from_pem(&read("ca.key")).unwrap();
     Issuer::from_ca_cert_pem(&read("ca.pem"), key).unwrap()
 }
 
-/// A certificate with this name, and its key.
+/// Issues a certificate with this URI, and its key.
 pub(crate) fn issue(authority: &Issuer<'_, KeyPair>, uri: &str) -> Identity {
     let mut params = CertificateParams::default();
     params.subject_alt_names = vec![SanType::URI(uri.try_into().unwrap())];
@@ -153,7 +156,7 @@ pub(crate) fn issue(authority: &Issuer<'_, KeyPair>, uri: &str) -> Identity {
     Identity { cert, key }
 }
 
-/// A platform whose certificate says in which country it is.
+/// A platform client whose certificate names its country.
 async fn front_end(cluster: &Cluster, country: &str) -> Client {
     let realm = cluster.status_of(1).await.realm;
     let uri = format!("spiffe://{realm}/tenant/*/role/platform/country/{country}");
@@ -169,7 +172,7 @@ async fn front_end(cluster: &Cluster, country: &str) -> Client {
     .await
 }
 
-/// Says on what clients in the United States may read.
+/// Records the transfer instrument under which clients in the United States may read.
 async fn record(cluster: &Cluster, instrument: &str) {
     let evidence = cluster.dir().join("clauses.txt");
     fs::write(&evidence, "signed by both").unwrap();
@@ -185,7 +188,7 @@ async fn record(cluster: &Cluster, instrument: &str) {
 async fn r6_clients_elsewhere_read_on_an_instrument_alone_and_the_log_has_it_and_where_telemetry_goes() {
     let cluster = Cluster::start_with(Setup {
         nodes: 1,
-        // Nobody listens there.
+        // Nothing listens at this endpoint.
         tables: "\n[telemetry]\notlp_endpoint = \"http://127.0.0.1:9\"\notlp_site = \"nl/ams/ams1\"\n"
             .to_owned(),
         ..Setup::default()
@@ -198,17 +201,17 @@ async fn r6_clients_elsewhere_read_on_an_instrument_alone_and_the_log_has_it_and
     assert_eq!(refused.reason, "TRANSFER");
 
     record(&cluster, "scc").await;
-    until_true("clauses let clients in", async || {
+    until_true("standard contractual clauses admit the clients", async || {
         say(&abroad, &anna, "anna", "Hello!").await.is_ok()
     })
     .await;
     record(&cluster, "none").await;
-    until_true("without them clients are refused", async || {
+    until_true("clients are refused without an instrument", async || {
         say(&abroad, &anna, "anna", "Hello?").await.is_err()
     })
     .await;
 
-    until_true("the log says where telemetry goes", async || {
+    until_true("the transparency log records the telemetry sink", async || {
         let said = report(&cluster).await;
         let transfers = said["transfers"].as_array().unwrap().iter();
         let instruments: Vec<_> = transfers.map(|one| one["instrument"].clone()).collect();

@@ -1,4 +1,5 @@
-//! A node of which it is in doubt where it stands is given nothing, and is back as soon as it is admitted again.
+//! A node whose location is in doubt is suspended and gets no data, keys or leadership. It resumes as soon as
+//! it is readmitted.
 
 use std::fs;
 use std::time::{Duration, Instant};
@@ -11,10 +12,10 @@ use serde_json::Value;
 use crate::erasure::{SHORT_LEASE, TENANT, assert_intact, say, start, talk, until_shared_among};
 use crate::faults::partition::{impatient, leader};
 
-/// That of [`SHORT_LEASE`].
+/// The lease set by [`SHORT_LEASE`].
 const LEASE: Duration = Duration::from_secs(5);
 
-/// Gives an order about a node, with a file that shows why.
+/// Runs an operator command about a node, with an evidence file.
 pub(crate) async fn order(cluster: &Cluster, order: &[&str], node: u64) -> Value {
     let evidence = cluster.dir().join("survey.txt");
     fs::write(&evidence, "the rack is empty").unwrap();
@@ -24,16 +25,17 @@ pub(crate) async fn order(cluster: &Cluster, order: &[&str], node: u64) -> Value
     cluster.cli(&arguments).await.remove(0)
 }
 
-/// Entries of data groups that a node has applied.
+/// Number of data group entries that a node has applied.
 async fn applied(cluster: &Cluster, node: u64) -> u64 {
     let groups = cluster.status_of(node).await.groups;
     let data = groups.iter().filter(|group| group.id > 0);
     data.map(|group| group.applied).sum()
 }
 
-/// Waits until a node has no keys, as another one sees it; and leads nothing, if the others can have leaders without it.
+/// Waits until `queried` reports that `node` has no keys. With `replaced`, for when the others can elect
+/// leaders without it, also waits until it leads no group.
 pub(crate) async fn until_dark(cluster: &Cluster, asked: u64, node: u64, replaced: bool) {
-    until_true("a suspended node has no keys and no lead", async || {
+    until_true("the suspended node has no keys and leads no group", async || {
         let status = cluster.status_of(asked).await;
         let found = status.nodes.into_iter().find(|known| known.id == node);
         found.is_some_and(|found| found.unsealed == Some(false) && (!replaced || found.leader_of.is_empty()))
@@ -41,10 +43,10 @@ pub(crate) async fn until_dark(cluster: &Cluster, asked: u64, node: u64, replace
     .await;
 }
 
-/// A node that was just suspended says itself that it has no keys, before its lease can be over.
+/// Asserts that a node that was just suspended reports that it has no keys before its lease can have expired.
 async fn assert_dark_within_lease(operator: &Client, node: u64) {
     let suspended = Instant::now();
-    until_true("a suspended node says that it has no keys", async || {
+    until_true("the suspended node reports that it has no keys", async || {
         let status = operator.cluster().status().await.unwrap();
         let own = status.nodes.into_iter().find(|known| known.id == node);
         own.is_some_and(|own| own.unsealed == Some(false))
@@ -54,7 +56,7 @@ async fn assert_dark_within_lease(operator: &Client, node: u64) {
     assert!(took <= LEASE, "{took:?}");
 }
 
-/// What a suspended node answers an operator who has it admit itself again.
+/// The error that a suspended node returns when an operator asks it to readmit itself.
 async fn readmit_by_itself(cluster: &Cluster, node: u64) -> ClientError {
     let mut context = cluster.context("operator", TENANT, Some(node));
     context.timeouts.call = Duration::from_secs(4);
@@ -72,7 +74,7 @@ async fn r5_a_suspended_leader_gets_no_data_no_keys_and_no_lead_and_with_two_the
     let cluster = start(SHORT_LEASE).await;
     let client = cluster.client(TENANT).await;
     let anna = talk(&client, "anna").await;
-    // Of all nodes the one that gives the others their leases.
+    // Suspend the control group's leader, which grants the others their leases.
     let moved = until("the control group has a leader", async || {
         leader(&cluster, 1).await
     })
@@ -85,7 +87,7 @@ async fn r5_a_suspended_leader_gets_no_data_no_keys_and_no_lead_and_with_two_the
     assert_dark_within_lease(&of_moved, moved).await;
     until_dark(&cluster, left[0], moved, true).await;
     until_shared_among(&cluster, &left).await;
-    until_true("its probe says why", async || {
+    until_true("its readiness probe reports the suspension", async || {
         let (ready, why) = cluster.readiness(moved).await;
         !ready && why.contains("suspended")
     })
@@ -98,22 +100,30 @@ async fn r5_a_suspended_leader_gets_no_data_no_keys_and_no_lead_and_with_two_the
     let refused = readmit_by_itself(&cluster, moved).await;
     assert_eq!(refused.reason, "ASK_ANOTHER_NODE", "{refused}");
 
-    // The others go on, and it hears nothing of that.
+    // The others continue, and the suspended node receives none of their writes.
     let (heard, before) = (applied(&cluster, moved).await, applied(&cluster, left[0]).await);
     let of_another = cluster.client_of(left[0], TENANT).await;
     let (bert, carl) = (talk(&of_another, "bert").await, talk(&of_another, "carl").await);
     assert!(applied(&cluster, left[0]).await > before);
-    assert_eq!(applied(&cluster, moved).await, heard, "it was sent messages");
+    assert_eq!(
+        applied(&cluster, moved).await,
+        heard,
+        "the suspended node received messages"
+    );
 
-    // Of two nodes outside none is asked for its vote: the cluster stops, says why, and can be told to go on.
+    // With two nodes suspended, neither is asked to vote. The cluster stops, reports the cause, and can be
+    // resumed.
     order(&cluster, &["suspend", "--reason", "no-evidence"], left[1]).await;
     until_dark(&cluster, left[0], left[1], false).await;
     let alone = impatient(&cluster, left[0]).await;
-    // What was on its way when the others learned of it may still arrive.
-    let why = until("a node alone takes no message, and says why", async || {
-        let refused = say(&alone, &carl, "carl", "anybody?").await.err()?;
-        (refused.reason == "VOTERS_SUSPENDED").then(|| refused.to_string())
-    })
+    // Messages that were in flight when the others learned of the suspension may still arrive.
+    let why = until(
+        "the remaining node rejects messages and reports the cause",
+        async || {
+            let refused = say(&alone, &carl, "carl", "anyone?").await.err()?;
+            (refused.reason == "VOTERS_SUSPENDED").then(|| refused.to_string())
+        },
+    )
     .await;
     assert!(why.contains("2 of 3 voters are suspended"), "{why}");
     for node in [moved, left[1]] {
@@ -124,13 +134,14 @@ async fn r5_a_suspended_leader_gets_no_data_no_keys_and_no_lead_and_with_two_the
     for node in 1..=3 {
         let client = cluster.client_of(node, TENANT).await;
         assert_intact(&client, &anna).await;
-        // What was written while one of them was away.
+        // This was written while one of the nodes was suspended.
         assert_intact(&client, &bert).await;
     }
     the_report_says_so(&cluster, moved).await;
 }
 
-/// An auditor who has two files and asks nobody learns who was in doubt, and why; of a report with one other bit, nothing.
+/// Asserts that an auditor can verify offline, from the policy and the report, which node was suspended and
+/// why, and that a report with one flipped bit is rejected.
 async fn the_report_says_so(cluster: &Cluster, moved: u64) {
     let recorded = order(cluster, &["document", "--of", "hardware"], moved).await;
     assert_eq!(recorded["recorded"], true);
@@ -156,7 +167,7 @@ async fn the_report_says_so(cluster: &Cluster, moved: u64) {
     assert!(suspension["from_ms"].as_u64() <= suspension["until_ms"].as_u64());
 
     let mut bytes = fs::read(&report).unwrap();
-    // In its first entry.
+    // Flip a bit in the report's first entry.
     bytes[40] ^= 1;
     fs::write(&report, bytes).unwrap();
     cluster.cli_refused(&verify).await;

@@ -1,4 +1,4 @@
-//! Rehearsed restores: what they find, and that they harm nobody.
+//! Restore drills: what they detect, and that they do not disturb the cluster.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -13,7 +13,7 @@ use eunoe_tests::wait::until_true;
 use super::World;
 use crate::erasure::{MESSAGES, assert_intact, erase, in_full, reason, subject, talk};
 
-/// A table of the newest data set.
+/// A table file of the newest data backup set.
 async fn a_table(world: &World) -> PathBuf {
     let newest = world.operate(&["backups"]).await["sets"][0]["name"]
         .as_str()
@@ -21,7 +21,10 @@ async fn a_table(world: &World) -> PathBuf {
         .to_owned();
     let tables = files_below(&world.sets().join("data").join(newest)).into_iter();
     let is_table = |path: &PathBuf| path.extension().is_some_and(|kind| kind == "sst");
-    tables.into_iter().find(is_table).expect("a set has tables")
+    tables
+        .into_iter()
+        .find(is_table)
+        .expect("the backup set has tables")
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -43,7 +46,7 @@ async fn a_drill_reads_the_newest_backup_and_finds_what_is_wrong_with_it() {
     for node in world.cluster.nodes() {
         assert!(!world.cluster.node_dir(node).join("drill").exists());
     }
-    // Of what is erased the newest data still has the bytes, and the newest keys nothing.
+    // The newest data backup still has the erased ciphertext, but the newest key backup has no key for it.
     let erasure = erase(&client, subject("anna", true)).await;
     in_full(&client, &erasure.id).await;
     let drilled = world.operate(&["drill", "restore"]).await;
@@ -74,7 +77,7 @@ async fn a_drill_that_cannot_work_harms_nobody() {
     let operator = world.cluster.operator_of(1).await;
     let refused = async || -> ClientError { operator.cluster().drill_restore(|_| {}).await.err().unwrap() };
 
-    // Enough for what the node writes itself.
+    // Enough for the node's own writes.
     disk.leave_free(512 << 20);
     assert_eq!(reason(&refused().await), "NO_SPACE");
     disk.make_space();
@@ -84,15 +87,15 @@ async fn a_drill_that_cannot_work_harms_nobody() {
     fs::remove_file(&in_the_way).unwrap();
     assert_intact(&client, &anna).await;
 
-    // A destination that does not go on, while the node's lease ends: the drill holds no key.
+    // The backup destination hangs while the node's lease expires. The drill must not hold any key.
     never_answers(&a_table(&world).await);
     let drilling = tokio::spawn(async move { operator.cluster().drill_restore(|_| {}).await });
-    until_true("the drill fetches", async || in_the_way.exists()).await;
+    until_true("the drill starts fetching", async || in_the_way.exists()).await;
     for node in [2, 3] {
         world.cluster.kill(node).await;
     }
-    until_true("the lease of the node is over", async || {
-        world.cluster.log(1).contains("the key lease is over")
+    until_true("the node's lease has expired", async || {
+        world.cluster.log(1).contains("the key lease expired")
     })
     .await;
     world.cluster.restart(&[2, 3]).await;
@@ -109,7 +112,7 @@ async fn a_drill_that_cannot_work_harms_nobody() {
     drilling.abort();
 }
 
-/// Whoever opens it waits for somebody who writes.
+/// Replaces a file with a FIFO, so that opening it blocks until a writer appears.
 fn never_answers(file: &Path) {
     fs::remove_file(file).unwrap();
     assert!(Command::new("mkfifo").arg(file).status().unwrap().success());

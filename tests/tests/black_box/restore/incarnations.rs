@@ -1,4 +1,4 @@
-//! Receipts over the end of one life of the data: what was erased before, and what after.
+//! Receipts across a restore, for erasures in the old incarnation and in the new one.
 
 use std::path::PathBuf;
 
@@ -11,7 +11,7 @@ use super::{World, to_directory};
 use crate::erasure::{TENANT, assert_erased, erase, in_full, subject, talk};
 use crate::transparency::receipts::{offline, path};
 
-/// What an auditor is given: a receipt, and the policy that it is made for.
+/// What an auditor receives: a receipt and its policy.
 struct Given {
     policy: PathBuf,
     receipt: PathBuf,
@@ -30,7 +30,7 @@ impl Given {
         Self { policy, receipt }
     }
 
-    /// What `eunoe verify receipt` says, with its exit code, if files must be free of it, too.
+    /// Runs `eunoe verify receipt --purged` and returns its exit code and output.
     async fn verify(&self, world: &World) -> (Option<i32>, String) {
         let (receipt, policy) = (path(&self.receipt), path(&self.policy));
         let verify = ["verify", "receipt", receipt, "--policy", policy, "--purged"];
@@ -38,7 +38,7 @@ impl Given {
     }
 }
 
-/// Erases somebody, and waits until nobody has anything left.
+/// Erases a person and waits until all nodes have attested the destruction and purged their files.
 async fn erase_wholly(client: &Client, name: &str) -> String {
     let erasure = erase(client, subject(name, true)).await.id;
     in_full(client, &erasure).await;
@@ -47,7 +47,7 @@ async fn erase_wholly(client: &Client, name: &str) -> String {
 }
 
 async fn until_purged(client: &Client, erasure: &str) {
-    until_true("all nodes said that their files are free of it", async || {
+    until_true("all nodes attest that their files are purged", async || {
         let erasure = client.erasures().get(erasure).await.unwrap();
         erasure.purge_time.is_some()
     })
@@ -68,7 +68,7 @@ async fn receipts_of_both_lives_hold_and_files_are_purged_by_the_word_of_the_nod
     let client = world.client().await;
     let anna = talk(&client, "anna").await;
     talk(&client, "bert").await;
-    // What she said comes back with this, and nobody can read it.
+    // This backup restores Anna's ciphertext, which must stay unreadable.
     let data = world.operate(&["backup"]).await["sets"][0]["name"].clone();
     let first = erase_wholly(&client, "anna").await;
     let before = Given::get(&world, &[], &first, "before").await;
@@ -100,7 +100,7 @@ async fn receipts_of_both_lives_hold_and_files_are_purged_by_the_word_of_the_nod
         assert!(said.contains(&format!("\"purged\":{purged}")), "{said}");
         assert!(said.contains("\"grade\":\"full\""), "{said}");
     }
-    // A receipt of the life before says nothing to whoever trusts the log of now.
+    // A receipt from the old incarnation does not verify against the new incarnation's policy.
     let mixed = Given {
         policy: after.policy,
         receipt: before.receipt,

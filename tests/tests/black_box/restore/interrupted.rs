@@ -1,4 +1,4 @@
-//! Restores that break off, and are run again.
+//! Restores that are interrupted and run again.
 
 use std::fs;
 use std::path::PathBuf;
@@ -22,16 +22,17 @@ async fn a_restore_that_breaks_after_a_share_was_destroyed_is_run_again_and_lose
     let mut new = NewNode::configure(&world.cluster, 4, &[]);
     let vault = |node| -> PathBuf { world.cluster.node_dir(node).join("vault") };
     let first = HandsOver::begin(&world.cluster, 1, &new).await;
-    // The second is asked to destroy its share after the first has done so, and does not hear of it.
+    // The request to destroy its share reaches the second node only after the first has done so, and the gate
+    // blocks it.
     let log = first.log.clone();
     let has_destroyed = move || {
         let said = fs::read_to_string(&log).unwrap();
-        said.contains("every share of this node is destroyed")
+        said.contains("all shares of this node are destroyed")
     };
     let gate = Gate::new(has_destroyed.clone());
     let second = HandsOver::behind(&world.cluster, 2, &new, &gate).await;
     let mut restoring = new.begin_restore(&[]);
-    until_true("the first former node destroys its share", async || {
+    until_true("the first old-cluster node destroys its share", async || {
         has_destroyed()
     })
     .await;
@@ -41,7 +42,7 @@ async fn a_restore_that_breaks_after_a_share_was_destroyed_is_run_again_and_lose
     assert!(!new.start_in_vain().await.success());
     assert!(new.log().contains("run `eunoed restore` again"), "{}", new.log());
     let refused = new.restore(&["--data", "tomorrow"]).await.unwrap_err();
-    assert!(refused.contains("is restored from data set"), "{refused}");
+    assert!(refused.contains("is restored from data backup set"), "{refused}");
     gate.open();
     let restored = new.restore(&[]).await.unwrap();
     assert!(restored.contains("the restore is complete"), "{restored}");

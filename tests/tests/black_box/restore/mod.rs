@@ -1,4 +1,5 @@
-//! Backups and what comes back of them: data as it was, keys as they are now, one life of a realm at a time.
+//! Backup and restore. A restore yields the data as backed up and the keys as they are now, and a realm has
+//! one incarnation at a time.
 
 mod drills;
 mod incarnations;
@@ -32,7 +33,7 @@ fn operator<'a>(arguments: &[&'a str]) -> Vec<&'a str> {
     [&["cluster"][..], arguments, &["--role", "operator"]].concat()
 }
 
-/// The table of a configuration that sends backups into a directory.
+/// The configuration table that sends backups to a directory.
 pub(crate) fn to_directory(directory: &Path) -> String {
     format!(
         "[backup]\nsite = \"fr/par/par9\"\ndirectory = \"{}\"\n",
@@ -46,12 +47,12 @@ struct World {
 }
 
 impl World {
-    /// Three nodes at these sites, which back up into a directory.
+    /// Starts three nodes at these sites, which back up to a directory.
     async fn begin(sites: &'static [&'static str]) -> Self {
         Self::begin_on(sites, BTreeMap::new()).await
     }
 
-    /// The same, some of them with their data elsewhere.
+    /// Like [`Self::start`], with custom data directories for some nodes.
     async fn begin_on(sites: &'static [&'static str], data: BTreeMap<u64, PathBuf>) -> Self {
         let place = tempfile::tempdir().unwrap();
         let cluster = Cluster::start_with(Setup {
@@ -69,12 +70,12 @@ impl World {
         self.cluster.client(TENANT).await
     }
 
-    /// `eunoe cluster …` as the operator.
+    /// Runs `eunoe cluster …` as the operator.
     async fn operate(&self, arguments: &[&str]) -> Value {
         self.cluster.cli(&operator(arguments)).await.remove(0)
     }
 
-    /// The same, which must be refused.
+    /// Like [`Self::operate`], for a command that must fail.
     async fn operate_in_vain(&self, arguments: &[&str]) -> Value {
         self.cluster.cli_refused(&operator(arguments)).await
     }
@@ -83,7 +84,7 @@ impl World {
         self.place.path().join("sets")
     }
 
-    /// A node to restore into, with `backup` in the place of its backup destination.
+    /// Configures a node to restore into, with `directory` as its backup destination.
     fn with_destination(&self, id: u64, directory: &Path) -> NewNode {
         NewNode::configure_with(&self.cluster, id, &[], |config| {
             let backup = config["backup"].as_table_mut().unwrap();
@@ -92,7 +93,7 @@ impl World {
     }
 }
 
-/// Where a reader stands who has seen everything.
+/// The position of a reader that has read the whole conversation.
 async fn position(client: &Client, conversation: &str) -> String {
     let mut pages = client.list_messages(MessageQuery::all(input::by_id(conversation), PURPOSE));
     pages.next_page().await.unwrap().unwrap().position
@@ -112,7 +113,7 @@ async fn e6_a_backup_from_before_an_erasure_brings_nobody_back_and_loses_nobody_
         .collect();
     assert_eq!(kinds, ["data", "keys"], "{backup}");
     let data = backup["sets"][0]["name"].as_str().unwrap().to_owned();
-    // What a thief, or a restore from the wrong tape, would have.
+    // Keep a copy of the old backup, as an attacker or a restore from an outdated tape would have it.
     let before = world.place.path().join("before");
     copy_dir(&world.sets(), &before);
 
@@ -130,7 +131,8 @@ async fn e6_a_backup_from_before_an_erasure_brings_nobody_back_and_loses_nobody_
     let client = new.client(&world.cluster, "platform", TENANT).await;
     assert_erased(&client, &anna).await;
     assert_intact(&client, &bert).await;
-    // Said after the backup, so that it is gone; its number is another message's now, and no token takes one for the other.
+    // Messages written after the backup are gone. Their sequence numbers are reused, and an old position must
+    // not be mistaken for a new one.
     assert!(
         client
             .get_conversation(input::by_id(&carl), PURPOSE)
@@ -138,7 +140,9 @@ async fn e6_a_backup_from_before_an_erasure_brings_nobody_back_and_loses_nobody_
             .is_err()
     );
     assert_eq!(
-        say(&client, &bert, "bert", "in the new life").await.unwrap(),
+        say(&client, &bert, "bert", "in the new incarnation")
+            .await
+            .unwrap(),
         MESSAGES + 1
     );
     let tail = client
@@ -151,7 +155,7 @@ async fn e6_a_backup_from_before_an_erasure_brings_nobody_back_and_loses_nobody_
     others_join(&world, &new, &client, (&anna, &bert)).await;
 }
 
-/// Somebody who watches the transparency log, over the end of one life of the data into the next.
+/// An auditor who monitors the transparency log across a restore.
 struct Auditor(PathBuf);
 
 impl Auditor {
@@ -193,7 +197,8 @@ impl Auditor {
         offline(&world.cluster, &[&watch[..], more].concat()).await
     }
 
-    /// The new log is that of before as far as it was saved, and says so; it is signed by a key that the former one named.
+    /// Asserts that the new transparency log continues the backed-up part of the old one and records this,
+    /// and that it is signed by a key that the old log named.
     async fn follows(&self, world: &World, new: &NewNode) {
         let endpoint = new.endpoint();
         let from = ["--endpoint", &endpoint];
@@ -203,7 +208,7 @@ impl Auditor {
         assert!(refused["message"].as_str().unwrap().contains("/2"), "{refused}");
         self.fetch(world, &from, "copy-2", "policy-2").await;
         let (code, said) = self.watch(world, "copy-2", "policy-2", &[]).await;
-        // Carl came after the key trees were saved.
+        // Carl was created after the key trees were backed up.
         assert!(
             code == Some(3) && said.contains("life 2 of the data goes on"),
             "{said}"
@@ -211,14 +216,15 @@ impl Auditor {
         assert_eq!(
             said.matches("entry ").count(),
             2,
-            "there is another alarm: {said}"
+            "unexpected additional alarm: {said}"
         );
         let (code, said) = self.watch(world, "copy-2", "policy-2", &["--acknowledge"]).await;
         assert_eq!(code, Some(0), "{said}");
     }
 }
 
-/// The key trees of before an erasure open nothing, with all that the nodes have left.
+/// Asserts that key trees from before an erasure cannot be decrypted with the shares that the nodes still
+/// have.
 async fn old_key_trees_open_nothing(world: &World, before: &Path) {
     let old = world.with_destination(4, before);
     let first = HandsOver::begin(&world.cluster, 1, &old).await;
@@ -230,23 +236,23 @@ async fn old_key_trees_open_nothing(world: &World, before: &Path) {
     second.stop().await;
 }
 
-/// A restore from two of three vaults, and from one in vain.
+/// Asserts that a restore fails with one of three vaults and succeeds with two.
 async fn two_vaults_are_enough(world: &World, data: &str) -> NewNode {
-    // One vault is not enough, and nothing is moved by trying.
+    // One vault is not enough, and the attempt changes nothing.
     let new = NewNode::configure(&world.cluster, 5, &[]);
     let first = HandsOver::begin(&world.cluster, 1, &new).await;
     let refused = new.restore(&["--data", data]).await.unwrap_err();
     assert!(
-        refused.contains("it takes the shares of 2 former nodes"),
+        refused.contains("requires the shares of 2 old-cluster nodes"),
         "{refused}"
     );
     assert!(
-        refused.contains("nodes 1 offer theirs, and nodes 2, 3 do not answer"),
+        refused.contains("nodes 1 offer theirs, and nodes 2, 3 do not respond"),
         "{refused}"
     );
     let second = HandsOver::begin(&world.cluster, 2, &new).await;
     let restored = new.restore(&["--data", data]).await.unwrap();
-    assert!(restored.contains("life 2 of the realm"), "{restored}");
+    assert!(restored.contains("incarnation 2 of the realm"), "{restored}");
     assert!(restored.contains("destroyed by their nodes: 1, 2"), "{restored}");
     first.done().await;
     second.done().await;
@@ -258,13 +264,13 @@ async fn two_vaults_are_enough(world: &World, data: &str) -> NewNode {
             world
                 .cluster
                 .log(node)
-                .contains("gave its share of the root to a new life")
+                .contains("handed its root share over to a new incarnation")
         );
     }
     new
 }
 
-/// Others join a restored cluster as they join any, and erasures are destroyed as in any.
+/// Asserts that nodes can join a restored cluster and that erasures reach DESTROYED there, as in any cluster.
 async fn others_join(world: &World, new: &NewNode, client: &Client, (anna, bert): (&str, &str)) {
     let operator = new.client(&world.cluster, "operator", "").await;
     let mut others = [6, 7].map(|id| NewNode::configure(&world.cluster, id, &[new]));
@@ -283,7 +289,7 @@ async fn others_join(world: &World, new: &NewNode, client: &Client, (anna, bert)
     assert_erased(&client, anna).await;
 }
 
-/// What the log of some node says, counted.
+/// Counts the occurrences of `what` in the logs of all nodes.
 fn said(cluster: &Cluster, what: &str) -> usize {
     let nodes = cluster.nodes().into_iter();
     nodes.map(|node| cluster.log(node).matches(what).count()).sum()
@@ -299,7 +305,7 @@ async fn no_share_is_destroyed_before_the_key_trees_that_follow_are_exported() {
         world.operate(&["backups"]).await["survival"]["exported_epoch"].is_u64()
     })
     .await;
-    // The destination is gone, and nothing can take its place.
+    // Make the destination unavailable, with a file that prevents it from being recreated.
     fs::rename(&sets, sets.with_extension("away")).unwrap();
     fs::write(&sets, "no directory").unwrap();
     let refused = world.operate_in_vain(&["backup"]).await;
@@ -310,11 +316,8 @@ async fn no_share_is_destroyed_before_the_key_trees_that_follow_are_exported() {
     let erasure = erase(&client, subject("anna", true)).await;
     let rekeyed = wait_for(&client, &erasure.id, ErasureState::Rekeyed).await;
     assert!(rekeyed.awaits_export);
-    let failed = "are not exported: the backup destination";
-    until_true("the export is tried again and again", async || {
-        said(&world.cluster, failed) > 1
-    })
-    .await;
+    let failed = "failed to export this epoch's key trees: a request to the backup destination failed";
+    until_true("the export is retried", async || said(&world.cluster, failed) > 1).await;
     let waiting = client.erasures().get(&erasure.id).await.unwrap();
     assert!(waiting.state() == ErasureState::Rekeyed && waiting.awaits_export);
     for node in world.cluster.nodes() {
@@ -328,7 +331,7 @@ async fn no_share_is_destroyed_before_the_key_trees_that_follow_are_exported() {
                 .contains("eunoe_key_trees_exported 0")
         );
     }
-    // Nothing else waits: nobody reads her, and the others talk.
+    // Nothing else is blocked: Anna is unreadable, and other people can write.
     assert_erased(&client, &anna).await;
     let bert = talk(&client, "bert").await;
 
@@ -365,11 +368,11 @@ async fn a_lost_site_with_too_many_vaults_is_told_before_and_ends_all_data() {
     let third = HandsOver::begin(&world.cluster, 3, &new).await;
     let refused = new.restore(&[]).await.unwrap_err();
     assert!(
-        refused.contains("nodes 3 offer theirs, and nodes 1, 2 do not answer"),
+        refused.contains("nodes 3 offer theirs, and nodes 1, 2 do not respond"),
         "{refused}"
     );
     assert!(
-        refused.contains("nobody can ever read the data again"),
+        refused.contains("the data is permanently unreadable"),
         "{refused}"
     );
     third.stop().await;
@@ -383,9 +386,9 @@ async fn a_restore_refuses_what_would_not_be_safe_and_leaves_no_trace() {
     let anna = talk(&client, "anna").await;
     world.operate(&["backup"]).await;
     let new = NewNode::configure(&world.cluster, 4, &[]);
-    // The cluster runs, and goes on.
+    // The old cluster is still running and must be unaffected.
     let refused = new.restore(&[]).await.unwrap_err();
-    assert!(refused.contains("of the former cluster runs"), "{refused}");
+    assert!(refused.contains("of the old cluster is running"), "{refused}");
     assert!(fs::read_dir(&new.data_dir).unwrap().next().is_none());
     assert_intact(&client, &anna).await;
 
@@ -399,7 +402,12 @@ async fn a_restore_refuses_what_would_not_be_safe_and_leaves_no_trace() {
     let other_groups = |config: &mut toml::Table| {
         config.insert("data_groups".to_owned(), 3.into());
     };
-    refused("other groups", other_groups, "the realm has 4 data groups").await;
+    refused(
+        "a different number of groups",
+        other_groups,
+        "the realm has 4 data groups",
+    )
+    .await;
     let nowhere = |config: &mut toml::Table| {
         config.remove("backup");
     };
@@ -408,13 +416,16 @@ async fn a_restore_refuses_what_would_not_be_safe_and_leaves_no_trace() {
         let backup = config["backup"].as_table_mut().unwrap();
         backup.insert("site".to_owned(), "us/iad/iad1".into());
     };
-    refused("a destination outside", outside, "backup.site").await;
+    refused("a destination outside the policy", outside, "backup.site").await;
     let unknown = new.restore(&["--data", "tomorrow"]).await.unwrap_err();
-    assert!(unknown.contains("no complete data set tomorrow"), "{unknown}");
+    assert!(
+        unknown.contains("no complete data backup set tomorrow"),
+        "{unknown}"
+    );
 
-    fs::write(new.data_dir.join("somebody's"), "file").unwrap();
+    fs::write(new.data_dir.join("unrelated"), "file").unwrap();
     let in_use = new.restore(&[]).await.unwrap_err();
     assert!(in_use.contains("is not empty"), "{in_use}");
-    assert!(new.data_dir.join("somebody's").exists());
+    assert!(new.data_dir.join("unrelated").exists());
     assert!(new.log().is_empty());
 }

@@ -1,11 +1,11 @@
-//! Old sets go, and what a restore would take stays.
+//! Pruning removes old backup sets and keeps those that a restore would use.
 
 use serde_json::Value;
 
 use super::World;
 use crate::erasure::{erase, in_full, subject, talk};
 
-/// The names of the sets of a kind, the newest first.
+/// The names of the backup sets of one kind, newest first.
 fn names(answer: &Value, kind: &str) -> Vec<String> {
     let sets = answer["sets"].as_array().unwrap().iter();
     let of_kind = sets.filter(|set| set["kind"] == kind);
@@ -21,7 +21,7 @@ async fn old_sets_are_removed_and_what_a_restore_would_take_stays() {
     let client = world.client().await;
     talk(&client, "anna").await;
     let prune = ["backups", "prune", "--keep", "1"];
-    // There is no data yet.
+    // There is no data backup yet.
     assert_eq!(world.operate_in_vain(&prune).await["reason"], "NO_BACKUP");
     world.operate(&["backup"]).await;
     let erasure = erase(&client, subject("anna", true)).await;

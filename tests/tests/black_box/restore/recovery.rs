@@ -1,4 +1,4 @@
-//! A site with most of the nodes is lost, and others keep shares for that day.
+//! A site with most of the nodes is lost, and recovery holders keep enough shares to restore.
 
 use std::fs;
 
@@ -9,7 +9,8 @@ use super::World;
 use super::world::{HandsOver, NewNode};
 use crate::erasure::{TENANT, assert_intact, talk};
 
-/// The same without them: `a_lost_site_with_too_many_vaults_is_told_before_and_ends_all_data`.
+/// For the same scenario without recovery holders, see
+/// `site_with_too_many_vaults_is_reported_and_losing_it_loses_all_data`.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_lost_site_is_survived_with_enough_recovery_holders() {
     let world = World::begin(&["de/fra/fra1", "de/fra/fra1", "fr/par/par1"]).await;
@@ -31,9 +32,9 @@ async fn a_lost_site_is_survived_with_enough_recovery_holders() {
         "{backup}"
     );
     for keeper in &mut keepers {
-        // Nothing of the data, and no way in.
+        // A recovery holder stores no data and gives no access to it.
         assert!(!keeper.data_dir.join("state/group-1").exists());
-        // It never has the root: an alarm that it is sealed would never end.
+        // It never has the root, so an alarm that it is sealed would never clear.
         let metrics = keeper.metrics().await;
         let is_quiet = metrics.contains("eunoe_root_share_kept 1") && !metrics.contains("eunoe_unsealed 0");
         assert!(is_quiet, "{metrics}");
@@ -50,7 +51,7 @@ async fn a_lost_site_is_survived_with_enough_recovery_holders() {
         holders.push(HandsOver::of(&world.cluster, keeper, &new).await);
     }
     let refused = new.restore(&[]).await.unwrap_err();
-    assert!(refused.contains("the realm has two lives"), "{refused}");
+    assert!(refused.contains("the realm has two incarnations"), "{refused}");
     let restored = new.restore(&["--lost", "1", "--lost", "2"]).await.unwrap();
     assert!(
         restored.contains("destroyed by their nodes: 3, 6, 7"),

@@ -1,4 +1,5 @@
-//! A restore of many messages, every byte of which is compared. `EUNOE_RESTORE_MESSAGES` says how many; a million take minutes.
+//! Restores many messages and compares every byte. `EUNOE_RESTORE_MESSAGES` sets their number; a million take
+//! minutes.
 
 use std::time::Instant;
 
@@ -10,15 +11,17 @@ use super::world::{HandsOver, NewNode};
 use crate::erasure::{PURPOSE, TENANT, visitor};
 
 const CONVERSATIONS: u64 = 50;
-/// Messages of one call.
+/// Messages per call.
 const BATCH: u64 = 1_000;
 
 fn wanted() -> u64 {
     let wanted = std::env::var("EUNOE_RESTORE_MESSAGES").ok();
-    wanted.map_or(5_000, |wanted| wanted.parse().expect("a number of messages"))
+    wanted.map_or(5_000, |wanted| {
+        wanted.parse().expect("EUNOE_RESTORE_MESSAGES is a number")
+    })
 }
 
-/// What message `number` of a conversation says: no two say the same.
+/// The text of message `number` of a conversation, which is unique.
 fn text(conversation: u64, number: u64) -> String {
     let length = 40 + (conversation * 31 + number * 17) % 200;
     let word = format!("{conversation}/{number} ");
@@ -47,7 +50,7 @@ async fn fill(client: &Client, conversation: u64, messages: u64) -> String {
     id
 }
 
-/// Compares every message; the number of bytes of their texts.
+/// Compares every message and returns the total size of their texts in bytes.
 async fn compare(client: &Client, conversation: u64, id: &str, messages: u64) -> u64 {
     let mut pages = client.list_messages(MessageQuery::all(input::by_id(id), PURPOSE));
     let (mut number, mut bytes) = (0, 0);
@@ -59,7 +62,7 @@ async fn compare(client: &Client, conversation: u64, id: &str, messages: u64) ->
             };
             assert!(
                 *said == text(conversation, number),
-                "message {number} of {conversation} is another one"
+                "message {number} of {conversation} differs"
             );
             bytes += said.len() as u64;
             number += 1;
@@ -102,8 +105,8 @@ async fn every_byte_of_every_message_comes_back() {
         bytes += compare(&client, conversation, id, messages).await;
     }
     eprintln!(
-        "{} messages, {bytes} bytes of text, sets of {} bytes: written in {filled:?}, saved in {saved:?}, restored in \
-         {restored:?}, first answer after {up:?}, all compared after {:?}",
+        "{} messages, {bytes} bytes of text, backup sets of {} bytes: written in {filled:?}, backed up in \
+         {saved:?}, restored in {restored:?}, first response after {up:?}, all compared after {:?}",
         messages * CONVERSATIONS,
         backup["sets"]
             .as_array()

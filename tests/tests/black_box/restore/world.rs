@@ -1,4 +1,5 @@
-//! Nodes of a cluster that was restored: configured by hand, as on a bad day, with certificates of the authority of before.
+//! Nodes of a restored cluster. They are configured manually, as in a real disaster, with certificates from
+//! the old cluster's CA.
 
 use std::fs;
 use std::net::TcpListener;
@@ -20,7 +21,7 @@ use tokio::process::{Child, Command};
 use tokio::sync::watch;
 use toml::{Table, Value};
 
-/// A node that `eunoe dev` knows nothing of. It ends with this.
+/// A node that is not managed by `eunoe dev`. It is killed on drop.
 pub(crate) struct NewNode {
     pub(crate) id: u64,
     pub(crate) config: PathBuf,
@@ -30,12 +31,12 @@ pub(crate) struct NewNode {
 }
 
 impl NewNode {
-    /// Configures a node like those of `cluster`, alone or to join `others`.
+    /// Configures a node like those of `cluster`, to run alone or to join `others`.
     pub(crate) fn configure(cluster: &Cluster, id: u64, others: &[&Self]) -> Self {
         Self::configure_with(cluster, id, others, |_| {})
     }
 
-    /// The same, with something changed in the configuration.
+    /// Like [`Self::configure`], with a change to the configuration.
     pub(crate) fn configure_with(
         cluster: &Cluster,
         id: u64,
@@ -93,7 +94,7 @@ impl NewNode {
         }
     }
 
-    /// Configures a recovery holder of `cluster`, and has the cluster take it in.
+    /// Configures and starts a recovery holder, and adds it to `cluster`.
     pub(crate) async fn recovery(cluster: &Cluster, id: u64) -> Self {
         let text = fs::read_to_string(cluster.config(1)).unwrap();
         let known: Table = toml::from_str(&text).unwrap();
@@ -127,7 +128,7 @@ impl NewNode {
         toml::from_str(&fs::read_to_string(&self.config).unwrap()).unwrap()
     }
 
-    /// Where its certificate is.
+    /// The path of its certificate.
     fn certificate(&self) -> String {
         self.configured()["tls"]["cert"].as_str().unwrap().to_owned()
     }
@@ -142,7 +143,7 @@ impl NewNode {
         command
     }
 
-    /// Begins `eunoed restore`, to be killed.
+    /// Spawns `eunoed restore`, so that the test can kill it.
     pub(crate) fn begin_restore(&self, arguments: &[&str]) -> Child {
         let mut command = self.restoring(arguments);
         command
@@ -152,7 +153,7 @@ impl NewNode {
             .unwrap()
     }
 
-    /// Runs `eunoed restore` with more arguments; what it says, if it succeeds or not.
+    /// Runs `eunoed restore` with extra arguments. Returns its output, as `Ok` if it succeeds.
     pub(crate) async fn restore(&self, arguments: &[&str]) -> Result<String, String> {
         let output = self.restoring(arguments).output().await.unwrap();
         let said = format!(
@@ -167,7 +168,7 @@ impl NewNode {
         }
     }
 
-    /// Starts it.
+    /// Starts the node.
     pub(crate) fn start(&mut self) {
         let log = fs::File::create(self.config.with_extension("log")).unwrap();
         let mut command = Command::new(programs::eunoed());
@@ -181,21 +182,21 @@ impl NewNode {
         self.process = Some(command.spawn().unwrap());
     }
 
-    /// Ends it.
+    /// Kills the node.
     pub(crate) async fn stop(&mut self) {
         let mut process = self.process.take().unwrap();
         process.kill().await.unwrap();
     }
 
-    /// Starts it where it must not run; how it ended.
+    /// Starts a node that must refuse to run, and returns its exit status.
     pub(crate) async fn start_in_vain(&mut self) -> ExitStatus {
         self.start();
         let mut process = self.process.take().unwrap();
         let ended = tokio::time::timeout(PATIENCE, process.wait()).await;
-        ended.expect("the node does not run").unwrap()
+        ended.expect("the node exits").unwrap()
     }
 
-    /// What it answers to Prometheus.
+    /// Fetches its Prometheus metrics.
     pub(crate) async fn metrics(&self) -> String {
         let config = self.configured();
         let address = config["listen"]["admin"].as_str().unwrap();
@@ -206,17 +207,17 @@ impl NewNode {
         answer
     }
 
-    /// What it wrote about itself.
+    /// Its process log.
     pub(crate) fn log(&self) -> String {
         fs::read_to_string(self.config.with_extension("log")).unwrap_or_default()
     }
 
-    /// Where clients reach it.
+    /// Its client address.
     pub(crate) fn endpoint(&self) -> String {
         self.of_member("client")
     }
 
-    /// A client of this node alone.
+    /// A client for this node only.
     pub(crate) async fn client(&self, cluster: &Cluster, role: &str, tenant: &str) -> Client {
         let context = Context {
             endpoints: vec![self.of_member("client")],
@@ -225,7 +226,7 @@ impl NewNode {
         connect(context).await
     }
 
-    /// Has the cluster that `operator` speaks to take it in as a voter.
+    /// Starts the node and adds it as a voter to the cluster that `operator` is connected to.
     pub(crate) async fn join(&mut self, operator: &Client) {
         self.start();
         let address = self.of_member("peer");
@@ -237,28 +238,28 @@ impl NewNode {
             certificate: fs::read_to_string(self.certificate()).unwrap(),
         };
         operator.cluster().add_node(request).await.unwrap();
-        until_true("a new node is a voter", async || {
+        until_true("the new node is a voter", async || {
             operator.cluster().promote_node(self.id).await.is_ok()
         })
         .await;
     }
 }
 
-/// A stopped node that waits to give its share away. It ends with this.
+/// An `eunoed hand-over` process, which waits to release a stopped node's share. It is killed on drop.
 pub(crate) struct HandsOver {
     process: Child,
     pub(crate) log: PathBuf,
 }
 
 impl HandsOver {
-    /// Runs `eunoed hand-over` on a stopped node of `cluster`; returns when it can be asked.
+    /// Runs `eunoed hand-over` on a stopped node of `cluster` and waits until it listens.
     pub(crate) async fn begin(cluster: &Cluster, node: u64, to: &NewNode) -> Self {
         let config = cluster.config(node);
         let address = peer_address(&config);
         Self::run(cluster, node, to, &config, &address).await
     }
 
-    /// The same, reached through a gate.
+    /// Like [`Self::start`], behind a gate.
     pub(crate) async fn behind(cluster: &Cluster, node: u64, to: &NewNode, gate: &Gate) -> Self {
         let text = fs::read_to_string(cluster.config(node)).unwrap();
         let mut config: Table = toml::from_str(&text).unwrap();
@@ -271,7 +272,7 @@ impl HandsOver {
         Self::run(cluster, node, to, &path, &behind).await
     }
 
-    /// The same on a stopped node that the cluster took in.
+    /// Like [`Self::start`], for a stopped [`NewNode`] that was added to the cluster.
     pub(crate) async fn of(cluster: &Cluster, node: &NewNode, to: &NewNode) -> Self {
         Self::run(cluster, node.id, to, &node.config, &node.of_member("peer")).await
     }
@@ -293,20 +294,23 @@ impl HandsOver {
         Self { process, log }
     }
 
-    /// Waits until it has nothing left.
+    /// Waits until it has destroyed its shares and exited.
     pub(crate) async fn done(mut self) {
         let ended = tokio::time::timeout(PATIENCE, self.process.wait()).await;
-        let ended = ended.expect("a node that gave its share away ends").unwrap();
+        let ended = ended
+            .expect("the process exits after releasing its share")
+            .unwrap();
         assert!(ended.success(), "{}", fs::read_to_string(&self.log).unwrap());
     }
 
-    /// Ends it as it is.
+    /// Kills the process.
     pub(crate) async fn stop(mut self) {
         self.process.kill().await.unwrap();
     }
 }
 
-/// Stands before a former node, and lets no request through from the moment when `shuts` says so until it is opened.
+/// A proxy in front of an old-cluster node. Once `shuts` returns true, it blocks all requests until it is
+/// opened.
 #[derive(Clone)]
 pub(crate) struct Gate {
     shuts: Arc<dyn Fn() -> bool + Send + Sync>,
@@ -321,12 +325,12 @@ impl Gate {
         }
     }
 
-    /// Lets everything through from now on.
+    /// Lets all further requests through.
     pub(crate) fn open(&self) {
         self.opened.send_replace(true);
     }
 
-    /// Listens at `address` for what is `behind`, for as long as the test runs.
+    /// Forwards connections from `address` to `behind` for the rest of the test.
     async fn stand(&self, address: &str, behind: &str) {
         let listener = tokio::net::TcpListener::bind(address).await.unwrap();
         let (gate, behind) = (self.clone(), behind.to_owned());
@@ -364,7 +368,7 @@ fn peer_address(config: &Path) -> String {
 }
 
 async fn until_listening(address: &str) {
-    until_true("a node listens", async || {
+    until_true("the node listens", async || {
         TcpStream::connect(address).await.is_ok()
     })
     .await;
@@ -375,7 +379,7 @@ fn free_addresses() -> [String; 3] {
     listeners.map(|listener| listener.local_addr().unwrap().to_string())
 }
 
-/// Writes certificate and key of a node; the SHA-256 of its public key.
+/// Writes a node's certificate and key, and returns the SHA-256 of its public key.
 fn issue(tls: &Path, id: u64, uri: &str) -> String {
     let read = |name: &str| fs::read_to_string(tls.join(name)).unwrap();
     let authority = KeyPair::from_pem(&read("ca.key")).unwrap();

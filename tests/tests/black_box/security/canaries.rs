@@ -1,6 +1,6 @@
-//! No word that a person typed or is named by, and no key, is in any file of any node: not in the state, not in the
-//! Raft log, not in a program's log, not in the traces and metrics that it sends away or shows, not after failing calls, a snapshot or a crash. Not even the vault holds a key
-//! as it is: the root in it is sealed.
+//! No text that a person typed, no name and no key appears in any file of any node. This covers the state,
+//! the Raft log, the process log, and exported or served traces and metrics, also after failed calls, a
+//! snapshot or a crash. Even the vault holds no plaintext key: the root in it is encrypted.
 
 use std::fs;
 use std::io::Cursor;
@@ -20,12 +20,12 @@ use eunoe_tests::wait::until_true;
 
 const TENANT: &str = "demo";
 const PURPOSE: &str = "support";
-/// The least that a node takes, so that snapshots are made of little.
+/// The smallest value that a node accepts, so that little data triggers a snapshot.
 const LIMITS: &str = "snapshot_log_bytes = 1048576";
-/// Bytes of text that are more than some snapshots.
+/// Enough text for several snapshots.
 const TEXT_BYTES: usize = 8 << 20;
 
-/// Makes words that are nowhere else, and remembers them.
+/// Generates and records unique canary strings.
 struct Canaries {
     random: Random,
     words: Vec<String>,
@@ -100,7 +100,7 @@ async fn e1_no_word_and_no_key_is_in_any_file() {
     fill(&client, &mut canaries, &conversation, &visitor).await;
     cluster.restart(&[2]).await;
     write_in_every_way(&client, &mut canaries, &conversation, &visitor).await;
-    until_true("a snapshot is taken on every node", async || {
+    until_true("every node has taken a snapshot", async || {
         let mut taken = true;
         for node in cluster.nodes() {
             let groups = cluster.status_of(node).await.groups;
@@ -173,7 +173,7 @@ async fn change_in_every_way(
     conversation: &str,
     visitor: &Participant,
 ) {
-    // Two chunks, each full of a word.
+    // Two chunks, each filled with a canary.
     let content = canaries.word("file").repeat(20_000);
     let header = AttachmentHeader {
         conversation_id: conversation.into(),
@@ -215,7 +215,7 @@ async fn change_in_every_way(
     client.redact_message(redaction).await.unwrap();
 }
 
-/// Calls with words in them that are refused: what is refused must not be logged either.
+/// Makes rejected calls that contain canaries. Rejected input must not be logged either.
 async fn fail_in_every_way(
     cluster: &Cluster,
     client: &Client,
@@ -258,7 +258,7 @@ async fn fail_in_every_way(
     );
     let position = TailStart::Position(canaries.word("position"));
     let tail = client.tail(input::by_id(conversation), PURPOSE, position).await;
-    let first = tail.unwrap().next().await.expect("a tail answers");
+    let first = tail.unwrap().next().await.expect("the tail responds");
     refused(first, ErrorCode::InvalidArgument);
 
     let stranger = cluster.client(&canaries.word("tenant")).await;
@@ -281,7 +281,7 @@ fn refused<T>(result: Result<T, ClientError>, code: ErrorCode) {
     assert_eq!(error.code, code, "{error}");
 }
 
-/// Writes so much that state reaches the disk and snapshots are taken, all of it with a word in it.
+/// Writes enough canary text for the state to be flushed and snapshots to be taken.
 async fn fill(client: &Client, canaries: &mut Canaries, conversation: &str, visitor: &Participant) {
     let text = canaries.word("text").repeat(2_000);
     let messages = (0..TEXT_BYTES / text.len())
@@ -292,7 +292,7 @@ async fn fill(client: &Client, canaries: &mut Canaries, conversation: &str, visi
     }
 }
 
-/// Without this, a store that keeps nothing would pass.
+/// Asserts that the canaries can be read back. Otherwise a store that keeps nothing would pass.
 async fn the_words_are_stored(client: &Client, reference: &str, canaries: &Canaries) {
     let name = || input::by_ref(reference);
     let conversation = client.get_conversation(name(), PURPOSE).await.unwrap();
@@ -304,7 +304,8 @@ async fn the_words_are_stored(client: &Client, reference: &str, canaries: &Canar
     assert!(canaries.words.contains(text));
 }
 
-/// What nodes show to Prometheus, when the collector has spans and metrics of all of them, of refused calls too.
+/// Returns the nodes' Prometheus output, once the collector has spans and metrics from all nodes, including
+/// those of rejected calls.
 async fn told(cluster: &Cluster, collector: &Collector) -> Vec<u8> {
     let refused = ("code".to_owned(), "INVALID_ARGUMENT".to_owned());
     until_true("spans of refused calls arrive", async || {
@@ -333,7 +334,8 @@ async fn told(cluster: &Cluster, collector: &Collector) -> Vec<u8> {
     shown
 }
 
-/// Nor is an id of a conversation, which stands for all ids here; and the search finds what is there.
+/// Asserts that the telemetry contains no canary, no key and no conversation id, which represents all ids
+/// here. Also checks that the search finds what is present.
 fn nothing_is_told(mut told: Vec<u8>, words: &[String], keys: &[[u8; keys::KEY_BYTES]], conversation: &str) {
     let id: Vec<u8> = (0..conversation.len())
         .step_by(2)
@@ -342,17 +344,21 @@ fn nothing_is_told(mut told: Vec<u8>, words: &[String], keys: &[[u8; keys::KEY_B
     let (words, keys, ids) = (Words::new(words), Words::new(keys), Words::new(&[id.as_slice()]));
     let names = Words::new(&["ChatService/AppendMessage"]);
     let find = |looked_for: &Words, told: &[u8]| looked_for.find_in(Path::new("telemetry"), told);
-    eprintln!("{} bytes of traces and metrics are searched", told.len());
+    eprintln!("searching {} bytes of traces and metrics", told.len());
     for looked_for in [&words, &keys, &ids] {
         let found = find(looked_for, &told);
-        assert!(found.is_empty(), "it is told to a collector: {found:?}");
+        assert!(found.is_empty(), "leaked in telemetry: {found:?}");
     }
-    assert!(!find(&names, &told).is_empty(), "the search finds what is told");
+    assert!(
+        !find(&names, &told).is_empty(),
+        "the search missed a method name in the telemetry"
+    );
     told.extend_from_slice(conversation.as_bytes());
     assert_eq!(find(&ids, &told).len(), 1);
 }
 
-/// What is found below a folder, but for the one secret that a node keeps as it is: what it signs with opens nothing.
+/// Searches a directory, except for the signing key. That is the only secret that a node stores in plaintext,
+/// and it decrypts nothing.
 fn find_below(words: &Words, folder: &Path) -> (Vec<Finding>, usize) {
     let (mut found, bytes) = words.find_below(folder);
     found.retain(|finding| !finding.path.ends_with("signing.key"));
@@ -364,16 +370,16 @@ fn nothing_is_found<Word: AsRef<[u8]>>(cluster: &Cluster, words: &[Word], what: 
     for node in cluster.nodes() {
         let (found, bytes) = find_below(&looked_for, &cluster.node_dir(node));
         eprintln!(
-            "node {node}: {} {what}s looked for in {bytes} bytes of {} files",
+            "node {node}: searched for {} {what}s in {bytes} bytes of {} files",
             words.len(),
             files_below(&cluster.node_dir(node)).len()
         );
-        assert!(bytes > TEXT_BYTES, "the text is somewhere");
+        assert!(bytes > TEXT_BYTES, "the files are smaller than the text written");
         assert!(found.is_empty(), "a {what} is stored: {found:?}");
     }
 }
 
-/// The negative control: the same search finds a word and a key that are in a file.
+/// Control: the same search finds a canary and a key that are planted in a file.
 fn what_is_there_is_found(cluster: &Cluster, words: &[String], keys: &[[u8; keys::KEY_BYTES]]) {
     let folder = cluster.node_dir(1);
     let plant = |path: &str, text: &[u8]| {

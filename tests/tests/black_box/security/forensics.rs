@@ -1,4 +1,4 @@
-//! What the files of every node still give away after an erasure, to somebody who holds the current root too.
+//! Checks what each node's files reveal after an erasure to an attacker who also has the current root.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,26 +14,29 @@ use eunoe_types::Kid;
 
 use crate::erasure::{PATIENT, PURPOSE, TENANT, assert_intact, erase, subject, talk, wait_for};
 
-/// Tenant that goes as a whole.
+/// The tenant that is erased as a whole.
 const LEAVING: &str = "leaving";
-/// A key tree of a development cluster has 32 × 32 leaf pages: the first bits of a kid say which.
+/// A development cluster's key tree has 32 × 32 leaf pages. The first bits of a key id select the page.
 const PAGE_BITS: u32 = 10;
-/// Conversations of two people that share no page, one after another, are not as many by any chance.
+/// Among this many people, it is practically certain that two conversations share a page.
 const PEOPLE_MAX: usize = 400;
-/// A subject's conversations have their first byte in common, so that they are on four pages: two of five share one.
+/// A subject's conversation ids share their first byte, so they fall on four pages. Two of any five share a
+/// page.
 const OF_ONE: usize = 5;
 
-/// Conversations by what must become of them.
+/// The test's conversations, grouped by their expected outcome.
 struct World {
-    /// A person who is erased, the conversation, and another person's conversation with its key on the same page.
+    /// A person who is erased, their conversation, and another person's conversation whose key is on the same
+    /// page.
     person: (String, String, String),
-    /// The reference and id of a conversation that is erased alone, and one of the same person on the same page.
+    /// The reference and id of a conversation that is erased individually, and another conversation of the
+    /// same person on the same page.
     alone: (String, String, String),
-    /// All others that must stay.
+    /// All other conversations, which must stay readable.
     kept: Vec<String>,
 }
 
-/// The key of a conversation.
+/// The key id of a conversation.
 pub(crate) fn kid(id: &str) -> Kid {
     let byte = |at| u8::from_str_radix(&id[at..at + 2], 16).unwrap();
     let bytes: Vec<u8> = (0..id.len()).step_by(2).map(byte).collect();
@@ -44,7 +47,7 @@ fn page(id: &str) -> u16 {
     u16::from_str_radix(&id[..4], 16).unwrap() >> (u16::BITS - PAGE_BITS)
 }
 
-/// A conversation of a person with a reference of its own; its id.
+/// Creates a conversation for a person under the given reference and returns its id.
 async fn another(client: &Client, name: &str, reference: &str) -> String {
     let person = input::participant(ParticipantKind::Visitor, format!("visitor/{name}"));
     let request = input::support(reference, person, PURPOSE);
@@ -82,7 +85,8 @@ async fn populate(cluster: &Cluster) -> World {
     World { person, alone, kept }
 }
 
-/// Erases the person, the conversation and the tenant; returns when every node has destroyed the roots.
+/// Erases the person, the conversation and the tenant, and waits until every node has destroyed the old
+/// roots.
 async fn erase_them(cluster: &Cluster, world: &World) {
     let client = cluster.client(TENANT).await;
     let person = subject(&world.person.0, true);
@@ -112,7 +116,7 @@ async fn erase_them(cluster: &Cluster, world: &World) {
     }
 }
 
-/// The files of all nodes. The nodes end for it and start again.
+/// Stops the nodes, copies their files and restarts them.
 async fn carry(cluster: &mut Cluster) -> Vec<Carried> {
     cluster.stop().await;
     let nodes = cluster.nodes();
@@ -127,7 +131,7 @@ fn kids(carried: &Carried, of: impl Fn(&KeyState) -> bool) -> BTreeSet<Kid> {
     keys.map(|(kid, _)| *kid).collect()
 }
 
-/// What the files give away before anything is erased: every key, by its record and by its index row.
+/// Asserts that before any erasure the files reveal every key, through its record and through its index row.
 fn assert_all_reached(carried: &Carried, roots: &[SecretKey]) {
     let reached = carried.reach(roots);
     let all = kids(carried, |state| *state == KeyState::Active);
@@ -135,7 +139,7 @@ fn assert_all_reached(carried: &Carried, roots: &[SecretKey]) {
     assert!(reached.meta > 0 && reached.records() == all && reached.indexed == all);
 }
 
-/// What they give away afterwards: every key that is in use, and none that was erased.
+/// Asserts that after the erasures the files reveal every live key and no erased key.
 fn assert_only_living_reached(carried: &Carried, before: &Carried, old: &[SecretKey], new: &[SecretKey]) {
     let living = kids(carried, |state| *state == KeyState::Active);
     let erased = kids(carried, |state| matches!(state, KeyState::Erased { .. }));
@@ -145,15 +149,15 @@ fn assert_only_living_reached(carried: &Carried, before: &Carried, old: &[Secret
     let reached = carried.reach(new);
     assert!(
         reached.records().is_disjoint(&erased),
-        "a record of an erased key is opened"
+        "a record of an erased key was decrypted"
     );
     assert!(
         reached.indexed.is_disjoint(&erased),
-        "an index row of an erased key is opened"
+        "an index row of an erased key was decrypted"
     );
     assert!(reached.meta > 0 && reached.records() == living && reached.indexed == living);
 
-    // The sealed forms are all there still: it is the root that is gone.
+    // All the ciphertext is still present. Only the root is gone.
     assert!(carried.sealed().includes(before.sealed()));
     let with_old_root = carried.reach(old);
     assert!(with_old_root.records().is_superset(&erased) && with_old_root.indexed.is_superset(&erased));
@@ -172,7 +176,8 @@ fn assert_as_meant(carried: &Carried, world: &World) {
         assert_eq!(keys[&kid(erased)].page, keys[&kid(neighbour)].page);
     }
     assert!(world.kept.iter().all(|id| !is_erased(id)));
-    // Of the tenant its own key, a day, and three people with a conversation each; a person with one; a conversation.
+    // The tenant contributes its own key, a day key, and three people with one conversation each. Add one
+    // person with a conversation, and one more conversation.
     let of_kind = |kind| {
         let erased = keys
             .values()
@@ -183,7 +188,7 @@ fn assert_as_meant(carried: &Carried, world: &World) {
     assert_eq!(kinds.map(of_kind), [1, 1, 3 + 1, 3 + 1 + 1]);
 }
 
-/// The old root lies in no file as it is.
+/// Asserts that no file contains the old root in plaintext.
 fn assert_forgotten(carried: &Carried, old_root: &[u8]) {
     let (found, bytes) = Words::new(&[old_root]).find_below(carried.folder());
     assert!(bytes > 0 && found.is_empty(), "the old root is in {found:?}");
@@ -209,7 +214,7 @@ async fn no_file_of_any_node_leads_from_the_current_root_to_an_erased_key() {
     assert_eq!(
         (old.len(), new.len()),
         (1, 1),
-        "the vaults give another root than the current one"
+        "the vaults yield a root other than the current one"
     );
     for (after, before) in after.iter().zip(&before) {
         assert_only_living_reached(after, before, &old, &new);

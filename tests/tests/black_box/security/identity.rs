@@ -1,4 +1,4 @@
-//! What people reach who are known by a token alone.
+//! What callers who are identified only by a token can access.
 
 use eunoe_client::erasure_types::{Erasure, ErasureReason, ErasureState, RequestErasureRequest, Target};
 use eunoe_client::types::{Participant, ParticipantKind};
@@ -13,7 +13,7 @@ fn visitor(name: &str) -> Participant {
     input::participant(ParticipantKind::Visitor, format!("visitor/{name}"))
 }
 
-/// A client without a certificate, and with a token of the cluster's issuer.
+/// A client with a token from the cluster's issuer and no certificate.
 async fn person(cluster: &Cluster, role: &str, subject: &str) -> Client {
     let who = ["--tenant", TENANT, "--role", role, "--subject", subject];
     let printed = cluster.dev(&[["token"].as_slice(), &who].concat()).await;
@@ -22,7 +22,7 @@ async fn person(cluster: &Cluster, role: &str, subject: &str) -> Client {
     connect(Context::with_token(any.endpoints, any.ca, token, TENANT)).await
 }
 
-/// A conversation of a visitor with an agent, and one message in it; its id.
+/// Creates a conversation between a visitor and an agent, with one message, and returns its id.
 async fn talk(platform: &Client, name: &str, agent: &str) -> String {
     let mut request = input::support(name, visitor(name), PURPOSE);
     let agent = input::participant(ParticipantKind::Agent, agent);
@@ -34,7 +34,7 @@ async fn talk(platform: &Client, name: &str, agent: &str) -> String {
     id
 }
 
-/// How many messages a reader gets of a conversation.
+/// The number of messages that a client can read in a conversation.
 async fn read(client: &Client, id: &str) -> Result<usize, ClientError> {
     let mut pages = client.list_messages(MessageQuery::all(input::by_id(id), PURPOSE));
     let mut count = 0;
@@ -87,7 +87,7 @@ async fn a_person_erases_itself_and_sees_that_erasure_only() {
         (ErrorCode::PermissionDenied, "ROLE")
     );
     assert_eq!(anna.erasures().get(&of_anna).await.unwrap().id, of_anna);
-    // What is another's is as absent as what is not there.
+    // Another person's erasure is indistinguishable from a nonexistent one.
     let nothing = anna.erasures().get(&"0".repeat(32)).await.err().unwrap();
     assert_eq!(nothing.code, ErrorCode::NotFound);
     for (client, id) in [(&bert, &of_anna), (&anna, &of_carl)] {
@@ -114,7 +114,8 @@ async fn who_asked_is_forgotten_with_the_key_and_shown_by_the_ticket() {
     let mine = || anna.erasures().with_ticket(ticket.clone());
     let waited = mine().wait_for(&id, ErasureState::Destroyed, PATIENCE).await;
     assert!(matches!(waited, Ok(Waited::Reached(_))));
-    // Nothing is left against which a name could be held, so that the cluster cannot do it either.
+    // Nothing remains that a name could be matched against, so even the cluster cannot identify the
+    // requester.
     let forgotten = anna.erasures().get(&id).await.err().unwrap();
     assert_eq!(forgotten.code, ErrorCode::NotFound);
     assert!(mine().get(&id).await.unwrap().state() == ErasureState::Destroyed);

@@ -1,5 +1,5 @@
-//! The transparency log as auditors get it: from every node, over gRPC and plain HTTP, checked by a program that asks no
-//! server.
+//! The transparency log as auditors get it: fetched from every node, over gRPC and plain HTTP, and verified
+//! offline.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -13,7 +13,7 @@ use eunoe_tests::wait::until;
 use super::receipts::{log_key, offline, path};
 use crate::erasure::{PATIENT, PURPOSE, TENANT, erase, say, start, subject, talk};
 
-/// What `eunoe verify log` says, with its exit code.
+/// Runs `eunoe verify log` and returns its exit code and output.
 pub(crate) async fn verify(cluster: &Cluster, folder: &Path, policy: &Path) -> (Option<i32>, String) {
     offline(
         cluster,
@@ -26,7 +26,7 @@ pub(crate) async fn verify(cluster: &Cluster, folder: &Path, policy: &Path) -> (
 async fn every_node_gives_one_log_that_is_checked_without_any_of_them() {
     let cluster = start(PATIENT).await;
     let client = cluster.client(TENANT).await;
-    // More than one bundle of entries.
+    // Create more than one bundle of entries.
     for number in 0..150 {
         create(&client, &format!("person-{number}")).await;
     }
@@ -68,7 +68,7 @@ async fn every_node_gives_one_log_that_is_checked_without_any_of_them() {
 
     assert_served_to_mirrors(&cluster, &folders[0]).await;
 
-    // No name is in it, and what is changed is found when no cluster is left.
+    // The log contains no names, and tampering is detected without a running cluster.
     let names = Words::new(&["visitor/anna", "visitor/person-7", "person-7", "anna says"]);
     for folder in &folders {
         let (found, seen) = names.find_below(folder);
@@ -92,7 +92,8 @@ async fn every_node_gives_one_log_that_is_checked_without_any_of_them() {
     assert_eq!(code, Some(3), "{said}");
 }
 
-/// A monitor finds nothing wrong in what each node gave, and knows a log again that it saw.
+/// Asserts that a monitor finds nothing wrong in any node's copy, and recognises a log that it has seen
+/// before.
 async fn watch(cluster: &Cluster, folders: &[PathBuf], policy: &Path) {
     let seen = policy.with_extension("seen");
     for folder in folders {
@@ -107,7 +108,7 @@ async fn watch(cluster: &Cluster, folders: &[PathBuf], policy: &Path) {
         );
         assert_eq!(said["full_before"], said["epoch"], "{said}");
     }
-    // One that remembers another tree of this size sees that it was shown two.
+    // A monitor that remembers a different tree of the same size detects the fork.
     let trees = seen.join("trees");
     let known = fs::read_to_string(&trees).unwrap();
     let mut words: Vec<&str> = known.lines().next().unwrap().split(' ').collect();
@@ -118,7 +119,7 @@ async fn watch(cluster: &Cluster, folders: &[PathBuf], policy: &Path) {
     assert!(code == Some(3) && said.contains("forked"), "{said}");
 }
 
-/// The log has nothing of messages: not one byte for each, and not one for many.
+/// Asserts that appending messages adds nothing to the transparency log, neither per message nor per batch.
 async fn assert_messages_leave_no_trace(cluster: &Cluster, client: &Client) {
     let kept = talk(client, "bert").await;
     let before = head_of_log(cluster, 1).await;
@@ -130,7 +131,7 @@ async fn assert_messages_leave_no_trace(cluster: &Cluster, client: &Client) {
     assert_eq!(head_of_log(cluster, 1).await, before);
 }
 
-/// The same over plain HTTP, from every node.
+/// Asserts that every node serves the same log over plain HTTP.
 async fn assert_served_to_mirrors(cluster: &Cluster, copy: &Path) {
     for node in cluster.nodes() {
         let (head, checkpoint) = cluster.ask_admin(node, "/log/checkpoint").await;
@@ -152,9 +153,9 @@ async fn assert_served_to_mirrors(cluster: &Cluster, copy: &Path) {
     }
 }
 
-/// The checkpoint of what a node has of the log now.
+/// A node's current checkpoint of the transparency log.
 pub(crate) async fn checkpoint(cluster: &Cluster, node: u64) -> String {
-    until("a node gives a checkpoint", async || {
+    until("the node serves a checkpoint", async || {
         let (head, checkpoint) = cluster.ask_admin(node, "/log/checkpoint").await;
         let checkpoint = String::from_utf8(checkpoint).unwrap();
         head.starts_with("HTTP/1.0 200").then_some(checkpoint)
@@ -162,7 +163,7 @@ pub(crate) async fn checkpoint(cluster: &Cluster, node: u64) -> String {
     .await
 }
 
-/// Name, size and root of the log as a node has it now.
+/// The origin, size and root hash of a node's current transparency log.
 pub(crate) async fn head_of_log(cluster: &Cluster, node: u64) -> Vec<String> {
     let checkpoint = checkpoint(cluster, node).await;
     checkpoint.lines().take(3).map(str::to_owned).collect()

@@ -1,5 +1,5 @@
-//! Backups as the control group knows them (erasure.md §4.10): which epoch's key trees are safe outside of the cluster, and
-//! the beginning of a new life of the data from what was kept there.
+//! Backups as recorded by the control group (docs/design/erasure.md#backup-and-restore): which epoch's key
+//! trees are stored outside the cluster, and the start of a new incarnation from a backup.
 
 use eunoe_types::{DecodeError, Decoder, Encoder, Fault, TimeMs};
 
@@ -8,67 +8,67 @@ use crate::control::row::NodeRow;
 use crate::state_view::decoded;
 use crate::{FORMAT, StateView, known_format, table};
 
-/// Bytes of a site.
+/// Maximum length of a site, in bytes.
 const SITE_BYTES_MAX: usize = 256;
 
-/// What a set of files holds.
+/// The contents of a backup set.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum SetKind {
-    /// The states of the data groups: ciphertext, of use at any age.
+    /// The data groups' state: ciphertext, usable at any age.
     Data,
-    /// The state of the control group with the key trees: of use as long as its epoch is the current one.
+    /// The control group's state, including the key trees. Usable only while its epoch is the current one.
     Keys,
 }
 
-/// That a set is complete and durable outside of the cluster.
+/// Records that a backup set is complete and durable outside the cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RecordBackup {
-    /// What it holds.
+    /// The contents of the backup set.
     pub kind: SetKind,
-    /// SHA-256 of its manifest, which has the hash of every file.
+    /// SHA-256 of the manifest, which contains the hash of every file.
     pub manifest: [u8; 32],
-    /// Where it lies: a [`Site`](crate::placement::Site) in its one spelling.
+    /// Where it is stored: a [`Site`](crate::placement::Site) in canonical form.
     pub site: String,
-    /// The epoch of its key trees; for data, the one in which it was made.
+    /// The epoch of its key trees or, for data, the epoch in which it was created.
     pub epoch: u64,
-    /// The last entry of the control group that it knows of.
+    /// Index of the last control log entry that it reflects.
     pub index: u64,
-    /// When, as the proposer saw it.
+    /// Time on the proposer's clock.
     pub time: TimeMs,
 }
 
-/// The newest export of the key trees.
+/// The latest export of the key trees.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ExportRow {
-    /// Their epoch.
+    /// The epoch of the exported key trees.
     pub epoch: u64,
-    /// The last entry of the control group that is in it.
+    /// Index of the last control log entry that the export includes.
     pub index: u64,
-    /// When.
+    /// Time of the export.
     pub time: TimeMs,
 }
 
-/// The beginning of a new life of the data, of a state that was restored. It is applied before any log exists, and never
-/// proposed to a cluster.
+/// Starts a new incarnation from restored state. Applied before any Raft log exists; never proposed to a
+/// cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BeginIncarnation {
-    /// The first node, under an id that was never used.
+    /// The first node, with a previously unused id.
     pub node: NodeRow,
-    /// SHA-256 of the manifest of the key trees.
+    /// SHA-256 of the key backup set's manifest.
     pub keys: [u8; 32],
-    /// SHA-256 of the manifest of the data.
+    /// SHA-256 of the data backup set's manifest.
     pub data: [u8; 32],
-    /// When, as whoever restores saw it.
+    /// Time on the restoring machine's clock.
     pub time: TimeMs,
-    /// Whether former nodes have shares of roots that came after these key trees.
+    /// Whether old-cluster nodes hold shares of roots newer than these key trees.
     pub is_behind: bool,
 }
 
 impl SetKind {
-    /// Both.
+    /// All kinds.
     pub const ALL: [Self; 2] = [Self::Data, Self::Keys];
 
-    /// As the log and destinations write it.
+    /// The name used in the transparency log and at backup destinations.
     pub fn name(self) -> &'static str {
         match self {
             Self::Data => "data",
@@ -76,7 +76,7 @@ impl SetKind {
         }
     }
 
-    /// Its number in what is stored.
+    /// The tag in the on-disk format.
     pub fn tag(self) -> u8 {
         match self {
             Self::Data => 1,
@@ -84,7 +84,7 @@ impl SetKind {
         }
     }
 
-    /// The kind of this number.
+    /// Returns the kind with this tag.
     pub fn from_tag(tag: u8) -> Result<Self, DecodeError> {
         let found = Self::ALL.into_iter().find(|kind| kind.tag() == tag);
         found.ok_or(DecodeError::UnknownTag(tag))
@@ -157,13 +157,14 @@ impl ExportRow {
     }
 }
 
-/// The newest export of the key trees that was recorded in this life of the data.
+/// Returns the latest export of the key trees recorded in this incarnation.
 pub fn last_export(view: &dyn StateView) -> Result<Option<ExportRow>, Fault> {
     decoded(view, &ExportRow::key(), ExportRow::decode)
 }
 
-/// Whether a restore needs a former root: the key trees of the current epoch are not outside of the cluster yet, and somebody takes
-/// them there. Who is not told of a destination knows that there is one from what was exported.
+/// Whether a restore would still need an earlier root: backups are in use, and the current epoch's key trees
+/// have not been exported yet. A node with no configured destination infers from an earlier export that
+/// backups are in use.
 pub fn awaits_export(view: &dyn StateView, has_destination: bool) -> Result<bool, Fault> {
     let (epoch, last) = (epoch(view)?, last_export(view)?);
     let is_behind = |now: u64| last.map_or(has_destination, |last| last.epoch < now);

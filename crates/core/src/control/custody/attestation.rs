@@ -1,4 +1,4 @@
-//! What nodes say of themselves, and sign. Whoever leads the group proposes it, and could make it up otherwise.
+//! Node attestations. Each is signed by its node, so the leader that proposes it cannot forge it.
 
 use eunoe_evidence::Statement;
 use eunoe_types::{BootId, DecodeError, Decoder, Encoder, NodeId, TimeMs, VaultClass};
@@ -6,104 +6,106 @@ use eunoe_types::{BootId, DecodeError, Decoder, Encoder, NodeId, TimeMs, VaultCl
 use super::row::HOLDS_NONE;
 use crate::control::transparency::event::Event;
 
-/// A word that counts only if its node signed it.
+/// A statement that counts only if its node signed it.
 pub trait Word {
-    /// Who says it.
+    /// The node that signs.
     fn speaker(&self) -> NodeId;
 
-    /// What sort of word it is.
+    /// The statement type.
     fn statement(&self) -> Statement;
 
-    /// The leaf that it becomes in the transparency log. What is signed is the one without a signature.
+    /// Returns the transparency log leaf. The signature covers the leaf built with `None`.
     fn leaf(&self, signature: Option<&[u8; 64]>) -> Vec<u8>;
 
-    /// The signature, with the key that the node registered.
+    /// The signature, made with the node's registered key.
     fn signature(&self) -> &[u8; 64];
 
-    /// The word with a signature.
+    /// Returns the attestation with this signature.
     fn signed(self, signature: [u8; 64]) -> Self;
 }
 
-/// A node's word that it holds no share and no root of before an epoch any more.
+/// A node's attestation that it holds no share and no root older than an epoch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct AttestDestroyed {
     /// The node.
     pub node: NodeId,
-    /// The run of its process.
+    /// The boot id of its process.
     pub boot: BootId,
-    /// The oldest epoch whose share or root it holds; [`HOLDS_NONE`] for none at all, for good.
+    /// The oldest epoch whose share or root it holds, or [`HOLDS_NONE`] if it permanently holds none.
     pub epoch: u64,
-    /// When, as the node saw it.
+    /// Time on the node's clock.
     pub time: TimeMs,
-    /// How strongly its vault forgets.
+    /// The class of its vault.
     pub vault: VaultClass,
-    /// The node's.
+    /// The node's signature.
     pub signature: [u8; 64],
 }
 
-/// That a node put an attempt's root together from shares in vaults, and found the staged trees right under it.
+/// A node's attestation that it reconstructed an attempt's root from shares in vaults and verified the staged
+/// key trees under it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct VerifyEpoch {
     /// The attempt.
     pub attempt: u32,
     /// The node.
     pub node: NodeId,
-    /// Digest over the chunks that it looked at.
+    /// Digest over the chunks that it verified.
     pub digest: [u8; 32],
-    /// Public commitment to the root that it rebuilt.
+    /// Public commitment to the root that it reconstructed.
     pub root_commit: [u8; 32],
-    /// The node's.
+    /// The node's signature.
     pub signature: [u8; 64],
 }
 
-/// Public keys that a node signs with, for its life.
+/// Registers a node's permanent public signing keys.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RegisterKeys {
     /// The node.
     pub node: NodeId,
-    /// Ed25519: of what it says about itself.
+    /// Ed25519 key for the node's attestations.
     pub attest: [u8; 32],
-    /// Ed25519: of checkpoints whose tree is its own.
+    /// Ed25519 key for cosigning checkpoints that match the node's own tree.
     pub cosign: [u8; 32],
-    /// With `attest`.
+    /// Signature by the `attest` key.
     pub signature: [u8; 64],
 }
 
-/// That the lease of a process is over, by the clock of whoever grants leases: its memory holds no key.
+/// The leader's attestation that, by its clock, the lease of a process has expired, so that the process holds
+/// no keys.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LeaseOver {
     /// The node.
     pub node: NodeId,
-    /// The run of its process that was given a root last.
+    /// The boot id of the node's last process that received a root.
     pub boot: BootId,
-    /// The epoch when that was so.
+    /// The current epoch when the lease was found to be expired.
     pub epoch: u64,
-    /// How long the leader waited since the last lease that it, or a leader before it, may have granted.
+    /// How long the leader waited after the last lease that it, or an earlier leader, may have granted.
     pub waited_ms: u64,
-    /// When, as the leader saw it.
+    /// Time on the leader's clock.
     pub time: TimeMs,
-    /// The leader: it is its word.
+    /// The leader, which signs the attestation.
     pub by: NodeId,
-    /// The leader's.
+    /// The leader's signature.
     pub signature: [u8; 64],
 }
 
-/// That a share came back into a vault after its node had said that it was destroyed.
+/// A node's attestation that a share reappeared in its vault after it had attested the share's destruction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct VaultRolledBack {
-    /// The node, which destroyed it again.
+    /// The node, which destroyed the share again.
     pub node: NodeId,
-    /// The run of its process.
+    /// The boot id of its process.
     pub boot: BootId,
     /// The root's epoch.
     pub epoch: u64,
-    /// The attempt that made it.
+    /// The attempt that generated the root.
     pub attempt: u32,
-    /// The node's.
+    /// The node's signature.
     pub signature: [u8; 64],
 }
 
-/// The two methods that are the same for every word.
+/// Implements the two methods that are the same for every attestation.
 macro_rules! signature {
     () => {
         fn signature(&self) -> &[u8; 64] {
@@ -142,7 +144,8 @@ impl Word for AttestDestroyed {
     }
 }
 
-/// The log has no such leaf: of an attempt that counts it is known that it was looked at.
+/// This leaf is never appended to the transparency log, because an epoch switch implies that the attempt was
+/// verified.
 impl Word for VerifyEpoch {
     signature!();
 

@@ -1,8 +1,10 @@
-//! What is left of old roots: which keys nobody can reach any more, and who stands in the way (erasure.md §5, P2 and P3).
+//! Destruction status of old roots: which keys are unrecoverable, and which nodes block the rest
+//! (docs/design/erasure.md#erasure-states).
 //!
-//! A key that the current root does not lead to hangs on every root that ever led to it: those of all epochs up to its
-//! last, and those of attempts begun until then. Looking at its last epoch alone would not do: holders of an older root
-//! may have been replaced before they destroyed their shares, and still rebuild that one.
+//! A key that the current root cannot unwrap is still wrapped by every root that ever could: those of all
+//! epochs up to its last, and those of attempts started until then. Checking only its last epoch would not be
+//! enough. The holders of an older root may have been replaced before they destroyed their shares, and could
+//! still reconstruct that root.
 
 use eunoe_types::sabotage::{self, Sabotage};
 use eunoe_types::{DecodeError, Fault, NodeId, limits};
@@ -13,21 +15,23 @@ use crate::control::query::cluster_version;
 use crate::control::scan::prefixed;
 use crate::{Row, StateView, VERSION_2, table};
 
-/// Roots of which somebody may still have a share. Attempts leave one each until all of their holders have spoken.
+/// Maximum number of roots of which shares may still exist. Each attempt leaves one until all its holders
+/// have attested.
 const ROOTS_MAX: usize = 100_000;
 
-/// All roots that may still have shares, and all nodes that may still hold some.
+/// All roots of which shares may still exist, and all nodes that may still hold a share or a root.
 #[derive(Clone, Debug)]
 pub struct Standing {
     holders: Vec<(NodeId, HolderRow)>,
     roots: Vec<(Vec<u8>, RootRow)>,
-    /// From which epoch on keys do not hang on what nodes never spoke of. None in the first cluster version, which took keys
-    /// that were made later for such, although pages keep their keys.
+    /// For each decommissioned node, the epoch from which no new key is wrapped by a root that it left
+    /// unattested. `None` in cluster version 1, which assumes this of all later keys even though pages keep
+    /// their keys.
     free_of: Option<Vec<(NodeId, u64)>>,
 }
 
 impl Standing {
-    /// As the state has it.
+    /// Reads the status from the state.
     pub fn read(view: &dyn StateView) -> Result<Self, Fault> {
         let holders = prefixed(view, &[table::HOLDER], 10 * limits::HOLDERS_MAX)?;
         let roots = prefixed(view, &[table::ROOT], ROOTS_MAX)?;
@@ -48,19 +52,20 @@ impl Standing {
             .map(|(_, row)| row)
     }
 
-    /// Holders of a root that may still have their shares of it, by their own word.
+    /// Returns the holders of a root that have not attested the destruction of their shares.
     fn keeping<'a>(&'a self, root: &'a RootRow) -> impl Iterator<Item = NodeId> + 'a {
         let may_have = |node: &NodeId| self.holder(*node).is_some_and(|row| row.share <= root.leads_to);
         root.sharing.holders.iter().copied().filter(may_have)
     }
 
-    /// Whether so few shares of a root are left that nobody can rebuild it.
+    /// Whether too few shares of a root remain to reconstruct it.
     fn is_closed(&self, root: &RootRow) -> bool {
         self.keeping(root).count() < usize::from(root.sharing.threshold)
     }
 
-    /// Keys whose last epoch is before this one are destroyed: too few shares are left of every root that led to them, and no
-    /// memory holds one, by word or because its lease is over.
+    /// Returns the epoch before which keys are destroyed, going by their last epoch. For such keys, too few
+    /// shares remain of every root that could unwrap them, and no process has such a root in memory, by
+    /// attestation or by lease expiry.
     pub fn destroyed_before(&self) -> u64 {
         if sabotage::is(Sabotage::DestroyedEarly) {
             let words = self.holders.iter().map(|(_, holder)| holder.oldest());
@@ -72,14 +77,15 @@ impl Standing {
         open.chain(memories).min().unwrap_or_default()
     }
 
-    /// Keys whose last epoch is before this one are destroyed by the word of every node that ever held a share or a root.
+    /// Returns the epoch before which keys are destroyed, going by their last epoch, with attestations from
+    /// every node that ever held a share or a root.
     pub fn full_before(&self) -> u64 {
         let words = self.holders.iter().map(|(_, holder)| holder.oldest());
         words.min().unwrap_or_default()
     }
 
-    /// Whether the others' words are not enough to close a root that a node may have a share of: evidence speaks for it, and
-    /// for too many of them.
+    /// Whether the other nodes' attestations are insufficient for a root of which `node` may hold a share:
+    /// counting `node`, a threshold of its holders are covered only by evidence.
     pub(crate) fn takes_evidence(&self, node: NodeId) -> bool {
         let is_silent =
             |id: &&NodeId| **id == node || self.holder(**id).is_some_and(|row| row.silent_before > 0);
@@ -89,8 +95,8 @@ impl Standing {
         })
     }
 
-    /// Keys made before this epoch may hang on what a node never spoke of: its roots led to keys of pages, and what is filed there
-    /// later is sealed under them, until all pages have new ones.
+    /// Returns the epoch before which new keys may be wrapped by a root that a node left unattested. Its
+    /// roots could unwrap page keys, which also encrypt later records until all pages have new keys.
     fn silent_before(&self, node: NodeId, row: &HolderRow) -> u64 {
         let Some(known) = self.free_of.as_ref().filter(|_| row.silent_before > 0) else {
             return row.silent_before;
@@ -99,8 +105,9 @@ impl Standing {
         free.map_or(u64::MAX, |(_, epoch)| *epoch)
     }
 
-    /// Keys made before the first epoch may hang on what a node never spoke of, and those made before the second on what nothing
-    /// but evidence says to be gone.
+    /// Returns two epochs. Keys created before the first may be wrapped by a root that some node left
+    /// unattested. Keys created before the second may be wrapped by a root whose destruction is supported
+    /// only by evidence.
     pub(crate) fn unsaid_before(&self) -> (u64, u64) {
         self.holders
             .iter()
@@ -111,7 +118,8 @@ impl Standing {
             })
     }
 
-    /// Where the log has what stands in for the words of nodes on which a key of this epoch may hang.
+    /// Returns the leaf indexes of the evidence that replaces the attestations of nodes whose roots may wrap
+    /// a key created in this epoch.
     pub fn evidence_for(&self, created: u64) -> Vec<u64> {
         let silent = self
             .holders
@@ -120,7 +128,7 @@ impl Standing {
         silent.map(|(_, row)| row.evidence_leaf).collect()
     }
 
-    /// Nodes that keep what hung on the roots of `epoch` and before from being destroyed.
+    /// Returns the nodes that block the destruction of keys wrapped by the roots of `epoch` and earlier.
     pub fn in_the_way(&self, epoch: u64) -> Vec<NodeId> {
         let memories = self
             .holders
@@ -133,7 +141,7 @@ impl Standing {
         nodes
     }
 
-    /// Those of them that may have a share: no lease that ends takes that from them.
+    /// Returns the blocking nodes that may hold a share. Lease expiry does not remove a share.
     pub fn keepers(&self, epoch: u64) -> Vec<NodeId> {
         let open = self.roots.iter().map(|(_, root)| root);
         let open = open.filter(|root| root.leads_to <= epoch && !self.is_closed(root));
@@ -143,13 +151,13 @@ impl Standing {
         nodes
     }
 
-    /// Nodes that have not said that they hold nothing of `epoch` and before.
+    /// Returns the nodes that have not attested that they hold nothing from `epoch` or earlier.
     pub fn silent(&self, epoch: u64) -> Vec<NodeId> {
         let silent = self.holders.iter().filter(|(_, holder)| holder.oldest() <= epoch);
         silent.map(|(node, _)| *node).collect()
     }
 
-    /// Keys of rows of roots that nobody has a share of any more.
+    /// Returns the row keys of roots of which no shares remain.
     pub(crate) fn forgotten(&self) -> impl Iterator<Item = &Vec<u8>> {
         let forgotten = self
             .roots

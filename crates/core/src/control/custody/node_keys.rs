@@ -1,8 +1,9 @@
-//! What nodes sign with, for their lives, and the check of every word that a node says of itself.
+//! Nodes' permanent signing keys, and the verification of their attestations.
 //!
-//! Whoever leads proposes the words of others. So `apply` takes none that the node did not sign with the key that it registered,
-//! and that key is never replaced: with another one its leader could speak for it. The check draws nothing and reads nothing but the
-//! state, so that every replica has the same verdict.
+//! The leader proposes other nodes' attestations, so `apply` accepts only those signed with the node's
+//! registered key. That key is never replaced, because a leader could otherwise forge attestations with a key
+//! of its own. Verification uses no randomness and reads only the state, so every replica gets the same
+//! result.
 
 use eunoe_types::{DecodeError, Decoder, Encoder, Fault, NodeId, limits};
 
@@ -14,11 +15,11 @@ use crate::{FORMAT, StateView, known_format, table};
 pub struct NodeKeys {
     /// The node.
     pub node: NodeId,
-    /// Which leaf says so.
+    /// Index of the transparency log leaf that records the keys.
     pub leaf: u64,
-    /// Ed25519: of what it says about itself.
+    /// Ed25519 key for the node's attestations.
     pub attest: [u8; 32],
-    /// Ed25519: of checkpoints whose tree is its own.
+    /// Ed25519 key for cosigning checkpoints that match the node's own tree.
     pub cosign: [u8; 32],
 }
 
@@ -48,12 +49,12 @@ impl NodeKeys {
     }
 }
 
-/// The keys of a node, if it has registered them.
+/// Returns a node's keys, if it has registered them.
 pub fn keys_of(view: &dyn StateView, node: NodeId) -> Result<Option<NodeKeys>, Fault> {
     decoded(view, &NodeKeys::key(node), NodeKeys::decode)
 }
 
-/// The keys of all nodes that are admitted.
+/// Returns the keys of all admitted nodes.
 pub fn signers(view: &dyn StateView) -> Result<Vec<NodeKeys>, Fault> {
     let nodes = crate::control::nodes(view)?.into_iter();
     let admitted = nodes

@@ -1,4 +1,5 @@
-//! A new root on demand: an operator names the epoch whose root is to be replaced, so that asking again asks for nothing more.
+//! Root rotation on demand. The operator names the epoch whose root to replace, which makes the request
+//! idempotent.
 
 use eunoe_types::{DecodeError, Decoder, Encoder, Fault};
 
@@ -7,7 +8,7 @@ use crate::control::query::epoch;
 use crate::state_view::decoded;
 use crate::{FORMAT, StateView, known_format, table};
 
-/// The newest epoch whose root somebody wanted to be replaced.
+/// The latest epoch whose root an operator asked to rotate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct RotationRow {
     pub(crate) epoch: u64,
@@ -33,7 +34,8 @@ impl RotationRow {
     }
 }
 
-/// Whether the current root is to be replaced although nothing is erased: for itself, or because pages are to get new keys.
+/// Whether a re-key is due even without erasures: because rotation was requested, or because pages still need
+/// new keys.
 pub fn rotation_is_due(view: &dyn StateView) -> Result<bool, Fault> {
     if pages_to_replace(view)? > 0 {
         return Ok(true);

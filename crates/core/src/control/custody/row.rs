@@ -1,91 +1,97 @@
-//! Rows of roots, and of who may hold shares of them or have them in memory.
+//! Rows of roots, and of the nodes that may hold their shares or have them in memory.
 
 use eunoe_types::{BootId, DecodeError, Decoder, Encoder, NodeId, limits};
 
 use crate::{FORMAT, known_format, table};
 
-/// In the place of an epoch: no share and no root of any.
+/// Sentinel epoch: the node holds no share and no root at all.
 pub const HOLDS_NONE: u64 = u64::MAX;
-/// Holders that must have looked at an attempt, where there are so many (erasure.md §4.5).
+/// Number of holders that must verify an attempt, if there are that many
+/// (docs/design/erasure.md#erasure-flow).
 const VERIFIERS: usize = 2;
-/// Sub-keys of a root that the most holders share.
+/// Number of sub-keys of a root with the maximum number of holders.
 const SUB_KEYS_MAX: usize = 70;
 
-/// How a root is shared: how many of which nodes have it together (erasure.md §4.1).
+/// How a root is shared: its share holders, and how many are needed to reconstruct it
+/// (docs/design/erasure.md#keys).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Sharing {
-    /// The holders, in the order of their ids: a holder's place in it says which sub-keys are its.
+    /// The holders, ordered by id. A holder's position determines its sub-keys.
     pub holders: Vec<NodeId>,
-    /// How many of them it takes.
+    /// Number of holders needed to reconstruct the root.
     pub threshold: u8,
 }
 
-/// A run of a node's process that is about to be given a root.
+/// A node's process that is about to receive a root.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Process {
     /// The node.
     pub node: NodeId,
-    /// Which of its runs.
+    /// Identifies this run of the process.
     pub boot: BootId,
-    /// How long it uses keys at most without hearing from the cluster, whoever grants its leases.
+    /// The longest that the process uses keys without hearing from the cluster, regardless of which node
+    /// grants its leases.
     pub lease_ms: u64,
 }
 
-/// What commits to a root, and whose vaults keep their shares of it.
+/// The commitments to a root, and the holders whose vaults store their shares of it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MadeRoot {
     /// Public commitment to the root.
     pub root_commit: [u8; 32],
-    /// Public commitments to its sub-keys, in their order.
+    /// Public commitments to its sub-keys, in order.
     pub sub_keys: Vec<[u8; 32]>,
-    /// Holders that keep their share durably and read it back.
+    /// Holders that stored their share durably and read it back.
     pub kept: Vec<NodeId>,
 }
 
-/// A root that holders may still have shares of.
+/// A root of which holders may still have shares.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RootRow {
-    /// The newest epoch whose keys it leads to: its own, or, for one that never counted, the one before.
+    /// The latest epoch whose keys it can unwrap: its own or, if it never became current, the previous one.
     pub leads_to: u64,
     /// How it is shared.
     pub sharing: Sharing,
-    /// What was said of it; none while it is not made.
+    /// Its commitments, or `None` until it is generated.
     pub made: Option<MadeRoot>,
-    /// Nodes that rebuilt it from vaults and found the trees under it right.
+    /// Nodes that reconstructed it from vaults and verified the key trees under it.
     pub verified: Vec<NodeId>,
 }
 
 /// A node that may hold shares of roots in its vault, or roots in memory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct HolderRow {
-    /// The oldest epoch to whose keys a share leads that its vault may still hold, by its own word.
+    /// The oldest epoch whose keys a share still in its vault could help to unwrap, by its own attestation.
     pub share: u64,
-    /// The oldest epoch to whose keys a root leads that its memory may still hold, by its own word.
+    /// The oldest epoch whose keys a root still in its memory could unwrap, by its own attestation.
     pub memory: u64,
-    /// The same, as it follows from the end of its lease.
+    /// Like `memory`, but inferred from lease expiry.
     pub dark: u64,
-    /// The run of its process that said so or was given a root last.
+    /// The boot id of the process that last attested or received a root.
     pub boot: BootId,
-    /// How long the lease lasts at most of the one that was given a root last.
+    /// The maximum lease length of the process that last received a root.
     pub lease_ms: u64,
-    /// Whether it holds none for good, by its own word or by evidence, and is given none.
+    /// Whether it permanently holds nothing, by its own attestation or by evidence. A retired node receives
+    /// no roots or shares.
     pub retired: bool,
-    /// Keys made before this epoch may hang on what it never spoke of, and only evidence does; 0 if it spoke itself.
+    /// Keys created before this epoch may be wrapped by roots whose destruction the node never attested, so
+    /// that only evidence covers it. 0 if the node attested itself.
     pub silent_before: u64,
-    /// The same, where the words of others are not enough without it.
+    /// Like `unattested_before`, but set only if the other nodes' attestations are insufficient without the
+    /// evidence.
     pub evidence_before: u64,
-    /// The entry of the log that names the evidence.
+    /// Index of the transparency log leaf that records the evidence.
     pub evidence_leaf: u64,
 }
 
-/// What the transparency log says to be destroyed.
+/// What the transparency log records as destroyed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct SummaryRow {
-    /// Keys whose last epoch is before this one are out of everybody's reach.
+    /// Keys whose last epoch is before this one are unrecoverable.
     pub destroyed_before: u64,
-    /// Of those before this one every node has said so.
+    /// For keys whose last epoch is before this one, every node has attested the destruction.
     pub full_before: u64,
-    /// Of so many dead keys the files of all nodes are free, by their words.
+    /// Number of erased keys that all nodes have attested their files to be purged of.
     pub purged: u64,
 }
 
@@ -117,8 +123,8 @@ impl SummaryRow {
 }
 
 impl Sharing {
-    /// Whether a root can be shared so: distinct holders in their order, not too many, and more than half of them needed,
-    /// so that no two groups of them have it without each other.
+    /// Whether the sharing is valid: the holders are distinct, sorted and within the limit, and the threshold
+    /// is a majority, so that two disjoint groups cannot both reconstruct the root.
     pub(crate) fn is_sound(&self) -> bool {
         let count = self.holders.len();
         let ordered = self.holders.windows(2).all(|pair| pair[0] < pair[1]);
@@ -129,7 +135,7 @@ impl Sharing {
             && 2 * threshold > count
     }
 
-    /// How many sub-keys the root has: one for each set of one holder less than it takes.
+    /// Returns the number of sub-keys: one for each set of `threshold - 1` holders.
     pub(crate) fn sub_keys(&self) -> usize {
         let (count, missed) = (self.holders.len(), usize::from(self.threshold).saturating_sub(1));
         (0..missed).fold(1, |product, taken| product * (count - taken) / (taken + 1))
@@ -149,7 +155,7 @@ impl Sharing {
 }
 
 impl Process {
-    /// Whether its lease is as long as one may be.
+    /// Whether the lease length is within the allowed range.
     pub fn has_lease(&self) -> bool {
         (1..=u64::from(limits::LEASE_S_MAX) * 1_000).contains(&self.lease_ms)
     }
@@ -199,12 +205,12 @@ impl MadeRoot {
 }
 
 impl RootRow {
-    /// Whether enough of its holders found it right.
+    /// Whether enough holders have verified the root.
     pub fn is_verified(&self) -> bool {
         self.verified.len() >= self.looks_needed()
     }
 
-    /// How many of its holders must have found it right.
+    /// Returns the number of holders that must verify the root.
     pub fn looks_needed(&self) -> usize {
         self.sharing.holders.len().min(VERIFIERS)
     }
@@ -213,7 +219,7 @@ impl RootRow {
         table::key(table::ROOT, &[&epoch.to_be_bytes(), &attempt.to_be_bytes()])
     }
 
-    /// Epoch and attempt in a key of this table.
+    /// Extracts the epoch and attempt from a row key.
     pub(crate) fn name_of(key: &[u8]) -> Result<(u64, u64), DecodeError> {
         let mut d = Decoder::new(key.get(1..).unwrap_or_default());
         let name = (u64::from_be_bytes(d.array()?), u64::from_be_bytes(d.array()?));
@@ -265,17 +271,18 @@ impl HolderRow {
         evidence_leaf: 0,
     };
 
-    /// The oldest epoch whose keys anything that it has may lead to, by its own word.
+    /// Returns the oldest epoch whose keys the node's shares or roots could unwrap, by its own attestation.
     pub fn oldest(&self) -> u64 {
         self.share.min(self.memory)
     }
 
-    /// The oldest epoch to whose keys a root leads that its memory may still hold, by its word or as its lease says.
+    /// Returns the oldest epoch whose keys a root still in its memory could unwrap, by its attestation or by
+    /// lease expiry.
     pub fn in_memory(&self) -> u64 {
         self.memory.max(self.dark)
     }
 
-    /// How long after the last lease that it may have been granted its memory is surely empty.
+    /// Returns how long after its last possible lease grant the process certainly holds no keys.
     pub fn dark_after_ms(&self) -> u64 {
         eunoe_evidence::dark_after_ms(self.lease_ms)
     }
@@ -284,7 +291,7 @@ impl HolderRow {
         table::key(table::HOLDER, &[&node.0.to_be_bytes()])
     }
 
-    /// The node in a key of this table.
+    /// Extracts the node from a row key.
     pub(crate) fn node_of(key: &[u8]) -> Result<NodeId, DecodeError> {
         let tail = key.last_chunk::<8>().ok_or(DecodeError::Truncated)?;
         Ok(NodeId(u64::from_be_bytes(*tail)))

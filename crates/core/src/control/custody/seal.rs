@@ -1,4 +1,5 @@
-//! The seal: while it is on, nobody is given a root or a lease, and whoever has one forgets it (erasure.md §4.6).
+//! The operator's seal. While the cluster is sealed, no node receives a root or a lease, and nodes drop the
+//! root from memory (docs/design/erasure.md#leases-and-unsealing).
 
 use eunoe_types::Fault;
 

@@ -1,65 +1,66 @@
-//! Commands of erasures.
+//! Erasure commands.
 
 use eunoe_types::{DecodeError, Decoder, Encoder, ErasureId, Kid, RequesterMac, TimeMs, limits};
 
-/// Set in the last byte of a requester that proved itself by a token.
+/// Flag in the last byte of a requester MAC: the requester authenticated with a token.
 const BY_TOKEN: u8 = 1;
 
-/// Who asks for an erasure, as commands and rows have it: a MAC whose last bit says by what it was proved.
+/// Returns the requester of an erasure as stored in commands and rows: a MAC whose last bit records the
+/// authentication method.
 pub fn requester(mac: RequesterMac, by_token: bool) -> RequesterMac {
     let mut requester = mac;
     requester.0[7] = requester.0[7] & !BY_TOKEN | u8::from(by_token);
     requester
 }
 
-/// Whether they are two people. A certificate names nobody, so that whoever holds one may hold a token as well: one of each
-/// never are.
+/// Whether two requesters are different people. A certificate does not identify a person, and its holder may
+/// also hold a token, so a certificate and a token never count as two people.
 pub(super) fn are_two_people(one: &RequesterMac, other: &RequesterMac) -> bool {
     one != other && one.0[7] & BY_TOKEN == other.0[7] & BY_TOKEN
 }
 
-/// A request to erase what a key opens.
+/// A request to erase everything that a key decrypts.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RequestErasure {
-    /// Its id.
+    /// The erasure's id.
     pub id: ErasureId,
-    /// The key.
+    /// The key to erase.
     pub target: Kid,
     /// The tenant's key.
     pub tenant: Kid,
-    /// MAC of who asks, under a key that dies with the target; made by [`requester`].
+    /// MAC of the requester, under a key that is erased with the target. Built by [`requester`].
     pub requester: RequesterMac,
-    /// Whether it takes two people.
+    /// Whether a second person must confirm the request.
     pub two_people: bool,
-    /// Why, as the API numbers it.
+    /// The reason, as numbered in the API.
     pub reason: u8,
-    /// Whether to wait for no period.
+    /// Whether to re-key without waiting for the regular period.
     pub urgent: bool,
-    /// Seconds after the fence in which no epoch takes it.
+    /// The hold: seconds after the fence during which no re-key erases the keys.
     pub hold_s: u32,
-    /// Other keys in use of the target's name: it has some when an erasure of it was taken back after the name was used
-    /// again.
+    /// Other active keys with the target's name. They exist if an erasure of the name was cancelled after the
+    /// name had been reused.
     pub namesakes: Vec<Kid>,
-    /// Commitment to a number that only the requester has, for the log.
+    /// Commitment, for the transparency log, to a nonce that only the requester knows.
     pub nonce: Option<[u8; 32]>,
-    /// When, as the edge saw it.
+    /// Time on the edge's clock.
     pub time: TimeMs,
 }
 
 /// The tag of [`CancelErasure`] without the newest tenant.
 pub(crate) const CANCEL: u8 = 16;
-/// The tag of [`CancelErasure`] with it.
+/// The tag of [`CancelErasure`] with the newest tenant.
 pub(crate) const CANCEL_KNOWING: u8 = 18;
 
-/// That an erasure is taken back.
+/// Cancels an erasure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct CancelErasure {
-    /// Its id.
+    /// The erasure's id.
     pub id: ErasureId,
-    /// The [newest tenant](super::newest_tenant) when it was looked up that an erased tenant's name was not used again. None
-    /// before [`VERSION_2`](crate::VERSION_2).
+    /// The [newest tenant](super::newest_tenant) at the time when the proposer checked that an erased
+    /// tenant's name had not been reused. `None` before [`VERSION_2`](crate::VERSION_2).
     pub newest_tenant: Option<u64>,
-    /// When, as the edge saw it.
+    /// Time on the edge's clock.
     pub time: TimeMs,
 }
 

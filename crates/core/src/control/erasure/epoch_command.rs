@@ -1,4 +1,4 @@
-//! Commands of epochs. What nodes say of themselves is in [`word`](super::word).
+//! Re-key commands. For those that nodes sign, see [`NodeAttestation`](super::NodeAttestation).
 
 use eunoe_merkle::{leaf_hash, node_hash};
 use eunoe_types::{DecodeError, Decoder, Encoder, Kid, NodeId, TimeMs, limits};
@@ -8,38 +8,38 @@ use crate::control::custody::row::{MadeRoot, Process, Sharing};
 use crate::control::keys::command::Page;
 use crate::control::transparency::log_key::{NextLogKey, decode_next, encode_next};
 
-/// Pages of one chunk.
+/// Maximum number of pages in one chunk.
 const PAGES_MAX: usize = 1_024;
-/// Rows of one chunk.
+/// Maximum number of rows in one chunk.
 const ROWS_MAX: usize = 4_096;
-/// Bytes of the name of who answers for evidence.
+/// Maximum length, in bytes, of the name of the party accountable for evidence.
 const RECORDED_BY_BYTES_MAX: usize = 64;
 
-/// The beginning of an attempt at the next epoch.
+/// Starts a re-key attempt.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BeginEpoch {
-    /// The epoch: one after the current.
+    /// The new epoch: the current one plus 1.
     pub epoch: u64,
-    /// The attempt: one after the last.
+    /// The attempt number: the last one plus 1.
     pub attempt: u32,
-    /// Keys to leave out, all of them fenced.
+    /// Keys to erase. All must be fenced.
     pub keys: Vec<Kid>,
-    /// Leaf pages, as tree and index, to replace.
+    /// Leaf pages to replace, as tree and index.
     pub pages: Vec<(u8, u32)>,
-    /// Processes that the new root is about to be given to.
+    /// Processes that are about to receive the new root.
     pub recipients: Vec<Process>,
-    /// How it will be shared: among which of their nodes, and how many of them have it together.
+    /// How the root will be shared: which nodes hold shares, and how many are needed to reconstruct it.
     pub sharing: Sharing,
 }
 
-/// A part of what an attempt made: everything is sealed under the new root or below it.
+/// Part of an attempt's output. Everything is encrypted under the new root or a key wrapped by it.
 #[derive(Clone, Debug, PartialEq)]
 pub struct EpochChunk<'a> {
     /// The attempt.
     pub attempt: u32,
     /// Number of the chunk, from 0.
     pub number: u32,
-    /// Interior pages, and the one that the trees share.
+    /// Interior pages, including the one that the trees share.
     pub pages: Vec<Page<'a>>,
     /// Rows of the replaced leaf pages.
     pub rows: Vec<EpochRowOf<'a>>,
@@ -48,61 +48,62 @@ pub struct EpochChunk<'a> {
 /// A row of a replaced leaf page.
 #[derive(Clone, Debug, PartialEq)]
 pub struct EpochRowOf<'a> {
-    /// Tree, as the crypto crate numbers them.
+    /// The tree, as numbered by the crypto crate.
     pub tree: u8,
     /// Leaf page.
     pub page: u32,
-    /// What the row is filed under.
+    /// The tag that indexes the row.
     pub tag: [u8; 16],
-    /// The sealed record.
+    /// The encrypted record.
     pub sealed: &'a [u8],
 }
 
-/// What became of an attempt's root: what commits to it, and whose vaults keep their shares of it.
+/// Records the commitments to an attempt's root and the holders whose vaults store their shares.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ShareEpoch {
     /// The attempt.
     pub attempt: u32,
     /// Public commitments to the root.
     pub made: MadeRoot,
-    /// The key that signs the transparency log from this epoch on, if it is another one.
+    /// The key that signs the transparency log from this epoch on, if it changes.
     pub log_key: Option<NextLogKey>,
 }
 
-/// The step from which there is no way back: the new root counts.
+/// The irreversible step of a re-key: the new root becomes the current one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SwitchEpoch {
     /// The attempt.
     pub attempt: u32,
-    /// Digest over its chunks.
+    /// Digest over the attempt's chunks.
     pub digest: [u8; 32],
-    /// When, as the proposer saw it.
+    /// Time on the proposer's clock.
     pub time: TimeMs,
 }
 
-/// What shows that a node's vault and memory are gone.
+/// The kind of evidence that a node's vault and memory are destroyed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum EvidenceKind {
     /// The vault's medium was destroyed.
     MediumDestroyed,
     /// The vault was reset.
     VaultReset,
-    /// Whoever runs the machine says so.
+    /// A statement from the machine's provider.
     ProviderStatement,
 }
 
-/// That a removed node's shares and memory are gone for good: not its own word, but that of an operator who has evidence.
+/// Records that a removed node's shares and memory are permanently destroyed. This is an operator's claim,
+/// backed by evidence, and not an attestation by the node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Decommission {
     /// The node.
     pub node: NodeId,
     /// SHA-256 of the evidence.
     pub evidence: [u8; 32],
-    /// What it is.
+    /// The kind of evidence.
     pub kind: EvidenceKind,
-    /// Who answers for it; names no person.
+    /// The party accountable for the evidence. Must not name a person.
     pub recorded_by: String,
-    /// When, as the edge saw it.
+    /// Time on the edge's clock.
     pub time: TimeMs,
 }
 
@@ -195,7 +196,7 @@ impl SwitchEpoch {
 impl EvidenceKind {
     const ALL: [Self; 3] = [Self::MediumDestroyed, Self::VaultReset, Self::ProviderStatement];
 
-    /// As the log writes it.
+    /// The name used in the transparency log.
     pub fn name(self) -> &'static str {
         match self {
             Self::MediumDestroyed => "medium-destroyed",
@@ -218,7 +219,7 @@ impl EvidenceKind {
     }
 }
 
-/// Whether a name can stand in the log as it is.
+/// Whether a name can appear in the transparency log unchanged.
 pub fn is_plain(name: &str) -> bool {
     let is_fit = |byte: u8| matches!(byte, b' '..=b'~') && byte != b'"' && byte != b'\\';
     (1..=RECORDED_BY_BYTES_MAX).contains(&name.len()) && name.bytes().all(is_fit)
@@ -244,7 +245,7 @@ impl Decommission {
     }
 }
 
-/// The digest over chunks: each command's bytes, in order.
+/// Extends the digest over an attempt's chunks, which covers each command's bytes in order.
 pub fn chunk_digest(before: &[u8; 32], command: &[u8]) -> [u8; 32] {
     node_hash(before, &leaf_hash(command))
 }

@@ -1,6 +1,7 @@
-//! New keys for all pages of the key trees. An epoch replaces the pages of what it erases and those above them; every other page
-//! keeps its key, and what is filed there later is sealed under it. So whoever has a root of before, and the trees of then, can open
-//! what came after a new root, until the last page has a new key.
+//! Full re-key: new keys for all pages of the key trees. An ordinary re-key replaces only the pages of the
+//! erased keys and their ancestors. Every other page keeps its key, which also encrypts records added later.
+//! So until the last page has a new key, an attacker with an old root and the trees of that time can decrypt
+//! records created after a root change.
 
 use eunoe_types::{DecodeError, Decoder, Encoder, Fault, NodeId, limits};
 
@@ -10,15 +11,15 @@ use crate::control::scan::prefixed;
 use crate::state_view::decoded;
 use crate::{FORMAT, StateView, known_format, table};
 
-/// Both trees, as the crypto crate numbers them.
+/// Both trees, as numbered by the crypto crate.
 const TREES: [u8; 2] = [1, 2];
 
-/// How far it is.
+/// Progress of a full re-key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct ReplacingRow {
-    /// The epoch whose root was to be replaced: pages got new keys in later ones.
+    /// The epoch whose root was to be rotated. Pages get their new keys in later epochs.
     pub(crate) since: u64,
-    /// Leaf pages that have new keys, in their order.
+    /// Number of leaf pages that have new keys, counted in page order.
     pub(crate) done: u32,
 }
 
@@ -51,7 +52,7 @@ pub(super) fn pages_of_a_tree(view: &dyn StateView) -> Result<u32, Fault> {
     }))
 }
 
-/// Leaf pages from the `done`th on, tree by tree.
+/// Returns all leaf pages, tree by tree, skipping the first `done`.
 pub(super) fn pages_from(done: u32, of_a_tree: u32) -> impl Iterator<Item = (u8, u32)> {
     let all = TREES
         .into_iter()
@@ -59,14 +60,14 @@ pub(super) fn pages_from(done: u32, of_a_tree: u32) -> impl Iterator<Item = (u8,
     all.skip(done as usize)
 }
 
-/// How many leaf pages are still to get new keys.
+/// Returns the number of leaf pages that still need new keys.
 pub fn pages_to_replace(view: &dyn StateView) -> Result<u32, Fault> {
     let row = decoded(view, &ReplacingRow::key(), ReplacingRow::decode)?;
     let all = TREES.len() as u32 * pages_of_a_tree(view)?;
     Ok(row.map_or(0, |row| all.saturating_sub(row.done)))
 }
 
-/// Those of them, as tree and index, that the next epoch takes along.
+/// Returns the leaf pages, as tree and index, that the next re-key should also replace.
 pub fn next_to_replace(view: &dyn StateView) -> Result<Vec<(u8, u32)>, Fault> {
     let Some(row) = decoded(view, &ReplacingRow::key(), ReplacingRow::decode)? else {
         return Ok(Vec::new());
@@ -79,7 +80,8 @@ pub(super) fn free_of_key(node: NodeId) -> Vec<u8> {
     table::key(table::FREE_OF, &[&node.0.to_be_bytes()])
 }
 
-/// From which epoch on no key hangs on what a node never spoke of; none before all pages were replaced.
+/// Returns, for each decommissioned node, the epoch from which no new key is wrapped by a root that the node
+/// left unattested. A node is listed only after a full re-key has completed.
 pub(crate) fn free_of(view: &dyn StateView) -> Result<Vec<(NodeId, u64)>, Fault> {
     let rows = prefixed(view, &[table::FREE_OF], 10 * limits::HOLDERS_MAX)?;
     let known = rows

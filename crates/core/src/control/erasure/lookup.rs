@@ -8,20 +8,20 @@ use crate::Txn;
 use crate::control::query::key_state;
 use crate::control::row::{KeyState, KeyStateRow};
 
-/// How deep keys are below each other: a conversation's below a subject's below a tenant's.
+/// Depth of the key hierarchy: tenant, subject, conversation.
 pub(crate) const DEPTH: usize = 3;
 
-/// An erasure that other rows name.
+/// Returns an erasure that another row refers to, which must exist.
 pub(crate) fn named_erasure(txn: &Txn<'_>, id: &ErasureId) -> Result<ErasureRow, Fault> {
-    erasure(txn, id)?.ok_or_else(|| Fault::broken("a row names an erasure that is not there"))
+    erasure(txn, id)?.ok_or_else(|| Fault::broken("a row refers to a missing erasure"))
 }
 
-/// Whether a key and all that it dies with are in use.
+/// Whether a key and all its ancestors are active.
 pub(crate) fn is_in_use(txn: &Txn<'_>, kid: Kid) -> Result<bool, Fault> {
     lineage_is(txn, Some(kid), |key| Ok(key.state == KeyState::Active))
 }
 
-/// Whether a key and all that it dies with are there and like this.
+/// Whether a key and all its ancestors exist and satisfy `predicate`.
 pub(super) fn lineage_is(
     txn: &Txn<'_>,
     mut next: Option<Kid>,

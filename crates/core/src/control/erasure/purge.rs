@@ -1,11 +1,12 @@
-//! Dead keys, and which nodes' files are free of what they sealed (erasure.md R13). That is about space and tidiness: an
-//! erasure is complete without it.
+//! Erased keys, and which nodes' files are purged of their ciphertext (docs/design/erasure.md, rule R13).
+//! Purging is housekeeping that reclaims space: an erasure is complete without it.
 //!
-//! Keys that an epoch left out get numbers in their order. A data group removes by these numbers what the keys sealed, and a
-//! node says of its files up to which number nothing is left in them. It says so twice. After the first word it may still be
-//! sent a snapshot by another node whose files are not free yet. After all have said the first word nobody can, but for one who took
-//! such a snapshot in between and sends its own on. So what a node says then is settled, and an erasure is purged when it is settled
-//! on all admitted nodes.
+//! Erased keys get consecutive sequence numbers. Data groups remove the ciphertext in that order, and each
+//! node attests the number up to which its files are purged. It does so in two rounds. After the first
+//! (`clean`), a node may still receive a snapshot from a peer whose files are not purged yet. Once all nodes
+//! have completed the first round, such a snapshot can come only from a node that received one in the
+//! meantime and passes its own on. The second attestation (`settled`) is therefore final, and an erasure is
+//! purged when it is settled on all admitted nodes.
 
 use eunoe_evidence::Statement;
 use eunoe_types::{DecodeError, Decoder, Encoder, ErasureId, Fault, Kid, NodeId, TimeMs};
@@ -18,25 +19,25 @@ use crate::control::transparency::event::Event;
 use crate::state_view::decoded;
 use crate::{FORMAT, Row, ScanRange, StateView, known_format, table};
 
-/// Of how many dead keys a node's files are free.
+/// The number of erased keys that a node's files are purged of.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct FilesRow {
-    /// Of so many, but for what others may send.
+    /// Purged locally. Peers may still send ciphertext of these keys.
     pub clean: u64,
-    /// Of so many, for good.
+    /// Purged permanently, including transfers in flight.
     pub settled: u64,
 }
 
-/// A node's word about its files.
+/// A node's attestation that its files are purged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct CleanFiles {
-    /// Which node.
+    /// The node.
     pub node: NodeId,
-    /// What it says. Nothing is settled before all nodes' files are clean of it.
+    /// The attested counts. A key counts as settled only once it is clean on all nodes.
     pub files: FilesRow,
-    /// When, as the node saw it.
+    /// Time on the node's clock.
     pub time: TimeMs,
-    /// The node's.
+    /// The node's signature.
     pub signature: [u8; 64],
 }
 
@@ -113,14 +114,14 @@ pub(crate) fn unpurged_key(number: u64, erasure: &ErasureId) -> Vec<u8> {
     table::key(table::UNPURGED, &[&number.to_be_bytes(), erasure.as_bytes()])
 }
 
-/// The number in a key of those tables.
+/// Extracts the sequence number from a row key of the erased-key or unpurged table.
 pub(super) fn number_of(key: &[u8]) -> Result<u64, Fault> {
     let number = key.get(1..9).and_then(|bytes| bytes.try_into().ok());
     let number = number.map(u64::from_be_bytes);
-    number.ok_or_else(|| Fault::broken("the number of a dead key is short"))
+    number.ok_or_else(|| Fault::broken("the sequence number of an erased key is truncated"))
 }
 
-/// How many keys are dead.
+/// Returns the number of erased keys.
 pub fn dead_count(view: &dyn StateView) -> Result<u64, Fault> {
     let last = view.scan(&ScanRange {
         from: &[table::DEAD],
@@ -132,7 +133,7 @@ pub fn dead_count(view: &dyn StateView) -> Result<u64, Fault> {
     last.first().map_or(Ok(0), |(key, _)| number_of(key))
 }
 
-/// Dead keys in the order of their numbers, the first of them that of number `after` + 1.
+/// Returns erased keys in sequence order, starting at number `after` + 1.
 pub fn dead_keys(view: &dyn StateView, after: u64, rows_max: usize) -> Result<Vec<Kid>, Fault> {
     let rows = view.scan(&ScanRange {
         from: &dead_key(after.saturating_add(1)),
@@ -144,12 +145,12 @@ pub fn dead_keys(view: &dyn StateView, after: u64, rows_max: usize) -> Result<Ve
     rows.iter().map(|(_, kid)| Ok(kid_of(kid)?)).collect()
 }
 
-/// What a node said of its files.
+/// Returns the purge counts that a node has attested.
 pub fn files(view: &dyn StateView, node: NodeId) -> Result<FilesRow, Fault> {
     Ok(decoded(view, &FilesRow::key(node), FilesRow::decode)?.unwrap_or_default())
 }
 
-/// What all admitted nodes say of their files at least.
+/// Returns the minimum of the purge counts of all admitted nodes.
 pub fn files_of_all(view: &dyn StateView) -> Result<FilesRow, Fault> {
     let mut least = FilesRow {
         clean: u64::MAX,
@@ -163,8 +164,8 @@ pub fn files_of_all(view: &dyn StateView) -> Result<FilesRow, Fault> {
     Ok(least)
 }
 
-/// Erasures that are said to be purged, in the order of their ids: those among the next `rows_max` behind `after`, and the last
-/// one that was looked at; none if there are no more.
+/// Scans up to `rows_max` erasures after `after`, in id order. Returns those marked as purged, and the last
+/// id scanned (`None` if there are no more).
 pub fn purged_erasures(
     view: &dyn StateView,
     after: Option<&ErasureId>,
@@ -192,15 +193,15 @@ pub fn purged_erasures(
     Ok((purged, last))
 }
 
-/// The first erasure that is not purged and ended keys after the first `dead` ones.
+/// Returns the first unpurged erasure that has keys beyond the first `erased` erased keys.
 fn first_unpurged(view: &dyn StateView, dead: u64) -> Result<Option<Row>, Fault> {
     let from = table::key(table::UNPURGED, &[&dead.saturating_add(1).to_be_bytes()]);
     let to = table::after_prefix(&[table::UNPURGED]);
     Ok(range(view, (&from, &to), false, 1)?.pop())
 }
 
-/// Whether all erasures of the first `dead` keys are purged. A node that was admitted later may not have said so: it was sent
-/// nothing of them.
+/// Whether all erasures of the first `erased` keys are purged. A node admitted later may not have attested
+/// this, but it never received their ciphertext.
 pub fn is_purged(view: &dyn StateView, dead: u64) -> Result<bool, Fault> {
     match first_unpurged(view, 0)? {
         Some((key, _)) => Ok(number_of(&key)? > dead),
@@ -208,8 +209,8 @@ pub fn is_purged(view: &dyn StateView, dead: u64) -> Result<bool, Fault> {
     }
 }
 
-/// Whether an erasure is not said to be purged although all nodes' files are free of it: one word moves only so many on, and
-/// a node that was removed says none.
+/// Whether an erasure is not marked as purged although all nodes' files are purged of it. One attestation
+/// advances a limited number of erasures, and a removed node sends none.
 pub fn purge_is_due(view: &dyn StateView) -> Result<bool, Fault> {
     match first_unpurged(view, 0)? {
         Some((key, _)) => Ok(number_of(&key)? <= files_of_all(view)?.settled),
@@ -217,7 +218,8 @@ pub fn purge_is_due(view: &dyn StateView) -> Result<bool, Fault> {
     }
 }
 
-/// Nodes whose files may still have something that an erasure made unreadable; none before it is REKEYED.
+/// Returns the nodes whose files may still contain an erasure's ciphertext. Empty until the erasure is
+/// REKEYED.
 pub fn unpurged_nodes(view: &dyn StateView, row: &ErasureRow) -> Result<Vec<NodeId>, Fault> {
     let mut found = Vec::new();
     if row.purged.is_none() && row.dead > 0 {
@@ -230,8 +232,9 @@ pub fn unpurged_nodes(view: &dyn StateView, row: &ErasureRow) -> Result<Vec<Node
     Ok(found)
 }
 
-/// How long ago the oldest bytes died that may still be in a file of a node, in milliseconds; 0 without any. Whoever has his files free of
-/// the first `dead` keys asks for those of later ones.
+/// Returns the age in milliseconds of the oldest unpurged ciphertext, counted from its re-key, or 0 if there
+/// is none. A node whose files are purged of the first `erased` keys passes that number to consider only
+/// later keys.
 pub fn oldest_dead_ms(view: &dyn StateView, dead: u64, now: TimeMs) -> Result<u64, Fault> {
     let Some((key, _)) = first_unpurged(view, dead)? else {
         return Ok(0);

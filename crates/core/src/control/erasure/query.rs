@@ -1,4 +1,4 @@
-//! Reads of erasures, of the epoch under preparation, of roots and of who may hold them.
+//! Queries about erasures, the pending epoch, roots and their holders.
 
 use eunoe_types::{ErasureId, Fault, Kid, NodeId, limits};
 
@@ -14,19 +14,19 @@ use crate::control::scan::{prefixed, range};
 use crate::state_view::decoded;
 use crate::{Row, StateView, table};
 
-/// A key that is fenced and that the current root still leads to.
+/// A fenced key that the current root can still unwrap.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FencedKey {
-    /// Where its fence is in the log.
+    /// Raft log index of its fence.
     pub index: u64,
     /// The key.
     pub kid: Kid,
 }
 
-/// A row of a leaf page: what it is filed under, and the sealed record.
+/// A row of a leaf page: its tag and the encrypted record.
 pub type LeafRow = ([u8; 16], Vec<u8>);
 
-/// Fenced keys in the order of their fences, from `after` on, which is not among them.
+/// Returns fenced keys in fence order, starting after `after`.
 pub fn fenced(
     view: &dyn StateView,
     after: Option<&FencedKey>,
@@ -46,19 +46,19 @@ pub fn fenced(
         let index = key.get(1..9).and_then(|bytes| bytes.try_into().ok());
         let index = index.map(u64::from_be_bytes);
         Ok(FencedKey {
-            index: index.ok_or_else(|| Fault::broken("the key of a fenced key's row is short"))?,
+            index: index.ok_or_else(|| Fault::broken("the row key of a fenced key is truncated"))?,
             kid: kid_of(key)?,
         })
     };
     rows.iter().map(read).collect()
 }
 
-/// An erasure.
+/// Returns an erasure by id.
 pub fn erasure(view: &dyn StateView, id: &ErasureId) -> Result<Option<ErasureRow>, Fault> {
     decoded(view, &ErasureRow::key(id), ErasureRow::decode)
 }
 
-/// A tenant's erasures, newest first, those before number `before`.
+/// Returns a tenant's erasures with numbers below `before`, newest first.
 pub fn erasures_of(
     view: &dyn StateView,
     tenant: &Kid,
@@ -73,18 +73,18 @@ pub fn erasures_of(
     let mut found = Vec::new();
     for (_, id) in range(view, (&from, &to), true, rows_max)? {
         let id = ErasureId::try_from(&id[..]).map_err(|_| Fault::broken("an erasure's id is malformed"))?;
-        let row = erasure(view, &id)?.ok_or_else(|| Fault::broken("a listed erasure is not there"))?;
+        let row = erasure(view, &id)?.ok_or_else(|| Fault::broken("a listed erasure is missing"))?;
         found.push((id, row));
     }
     Ok(found)
 }
 
-/// An erasure with keys below its own that are not fenced yet, or with keys that are to come back, if there is one.
+/// Returns an erasure that still has descendants to fence or keys to reinstate, if any.
 pub fn expanding(view: &dyn StateView) -> Result<Option<ErasureId>, Fault> {
     let rows = prefixed(view, &[table::EXPAND], 1)?;
     let id = |(key, _): &Row| {
         let bytes = key.get(1..17).and_then(|bytes| ErasureId::try_from(bytes).ok());
-        bytes.ok_or_else(|| Fault::broken("the key of an expansion is short"))
+        bytes.ok_or_else(|| Fault::broken("the row key of an expansion is truncated"))
     };
     if let Some(id) = rows.first().map(id).transpose()? {
         return Ok(Some(id));
@@ -93,8 +93,8 @@ pub fn expanding(view: &dyn StateView) -> Result<Option<ErasureId>, Fault> {
     Ok(returning.first().map(|(_, id)| *id))
 }
 
-/// Erasures with fenced keys that wait for the same, each after the place of its fence in the log and in that order,
-/// from `after` on, which is not among them.
+/// Returns the erasures in `stage` that have fenced keys, each with the Raft log index of its fence. They are
+/// in fence order, starting after `after`.
 pub fn under_way(
     view: &dyn StateView,
     stage: Stage,
@@ -110,34 +110,36 @@ pub fn under_way(
     let read = |(key, _): &Row| {
         let fence = key.get(2..10).and_then(|bytes| bytes.try_into().ok());
         let fence = fence.map(u64::from_be_bytes);
-        let fence = fence.ok_or_else(|| Fault::broken("the key of an erasure under way is short"))?;
+        let fence =
+            fence.ok_or_else(|| Fault::broken("the row key of an erasure in progress is truncated"))?;
         Ok((fence, ErasureId(kid_of(key)?.0)))
     };
     rows.iter().map(read).collect()
 }
 
-/// Keys that an erasure fenced and that are neither erased nor back.
+/// Returns the keys that an erasure fenced and that are neither erased nor reinstated.
 pub fn keys_of_erasure(view: &dyn StateView, id: &ErasureId, rows_max: usize) -> Result<Vec<Kid>, Fault> {
     let rows = prefixed(view, &keys_of_erasure_prefix(id), rows_max)?;
     rows.iter().map(|(key, _)| Ok(kid_of(key)?)).collect()
 }
 
-/// The keys that came back last.
+/// Returns the most recently reinstated keys.
 pub fn returned(view: &dyn StateView) -> Result<ReturnedRow, Fault> {
     Ok(decoded(view, &ReturnedRow::key(), ReturnedRow::decode)?.unwrap_or_default())
 }
 
-/// Which leaf of the transparency log says that the newest tenant's key was made; 0 before the first.
+/// Returns the transparency log leaf that records the creation of the newest tenant's key, or 0 if there is
+/// no tenant.
 pub fn newest_tenant(view: &dyn StateView) -> Result<u64, Fault> {
     Ok(decoded(view, &[table::NEWEST_TENANT], index_of)?.unwrap_or_default())
 }
 
-/// What the epoch under preparation erases and replaces.
+/// Returns the keys that the pending epoch erases and the pages that it replaces.
 pub fn pending_epoch(view: &dyn StateView) -> Result<Option<PendingRow>, Fault> {
     decoded(view, &PendingRow::key(), PendingRow::decode)
 }
 
-/// Nodes that may hold roots, in the order of their ids.
+/// Returns the nodes that may hold roots, ordered by id.
 pub fn holders(view: &dyn StateView) -> Result<Vec<(NodeId, HolderRow)>, Fault> {
     let rows = prefixed(view, &[table::HOLDER], 10 * limits::HOLDERS_MAX)?;
     rows.iter()
@@ -145,12 +147,12 @@ pub fn holders(view: &dyn StateView) -> Result<Vec<(NodeId, HolderRow)>, Fault> 
         .collect()
 }
 
-/// What a node may hold; none if it was never named for anything.
+/// Returns what a node may hold, or `None` if it was never listed as a recipient of a share or root.
 pub fn holder(view: &dyn StateView, node: NodeId) -> Result<Option<HolderRow>, Fault> {
     decoded(view, &HolderRow::key(node), HolderRow::decode)
 }
 
-/// The root of now; none before genesis.
+/// Returns the current root, or `None` before genesis.
 pub fn root(view: &dyn StateView) -> Result<Option<RootRow>, Fault> {
     match epoch(view)? {
         Some(epoch) => current_root(view, &epoch),
@@ -158,17 +160,17 @@ pub fn root(view: &dyn StateView) -> Result<Option<RootRow>, Fault> {
     }
 }
 
-/// Whether a node is one of those that share the root of now.
+/// Whether a node is a share holder of the current root.
 pub fn shares_root(view: &dyn StateView, node: NodeId) -> Result<bool, Fault> {
     Ok(root(view)?.is_some_and(|root| root.sharing.holders.contains(&node)))
 }
 
-/// The root of the epoch that this is the row of.
+/// Returns the root of the epoch that `epoch` describes.
 pub fn current_root(view: &dyn StateView, epoch: &EpochRow) -> Result<Option<RootRow>, Fault> {
     decoded(view, &RootRow::key(epoch.epoch, epoch.attempt), RootRow::decode)
 }
 
-/// The root of the attempt under way, if there is one.
+/// Returns the root of the attempt in progress, if any.
 pub fn pending_root(view: &dyn StateView, epoch: &EpochRow) -> Result<Option<RootRow>, Fault> {
     let Some((epoch, attempt)) = epoch.preparing() else {
         return Ok(None);
@@ -176,7 +178,7 @@ pub fn pending_root(view: &dyn StateView, epoch: &EpochRow) -> Result<Option<Roo
     decoded(view, &RootRow::key(epoch, attempt.into()), RootRow::decode)
 }
 
-/// All roots that somebody may still have shares of, with their epochs and attempts.
+/// Returns all roots of which shares may still exist, with their epochs and attempts.
 pub fn roots(view: &dyn StateView) -> Result<Vec<(u64, u64, RootRow)>, Fault> {
     let rows = prefixed(view, &[table::ROOT], usize::MAX)?;
     let read = |(key, row): &Row| {
@@ -186,8 +188,8 @@ pub fn roots(view: &dyn StateView) -> Result<Vec<(u64, u64, RootRow)>, Fault> {
     rows.iter().map(read).collect()
 }
 
-/// Nodes that stand between an erasure and its next step: those that keep its keys from being destroyed, or, once they are,
-/// those that have not said so themselves.
+/// Returns the nodes that block an erasure's next step: those that prevent the destruction of its keys or,
+/// once the keys are destroyed, those that have not attested it themselves.
 pub fn missing_holders(view: &dyn StateView, row: &ErasureRow) -> Result<Vec<NodeId>, Fault> {
     match row.state {
         ErasureState::Rekeyed { epoch, .. } => Ok(Standing::read(view)?.in_the_way(epoch)),
@@ -202,15 +204,15 @@ pub fn missing_holders(view: &dyn StateView, row: &ErasureRow) -> Result<Vec<Nod
     }
 }
 
-/// The last epoch in the key of an erasure that is REKEYED or DESTROYED.
+/// Extracts the last epoch from the row key of a REKEYED or DESTROYED erasure.
 pub(crate) fn last_epoch_of(key: &[u8]) -> Result<u64, Fault> {
     let epoch = key.get(1..9).and_then(|bytes| bytes.try_into().ok());
     let epoch = epoch.map(u64::from_be_bytes);
-    epoch.ok_or_else(|| Fault::broken("the key of an erasure's last epoch is short"))
+    epoch.ok_or_else(|| Fault::broken("the row key with an erasure's last epoch is truncated"))
 }
 
-/// Whether an erasure has not moved on although nothing is in its way any more: an attestation moves only so many on, and
-/// the next one, or the same again, takes the others.
+/// Whether an erasure has not advanced although nothing blocks it. One attestation advances a limited number
+/// of erasures; the next attestation, or a retry, advances more.
 pub fn destruction_is_due(view: &dyn StateView) -> Result<bool, Fault> {
     let first = |table| {
         let row = prefixed(view, &[table], 1)?.pop();
@@ -225,7 +227,7 @@ pub fn destruction_is_due(view: &dyn StateView) -> Result<bool, Fault> {
     Ok(is_over(rekeyed, standing.destroyed_before()) || is_over(destroyed, standing.full_before()))
 }
 
-/// Sealed rows of a leaf page's generation, after the row filed under `after`.
+/// Returns the encrypted rows of one generation of a leaf page, starting after the tag `after`.
 pub fn leaf_rows(
     view: &dyn StateView,
     (tree, page, generation): (u8, u32, u32),
@@ -240,7 +242,7 @@ pub fn leaf_rows(
         .collect()
 }
 
-/// Whether rows of replaced pages wait to be deleted.
+/// Whether rows of replaced pages are waiting to be deleted.
 pub fn sweep_is_due(view: &dyn StateView) -> Result<bool, Fault> {
     Ok(!prefixed(view, &[table::SWEEP], 1)?.is_empty())
 }

@@ -1,143 +1,146 @@
-//! Rows of erasures and of the epoch.
+//! Erasure and epoch rows.
 
 use eunoe_evidence::Grade;
 use eunoe_types::{DecodeError, Decoder, Encoder, ErasureId, Kid, RequesterMac, TimeMs, limits};
 
 use crate::{FORMAT, known_format, table};
 
-/// Where an erasure is on its ladder.
+/// The state of an erasure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ErasureState {
-    /// Waits for a second person.
+    /// Waiting for a second person.
     Requested,
-    /// Nothing of it is readable any more; the keys exist.
+    /// The data is unreadable, but the keys still exist.
     Fenced,
-    /// The current root does not lead to its keys.
+    /// The current root cannot unwrap the keys.
     Rekeyed {
-        /// The last epoch whose root did.
+        /// The last epoch whose root could unwrap them.
         epoch: u64,
-        /// When, as the proposer of the switch saw it.
+        /// Time on the clock of the switch's proposer.
         time: TimeMs,
     },
-    /// Nobody can rebuild a root that led to its keys: too few of the shares are left, and no memory holds one.
+    /// No root that could unwrap the keys can be reconstructed: too few shares remain, and no process has one
+    /// in memory.
     Destroyed {
-        /// The last epoch whose root led to a key of it.
+        /// The last epoch whose root could unwrap one of the keys.
         epoch: u64,
-        /// When the current root stopped leading to it.
+        /// When the erasure became REKEYED.
         rekeyed: TimeMs,
-        /// When that was first known.
+        /// When the destruction was first known.
         time: TimeMs,
-        /// When every node that ever held a share or a root had said that it holds none of then, or evidence for it, if all did.
+        /// When every node that ever held a share or a root had attested that it holds none from that time,
+        /// or evidence had been recorded for it. `None` until then.
         full: Option<TimeMs>,
-        /// By whose word, as receipts say it.
+        /// The evidence that supports the destruction, as stated in receipts.
         grade: Grade,
     },
-    /// Taken back; some of its keys are fenced still.
+    /// Cancelled, but some keys are still fenced.
     Cancelling {
-        /// When, as the proposer saw it.
+        /// Time on the proposer's clock.
         time: TimeMs,
     },
-    /// Taken back: all that it fenced is in use again, or belongs to a later erasure.
+    /// Cancelled. Every key that it fenced is active again or belongs to a later erasure.
     Cancelled {
-        /// When, as the proposer saw it.
+        /// Time on the proposer's clock.
         time: TimeMs,
     },
 }
 
-/// What an erasure with fenced keys waits for. The numbers are stored forms.
+/// What an erasure with fenced keys is waiting for. The discriminants are part of the on-disk format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Stage {
-    /// For the next epoch.
+    /// Waiting for the next re-key.
     Due = 0,
-    /// For the end of its hold.
+    /// Waiting for its hold to end.
     Held = 1,
-    /// For its keys to come back.
+    /// Waiting for its keys to be reinstated.
     Returning = 2,
 }
 
-/// The keys that came back last, and how often some did.
+/// The most recently reinstated keys, and the reinstatement count.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ReturnedRow {
-    /// Commands that took keys back so far.
+    /// Number of commands that have reinstated keys.
     pub number: u64,
-    /// The keys of the last one.
+    /// The keys reinstated by the last such command.
     pub kids: Vec<Kid>,
 }
 
-/// An erasure. Nothing in it names the target.
+/// An erasure. No field reveals the target's name.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ErasureRow {
-    /// Its place among its tenant's erasures.
+    /// Sequence number among the tenant's erasures.
     pub number: u64,
-    /// Kind of the target's key, as the crypto crate numbers it.
+    /// Kind of the target's key, as numbered by the crypto crate.
     pub kind: u8,
-    /// How far it is.
+    /// The current state.
     pub state: ErasureState,
-    /// Why, as the API numbers it.
+    /// The reason, as numbered in the API.
     pub reason: u8,
-    /// Whether it waits for no period.
+    /// Whether to re-key without waiting for the regular period.
     pub urgent: bool,
-    /// Seconds after the fence in which no epoch takes it.
+    /// The hold: seconds after the fence during which no re-key erases the keys.
     pub hold_s: u32,
     /// The target's key.
     pub target: Kid,
     /// The tenant's key.
     pub tenant: Kid,
-    /// MAC of who asked first, under a key that dies with the target: nobody's name can be guessed against it after that.
+    /// MAC of the first requester. Its key is erased with the target, after which guessed names cannot be
+    /// tested against it.
     pub requester: RequesterMac,
     /// Public commitment to the target.
     pub commit: [u8; 32],
-    /// When it was recorded, as the proposer saw it.
+    /// Time of the request, on the proposer's clock.
     pub requested: TimeMs,
-    /// When it was fenced and where in the log; the index is 0 before.
+    /// Time and Raft log index of the fence. The index is 0 until the erasure is fenced.
     pub fenced: (TimeMs, u64),
-    /// Keys that it fenced.
+    /// Number of keys that it fenced.
     pub keys: u64,
-    /// Those that the current root still leads to.
+    /// Number of those keys that the current root can still unwrap.
     pub left: u64,
-    /// Fenced keys whose children are not fenced yet.
+    /// Number of fenced keys whose children are not fenced yet.
     pub expanding: u64,
-    /// The number of the last dead key that is or may be its; 0 before it is REKEYED.
+    /// Sequence number of the last erased key that may belong to this erasure; 0 until it is REKEYED.
     pub dead: u64,
-    /// When all admitted nodes had said that nothing of it is in their files, if they did.
+    /// When all admitted nodes had attested that their files are purged of its data. `None` until then.
     pub purged: Option<TimeMs>,
 }
 
-/// The epoch.
+/// The state of the current epoch.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct EpochRow {
     /// Number of the current epoch.
     pub epoch: u64,
-    /// The attempt that made its root.
+    /// The attempt that generated its root.
     pub attempt: u64,
     /// Public commitment to its root.
     pub root_commit: [u8; 32],
-    /// The last attempt at an epoch since genesis: also the generation of the pages that it makes.
+    /// The last re-key attempt since genesis. Also the generation of the pages that this attempt creates.
     pub last_attempt: u32,
-    /// The epoch that is being prepared.
+    /// The pending epoch, if a re-key is in progress.
     pub pending: Option<PendingEpoch>,
 }
 
-/// An epoch that is being prepared: the next one, by attempt `last_attempt`.
+/// The next epoch, which attempt `last_attempt` is preparing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PendingEpoch {
-    /// Chunks that are staged.
+    /// Number of staged chunks.
     pub chunks: u32,
-    /// Digest over them.
+    /// Digest over the staged chunks.
     pub digest: [u8; 32],
 }
 
-/// What an epoch that is being prepared erases and replaces.
+/// The keys that the pending epoch erases and the pages that it replaces.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PendingRow {
-    /// Keys that it leaves out.
+    /// Keys to erase.
     pub keys: Vec<Kid>,
-    /// Leaf pages, as tree and index, that it replaces.
+    /// Leaf pages to replace, as tree and index.
     pub pages: Vec<(u8, u32)>,
 }
 
 impl ErasureState {
-    /// When it was taken back, if it was.
+    /// Returns the time of cancellation, if the erasure was cancelled.
     pub fn cancelled(&self) -> Option<TimeMs> {
         match self {
             Self::Cancelling { time, .. } | Self::Cancelled { time, .. } => Some(*time),
@@ -151,7 +154,7 @@ impl ErasureRow {
         table::key(table::ERASURE, &[id.as_bytes()])
     }
 
-    /// What it waits for while it has fenced keys, once it is fenced.
+    /// Returns the stage. Meaningful only while the erasure has fenced keys.
     pub(crate) fn stage(&self) -> Stage {
         if matches!(self.state, ErasureState::Cancelling { .. }) {
             return Stage::Returning;
@@ -159,12 +162,12 @@ impl ErasureRow {
         if self.hold_s > 0 { Stage::Held } else { Stage::Due }
     }
 
-    /// Where it is listed while it has fenced keys.
+    /// Row key under which the erasure is listed while it has fenced keys.
     pub(crate) fn under_way_key(&self, id: &ErasureId) -> Vec<u8> {
         under_way_key(self.stage(), self.fenced.1, id)
     }
 
-    /// Whether the current root leads to nothing of it any more.
+    /// Whether the current root can unwrap none of its keys.
     pub(crate) fn is_rekeyed(&self) -> bool {
         self.left == 0 && self.expanding == 0
     }
@@ -273,7 +276,7 @@ impl ErasureRow {
 }
 
 impl EpochRow {
-    /// Epoch and attempt of what is being prepared, if something is.
+    /// Returns the pending epoch and its attempt, if any.
     pub fn preparing(&self) -> Option<(u64, u32)> {
         self.pending.map(|_| (self.epoch + 1, self.last_attempt))
     }
@@ -334,7 +337,7 @@ impl PendingRow {
     }
 }
 
-/// Keys and leaf pages of an epoch, as commands and rows have them.
+/// Encodes the keys and leaf pages of a re-key, for commands and rows.
 pub(super) fn encode_pending(e: &mut Encoder, keys: &[Kid], pages: &[(u8, u32)]) {
     e.varint(keys.len() as u64);
     keys.iter().for_each(|kid| {
@@ -346,7 +349,7 @@ pub(super) fn encode_pending(e: &mut Encoder, keys: &[Kid], pages: &[(u8, u32)])
     });
 }
 
-/// Each key has a page in each of two trees.
+/// The keys and leaf pages of a re-key. Each key has a page in each of the two trees.
 type Pending = (Vec<Kid>, Vec<(u8, u32)>);
 
 pub(super) fn decode_pending(d: &mut Decoder<'_>) -> Result<Pending, DecodeError> {
@@ -381,17 +384,17 @@ impl ReturnedRow {
     }
 }
 
-/// That `child` dies with `parent`.
+/// Row key that links `child` to `parent`, with which it is erased.
 pub(crate) fn child_key(parent: &Kid, child: &Kid) -> Vec<u8> {
     [&children_prefix(parent), &child.as_bytes()[..]].concat()
 }
 
-/// What the children of a key begin with.
+/// Row key prefix of a key's children.
 pub(super) fn children_prefix(parent: &Kid) -> Vec<u8> {
     table::key(table::KEY_CHILD, &[parent.as_bytes()])
 }
 
-/// The last kid in a key of a table.
+/// Extracts the kid at the end of a row key.
 pub(crate) fn kid_of(key: &[u8]) -> Result<Kid, DecodeError> {
     key.last_chunk::<16>()
         .map(|tail| Kid(*tail))
@@ -433,17 +436,17 @@ pub(crate) fn key_of_erasure(erasure: &ErasureId, kid: &Kid) -> Vec<u8> {
     [&keys_of_erasure_prefix(erasure), &kid.as_bytes()[..]].concat()
 }
 
-/// What the keys that an erasure fenced begin with.
+/// Row key prefix of the keys that an erasure fenced.
 pub(super) fn keys_of_erasure_prefix(erasure: &ErasureId) -> Vec<u8> {
     table::key(table::KEY_OF_ERASURE, &[erasure.as_bytes()])
 }
 
-/// Where an erasure names a later one of the same name.
+/// Row key under which an erasure refers to a later erasure of the same name.
 pub(super) fn asked_again_key(erasure: &ErasureId) -> Vec<u8> {
     table::key(table::ASKED_AGAIN, &[erasure.as_bytes()])
 }
 
-/// Erasures are listed in the order of their fences.
+/// Row key of an erasure in progress. Sorts in fence order.
 pub(super) fn under_way_key(stage: Stage, fence: u64, erasure: &ErasureId) -> Vec<u8> {
     [
         &under_way_prefix(stage),
@@ -453,7 +456,7 @@ pub(super) fn under_way_key(stage: Stage, fence: u64, erasure: &ErasureId) -> Ve
     .concat()
 }
 
-/// What the erasures that wait for the same begin with.
+/// Row key prefix of the erasures in one stage.
 pub(super) fn under_way_prefix(stage: Stage) -> Vec<u8> {
     table::key(table::UNDER_WAY, &[&[stage as u8]])
 }

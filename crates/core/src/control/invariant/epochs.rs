@@ -1,4 +1,4 @@
-//! Epochs, the pages that they replace, and who holds their roots.
+//! Invariants of epochs, the pages that they replace, and the holders of their roots.
 
 use eunoe_types::{DecodeError, NodeId};
 
@@ -17,7 +17,7 @@ type Leaf = (u8, u32);
 pub(super) fn epoch(pass: &mut Pass, view: &dyn StateView, value: &[u8]) -> Result<(), Unchecked> {
     let row = EpochRow::decode(value)?;
     let last = u64::from(row.last_attempt);
-    // The attempt at a genesis has a number of its own.
+    // Genesis attempts are numbered separately.
     let could_be = row.epoch == 0 || (row.epoch <= last && row.attempt <= last);
     let is_new = row.pending.is_none() || (last > 0 && (row.epoch == 0 || row.attempt < last));
     pass.expect(could_be && is_new, Rule::EpochNumbers);
@@ -29,7 +29,7 @@ pub(super) fn epoch(pass: &mut Pass, view: &dyn StateView, value: &[u8]) -> Resu
     Ok(())
 }
 
-/// No epoch is exported before it comes.
+/// Checks that the exported epoch is not in the future.
 pub(super) fn export(pass: &mut Pass, view: &dyn StateView, value: &[u8]) -> Result<(), Unchecked> {
     let row = ExportRow::decode(value)?;
     let has_come = epoch_row(view)?.is_some_and(|now| row.epoch <= now.epoch);
@@ -72,7 +72,7 @@ pub(super) fn frozen(pass: &mut Pass, view: &dyn StateView, key: &[u8]) -> Resul
 pub(super) fn staged_page(pass: &mut Pass, view: &dyn StateView, value: &[u8]) -> Result<(), Unchecked> {
     let attempt = value.first_chunk().ok_or(DecodeError::Truncated)?;
     let attempt = u64::from_be_bytes(*attempt);
-    // What a genesis left stays until the first attempt at an epoch.
+    // Pages left by genesis remain until the first re-key attempt.
     let Some(epoch) = epoch_row(view)?.filter(|row| row.last_attempt > 0) else {
         return Ok(());
     };
@@ -92,7 +92,7 @@ fn generation_of(view: &dyn StateView, (tree, page): Leaf) -> Result<u32, Unchec
     Ok(number.map_or(0, u32::from_be_bytes))
 }
 
-/// Whether rows of this generation are made for the epoch under preparation.
+/// Whether this generation of a page belongs to the pending epoch.
 fn is_prepared(view: &dyn StateView, (tree, page): Leaf, generation: u32) -> Result<bool, Unchecked> {
     let under_way =
         epoch_row(view)?.is_some_and(|row| row.pending.is_some() && row.last_attempt == generation);
@@ -139,7 +139,8 @@ pub(super) fn holder(
     value: &[u8],
 ) -> Result<(), Unchecked> {
     let row = HolderRow::decode(value)?;
-    // One that retired holds none, for good. The root of an attempt counts from the epoch in which the attempt began.
+    // A retired node permanently holds nothing. An attempt's root counts from the epoch in which the attempt
+    // started.
     let could_be =
         row.oldest() == HOLDS_NONE || epoch_row(view)?.is_some_and(|epoch| row.oldest() <= epoch.epoch);
     let is_node = is_there(view, &NodeRow::key(HolderRow::node_of(key)?))?;

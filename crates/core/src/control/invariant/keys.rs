@@ -1,4 +1,4 @@
-//! Keys, their families, and the erasures that take them.
+//! Invariants of keys, the key hierarchy, and erasures.
 
 use eunoe_types::{DecodeError, ErasureId, Kid, limits};
 
@@ -56,13 +56,12 @@ pub(super) fn key_state(
     Ok(())
 }
 
-/// Whether it is in a state in which keys are fenced by it.
+/// Whether the erasure is in a state in which it has fenced keys.
 fn has_fenced_keys(row: &ErasureRow) -> bool {
     matches!(row.state, ErasureState::Fenced | ErasureState::Cancelling { .. })
 }
 
-/// A key in use stands below one in use, below one whose children are still to be fenced, or below one that is to come
-/// back.
+/// Checks that an active key's parent is active, still has children to fence, or is being reinstated.
 fn has_place_below(view: &dyn StateView, key: &KeyStateRow, parent: &Kid) -> Result<bool, Unchecked> {
     let Some(above) = key_row(view, parent)? else {
         return Ok(false);
@@ -144,7 +143,8 @@ fn is_past(view: &dyn StateView, epoch: u64) -> Result<bool, Unchecked> {
     Ok(epoch_row(view)?.is_some_and(|row| epoch < row.epoch))
 }
 
-/// Whether as many keys as it says have children that are not fenced yet. Of very many, only that they are.
+/// Whether `row.expanding` equals the number of keys with unfenced children. For very many keys, checks only
+/// that both counts reach the scan limit.
 fn expands(view: &dyn StateView, id: &ErasureId, row: &ErasureRow) -> Result<bool, Unchecked> {
     let prefix = table::key(table::EXPAND, &[id.as_bytes()]);
     let found = prefixed(view, &prefix, limits::EXPAND_KEYS_MAX)?.len();
@@ -194,7 +194,7 @@ pub(super) fn under_way(pass: &mut Pass, view: &dyn StateView, key: &[u8]) -> Re
     Ok(())
 }
 
-/// Both erasures are there, and the earlier one could be taken back but for the later one.
+/// Checks that both erasures exist, and that only the later one prevents cancelling the earlier one.
 pub(super) fn asked_again(
     pass: &mut Pass,
     view: &dyn StateView,

@@ -1,4 +1,4 @@
-//! The transparency log: its leaves, its right edge, and the hashes that are kept beside them.
+//! Invariants of the transparency log: its leaves, its frontier and its stored subtree hashes.
 
 use eunoe_merkle::{Frontier, Hash};
 use eunoe_types::{DecodeError, ErasureId, NodeId};
@@ -17,7 +17,7 @@ use crate::control::transparency::log_key::LogKeyRow;
 use crate::invariant::Invariant as Rule;
 use crate::invariant::checks::{Pass, Unchecked, beside, is_there, part};
 
-/// Leaves that came while a pass went on, and that it looks at in one step.
+/// Maximum number of leaves appended during a pass that one step catches up on.
 const LATE_LEAVES_MAX: u64 = 4_096;
 
 fn stored_frontier(view: &dyn StateView) -> Result<Option<Frontier>, Unchecked> {
@@ -35,7 +35,7 @@ pub(super) fn leaf(pass: &mut Pass, view: &dyn StateView, index: u64, value: &[u
     Ok(())
 }
 
-/// Counts a leaf, and looks whether the hashes that it completes are kept.
+/// Appends a leaf to the pass's tree and checks that the subtree hashes that it completes are stored.
 fn append(pass: &mut Pass, view: &dyn StateView, leaf: &[u8]) -> Result<(), Unchecked> {
     let mut kept = Vec::new();
     append_leaf(&mut pass.leaves, leaf, |key, hash| kept.push((key, *hash)));
@@ -46,12 +46,13 @@ fn append(pass: &mut Pass, view: &dyn StateView, leaf: &[u8]) -> Result<(), Unch
     Ok(())
 }
 
-/// Leaves never change, so those of the pass's earlier steps count in this state too.
+/// Checks the frontier. Leaves never change, so those read in earlier steps of the pass are valid in this
+/// state too.
 pub(super) fn frontier(pass: &mut Pass, view: &dyn StateView, value: &[u8]) -> Result<(), Unchecked> {
     let stored = Frontier::decode(value).map_err(|_| Unchecked::Malformed)?;
     let late = stored.size().saturating_sub(pass.leaves.size());
     if late > LATE_LEAVES_MAX {
-        // So many since the last step: the next pass sees them.
+        // Too many leaves were appended since the last step. The next pass checks them.
         return Ok(());
     }
     for index in pass.leaves.size()..stored.size() {
@@ -64,7 +65,7 @@ pub(super) fn frontier(pass: &mut Pass, view: &dyn StateView, value: &[u8]) -> R
     Ok(())
 }
 
-/// Whether the hash is the right one its last leaf tells; here, that there are leaves for it.
+/// Checks that the subtree's leaves exist. The hash itself is checked when its last leaf is read.
 pub(super) fn subtree(
     pass: &mut Pass,
     view: &dyn StateView,
@@ -80,13 +81,13 @@ pub(super) fn subtree(
     Ok(())
 }
 
-/// A leaf that another row names.
+/// Checks that a leaf that another row refers to exists.
 pub(super) fn named_leaf(pass: &mut Pass, view: &dyn StateView, index: u64) -> Result<(), Unchecked> {
     pass.expect(is_there(view, &event_key(index))?, Rule::TransparencyLog);
     Ok(())
 }
 
-/// Leaves that say where something stands are numbered without gaps.
+/// Checks that residency entries are numbered without gaps.
 pub(super) fn place_event(
     pass: &mut Pass,
     view: &dyn StateView,
@@ -100,7 +101,7 @@ pub(super) fn place_event(
     named_leaf(pass, view, index_of(value)?)
 }
 
-/// A node that measures is admitted.
+/// Checks that a node with round-trip measurements is admitted.
 pub(super) fn measured(
     pass: &mut Pass,
     view: &dyn StateView,
@@ -158,7 +159,7 @@ pub(super) fn fence_event(
     named_leaf(pass, view, u64::from_be_bytes(index))
 }
 
-/// Only an attempt that is under way brings another key.
+/// Checks that a next log key exists only while a re-key attempt is in progress.
 pub(super) fn key(pass: &mut Pass, view: &dyn StateView, row: &LogKeyRow) -> Result<(), Unchecked> {
     let epoch = epoch_row(view)?;
     let is_under_way = epoch.as_ref().is_some_and(|epoch| epoch.pending.is_some());
@@ -168,7 +169,7 @@ pub(super) fn key(pass: &mut Pass, view: &dyn StateView, row: &LogKeyRow) -> Res
     Ok(())
 }
 
-/// The log says no more than what the state shows.
+/// Checks that the transparency log claims no more destruction than the state supports.
 pub(super) fn summary(pass: &mut Pass, view: &dyn StateView, value: &[u8]) -> Result<(), Unchecked> {
     let said = SummaryRow::decode(value)?;
     let standing = Standing::read(view)?;

@@ -1,4 +1,4 @@
-//! What holds in every state of the control group.
+//! Invariants of the control group's state.
 
 mod epochs;
 mod keys;
@@ -22,10 +22,10 @@ use crate::invariant::Invariant as Rule;
 use crate::invariant::checks::{Pass, Unchecked, beside, is_there, part};
 use crate::{CLUSTER_VERSION, StateView, table};
 
-/// Two codes of countries and a hash.
+/// Two country codes and a hash.
 const CLAIMS_BYTES: usize = 2 + 2 + 32;
 
-/// Checks what one row says, and what other rows must say for it.
+/// Checks one row and its consistency with related rows.
 pub(crate) fn check_row(
     pass: &mut Pass,
     view: &dyn StateView,
@@ -89,11 +89,11 @@ pub(crate) fn check_row(
         table::DEAD => purging::dead(pass, view, key, value)?,
         table::UNPURGED => purging::unpurged(pass, view, key)?,
         table::FILES => purging::files(pass, view, key, value)?,
-        // Sealed pages: nothing to see. The others have no value, or none with a form.
+        // Encrypted pages cannot be checked. The other tables have empty or unstructured values.
         table::PAGE | table::SEAL | table::DOCUMENT | table::SINK | table::CLAIMS | table::TRANSFER => {}
         _ => return Err(Unchecked::Malformed),
     }
-    // Everything but staged pages came with the genesis or after it.
+    // Only staged pages can exist before genesis.
     if table != table::STAGED_PAGE {
         pass.expect(is_there(view, &GenesisRow::key())?, Rule::GenesisWhole);
     }
@@ -129,7 +129,7 @@ fn suspension(pass: &mut Pass, view: &dyn StateView, key: &[u8], value: &[u8]) -
     Ok(())
 }
 
-/// A node that is admitted speaks for one that is not yet.
+/// Checks that the approver is admitted and the candidate is not yet a node.
 fn verdict(pass: &mut Pass, view: &dyn StateView, key: &[u8], value: &[u8]) -> Result<(), Unchecked> {
     VerdictRow::decode(value)?;
     let row = |at| {

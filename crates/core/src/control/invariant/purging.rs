@@ -1,4 +1,4 @@
-//! Dead keys, and what nodes say of their files.
+//! Invariants of erased keys and purge attestations.
 
 use eunoe_types::{ErasureId, NodeId};
 

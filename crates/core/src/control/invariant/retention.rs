@@ -1,4 +1,4 @@
-//! Rules of retention, and the buckets that they end.
+//! Invariants of retention rules and buckets.
 
 use eunoe_types::limits;
 

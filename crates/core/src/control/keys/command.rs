@@ -1,57 +1,58 @@
-//! Pages and rows of the key trees, and new keys, as commands bring them: sealed, each with its public commitments.
+//! Key tree pages, rows and new keys as they appear in commands: encrypted, with their public commitments.
 
 use eunoe_types::{Bucket, DecodeError, Decoder, Encoder, Kid};
 
 use crate::control::row::{PageName, encode_bucket, optional_bucket, optional_kid};
 
-/// Rows that one key brings: its record and its index row.
+/// Maximum number of rows per key: its record and its index row.
 const ROWS_OF_KEY_MAX: usize = 2;
 
-/// A sealed page.
+/// An encrypted page.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Page<'a> {
     /// Its name.
     pub name: PageName,
-    /// Its content.
+    /// Its ciphertext.
     pub sealed: &'a [u8],
 }
 
 /// A key to create.
 #[derive(Clone, Debug, PartialEq)]
 pub struct NewKey<'a> {
-    /// Its name.
+    /// Its id.
     pub kid: Kid,
-    /// What its death erases, as the crypto crate numbers it.
+    /// The kind of key, which determines what is erased with it, as numbered by the crypto crate.
     pub kind: u8,
-    /// The key that it dies with.
+    /// The key with which it is erased.
     pub parent: Option<Kid>,
-    /// Public commitment to whom it belongs, blinded.
+    /// Blinded public commitment to its owner.
     pub commit: [u8; 32],
     /// Public commitment to the key.
     pub key_commit: [u8; 32],
-    /// The epoch that it was prepared in. Places of its name that were taken then may be free in a later one, so that
-    /// two keys could get one name.
+    /// The epoch in which it was prepared. Name slots that were occupied then may be free in a later epoch,
+    /// which could give two keys the same name.
     pub epoch: u64,
-    /// How often keys had come back when it was prepared: one of them may be of its name.
+    /// The reinstatement count when it was prepared. A key reinstated since then may have the same name.
     pub returns: u64,
-    /// What it holds together, if it is a bucket's.
+    /// For a bucket key: the bucket's class and day.
     pub bucket: Option<Bucket>,
-    /// Its sealed record and index row.
+    /// Its encrypted record and index row.
     pub rows: Vec<NewRow<'a>>,
 }
 
 /// A row of a key tree.
 #[derive(Clone, Debug, PartialEq)]
 pub struct NewRow<'a> {
-    /// Tree, as the crypto crate numbers them.
+    /// The tree, as numbered by the crypto crate.
     pub tree: u8,
     /// Leaf page.
     pub page: u32,
-    /// The page's generation that the row was sealed for; a stale one is refused (erasure.md R12).
+    /// The page generation for which the row was encrypted. A stale one is rejected (docs/design/erasure.md,
+    /// rule R12).
     pub generation: u32,
-    /// What the row is filed under.
+    /// The tag that indexes the row.
     pub tag: [u8; 16],
-    /// The sealed record.
+    /// The encrypted record.
     pub sealed: &'a [u8],
 }
 

@@ -1,7 +1,8 @@
-//! Admission by a quorum: a new node is taken in if most nodes found its certificate right, each by its own authorities and its own
-//! clock, and signed that (ADR 14). One operator, and the node that he asks, admit nobody alone.
+//! Admission approval (ADR 0014). A new node is admitted if a majority of the nodes have each validated its
+//! certificate, against their own CAs and clock, and signed an approval. One operator and the node that
+//! handles the request cannot admit a node on their own.
 //!
-//! Whoever is suspended has no word here: the words that it gave before go, and no new one is taken.
+//! A suspended node cannot approve: its earlier approvals are deleted and new ones are rejected.
 
 use eunoe_evidence::Statement;
 use eunoe_types::{DecodeError, Decoder, Encoder, Fault, NodeId, TimeMs};
@@ -13,26 +14,26 @@ use crate::control::transparency::event::Event;
 use crate::placement::SITE_BYTES_MAX;
 use crate::{FORMAT, StateView, VERSION_4, known_format, table};
 
-/// A node's word that the certificate of a new one is right.
+/// A node's attestation that the certificate of a joining node is valid.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Judged {
-    /// Who says it.
+    /// The approver.
     pub node: NodeId,
-    /// The id that the certificate names.
+    /// The node id in the certificate.
     pub candidate: NodeId,
     /// SHA-256 of the certificate.
     pub certificate: [u8; 32],
     /// SHA-256 of its public key.
     pub spki_sha256: [u8; 32],
-    /// The site that it names.
+    /// The site in the certificate.
     pub site: String,
-    /// When, as the node saw it.
+    /// Time on the approver's clock.
     pub time: TimeMs,
-    /// The node's.
+    /// The approver's signature.
     pub signature: [u8; 64],
 }
 
-/// What a node says of a new one.
+/// A stored approval of a joining node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct VerdictRow {
     pub(crate) spki_sha256: [u8; 32],
@@ -97,7 +98,8 @@ impl VerdictRow {
         )
     }
 
-    /// Whether it is of this key at this site, and at most so old. One that a wrong clock dated ahead is no better than an old one.
+    /// Whether the approval is for this key and site, and at most `max_age_ms` old. An approval that a wrong
+    /// clock dated in the future is treated like an old one.
     pub(crate) fn is_of(&self, (key, site): (&[u8; 32], &str), time: TimeMs, most_ms: u64) -> bool {
         let is_young = time.0.abs_diff(self.time.0) <= most_ms;
         is_young && (&self.spki_sha256, &*self.site) == (key, site)
@@ -123,8 +125,8 @@ impl VerdictRow {
     }
 }
 
-/// The nodes of which more than half must find a new node's certificate right, suspended ones included; nothing if it takes no verdict:
-/// before [`VERSION_4`], and for a node that is known.
+/// Returns the nodes, including suspended ones, of which a majority must approve a new node's certificate.
+/// Returns `None` if no approval is required: before [`VERSION_4`], or for a known node.
 pub fn judges(view: &dyn StateView, candidate: NodeId) -> Result<Option<Vec<NodeId>>, Fault> {
     if cluster_version(view)? < Some(VERSION_4) || node(view, candidate)?.is_some() {
         return Ok(None);

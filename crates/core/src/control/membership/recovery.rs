@@ -1,5 +1,6 @@
-//! Recovery holders: nodes that keep a share of each root in their vault and nothing else (erasure.md §4.10). They are in the
-//! control group, so that they know which roots are to be destroyed, and in no data group, and are never given a whole root.
+//! Recovery holders: nodes that store a share of each root in their vault and nothing else
+//! (docs/design/erasure.md#backup-and-restore). They are in the control group so that they learn which roots
+//! to destroy. They are in no data group and never receive a whole root.
 
 use eunoe_types::{DecodeError, Fault, NodeId};
 
@@ -12,12 +13,12 @@ pub(super) fn key(node: NodeId) -> Vec<u8> {
     table::key(table::RECOVERY, &[&node.0.to_be_bytes()])
 }
 
-/// Whether a node is one.
+/// Whether a node is a recovery holder.
 pub(crate) fn is_one(txn: &Txn<'_>, node: NodeId) -> Result<bool, Fault> {
     txn.contains(&key(node))
 }
 
-/// All of them, removed ones included, in the order of their ids.
+/// Returns all recovery holders, including removed ones, ordered by id.
 pub fn recovery_holders(view: &dyn StateView) -> Result<Vec<NodeId>, Fault> {
     let rows = prefixed(view, &[table::RECOVERY], NODES_MAX)?;
     let nodes = rows.iter().map(|(key, _)| HolderRow::node_of(key));

@@ -1,7 +1,9 @@
-//! Nodes that are suspended because others no longer show them to be near, in clusters whose operator wants that (ADR 14).
+//! The optional distance limit: suspends nodes whose round-trip times do not show them to be within it (ADR
+//! 0014).
 //!
-//! One late answer proves nothing, and one node's word is no verdict. So a node is far by the words of more than half of all nodes,
-//! who are shown to be near each other. Where the network is slow everywhere nobody is, and then nobody is far.
+//! One slow reply proves nothing, and neither does one node's attestation. A node is beyond the limit only if
+//! a majority of all nodes attest so, and each of them is itself shown to be within the limit of a majority.
+//! If the whole network is slow, no node qualifies, so none is suspended.
 
 use eunoe_evidence::reach_km;
 use eunoe_types::{DecodeError, Decoder, Encoder, Fault, TimeMs};
@@ -11,12 +13,12 @@ use crate::control::query::index_of;
 use crate::state_view::decoded;
 use crate::{StateView, table};
 
-/// Has nodes suspended that are too far from most others, or ends that.
+/// Sets or removes the limit on a node's distance from the majority. Nodes beyond it are suspended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LimitDistance {
-    /// How many kilometres are too far; 0 ends it.
+    /// The limit in kilometres; 0 removes it.
     pub km: u64,
-    /// When, as the proposer saw it.
+    /// Time on the proposer's clock.
     pub time: TimeMs,
 }
 
@@ -34,14 +36,15 @@ impl LimitDistance {
 }
 
 impl Answered {
-    /// Whether this shows that the node's data is within so many kilometres. Its key alone can be anywhere.
+    /// Whether this shows that the peer's data is within `km` kilometres. A proof of its key alone is not
+    /// enough, because the key could be anywhere.
     pub fn shows_within(&self, km: u64) -> bool {
         self.data_micros
             .is_some_and(|micros| reach_km(micros.get()) <= km)
     }
 }
 
-/// How many kilometres from most others are too far for a node, if an operator said so.
+/// Returns the distance limit in kilometres, if an operator has set one.
 pub fn distance_limit(view: &dyn StateView) -> Result<Option<u64>, Fault> {
     decoded(view, &[table::DISTANCE_LIMIT], index_of)
 }

@@ -1,29 +1,30 @@
-//! Documents of others about where a node is: what its provider signed, what registries of the network have, what its hardware proves.
-//! The log has which there is, by its hash; whoever decides about the node, or audits it, looks at it with tools of its kind.
+//! Third-party documents about a node's location: provider statements, network registry data and hardware
+//! attestations. The transparency log records only their hashes. An operator or auditor checks each document
+//! with the tools for its kind.
 
 use eunoe_types::{DecodeError, Decoder, Encoder, NodeId, TimeMs};
 
-/// Whose document it is.
+/// The source of a location document.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DocumentKind {
-    /// The provider's of its machine: an instance identity that answers a question.
+    /// The machine's provider: an instance identity document that answers a challenge.
     Provider,
-    /// Of the network: who has its addresses, and where they are routed.
+    /// The network: who owns the node's addresses, and where they are routed.
     Network,
-    /// The machine's: a quote of a TPM or of confidential computing, with what it was registered as.
+    /// The machine: a TPM or confidential-computing quote, with its registration record.
     Hardware,
 }
 
-/// That there is a document about where a node is.
+/// Records a document about a node's location.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Vouch {
-    /// Which node.
+    /// The node.
     pub node: NodeId,
-    /// Whose document.
+    /// The document's source.
     pub kind: DocumentKind,
-    /// Its SHA-256. Whoever says so keeps it.
+    /// The document's SHA-256. The submitter keeps the document.
     pub evidence: [u8; 32],
-    /// When, as the proposer saw it.
+    /// Time on the proposer's clock.
     pub time: TimeMs,
 }
 

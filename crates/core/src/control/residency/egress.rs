@@ -1,6 +1,7 @@
-//! What leaves the cluster: where nodes send something beside messages, and who reads from which country.
+//! Egress: the external sinks to which nodes send anything other than messages, and the countries from which
+//! clients read.
 //!
-//! Reads are counted by country alone: nothing here says who read, what, or when.
+//! Reads are counted only by country. Nothing here records who read, what, or when.
 
 use eunoe_types::{DecodeError, Decoder, Encoder, Fault, NodeId, TimeMs};
 
@@ -10,45 +11,46 @@ use crate::control::scan::prefixed;
 use crate::placement::{Country, SITE_BYTES_MAX};
 use crate::{StateView, table};
 
-/// More countries than there are.
+/// An upper bound on the number of countries.
 const COUNTRIES_MAX: usize = 300;
-/// Reads are told of in so many at once: fewer could be one person's, and so could what one summary has more than the last.
+/// Read counts are published in multiples of this. A smaller count, or a smaller difference between two
+/// summaries, could belong to one person.
 const READS_TOLD: u64 = 100;
-/// In the place of a country that no reader named.
+/// Placeholder for reads whose client named no country.
 pub(super) const UNNAMED: &str = "none";
 
-/// Something that is said of what leaves the cluster.
+/// A command about egress from the cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Outside {
-    /// A node sends something to a place.
+    /// Records an external sink.
     Sink(NoteSink),
-    /// On what clients of a country may read that the placement policy does not allow.
+    /// Records the legal basis for reads from a country that the placement policy does not allow.
     Transfer(RecordTransfer),
-    /// How often clients read, by their countries.
+    /// Adds read counts by country.
     Reads(CountReads),
 }
 
-/// What a node sends something to, beside backups, which are recorded one by one.
+/// The kind of an external sink. Backups are not included; each is recorded individually.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SinkKind {
-    /// The server that has the keys of its vault.
+    /// The server that stores the keys of a node's vault.
     Vault,
-    /// The collector of its metrics and traces.
+    /// The collector of a node's metrics and traces.
     Telemetry,
 }
 
-/// A node sends something to a place.
+/// Records that a node sends data to an external sink.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NoteSink {
-    /// What stands there.
+    /// The kind of sink.
     pub kind: SinkKind,
-    /// Where.
+    /// The sink's site.
     pub site: String,
-    /// When, as the node saw it.
+    /// Time on the node's clock.
     pub time: TimeMs,
 }
 
-/// What binds whoever receives data in a country without an adequacy decision.
+/// The transfer instrument that binds a recipient in a country without an adequacy decision.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Instrument {
     /// Standard contractual clauses (GDPR Art. 46(2)(c)).
@@ -57,30 +59,30 @@ pub enum Instrument {
     Rules,
 }
 
-/// On what clients of a country may read.
+/// Records the legal basis for reads from a country.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RecordTransfer {
-    /// Which country.
+    /// The country.
     pub country: Country,
-    /// On what; none if they may no longer.
+    /// The instrument, or `None` to withdraw permission.
     pub instrument: Option<Instrument>,
-    /// SHA-256 of the instrument, or of what ended it, which whoever says so keeps.
+    /// SHA-256 of the instrument, or of the document that ended it. The submitter keeps the document.
     pub evidence: [u8; 32],
-    /// When, as the proposer saw it.
+    /// Time on the proposer's clock.
     pub time: TimeMs,
 }
 
-/// How often clients of a node read since it said so last.
+/// The number of reads by a node's clients since its last report.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CountReads {
     /// The node.
     pub node: NodeId,
-    /// By the countries that they named; none if they named none.
+    /// Counts by the country that the client named; `None` if it named none.
     pub reads: Vec<(Option<Country>, u64)>,
 }
 
 impl SinkKind {
-    /// As the transparency log has it.
+    /// The name used in the transparency log.
     pub fn name(self) -> &'static str {
         match self {
             Self::Vault => "vault",
@@ -90,7 +92,7 @@ impl SinkKind {
 }
 
 impl Instrument {
-    /// As the transparency log has it.
+    /// The name used in the transparency log.
     pub fn name(self) -> &'static str {
         match self {
             Self::Clauses => "scc",
@@ -165,7 +167,7 @@ impl Outside {
     }
 }
 
-/// The country of a code; none of none.
+/// Parses a country code. The empty string is `None`.
 fn named(code: &str) -> Result<Option<Country>, DecodeError> {
     match code {
         "" => Ok(None),
@@ -173,12 +175,12 @@ fn named(code: &str) -> Result<Option<Country>, DecodeError> {
     }
 }
 
-/// Whether the log says that a node sends something of this kind to a site.
+/// Whether the transparency log records a sink of this kind at a site.
 pub fn knows_sink(view: &dyn StateView, kind: SinkKind, site: &str) -> Result<bool, Fault> {
     Ok(view.get(&sink_key(kind.name(), site))?.is_some())
 }
 
-/// The countries whose clients may read on an instrument that an operator recorded.
+/// Returns the countries for which an operator has recorded a transfer instrument.
 pub fn transfers(view: &dyn StateView) -> Result<Vec<Country>, Fault> {
     let rows = prefixed(view, &[table::TRANSFER], COUNTRIES_MAX)?;
     let countries = rows.iter().map(|(key, _)| country_of(key));
@@ -186,13 +188,13 @@ pub fn transfers(view: &dyn StateView) -> Result<Vec<Country>, Fault> {
     Ok(countries.into_iter().flatten().collect())
 }
 
-/// The country in a key of a table of countries.
+/// Extracts the country from the row key of a per-country table.
 fn country_of(key: &[u8]) -> Result<Option<Country>, DecodeError> {
     let code = key.get(1..).and_then(|code| std::str::from_utf8(code).ok());
     named(code.ok_or(DecodeError::Range)?)
 }
 
-/// How often clients read, by the countries that they named, in full hundreds.
+/// Returns the read counts by country, rounded down to hundreds.
 pub(super) fn reads(view: &dyn StateView) -> Result<Vec<(&'static str, u64)>, Fault> {
     let mut reads = Vec::new();
     for (key, value) in prefixed(view, &[table::READS], COUNTRIES_MAX)? {

@@ -1,5 +1,6 @@
-//! Which entries of the transparency log say where nodes and copies of the data stand. They are a tree of their own, too: an
-//! entry that sums it up shows whoever is given them that none is missing.
+//! Residency entries: the transparency log entries that record where nodes and copies of the data are
+//! located. They also form a separate Merkle tree, so a summary entry proves to a reader that none is
+//! missing.
 
 use eunoe_evidence::RESIDENCY_ENTRIES_MAX;
 use eunoe_merkle::Frontier;
@@ -10,22 +11,22 @@ use crate::placement::Country;
 use crate::state_view::decoded;
 use crate::{FORMAT, StateView, known_format, table};
 
-/// Entries that say where something stands and that a report has room for: it must have all of them. Nothing keeps the log from having
-/// more, so that operators are warned before.
+/// Maximum number of residency entries in a report, which must contain all of them. Nothing stops the
+/// transparency log from exceeding this, so operators are warned in advance.
 pub const PLACES_MAX: usize = RESIDENCY_ENTRIES_MAX;
 
-/// What is said of a node beside where it stands.
+/// Declares the jurisdictions of a node, in addition to its site.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Declare {
-    /// Which node.
+    /// The node.
     pub node: NodeId,
-    /// The country whose law whoever operates it is under.
+    /// The jurisdiction of the node's operator.
     pub operator: Country,
-    /// The country whose law the provider of its machine is under.
+    /// The jurisdiction of the machine's provider.
     pub provider: Country,
-    /// SHA-256 of what shows both and the site, which whoever says so keeps.
+    /// SHA-256 of the document that supports both claims and the site. The submitter keeps it.
     pub evidence: [u8; 32],
-    /// When, as the proposer saw it.
+    /// Time on the proposer's clock.
     pub time: TimeMs,
 }
 
@@ -59,22 +60,22 @@ pub(super) fn country(d: &mut Decoder<'_>) -> Result<Country, DecodeError> {
     Country::from_code(d.text()?).ok_or(DecodeError::Range)
 }
 
-/// The tree of those entries, and the last summary of it.
+/// The Merkle tree of residency entries, and its latest summary.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct PlacesRow {
     pub(crate) tree: Frontier,
     pub(crate) summary: Option<Summary>,
 }
 
-/// An entry that sums the tree up.
+/// A residency summary.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Summary {
-    /// Where it is in the log.
+    /// Its leaf index in the transparency log.
     pub(crate) leaf: u64,
-    /// How many entries the tree had.
+    /// Number of entries in the tree at that time.
     pub(crate) size: u64,
     pub(crate) time: TimeMs,
-    /// Where the log has what nodes had measured last.
+    /// Leaf indexes of each node's latest round-trip attestation.
     pub(crate) measured: Vec<u64>,
 }
 
@@ -125,26 +126,26 @@ pub(super) fn sink_key(kind: &str, site: &str) -> Vec<u8> {
     table::key(table::SINK, &[kind.as_bytes(), b"/", site.as_bytes()])
 }
 
-/// Entries that say where something stands, and the one that sums them up.
+/// The residency entries and their summary.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Places {
-    /// How many there are.
+    /// Total number of entries.
     pub count: u64,
-    /// Where they are in the log, in its order: the first [`PLACES_MAX`].
+    /// Leaf indexes of the first [`RESIDENCY_REPORT_ENTRIES_MAX`] entries, in log order.
     pub entries: Vec<u64>,
-    /// Where in the log is what each node had measured last, in the order of their ids.
+    /// Leaf indexes of each node's latest round-trip attestation, ordered by node id.
     pub measured: Vec<u64>,
-    /// Where the last summary is, which is of exactly them.
+    /// Leaf index of the latest summary, which covers exactly these entries.
     pub summary: u64,
 }
 
-/// How many entries of the log say where something stands.
+/// Returns the number of residency entries.
 pub fn place_count(view: &dyn StateView) -> Result<u64, Fault> {
     let row = decoded(view, &PlacesRow::key(), PlacesRow::decode)?;
     Ok(row.map_or(0, |row| row.tree.size()))
 }
 
-/// The entries of the last summary; none before the first one.
+/// Returns the entries covered by the latest summary, or `None` if there is no summary yet.
 pub fn summed_places(view: &dyn StateView) -> Result<Option<Places>, Fault> {
     let row = decoded(view, &PlacesRow::key(), PlacesRow::decode)?;
     let Some(summary) = row.and_then(|row| row.summary) else {

@@ -1,7 +1,7 @@
-//! What bounds where nodes can be: how soon they answer each other, by the word of whoever asked, and where on the ground the sites
-//! are that they name.
+//! Bounds on node locations: round-trip times, attested by the measuring node, and the coordinates of sites.
 //!
-//! Nothing is allowed or refused by it, unless an operator said which nodes are too far away (`nearness.rs`).
+//! These allow or reject nothing unless an operator has set a distance limit
+//! ([`LimitDistance`](super::LimitDistance)).
 
 use std::num::NonZeroU64;
 
@@ -17,43 +17,43 @@ use crate::placement::SITE_BYTES_MAX;
 use crate::state_view::decoded;
 use crate::{StateView, table};
 
-/// A word that the state names and the log lacks.
-const MISSING: &str = "a node's word is missing in the transparency log";
+/// Fault message for an attestation that the state refers to but the transparency log lacks.
+const MISSING: &str = "a node's attestation is missing from the transparency log";
 
-/// Where a site is.
+/// Records the coordinates of a site.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RecordSite {
-    /// Which.
+    /// The site.
     pub site: String,
-    /// Its place on the ground.
+    /// Its geographic coordinates.
     pub coordinates: Coordinates,
-    /// SHA-256 of what shows it, which whoever says so keeps.
+    /// SHA-256 of the supporting document, which the submitter keeps.
     pub evidence: [u8; 32],
-    /// When, as the proposer saw it.
+    /// Time on the proposer's clock.
     pub time: TimeMs,
 }
 
-/// How soon a node answered another one.
+/// Round-trip times to one peer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Answered {
-    /// Which node.
+    /// The peer.
     pub peer: NodeId,
-    /// Microseconds until it had shown that it has its key.
+    /// Microseconds until the peer proved possession of its key.
     pub micros: u64,
-    /// The same until it had shown that it has its data; none if it did not.
+    /// Microseconds until the peer proved possession of its data, or `None` if it did not.
     pub data_micros: Option<NonZeroU64>,
 }
 
-/// A node's word of how soon others answered it.
+/// A node's attestation of its round-trip times to other nodes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RoundTrips {
-    /// Who asked.
+    /// The measuring node.
     pub node: NodeId,
-    /// Who answered, and how soon.
+    /// The peers that replied, with their round-trip times.
     pub answers: Vec<Answered>,
-    /// When, as the node saw it.
+    /// Time on the node's clock.
     pub time: TimeMs,
-    /// The node's.
+    /// The node's signature.
     pub signature: [u8; 64],
 }
 
@@ -147,7 +147,7 @@ pub(crate) fn coordinates_of(row: &[u8]) -> Result<Coordinates, DecodeError> {
     coordinates.map_err(|_| DecodeError::Range)
 }
 
-/// Where a site is, if that was recorded.
+/// Returns the coordinates of a site, if recorded.
 pub fn coordinates(view: &dyn StateView, site: &str) -> Result<Option<Coordinates>, Fault> {
     decoded(view, &site_key(site), coordinates_of)
 }
@@ -156,16 +156,16 @@ pub(super) fn measured_key(node: NodeId) -> Vec<u8> {
     table::key(table::MEASURED, &[&node.0.to_be_bytes()])
 }
 
-/// Where the log has the last word of each node, in the order of their ids.
+/// Returns the leaf index of each node's latest attestation, ordered by node id.
 pub(super) fn words(view: &dyn StateView) -> Result<Vec<u64>, Fault> {
     let rows = crate::control::scan::prefixed(view, &[table::MEASURED], limits::HOLDERS_MAX)?;
     let indexes = rows.iter().map(|(_, index)| index_of(index));
     Ok(indexes.collect::<Result<_, DecodeError>>()?)
 }
 
-/// What a node said there.
+/// Parses the attestation at a leaf index.
 pub(super) fn word(view: &dyn StateView, index: u64) -> Result<(NodeId, Vec<Answered>), Fault> {
-    let malformed = |_| Fault::broken("a node's word in the transparency log is malformed");
+    let malformed = |_| Fault::broken("a node's attestation in the transparency log is malformed");
     let leaf = event(view, index)?.ok_or_else(|| Fault::broken(MISSING))?;
     let said = Object::parse(&leaf).map_err(malformed)?;
     let numbers = |name| said.numbers(name).map_err(malformed);
@@ -180,7 +180,7 @@ pub(super) fn word(view: &dyn StateView, index: u64) -> Result<(NodeId, Vec<Answ
     Ok((NodeId(said.number("node").map_err(malformed)?), answers.collect()))
 }
 
-/// The root of a tree of these words alone.
+/// Returns the root of a Merkle tree over only these attestations.
 pub(super) fn root(view: &dyn StateView, words: &[u64]) -> Result<Hash, Fault> {
     let missing = || Fault::broken(MISSING);
     let hash = |index: &u64| Ok(leaf_hash(&event(view, *index)?.ok_or_else(missing)?));

@@ -1,4 +1,4 @@
-//! The placement policy: fixed by genesis, applied to every node that is to be admitted.
+//! The placement policy: fixed at genesis and checked for every node before admission.
 
 use eunoe_types::{DecodeError, Decoder, Encoder, Fault, TimeMs};
 
@@ -26,18 +26,18 @@ pub(crate) fn decode(bytes: &[u8]) -> Result<Policy, DecodeError> {
     Ok(policy)
 }
 
-/// The placement policy; none before genesis.
+/// Returns the placement policy, or `None` before genesis.
 pub fn placement_policy(view: &dyn StateView) -> Result<Option<Policy>, Fault> {
     decoded(view, &policy_key(), decode)
 }
 
-/// Whether the cluster's policy allows a site, of a node or of what is kept elsewhere.
+/// Checks that the cluster's policy allows a site, either of a node or of external storage.
 pub(crate) fn judge_place(txn: &Txn<'_>, site: &str, time: TimeMs) -> Result<Result<(), Rejection>, Fault> {
     let Some(begun) = genesis(txn)? else {
         return Ok(Err(Rejection::NoGenesis));
     };
     let Some(policy) = txn.get(&policy_key())? else {
-        return Err(Fault::broken("a realm has no placement policy"));
+        return Err(Fault::broken("the realm has no placement policy"));
     };
     Ok(judge(decode(&policy)?, site, time.max(begun.created)))
 }

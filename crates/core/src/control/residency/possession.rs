@@ -1,21 +1,23 @@
-//! Rows by which a node shows that it has the data: whoever asks has the same ones, and can check the answer (ADR 14).
+//! Rows with which a node proves possession of the data. The challenger has the same rows and can check the
+//! response (ADR 0014).
 //!
-//! They are sealed records of keys, which all nodes have, and none of which is ever changed. A realm without keys has pages in
-//! their place, which each epoch replaces.
+//! They are encrypted key records, which all nodes have and which never change. A realm without keys uses
+//! pages instead, which every re-key replaces.
 
 use eunoe_types::Fault;
 
 use crate::control::scan::prefixed;
 use crate::{Row, ScanRange, StateView, table};
 
-/// Pages that are drawn from where there is no key yet.
+/// Number of pages to sample from while there are no keys.
 const PAGES: usize = 32;
-/// Bytes of a row's key before its tag: the table, the tree, the page and its generation.
+/// Length of a row key before its tag: table, tree, page and generation.
 const BEFORE_TAG: usize = 10;
 
-/// The rows that random draws lead to. Whoever does not know the draws cannot tell which rows will be asked for.
+/// Returns the rows selected by random draws. Without the draws, a node cannot predict which rows it will be
+/// asked for.
 pub fn drawn_rows(view: &dyn StateView, draws: &[[u8; 16]]) -> Result<Vec<Row>, Fault> {
-    // The last tree is that of the records.
+    // The last tree holds the key records.
     let Some((last, _)) = nearest(view, &[table::LEAF_ROW], true)? else {
         let pages = prefixed(view, &[table::PAGE], PAGES)?;
         let page = |draw: &[u8; 16]| pages.get(below(draw, pages.len())).cloned();
@@ -25,7 +27,7 @@ pub fn drawn_rows(view: &dyn StateView, draws: &[[u8; 16]]) -> Result<Vec<Row>, 
     let page = page.first_chunk().copied().map_or(0, u32::from_be_bytes);
     let mut rows = Vec::with_capacity(draws.len());
     for draw in draws {
-        // The next page that has rows, and there the next row after a random tag.
+        // Pick the next non-empty page, and in it the first row after a random tag.
         let page = below(draw, page as usize + 1) as u32;
         let from = [tree, &page.to_be_bytes()].concat();
         let Some(first) = nearest(view, &from, false)? else {
@@ -37,7 +39,7 @@ pub fn drawn_rows(view: &dyn StateView, draws: &[[u8; 16]]) -> Result<Vec<Row>, 
     Ok(rows)
 }
 
-/// What is under these keys; nothing if one is of no row that may be drawn, or is not there.
+/// Returns the values of these row keys, or `None` if any is missing or not eligible for sampling.
 pub fn held_rows(view: &dyn StateView, keys: &[impl AsRef<[u8]>]) -> Result<Option<Vec<Vec<u8>>>, Fault> {
     let mut rows = Vec::with_capacity(keys.len());
     for key in keys {
@@ -51,7 +53,7 @@ pub fn held_rows(view: &dyn StateView, keys: &[impl AsRef<[u8]>]) -> Result<Opti
     Ok(Some(rows))
 }
 
-/// The first row of the key trees from a key on, or the last one.
+/// Returns the first leaf row at or after `from` or, if `backward`, the last leaf row.
 fn nearest(view: &dyn StateView, from: &[u8], backward: bool) -> Result<Option<Row>, Fault> {
     let rows = view.scan(&ScanRange {
         from,
@@ -63,7 +65,7 @@ fn nearest(view: &dyn StateView, from: &[u8], backward: bool) -> Result<Option<R
     Ok(rows.into_iter().next())
 }
 
-/// A number below `count`, or 0.
+/// Maps a draw to a number below `count`; 0 if `count` is 0.
 fn below(draw: &[u8; 16], count: usize) -> usize {
     let rest = u128::from_be_bytes(*draw).checked_rem(count as u128);
     rest.unwrap_or_default() as usize

@@ -1,8 +1,9 @@
-//! Suspended nodes: what speaks for it that they stand where the placement policy allows is gone, missing or contradicted.
+//! Suspended nodes: the evidence that they are located where the placement policy allows has lapsed, is
+//! missing or is contradicted.
 //!
-//! Such a node stays a member, and is given nothing: no lease, no root, no share of one, no entry of a data group. It hears the
-//! control group, which knows no message: else a cluster of which most nodes are suspended could never admit one again
-//! (ADR 14).
+//! A suspended node remains a member but receives no lease, root, share or data group entry. It still
+//! receives the control log, which contains no messages. Otherwise a cluster with a suspended majority could
+//! never readmit a node (ADR 0014).
 
 use eunoe_types::{DecodeError, Decoder, Encoder, Fault, NodeId, TimeMs};
 
@@ -13,50 +14,51 @@ use crate::{FORMAT, StateView, Txn, known_format, table};
 /// Why a node is suspended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SuspensionReason {
-    /// It stands elsewhere, as far as is known.
+    /// It is known to be located elsewhere.
     Moved,
-    /// What showed its place ran out, or was never there.
+    /// The evidence of its location has expired or never existed.
     NoEvidence,
-    /// Something speaks against the place that it names.
+    /// There is evidence against its claimed location.
     Contradicted,
-    /// Anything else that the evidence says.
+    /// Another reason, given in the evidence.
     Other,
-    /// Most other nodes say that it is too far away. The evidence is the root of a tree of their words, as a summary has it.
+    /// A majority of the nodes report that it is beyond the distance limit. The evidence is the Merkle root
+    /// of their attestations, as in a residency summary.
     Far,
 }
 
 /// Suspends a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Suspend {
-    /// Which.
+    /// The node.
     pub node: NodeId,
-    /// Why.
+    /// The reason.
     pub reason: SuspensionReason,
-    /// SHA-256 of what shows it, which whoever decided keeps.
+    /// SHA-256 of the supporting document, which the deciding party keeps.
     pub evidence: [u8; 32],
-    /// When, as the proposer saw it.
+    /// Time on the proposer's clock.
     pub time: TimeMs,
 }
 
 /// Ends a node's suspension.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Readmit {
-    /// Which.
+    /// The node.
     pub node: NodeId,
-    /// SHA-256 of what shows that it stands where it says.
+    /// SHA-256 of the document that confirms its claimed location.
     pub evidence: [u8; 32],
-    /// When, as the proposer saw it.
+    /// Time on the proposer's clock.
     pub time: TimeMs,
 }
 
-/// A suspension that lasts.
+/// An active suspension.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SuspensionRow {
-    /// Why.
+    /// The reason.
     pub reason: SuspensionReason,
-    /// SHA-256 of what shows it.
+    /// SHA-256 of the supporting document.
     pub evidence: [u8; 32],
-    /// Since when.
+    /// When the suspension started.
     pub since: TimeMs,
 }
 
@@ -69,7 +71,7 @@ impl SuspensionReason {
         (5, "far", Self::Far),
     ];
 
-    /// As the transparency log has it.
+    /// The name used in the transparency log.
     pub fn name(self) -> &'static str {
         let found = Self::ALL.iter().find(|(_, _, reason)| *reason == self);
         found.map_or("other", |(_, name, _)| *name)
@@ -123,7 +125,7 @@ impl SuspensionRow {
         table::key(table::SUSPENSION, &[&node.0.to_be_bytes()])
     }
 
-    /// The node in a key of this table.
+    /// Extracts the node from a row key.
     pub(crate) fn node_of(key: &[u8]) -> Result<NodeId, DecodeError> {
         let mut d = Decoder::new(key.get(1..).unwrap_or_default());
         let node = NodeId(u64::from_be_bytes(d.array()?));
@@ -151,12 +153,12 @@ impl SuspensionRow {
     }
 }
 
-/// Why a node is suspended; none if it is not.
+/// Returns a node's suspension, or `None` if it is not suspended.
 pub fn suspension(view: &dyn StateView, node: NodeId) -> Result<Option<SuspensionRow>, Fault> {
     decoded(view, &SuspensionRow::key(node), SuspensionRow::decode)
 }
 
-/// All nodes that are suspended, in the order of their ids.
+/// Returns all suspended nodes, ordered by id.
 pub fn suspended(view: &dyn StateView) -> Result<Vec<NodeId>, Fault> {
     let rows = crate::control::scan::prefixed(view, &[table::SUSPENSION], NODES_MAX)?;
     let nodes = rows.iter().map(|(key, _)| SuspensionRow::node_of(key));

@@ -15,10 +15,10 @@ use crate::control::reply::{Answer, Rejection, Reply};
 use crate::control::row::{KeyState, KeyStateRow};
 use crate::control::transparency::event::Event;
 
-/// Why keys are erased whose time is over, as the API numbers it.
+/// The erasure reason for expired keys, as numbered in the API.
 pub const REASON_RETENTION: u8 = 5;
 
-/// A new version of a class's rule, and the class if there is none of that name.
+/// Stores a new version of a class's rule, and creates the class if it does not exist.
 pub(crate) fn put(txn: &mut Txn<'_>, new: &PutRetention<'_>) -> Result<Answer, Fault> {
     if !lookup::is_in_use(txn, new.tenant)? {
         return Ok(Err(Rejection::NoSuchKey));
@@ -27,7 +27,7 @@ pub(crate) fn put(txn: &mut Txn<'_>, new: &PutRetention<'_>) -> Result<Answer, F
         return Ok(Err(Rejection::TooManyRules));
     };
     if version > 0 && present.as_ref().is_some_and(|row| row.periods == new.periods) {
-        // The same again, after an answer that got lost.
+        // A retry after a lost reply.
         return Ok(Ok(Reply::Done));
     }
     if new.after.is_some_and(|after| after != version) {
@@ -39,13 +39,13 @@ pub(crate) fn put(txn: &mut Txn<'_>, new: &PutRetention<'_>) -> Result<Answer, F
     if note_passed(txn, &new.clocks)?.is_none() {
         return Ok(Err(Rejection::TooFewClocks));
     }
-    // Clocks may have gone back since the last command: the day of grace counts from the later time.
+    // Clocks may have gone back since the last command. The one-day grace period counts from the later time.
     let now = newest_time(txn)?;
     let leaf = record(txn, new, (class, version + 1))?;
     let row = RetentionRow {
         name: new.name.to_owned(),
         periods: new.periods,
-        // A class that was not there has nothing that its first rule could end too early.
+        // A new class has no data that its first rule could expire too early.
         former: present.map_or(new.periods, |row| row.periods_at(now)),
         time: now,
         leaf,
@@ -54,13 +54,14 @@ pub(crate) fn put(txn: &mut Txn<'_>, new: &PutRetention<'_>) -> Result<Answer, F
     Ok(Ok(Reply::Done))
 }
 
-/// Says in the log what holds in a class from now on. The class has its number there: its name is the tenant's own word.
+/// Records a class's new rule in the transparency log. The class appears by number, because its name is free
+/// text chosen by the tenant.
 fn record(
     txn: &mut Txn<'_>,
     new: &PutRetention<'_>,
     (class, version): (RetentionClass, u32),
 ) -> Result<u64, Fault> {
-    let tenant = key_state(txn, &new.tenant)?.ok_or_else(|| Fault::broken("a key in use is not there"))?;
+    let tenant = key_state(txn, &new.tenant)?.ok_or_else(|| Fault::broken("an active key is missing"))?;
     let mut event = Event::new()
         .bytes("c", &tenant.commit)
         .number("class", class.0.into());
@@ -74,10 +75,10 @@ fn record(
         .record_of_key(txn)
 }
 
-/// A class with the version of its rule and what holds in it, unless it is new.
+/// A class, the version of its rule, and the rule itself unless the class is new.
 type Found = (RetentionClass, u32, Option<RetentionRow>);
 
-/// The class of this name, or a free one; none if all are taken.
+/// Returns the class with this name, or else an unused one. Returns `None` if all are in use.
 fn find(txn: &Txn<'_>, tenant: &Kid, name: &str) -> Result<Option<Found>, Fault> {
     for class in (0..limits::RETENTION_CLASSES_MAX).map(RetentionClass) {
         let is_default = class == RetentionClass::default();
@@ -93,7 +94,7 @@ fn find(txn: &Txn<'_>, tenant: &Kid, name: &str) -> Result<Option<Found>, Fault>
     Ok(None)
 }
 
-/// Begins the erasure of keys whose time is over.
+/// Starts erasures of expired keys.
 pub(crate) fn expire(txn: &mut Txn<'_>, at: LogPosition, said: &Expire) -> Result<Answer, Fault> {
     let Some(now) = note_passed(txn, &said.clocks)? else {
         return Ok(Err(Rejection::TooFewClocks));
@@ -113,7 +114,7 @@ pub(crate) fn expire(txn: &mut Txn<'_>, at: LogPosition, said: &Expire) -> Resul
                 nonce: None,
                 time: now,
             };
-            // An erasure that has the key already is as good.
+            // It is just as good if another erasure has already fenced the key.
             let rule = retention(txn, &tenant, class)?.map(|(_, row)| row.leaf);
             let _fenced_or_taken = fence::request_by_rule(txn, at, &request, rule)?;
         }
@@ -121,7 +122,8 @@ pub(crate) fn expire(txn: &mut Txn<'_>, at: LogPosition, said: &Expire) -> Resul
     Ok(Ok(Reply::Done))
 }
 
-/// The latest moment that more than half of the admitted nodes' clocks have reached, which is remembered.
+/// Returns the latest time that a majority of the admitted nodes' clocks have reached, and stores it if it is
+/// newer.
 fn note_passed(txn: &mut Txn<'_>, clocks: &[(NodeId, TimeMs)]) -> Result<Option<TimeMs>, Fault> {
     let now = passed(txn, clocks)?;
     if let Some(now) = now
@@ -134,13 +136,13 @@ fn note_passed(txn: &mut Txn<'_>, clocks: &[(NodeId, TimeMs)]) -> Result<Option<
 
 fn passed(txn: &Txn<'_>, clocks: &[(NodeId, TimeMs)]) -> Result<Option<TimeMs>, Fault> {
     let admitted = admitted(txn)?;
-    // Of a node that is named twice the first word counts.
+    // If a node is listed twice, its first reading counts.
     let clock_of = |node: &NodeId| clocks.iter().find(|(id, _)| id == node);
     let times = admitted.iter().filter_map(clock_of).map(|(_, time)| *time);
     Ok(time_passed(times.collect(), admitted.len()))
 }
 
-/// The tenant and the class of a key in use whose time is over.
+/// Returns the tenant and class of a key if it is active and has expired.
 fn whose_time_is_over(
     txn: &Txn<'_>,
     key: &Expired,
@@ -167,10 +169,10 @@ fn whose_time_is_over(
         .map(|(_, class)| (tenant, class)))
 }
 
-/// The key at the top of those that a key dies with.
+/// Returns a key's topmost ancestor.
 fn tenant_of(txn: &Txn<'_>, row: &KeyStateRow) -> Result<Option<Kid>, Fault> {
     let (mut top, mut next) = (None, row.parent);
-    // A conversation's is below a person's, which is below a tenant's.
+    // The hierarchy is tenant, subject, conversation.
     for _ in 0..lookup::DEPTH {
         let Some(kid) = next else { break };
         (top, next) = (Some(kid), key_state(txn, &kid)?.and_then(|row| row.parent));

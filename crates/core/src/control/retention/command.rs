@@ -1,4 +1,4 @@
-//! Commands of retention.
+//! Retention commands.
 
 use eunoe_types::{
     DecodeError, Decoder, Encoder, ErasureId, Kid, NodeId, RetentionClass, RetentionPeriods, TimeMs, limits,
@@ -6,39 +6,40 @@ use eunoe_types::{
 
 use super::row::class_name;
 
-/// The next version of a class's rule.
+/// Sets the next version of a class's rule.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PutRetention<'a> {
     /// The tenant's key.
     pub tenant: Kid,
-    /// The class; one that is not there is made.
+    /// The class name. A class that does not exist is created.
     pub name: &'a str,
-    /// How long it keeps what is in it.
+    /// The retention periods.
     pub periods: RetentionPeriods,
-    /// The version that the next one must follow, 0 for none; any if it is not said.
+    /// The expected current version, 0 if the class has no rule. `None` accepts any version.
     pub after: Option<u32>,
-    /// What the clocks of nodes say: it is set when more than half of the admitted nodes say so.
+    /// Clock readings of nodes. The rule is dated at the latest time that a majority of the admitted nodes
+    /// have reached.
     pub clocks: Vec<(NodeId, TimeMs)>,
 }
 
-/// What time it is, and that the time of keys is over. Each is looked at by itself: one whose time is not over, or that is being
-/// erased, stays as it is.
+/// Reports the current time and a list of expired keys. Each key is checked individually; one that has not
+/// expired, or is already being erased, is left unchanged.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Expire {
-    /// What the clocks of nodes say. What more than half of the admitted nodes say has passed.
+    /// Clock readings of nodes. A time has passed when a majority of the admitted nodes have reached it.
     pub clocks: Vec<(NodeId, TimeMs)>,
     /// The keys.
     pub keys: Vec<Expired>,
 }
 
-/// A key whose time is over.
+/// An expired key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Expired {
-    /// The erasure that begins.
+    /// The id of the erasure to start.
     pub id: ErasureId,
     /// The key of a bucket, or of a conversation.
     pub target: Kid,
-    /// Of a conversation: its class, and when it was closed.
+    /// For a conversation: its retention class and closing time.
     pub closed: Option<(RetentionClass, TimeMs)>,
 }
 

@@ -1,8 +1,8 @@
-//! `apply` of retention: a tenant's rules, and the end of keys whose time is over.
+//! Retention: tenants' rules and the expiry of keys.
 //!
-//! Nobody's clock decides alone that a time has passed: a command brings what the clocks of several nodes say, and what more
-//! than half of the admitted nodes say has passed. A clock that is ahead ends nothing early by that, one that is behind keeps
-//! nothing for long.
+//! No single clock decides that a time has passed. A command carries the clock readings of several nodes, and
+//! a time has passed when a majority of the admitted nodes have reached it. So one fast clock cannot expire
+//! data early, and one slow clock cannot delay expiry for long.
 
 pub(crate) mod apply;
 mod command;

@@ -1,4 +1,4 @@
-//! Reads of rules, and of buckets in the order in which they expire.
+//! Queries on retention rules, and on buckets in expiry order.
 
 use eunoe_types::{Bucket, Day, DecodeError, Fault, Kid, RetentionClass, RetentionPeriods, TimeMs, limits};
 
@@ -9,9 +9,9 @@ use crate::{Row, ScanRange, StateView, table};
 /// The key of a bucket that is not erased.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct BucketKey {
-    /// What it holds together.
+    /// The bucket's class and day.
     pub bucket: Bucket,
-    /// Its name.
+    /// The key's id.
     pub kid: Kid,
 }
 
@@ -30,7 +30,7 @@ fn rows(
     })
 }
 
-/// The newest rule of a tenant's class, with its version; none if it has no rule.
+/// Returns the latest rule of a tenant's class with its version, or `None` if it has no rule.
 pub fn retention(
     view: &dyn StateView,
     tenant: &Kid,
@@ -42,21 +42,22 @@ pub fn retention(
     newest.map(read).transpose()
 }
 
-/// The newest time that is known to have passed, by the clocks of more than half of the nodes.
+/// Returns the latest time that a majority of the nodes' clocks are known to have reached.
 pub fn newest_time(view: &dyn StateView) -> Result<TimeMs, Fault> {
     Ok(decoded(view, &passed_key(), passed_of)?.unwrap_or_default())
 }
 
-/// Whether a tenant's day is over by what is known to have passed, though its key may still be there.
+/// Whether a tenant's bucket has expired as of [`newest_time`], even if its key still exists.
 pub fn is_day_over(view: &dyn StateView, tenant: &Kid, bucket: Bucket) -> Result<bool, Fault> {
     let now = newest_time(view)?;
-    // Of days the default never changed: every message asks for that, and needs no look at the cluster's version.
+    // The default message retention is the same in all cluster versions. This runs for every message, so it
+    // avoids reading the version.
     let rule = retention(view, tenant, bucket.class)?;
     let periods = rule.map_or(RetentionPeriods::DEFAULT, |(_, rule)| rule.periods_at(now));
     Ok(periods.end_of_day(bucket.day) <= now)
 }
 
-/// How long a class keeps what is in it, at this time.
+/// Returns the retention periods of a class at `now`.
 pub fn retention_periods(
     view: &dyn StateView,
     tenant: &Kid,
@@ -70,8 +71,8 @@ pub fn retention_periods(
     Ok(rule.periods_at(now))
 }
 
-/// All classes of a tenant with the versions of their rules, that of conversations which name none first; version 0 is what
-/// holds where nobody set a rule.
+/// Returns all classes of a tenant with their rule versions, the default class first. Version 0 is the rule
+/// that applies if none was set.
 pub fn retentions(
     view: &dyn StateView,
     tenant: &Kid,
@@ -83,14 +84,14 @@ pub fn retentions(
             None if class == RetentionClass::default() => {
                 found.push((class, 0, RetentionRow::of_no_rule(view)?));
             }
-            // Their numbers have no gaps.
+            // Class numbers have no gaps.
             None => break,
         }
     }
     Ok(found)
 }
 
-/// The class of this name.
+/// Returns the class with this name.
 pub fn retention_class(
     view: &dyn StateView,
     tenant: &Kid,
@@ -106,7 +107,7 @@ pub fn retention_class(
         .map(|(class, ..)| class))
 }
 
-/// The tenant and class after `after` that have buckets.
+/// Returns the next tenant and class after `after` that has buckets.
 pub fn next_bucket_class(
     view: &dyn StateView,
     after: Option<(Kid, RetentionClass)>,
@@ -123,7 +124,7 @@ pub fn next_bucket_class(
     .transpose()
 }
 
-/// The first buckets of a tenant's class by their days, after `after`.
+/// Returns the buckets of a tenant's class in day order, starting after `after`.
 pub fn buckets(
     view: &dyn StateView,
     (tenant, class): (Kid, RetentionClass),
@@ -140,7 +141,7 @@ pub fn buckets(
     found.iter().map(|(key, _)| Ok(bucket_of(key)?.1)).collect()
 }
 
-/// The parts of a key of that table.
+/// Parses a row key of the bucket table.
 pub(crate) fn bucket_of(key: &[u8]) -> Result<(Kid, BucketKey), DecodeError> {
     let mut d = eunoe_types::Decoder::new(key.get(1..).unwrap_or_default());
     let tenant = Kid(d.array()?);
@@ -153,7 +154,7 @@ pub(crate) fn bucket_of(key: &[u8]) -> Result<(Kid, BucketKey), DecodeError> {
     Ok((tenant, BucketKey { bucket, kid }))
 }
 
-/// The latest moment that more than half of so many nodes' clocks have reached, by those that are known.
+/// Returns the latest time that a majority of `nodes` nodes have reached, given the known readings.
 pub fn time_passed(mut clocks: Vec<TimeMs>, nodes: usize) -> Option<TimeMs> {
     clocks.sort_unstable_by(|one, other| other.cmp(one));
     clocks.get(nodes / 2).copied()

@@ -1,4 +1,4 @@
-//! Rows of retention: a tenant's rules, and the buckets that there are.
+//! Retention rows: tenants' rules and existing buckets.
 
 use eunoe_types::{
     Bucket, DecodeError, Decoder, Encoder, Fault, Kid, RetentionClass, RetentionPeriods, TimeMs, limits,
@@ -7,31 +7,32 @@ use eunoe_types::{
 use crate::control::query::cluster_version;
 use crate::{FORMAT, StateView, VERSION_3, known_format, table};
 
-/// The name of the class of conversations that name none.
+/// The name of the class for conversations that specify none.
 pub const DEFAULT_CLASS: &str = "default";
 
-/// The rule of a retention class, as one version of it says.
+/// One version of a retention class's rule.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RetentionRow {
-    /// The tenant's own word for the class.
+    /// The class name, chosen by the tenant.
     pub name: String,
-    /// How long the class keeps what is in it.
+    /// The retention periods.
     pub periods: RetentionPeriods,
-    /// How long it did until this version came. Of the two the longer one holds for a day more: what expires is gone for
-    /// good, and a slip of the hand must be mended before that.
+    /// The periods before this version. The longer of the two applies for one more day: expiry is permanent,
+    /// so the tenant needs time to correct a mistake.
     pub former: RetentionPeriods,
-    /// When this version came, by the clocks of more than half of the nodes.
+    /// When this version was set, by a majority of the nodes' clocks.
     pub time: TimeMs,
-    /// Which leaf of the transparency log says so.
+    /// Index of the transparency log leaf that records it.
     pub leaf: u64,
 }
 
 impl RetentionRow {
-    /// What holds in a class without a rule.
+    /// Returns the rule that applies to a class for which none was set.
     pub fn of_no_rule(view: &dyn StateView) -> Result<Self, Fault> {
         let mut periods = RetentionPeriods::DEFAULT;
         if cluster_version(view)? < Some(VERSION_3) {
-            // Until then closed conversations stayed for good, and all replicas must end the same ones.
+            // Earlier cluster versions keep closed conversations indefinitely, and all replicas must expire
+            // the same ones.
             periods.closed_days = None;
         }
         Ok(Self {
@@ -43,7 +44,7 @@ impl RetentionRow {
         })
     }
 
-    /// From when on it holds alone.
+    /// Returns the time from which only the new periods apply.
     pub fn in_force_from(&self) -> TimeMs {
         match self.periods.longest(self.former) == self.periods {
             true => self.time,
@@ -51,7 +52,7 @@ impl RetentionRow {
         }
     }
 
-    /// How long things are kept by what is known at `now`.
+    /// Returns the periods that apply at `now`.
     pub fn periods_at(&self, now: TimeMs) -> RetentionPeriods {
         match now < self.in_force_from() {
             true => self.periods.longest(self.former),
@@ -59,7 +60,7 @@ impl RetentionRow {
         }
     }
 
-    /// What the versions of a class's rule begin with.
+    /// Row key prefix of all versions of a class's rule.
     pub(in super::super) fn prefix(tenant: &Kid, class: RetentionClass) -> Vec<u8> {
         table::key(table::RETENTION, &[tenant.as_bytes(), &[class.0]])
     }
@@ -68,7 +69,7 @@ impl RetentionRow {
         [&Self::prefix(tenant, class), &version.to_be_bytes()[..]].concat()
     }
 
-    /// The version in a key of that table.
+    /// Extracts the version from a row key.
     pub(in super::super) fn version_of(key: &[u8]) -> Result<u32, DecodeError> {
         let version = key.last_chunk::<4>().ok_or(DecodeError::Truncated)?;
         Ok(u32::from_be_bytes(*version))
@@ -98,7 +99,7 @@ impl RetentionRow {
     }
 }
 
-/// The name of a class, as commands and rows have it.
+/// Decodes a class name, for commands and rows.
 pub(crate) fn class_name<'a>(d: &mut Decoder<'a>) -> Result<&'a str, DecodeError> {
     match d.text()? {
         name if (1..=limits::RETENTION_CLASS_BYTES_MAX).contains(&name.len()) => Ok(name),
@@ -106,17 +107,18 @@ pub(crate) fn class_name<'a>(d: &mut Decoder<'a>) -> Result<&'a str, DecodeError
     }
 }
 
-/// A tenant's buckets, by class and day. One of a day whose key was erased may have been followed by another.
+/// Row key of a bucket, ordered by tenant, class and day. If a day's key was erased, the day may have a
+/// second one.
 pub(crate) fn bucket_key(tenant: &Kid, bucket: Bucket, kid: &Kid) -> Vec<u8> {
     [&bucket_prefix(tenant, bucket), &kid.as_bytes()[..]].concat()
 }
 
-/// What the keys of one day begin with.
+/// Row key prefix of one day's buckets.
 pub(crate) fn bucket_prefix(tenant: &Kid, bucket: Bucket) -> Vec<u8> {
     table::key(table::BUCKET, &[tenant.as_bytes(), &bucket.name()])
 }
 
-/// The newest time that is known to have passed.
+/// Row key of the latest time known to have passed.
 pub(crate) fn passed_key() -> Vec<u8> {
     table::key(table::PASSED, &[])
 }

@@ -1,7 +1,8 @@
-//! Typed events: the leaves of the transparency log, written by apply since the first entry (erasure.md §6.2).
+//! Typed events: the leaves of the transparency log, which `apply` writes from the first entry on
+//! (docs/design/erasure.md#transparency-log).
 //!
-//! A leaf is canonical JSON (RFC 8785 subset: sorted names, integers below 2^53, ASCII, base64) without personal
-//! data: keys appear as blinded commitments, never by kid or reference.
+//! A leaf is canonical JSON (RFC 8785 subset: sorted names, integers below 2^53, ASCII, base64) without
+//! personal data: keys appear as blinded commitments, never by kid or reference.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -15,19 +16,19 @@ use crate::control::custody::row::Process;
 use crate::control::residency::apply::index;
 use crate::control::row::{cluster_event_key, event_key, frontier_key, log_tree_key};
 
-/// Levels of one tile (C2SP tlog-tiles).
+/// Number of tree levels in one tile (C2SP tlog-tiles).
 const TILE_HEIGHT: u32 = 8;
 
-/// The largest number of a leaf (RFC 8785 §3.2.2.3).
+/// The largest integer allowed in a leaf (RFC 8785 §3.2.2.3).
 const NUMBER_MAX: u64 = (1 << 53) - 1;
 
-/// A leaf under construction: names must be added in their order.
+/// A leaf under construction. Fields must be added in sorted order.
 pub(crate) struct Event {
     json: String,
 }
 
 impl Event {
-    /// Begins an event. `t` is added where it belongs in the order of names.
+    /// Starts an event. The caller adds `t` at its position in the sort order.
     pub(crate) fn new() -> Self {
         Self {
             json: String::from("{"),
@@ -43,7 +44,8 @@ impl Event {
         self.json.push_str("\":");
     }
 
-    /// Adds a number. A reader takes none that a double does not hold; nothing true is larger.
+    /// Adds a number, capped at the largest integer that a double represents exactly. Readers reject larger
+    /// ones, and no valid value is larger.
     pub(crate) fn number(mut self, name: &str, value: u64) -> Self {
         self.name(name);
         self.json.push_str(&value.min(NUMBER_MAX).to_string());
@@ -74,7 +76,7 @@ impl Event {
         self
     }
 
-    /// Adds a text; whatever JSON would escape, and all that is not ASCII, becomes `_`.
+    /// Adds a string. Non-ASCII characters and those that JSON would escape become `_`.
     pub(crate) fn text(mut self, name: &str, value: &str) -> Self {
         self.name(name);
         self.json.push('"');
@@ -90,7 +92,7 @@ impl Event {
         self
     }
 
-    /// Adds the signature of whoever says it; none while that is what is signed.
+    /// Adds the signer's signature. Pass `None` to build the bytes to sign.
     pub(crate) fn signed(self, signature: Option<&[u8; 64]>) -> Self {
         match signature {
             Some(signature) => self.bytes("sig", signature),
@@ -98,12 +100,12 @@ impl Event {
         }
     }
 
-    /// Adds the type of what somebody signs.
+    /// Adds the type of a signed statement.
     pub(crate) fn of(self, statement: Statement) -> Self {
         self.text("t", &format!("eunoe/{}@v1", statement.role()))
     }
 
-    /// Adds processes: each is a run of a node.
+    /// Adds a list of processes, each identified by node and boot id.
     pub(crate) fn processes(mut self, name: &str, processes: &[Process]) -> Self {
         self.name(name);
         let each = processes.iter().map(|process| {
@@ -117,26 +119,26 @@ impl Event {
         self
     }
 
-    /// The leaf's bytes.
+    /// Returns the leaf's bytes.
     pub(crate) fn finish(mut self) -> Vec<u8> {
         self.json.push('}');
         self.json.into_bytes()
     }
 
-    /// Appends an event of the cluster to the log: one that receipts are made of, whomever they are for. Says which leaf it
-    /// is.
+    /// Appends a cluster event, which any receipt may need, and returns its leaf index.
     pub(crate) fn record(self, txn: &mut Txn<'_>) -> Result<u64, Fault> {
         record_of_cluster(txn, self.finish())
     }
 
-    /// Appends an event of the cluster that says where nodes or copies of the data stand, or may.
+    /// Appends a residency entry: a cluster event about where nodes or copies of the data are, or may be,
+    /// located.
     pub(crate) fn record_of_place(self, txn: &mut Txn<'_>) -> Result<(), Fault> {
         let leaf = self.finish();
         let index = record_of_cluster(txn, leaf.clone())?;
         index::note(txn, index, &leaf)
     }
 
-    /// Appends an event of one key to the log. Says which leaf it is.
+    /// Appends an event about one key and returns its leaf index.
     pub(crate) fn record_of_key(self, txn: &mut Txn<'_>) -> Result<u64, Fault> {
         record(txn, self.finish())
     }
@@ -155,16 +157,16 @@ fn record(txn: &mut Txn<'_>, leaf: Vec<u8>) -> Result<u64, Fault> {
     Ok(index)
 }
 
-/// Appends many leaves to the log, whose frontier is read and written once for all of them. Nobody else appends before it is
+/// Appends many leaves while reading and writing the frontier only once. No other code may append until it is
 /// finished.
 #[derive(Default)]
 pub(crate) struct Appending {
-    /// None before the first leaf.
+    /// `None` before the first leaf.
     frontier: Option<Frontier>,
 }
 
 impl Appending {
-    /// Appends a leaf. Says which one it is.
+    /// Appends a leaf and returns its index.
     pub(crate) fn append(&mut self, txn: &mut Txn<'_>, leaf: Vec<u8>) -> Result<u64, Fault> {
         let mut frontier = match self.frontier.take() {
             Some(frontier) => frontier,
@@ -177,7 +179,7 @@ impl Appending {
         Ok(index)
     }
 
-    /// Writes the frontier, if there was a leaf.
+    /// Writes the frontier if any leaf was appended.
     pub(crate) fn finish(self, txn: &mut Txn<'_>) {
         if let Some(frontier) = self.frontier {
             txn.put(frontier_key(), frontier.encode());
@@ -185,13 +187,14 @@ impl Appending {
     }
 }
 
-/// Whether the log keeps the hashes of subtrees of this level: of those that are a tile of the level below.
+/// Whether subtree hashes of this level are stored. They are for subtrees that form a complete tile of the
+/// level below.
 pub(crate) fn is_kept_level(level: u32) -> bool {
     level > 0 && level.is_multiple_of(TILE_HEIGHT)
 }
 
-/// Appends a leaf to the tree. `keep` is called with the row of each hash that the log keeps beside its leaves: of these
-/// tiles of a large log are served, and proofs made, without a pass over its leaves.
+/// Appends a leaf to the tree and calls `store` with the row of each subtree hash to store. These hashes let
+/// a large log serve tiles and build proofs without scanning its leaves.
 pub(crate) fn append_leaf(tree: &mut Frontier, leaf: &[u8], mut keep: impl FnMut(Vec<u8>, &Hash)) {
     tree.append_and_tell(leaf_hash(leaf), |level, index, hash| {
         if is_kept_level(level) {

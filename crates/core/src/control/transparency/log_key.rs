@@ -1,7 +1,9 @@
-//! The key that signs the transparency log's checkpoints, as the group knows it: its public half. It hangs on the root, and so
-//! every node that has the root has it; it changes with the root when one of them is gone (erasure.md R18).
+//! The public half of the key that signs the transparency log's checkpoints. The private key is wrapped by
+//! the root, so every node that has the root has it too. When such a node is removed, the key is replaced
+//! along with the root (docs/design/erasure.md, rule R18).
 //!
-//! `apply` checks no signature and does not insist on a change: those who look at an attempt before it counts do both.
+//! `apply` neither checks the signature nor enforces the replacement. The nodes that verify a re-key attempt
+//! before its switch do both.
 
 use eunoe_types::{DecodeError, Decoder, Encoder, Fault};
 
@@ -10,29 +12,30 @@ use crate::control::query::genesis;
 use crate::state_view::decoded;
 use crate::{FORMAT, StateView, known_format, table};
 
-/// The log's next key, named by the present one.
+/// The transparency log's next key, endorsed by the current one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct NextLogKey {
     /// Ed25519 public key.
     pub key: [u8; 32],
-    /// Over [`statement`](Self::statement), with the present key.
+    /// Signature over [`statement`](Self::statement), by the current key.
     pub signature: [u8; 64],
 }
 
-/// What there is to know about the log's key beside what genesis fixed.
+/// Changes to the transparency log's key since genesis.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct LogKeyRow {
-    /// The present key; none while it is the first one.
+    /// The current key, or `None` while the genesis key is in use.
     pub key: Option<[u8; 32]>,
-    /// Somebody has it who should not: it has to change in an attempt after this one.
+    /// Set if a party has the key that should not have it. The key must then be replaced by an attempt later
+    /// than this one.
     pub known_since: Option<u32>,
-    /// The key that the attempt under way brings, if it changes it.
+    /// The key that the attempt in progress introduces, if any.
     pub next: Option<NextLogKey>,
 }
 
 impl NextLogKey {
-    /// The leaf that it becomes in the transparency log, without the signature: what is signed. `epoch` is the one that begins
-    /// with it.
+    /// Returns the bytes to sign: the key's transparency log leaf without the signature. `epoch` is the first
+    /// epoch that uses the key.
     pub fn statement(key: &[u8; 32], epoch: u64) -> Vec<u8> {
         event(key, epoch, None).finish()
     }
@@ -54,7 +57,7 @@ impl LogKeyRow {
         table::key(table::LOG_KEY, &[])
     }
 
-    /// Whether an attempt has to bring another key.
+    /// Whether an attempt must replace the key.
     pub fn is_due(&self, attempt: u32) -> bool {
         self.known_since.is_some_and(|since| since < attempt)
     }
@@ -87,7 +90,7 @@ impl LogKeyRow {
     }
 }
 
-/// A next key that may be there, as commands and rows have it.
+/// Encodes an optional next key, for commands and rows.
 pub(crate) fn encode_next(next: Option<NextLogKey>, e: &mut Encoder) {
     match next {
         None => {
@@ -101,12 +104,12 @@ pub(crate) fn decode_next(d: &mut Decoder<'_>) -> Result<Option<NextLogKey>, Dec
     d.flag()?.then(|| NextLogKey::decode(d)).transpose()
 }
 
-/// What there is to know about the log's key beside what genesis fixed.
+/// Returns the changes to the transparency log's key since genesis.
 pub fn log_key_row(view: &dyn StateView) -> Result<LogKeyRow, Fault> {
     Ok(decoded(view, &LogKeyRow::name(), LogKeyRow::decode)?.unwrap_or_default())
 }
 
-/// The public key that signs the log as it is in this state; none before genesis.
+/// Returns the public key of the transparency log in this state, or `None` before genesis.
 pub fn log_key(view: &dyn StateView) -> Result<Option<[u8; 32]>, Fault> {
     let changed = log_key_row(view)?.key;
     Ok(changed.or(genesis(view)?.map(|genesis| genesis.log_key)))

@@ -1,4 +1,4 @@
-//! Reads of the transparency log.
+//! Queries on the transparency log.
 
 use eunoe_merkle::{Frontier, Hash, HashSource, leaf_hash};
 use eunoe_types::{ErasureId, Fault, limits};
@@ -11,7 +11,7 @@ use crate::state_view::decoded;
 use crate::table::{self, after_prefix};
 use crate::{ScanRange, StateView};
 
-/// The transparency log's right edge: its size and its root.
+/// Returns the transparency log's frontier, which gives its size and root.
 pub fn frontier(view: &dyn StateView) -> Result<Frontier, Fault> {
     let Some(bytes) = view.get(&frontier_key())? else {
         return Ok(Frontier::new());
@@ -19,12 +19,12 @@ pub fn frontier(view: &dyn StateView) -> Result<Frontier, Fault> {
     Frontier::decode(&bytes).map_err(|_| Fault::broken("the transparency log's frontier does not decode"))
 }
 
-/// Leaves of the transparency log.
+/// Returns the number of leaves in the transparency log.
 pub fn event_count(view: &dyn StateView) -> Result<u64, Fault> {
     Ok(frontier(view)?.size())
 }
 
-/// The transparency log as proofs and tiles are made of it.
+/// The transparency log as a source of hashes for proofs and tiles.
 pub struct LogTree<'a>(pub &'a dyn StateView);
 
 impl HashSource for LogTree<'_> {
@@ -44,7 +44,8 @@ impl HashSource for LogTree<'_> {
     }
 }
 
-/// Leaves from `from` on that are events of the cluster, not of one key: the first `rows_max`.
+/// Returns the indexes of up to `rows_max` cluster events (as opposed to events about one key), starting at
+/// leaf `from`.
 pub fn cluster_events(view: &dyn StateView, from: u64, rows_max: usize) -> Result<Vec<u64>, Fault> {
     let rows = view.scan(&ScanRange {
         from: &cluster_event_key(from),
@@ -56,13 +57,14 @@ pub fn cluster_events(view: &dyn StateView, from: u64, rows_max: usize) -> Resul
     rows.iter().map(|(key, _)| event_index(&key[1..])).collect()
 }
 
-/// Which leaf of the transparency log began an epoch.
+/// Returns the index of the leaf that started an epoch.
 pub fn epoch_event(view: &dyn StateView, epoch: u64) -> Result<Option<u64>, Fault> {
     let row = view.get(&epoch_event_key(epoch))?;
     row.as_deref().map(event_index).transpose()
 }
 
-/// Which leaf of the transparency log says that an erasure was fenced; the last one that does, if it was taken back between.
+/// Returns the index of the leaf that records an erasure's fence. If there are several, with a cancellation
+/// in between, returns the last.
 pub fn fence_event(view: &dyn StateView, id: &ErasureId) -> Result<Option<u64>, Fault> {
     let row = view.get(&fence_event_key(id))?;
     row.as_deref().map(event_index).transpose()
@@ -70,15 +72,15 @@ pub fn fence_event(view: &dyn StateView, id: &ErasureId) -> Result<Option<u64>, 
 
 fn event_index(bytes: &[u8]) -> Result<u64, Fault> {
     let index = bytes.try_into().map(u64::from_be_bytes);
-    index.map_err(|_| Fault::broken("the place of an event is malformed"))
+    index.map_err(|_| Fault::broken("the index of an event is malformed"))
 }
 
-/// What the transparency log says to be destroyed.
+/// Returns what the transparency log records as destroyed.
 pub fn summary(view: &dyn StateView) -> Result<SummaryRow, Fault> {
     Ok(decoded(view, &SummaryRow::key(), SummaryRow::decode)?.unwrap_or_default())
 }
 
-/// A leaf of the transparency log.
+/// Returns a leaf of the transparency log.
 pub fn event(view: &dyn StateView, index: u64) -> Result<Option<Vec<u8>>, Fault> {
     view.get(&event_key(index))
 }

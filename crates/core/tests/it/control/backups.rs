@@ -1,4 +1,4 @@
-//! What the control group knows of backups, and what a new life of the data begins with.
+//! Backup records in the control group, and the initial state of a new incarnation.
 
 use eunoe_core::control::{
     self, BeginIncarnation, Command, ErasureState, RecordBackup, Rejection, Reply, SetKind, Standing,
@@ -19,7 +19,8 @@ fn backup(kind: SetKind, epoch: u64, index: u64) -> RecordBackup {
     }
 }
 
-/// A new life of a state; former nodes may have shares of roots that it does not know.
+/// Builds the command that starts a new incarnation. With `is_behind`, old-cluster nodes may have shares of
+/// roots that the restored state does not know.
 fn begin(id: u64, is_behind: bool) -> Command<'static> {
     Command::BeginIncarnation(BeginIncarnation {
         node: node(id),
@@ -101,20 +102,21 @@ fn a_new_life_has_one_node_and_what_former_ones_hold_counts_on() {
     assert_eq!(admitted(&group), [1, 2, 3]);
     assert_eq!(group.propose(&begin(4, false)), Reply::Done);
     assert_eq!(admitted(&group), [4]);
-    let genesis = control::genesis(&group.rows).expect("decodes").expect("is there");
+    let genesis = control::genesis(&group.rows).expect("decodes").expect("exists");
     assert_eq!(genesis.incarnation, Incarnation(2));
-    // What the former life did after the key trees were saved is not known in this one.
+    // The new incarnation does not include what the previous one did after the key trees were exported.
     let last = genesis.former[0].last;
     assert!(genesis.knows(Incarnation(1), last) && !genesis.knows(Incarnation(1), last + 1));
     assert!(genesis.knows(Incarnation(2), u64::MAX) && !genesis.knows(Incarnation(3), 0));
     assert!(!control::is_sealed(&group.rows).expect("reads"));
     assert!(group.epoch().pending.is_none());
     assert_eq!(exported(&group), None);
-    // The former nodes had the log's key: the first epoch of this life brings another one.
+    // The old-cluster nodes had the transparency log's key, so the first epoch of this incarnation introduces
+    // a new one.
     let log_key = control::log_key_row(&group.rows).expect("decodes");
     assert!(log_key.is_due(group.epoch().last_attempt + 1));
 
-    // The erasure goes on, and the former nodes stand in its way until enough of them have spoken.
+    // The erasure continues, and the old-cluster nodes block it until enough of them have attested.
     group.register(4);
     assert_eq!(group.grant(4), Reply::Done);
     assert_eq!(group.begin_for(4..=4, vec![kid(0)], Vec::new()), Reply::Done);
@@ -141,7 +143,8 @@ fn who_knows_no_destination_waits_for_exports_once_there_was_one() {
     assert_eq!(awaits(&group), [true, true]);
 }
 
-/// Two of three are enough to close every root that the restored log knows. Who shares later ones it does not say.
+/// Attestations from two of three nodes make every root in the restored log unrecoverable. That log does not
+/// record who holds shares of later roots.
 #[test]
 fn a_former_node_is_waited_for_if_it_may_have_a_share_of_a_root_that_came_after_the_restored_key_trees() {
     for is_behind in [false, true] {
@@ -165,7 +168,8 @@ fn a_former_node_is_waited_for_if_it_may_have_a_share_of_a_root_that_came_after_
         let keepers = Standing::read(&group.rows).expect("decodes").keepers(1);
         assert_eq!(keepers, Vec::from_iter(is_behind.then_some(NodeId(3))));
         assert_eq!(group.missing(erasure_id(0)), [NodeId(3)]);
-        // What it said of an epoch of the former life is no word about the one of now that has its number.
+        // An attestation about an epoch of the previous incarnation does not count for the current epoch with
+        // the same number.
         assert_eq!(group.attest(3, 2), Reply::Rejected(Rejection::WrongEpoch));
         assert_eq!(group.attest(3, control::HOLDS_NONE), Reply::Done);
         assert!(is_destroyed(&group) && group.missing(erasure_id(0)).is_empty());

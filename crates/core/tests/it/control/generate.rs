@@ -1,4 +1,4 @@
-//! Histories over few pages, keys and nodes, so that commands meet each other.
+//! Generates histories over a small number of pages, keys and nodes, so that commands interact.
 
 use eunoe_core::CLUSTER_VERSION;
 use eunoe_core::control::{
@@ -14,12 +14,12 @@ use super::erasure::requests::{self, Step, resolved};
 use super::group::{among, made, process};
 use crate::support::signatures::UNSIGNED;
 
-/// Ids of nodes that histories are about; some of them are never admitted.
+/// The node ids that histories use. Some are never admitted.
 pub(crate) const NODES: std::ops::Range<u64> = 1..8;
 
 pub(crate) const REALM: Realm = Realm([0xa0; 16]);
 
-/// A day on which the country table is as it is today.
+/// A date on which the country table has its current contents.
 pub(crate) const NOW: TimeMs = TimeMs(1_700_000_000_000);
 
 pub(crate) fn sealed() -> impl Strategy<Value = &'static [u8]> {
@@ -49,7 +49,7 @@ pub(crate) fn node() -> impl Strategy<Value = NodeRow> {
         "eu-central-2",
         "el/ath/a1",
     ]);
-    // A command's own state means nothing: whoever is admitted is admitted.
+    // The state in the command is ignored: an admitted node always starts as `Admitted`.
     let state = select(vec![NodeState::Admitted, NodeState::Leaving, NodeState::Removed]);
     (1u64..7, select(vec!["a:1", "b:2"]), site, state).prop_map(|(id, address, site, state)| NodeRow {
         id: NodeId(id),
@@ -79,7 +79,7 @@ fn genesis() -> impl Strategy<Value = Genesis> {
             index: 0,
         },
     ];
-    // Mostly good nodes: one that the policy does not allow keeps the realm from beginning.
+    // Mostly valid nodes, because one that the policy does not allow makes the bootstrap fail.
     let good = node().prop_filter("an allowed site", |node| ["de", "gp"].contains(&&node.site[..2]));
     let nodes = prop_oneof![
         9 => prop::collection::vec(good, 1..6),
@@ -113,7 +113,7 @@ fn genesis() -> impl Strategy<Value = Genesis> {
     })
 }
 
-/// What can be wrong about how a root is shared.
+/// A mutation that makes the sharing of a root invalid.
 pub(crate) type Flaw = fn(&mut Sharing, &mut MadeRoot);
 
 pub(crate) const FLAWS: &[Flaw] = &[
@@ -143,7 +143,8 @@ fn new_key() -> impl Strategy<Value = NewKey<'static>> {
                 sealed,
             }
         });
-    // Mostly keys that die with one that may be there; sometimes with themselves or with one that never was.
+    // Most keys have a parent that may exist. Sometimes the parent is the key itself, or a key that never
+    // existed.
     let parent = proptest::option::weighted(0.6, (0x41u8..0x4a).prop_map(|byte| Kid([byte; 16])));
     let rows = prop::collection::vec(row, 0..=2);
     let epoch = prop_oneof![6 => Just(0u64), 1 => 1u64..4];
@@ -202,7 +203,7 @@ fn command() -> impl Strategy<Value = Command<'static>> {
     ]
 }
 
-/// What a node says of the certificate of a new one.
+/// Builds a node's approval of a joining node's certificate.
 fn judged(judge: NodeId, new: &NodeRow) -> Judged {
     Judged {
         node: judge,
@@ -215,7 +216,7 @@ fn judged(judge: NodeId, new: &NodeRow) -> Judged {
     }
 }
 
-/// Some nodes speak for a new one, and it is admitted if they are enough.
+/// Some nodes approve a joining node, which is admitted if there are enough approvals.
 fn admission() -> impl Strategy<Value = Vec<Step>> {
     let judges = subsequence(NODES.collect::<Vec<_>>(), 3..=7);
     (judges, node()).prop_map(|(judges, node)| {
@@ -235,7 +236,7 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
     ]
 }
 
-/// A history whose genesis usually happens, and after it epochs.
+/// A history in which genesis usually succeeds and is followed by epochs.
 pub(crate) fn history() -> impl Strategy<Value = Vec<Command<'static>>> {
     let parts = (
         prop::collection::vec(steps(), 0..3),

@@ -1,4 +1,4 @@
-//! A control group of three nodes, and erasures and epochs as a driver proposes them to it.
+//! Test fixture: a three-node control group, with helpers that propose erasures and re-keys as a driver does.
 
 use eunoe_core::control::{
     self, AttestDestroyed, BeginEpoch, CancelErasure, Command, ControlMachine, Decommission, EpochChunk,
@@ -23,7 +23,7 @@ pub(crate) const BEGUN: TimeMs = TimeMs(1_700_000_000_000);
 pub(crate) const CANCELLED: TimeMs = TimeMs(7);
 pub(crate) const BOOT: BootId = BootId([0xb0; 16]);
 
-/// A run of a node's process whose leases last half a minute.
+/// One run of a node's process, with a lease duration of 30 seconds.
 pub(crate) fn process(node: NodeId, boot: BootId) -> Process {
     Process {
         node,
@@ -43,10 +43,10 @@ pub(crate) fn node(id: u64) -> NodeRow {
     }
 }
 
-/// Public commitment to every root but the first.
+/// The public commitment of every root except the first.
 pub(crate) const ROOT: [u8; 32] = [9; 32];
 
-/// A root that more than half of these nodes have together.
+/// Returns a sharing in which a majority of `nodes` can reconstruct the root.
 pub(crate) fn among(nodes: impl IntoIterator<Item = u64>) -> Sharing {
     let mut holders: Vec<NodeId> = nodes.into_iter().map(NodeId).collect();
     holders.sort_unstable();
@@ -55,7 +55,7 @@ pub(crate) fn among(nodes: impl IntoIterator<Item = u64>) -> Sharing {
     Sharing { holders, threshold }
 }
 
-/// A root that is shared so, and whose shares all holders keep.
+/// Returns the commitments for a root with this sharing, with every holder storing its share.
 pub(crate) fn made(sharing: &Sharing, root_commit: [u8; 32]) -> MadeRoot {
     MadeRoot {
         root_commit,
@@ -64,7 +64,7 @@ pub(crate) fn made(sharing: &Sharing, root_commit: [u8; 32]) -> MadeRoot {
     }
 }
 
-/// The beginning of a realm of these nodes, which all share its root.
+/// Returns the genesis of a realm in which each of `nodes` holds a share of the root.
 pub(crate) fn genesis_of(nodes: Vec<NodeRow>, policy: Policy, time: TimeMs) -> Genesis {
     let sharing = among(nodes.iter().map(|node| node.id.0));
     Genesis {
@@ -83,7 +83,7 @@ pub(crate) fn genesis_of(nodes: Vec<NodeRow>, policy: Policy, time: TimeMs) -> G
     }
 }
 
-/// How many different groups of `size` there are among so many.
+/// Returns the number of ways to choose `size` items from `count`.
 fn groups_of(count: usize, size: usize) -> usize {
     match (count, size) {
         (_, 0) => 1,
@@ -104,7 +104,7 @@ impl Group {
             rows: Rows::default(),
             index: 0,
         };
-        // Attempt 1 leaves a page that the genesis does not take.
+        // Attempt 1 stages a page that the genesis does not include.
         let page = Page {
             name: PAGE,
             sealed: b"left behind",
@@ -122,7 +122,7 @@ impl Group {
         group
     }
 
-    /// A node says what it signs with.
+    /// Registers a node's signing keys.
     pub(crate) fn register(&mut self, node: u64) {
         let keys = signatures::keys(REALM, NodeId(node));
         assert_eq!(self.propose(&Command::RegisterKeys(keys)), Reply::Done);
@@ -145,7 +145,7 @@ impl Group {
         self.create_of(epoch.map_or(0, |row| row.epoch), kid, parent, rows)
     }
 
-    /// A key that was prepared in an epoch.
+    /// Creates a key that was prepared in `epoch`.
     pub(crate) fn create_of(
         &mut self,
         epoch: u64,
@@ -161,7 +161,7 @@ impl Group {
         self.create_key(key)
     }
 
-    /// A key without rows, as it is prepared now.
+    /// Returns a key without rows, prepared in the current epoch.
     pub(crate) fn new_key(&self, kid: Kid, parent: Option<Kid>) -> NewKey<'static> {
         let epoch = control::epoch(&self.rows).expect("decodes");
         NewKey {
@@ -185,12 +185,12 @@ impl Group {
         match self.propose(&command) {
             Reply::Keys(outcomes) => outcomes[0],
             other @ (Reply::Done | Reply::Rejected(_) | Reply::Erasure { .. }) => {
-                panic!("keys got another answer: {other:?}")
+                panic!("unexpected reply to `CreateKeys`: {other:?}")
             }
         }
     }
 
-    /// A tenant with so many subjects.
+    /// Returns a group with one tenant that has `count` subjects.
     pub(crate) fn with_subjects(count: u32) -> Self {
         let mut group = Self::begun();
         assert_eq!(group.create(TENANT, None, Vec::new()), KeyOutcome::Created);
@@ -204,14 +204,16 @@ impl Group {
     }
 
     pub(crate) fn epoch(&self) -> control::EpochRow {
-        control::epoch(&self.rows).expect("decodes").expect("has begun")
+        control::epoch(&self.rows)
+            .expect("decodes")
+            .expect("the genesis is applied")
     }
 
     pub(crate) fn begin(&mut self, keys: Vec<Kid>, pages: Vec<(u8, u32)>) -> Reply {
         self.begin_for(1..=3, keys, pages)
     }
 
-    /// Begins an attempt whose root these nodes are to share.
+    /// Starts a re-key attempt whose root will be shared among `holders`.
     pub(crate) fn begin_for(
         &mut self,
         holders: impl IntoIterator<Item = u64>,
@@ -221,7 +223,7 @@ impl Group {
         self.begin_shared(among(holders), keys, pages)
     }
 
-    /// Begins an attempt whose root is to be shared so.
+    /// Starts a re-key attempt whose root will be shared as `sharing` specifies.
     pub(crate) fn begin_shared(&mut self, sharing: Sharing, keys: Vec<Kid>, pages: Vec<(u8, u32)>) -> Reply {
         let row = self.epoch();
         self.propose(&Command::BeginEpoch(BeginEpoch {
@@ -244,13 +246,14 @@ impl Group {
         }))
     }
 
-    /// How the root of the attempt under way is shared.
+    /// Returns the sharing of the pending attempt's root.
     pub(crate) fn sharing(&self) -> Sharing {
         let root = control::pending_root(&self.rows, &self.epoch()).expect("decodes");
-        root.expect("is under way").sharing
+        root.expect("an attempt is pending").sharing
     }
 
-    /// The attempt's root is made, and these nodes keep their shares of it.
+    /// Records the commitments of the attempt's root, and that the nodes in `stored_by` have stored their
+    /// shares.
     pub(crate) fn share(&mut self, kept: &[u64]) -> Reply {
         let made = MadeRoot {
             kept: kept.iter().map(|node| NodeId(*node)).collect(),
@@ -263,7 +266,7 @@ impl Group {
         self.share_with(made, None)
     }
 
-    /// The same, and the log's key changes.
+    /// Like `share_as`, but can also change the transparency log's signing key.
     pub(crate) fn share_with(&mut self, made: MadeRoot, log_key: Option<NextLogKey>) -> Reply {
         let attempt = self.epoch().last_attempt;
         self.propose(&Command::ShareEpoch(ShareEpoch {
@@ -273,7 +276,7 @@ impl Group {
         }))
     }
 
-    /// A node found the attempt right.
+    /// Records that `node` has verified the attempt.
     pub(crate) fn verify(&mut self, node: u64) -> Reply {
         let digest = self.digest();
         self.verify_as(node, digest, ROOT)
@@ -291,7 +294,7 @@ impl Group {
         self.propose(&Command::VerifyEpoch(signed(REALM, said)))
     }
 
-    /// Digest over the chunks of the attempt under way; zeros without one.
+    /// Returns the digest of the pending attempt's chunks, or zeros if no attempt is pending.
     pub(crate) fn digest(&self) -> [u8; 32] {
         self.epoch().pending.map_or([0; 32], |pending| pending.digest)
     }
@@ -305,7 +308,8 @@ impl Group {
         }))
     }
 
-    /// The attempt's root is made, kept by all of its holders and looked at by some, and counts from here on.
+    /// Completes the attempt: all holders store their shares, up to two verify it, and its root becomes the
+    /// current one.
     pub(crate) fn switch(&mut self) {
         let holders: Vec<u64> = self.sharing().holders.iter().map(|node| node.0).collect();
         assert_eq!(self.share(&holders), Reply::Done);
@@ -316,7 +320,7 @@ impl Group {
         assert_eq!(self.switch_to(digest), Reply::Done);
     }
 
-    /// The lease of a node's process is over.
+    /// Attests that the lease of a node's process has expired.
     pub(crate) fn lease_over(&mut self, node: u64) -> Reply {
         let epoch = self.epoch().epoch;
         self.lease_over_of(node, BOOT, epoch)
@@ -359,7 +363,7 @@ impl Group {
         self.cancel_knowing(id, newest_tenant)
     }
 
-    /// As somebody who looked when this tenant was the newest.
+    /// Cancels an erasure as a caller that last read the state when `newest_tenant` was the newest tenant.
     pub(crate) fn cancel_knowing(&mut self, id: ErasureId, newest_tenant: u64) -> Reply {
         self.propose(&Command::CancelErasure(CancelErasure {
             id,
@@ -372,14 +376,14 @@ impl Group {
         self.propose(&Command::AttestDestroyed(word(node, epoch)))
     }
 
-    /// Every node holds the first root.
+    /// Grants the first root to every node.
     pub(crate) fn grant_all(&mut self) {
         for node in 1..=3 {
             assert_eq!(self.grant(node), Reply::Done);
         }
     }
 
-    /// A node is about to be given the current root.
+    /// Records that a node is about to receive the current root.
     pub(crate) fn grant(&mut self, node: u64) -> Reply {
         self.grant_to(node, BOOT)
     }
@@ -398,7 +402,7 @@ impl Group {
         self.register(id);
     }
 
-    /// Nodes that stand between an erasure and its next step.
+    /// Returns the nodes that block an erasure from advancing to its next state.
     pub(crate) fn missing(&self, id: ErasureId) -> Vec<NodeId> {
         control::missing_holders(&self.rows, &self.erasure(id)).expect("reads")
     }
@@ -406,18 +410,18 @@ impl Group {
     pub(crate) fn erasure(&self, id: ErasureId) -> control::ErasureRow {
         control::erasure(&self.rows, &id)
             .expect("decodes")
-            .expect("is there")
+            .expect("the erasure exists")
     }
 
     pub(crate) fn state(&self, kid: Kid) -> KeyState {
         control::key_state(&self.rows, &kid)
             .expect("decodes")
-            .expect("is there")
+            .expect("the key exists")
             .state
     }
 }
 
-/// A node's word that it holds nothing older than an epoch.
+/// Returns a node's signed attestation that it holds nothing older than `epoch`.
 pub(crate) fn word(node: u64, epoch: u64) -> AttestDestroyed {
     let said = AttestDestroyed {
         node: NodeId(node),

@@ -1,4 +1,5 @@
-//! The key that signs the transparency log changes with the root once somebody has it who should not.
+//! The transparency log's signing key changes with the root after it is exposed to a party that should not
+//! have it.
 
 use eunoe_core::control::{self, Command, NextLogKey, Reply};
 use eunoe_types::NodeId;
@@ -12,7 +13,8 @@ fn next(key: u8) -> Option<NextLogKey> {
     })
 }
 
-/// Begins an attempt of these nodes that brings this key, and stops before the switch.
+/// Starts and shares an attempt among nodes `1..=nodes` that introduces `log_key`, and stops before the
+/// switch.
 fn share(group: &mut Group, nodes: u64, log_key: Option<NextLogKey>) {
     assert_eq!(group.begin_for(1..=nodes, Vec::new(), Vec::new()), Reply::Done);
     let root = made(&group.sharing(), super::group::ROOT);
@@ -27,19 +29,19 @@ fn switch(group: &mut Group) {
     assert_eq!(group.switch_to(digest), Reply::Done);
 }
 
-/// The key that signs, and whether the next attempt has to bring another one.
+/// Returns the current signing key, and whether the next attempt must replace it.
 fn stands(group: &Group) -> ([u8; 32], bool) {
     let row = control::log_key_row(&group.rows).expect("decodes");
     let key = control::log_key(&group.rows)
         .expect("decodes")
-        .expect("has begun");
+        .expect("the genesis is applied");
     (key, row.is_due(group.epoch().last_attempt + 1))
 }
 
 fn last_leaf(group: &Group) -> String {
     let count = control::event_count(&group.rows).expect("decodes");
     let leaf = control::event(&group.rows, count - 1).expect("reads");
-    String::from_utf8(leaf.expect("is there")).expect("ASCII")
+    String::from_utf8(leaf.expect("the leaf exists")).expect("ASCII")
 }
 
 #[test]
@@ -48,7 +50,7 @@ fn it_changes_with_the_next_root_after_a_node_is_removed() {
     let first = stands(&group).0;
 
     assert_eq!(stands(&group), (first, false));
-    // An attempt that began before is known to the node as well.
+    // The removed node also knows the key of an attempt that started before its removal.
     share(&mut group, 3, next(0x61));
     assert_eq!(group.propose(&Command::LetLeave(NodeId(3))), Reply::Done);
     assert_eq!(stands(&group), (first, false));
@@ -65,7 +67,7 @@ fn it_changes_with_the_next_root_after_a_node_is_removed() {
         leaf.starts_with(key) && leaf.ends_with(r#","t":"eunoe/log-key@v1"}"#),
         "{leaf}"
     );
-    // Removed again is removed: nobody else has it.
+    // Removing the same node again exposes nothing new, so no change is due.
     assert_eq!(group.propose(&Command::RemoveNode(NodeId(3))), Reply::Done);
     assert_eq!(stands(&group), ([0x62; 32], false));
 }

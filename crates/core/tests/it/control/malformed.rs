@@ -1,4 +1,4 @@
-//! Bytes that this project did not write: the same answer everywhere, no panic, and no write beside a fault.
+//! Malformed input: the result is deterministic, nothing panics, and a command that faults writes nothing.
 
 use eunoe_core::control::{Command, ControlMachine, Reply};
 use proptest::prelude::*;
@@ -11,7 +11,7 @@ use crate::support::{Rows, attempt, run};
 fn same_answer_everywhere(rows: &Rows, bytes: &[u8]) -> Result<(), TestCaseError> {
     let (changes, outcome) = attempt(&ControlMachine, rows, bytes);
     if outcome.is_err() {
-        prop_assert!(changes.is_empty(), "a fault left a write behind");
+        prop_assert!(changes.is_empty(), "a command that faulted wrote to the state");
     }
     prop_assert_eq!((changes, outcome), attempt(&ControlMachine, rows, bytes));
     Ok(())
@@ -36,7 +36,7 @@ proptest! {
         run(&ControlMachine, &mut rows, &encoded(&commands), 9);
         for mut bytes in encoded(&commands) {
             let cut = cut.index(bytes.len());
-            prop_assert!(Command::decode(&bytes[..cut]).is_err(), "a cut command was taken");
+            prop_assert!(Command::decode(&bytes[..cut]).is_err(), "a truncated command was accepted");
             let at = at.index(bytes.len());
             bytes[at] ^= flip;
             same_answer_everywhere(&rows, &bytes)?;

@@ -1,4 +1,4 @@
-//! The control machine.
+//! Tests of the control state machine.
 
 mod backups;
 mod custody;

@@ -1,4 +1,5 @@
-//! Determinism, idempotence, no change on a rejection, nothing taken back.
+//! Properties of the control machine: it is deterministic and idempotent, a rejection changes nothing, and
+//! committed facts are never undone.
 
 use eunoe_core::control::{self, Command, ControlMachine, KeyOutcome, NewKey, NodeState, Reply};
 use eunoe_types::NodeId;
@@ -81,7 +82,8 @@ proptest! {
             let mut repeated = rows.clone();
             let again = reply(&run(&ControlMachine, &mut repeated, &bytes, 1)[0]);
             match (command, first, again) {
-                // These go on with what is left, and each report of a share that came back is one more.
+                // The first two continue with the remaining work, and each report of a rolled-back vault
+                // counts as a new one.
                 (Command::ExpandErasure(_) | Command::Sweep | Command::VaultRolledBack(_), ..) => continue,
                 (Command::CreateKeys { keys, .. }, Reply::Keys(first), Reply::Keys(again)) => {
                     for ((key, first), again) in keys.iter().zip(first).zip(&again) {
@@ -93,7 +95,7 @@ proptest! {
                             );
                         }
                     }
-                    // A key may stand before its parent, or before what it replaces, in the same command.
+                    // Within one command, a key may precede its parent or the key that it replaces.
                     if again.contains(&KeyOutcome::Created) {
                         continue;
                     }
@@ -129,8 +131,8 @@ proptest! {
             let before = rows.clone();
             run(&ControlMachine, &mut rows, &encoded(std::slice::from_ref(command)), 1);
             if let Some(mut genesis) = control::genesis(&before).expect("decodes") {
-                let now = control::genesis(&rows).expect("decodes").expect("a realm does not end");
-                // Data that is restored goes on in another life.
+                let now = control::genesis(&rows).expect("decodes").expect("the genesis row is never removed");
+                // A restore starts a new incarnation.
                 if matches!(command, Command::BeginIncarnation(_)) && now.incarnation != genesis.incarnation {
                     genesis.incarnation.0 += 1;
                     genesis.former.extend(now.former.last());

@@ -1,4 +1,4 @@
-//! Rules of retention, whose clocks count, and what expires by them.
+//! Retention rules, which node clocks count, and what expires under the rules.
 
 use eunoe_core::VERSION_3;
 use eunoe_core::control::{
@@ -52,7 +52,7 @@ fn create_bucket(group: &mut Group, kid: u8, class: RetentionClass, day: u32) ->
     group.create_key(key)
 }
 
-/// A person and a conversation with keys of their own.
+/// Creates the keys of one person and one conversation.
 fn talk(group: &mut Group) -> (Kid, Kid) {
     let (person, chat) = (Kid([0x51; 16]), Kid([0x52; 16]));
     group.create(person, Some(TENANT), Vec::new());
@@ -64,7 +64,7 @@ fn talk(group: &mut Group) -> (Kid, Kid) {
     (person, chat)
 }
 
-/// What nodes 1 to 3 say, and keys to expire.
+/// Builds an `Expire` command from the clock readings of nodes 1 to 3 and the keys to expire.
 fn expire(clocks: &[TimeMs], kids: &[u8]) -> Command<'static> {
     let clocks = (1..).map(NodeId).zip(clocks.iter().copied()).collect();
     let expired = |kid: &u8| Expired {
@@ -80,7 +80,7 @@ fn expire(clocks: &[TimeMs], kids: &[u8]) -> Command<'static> {
 
 fn is_fenced(group: &Group, kid: u8) -> bool {
     let row = control::key_state(&group.rows, &Kid([kid; 16])).expect("decodes");
-    matches!(row.expect("is there").state, KeyState::Fenced { .. })
+    matches!(row.expect("the key exists").state, KeyState::Fenced { .. })
 }
 
 #[test]
@@ -88,9 +88,9 @@ fn a_day_ends_when_its_days_are_over_by_more_than_half_of_the_clocks() {
     let mut group = group();
     group.propose(&Command::PutRetention(put("default", 30, None, day(0))));
     assert_eq!(create_bucket(&mut group, 0xb1, CLASS, 100), KeyOutcome::Created);
-    // The day itself, and 30 days.
+    // The day itself plus 30 days.
     let (early, late) = (TimeMs(day(131).0 - 1), day(131));
-    // One clock is ahead by years, or behind; one node does not answer.
+    // One clock is years ahead or behind, or a node does not respond.
     for clocks in [[early, early, day(9_999)], [early, TimeMs(0), late], [early; 3]] {
         assert_eq!(group.propose(&expire(&clocks, &[0xb1])), Reply::Done);
         assert!(!is_fenced(&group, 0xb1));
@@ -107,13 +107,13 @@ fn a_day_ends_when_its_days_are_over_by_more_than_half_of_the_clocks() {
         (row.reason, row.kind, row.keys),
         (REASON_RETENTION, KeyKind::Bucket.tag(), 1)
     );
-    // A repetition changes nothing.
+    // Repeating the command changes nothing.
     let before = group.rows.clone();
     group.propose(&expire(&[late, TimeMs(0), late], &[0xb1]));
     assert_eq!(group.rows, before);
 }
 
-/// Without a tenant's name, or its word for the class.
+/// The leaves contain neither the tenant's name nor its name for the class.
 #[test]
 fn the_log_says_which_rule_ended_a_day() {
     let mut group = group();
@@ -130,11 +130,11 @@ fn the_log_says_which_rule_ended_a_day() {
         "{}",
         said[first]
     );
-    // Saying it again says nothing new.
+    // Setting the same rule again appends no leaf.
     group.propose(&Command::PutRetention(put("default", 30, Some(7), day(1))));
     assert_eq!(events(&group).len(), first + 1);
     group.propose(&expire(&[day(9_999); 3], &[0xb1]));
-    let ended = events(&group).pop().expect("there is one");
+    let ended = events(&group).pop().expect("a leaf exists");
     let by_rule = format!(r#""rule":{first},"t":"eunoe/erase-fenced@v1"}}"#);
     assert!(ended.ends_with(&by_rule), "{ended}");
     assert!(events(&group).iter().all(|leaf| !leaf.contains("sales")));
@@ -172,7 +172,7 @@ fn a_shorter_rule_leaves_a_day_to_mend_it_and_a_longer_one_none_to_wait() {
     create_bucket(&mut group, 0xb1, CLASS, 100);
     create_bucket(&mut group, 0xb2, CLASS, 101);
     let put_at = day(200);
-    // Twice within a day: the longest of all counts.
+    // The rule is shortened twice within a day: the longest of all the periods applies.
     for (days, time) in [(10, put_at), (5, TimeMs(put_at.0 + 1))] {
         group.propose(&Command::PutRetention(put("default", days, None, time)));
     }
@@ -199,7 +199,7 @@ fn the_day_of_grace_counts_by_most_clocks_and_never_from_a_time_that_is_past() {
     };
     let set_at = |group: &Group| {
         let rule = control::retention(&group.rows, &TENANT, CLASS).expect("decodes");
-        rule.expect("was set").1.time
+        rule.expect("the rule was set").1.time
     };
     let alone = Command::PutRetention(PutRetention {
         clocks: vec![(NodeId(1), day(200))],
@@ -213,7 +213,7 @@ fn the_day_of_grace_counts_by_most_clocks_and_never_from_a_time_that_is_past() {
     other.create(TENANT, None, Vec::new());
     other.propose(&ask([day(9_999), day(200), day(200)]));
     assert_eq!(set_at(&other), day(200));
-    // Most clocks are behind what was known.
+    // A majority of the clocks is behind the newest recorded time.
     let mut late = Group::begun();
     late.create(TENANT, None, Vec::new());
     late.propose(&expire(&[day(200); 3], &[]));
@@ -240,7 +240,7 @@ fn rules_have_versions_and_the_same_again_makes_none() {
     assert_eq!(
         group.propose(&named(Some(0), 30)),
         Reply::Done,
-        "an answer got lost"
+        "a retry after a lost reply succeeds"
     );
     assert_eq!(group.propose(&named(Some(0), 31)), other);
     assert_eq!(group.propose(&named(Some(1), 31)), Reply::Done);
@@ -297,7 +297,8 @@ fn a_closed_conversation_ends_by_its_class() {
         }));
         is_fenced(&group, 0x52)
     };
-    // Without a rule they stayed for good before the third version, and a person is no conversation.
+    // Before cluster version 3, a closed conversation without a rule never expires. A person's key cannot
+    // expire as a conversation.
     assert!(!said(day(9_000), closed(0, day(10), chat)));
     assert!(!said(day(9_000), closed(1, day(10), person)));
     assert!(!said(TimeMs(day(12).0 - 1), closed(1, day(10), chat)));
@@ -374,14 +375,18 @@ fn buckets_are_listed_by_class_and_day_until_they_are_erased() {
         let page = control::buckets(&group.rows, (TENANT, CLASS), after, 1).expect("decode");
         page.first().copied()
     };
-    let oldest = listed(&group, None).expect("is there");
+    let oldest = listed(&group, None).expect("a bucket exists");
     assert_eq!((oldest.kid, oldest.bucket.day), (Kid([0xb3; 16]), Day(8)));
     assert_eq!(
         listed(&group, Some(&oldest)).map(|key| key.kid),
         Some(Kid([0xb2; 16]))
     );
     group.propose(&expire(&[day(9_999); 3], &[0xb3]));
-    assert_eq!(listed(&group, None), Some(oldest), "it may be taken back");
+    assert_eq!(
+        listed(&group, None),
+        Some(oldest),
+        "the erasure can still be cancelled"
+    );
     group.begin(vec![oldest.kid], Vec::new());
     group.switch();
     assert_eq!(listed(&group, None).map(|key| key.kid), Some(Kid([0xb2; 16])));

@@ -1,4 +1,4 @@
-//! The transparency log: append-only, canonical, and without any key's or person's name.
+//! The transparency log is append-only and canonical, and identifies no key or person.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -34,7 +34,7 @@ proptest! {
             before = now;
         }
         let next = control::event(&rows, before.len() as u64).expect("reads");
-        prop_assert_eq!(next, None, "a leaf stands beyond the frontier");
+        prop_assert_eq!(next, None, "a leaf exists beyond the frontier");
     }
 
     #[test]

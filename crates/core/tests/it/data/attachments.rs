@@ -1,4 +1,5 @@
-//! Attachments: whole before anybody has them, one message's, and gone with it.
+//! Attachments. An attachment must be complete before a message can reference it, belongs to one message, and
+//! is deleted with that message.
 
 use eunoe_core::data::{
     self, Append, DataMachine, DropUpload, Edit, KeySetRef, Operation, ParticipantRef, Redact,
@@ -11,10 +12,10 @@ use super::generate::{commands, refs, replies};
 use super::stream::{CONVERSATION, created};
 use crate::support::{Rows, run};
 
-/// Tables of attachments and of those that no message has.
+/// The table of attachments, and the table of uploads that no message references.
 const TABLES: [u8; 2] = [0x1c, 0x1d];
 
-/// A conversation, and what was answered last.
+/// The rows of a data group with one conversation.
 struct World(Rows);
 
 impl World {
@@ -88,7 +89,7 @@ impl World {
         assert_eq!(self.propose(Operation::DropUpload(upload)), Reply::UploadDropped);
     }
 
-    /// Rows of attachments, chunks included.
+    /// Counts the attachment rows, including chunks.
     fn rows(&self) -> usize {
         self.0.0.keys().filter(|key| TABLES.contains(&key[0])).count()
     }
@@ -116,9 +117,10 @@ fn chunks_come_in_their_order_and_once() {
     assert_eq!(world.chunk(7, 2, true, 1), Reply::Rejected(Rejection::OutOfOrder));
     assert!(is_stored(&world.chunk(7, 1, true, 1)));
     let before = world.0.clone();
-    // The upload is repeated: nothing is stored again, and nothing else in its place.
+    // Retrying the upload neither stores a chunk again nor replaces one.
     assert!(is_stored(&world.chunk(7, 0, false, 1)) && is_stored(&world.chunk(7, 1, true, 1)));
-    // One that ends elsewhere is another. What chunks say is compared by those who can open them.
+    // An upload that ends at a different chunk is a different upload. Chunk contents are compared by the
+    // callers that can decrypt them.
     for (number, last) in [(0, true), (1, false), (2, true)] {
         let refused = world.chunk(7, number, last, 1);
         assert_eq!(refused, Reply::Rejected(Rejection::RequestIdReused));
@@ -134,15 +136,19 @@ fn only_a_whole_attachment_is_taken_and_by_one_message() {
     world.chunk(7, 0, false, 1);
     assert_eq!(world.append(1, vec![taken(7, 1)]), none);
     world.chunk(7, 1, true, 1);
-    // Whoever says how large it is must have seen the end of it.
+    // The chunk count in the reference must match the complete upload.
     assert_eq!(world.append(1, vec![taken(7, 1)]), none);
     assert!(matches!(world.append(1, vec![taken(7, 2)]), Reply::Appended(_)));
     let other = Reply::Rejected(Rejection::AttachmentTaken);
     assert_eq!(world.append(2, vec![taken(7, 2)]), other);
     world.drop_upload(7, u64::MAX);
     let row = data::attachment(&world.0, &CONVERSATION, &AttachmentId([7; 16])).expect("decodes");
-    assert_eq!(row.expect("a message has it").message, Some(Seq(1)));
-    // Its message may name it again.
+    assert_eq!(
+        row.expect("the attachment is kept because a message references it")
+            .message,
+        Some(Seq(1))
+    );
+    // The owning message may reference the attachment again.
     assert!(matches!(world.edit(1, 1, vec![taken(7, 2)]), Reply::Edited(_)));
 }
 
@@ -154,8 +160,12 @@ fn attachments_go_with_their_message_and_its_edits() {
         world.chunk(attachment, 1, true, 1);
     }
     world.append(1, vec![taken(7, 2), taken(8, 2)]);
-    assert_eq!(world.rows(), 10, "three rows each, and one that waits");
-    // One stays, one goes, one comes.
+    assert_eq!(
+        world.rows(),
+        10,
+        "three rows per attachment, plus one for the pending upload"
+    );
+    // The edit keeps one attachment, drops one and adds one.
     assert!(matches!(
         world.edit(1, 1, vec![taken(8, 2), taken(9, 2)]),
         Reply::Edited(_)
@@ -181,6 +191,6 @@ fn what_no_message_took_goes_unless_it_goes_on() {
     assert_eq!(world.rows(), 4);
     world.drop_upload(7, 11);
     assert_eq!(world.rows(), 0);
-    // What comes late has to begin again.
+    // An upload that continues after it was dropped has to start again.
     assert_eq!(world.chunk(7, 2, true, 1), Reply::Rejected(Rejection::OutOfOrder));
 }

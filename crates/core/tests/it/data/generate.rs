@@ -1,4 +1,4 @@
-//! Histories over few conversations, ids and people, so that operations meet each other.
+//! Generators of histories. They use few conversations, ids and people, so that operations often interact.
 
 use eunoe_core::data::{
     Append, CreateConversation, DropUpload, Edit, KeySetRef, NewParticipant, Operation, ParticipantKind,
@@ -49,12 +49,12 @@ fn author() -> impl Strategy<Value = ParticipantRef<'static>> {
     ]
 }
 
-/// The key of a day.
+/// The bucket key of a day.
 pub(crate) fn bucket(day: u32) -> Kid {
     Kid([0x60 + day as u8; 16])
 }
 
-/// The keys that something of these owners is sealed under.
+/// The keys under which content with these owners is encrypted.
 pub(crate) fn refs(conversation: ConversationId, day: u32, mut owners: Vec<Kid>) -> KeyRefs {
     owners.sort_unstable();
     owners.dedup();
@@ -67,14 +67,14 @@ pub(crate) fn refs(conversation: ConversationId, day: u32, mut owners: Vec<Kid>)
     keys.push(key(KeyKind::Conv, conversation.kid()));
     keys.push(key(KeyKind::Bucket, bucket(day)));
     keys.push(key(KeyKind::Tenant, Kid([0x70; 16])));
-    KeyRefs::new(keys).expect("one of each kind, and few owners")
+    KeyRefs::new(keys).expect("the list has one key of each kind and few owners")
 }
 
-/// Days on which something is written.
+/// The days on which content is written.
 pub(crate) const DAYS: std::ops::Range<u32> = 1..6;
 
 fn section() -> impl Strategy<Value = Section<'static>> {
-    // The conversation comes when it is known.
+    // `within` fills in the conversation once it is known.
     let inline = (DAYS, prop::collection::vec(kid(), 0..=3));
     let keys = prop_oneof![
         (0u32..4).prop_map(KeySetRef::Number),
@@ -86,7 +86,7 @@ fn section() -> impl Strategy<Value = Section<'static>> {
     (keys, sealed()).prop_map(|(keys, envelope)| Section { keys, envelope })
 }
 
-/// The same in a conversation.
+/// Rebinds the section's inline keys to `conversation`.
 fn within(conversation: ConversationId, mut section: Section<'static>) -> Section<'static> {
     if let KeySetRef::Inline { day, refs: keys } = &mut section.keys {
         let owners = keys.owners().map(|key| key.kid).collect();
@@ -161,7 +161,7 @@ fn attachment_id() -> impl Strategy<Value = AttachmentId> {
     (0x61u8..=0x63).prop_map(|byte| AttachmentId([byte; 16]))
 }
 
-/// Mostly none: a message is refused that names what is not there.
+/// Attachment references. Usually empty, because a message that references a missing attachment is rejected.
 fn taken() -> impl Strategy<Value = Vec<Taken>> {
     let one = (attachment_id(), 1u32..3).prop_map(|(id, chunks)| vec![Taken { id, chunks }]);
     prop_oneof![4 => Just(Vec::new()), 1 => one]
@@ -242,7 +242,7 @@ pub(crate) fn operation() -> impl Strategy<Value = Operation<'static>> {
     ]
 }
 
-/// A history that begins with its conversations, so that most appends find theirs.
+/// A history that starts by creating conversations, so that most appends target an existing one.
 pub(crate) fn history() -> impl Strategy<Value = Vec<Operation<'static>>> {
     (
         prop::collection::vec(create(), 0..4),
@@ -251,13 +251,13 @@ pub(crate) fn history() -> impl Strategy<Value = Vec<Operation<'static>>> {
         .prop_map(|(creates, rest)| creates.into_iter().map(Operation::Create).chain(rest).collect())
 }
 
-/// One command for `operations`.
+/// Encodes all `operations` as one command.
 pub(crate) fn command(operations: &[Operation<'_>]) -> Vec<u8> {
     let encoded: Vec<Vec<u8>> = operations.iter().map(encode_operation).collect();
     encode_command(encoded.iter().map(Vec::as_slice))
 }
 
-/// A command for each operation.
+/// Encodes each operation as a separate command.
 pub(crate) fn commands(operations: &[Operation<'_>]) -> Vec<Vec<u8>> {
     operations
         .iter()

@@ -1,4 +1,4 @@
-//! What holds in every state that a history can lead to.
+//! Invariants that hold in every reachable state.
 
 use eunoe_core::data::{self, HeadRow};
 use eunoe_types::{ConversationId, MessageId, Seq};
@@ -13,13 +13,13 @@ fn head(rows: &Rows, id: &ConversationId) -> HeadRow {
         .expect("a conversation has a head")
 }
 
-/// Ids of the messages of a conversation in their order; panics where a rule is broken.
+/// Returns the ids of a conversation's messages in order. Panics if an invariant is violated.
 pub(crate) fn checked_messages(rows: &Rows, id: &ConversationId) -> Vec<MessageId> {
     let Some(conversation) = data::conversation(rows, id).expect("a conversation decodes") else {
         assert_eq!(
             data::head(rows, id).expect("decodes"),
             None,
-            "no conversation, so no head"
+            "a head exists without a conversation"
         );
         return Vec::new();
     };
@@ -31,18 +31,24 @@ pub(crate) fn checked_messages(rows: &Rows, id: &ConversationId) -> Vec<MessageI
     assert_eq!(seqs, expected, "sequence numbers have a gap");
     let mut before = conversation.created;
     for (seq, message) in &messages {
-        assert!(message.time >= before, "time went back at {seq:?}");
+        assert!(message.time >= before, "time went backwards at {seq:?}");
         before = message.time;
         assert!(message.participant < head.participants, "an author has no row");
         for section in &message.sections {
-            assert!(section.key_set < head.key_sets, "a section names no key set");
+            assert!(
+                section.key_set < head.key_sets,
+                "a section references an unknown key set"
+            );
             let set = data::key_set(rows, id, section.key_set).expect("a key set decodes");
             assert!(set.is_some(), "a key set is missing");
         }
         let found = data::message_seq(rows, id, &message.id).expect("an id row decodes");
-        assert_eq!(found, Some(*seq), "an id leads to another message");
+        assert_eq!(found, Some(*seq), "an id maps to another message");
     }
-    assert_eq!(head.last_time, before, "the head's time is the last message's");
+    assert_eq!(
+        head.last_time, before,
+        "the head's time differs from the last message's"
+    );
     participants_are_numbered(rows, id, &head);
     messages.into_iter().map(|(_, message)| message.id).collect()
 }
@@ -56,7 +62,7 @@ fn participants_are_numbered(rows: &Rows, id: &ConversationId, head: &HeadRow) {
         let listed = data::conversations_of(rows, &participant.kid, None, ALL).expect("subject rows decode");
         assert!(
             listed.contains(id),
-            "a conversation is not listed for somebody who takes part"
+            "a conversation is not listed for one of its participants"
         );
     }
 }

@@ -1,4 +1,5 @@
-//! Bytes that this project did not write: the same answer everywhere, no panic, and no write beside a fault.
+//! Malformed input. Every replica returns the same result, nothing panics, and a command that faults writes
+//! nothing.
 
 use eunoe_core::data::{DataMachine, decode_replies};
 use proptest::prelude::*;
@@ -39,7 +40,7 @@ proptest! {
         run(&DataMachine, &mut rows, &commands(&operations), 9);
         let mut bytes = command(&operations);
         let cut = cut.index(bytes.len());
-        prop_assert!(attempt(&DataMachine, &rows, &bytes[..cut]).1.is_err(), "a cut command was taken");
+        prop_assert!(attempt(&DataMachine, &rows, &bytes[..cut]).1.is_err(), "a truncated command was accepted");
         let at = at.index(bytes.len());
         bytes[at] ^= flip;
         same_answer_everywhere(&rows, &bytes)?;

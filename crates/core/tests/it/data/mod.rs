@@ -1,4 +1,4 @@
-//! The data machine.
+//! Tests of the data state machine.
 
 mod attachments;
 pub(crate) mod generate;

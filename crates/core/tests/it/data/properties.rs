@@ -1,4 +1,5 @@
-//! Determinism, idempotence, no change on a rejection, no gaps.
+//! Properties of the data machine: it is deterministic and idempotent, a rejection changes nothing, and
+//! sequence numbers have no gaps.
 
 use std::collections::BTreeMap;
 
@@ -58,11 +59,11 @@ proptest! {
         let before = rows.clone();
         for (operation, first) in operations.iter().zip(first) {
             if matches!(first, Reply::Rejected(_)) {
-                // It had no effect, so a later try may succeed: that is a new operation.
+                // A rejected operation had no effect, so a retry counts as a new operation and may succeed.
                 continue;
             }
             if matches!(operation, Operation::StoreChunk(_) | Operation::DropUpload(_)) {
-                // An upload that was forgotten may begin again.
+                // A dropped upload may start again.
                 continue;
             }
             let again = replies(&run(&DataMachine, &mut rows, &commands(std::slice::from_ref(operation)), 1));
@@ -105,9 +106,9 @@ proptest! {
                 }
                 (Operation::Edit(edit), Reply::Edited(edited)) if !edited.replayed => {
                     let seq = data::message_seq(&rows, &edit.conversation, &edit.message).expect("decodes");
-                    let place = (edit.conversation, seq.expect("it was appended"));
-                    let shown = expected.get_mut(&place).expect("it was appended");
-                    prop_assert!(!shown.1, "a late edit was taken");
+                    let place = (edit.conversation, seq.expect("the message was appended"));
+                    let shown = expected.get_mut(&place).expect("the message was appended");
+                    prop_assert!(!shown.1, "an edit was accepted after a redaction");
                     prop_assert_eq!(edited.number, shown.0 + 1);
                     *shown = (edited.number, false, envelopes(&edit.sections));
                 }
@@ -118,7 +119,7 @@ proptest! {
             }
         }
         for ((id, seq), (edits, redacted, envelopes)) in expected {
-            let row = data::message(&rows, &id, seq).expect("decodes").expect("keeps its place");
+            let row = data::message(&rows, &id, seq).expect("decodes").expect("the message keeps its position");
             prop_assert_eq!(row.standing.edits(), edits);
             prop_assert_eq!(matches!(row.standing, Standing::Redacted { .. }), redacted);
             let stored: Vec<Vec<u8>> = row.sections.into_iter().map(|section| section.envelope).collect();
@@ -126,7 +127,8 @@ proptest! {
         }
     }
 
-    /// Whoever knows how far the changes were finds each changed message, once, in the order of its last change.
+    /// A reader that resumes from a known revision finds each changed message once, ordered by its last
+    /// change.
     #[test]
     fn later_changes_are_found_page_by_page(operations in history(), known in 0usize..40, rows_max in 1usize..4) {
         let mut rows = Rows::default();
@@ -147,7 +149,7 @@ proptest! {
             let standing = |rows: &Rows, seq| {
                 data::message(rows, &id, seq).expect("decodes").map(|row| row.standing)
             };
-            let last = data::head(&rows, &id).expect("decodes").expect("is there").last_seq;
+            let last = data::head(&rows, &id).expect("decodes").expect("the head exists").last_seq;
             let changed = (1..=last.0).map(Seq).filter(|seq| {
                 let now = standing(&rows, *seq);
                 now != Some(Standing::Original) && now != standing(&before, *seq)
@@ -158,10 +160,10 @@ proptest! {
     }
 }
 
-/// Edits, whether it was redacted, and its envelopes.
+/// A message's edit count, whether it was redacted, and its envelopes.
 type Shown = (u32, bool, Vec<Vec<u8>>);
 
-/// The first answer to an operation, as it is given again.
+/// Converts an operation's original reply into the reply that a retry gets.
 fn as_repeated(first: Reply) -> Reply {
     match first {
         Reply::Appended(Appended { seq, .. }) => Reply::AppendedBefore { seq },

@@ -1,4 +1,5 @@
-//! What dead keys sealed goes, in steps, and nothing else does; places stay, and nothing of it comes again.
+//! A purge removes, in bounded steps, exactly the ciphertext of erased keys. Messages and chunks keep their
+//! positions, and no new ciphertext is accepted under those keys.
 
 use std::collections::BTreeSet;
 
@@ -20,7 +21,7 @@ fn conversations() -> impl Iterator<Item = ConversationId> {
     (1u8..=3).map(|byte| ConversationId([byte; 16]))
 }
 
-/// Keys of people, conversations and days.
+/// The key of a person, a conversation or a day.
 fn some_key() -> impl Strategy<Value = Kid> {
     prop_oneof![
         kid(),
@@ -40,28 +41,28 @@ fn purge(first: u64, keys: &[Kid]) -> Operation<'static> {
     })
 }
 
-/// Purges until all of it is gone, as a driver does.
+/// Repeats the purge until it is complete, as the purge driver does.
 fn purge_all(rows: &mut Rows, keys: &[Kid]) {
     while data::purged(rows).expect("decodes") < keys.len() as u64 {
         apply(rows, &[purge(1, keys)]);
     }
 }
 
-/// Where something sealed is.
+/// The location of a ciphertext within a conversation.
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Place {
     Message(Seq),
     Chunk(AttachmentId, u32),
 }
 
-/// All that is sealed, with the keys that it is sealed under and where it is.
+/// Every message and chunk ciphertext, with the keys that it is encrypted under and its location.
 fn sealed(rows: &Rows) -> Vec<(Vec<Kid>, ConversationId, Place, Vec<u8>)> {
     let mut found = Vec::new();
     for id in conversations() {
         let keys_of = |number| {
             let set = data::key_set(rows, &id, number)
                 .expect("decodes")
-                .expect("is there");
+                .expect("the key set exists");
             set.refs.as_slice().iter().map(|key| key.kid).collect()
         };
         let messages = data::messages(rows, &id, (Seq(1), Seq(u64::MAX)), false, usize::MAX, usize::MAX);
@@ -75,7 +76,7 @@ fn sealed(rows: &Rows) -> Vec<(Vec<Kid>, ConversationId, Place, Vec<u8>)> {
             let row = data::attachment(rows, &id, &attachment).expect("decodes");
             for number in 0..row.map_or(0, |row| row.chunks) {
                 let chunk = data::chunk(rows, &id, &attachment, number).expect("decodes");
-                let chunk = chunk.expect("is there");
+                let chunk = chunk.expect("the chunk exists");
                 let keys = keys_of(chunk.key_set);
                 found.push((keys, id, Place::Chunk(attachment, number), chunk.envelope));
             }
@@ -171,7 +172,7 @@ proptest! {
                 | Operation::DropUpload(_) => false,
             };
             let reply = apply(&mut rows, std::slice::from_ref(operation)).remove(0);
-            // A repetition of what was there before is answered as then.
+            // A retry of an earlier operation gets the original reply.
             let is_stored = match &reply {
                 Reply::Edited(edited) => !edited.replayed,
                 Reply::Appended(_) | Reply::Stored(_) => true,
@@ -263,7 +264,7 @@ fn a_long_conversation_is_purged_in_steps_while_it_goes_on() {
     while data::purged(&rows).expect("decodes") == 0 {
         apply(&mut rows, &[purge(1, &[bucket(2)]), append(1_000_000 + steps, 4)]);
         steps += 1;
-        assert!(steps < 20, "it comes to no end");
+        assert!(steps < 20, "the purge does not terminate");
     }
     assert!(steps > 2, "each step is bounded");
     let gone = sealed(&rows)
@@ -285,7 +286,7 @@ fn keys(day: u32, owners: &[Kid]) -> KeySetRef {
     }
 }
 
-/// Four messages of four days, after which the first one comes to be about a friend.
+/// Four messages on four days, then an edit that makes the first message also concern a friend.
 fn messages_and_an_edit() -> Vec<Operation<'static>> {
     let append = |number: u8| {
         Operation::Append(Append {
@@ -317,7 +318,7 @@ fn messages_and_an_edit() -> Vec<Operation<'static>> {
     (1..=4).map(append).chain([edit]).collect()
 }
 
-/// A chunk of what is about the friend, too. Its key set is the sixth.
+/// A chunk of an attachment that also concerns the friend. It uses the sixth key set.
 fn chunk(number: u32) -> Operation<'static> {
     Operation::StoreChunk(StoreChunk {
         conversation: CONVERSATION,
@@ -352,18 +353,18 @@ fn a_late_edit_and_a_large_attachment_go_with_their_keys() {
     let mut steps = 0;
     while data::purged(&rows).expect("decodes") == 0 {
         apply(&mut rows, &[purge(1, &[FRIEND])]);
-        // Whatever is left of it takes nothing more.
+        // A partly purged attachment accepts no more chunks.
         let refused = apply(&mut rows, &[chunk(12)]);
         assert_eq!(refused, [Reply::Rejected(Rejection::KeyErased)]);
         assert_eq!(Pass::new(GroupId(1)).finish(&rows).expect("reads"), vec![]);
         steps += 1;
-        assert!(steps < 20, "it comes to no end");
+        assert!(steps < 20, "the purge does not terminate");
     }
     assert!(steps > 2, "each step is bounded");
     for (keys, _, place, envelope) in sealed(&rows) {
         assert_eq!(envelope.is_empty(), keys.contains(&FRIEND), "{place:?}");
     }
-    // A repeated upload is told what it was told before.
+    // A retried upload gets the original reply.
     assert_eq!(
         apply(&mut rows, &[chunk(3)]),
         [Reply::Stored(Stored {

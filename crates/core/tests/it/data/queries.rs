@@ -1,4 +1,4 @@
-//! Reads find what the history put there, page by page.
+//! Paginated queries return what the history stored.
 
 use eunoe_core::data::{self, DataMachine};
 use eunoe_core::{ScanRange, StateView as _};

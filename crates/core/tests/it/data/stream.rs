@@ -1,4 +1,5 @@
-//! A stream of appends, each naming the one in front of it, over lost and repeated and late deliveries.
+//! A stream of appends, each of which references its predecessor, under lost, duplicated and delayed
+//! deliveries.
 
 use eunoe_core::data::{
     Append, CreateConversation, DataMachine, NewParticipant, Operation, ParticipantKind, ParticipantRef,
@@ -13,7 +14,7 @@ use crate::support::{Rows, run};
 
 pub(super) const CONVERSATION: ConversationId = ConversationId([1; 16]);
 
-/// Creates it, open and of one person.
+/// Creates `CONVERSATION` as an open conversation with one participant.
 pub(super) fn created() -> Operation<'static> {
     Operation::Create(CreateConversation {
         id: CONVERSATION,
@@ -32,7 +33,7 @@ pub(super) fn created() -> Operation<'static> {
     })
 }
 
-/// Message `number` of stream `stream`; the first one names no predecessor.
+/// Message `number` of stream `stream`. The first message has no predecessor.
 fn sent(stream: u8, number: u8) -> Operation<'static> {
     let id = |number: u8| MessageId([stream << 6 | number; 16]);
     Operation::Append(Append {
@@ -72,7 +73,7 @@ proptest! {
         let mut rows = Rows::default();
         run(&DataMachine, &mut rows, &commands(&[created()]), 1);
         let all: Vec<_> = (0..20).map(|number| sent(0, number)).collect();
-        // Two rounds in which some get lost, then one in which none does.
+        // Two rounds in which some messages are lost, then one without loss.
         for round in [&lost[..20], &lost[20..], &[false; 20]] {
             let arrived: Vec<_> =
                 all.iter().zip(round).filter(|(_, lost)| !**lost).map(|(message, _)| message.clone()).collect();

@@ -1,4 +1,4 @@
-//! How a node comes in by the verdicts of others: commands, a row and leaves, in a history of their own.
+//! Golden commands, row and leaves for admission approval, in a separate command history.
 
 use eunoe_core::VERSION_4;
 use eunoe_core::control::{Command, Judged};
@@ -55,7 +55,7 @@ fn commands_have_their_bytes_and_are_read() {
     assert_commands(COMMANDS, commands());
 }
 
-/// After so many of these commands.
+/// The rows after the first `count` of these commands.
 fn after(count: usize) -> Rows {
     let keys = ("register keys", Command::RegisterKeys(keys(REALM, NodeId(1))));
     let said = commands().into_iter().take(count);

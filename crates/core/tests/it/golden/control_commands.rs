@@ -1,4 +1,4 @@
-//! Commands of the control group.
+//! Golden encodings of the control group's commands.
 
 use eunoe_core::control::{
     self, AttestDestroyed, BeginEpoch, BeginIncarnation, CancelErasure, Command, ControlMachine,
@@ -216,7 +216,7 @@ fn create_keys() -> Command<'static> {
     }
 }
 
-/// The first erasure, and the key that it takes.
+/// The id of the first erasure.
 pub(super) const ERASURE: ErasureId = ErasureId([0xe1; 16]);
 pub(super) const HELD: ErasureId = ErasureId([0xe5; 16]);
 const BOOT: BootId = BootId([0x91; 16]);
@@ -300,8 +300,8 @@ fn digest(attempt: u32) -> [u8; 32] {
     chunk_digest(&[0; 32], &chunk(attempt).encode())
 }
 
-/// An erasure with its epoch, one that is taken back, one that waits for a second person, an attempt that is under way,
-/// and one that is held.
+/// Commands for a completed erasure and its re-key, a cancelled erasure, one that awaits a second approver, a
+/// re-key attempt in progress, and an erasure on hold.
 fn erasures() -> Vec<(&'static str, Command<'static>)> {
     let attest = AttestDestroyed {
         node: NodeId(1),
@@ -377,14 +377,15 @@ fn rolled_back() -> Command<'static> {
     Command::VaultRolledBack(signed(REALM, said))
 }
 
-/// The leaf of the transparency log that has so many behind it, itself included.
+/// Returns the transparency log leaf at position `back` from the end, where 1 is the last leaf.
 pub(super) fn leaf_before_end(rows: &Rows, back: u64) -> String {
     let count = control::event_count(rows).expect("decodes");
     let leaf = control::event(rows, count - back).expect("reads");
-    String::from_utf8(leaf.expect("is there")).expect("ASCII")
+    String::from_utf8(leaf.expect("the leaf exists")).expect("ASCII")
 }
 
-/// The rows after the first commands of this table, with which a realm begins, and then others.
+/// Returns the rows after applying the first `first` commands of this table, which bootstrap a realm,
+/// followed by `then`.
 pub(super) fn rows_after(first: usize, then: Vec<(&'static str, Command<'static>)>) -> Rows {
     let all = commands().into_iter().take(first).chain(then);
     let all: Vec<_> = all.map(|(_, command)| command.encode()).collect();
@@ -393,7 +394,7 @@ pub(super) fn rows_after(first: usize, then: Vec<(&'static str, Command<'static>
     rows
 }
 
-/// A name and a command of every kind, in an order in which each takes effect.
+/// A named command of every kind, ordered so that each takes effect.
 pub(super) fn commands() -> Vec<(&'static str, Command<'static>)> {
     let unused = PageName {
         tree: 2,
@@ -436,7 +437,7 @@ pub(super) fn commands() -> Vec<(&'static str, Command<'static>)> {
     commands
 }
 
-/// Refused in that history, so that they are not part of it.
+/// Commands that the history in `commands` would reject, and that are therefore kept out of it.
 fn refused() -> Vec<(&'static str, Command<'static>)> {
     let decommission = Decommission {
         node: NodeId(300),
@@ -466,7 +467,7 @@ fn refused() -> Vec<(&'static str, Command<'static>)> {
     ]
 }
 
-/// Fails unless commands are written as the table says, and read from it.
+/// Asserts that the commands encode to the bytes in the table and decode from them.
 pub(super) fn assert_commands(golden: &[(&str, &str)], commands: Vec<(&str, Command<'_>)>) {
     let encoded: Vec<_> = commands
         .iter()

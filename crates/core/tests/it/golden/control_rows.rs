@@ -1,5 +1,5 @@
-//! Every table of the control group, keys and values, as the golden commands leave them; the leaves of the
-//! transparency log among them.
+//! Golden keys and values of every control group table after the golden commands, including the transparency
+//! log's leaves.
 
 use eunoe_core::control::{self, Command, ControlMachine, ErasureState, KeyState, NodeState, Stage};
 use eunoe_core::placement::Policy;
@@ -314,7 +314,9 @@ fn rows_have_their_bytes() {
 #[test]
 fn rows_of_the_table_are_read() {
     let rows = golden();
-    let genesis = control::genesis(&rows).expect("decodes").expect("is there");
+    let genesis = control::genesis(&rows)
+        .expect("decodes")
+        .expect("the genesis row exists");
     assert_eq!(
         (genesis.realm, genesis.incarnation),
         (Realm([0xa0; 16]), Incarnation(1))
@@ -340,33 +342,39 @@ fn rows_of_the_table_are_read() {
     };
     let key = control::key_state(&rows, &Kid([0x21; 16]))
         .expect("decodes")
-        .expect("is there");
+        .expect("the key exists");
     assert_eq!(
         (key.kind, key.key_commit, key.state, key.parent),
         (1, [0x72; 32], fenced, None)
     );
     let key = control::key_state(&rows, &Kid([0x22; 16]))
         .expect("decodes")
-        .expect("is there");
+        .expect("the key exists");
     assert_eq!((key.kind, key.state), (2, KeyState::Erased { epoch: 0 }));
     assert_eq!(control::page_generation(&rows, 2, 300).expect("decodes"), 2);
     let row = control::leaf_row(&rows, 2, 300, &[0x83; 16]).expect("reads");
     assert_eq!(row.as_deref(), Some(&b"record, anew"[..]));
     assert_eq!(control::event_count(&rows).expect("decodes"), 28);
-    let export = control::last_export(&rows).expect("decodes").expect("is there");
+    let export = control::last_export(&rows)
+        .expect("decodes")
+        .expect("an export is recorded");
     assert_eq!((export.epoch, export.index), (1, 28));
 }
 
 #[test]
 fn rows_of_erasures_and_epochs_in_the_table_are_read() {
     let rows = golden();
-    let epoch = control::epoch(&rows).expect("decodes").expect("is there");
+    let epoch = control::epoch(&rows)
+        .expect("decodes")
+        .expect("the epoch row exists");
     assert_eq!((epoch.epoch, epoch.attempt, epoch.last_attempt), (1, 2, 3));
     assert_eq!(
         (epoch.root_commit, epoch.pending.map(|pending| pending.chunks)),
         ([0x62; 32], Some(1))
     );
-    let pending = control::pending_epoch(&rows).expect("decodes").expect("is there");
+    let pending = control::pending_epoch(&rows)
+        .expect("decodes")
+        .expect("an epoch is pending");
     assert_eq!((pending.keys, pending.pages), (vec![], vec![(1, 300), (2, 300)]));
     let holders = control::holders(&rows).expect("decodes");
     assert_eq!(holders.len(), 1);
@@ -377,15 +385,15 @@ fn rows_of_erasures_and_epochs_in_the_table_are_read() {
     );
     let root = control::current_root(&rows, &epoch)
         .expect("decodes")
-        .expect("is there");
+        .expect("the current root exists");
     assert_eq!((root.leads_to, root.verified), (1, vec![NodeId(1)]));
     assert_eq!(root.made.map(|made| made.sub_keys), Some(vec![[0x72; 32]]));
     let next = control::pending_root(&rows, &epoch)
         .expect("decodes")
-        .expect("is there");
+        .expect("the pending root exists");
     assert_eq!((next.leads_to, next.made, next.sharing), (1, None, root.sharing));
     assert!(control::is_sealed(&rows).expect("reads"));
-    // Another key came with the epoch, and an operator wants the next one.
+    // The re-key installed a new log key, and an operator has requested another replacement.
     assert_eq!(control::log_key(&rows).expect("decodes"), Some([0x4c; 32]));
     let log_key = control::log_key_row(&rows).expect("decodes");
     assert_eq!((log_key.known_since, log_key.next), (Some(3), None));
@@ -436,7 +444,9 @@ fn golden() -> Rows {
 fn leaves_of_the_transparency_log_are_the_documented_json() {
     let rows = golden();
     let leaf = |index| {
-        let bytes = control::event(&rows, index).expect("reads").expect("is there");
+        let bytes = control::event(&rows, index)
+            .expect("reads")
+            .expect("the leaf exists");
         String::from_utf8(bytes).expect("ASCII")
     };
     assert_eq!(

@@ -1,4 +1,4 @@
-//! Operations and commands of a data group.
+//! Golden encodings of a data group's operations and commands.
 
 use eunoe_core::data::{
     Append, CreateConversation, DropUpload, Edit, KeySetRef, NewParticipant, Operation, ParticipantKind,
@@ -76,7 +76,7 @@ fn participant(kid: Kid, kind: ParticipantKind, sealed: &'static [u8]) -> NewPar
     NewParticipant { kid, kind, sealed }
 }
 
-/// The bucket's key has something in the conversation, too.
+/// The bucket key, under which content of the conversation is also encrypted.
 pub(super) const BUCKET: Kid = Kid([0x20; 16]);
 
 pub(super) fn refs(owners: &[Kid]) -> KeyRefs {
@@ -91,7 +91,7 @@ pub(super) fn refs(owners: &[Kid]) -> KeyRefs {
         key(KeyKind::Bucket, BUCKET),
         key(KeyKind::Tenant, TENANT),
     ];
-    KeyRefs::new(owners.chain(others).collect::<Vec<_>>()).expect("a list of keys")
+    KeyRefs::new(owners.chain(others).collect::<Vec<_>>()).expect("the key list is valid")
 }
 
 fn create() -> Operation<'static> {
@@ -153,7 +153,7 @@ fn append_by_newcomer() -> Operation<'static> {
     Operation::Append(Append {
         conversation: CONVERSATION,
         id: MessageId([0x42; 16]),
-        // Earlier than the one in front of it: apply makes it monotone.
+        // Earlier than the preceding message: apply makes the time monotonic.
         time: TimeMs(1_600_000_000_000),
         author: ParticipantRef::New(participant(Kid([0x24; 16]), ParticipantKind::Bot, b"bot")),
         purpose: 0,
@@ -237,7 +237,7 @@ fn drop_upload() -> Operation<'static> {
     Operation::DropUpload(DropUpload {
         conversation: CONVERSATION,
         attachment: AttachmentId([0x82; 16]),
-        // A chunk came later: it stays.
+        // A chunk arrived after this time, so the upload is kept.
         before: TimeMs(1_700_000_001_999),
     })
 }
@@ -258,7 +258,7 @@ fn close() -> Operation<'static> {
     }
 }
 
-/// A name and an operation of every kind.
+/// A named operation of every kind.
 pub(crate) fn operations() -> Vec<(&'static str, Operation<'static>)> {
     vec![
         ("create a SUPPORT conversation", create()),
@@ -277,7 +277,7 @@ pub(crate) fn operations() -> Vec<(&'static str, Operation<'static>)> {
         ("append with an attachment", append_attachment()),
         ("begin another upload", store_chunk(0x82, 0, false)),
         ("forget an upload", drop_upload()),
-        // Nothing here is sealed under it.
+        // Nothing in this history is encrypted under the purged key.
         (
             "purge",
             Operation::Purge(Purge {

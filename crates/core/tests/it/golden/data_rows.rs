@@ -1,4 +1,4 @@
-//! Every table of a data group, keys and values, as the golden operations leave them.
+//! Golden keys and values of every table of a data group, after the golden operations are applied.
 
 use eunoe_core::data::{self, ConversationState, DataMachine, ParticipantKind};
 use eunoe_types::{Day, Kid, MessageId, Seq, TimeMs};
@@ -162,30 +162,30 @@ fn rows_of_the_table_are_read() {
     );
     let conversation = data::conversation(&rows, &CONVERSATION)
         .expect("decodes")
-        .expect("is there");
+        .expect("the conversation exists");
     assert_eq!(
         (conversation.principal, conversation.purposes[1].as_str()),
         (VISITOR, "qualité")
     );
     let head = data::head(&rows, &CONVERSATION)
         .expect("decodes")
-        .expect("is there");
+        .expect("the head exists");
     assert_eq!((head.last_seq, head.participants, head.key_sets), (Seq(4), 3, 2));
     assert_eq!(head.state, ConversationState::Open);
     let bot = data::participant(&rows, &CONVERSATION, 2)
         .expect("decodes")
-        .expect("is there");
+        .expect("the participant exists");
     assert_eq!((bot.kind, &bot.sealed[..]), (ParticipantKind::Bot, &b"bot"[..]));
     let set = data::key_set(&rows, &CONVERSATION, 0)
         .expect("decodes")
-        .expect("is there");
+        .expect("the key set exists");
     assert_eq!(
         (set.day, set.refs, set.first),
         (Day(19_675), refs(&[VISITOR, Kid([0x23; 16])]), Seq(1))
     );
     let message = data::message(&rows, &CONVERSATION, Seq(2))
         .expect("decodes")
-        .expect("is there");
+        .expect("the message exists");
     assert_eq!(
         (message.id, message.time),
         (MessageId([0x42; 16]), TimeMs(1_700_000_000_300))

@@ -1,4 +1,5 @@
-//! What leaves the cluster: commands, rows and leaves, in a history of their own.
+//! Golden commands, rows and leaves for egress (external sinks and third-country reads), in a separate
+//! command history.
 
 use eunoe_core::control::{Command, CountReads, Instrument, NoteSink, Outside, RecordTransfer, SinkKind};
 use eunoe_core::placement::Country;
@@ -38,7 +39,7 @@ const ROWS: &[(&str, &str)] = &[
 ];
 
 fn commands() -> Vec<(&'static str, Command<'static>)> {
-    let country = |code| Country::from_lower_case(code).expect("a country");
+    let country = |code| Country::from_lower_case(code).expect("a valid country code");
     let transfer = |code, instrument, evidence, time| {
         Outside::Transfer(RecordTransfer {
             country: country(code),

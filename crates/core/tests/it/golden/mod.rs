@@ -1,5 +1,6 @@
-//! Golden bytes of everything that the machines store or replicate. A change of a stored form fails here: it needs a
-//! new format version and a reader of the old one, never a new table alone.
+//! Golden bytes of everything that the state machines store or replicate. Changing an encoding fails these
+//! tests. Such a change needs a new format version and a decoder for the old one; updating the golden table
+//! is never enough.
 
 mod admission;
 mod control_commands;

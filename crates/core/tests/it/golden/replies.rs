@@ -1,4 +1,4 @@
-//! Replies of both machines. They are not stored, but a node of another release reads them.
+//! Golden replies of both state machines. Replies are not stored, but nodes of other releases decode them.
 
 use eunoe_core::{control, data};
 use eunoe_types::{ErasureId, Seq, TimeMs};
@@ -156,7 +156,7 @@ fn control_replies_have_their_bytes_and_are_read() {
     }
 }
 
-/// Every kind of reply, as the machine gives it.
+/// Covers every kind of reply, as the state machine produces it.
 #[test]
 fn data_replies_have_their_bytes() {
     let operations: Vec<_> = super::data_commands::operations()

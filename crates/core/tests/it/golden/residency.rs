@@ -1,4 +1,4 @@
-//! Where nodes stand and whether that is in doubt: commands, rows and leaves, in a history of their own.
+//! Golden commands, rows and leaves for node locations and suspensions, in a separate command history.
 
 use std::num::NonZeroU64;
 
@@ -102,7 +102,11 @@ fn commands() -> Vec<(&'static str, Command<'static>)> {
         evidence: [0xe6; 32],
         time: TimeMs(1_700_000_000_300),
     };
-    let country = |code: &str| Site::parse(&format!("{code}/a/a")).expect("a site").country();
+    let country = |code: &str| {
+        Site::parse(&format!("{code}/a/a"))
+            .expect("a valid site")
+            .country()
+    };
     let declare = Declare {
         node: NodeId(1),
         operator: country("de"),
@@ -148,7 +152,7 @@ fn commands() -> Vec<(&'static str, Command<'static>)> {
     ]
 }
 
-/// The end of the first cluster version, and commands that it does not know.
+/// The command that raises the cluster version to 2, and commands that version 1 does not support.
 fn of_version_2() -> Vec<(&'static str, Command<'static>)> {
     let cancel = CancelErasure {
         id: ErasureId([0xe3; 16]),

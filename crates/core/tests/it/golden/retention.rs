@@ -1,4 +1,4 @@
-//! Commands of retention and the rows that they leave, in a history of their own.
+//! Golden retention commands and the rows that they write, in a separate command history.
 
 use eunoe_core::control::{CleanFiles, Command, Expire, Expired, FilesRow, NewKey, NewRow, PutRetention};
 use eunoe_types::{
@@ -32,7 +32,7 @@ const COMMANDS: &[(&str, &str)] = &[
     ),
 ];
 
-/// Rules, buckets, the time that has passed, and files.
+/// Rows for retention rules, buckets, the latest time known to have passed, and the purge status of files.
 const ROWS: &[(&str, &str)] = &[
     (
         "43212121212121212121212121212121210100000001",

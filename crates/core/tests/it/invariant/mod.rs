@@ -1,4 +1,5 @@
-//! The invariants: every history keeps them, and each sees exactly what breaks it.
+//! Invariant tests: every command history preserves them, and each invariant detects exactly its own
+//! violations.
 
 mod properties;
 mod violations;

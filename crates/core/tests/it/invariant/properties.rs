@@ -1,4 +1,4 @@
-//! Whatever is proposed, in whatever order, and wherever a pass stands meanwhile.
+//! The invariants hold for any commands in any order, wherever an incremental pass currently is.
 
 use eunoe_core::control::ControlMachine;
 use eunoe_core::data::DataMachine;
@@ -21,7 +21,8 @@ fn digest(view: &dyn StateView) -> [u8; 32] {
     invariant::digest(view).expect("the rows can be read")
 }
 
-/// Applies commands one by one; after each, every rule holds, also as a slow pass meets them.
+/// Applies commands one at a time and checks all invariants after each, both in a full pass and in an
+/// incremental pass that is interleaved with the commands.
 fn always_holds(
     machine: &impl Machine,
     group: GroupId,
@@ -80,12 +81,12 @@ proptest! {
         run(&DataMachine, &mut rows, &generate::commands(&operations), 1);
         prop_assume!(!rows.0.is_empty());
         let before = digest(&rows);
-        let key = rows.0.keys().nth(at.index(rows.0.len())).expect("is there").clone();
-        let value = rows.0.remove(&key).expect("is there");
+        let key = rows.0.keys().nth(at.index(rows.0.len())).expect("the index is in range").clone();
+        let value = rows.0.remove(&key).expect("the row exists");
         prop_assert_ne!(&digest(&rows), &before);
         rows.0.insert(key.clone(), [&value[..], &[0]].concat());
         prop_assert_ne!(&digest(&rows), &before);
-        // The store's own row says where this replica is, and belongs to no machine.
+        // The store's own row records this replica's applied position and belongs to no state machine.
         rows.0.insert(key, value);
         rows.0.insert(b"\0applied".to_vec(), vec![9]);
         prop_assert_eq!(&digest(&rows), &before);

@@ -1,4 +1,4 @@
-//! States that each break one rule, and are right otherwise.
+//! States that each violate exactly one invariant.
 
 use std::collections::BTreeSet;
 
@@ -13,15 +13,15 @@ use crate::golden::data_commands::operations;
 use crate::support::table::unhex;
 use crate::support::{Rows, run};
 
-/// A rule, what is done to the rows, and to which group's.
+/// An invariant, the group whose rows are corrupted, and the function that corrupts them.
 type Break = (Invariant, GroupId, fn(&mut Rows));
 
-/// Leaves of a tile.
+/// Number of leaves in a tile.
 const TILE: usize = 256;
 const CONTROL: GroupId = GroupId::CONTROL;
 const DATA: GroupId = GroupId(1);
 
-/// A conversation with people, key sets and two messages, and an empty one.
+/// One conversation with participants, key sets and two messages, and one empty conversation.
 fn data_rows() -> Rows {
     let mut rows = Rows::default();
     let operations: Vec<_> = operations().into_iter().map(|(_, operation)| operation).collect();
@@ -29,8 +29,8 @@ fn data_rows() -> Rows {
     rows
 }
 
-/// Epoch 1, with one erasure that is destroyed although one node has not spoken, and one fenced, and a log of more
-/// leaves than one tile has.
+/// A state at epoch 1 with two erasures: one destroyed although one node has not attested, and one fenced.
+/// The transparency log has more leaves than fit in one tile.
 fn control_rows() -> Rows {
     let mut group = Group::with_subjects(4);
     for _ in 0..TILE / 2 {
@@ -49,7 +49,7 @@ fn control_rows() -> Rows {
     group.rows
 }
 
-/// The rows of a table.
+/// The row keys of a table.
 fn of(rows: &Rows, table: u8) -> Vec<Vec<u8>> {
     let inside = rows.0.range(vec![table]..vec![table + 1]);
     inside.map(|(key, _)| key.clone()).collect()
@@ -61,11 +61,11 @@ fn remove_last(rows: &mut Rows, table: u8) {
     rows.0.remove(&key);
 }
 
-/// Changes the byte at `at` of the first row of a table.
+/// Sets the byte at offset `at` in the first row of a table.
 fn change_first(rows: &mut Rows, table: u8, at: usize, byte: u8) {
     let key = of(rows, table).remove(0);
-    let value = rows.0.get_mut(&key).expect("the row is there");
-    assert_ne!(value[at], byte, "nothing changes");
+    let value = rows.0.get_mut(&key).expect("the row exists");
+    assert_ne!(value[at], byte, "the byte already has this value");
     value[at] = byte;
 }
 
@@ -76,7 +76,7 @@ fn add(rows: &mut Rows, key: &[&[u8]], value: &[u8]) {
 const BREAKS: &[Break] = &[
     (Invariant::RowsDecode, DATA, |rows| add(rows, &[&[0x17]], b"")),
     (Invariant::RowsDecode, CONTROL, |rows| add(rows, &[&[0x3e]], b"")),
-    // A row of the other kind of group.
+    // A row that belongs to the other kind of group.
     (Invariant::RowsDecode, DATA, |rows| {
         add(rows, &[&[0x22, 1, 1, 0, 0, 0, 0]], b"")
     }),
@@ -86,7 +86,7 @@ const BREAKS: &[Break] = &[
     (Invariant::ConversationHasHead, DATA, |rows| {
         remove_last(rows, 0x10)
     }),
-    // The head counts one more, or one less.
+    // A count in the head is off by one.
     (Invariant::MessagesWithoutGap, DATA, |rows| {
         change_first(rows, 0x11, 1, 5)
     }),
@@ -113,13 +113,13 @@ const BREAKS: &[Break] = &[
         change_first(rows, 0x11, 9, 3)
     }),
     (Invariant::ClosedListed, DATA, |rows| remove_last(rows, 0x1a)),
-    // A key set is dead, and no key of it.
+    // A key set is marked as erased although none of its keys is.
     (Invariant::DeadIsRemoved, DATA, |rows| {
         let set = of(rows, 0x13).remove(0);
-        let row = rows.0.get_mut(&set).expect("is there");
-        *row.last_mut().expect("has bytes") = 1;
+        let row = rows.0.get_mut(&set).expect("the row exists");
+        *row.last_mut().expect("the row is not empty") = 1;
     }),
-    // The key of a day that nobody knows.
+    // A bucket entry for an unknown key.
     (Invariant::BucketsListed, CONTROL, |rows| {
         add(rows, &[&[0x44], &TENANT.0, &[0, 0, 0, 0, 1], &[0x99; 16]], b"")
     }),
@@ -127,13 +127,13 @@ const BREAKS: &[Break] = &[
     (Invariant::DeadListed, CONTROL, |rows| {
         add(rows, &[&[0x46], &9u64.to_be_bytes()], &kid(0).0)
     }),
-    // An attachment that its key set does not lead to, and an edit that nobody made.
+    // An attachment that is not listed under its key set, and a listed edit that does not exist.
     (Invariant::LaterUsesListed, DATA, |rows| remove_last(rows, 0x1b)),
     (Invariant::LaterUsesListed, DATA, |rows| {
         add(rows, &[&[0x1b], &[0x11; 16], &[0; 4], &9u64.to_be_bytes()], b"")
     }),
     (Invariant::RevisionsListed, DATA, |rows| remove_last(rows, 0x1e)),
-    // A change that nobody made, and an edit.
+    // A revision entry for a change that never happened, then an edit that never happened.
     (Invariant::RevisionsListed, DATA, |rows| {
         add(rows, &[&[0x1e], &[0x11; 16], &9u64.to_be_bytes()], &[1, 1]);
     }),
@@ -146,14 +146,14 @@ const BREAKS: &[Break] = &[
             &[&[1, 1, 2][..], &edit[3..]].concat(),
         );
     }),
-    // An upload that waits, and is not among those that do.
+    // A pending upload that is missing from the list of pending uploads.
     (Invariant::AttachmentsWhole, DATA, |rows| remove_last(rows, 0x1d)),
-    // The last chunk of an attachment is missing, or one too many is there.
+    // The last chunk of an attachment is missing, or there is an extra chunk.
     (Invariant::AttachmentsWhole, DATA, |rows| {
         remove_last(rows, 0x1c);
     }),
     (Invariant::AttachmentsWhole, DATA, |rows| {
-        let chunk = of(rows, 0x1c).pop().expect("a chunk is there");
+        let chunk = of(rows, 0x1c).pop().expect("a chunk exists");
         let row = rows.0[&chunk].clone();
         add(rows, &[&chunk[..33], &7u32.to_be_bytes()], &row);
     }),
@@ -164,16 +164,16 @@ const BREAKS: &[Break] = &[
         let row = rows.0[&first].clone();
         add(rows, &[&[0x21], &9u64.to_be_bytes()], &row);
     }),
-    // The attempt that made the root is beyond the last one.
+    // The attempt that generated the root is later than the last attempt.
     (Invariant::EpochNumbers, CONTROL, |rows| {
         change_first(rows, 0x2f, 2, 2);
-        let known = of(rows, 0x36).pop().expect("the current root is there");
-        let row = rows.0.remove(&known).expect("is there");
+        let known = of(rows, 0x36).pop().expect("the current root exists");
+        let row = rows.0.remove(&known).expect("the row exists");
         add(rows, &[&[0x36], &1u64.to_be_bytes(), &2u64.to_be_bytes()], &row);
     }),
-    // The current root is not there.
+    // The row of the current root is missing.
     (Invariant::RootsShared, CONTROL, |rows| remove_last(rows, 0x36)),
-    // More nodes are needed than there are.
+    // The threshold exceeds the number of holders.
     (Invariant::RootsShared, CONTROL, |rows| {
         change_first(rows, 0x36, 6, 4)
     }),
@@ -186,7 +186,7 @@ const BREAKS: &[Break] = &[
     (Invariant::PageGenerations, CONTROL, |rows| {
         add(rows, &[&[0x2a, 1, 0, 0, 0, 1]], &9u32.to_be_bytes());
     }),
-    // A row of a generation that nobody made.
+    // A row of a page generation that was never created.
     (Invariant::PageGenerations, CONTROL, |rows| {
         add(
             rows,
@@ -194,7 +194,7 @@ const BREAKS: &[Break] = &[
             b"sealed",
         );
     }),
-    // What is in use is to be swept.
+    // A generation that is in use is queued for sweeping.
     (Invariant::PageGenerations, CONTROL, |rows| {
         add(rows, &[&[0x31, 1, 0, 0, 0, 1, 0, 0, 0, 0]], b"")
     }),
@@ -213,12 +213,12 @@ const BREAKS: &[Break] = &[
     (Invariant::ErasureLadder, CONTROL, |rows| {
         add(rows, &[&[0x33], &erasure_id(1).0, &kid(1).0], b"");
     }),
-    // What waits for the last node's word does not wait, and what is fenced does.
+    // The erasure that awaits the last node's attestation is not listed as waiting, and the fenced one is.
     (Invariant::ErasureLadder, CONTROL, |rows| remove_last(rows, 0x37)),
     (Invariant::ErasureLadder, CONTROL, |rows| {
         add(rows, &[&[0x37], &0u64.to_be_bytes(), &erasure_id(1).0], b"");
     }),
-    // An erasure that nothing waits for, and one that is not listed.
+    // A spurious entry in the index of erasures in progress, and a missing one.
     (Invariant::ErasureLadder, CONTROL, |rows| {
         add(rows, &[&[0x3a, 0], &9u64.to_be_bytes(), &erasure_id(0).0], b"");
     }),
@@ -227,14 +227,14 @@ const BREAKS: &[Break] = &[
     (Invariant::KeyStates, CONTROL, |rows| {
         add(rows, &[&[0x39], &erasure_id(1).0, &kid(2).0], b"");
     }),
-    // A node has its share of the root of epoch 0 again, with which there are enough.
+    // A node holds its share of the epoch 0 root again, which makes enough shares to reconstruct it.
     (Invariant::DestroyedByAll, CONTROL, |rows| {
         change_first(rows, 0x32, 1, 0)
     }),
-    // The memory of the silent node is not known to be dark.
+    // The lease of the unresponsive node is not known to have expired.
     (Invariant::DestroyedByAll, CONTROL, |rows| {
         let last = of(rows, 0x32).pop().expect("the table has a row");
-        rows.0.get_mut(&last).expect("is there")[3] = 0;
+        rows.0.get_mut(&last).expect("the row exists")[3] = 0;
     }),
     (Invariant::HoldersKnown, CONTROL, |rows| {
         add(
@@ -243,15 +243,15 @@ const BREAKS: &[Break] = &[
             b"",
         );
     }),
-    // One that holds none for good holds something.
+    // A node that has permanently stopped being a holder still holds something.
     (Invariant::HoldersKnown, CONTROL, |rows| {
         change_first(rows, 0x32, 23, 1)
     }),
-    // A root is shared with a node that is not known to hold anything.
+    // A root is shared with a node that is not a known holder.
     (Invariant::HoldersKnown, CONTROL, |rows| {
-        let root = of(rows, 0x36).pop().expect("the current root is there");
-        let row = rows.0.get_mut(&root).expect("is there");
-        // Among those who share it, and those who keep their shares.
+        let root = of(rows, 0x36).pop().expect("the current root exists");
+        let row = rows.0.get_mut(&root).expect("the row exists");
+        // Change both the list of holders and the list of nodes that still store their shares.
         (row[5], row[140]) = (7, 7);
     }),
     (Invariant::TransparencyLog, CONTROL, |rows| {
@@ -260,10 +260,10 @@ const BREAKS: &[Break] = &[
     (Invariant::TransparencyLog, CONTROL, |rows| {
         remove_last(rows, 0x27)
     }),
-    // A hash that is kept beside the leaves is another one, is missing, is too early, or is not one of those kept.
+    // A hash stored in addition to the leaves is wrong, missing, premature, or at a level that is not stored.
     (Invariant::TransparencyLog, CONTROL, |rows| {
         let kept = of(rows, 0x3c).pop().expect("a tile is complete");
-        rows.0.get_mut(&kept).expect("is there")[31] ^= 1;
+        rows.0.get_mut(&kept).expect("the row exists")[31] ^= 1;
     }),
     (Invariant::TransparencyLog, CONTROL, |rows| {
         remove_last(rows, 0x3c)

@@ -1,4 +1,4 @@
-//! A group's state in a map, and what it takes to feed it commands.
+//! A group's state in a map, and helpers that apply commands to it.
 
 pub(crate) mod signatures;
 pub(crate) mod table;
@@ -52,14 +52,14 @@ impl Rows {
     }
 }
 
-/// What a replica answered to one command.
+/// A replica's reply to one command, with its effects.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Answered {
     pub(crate) reply: Vec<u8>,
     pub(crate) effects: Vec<Effect>,
 }
 
-/// Applies `commands`, `batch` of them to a transaction, as a store does. The first of them is the log's first.
+/// Applies `commands`, `batch` per transaction, as a store does. The first command has log index 1.
 pub(crate) fn run(
     machine: &impl Machine,
     rows: &mut Rows,
@@ -69,7 +69,7 @@ pub(crate) fn run(
     run_from(machine, rows, commands, batch, 1)
 }
 
-/// Applies `commands`, the first of which is at index `first` of the log.
+/// Applies `commands`, starting at log index `first`.
 pub(crate) fn run_from(
     machine: &impl Machine,
     rows: &mut Rows,
@@ -88,7 +88,7 @@ pub(crate) fn run_from(
             };
             let applied = machine
                 .apply(&mut txn, at, command)
-                .expect("a command of this project applies");
+                .expect("a valid command applies");
             answers.push(Answered {
                 reply: applied.reply,
                 effects: applied.effects,
@@ -99,7 +99,8 @@ pub(crate) fn run_from(
     answers
 }
 
-/// Applies bytes that may be anything; what a replica would write and say, or why it would stop.
+/// Applies arbitrary bytes. Returns the changes that a replica would write, and either its reply or the fault
+/// that would stop it.
 pub(crate) fn attempt(
     machine: &impl Machine,
     rows: &Rows,

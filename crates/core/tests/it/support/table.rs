@@ -1,18 +1,18 @@
-//! Tables of golden bytes: a name and its hex. A difference prints the whole new table, ready to be compared.
+//! Tables of golden bytes, as pairs of name and hex. A mismatch prints the whole new table for comparison.
 
 use std::fmt::Write as _;
 
 use super::Rows;
 
-/// Bytes as hex.
+/// Encodes bytes as hex.
 pub(crate) fn hex(bytes: &[u8]) -> String {
     bytes.iter().fold(String::new(), |mut text, byte| {
-        write!(text, "{byte:02x}").expect("a string takes text");
+        write!(text, "{byte:02x}").expect("writing to a string cannot fail");
         text
     })
 }
 
-/// Bytes from hex.
+/// Decodes hex.
 pub(crate) fn unhex(text: &str) -> Vec<u8> {
     let digit = |c: u8| (c as char).to_digit(16).expect("hex") as u8;
     text.as_bytes()
@@ -21,7 +21,7 @@ pub(crate) fn unhex(text: &str) -> Vec<u8> {
         .collect()
 }
 
-/// Fails unless `actual` is exactly what the table says.
+/// Panics unless `actual` equals the table.
 pub(crate) fn assert_golden(table: &[(&str, &str)], actual: &[(String, Vec<u8>)]) {
     let actual: Vec<(String, String)> = actual
         .iter()
@@ -36,8 +36,8 @@ pub(crate) fn assert_golden(table: &[(&str, &str)], actual: &[(String, Vec<u8>)]
         return;
     }
     let mut report = String::from(
-        "stored bytes changed, and old data would not be read: keep the old lines, and give what is new a tag of its own \
-                      (docs/ARCHITECTURE.md, \"Changing a stored form\"). The table would be now:\n",
+        "stored bytes changed, so old data would be unreadable: keep the old lines and give the new \
+         encoding its own tag (docs/ARCHITECTURE.md, \"Changing a stored form\"). The table would now be:\n",
     );
     for (name, bytes) in &actual {
         let known = table.iter().any(|golden| golden.0 == name && golden.1 == bytes);
@@ -46,12 +46,12 @@ pub(crate) fn assert_golden(table: &[(&str, &str)], actual: &[(String, Vec<u8>)]
             "    (\"{name}\", \"{bytes}\"),{}",
             if known { "" } else { " // differs" }
         )
-        .expect("a string takes text");
+        .expect("writing to a string cannot fail");
     }
     panic!("{report}");
 }
 
-/// All rows of a state, the key as the name.
+/// All rows of a state, each named by its key in hex.
 pub(crate) fn rows_of(rows: &Rows) -> Vec<(String, Vec<u8>)> {
     rows.0
         .iter()

@@ -1,4 +1,4 @@
-//! Keys, places and sources of randomness that tests share.
+//! Keys, AAD and sources of randomness that the tests share.
 #![allow(unreachable_pub)]
 
 use eunoe_crypto::{
@@ -6,7 +6,7 @@ use eunoe_crypto::{
 };
 use eunoe_types::{ConversationId, Day, Kid, MessageId, Realm};
 
-/// The same bytes for the same seed.
+/// A deterministic source: the same seed yields the same bytes.
 pub struct Seeded(blake3::OutputReader);
 
 impl Seeded {
@@ -24,7 +24,7 @@ impl Entropy for Seeded {
     }
 }
 
-/// A broken source: the same bytes on every call, as on a cloned machine.
+/// A broken source that returns the same bytes on every call, as on a cloned machine.
 pub struct Frozen;
 
 impl Entropy for Frozen {
@@ -34,7 +34,7 @@ impl Entropy for Frozen {
     }
 }
 
-/// A source without randomness.
+/// A source that always fails.
 pub struct Empty;
 
 impl Entropy for Empty {
@@ -61,7 +61,7 @@ pub fn key_ref(kind: KeyKind, kid: u8, generation: u32) -> KeyRef {
     }
 }
 
-/// Two owners, conversation, bucket, tenant.
+/// Key references for two owners, a conversation, a bucket and a tenant.
 pub fn refs() -> Vec<KeyRef> {
     vec![
         key_ref(KeyKind::Subject, 1, 1),

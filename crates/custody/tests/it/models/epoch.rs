@@ -1,45 +1,46 @@
-//! Every interleaving of one epoch's switch: three holders of which two rebuild a root, two attempts, messages that
-//! arrive late, processes that end at any step and come back, nodes that lag, and leases that run out.
+//! Checks every interleaving of one epoch switch. The model has three holders with a threshold of two, two
+//! attempts, late messages, processes that crash and restart at any step, lagging nodes, and expiring leases.
 //!
-//! Raft is a committed log that each node applies at its own pace. What is asked of every state: the root that counts
-//! can be rebuilt from what is on disk, and once DESTROYED is said, no other root can, from disk or memory.
+//! Raft is modelled as a committed log that each node applies at its own pace. Two properties must hold in
+//! every state. The current root can be reconstructed from disk. Once DESTROYED is reported, no other root
+//! can be obtained from disk or memory.
 
 use std::collections::HashSet;
 
 const NODES: usize = 3;
 const THRESHOLD: u32 = 2;
-/// Acknowledged shares before a switch.
+/// Number of acknowledged shares required before a switch.
 const ACKS_MIN: u32 = 2;
 const ATTEMPTS: u8 = 2;
-/// Two beginnings and a switch.
+/// Two attempt starts and one switch.
 const LOG_MAX: usize = 3;
-/// The bit of the old root; attempt `a` at the new one has bit `a`.
+/// The bit of the old root. The root of attempt `a` has bit `a`.
 const OLD: u8 = 1;
 
-/// A rule that is left out.
+/// A protocol rule that is disabled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Broken {
     /// The switch waits for no acknowledgement.
     EarlySwitch,
-    /// An acknowledgement that comes twice counts twice.
+    /// A duplicate acknowledgement counts twice.
     ShareCountedTwice,
-    /// An attempt that another one has followed may switch.
+    /// A superseded attempt may switch.
     StaleSwitch,
-    /// A vault has one place for the next epoch, whichever attempt it is.
+    /// A vault has one slot for the next epoch, which all attempts share.
     OneSlotForAttempts,
-    /// The old share goes when an attempt begins.
+    /// The old share is destroyed when an attempt starts.
     DestroyAtBegin,
-    /// A node says that it destroyed before it does.
+    /// A node attests a destruction before performing it.
     AttestFirst,
-    /// Shares that come after the switch are taken.
+    /// Shares that arrive after the switch are accepted.
     LateShareTaken,
-    /// DESTROYED with one node too few.
+    /// DESTROYED is reported with one attestation too few.
     DestroyedEarly,
-    /// DESTROYED while a node that said nothing has its lease.
+    /// DESTROYED is reported while a node that has not attested still has a lease.
     LeaseIgnored,
     /// A node that has not applied the switch gets its lease renewed.
     LeaseRenewedBehind,
-    /// What an installed snapshot brought counts as done.
+    /// Installing a snapshot counts as having performed the effects of its entries.
     SnapshotSkipsEffects,
 }
 
@@ -52,14 +53,14 @@ enum Entry {
 #[derive(Clone, Copy, PartialEq, Eq)]
 struct Node {
     applied: u8,
-    /// Roots that its vault has a share of.
+    /// The roots that its vault holds a share of, as a bit mask.
     shares: u8,
-    /// Whether its memory has the old root.
+    /// Whether it holds the old root in memory.
     has_old_root: bool,
     attested: bool,
-    /// Whether its lease runs.
+    /// Whether its lease is valid.
     leased: bool,
-    /// Whether the log says that its lease ran out.
+    /// Whether the Raft log records that its lease expired.
     lapsed: bool,
 }
 
@@ -67,26 +68,27 @@ struct Node {
 struct State {
     log: [Option<Entry>; LOG_MAX],
     nodes: [Node; NODES],
-    /// Who acknowledged a share, by attempt. Only [`Broken::ShareCountedTwice`] uses more than a bit for each node.
+    /// The nodes that acknowledged a share, by attempt. Only [`InjectedBug::ShareCountedTwice`] uses more
+    /// than one bit per node.
     acks: [u8; ATTEMPTS as usize],
 }
 
-/// What a log says to whoever applied so much of it.
+/// The epoch state after applying a prefix of the log.
 #[derive(Clone, Copy)]
 struct Epoch {
-    /// The attempt whose root counts; none for the old root.
+    /// The attempt whose root is current, or `None` for the old root.
     switched: Option<u8>,
-    /// The last attempt that began.
+    /// The last attempt that started.
     last: u8,
 }
 
 impl Epoch {
-    /// The bit of the root that counts.
+    /// The bit of the current root.
     fn root(self) -> u8 {
         self.switched.map_or(OLD, |attempt| 1 << attempt)
     }
 
-    /// The roots whose shares a vault keeps: the one that counts and, before a switch, the last attempt's.
+    /// The roots whose shares a vault retains: the current one and, before a switch, the last attempt's.
     fn kept(self) -> u8 {
         match self.switched {
             None if self.last > 0 => OLD | 1 << self.last,
@@ -112,7 +114,7 @@ impl State {
         }
     }
 
-    /// The whole state in one number.
+    /// Packs the whole state into one number.
     fn number(&self) -> u64 {
         let entry = |entry: &Option<Entry>| match *entry {
             None => 0,
@@ -167,7 +169,8 @@ impl State {
         self.nodes.iter().filter(|node| node.shares & root != 0).count()
     }
 
-    /// What the state machine calls DESTROYED: enough nodes said so, and of the others no lease runs.
+    /// The state machine's condition for DESTROYED: enough nodes have attested, and the leases of all others
+    /// have expired.
     fn is_destroyed(&self, broken: Option<Broken>) -> bool {
         let attested = self.nodes.iter().filter(|node| node.attested).count();
         let needed = NODES - THRESHOLD as usize + usize::from(broken != Some(Broken::DestroyedEarly));
@@ -177,24 +180,24 @@ impl State {
             && (silent_are_dark || broken == Some(Broken::LeaseIgnored))
     }
 
-    /// What must not be.
+    /// The property that this state violates, if any.
     fn violation(&self, broken: Option<Broken>) -> Option<&'static str> {
         let live = self.epoch().root();
         if self.shares_of(live) < THRESHOLD as usize {
-            return Some("the root that counts cannot be rebuilt");
+            return Some("the current root cannot be reconstructed");
         }
         if !self.is_destroyed(broken) {
             return None;
         }
         let mut dead = (0..=ATTEMPTS).map(|bit| 1 << bit).filter(|root| *root != live);
         if dead.any(|root| self.shares_of(root) >= THRESHOLD as usize) {
-            return Some("a dead root can be rebuilt");
+            return Some("an obsolete root can be reconstructed");
         }
         let remembered = self.nodes.iter().any(|node| node.has_old_root);
         remembered.then_some("the old root is in memory")
     }
 
-    /// Every step that can be next, with a name.
+    /// All possible next states, each with the name of its step.
     fn next(&self, broken: Option<Broken>) -> Vec<(&'static str, State)> {
         let mut next = Vec::new();
         self.lead(broken, &mut next);
@@ -213,7 +216,7 @@ impl State {
             return;
         }
         if epoch.last < ATTEMPTS {
-            next.push(("begin", self.with_entry(Entry::Begin(epoch.last + 1))));
+            next.push(("start", self.with_entry(Entry::Begin(epoch.last + 1))));
         }
         let first = match broken {
             Some(Broken::StaleSwitch) => 1,
@@ -227,7 +230,7 @@ impl State {
         }
     }
 
-    /// A share that some leader sent arrives. What was sent once can arrive at any time, and more than once.
+    /// Delivers a share that a leader sent. Once sent, a share can arrive at any time, and more than once.
     fn deliver(&self, index: usize, broken: Option<Broken>, next: &mut Vec<(&'static str, Self)>) {
         let node = self.nodes[index];
         let known = self.epoch_at(usize::from(node.applied));
@@ -276,7 +279,7 @@ impl State {
         if broken == Some(Broken::DestroyAtBegin) && epoch.last > 0 {
             kept &= !OLD;
         }
-        // A share that comes ahead of what is applied may be the one that counts next.
+        // A share that arrives ahead of the applied state may belong to the next root.
         let later = (epoch.last + 1..=ATTEMPTS).fold(0, |roots, attempt| roots | 1 << attempt);
         if epoch.switched.is_none() {
             kept |= later;
@@ -296,7 +299,7 @@ impl State {
         }
     }
 
-    /// Memory: lost by a crash, dropped at the end of a lease, filled again from shares.
+    /// Steps that affect the root in memory: a crash loses it, lease expiry drops it, and shares restore it.
     fn hold(&self, index: usize, broken: Option<Broken>, next: &mut Vec<(&'static str, Self)>) {
         let node = self.nodes[index];
         let known = self.epoch_at(usize::from(node.applied));
@@ -326,11 +329,11 @@ impl State {
     }
 }
 
-/// What a search of all states ended with.
+/// The result of an exhaustive search.
 struct Searched {
     states: usize,
     destroyed: usize,
-    /// The shortest way to a state that must not be, and what is wrong there.
+    /// The shortest path to a violating state, and the violation.
     found: Option<(Vec<&'static str>, &'static str)>,
 }
 
@@ -387,8 +390,8 @@ fn e26_no_interleaving_loses_the_root_that_counts_or_keeps_a_dead_one() {
 #[test]
 fn e26_every_rule_of_the_switch_is_needed() {
     use Broken::*;
-    const LOST: &str = "the root that counts cannot be rebuilt";
-    const KEPT: &str = "a dead root can be rebuilt";
+    const LOST: &str = "the current root cannot be reconstructed";
+    const KEPT: &str = "an obsolete root can be reconstructed";
     const REMEMBERED: &str = "the old root is in memory";
     for (broken, wrong) in [
         (EarlySwitch, LOST),

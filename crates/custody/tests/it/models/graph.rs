@@ -1,4 +1,5 @@
-//! The graph of keys that open keys. An attacker has every ciphertext that was ever written, and the keys that are left.
+//! A model of the key-wrapping graph. The attacker has every ciphertext ever written, and the keys that
+//! remain.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,21 +9,21 @@ const HISTORIES: u64 = 400;
 const SLOTS_MAX: usize = 200;
 
 type Key = usize;
-/// Level, 1 for a leaf page, and place on it.
+/// A page's level (1 for a leaf page) and its index on that level.
 type Page = (usize, usize);
 
-/// A rule that is left out.
+/// A protocol rule that is disabled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Broken {
     /// Pages of this level keep their keys.
     PageKeyStays(usize),
-    /// The root stays: what a design with one master key does.
+    /// The root never changes, as in a design with a single master key.
     OneMasterKey,
-    /// The row of an erased key is filed again with the others.
+    /// The row of an erased key is rewrapped with the others.
     RowLeftIn,
 }
 
-/// Every ciphertext ever written: which keys a key opens.
+/// Every ciphertext ever written, as the set of keys that each key unwraps.
 #[derive(Default)]
 struct Written {
     keys: usize,
@@ -39,7 +40,7 @@ impl Written {
         self.opens.entry(under).or_default().insert(key);
     }
 
-    /// What these keys lead to.
+    /// All keys that these keys can unwrap, directly or indirectly.
     fn reach(&self, keys: &[Key]) -> BTreeSet<Key> {
         let mut reached: BTreeSet<Key> = keys.iter().copied().collect();
         let mut due = keys.to_vec();
@@ -79,7 +80,7 @@ impl Tree {
         (1, slot / self.arity)
     }
 
-    /// From the top down.
+    /// The pages on the path to `slot`, from the top down.
     fn path(&self, slot: usize) -> Vec<Page> {
         let page = |level: usize| (level, slot / self.arity.pow(level as u32));
         (1..=self.levels).rev().map(page).collect()
@@ -106,8 +107,8 @@ impl Tree {
         key
     }
 
-    /// Leaves these rows out: pages on their way get fresh keys, and everything below a page that changed is sealed
-    /// again.
+    /// Drops these rows. Pages on their paths get new keys, and the children of every changed page are
+    /// rewrapped.
     fn epoch(&mut self, erased: &[usize]) {
         let changed: BTreeSet<Page> = erased.iter().flat_map(|slot| self.path(*slot)).collect();
         if self.broken != Some(Broken::RowLeftIn) {
@@ -136,7 +137,7 @@ impl Tree {
     }
 }
 
-/// What an attacker made of all histories.
+/// Totals of what the attacker reached across all histories.
 #[derive(Debug, Default)]
 struct Sum {
     erased: usize,
@@ -183,7 +184,10 @@ fn attack(broken: Option<Broken>) -> Sum {
 #[test]
 fn e26_the_tree_gives_no_erased_key_to_who_has_all_ciphertext_and_the_root() {
     let sum = attack(None);
-    assert!(sum.erased > 1_000 && sum.alive > 1_000, "too quiet: {sum:?}");
+    assert!(
+        sum.erased > 1_000 && sum.alive > 1_000,
+        "too few erased or live keys: {sum:?}"
+    );
     assert_eq!((sum.erased_reached, sum.alive_lost), (0, 0));
 }
 

@@ -1,12 +1,12 @@
-//! Models of the erasure protocol, without any of its code: every interleaving of an epoch's switch, histories of
-//! holders that fall silent, and the graph of keys that open keys. Each finds nothing against the rules as they are,
-//! and something as soon as one rule is left out.
+//! Models of the erasure protocol that use none of its code: every interleaving of an epoch switch, histories
+//! with unresponsive holders, and the key-wrapping graph. Each finds no violation with all rules enabled, and
+//! finds one as soon as any rule is disabled.
 
 mod epoch;
 mod graph;
 mod prefix;
 
-/// Choices that a seed decides (xorshift64*).
+/// A seeded random number generator (xorshift64*).
 pub(crate) struct Choices(u64);
 
 impl Choices {
@@ -14,7 +14,7 @@ impl Choices {
         Self(seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) | 1)
     }
 
-    /// A number below `bound`, which is not 0.
+    /// A number below `bound`, which must not be 0.
     pub(crate) fn below(&mut self, bound: usize) -> usize {
         self.0 ^= self.0 >> 12;
         self.0 ^= self.0 << 25;
@@ -23,7 +23,7 @@ impl Choices {
         number as usize % bound
     }
 
-    /// True in so many of a hundred cases.
+    /// Returns true with the given probability, in per cent.
     pub(crate) fn percent(&mut self, chance: usize) -> bool {
         self.below(100) < chance
     }

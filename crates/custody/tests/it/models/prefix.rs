@@ -1,5 +1,6 @@
-//! Who can still rebuild a root when holders fall silent, are replaced, and attempts are given up: whether it is enough
-//! to look at the holders of the last root, or every older root has to be looked at too.
+//! Models which roots can still be reconstructed when holders become unresponsive or are replaced, and
+//! attempts are aborted. It tests whether checking the holders of the last root is enough, or every older
+//! root must be checked too.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,7 +9,7 @@ use super::Choices;
 const THRESHOLD: usize = 2;
 const HISTORIES: u64 = 20_000;
 
-/// A root that keys were sealed under.
+/// A root that keys were wrapped under.
 struct Root {
     holders: Vec<u32>,
 }
@@ -18,18 +19,18 @@ struct World {
     members: Vec<u32>,
     newest: u32,
     roots: Vec<Root>,
-    /// Roots that a node has a share of, those of nodes that are gone included.
+    /// The roots that each node holds a share of, including removed nodes.
     shares: BTreeMap<u32, BTreeSet<usize>>,
     silent: BTreeSet<u32>,
-    /// How many roots there were when a node last said that it has only the newest.
+    /// For each node, the index of the newest root when it last attested that it holds only that one.
     attested: BTreeMap<u32, usize>,
 }
 
-/// What was said in a history.
+/// Counts of the DESTROYED reports in a history.
 #[derive(Clone, Copy, Default)]
 struct Said {
     destroyed: u32,
-    /// Times that it was not so.
+    /// How many of the reports were false.
     unsound: u32,
 }
 
@@ -48,7 +49,7 @@ impl World {
         world
     }
 
-    /// A fresh root, shared among the members of now; a silent one keeps no share of it.
+    /// Deals a new root among the current members. An unresponsive member stores no share of it.
     fn deal(&mut self) -> usize {
         let root = self.roots.len();
         for member in self.members.iter().filter(|member| !self.silent.contains(member)) {
@@ -70,7 +71,7 @@ impl World {
         self.members.push(self.newest);
     }
 
-    /// Everybody who is not silent destroys what is not the newest root, or does not come to it.
+    /// Each responsive node either destroys all but the newest root, or does not get round to it.
     fn destroy(&mut self, newest: usize) {
         let nodes: Vec<u32> = self.shares.keys().copied().collect();
         for node in nodes {
@@ -81,7 +82,7 @@ impl World {
         }
     }
 
-    /// Whether enough holders of a root said, after it was dealt, that they have it no more.
+    /// Whether enough holders of a root attested, after it was dealt, that they destroyed their shares.
     fn is_closed(&self, root: usize) -> bool {
         let holders = &self.roots[root].holders;
         let said = holders
@@ -105,7 +106,7 @@ fn history(seed: u64, all_older: bool) -> Said {
             world.replace_one();
         }
         if world.choices.percent(30) {
-            world.deal(); // An attempt that is given up: its shares are out.
+            world.deal(); // An aborted attempt, whose shares are already distributed.
         }
         let newest = world.deal();
         world.destroy(newest);
@@ -137,7 +138,7 @@ fn all_histories(all_older: bool) -> Said {
 fn e26_destroyed_is_sound_when_every_older_root_counts() {
     let said = all_histories(true);
     eprintln!("{} times DESTROYED, {} unsound", said.destroyed, said.unsound);
-    assert!(said.destroyed > 10_000, "too quiet: {}", said.destroyed);
+    assert!(said.destroyed > 10_000, "too few reports: {}", said.destroyed);
     assert_eq!(said.unsound, 0);
 }
 
@@ -145,10 +146,10 @@ fn e26_destroyed_is_sound_when_every_older_root_counts() {
 fn e26_destroyed_is_unsound_when_only_the_last_root_counts() {
     let said = all_histories(false);
     eprintln!("{} times DESTROYED, {} unsound", said.destroyed, said.unsound);
-    assert!(said.unsound > 100, "it is not seen: {}", said.unsound);
+    assert!(said.unsound > 100, "too few unsound reports: {}", said.unsound);
 }
 
-/// Who lacks a sub-key, by sub-key: every set of one holder fewer than rebuild the root.
+/// For each sub-key, the holders that lack it: every set of `threshold - 1` holders.
 fn sub_keys(holders: u32, threshold: u32) -> Vec<u32> {
     let sets = 0..1_u32 << holders;
     sets.filter(|set| set.count_ones() == threshold - 1).collect()

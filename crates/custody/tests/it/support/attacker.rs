@@ -1,4 +1,4 @@
-//! Whoever has every byte that was ever written, and one root.
+//! An attacker that has every byte ever written, and one root.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,12 +14,12 @@ const PAGE: u8 = 0x22;
 const LEAF_ROW: u8 = 0x23;
 const STAGED_PAGE: u8 = 0x24;
 
-/// What an attacker could open.
+/// Everything that the attacker could decrypt.
 #[derive(Default)]
 pub struct Loot {
     /// The first key of every record, by kid.
     pub keys: BTreeMap<Kid, [u8; 32]>,
-    /// Kids that index records name.
+    /// The kids that index records point to.
     pub named: BTreeSet<Kid>,
     /// The content of every row.
     pub contents: Vec<Vec<u8>>,
@@ -27,14 +27,14 @@ pub struct Loot {
 }
 
 impl Loot {
-    /// Whether a secret is in anything that was opened.
+    /// Whether a secret occurs in any decrypted content.
     pub fn holds(&self, secret: &[u8; 32]) -> bool {
         let mut contents = self.contents.iter();
         contents.any(|content| content.windows(32).any(|part| part == secret))
     }
 }
 
-/// All sealed versions of every page and of every leaf page's rows.
+/// All encrypted versions of every page and of every leaf page's rows.
 #[derive(Default)]
 struct Sealed<'a> {
     pages: BTreeMap<PageId, Vec<&'a [u8]>>,
@@ -73,14 +73,17 @@ impl<'a> Sealed<'a> {
     }
 }
 
-/// Opens everything that `root` leads to, in whatever version.
+/// Decrypts every version of everything that `root` can unwrap.
 pub fn loot(written: &BTreeSet<Row>, levels: Levels, root: &RootKey) -> Loot {
     let sealed = Sealed::of(written, levels);
     let mut loot = Loot::default();
     for page in &sealed.pages[&PageId::META] {
         loot.locator_pages += usize::from(MetaPage::open(&root.page_keys(), REALM, page).is_ok());
     }
-    assert!(loot.locator_pages > 0, "this is not the root of what was written");
+    assert!(
+        loot.locator_pages > 0,
+        "this root does not belong to the written data"
+    );
     let mut tried = BTreeSet::new();
     let mut due = [Tree::Index, Tree::Key]
         .map(|tree| (PageId::top(tree), root.page_keys()))

@@ -1,4 +1,4 @@
-//! Erasures and epochs as a driver proposes them.
+//! Proposes erasures and re-keys as the server would.
 
 use eunoe_core::control::{
     self, BeginEpoch, CancelErasure, Command, EpochChunk, EpochRowOf, MadeRoot, Page, PageName, Reply,
@@ -13,7 +13,7 @@ use eunoe_types::{ErasureId, Kid, NodeId, RequesterMac};
 
 use super::{Cluster, NOW, REALM, arena, process};
 
-/// Who share every root.
+/// The share holders of every root.
 pub fn holders() -> impl Iterator<Item = NodeId> {
     (1..=3).map(NodeId)
 }
@@ -22,31 +22,31 @@ pub fn sharing() -> Sharing {
     share_among(holders(), 3)
 }
 
-/// What a node signs its words with.
+/// The key that a node signs its attestations with.
 pub fn attester(node: NodeId) -> Attester {
     Attester::from_seed(&[node.0 as u8; 32])
 }
 
-/// A word as its node signs it.
+/// Signs an attestation with its node's key.
 pub fn signed<W: Word>(word: W) -> W {
     let signature = attester(word.speaker()).sign(word.statement(), &REALM.0, &word.leaf(None));
     word.signed(signature)
 }
 
-/// What is said of a root whose shares all holders keep.
+/// The public record of a root whose shares all holders have stored.
 pub fn made(dealt: &DealtRoot) -> MadeRoot {
     made_root(dealt, holders().collect())
 }
 
 impl Cluster {
-    /// Fences a key and all below it.
+    /// Fences a key and all its descendants.
     pub fn erase(&mut self, tenant: Kid, target: Kid) -> ErasureId {
         let id = self.request(tenant, target);
         self.expand(id);
         id
     }
 
-    /// Takes an erasure back, or the first of its keys.
+    /// Cancels an erasure, which reinstates the first batch of its keys.
     pub fn cancel(&mut self, id: ErasureId) {
         let cancel = Command::CancelErasure(CancelErasure {
             id,
@@ -56,7 +56,7 @@ impl Cluster {
         assert_eq!(self.propose(&cancel.encode()), Reply::Done);
     }
 
-    /// Fences what is left to fence of an erasure, or takes back what is left to.
+    /// Fences or reinstates the remaining keys of an erasure.
     pub fn expand(&mut self, id: ErasureId) {
         while control::expanding(&self.rows).expect("reads").is_some() {
             let expand = Command::ExpandErasure(id);
@@ -64,12 +64,12 @@ impl Cluster {
         }
     }
 
-    /// Fences a key and some below it.
+    /// Fences a key and the first batch of its descendants.
     pub fn request(&mut self, tenant: Kid, target: Kid) -> ErasureId {
         self.request_as(ErasureId(target.0), tenant, target)
     }
 
-    /// The same by a second erasure, as the first was taken back.
+    /// Fences a key and its descendants under a second erasure id, after the first erasure was cancelled.
     pub fn erase_again(&mut self, tenant: Kid, target: Kid) -> ErasureId {
         let id = self.request_as(ErasureId(target.0.map(|byte| !byte)), tenant, target);
         self.expand(id);
@@ -102,9 +102,11 @@ impl Cluster {
         fenced.into_iter().map(|key| key.kid).collect()
     }
 
-    /// Begins the next attempt.
+    /// Starts the next attempt.
     pub fn begin(&mut self, plan: &EpochPlan) -> u32 {
-        let row = control::epoch(&self.rows).expect("decodes").expect("has begun");
+        let row = control::epoch(&self.rows)
+            .expect("decodes")
+            .expect("genesis is applied");
         let attempt = row.last_attempt + 1;
         let begin = Command::BeginEpoch(BeginEpoch {
             epoch: row.epoch + 1,
@@ -118,7 +120,7 @@ impl Cluster {
         attempt
     }
 
-    /// Tells the group of the root of the attempt under way, whose shares all holders keep.
+    /// Records the current attempt's root in the control group. All holders have stored their shares.
     pub fn share(&mut self, attempt: u32, made: MadeRoot) {
         let share = Command::ShareEpoch(ShareEpoch {
             attempt,
@@ -128,7 +130,7 @@ impl Cluster {
         assert_eq!(self.propose(&share.encode()), Reply::Done);
     }
 
-    /// Switches to an attempt, all of which is staged. That its holders found it right is only said.
+    /// Switches to a fully staged attempt. The holders attest its verification without performing it.
     pub fn switch(&mut self, attempt: u32, digest: [u8; 32], made: MadeRoot) {
         let root_commit = made.root_commit;
         self.share(attempt, made);
@@ -150,12 +152,15 @@ impl Cluster {
         assert_eq!(self.propose(&switch.encode()), Reply::Done);
     }
 
-    /// The root of the attempt under way as a holder puts it together, from the shares of `from`.
+    /// Reconstructs the current attempt's root as a holder would, from the shares of `from`.
     pub fn rebuilt(&self, dealt: &DealtRoot, from: &[usize]) -> Option<RootKey> {
-        let present = control::epoch(&self.rows).expect("decodes").expect("begun");
+        let present = control::epoch(&self.rows)
+            .expect("decodes")
+            .expect("genesis is applied");
         let row = control::pending_root(&self.rows, &present).expect("decodes");
-        let gathering = Gathering::new(&row.expect("is under way")).expect("is shared soundly");
-        let mut gathering = gathering.expect("is made");
+        let gathering =
+            Gathering::new(&row.expect("an attempt is in progress")).expect("valid sharing parameters");
+        let mut gathering = gathering.expect("the root was generated");
         for position in from {
             let share = dealt.share(*position).expect("is a holder").encode();
             let holder = NodeId(*position as u64 + 1);
@@ -171,7 +176,7 @@ impl Cluster {
     }
 }
 
-/// An attempt that is begun and prepared, with nothing staged.
+/// Starts and prepares an attempt, without staging anything.
 pub fn prepared(
     cluster: &mut Cluster,
     keyring: &Keyring,
@@ -181,21 +186,21 @@ pub fn prepared(
     let keys = keyring.unsealed().expect("unsealed");
     let plan = keys.plan_epoch(&cluster.rows, erased).expect("plans");
     let attempt = cluster.begin(&plan);
-    let dealing = dealing(&sharing()).expect("is sound");
+    let dealing = dealing(&sharing()).expect("valid sharing parameters");
     let made = keys.prepare_epoch(&cluster.rows, &plan, attempt, dealing, &arena(), entropy);
     (attempt, made.expect("prepares"))
 }
 
-/// Brings the root of the attempt under way to a keyring.
+/// Stores the current attempt's root in a keyring.
 pub fn keep_next(cluster: &Cluster, keyring: &Keyring, root: &RootKey) {
     let present = control::epoch(&cluster.rows)
         .expect("decodes")
-        .expect("has begun");
-    let held = keyring.expect_root(present.epoch).expect("is taken");
+        .expect("genesis is applied");
+    let held = keyring.expect_root(present.epoch).expect("the root is accepted");
     keyring.keep_next(copy(root), held).expect("has a lease");
 }
 
-/// A whole epoch without `erased`; the keyring goes along. Its root.
+/// Runs a whole re-key that drops `erased`, reconciles the keyring, and returns the new root.
 pub fn epoch(
     cluster: &mut Cluster,
     keyring: &Keyring,
@@ -216,16 +221,16 @@ pub fn epoch(
 }
 
 pub fn copy(root: &RootKey) -> RootKey {
-    RootKey::decode(&arena(), &root.encode()).expect("its own form")
+    RootKey::decode(&arena(), &root.encode()).expect("its own encoding")
 }
 
-/// What an attempt stages, open to be tampered with.
+/// The pages and rows that an attempt stages, unpacked so that tests can tamper with them.
 pub struct Staged {
     pub attempt: u32,
     pub root: RootKey,
     made: MadeRoot,
     pub pages: Vec<(PageName, Vec<u8>)>,
-    /// Tree, leaf page, tag and sealed row.
+    /// Tree, leaf page, tag and encrypted row.
     pub rows: Vec<(u8, u32, [u8; 16], Vec<u8>)>,
 }
 
@@ -252,12 +257,12 @@ impl Staged {
         staged
     }
 
-    /// Stages it. The digest over it.
+    /// Stages it and returns its digest.
     pub fn stage(&self, cluster: &mut Cluster) -> [u8; 32] {
         self.stage_as(cluster, self.attempt)
     }
 
-    /// Stages it for an attempt.
+    /// Stages it under the given attempt number.
     pub fn stage_as(&self, cluster: &mut Cluster, attempt: u32) -> [u8; 32] {
         let pages = self.pages.iter();
         let rows = self.rows.iter();

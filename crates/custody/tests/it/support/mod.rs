@@ -1,5 +1,5 @@
-//! A control group in memory that keys are proposed to.
-#![allow(dead_code, unreachable_pub)] // Each test file uses its own part of it.
+//! An in-memory control group that tests propose keys to.
+#![allow(dead_code, unreachable_pub)] // Each test file uses only part of this module.
 
 pub mod attacker;
 pub mod epoch;
@@ -25,7 +25,8 @@ use eunoe_types::{BootId, Fault, LogPosition, NodeId, Realm, TenantId, TimeMs};
 pub const REALM: Realm = Realm([0xa0; 16]);
 pub const NOW: TimeMs = TimeMs(1_728_000_000_000);
 
-/// The same bytes for the same seed, never repeating: a linear congruence, good enough for tests.
+/// A deterministic, non-repeating source. It is a linear congruential generator, which is good enough for
+/// tests.
 pub struct Seeded(pub u64);
 
 impl Entropy for Seeded {
@@ -41,7 +42,8 @@ impl Entropy for Seeded {
     }
 }
 
-/// Randomness that gives kids few leaf pages, so that the erased and the living share them. Only kids are so short.
+/// Randomness that maps kids to few leaf pages, so that erased and live keys share pages. Only kids are 16
+/// bytes long.
 pub struct Crowded(pub Seeded);
 
 impl Entropy for Crowded {
@@ -56,7 +58,7 @@ impl Entropy for Crowded {
 }
 
 pub fn levels() -> Levels {
-    Levels::new(2).expect("a depth")
+    Levels::new(2).expect("a valid depth")
 }
 
 /// State in memory.
@@ -79,7 +81,7 @@ impl StateView for Rows {
     }
 }
 
-/// A clock that stands still until it is told.
+/// A clock that advances only when a test sets it.
 #[derive(Default)]
 pub struct Clock(pub AtomicU64);
 
@@ -91,13 +93,13 @@ impl LeaseClock for Clock {
 
 pub struct Cluster {
     pub rows: Rows,
-    /// Every row that was ever written, as old disks, snapshots and backups keep them.
+    /// Every row that was ever written, as old disks, snapshots and backups retain them.
     pub written: BTreeSet<Row>,
     index: u64,
 }
 
 impl Cluster {
-    /// A realm with its first tree, and its root.
+    /// Bootstraps a realm with its initial key trees, and returns it with its root.
     pub fn begun(seed: u64) -> (Self, RootKey) {
         let prepared = genesis(seed);
         let mut cluster = Self {
@@ -132,7 +134,7 @@ impl Cluster {
         let mut txn = Txn::new(&self.rows);
         let applied = ControlMachine
             .apply(&mut txn, at, command)
-            .expect("a sound command");
+            .expect("a valid command");
         for (key, change) in txn.into_changes() {
             match change {
                 Some(value) => {
@@ -153,12 +155,12 @@ impl Cluster {
         match self.propose(&command.encode()) {
             Reply::Keys(outcomes) => outcomes[0],
             other @ (Reply::Done | Reply::Rejected(_) | Reply::Erasure { .. }) => {
-                panic!("keys got another answer: {other:?}")
+                panic!("unexpected reply to CreateKeys: {other:?}")
             }
         }
     }
 
-    /// Replaces the commitment to `from` by one to `to` wherever it is stored.
+    /// Replaces the commitment to `from` with the one to `to` wherever it is stored.
     pub fn forge_commitment(&mut self, from: &RootKey, to: &RootKey) {
         let (from, to) = (from.commitment(), to.commitment());
         for value in self.rows.0.values_mut() {
@@ -169,7 +171,7 @@ impl Cluster {
     }
 }
 
-/// The run of a node's process that the log names for roots.
+/// The node process that the Raft log records as a recipient of roots.
 pub fn process(node: NodeId) -> Process {
     Process {
         node,
@@ -194,9 +196,9 @@ pub fn genesis(seed: u64) -> PreparedGenesis {
     prepare_genesis(&arena(), founding, &mut Seeded(seed)).expect("prepares")
 }
 
-/// A root that nothing was ever sealed under.
+/// A root that nothing was ever encrypted under.
 pub fn other_root(seed: u64) -> RootKey {
-    let sharing = Sharing::new(1, 1).expect("is sound");
+    let sharing = Sharing::new(1, 1).expect("valid sharing parameters");
     let dealt = sharing.deal(&arena(), &mut Seeded(seed)).expect("deals");
     dealt.into_root()
 }
@@ -216,14 +218,14 @@ pub fn arena() -> KeyArena {
     KeyArena::new(Locking::BestEffort, 1 << 20).expect("memory")
 }
 
-/// A keyring under a lease that outlasts the test.
+/// A sealed keyring whose lease outlasts the test.
 pub fn sealed_keyring() -> Keyring {
     let keyring = keyring_under(Arc::default());
     keyring.lease().renew(0, u64::MAX);
     keyring
 }
 
-/// A keyring whose lease begins, as every lease, expired.
+/// A keyring whose lease is initially expired, like every lease.
 pub fn keyring_under(clock: Arc<Clock>) -> Keyring {
     Keyring::new(arena(), KeyringLimits::default(), clock)
 }

@@ -1,4 +1,4 @@
-//! Keys of every kind under names, and messages that only they open.
+//! Helpers that create named keys of every kind, and messages encrypted under them.
 
 use std::sync::Arc;
 
@@ -9,7 +9,7 @@ use eunoe_types::{Bucket, ConversationId, Day, Kid, MessageId, RetentionClass, T
 
 use super::{Cluster, NOW, REALM, Seeded};
 
-/// A prepared key, created.
+/// Creates a prepared key in the cluster.
 pub fn created(cluster: &mut Cluster, key: Result<PreparedKey, Kid>) -> Kid {
     let key = key.expect("the name is free");
     assert_eq!(cluster.create(&key), KeyOutcome::Created);
@@ -18,8 +18,8 @@ pub fn created(cluster: &mut Cluster, key: Result<PreparedKey, Kid>) -> Kid {
 
 pub fn tenant(cluster: &Cluster, keys: &Unsealed, name: &TenantId) -> Arc<Tenant> {
     keys.tenant(&cluster.rows, name)
-        .expect("looks up")
-        .expect("is there")
+        .expect("the lookup succeeds")
+        .expect("the tenant exists")
 }
 
 pub fn new_tenant(cluster: &mut Cluster, keys: &Unsealed, name: &TenantId, entropy: &mut dyn Entropy) -> Kid {
@@ -43,7 +43,7 @@ pub fn new_subject(
     created(cluster, key)
 }
 
-/// A day of the default class.
+/// A day's bucket in the default retention class.
 pub fn bucket(day: u32) -> Bucket {
     Bucket {
         class: RetentionClass::default(),
@@ -65,7 +65,7 @@ pub fn new_bucket(
     created(cluster, key)
 }
 
-/// A support conversation with a principal, a peer conversation without one.
+/// Creates a support conversation if there is a principal, or else a peer conversation.
 pub fn new_conversation(
     cluster: &mut Cluster,
     keys: &Unsealed,
@@ -82,10 +82,10 @@ pub fn new_conversation(
     created(cluster, key)
 }
 
-/// Refs of keys that are all in use, in the order that lists have.
+/// References to keys that are all in use, in canonical list order.
 pub fn refs(cluster: &Cluster, keys: &Unsealed, kids: &[Kid]) -> KeyRefs {
     let newest = |kid: &Kid| {
-        let key = keys.key(&cluster.rows, *kid).expect("looks up");
+        let key = keys.key(&cluster.rows, *kid).expect("the lookup succeeds");
         key.expect("is in use").newest()
     };
     let mut list: Vec<_> = kids.iter().map(newest).collect();
@@ -103,7 +103,7 @@ fn place() -> MessageAad {
     }
 }
 
-/// A message that opens only with the keys it was sealed under.
+/// A message that decrypts only with the keys it was encrypted under.
 pub struct Message {
     pub refs: KeyRefs,
     sealed: Vec<u8>,
@@ -120,9 +120,11 @@ impl Message {
         }
     }
 
-    /// Whether it can be read: false when a key of it is not given out.
+    /// Whether the message can be read. False if the keyring withholds one of its keys.
     pub fn opens(&self, cluster: &Cluster, keys: &Unsealed) -> bool {
-        let key = keys.content_key(&cluster.rows, &self.refs).expect("looks up");
+        let key = keys
+            .content_key(&cluster.rows, &self.refs)
+            .expect("the lookup succeeds");
         key.is_some_and(|key| {
             let text = open(&key, &place(), &self.sealed).expect("the same key as before");
             text.expose() == b"Guten Tag"

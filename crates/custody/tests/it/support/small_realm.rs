@@ -70,6 +70,7 @@ impl Small {
     pub fn subject(&self, name: &str) -> Option<Kid> {
         let keys = self.keys();
         let tenant = tenant(&self.cluster, &keys, &tenant_id());
-        keys.subject(&self.cluster.rows, &tenant, name).expect("looks up")
+        keys.subject(&self.cluster.rows, &tenant, name)
+            .expect("the lookup succeeds")
     }
 }

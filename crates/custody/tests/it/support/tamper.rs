@@ -1,4 +1,4 @@
-//! Epochs that are made wrongly, with what it takes to seal them again.
+//! Helpers that tamper with a staged epoch and encrypt its pages again.
 
 use eunoe_core::control;
 use eunoe_crypto::{ChildKeys, PageId, PageKeys, RootKey, SecretKey};
@@ -6,7 +6,7 @@ use eunoe_crypto::{ChildKeys, PageId, PageKeys, RootKey, SecretKey};
 use super::epoch::Staged;
 use super::{REALM, Rows, Seeded};
 
-/// The trees before an epoch.
+/// The trees before a re-key.
 pub struct Old<'a> {
     pub root: &'a RootKey,
     pub rows: &'a Rows,
@@ -19,7 +19,9 @@ impl Old<'_> {
             level: page.level,
             index: page.index,
         };
-        control::page(self.rows, name).expect("reads").expect("is there")
+        control::page(self.rows, name)
+            .expect("reads")
+            .expect("the page exists")
     }
 
     pub fn children(&self, page: PageId) -> ChildKeys {
@@ -28,7 +30,7 @@ impl Old<'_> {
 
     /// The key of a page that is not a top page.
     pub fn key(&self, page: PageId) -> SecretKey {
-        let (above, slot) = page.parent().expect("is below another");
+        let (above, slot) = page.parent().expect("the page has a parent");
         self.children(above).key(slot).duplicate()
     }
 }
@@ -64,16 +66,16 @@ impl Staged {
         }
     }
 
-    /// Puts other keys into an interior page.
+    /// Replaces the child keys in an interior page.
     pub fn put(&mut self, page: PageId, children: &ChildKeys) {
         let keys = self.keys(page);
         let sealed = keys.seal_page(REALM, page, self.attempt, children, &mut Seeded(5));
         *self.staged_page(page) = sealed.expect("seals");
     }
 
-    /// Gives a page the key that it had before.
+    /// Restores the key that a page had before the re-key.
     pub fn keep_key(&mut self, old: &Old<'_>, page: PageId) {
-        let (above, slot) = page.parent().expect("is below another");
+        let (above, slot) = page.parent().expect("the page has a parent");
         let mut children = self.children(above);
         children.replace(slot, &old.key(page));
         self.put(above, &children);

@@ -1,4 +1,5 @@
-//! Cloudflare's crates `signed_note` and `tlog_tiles`, which serve and read public logs.
+//! Interoperability with Cloudflare's crates `signed_note` and `tlog_tiles`, which serve and read public
+//! logs.
 
 use eunoe_evidence::merkle::{Hash as OurHash, inclusion_proof};
 use eunoe_evidence::{KeyName, SignatureType, TileId, TileKind, TileSource as _, VerifierKey, tiles_between};
@@ -26,7 +27,7 @@ fn they_verify_our_notes() {
     let verifier = StandardVerifier::new(&log_key().verifier().to_string()).unwrap();
     let known = VerifierList::new(vec![Box::new(verifier)]);
     let (verified, unknown) = note.verify(&known).unwrap();
-    // The cosigners' type is not theirs.
+    // Their crate does not support the cosignature type.
     assert_eq!((verified.len(), unknown.len()), (1, 3));
     let read = Checkpoint::from_bytes(note.text()).unwrap();
     let ours = checkpoint(SIZE);
@@ -43,7 +44,7 @@ fn they_verify_our_cosignatures() {
     let line = node.cosign(&checkpoint(SIZE), TIME_S).unwrap();
     let (time, signature) = line.signature().split_first_chunk::<8>().unwrap();
     assert_eq!(u64::from_be_bytes(*time), TIME_S);
-    // Their verifier of plain Ed25519, over the message as the spec writes it.
+    // Their plain Ed25519 verifier, over the message that the spec defines.
     let name = KeyName::new("n1.eunoe.example").unwrap();
     let plain = VerifierKey::new(name, SignatureType::Ed25519, node.verifier().public_key()).unwrap();
     let verifier = StandardVerifier::new(&plain.to_string()).unwrap();
@@ -67,8 +68,8 @@ fn they_verify_our_proofs() {
     assert!(check_tree(&proof, SIZE, Hash(*new.root()), OLD_SIZE - 1, Hash(*old.root())).is_err());
 }
 
-/// All that they are given is the receipt's text and the log's key: each entry and proof is taken from it as an auditor would
-/// take it with a JSON reader.
+/// Their crates get only the receipt's text and the log key. Each entry and proof is extracted as an auditor
+/// would with a JSON parser.
 #[test]
 fn p1_they_verify_each_entry_of_a_receipt() {
     let receipt = Story::at_threshold().receipt("threshold");
@@ -97,7 +98,7 @@ fn p1_they_verify_each_entry_of_a_receipt() {
     assert_eq!(verified, 14);
 }
 
-/// Our files for their reader, which checks each tile against the root.
+/// Adapts our files to their reader, which verifies each tile against the root hash.
 struct OurTiles(Files);
 
 impl TileReader for OurTiles {
@@ -142,7 +143,7 @@ fn they_publish_the_same_tiles() {
     ] {
         let hashes = tiles_between(old, new).filter(|tile| tile.kind() != TileKind::Entries);
         let mut ours: Vec<String> = hashes.map(|tile| tile.to_string()).collect();
-        // Theirs have the height in the path.
+        // Their paths include the height.
         let theirs = Tile::new_tiles(8, old, new);
         let mut theirs: Vec<String> = theirs
             .iter()

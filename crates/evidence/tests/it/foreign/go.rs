@@ -1,4 +1,5 @@
-//! Go's golang.org/x/mod/sumdb, whose `note` and `tlog` are where these formats come from (`tests/go/main.go`).
+//! Interoperability with Go's golang.org/x/mod/sumdb, whose `note` and `tlog` packages originated these
+//! formats (`tests/go/main.go`).
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -14,10 +15,10 @@ use crate::world::{
     signed,
 };
 
-/// Debian's home of libraries in Go (golang-golang-x-mod-dev).
+/// Debian's directory for Go libraries (golang-golang-x-mod-dev).
 const GOPATH: &str = "/usr/share/gocode";
 
-/// The program, built. None without Go.
+/// Builds the program. Returns `None` if Go is not installed.
 fn program(folder: &Path) -> Option<PathBuf> {
     let binary = folder.join("verify");
     let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/go/main.go");
@@ -80,7 +81,7 @@ fn folder(name: &str) -> PathBuf {
 fn p1_go_verifies_each_entry_of_a_receipt() {
     let folder = folder("evidence-go-receipt");
     let Some(program) = program(&folder) else {
-        println!("skipped: there is no `go` here (Debian: golang-go, golang-golang-x-mod-dev)");
+        println!("skipped: `go` is not installed (Debian: golang-go, golang-golang-x-mod-dev)");
         return;
     };
     let vkeys = COSIGNERS.map(|short| cosigner(short).verifier().to_string());
@@ -102,7 +103,7 @@ fn p1_go_verifies_each_entry_of_a_receipt() {
         let text = String::from_utf8_lossy(&said.stdout);
         assert!(text.ends_with(" is in the tree\nok\n"), "{text}");
     }
-    // A control: the leaf of another.
+    // Negative control: the leaf of a different entry.
     write("leaf", &entries[0].0);
     assert!(!said().status.success());
 }
@@ -111,7 +112,7 @@ fn p1_go_verifies_each_entry_of_a_receipt() {
 fn go_and_we_verify_what_the_other_wrote() {
     let folder = folder("evidence-go");
     let Some(program) = program(&folder) else {
-        println!("skipped: there is no `go` here (Debian: golang-go, golang-golang-x-mod-dev)");
+        println!("skipped: `go` is not installed (Debian: golang-go, golang-golang-x-mod-dev)");
         return;
     };
     write_all(&folder);
@@ -128,7 +129,7 @@ fn go_and_we_verify_what_the_other_wrote() {
          the tree of 259 leaves is its beginning\ntiles prove 300 leaves\nok\n"
     );
     we_verify_what_go_wrote(&folder);
-    // A control: the program can say no, to each file.
+    // Negative control: the program rejects a change to each file.
     for name in [
         "log.vkey",
         "checkpoint",

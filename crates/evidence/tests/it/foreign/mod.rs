@@ -1,4 +1,4 @@
-//! Implementations that are not ours, given the same bytes.
+//! Interoperability tests: third-party implementations process the same bytes.
 
 mod cloudflare;
 mod go;

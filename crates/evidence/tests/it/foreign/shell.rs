@@ -1,4 +1,4 @@
-//! The auditor's guide: its commands, as they are printed, on the test vectors.
+//! Runs the commands in the auditor's guide, exactly as printed, on the test vectors.
 
 use std::fs;
 use std::path::Path;
@@ -11,7 +11,7 @@ use crate::log_fixture::{
 };
 use crate::receipts::destruction::forgeries;
 
-/// Begins to run `scripts/by-hand.sh`.
+/// Spawns `scripts/by-hand.sh`.
 fn by_hand(name: &str, receipt: &str) -> Child {
     let desk = Path::new(env!("CARGO_TARGET_TMPDIR")).join(name);
     fs::create_dir_all(&desk).unwrap();
@@ -30,14 +30,15 @@ fn by_hand(name: &str, receipt: &str) -> Child {
     command.spawn().unwrap()
 }
 
-/// Whether all held, and what was said.
+/// Waits for the script and returns whether it succeeded, its standard output and its standard error.
 fn end(checked: Child) -> (bool, String, String) {
     let output = checked.wait_with_output().unwrap();
     let text = |bytes| String::from_utf8(bytes).unwrap();
     (output.status.success(), text(output.stdout), text(output.stderr))
 }
 
-/// A receipt's text may be what a shell takes for a command where it wants a number, or `sed` for one of its own.
+/// A receipt may contain text that a shell would execute where it expects a number, or that `sed` would treat
+/// as a command.
 #[test]
 fn p3_by_hand_nothing_that_a_receipt_says_is_run() {
     if !has_jq() {
@@ -90,7 +91,7 @@ fn p1_a_receipt_is_checked_by_hand() {
     }
 }
 
-/// A receipt with the word of node 2 replaced, of which nothing shows that node 2 said it.
+/// Returns a receipt in which node 2's attestation is replaced by one that node 2 did not sign.
 fn with_word(word: String) -> String {
     Story::at_threshold().put("attest2", word).receipt("threshold")
 }
@@ -104,7 +105,7 @@ fn p3_by_hand_a_forged_receipt_is_refused_at_the_clause_that_it_fails() {
     let mut forged: Vec<(Clause, String)> = forged
         .map(|(clause, story)| (clause, story.receipt("threshold")))
         .collect();
-    // Nobody signed it; or node 1 did, and the entry says that, too.
+    // One attestation is unsigned. The other is signed by node 1 and names node 1 as its signer.
     let word = attested(2, 1);
     let signature = word.find(r#""sig""#).unwrap()..word.find(r#""t""#).unwrap();
     let unsigned = [&word[..signature.start], &word[signature.end..]].concat();
@@ -112,7 +113,7 @@ fn p3_by_hand_a_forged_receipt_is_refused_at_the_clause_that_it_fails() {
     let tail = r#""t":"eunoe/holder-attest@v1","vault":"file"}"#;
     let by_another = signed(&attest_key(1), "holder-attest", &head, tail);
     forged.extend([unsigned, by_another].map(|word| (Clause::V5, with_word(word))));
-    // Not all of them spoke.
+    // Not all nodes attested.
     forged.push((Clause::V4, Story::at_threshold().receipt("full")));
 
     let begun = forged.iter().enumerate().map(|(number, (clause, receipt))| {

@@ -1,4 +1,4 @@
-//! A receipt has one spelling, and every bit of it counts.
+//! A receipt has exactly one encoding, and every bit of it is verified.
 
 use eunoe_evidence::{AssembleError, Failed, Policy, Receipt, ReceiptError, Ticket, Verdict, verify};
 use proptest::prelude::*;
@@ -6,17 +6,17 @@ use proptest::prelude::*;
 use super::with;
 use crate::log_fixture::{ORIGIN, REQUEST, Story, base64, commit, policy, policy_text, receipt, ticket_text};
 
-/// What an auditor does with three files.
+/// Verifies the three files as an auditor would.
 fn check(receipt: &[u8], policy: &[u8], ticket: &[u8]) -> Option<Result<Verdict, Failed>> {
     let receipt = Receipt::parse(receipt).ok()?;
     let (policy, ticket) = (Policy::parse(policy).ok()?, Ticket::parse(ticket).ok()?);
     Some(verify(&receipt, &policy, with(&ticket)))
 }
 
-/// Flips every bit that `is_tried` in each of the three files.
+/// In each of the three files, flips every bit that `is_selected` accepts.
 fn flip(is_tried: impl Fn(usize) -> bool) {
     let story = Story::at_threshold();
-    // One cosigner more than the policy asks for.
+    // One more cosigner than the policy requires.
     let entries = story.entries(&story.signed(&["n1", "n2", "n3", "w"]));
     let files = [receipt("threshold", &entries), policy_text(), ticket_text()];
     let files = files.map(String::into_bytes);
@@ -33,12 +33,12 @@ fn flip(is_tried: impl Fn(usize) -> bool) {
 
 #[test]
 fn p2_sampled_bits_count() {
-    // Prime, so that all bits of bytes are among them.
+    // The step is prime, so every bit position within a byte is covered.
     flip(|bit| bit % 97 == 0);
 }
 
 #[test]
-#[ignore = "takes a quarter of a minute"]
+#[ignore = "slow: takes about 15 seconds"]
 fn p2_every_bit_counts() {
     flip(|_| true);
 }
@@ -76,7 +76,7 @@ fn p2_another_form_is_refused() {
         ("\"epoch\":0", "\"epoch\":00"),
         ("\"strength\":\"file\"", "\"strength\":\"file\",\"zeal\":1"),
         ("\"status\":\"DESTROYED\",", ""),
-        // The last character of a commitment has two bits that count for nothing.
+        // The last base64 character of a commitment has two unused bits.
         (&base64(&commit())[..], &base64(&commit()).replace("=", "")[..]),
         (&base64(&REQUEST)[..], "CQkJCQkJCQkJCQkJCQkJCR=="),
         ("\"role\":\"genesis\"", "\"role\":\"genesis\",\"wit\":1"),
@@ -111,7 +111,7 @@ fn p2_each_entry_is_there_once_in_order() {
     ));
     assert_eq!(form(&receipt("threshold", &[])), ReceiptError::Count);
     let assemble = |entries| Receipt::assemble(ORIGIN, *policy().sha256(), REQUEST, entries);
-    // Whoever makes one need not know the order.
+    // The issuer does not need to sort the entries.
     assert!(assemble(swapped).is_ok());
     assert!(matches!(
         assemble(doubled),

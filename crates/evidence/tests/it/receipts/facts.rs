@@ -1,4 +1,4 @@
-//! What a receipt that holds says: no more than its entries do.
+//! A valid receipt states no more than its entries support.
 
 use eunoe_evidence::{
     ASSUMPTIONS, Failed, Grade, Kept, Kind, Object, Receipt, VaultClass, attested_message, verify,
@@ -36,13 +36,13 @@ fn full_is_the_word_of_all() {
         assembled(&Story::in_full()).unwrap().to_string(),
         Story::in_full().receipt("full")
     );
-    // A lease, evidence, or a summary that says less is not that.
+    // Lease expiry, evidence or a weaker summary does not give the full grade.
     let retired = attested_by(&attest_key(3), 3, None, "hsm");
     let by_word = Story::in_full().put("attest3", retired);
     assert_eq!(assembled(&by_word).unwrap().facts().grade, Grade::Full);
     for less in [
         Story::in_full().put("attest4", expired(4, 1)),
-        // Others are enough; that node 3 had the root in memory ended with its lease.
+        // The other holders suffice, and lease expiry covers the root key in node 3's memory.
         Story::in_full()
             .put("attest3", decommissioned(3))
             .before("summary", expired(3, 1)),
@@ -67,7 +67,7 @@ fn the_weakest_vault_counts() {
     }
 }
 
-/// A day of a tenant's messages has no name and no fence; a conversation and a tenant have both.
+/// A day of a tenant's messages has no name and no fence, whereas a conversation and a tenant have both.
 #[test]
 fn every_kind_of_key_has_receipts() {
     for (tag, kind) in (1..).zip([Kind::Subject, Kind::Conv, Kind::Bucket, Kind::Tenant]) {

@@ -1,4 +1,4 @@
-//! Receipts of data that was restored: what was said before that counts for less.
+//! Receipts for restored data: attestations from before the restore have limited effect.
 
 use eunoe_evidence::{
     AssembleError, AttestationError, Checkpoint, Clause, Failed, Grade, Kept, LogKey, Policy, Proof, Receipt,
@@ -10,7 +10,7 @@ use crate::log_fixture::{
 };
 use crate::world::{TIME_S, cosigner, name};
 
-/// The log goes on under another name.
+/// The origin under which the log continues.
 fn next_origin() -> String {
     format!("{ORIGIN}/2")
 }
@@ -25,7 +25,7 @@ fn next_policy() -> Policy {
     Policy::parse(text.as_bytes()).unwrap()
 }
 
-/// What a receipt has of the log of the second life.
+/// Returns a receipt's entries from the log of the second incarnation.
 fn entries(story: &Story) -> Vec<(Vec<u8>, Proof)> {
     let tree = story.checkpoint();
     let checkpoint = Checkpoint::new(&next_origin(), tree.size(), *tree.root(), Vec::new()).unwrap();
@@ -44,26 +44,27 @@ fn assembled(entries: Vec<(Vec<u8>, Proof)>) -> Result<Receipt, AssembleError> {
     Ok(receipt)
 }
 
-/// It was purged in the former life, and the restore may have brought it back.
+/// The ciphertext was purged in the previous incarnation, and the restore may have brought it back.
 #[test]
 fn p3_what_nodes_said_of_their_files_before_a_restore_is_not_said_of_those_of_now() {
     let story = Story::until_purged().and(restored(2));
     let receipt = assembled(entries(&story)).unwrap();
     assert!(!receipt.facts().is_purged);
     assert_eq!(receipt.facts().grade, Grade::Full);
-    // Whoever leaves the restore out has no receipt at all: the log's name tells.
+    // A receipt that omits the restore is invalid, because the origin reveals it.
     let mut hidden = entries(&story);
     hidden.retain(|(leaf, _)| *leaf != restored(2).into_bytes());
     let failed = Failed::Lives(2);
     assert_eq!(failed.clause(), Clause::V2);
     assert_eq!(assembled(hidden), Err(AssembleError::Failed(failed)));
-    // The node of now says it of its own files.
+    // A node of the new incarnation attests that its own files are purged.
     let again = story.and(node_keys(5, &attest_key(5))).and(clean(5, 1));
     let again = again.and(purged(1, "[5]"));
     assert!(assembled(entries(&again)).unwrap().facts().is_purged);
 }
 
-/// The epoch without the key began after the restore, and has the number of one that was lost: nodes had spoken of that one.
+/// The epoch without the key started after the restore. It reuses the number of a lost epoch, for which nodes
+/// had attested.
 #[test]
 fn p3_words_about_an_epoch_are_not_taken_from_one_life_to_the_next() {
     let story = Story::in_full().before("erased", restored(2));
@@ -79,7 +80,7 @@ fn p3_words_about_an_epoch_are_not_taken_from_one_life_to_the_next() {
         ),
         "{refused:?}"
     );
-    // Who holds nothing for good holds nothing of any life.
+    // A permanent retirement applies to every incarnation.
     let for_good = |story: Story, node| {
         let word = attested_by(&attest_key(node), node, None, "file");
         story.put(&format!("attest{node}"), word)

@@ -1,4 +1,4 @@
-//! A receipt proves one erasure, to one policy, and nothing if any of it is changed or too little is said in it.
+//! A receipt proves one erasure under one policy, and is invalid if it is modified or incomplete.
 
 pub(crate) mod destruction;
 mod encoding;
@@ -31,7 +31,8 @@ fn assembled(story: &Story) -> Result<Receipt, AssembleError> {
     Receipt::assemble(ORIGIN, *policy().sha256(), REQUEST, entries)
 }
 
-/// The clause that stops the story, whoever asks: an auditor who was given a receipt, and a server that would make one.
+/// Returns the clause that the fixture fails. It must be the same for an auditor verifying the receipt and a
+/// server assembling it.
 fn refused(story: &Story) -> Clause {
     let failed = verdict(story, "threshold").unwrap_err();
     assert_eq!(assembled(story), Err(AssembleError::Failed(failed.clone())));

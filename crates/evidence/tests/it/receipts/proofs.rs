@@ -1,4 +1,4 @@
-//! A receipt is of one checkpoint, which the policy trusts.
+//! A receipt refers to one checkpoint, which the policy must trust.
 
 use eunoe_evidence::{Clause, Kept, Policy, Receipt, verify};
 
@@ -14,11 +14,11 @@ fn p2_a_proof_is_of_its_leaf_and_of_one_checkpoint() {
         let receipt = Receipt::parse(receipt("threshold", entries).as_bytes()).unwrap();
         verify(&receipt, &policy(), Kept::default()).unwrap_err().clause()
     };
-    // The leaf of another.
+    // The leaf of a different entry.
     let mut other_leaf = entries.clone();
     other_leaf[2].0 = entries[3].0.clone();
     assert_eq!(clause(&other_leaf), Clause::V2);
-    // The same tree, cosigned by others; and a longer tree.
+    // The same tree with different cosigners, and a longer tree.
     let others = story.entries(&story.signed(&["n1", "n2", "w"]));
     let longer = Story::at_threshold().and(expired(3, 1));
     let longer = longer.entries(&longer.signed(&["n1", "n3", "w"]));
@@ -37,7 +37,7 @@ fn p2_the_policy_decides() {
         let receipt = Receipt::parse(receipt("threshold", &entries).as_bytes()).unwrap();
         verify(&receipt, &policy(), Kept::default()).unwrap_err().clause()
     };
-    // Without the witness, with one node too few.
+    // Without the witness, and with one node too few.
     assert_eq!(clause_of(story.signed(&["n1", "n2", "n3"])), Clause::P4);
     assert_eq!(clause_of(story.signed(&["n1", "w"])), Clause::P4);
     // A node that signs twice does not count twice.
@@ -48,7 +48,7 @@ fn p2_the_policy_decides() {
     lines.push(cosigner("w").cosign(&checkpoint, TIME_S).unwrap());
     let doubled = eunoe_evidence::SignedCheckpoint::new(checkpoint, lines).unwrap();
     assert_eq!(clause_of(doubled), Clause::P4);
-    // Another policy than the receipt's, even one that trusts more.
+    // A policy other than the receipt's is rejected, even a more permissive one.
     let trusting = policy_text().replace("quorum both", "quorum none");
     let receipt = Receipt::parse(story.receipt("threshold").as_bytes()).unwrap();
     let trusting = Policy::parse(trusting.as_bytes()).unwrap();

@@ -1,4 +1,4 @@
-//! What a receipt says about files: only what every node said of its own.
+//! A receipt states a purge only if every node attested it for its own files.
 
 use eunoe_evidence::{Clause, Failed, Kept, Receipt, verify};
 
@@ -23,12 +23,13 @@ fn purged_is_the_word_of_all_nodes() {
     let verdict = verify(&receipt, &policy(), Kept::default()).unwrap();
     assert_eq!(verdict.purged, [1, 2, 3, 4].into());
     assert!(is_purged(&story()));
-    // More keys died since, and all files are free of those too.
+    // More keys were erased since, and all files are purged of those too.
     let later = story()
         .put("clean1", clean(1, 7))
         .put("purged", purged(7, "[1,2,3,4]"));
     assert!(is_purged(&later));
-    // One says nothing, says it of fewer keys, or says it after the summary; no summary; one of fewer keys.
+    // One node does not attest, attests fewer keys, or attests after the summary; the summary is missing or
+    // covers fewer keys.
     for less in [
         story().without("clean2"),
         story().put("clean2", clean(2, 0)),

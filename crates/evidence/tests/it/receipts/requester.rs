@@ -1,4 +1,4 @@
-//! What a requester kept: a ticket that says whom an erasure was about, a nonce that says who asked.
+//! The requester's proof: a ticket identifies whose data was erased, and a nonce identifies the requester.
 
 use eunoe_evidence::{Clause, Failed, Kept, Receipt, Ticket, TicketError, verify};
 

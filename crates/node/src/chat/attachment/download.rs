@@ -1,4 +1,4 @@
-//! Downloads of attachments: chunk by chunk, each opened when the caller takes it.
+//! Attachment downloads. Each chunk is decrypted when the caller polls for it.
 
 use eunoe_types::{AttachmentId, ConversationId, TenantId};
 use futures::stream::{self, BoxStream};
@@ -10,9 +10,9 @@ use crate::chat::{ConversationName, Edge, Reader};
 
 /// A piece of an attachment.
 pub struct Piece {
-    /// Bytes of the whole attachment.
+    /// Size of the whole attachment in bytes.
     pub size: u64,
-    /// Where the piece begins.
+    /// Offset of the piece in the attachment.
     pub offset: u64,
     /// The content.
     pub bytes: bytes::Bytes,
@@ -29,7 +29,7 @@ struct Download {
 }
 
 impl Edge {
-    /// Reads an attachment that a message has, from `offset` on.
+    /// Streams an attachment that belongs to a message, starting at `offset`.
     pub async fn download(
         &self,
         tenant: &TenantId,
@@ -42,7 +42,7 @@ impl Edge {
         let place = self.inner.transfers.take(tenant, reader)?;
         let known = self.readable(tenant, reader, name, purpose).await?;
         let conversation = known.id;
-        // Before anything is opened.
+        // Create the guard before decrypting anything.
         let guard = ErasureGuard::new(self.clone(), known)?;
         let group = self.inner.groups.of(&conversation);
         let stored = group.with_view(|view| stored(view, &conversation, &id))??;
@@ -50,7 +50,7 @@ impl Edge {
         let stored = stored.ok_or_else(|| {
             ApiError::not_found(
                 "attachment_id",
-                "no message of this conversation has such an attachment",
+                "no message in this conversation has this attachment",
             )
         })?;
         let size = self.size(&conversation, &id, &stored)?;
@@ -78,7 +78,7 @@ impl Edge {
 }
 
 impl Download {
-    /// The next piece; at least one, so that the size is told.
+    /// Returns the next piece. There is always at least one, so that the caller learns the size.
     async fn next(&mut self) -> ApiResult<Option<Piece>> {
         if self.begun && self.at >= self.size {
             return Ok(None);
@@ -87,7 +87,7 @@ impl Download {
         let offset = self.at;
         let mut bytes = bytes::Bytes::new();
         if offset < self.size {
-            // Rules that are in effect now count for what is opened now.
+            // Pass the barrier so that all current fences apply to this chunk.
             self.edge.inner.keys.barrier().await?;
             let number = u32::try_from(offset / CHUNK_BYTES).map_err(|_| gone())?;
             let content = self

@@ -1,4 +1,4 @@
-//! Attachments as they are stored: which chunks one has, under whose keys, and which message takes it.
+//! Stored attachments: their chunks, the keys that encrypt them, and the message that claims them.
 
 use eunoe_core::StateView;
 use eunoe_core::data::{self, AttachmentRow, Taken};
@@ -12,26 +12,26 @@ use crate::chat::cache::Known;
 use crate::chat::content::{PartContent, PartInput};
 use crate::chat::decrypt::unopened;
 
-/// Bytes of every chunk but the last one.
+/// Size in bytes of every chunk except the last.
 pub(super) const CHUNK_BYTES: u64 = limits::CHUNK_BYTES_MAX as u64;
 
-/// The keys that all chunks of an attachment are sealed under, by name.
+/// References to the keys that encrypt all chunks of an attachment.
 pub(crate) struct ChunkKeys {
     pub(crate) refs: KeyRefs,
-    /// The day of their retention bucket.
+    /// The day of the retention bucket.
     pub(crate) day: Day,
-    /// Number of the set in the conversation, once it has one.
+    /// The key set's number in the conversation, once one is assigned.
     pub(crate) number: Option<u32>,
 }
 
-/// An attachment as this node knows it.
+/// An attachment as stored on this node.
 pub(crate) struct Found {
     pub(crate) row: AttachmentRow,
     pub(crate) keys: ChunkKeys,
 }
 
 impl ChunkKeys {
-    /// Those whose erasure takes the attachment with it, in order.
+    /// Returns the subjects whose erasure also erases the attachment, sorted.
     pub(crate) fn owners(&self) -> Vec<Kid> {
         let subjects = self
             .refs
@@ -44,7 +44,7 @@ impl ChunkKeys {
     }
 }
 
-/// An attachment, whole or not.
+/// Loads an attachment, complete or not.
 pub(super) fn stored(
     view: &dyn StateView,
     conversation: &ConversationId,
@@ -64,8 +64,9 @@ pub(super) fn stored(
 }
 
 impl Edge {
-    /// The attachments that parts name, each once. Their sizes are put into the parts. Whether the message may have them
-    /// is for the group to say. An edited message, which is named with its bucket, gets none that would outlive it.
+    /// Returns the attachments that `parts` refer to, without duplicates, and fills in their sizes in the
+    /// parts. The data group decides whether the message may claim them. For an edit, `edited` holds the
+    /// message and its retention bucket, and attachments that would outlive the message are rejected.
     pub(crate) async fn taken(
         &self,
         tenant: &Tenant,
@@ -80,14 +81,15 @@ impl Edge {
                 continue;
             };
             let Some(stored) = self.whole(&known.id, id).await? else {
-                // A repeated request may name what is gone since: it is answered as the first time.
+                // A retry may refer to an attachment that has since been removed. It gets the original
+                // result.
                 all.push(Taken { id: *id, chunks: 0 });
                 continue;
             };
-            // First: of what is erased, nobody can say whose it was.
+            // Decrypt first: the owners of an erased attachment cannot be determined.
             *size = self.size(&known.id, id, &stored)?;
             if stored.keys.owners() != self.owners(tenant, owner, &part.about).await? {
-                let rule = "must be as it was when the attachment was uploaded, and so must the author be";
+                let rule = "must be the same as when the attachment was uploaded, and so must the author";
                 return Err(ApiError::invalid(format!("parts[{at}].about"), rule));
             }
             if let Some((seq, bucket)) = edited
@@ -106,7 +108,8 @@ impl Edge {
         Ok(all)
     }
 
-    /// An attachment with all its chunks; it may have been uploaded through another node a moment ago.
+    /// Returns an attachment if all its chunks are stored. It may have just been uploaded through another
+    /// node.
     async fn whole(&self, conversation: &ConversationId, id: &AttachmentId) -> ApiResult<Option<Found>> {
         let group = self.inner.groups.of(conversation);
         let look = || group.with_view(|view| stored(view, conversation, id));
@@ -118,7 +121,7 @@ impl Edge {
         Ok(found)
     }
 
-    /// Bytes of an attachment: all chunks but the last one are full.
+    /// Returns an attachment's size in bytes. All chunks except the last are full.
     pub(crate) fn size(
         &self,
         conversation: &ConversationId,
@@ -130,7 +133,7 @@ impl Edge {
         Ok(u64::from(last) * CHUNK_BYTES + content.len() as u64)
     }
 
-    /// The content of a chunk.
+    /// Decrypts a chunk.
     pub(crate) fn open_chunk(
         &self,
         conversation: &ConversationId,
@@ -142,7 +145,8 @@ impl Edge {
         let chunk = group.with_view(|view| data::chunk(view, conversation, id, number))??;
         let chunk = chunk.ok_or_else(gone)?;
         if chunk.envelope.is_empty() {
-            // A key of it is dead and it was removed, which this node may learn before it learns of the key.
+            // The chunk was purged because one of its keys is erased. This node may apply the purge before
+            // the erasure.
             return Err(ApiError::erased());
         }
         let key = self
@@ -162,7 +166,7 @@ impl Edge {
     }
 }
 
-/// The message lost it while it was read.
+/// The error for an attachment that was removed from its message during a read.
 pub(super) fn gone() -> ApiError {
     ApiError::precondition(
         "ATTACHMENT_GONE",

@@ -1,4 +1,5 @@
-//! Uploads of attachments: the content is sealed and stored chunk by chunk, and a node holds one chunk of it at a time.
+//! Attachment uploads. Content is encrypted and stored chunk by chunk, and a node holds one chunk at a time
+//! in memory.
 
 use eunoe_core::data::{self, KeySetRef, Operation, Profile, Reply, Section, StoreChunk};
 use eunoe_crypto::{ChunkAad, seal};
@@ -20,43 +21,43 @@ use crate::chat::{Edge, MessageRef, Person, ROOM_TIMEOUT, Reader, with_nonces};
 use crate::env;
 use crate::groups::SubmitError;
 
-/// What an upload says before its content, checked against the limits.
+/// The header of an upload, already validated against the limits.
 pub struct UploadInput {
     /// The conversation.
     pub conversation: ConversationId,
-    /// Chosen by the caller; none means that the caller cannot begin again.
+    /// Chosen by the caller. Without one, the caller cannot resume the upload.
     pub request_id: Option<String>,
-    /// Who will write the message.
+    /// The author of the message that will carry the attachment.
     pub author: Person,
-    /// Further subjects that it is about.
+    /// Additional subjects that it is about.
     pub about: Vec<String>,
-    /// What for.
+    /// The purpose for which it is stored.
     pub purpose: String,
-    /// Bytes that will come.
+    /// The size in bytes.
     pub size: u64,
-    /// The message that an edit is to give it to; none for a new message.
+    /// The message that an edit will add it to. `None` for a new message.
     pub edited: Option<MessageId>,
 }
 
-/// An upload under way. Like every call that may take long, it holds names of keys and no key.
+/// An upload in progress. Like every long-running call, it holds key references and no keys.
 pub struct Upload {
     edge: Edge,
     tenant: TenantId,
     conversation: ConversationId,
     id: AttachmentId,
     keys: ChunkKeys,
-    /// Chunks that were there when this began.
+    /// Number of chunks already stored when this upload started.
     there: u32,
     size: u64,
     received: u64,
-    /// The chunk that is being filled.
+    /// Number of the chunk being filled.
     number: u32,
     chunk: Zeroizing<Vec<u8>>,
     _place: Place,
 }
 
 impl Edge {
-    /// Begins an upload, or goes on with one whose request is repeated.
+    /// Starts an upload, or resumes it if the request is a retry.
     pub async fn upload(&self, tenant: &TenantId, input: UploadInput) -> ApiResult<Upload> {
         let place = self.inner.transfers.take(tenant, &Reader::Tenant)?;
         let name = tenant;
@@ -65,7 +66,7 @@ impl Edge {
             .conversation(&tenant, &input.conversation, "conversation_id")
             .await?;
         known.purpose(&input.purpose)?;
-        // What another node stored of it is known here then.
+        // After the barriers, chunks stored through another node are visible here.
         self.barriers(&known.id).await?;
         let conversation = self.keys_of_conversation(&known.id).await?;
         let id = AttachmentId(request_id(&conversation, input.request_id.as_deref())?.0);
@@ -116,13 +117,14 @@ impl Edge {
             size: input.size,
             received: 0,
             number: 0,
-            // At once as large as it gets: one that grows leaves its bytes behind.
+            // Preallocate: a buffer that grows leaves plaintext in freed memory.
             chunk: Zeroizing::new(Vec::with_capacity(limits::CHUNK_BYTES_MAX)),
             _place: place,
         })
     }
 
-    /// The day and the bucket of a message that is to be edited: what an edit adds ends with them.
+    /// Returns the day and retention bucket of a message to be edited. Content added by an edit expires with
+    /// them.
     fn bucket_of_edited(&self, conversation: &ConversationId, message: MessageId) -> ApiResult<(Day, Kid)> {
         let former = self.former(conversation, &MessageRef::Id(message));
         let former = former.map_err(|error| ApiError {
@@ -132,7 +134,8 @@ impl Edge {
         former.bucket().ok_or_else(|| former.without_bucket())
     }
 
-    /// Whose keys what somebody writes needs in any case. Once a principal is erased, nothing more is taken (erasure.md R6).
+    /// Returns the subject whose key all of the author's content needs. Once a principal is erased, no more
+    /// content is accepted (docs/design/erasure.md, rule R6).
     async fn owner(&self, tenant: &Tenant, known: &Known, author: &Person) -> ApiResult<Kid> {
         match known.profile {
             Profile::Support => Ok(self.newest_of_principal(known.principal).await?.kid),
@@ -142,13 +145,10 @@ impl Edge {
 }
 
 impl Upload {
-    /// Takes the next bytes. Waits until each chunk that they fill is durable.
+    /// Accepts the next bytes. Waits until each chunk that they fill is durable.
     pub async fn write(&mut self, mut bytes: &[u8]) -> ApiResult<()> {
         if bytes.len() as u64 > self.size - self.received {
-            return Err(ApiError::invalid(
-                "chunk",
-                "must not go beyond the size that was given",
-            ));
+            return Err(ApiError::invalid("chunk", "must not exceed the declared size"));
         }
         while !bytes.is_empty() {
             let room = limits::CHUNK_BYTES_MAX - self.chunk.len();
@@ -163,10 +163,10 @@ impl Upload {
         Ok(())
     }
 
-    /// Ends the upload; gives the attachment's id.
+    /// Completes the upload and returns the attachment's id.
     pub async fn finish(mut self) -> ApiResult<AttachmentId> {
         if self.received != self.size {
-            return Err(ApiError::invalid("size", "must be the number of bytes that come"));
+            return Err(ApiError::invalid("size", "must equal the number of bytes sent"));
         }
         if self.size == 0 || !self.chunk.is_empty() {
             self.store().await?;
@@ -174,7 +174,7 @@ impl Upload {
         Ok(self.id)
     }
 
-    /// Stores the chunk that is filled, unless it is there from an earlier attempt.
+    /// Stores the current chunk, unless an earlier attempt stored it.
     async fn store(&mut self) -> ApiResult<()> {
         if self.number < self.there || self.propose().await? {
             self.compare()?;
@@ -184,12 +184,12 @@ impl Upload {
         Ok(())
     }
 
-    /// Whether the chunk that is filled is the last one.
+    /// Returns whether the current chunk is the last.
     fn is_last(&self) -> bool {
         self.received == self.size
     }
 
-    /// Refuses another content than the one that is there.
+    /// Fails if the current chunk differs from the stored one.
     fn compare(&self) -> ApiResult<()> {
         let (conversation, id) = (&self.conversation, &self.id);
         let group = self.edge.inner.groups.of(conversation);
@@ -204,7 +204,8 @@ impl Upload {
         }
     }
 
-    /// Has the chunk stored; says whether another call of the request had it stored before, which is known here then.
+    /// Proposes the chunk. Returns whether another call with the same request id had already stored it, in
+    /// which case it is now visible on this node.
     async fn propose(&mut self) -> ApiResult<bool> {
         let deadline = Instant::now() + ROOM_TIMEOUT;
         self.edge.inner.quota.wait(&self.tenant, deadline).await?;
@@ -215,7 +216,7 @@ impl Upload {
             .await?;
         let reply = submitted.await.unwrap_or(Err(SubmitError::Unknown))?;
         if reply == Reply::Rejected(data::Rejection::OutOfOrder) {
-            // It waited for so long that it was forgotten.
+            // The upload was idle for so long that its earlier chunks were discarded.
             return Err(begin_again());
         }
         let Reply::Stored(stored) = reply else {
@@ -241,7 +242,7 @@ impl Upload {
             day: self.keys.day,
         };
         let envelope = with_nonces(|nonces| seal(&key, &place, &self.chunk, nonces));
-        let envelope = envelope.map_err(|_| ApiError::internal("the content was not sealed"))?;
+        let envelope = envelope.map_err(|_| ApiError::internal("failed to encrypt the content"))?;
         Ok(data::encode_operation(&Operation::StoreChunk(StoreChunk {
             conversation: self.conversation,
             attachment: self.id,
@@ -262,14 +263,14 @@ impl Upload {
     }
 }
 
-/// What was stored before is not there any more.
+/// The error for an upload whose earlier chunks were discarded.
 fn begin_again() -> ApiError {
     ApiError {
         retry: Retry::SameRequestId,
         ..ApiError::new(
             ErrorCode::Aborted,
             "UPLOAD_GONE",
-            "what was uploaded before is gone; upload it from its beginning",
+            "the chunks uploaded earlier were discarded; restart the upload from the first byte",
         )
     }
 }

@@ -1,6 +1,6 @@
-//! Ends a stream that carries something of a conversation as soon as a key is fenced here that something of the
-//! conversation was sealed under, with everything that was opened for it and not handed on yet (erasure.md R5). The
-//! caller resumes behind the fence.
+//! Ends a stream of a conversation's content as soon as this node fences a key that encrypts any of that
+//! conversation. Content that was decrypted but not yet delivered is dropped (docs/design/erasure.md, rule
+//! R5). The caller resumes after the fence.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -15,11 +15,11 @@ use crate::api_error::{ApiError, ApiResult};
 use crate::chat::Edge;
 use crate::chat::cache::Known;
 
-/// How long until a stream that was ended should be resumed.
+/// Delay after which the caller should resume an ended stream.
 const RESUME_AFTER_MS: u64 = 10;
-/// Fences looked at together.
+/// Number of fences checked per batch.
 const FENCES: usize = 1_024;
-/// Key sets that are searched for a key that is gone. A conversation that has more counts as one that had it.
+/// Maximum key sets searched for an erased key. A conversation with more is assumed to have used the key.
 const KEY_SETS_MAX: u32 = 4_096;
 
 /// Watches the keys of one conversation.
@@ -27,19 +27,19 @@ const KEY_SETS_MAX: u32 = 4_096;
 pub(crate) struct ErasureGuard {
     edge: Edge,
     known: Arc<Known>,
-    /// The last fence that was looked at.
+    /// The last fence that was checked.
     fence: FencedKey,
-    /// The epoch at that time: with it, fences go.
+    /// The epoch at the last check. Fence rows are removed when the epoch changes.
     epoch: u64,
     keys: watch::Receiver<u64>,
 }
 
 impl ErasureGuard {
-    /// From now on. To be made before anything is opened for the stream.
+    /// Starts watching from now. Call this before decrypting anything for the stream.
     pub(crate) fn new(edge: Edge, known: Arc<Known>) -> ApiResult<Self> {
         let mut keys = edge.inner.hub.watch_keys();
         keys.mark_unchanged();
-        // After the watch began: a fence in between is looked at when the next one comes.
+        // Read after subscribing: a fence in between is checked when the next one arrives.
         let control = edge.inner.groups.control();
         let index = control.applied().map_or(0, |at| at.index);
         let epoch = control.with_view(epoch_of)??;
@@ -55,7 +55,7 @@ impl ErasureGuard {
         })
     }
 
-    /// Whether a key was fenced since this was asked last that something of the conversation was sealed under.
+    /// Returns whether a key that encrypts any of the conversation was fenced since the last call.
     fn is_touched(&mut self) -> ApiResult<bool> {
         let control = self.edge.inner.groups.control();
         loop {
@@ -68,7 +68,7 @@ impl ErasureGuard {
         }
         let (before, epoch) = (self.epoch, control.with_view(epoch_of)??);
         self.epoch = epoch;
-        // Fences of an epoch that ended may have been missed: its keys are known by their states.
+        // Fences of an ended epoch may have been missed, so check the keys' states instead.
         Ok(epoch != before
             && self.has(
                 |key| matches!(key.state, KeyState::Erased { epoch: erased_after } if erased_after >= before),
@@ -91,12 +91,13 @@ impl ErasureGuard {
         })??)
     }
 
-    /// Keys that all of the conversation needs, whoever speaks.
+    /// Returns the keys that all of the conversation's content needs, regardless of author.
     fn own(&self) -> [Kid; 3] {
         [self.known.id.kid(), self.known.principal, self.known.tenant()]
     }
 
-    /// Whether something of the conversation was sealed under a key in such a state, or may have been.
+    /// Returns whether any of the conversation was, or may have been, encrypted under a key whose state
+    /// matches.
     fn has(&self, is_such: impl Fn(&KeyStateRow) -> bool) -> ApiResult<bool> {
         let id = self.known.id;
         let group = self.edge.inner.groups.of(&id);
@@ -107,7 +108,7 @@ impl ErasureGuard {
         let control = self.edge.inner.groups.control();
         Ok(control.with_view(|view| {
             for kid in &kids {
-                // One that is not known here yet is none that was erased.
+                // A key that this node does not know yet has not been erased.
                 if control::key_state(view, kid)?.is_some_and(|row| is_such(&row)) {
                     return Ok(true);
                 }
@@ -116,17 +117,19 @@ impl ErasureGuard {
         })??)
     }
 
-    /// Whether a key of the conversation was fenced after a position of the control group, or may have been.
+    /// Returns whether a key of the conversation was, or may have been, fenced after a control group index.
     pub(crate) fn erased_after(&self, control_index: u64) -> ApiResult<bool> {
         self.has(|key| match key.state {
             KeyState::Active => false,
             KeyState::Fenced { index, .. } => index > control_index,
-            // Days end all the time in a conversation that is old enough: nobody is told of each for ever.
+            // Ignore retention buckets: they expire daily in an old conversation, and would be reported
+            // indefinitely.
             KeyState::Erased { .. } => key.bucket.is_none(),
         })
     }
 
-    /// Ends when a key of the conversation was fenced, or nobody can tell any more; says which of the two.
+    /// Waits until a key of the conversation is fenced or that can no longer be determined. The error
+    /// indicates which.
     pub(crate) async fn reset(&mut self) -> ApiError {
         loop {
             if self.keys.changed().await.is_err() {
@@ -140,13 +143,14 @@ impl ErasureGuard {
         }
     }
 
-    /// Why what was opened before must not be handed on, if there is a reason.
+    /// Returns an error if content that was already decrypted must not be delivered.
     fn withheld(&mut self) -> Option<ApiError> {
         let Ok(changed) = self.keys.has_changed() else {
             return Some(ApiError::stopping());
         };
         let touched = if changed {
-            // Only what was seen, and before the look: a fence in between is another change.
+            // Mark only an observed change, and before the check, so that a fence in between counts as a new
+            // change.
             self.keys.mark_unchanged();
             self.is_touched()
         } else {
@@ -159,7 +163,7 @@ impl ErasureGuard {
         }
     }
 
-    /// The stream without what was opened before a fence.
+    /// Wraps a stream so that it drops content decrypted before a fence.
     pub(crate) fn watch_over<T: Send + 'static>(
         self,
         events: impl Stream<Item = ApiResult<T>> + Send + 'static,
@@ -180,7 +184,8 @@ fn epoch_of(view: &dyn StateView) -> Result<u64, Fault> {
     Ok(control::epoch(view)?.map_or(0, |epoch| epoch.epoch))
 }
 
-/// The keys of everybody who takes part in a conversation, and all that something in it was sealed under; none if there are too many key sets to say.
+/// Returns the keys of all participants and all keys that encrypt any of the conversation. `None` if there
+/// are too many key sets to scan.
 fn people(view: &dyn StateView, id: &ConversationId) -> Result<Option<BTreeSet<Kid>>, Fault> {
     let participants = data::participants(view, id)?.into_iter();
     let mut kids: BTreeSet<Kid> = participants.map(|row| row.kid).collect();
@@ -202,7 +207,7 @@ fn reset() -> ApiError {
         ..ApiError::new(
             ErrorCode::Aborted,
             "ERASED_MEANWHILE",
-            "something of the conversation was erased; resume from the last position",
+            "part of the conversation was erased; resume from the last position",
         )
     }
 }

@@ -1,4 +1,5 @@
-//! Tells waiting tails on this node that a conversation changed. Only hints: a tail reads what is there.
+//! Notifies the waiting tails on this node that a conversation changed. Notifications are only hints: a tail
+//! reads the state itself.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -10,15 +11,15 @@ use tokio::sync::broadcast;
 
 use eunoe_raft::StateObserver;
 
-/// Typing notices that a slow tail may lag behind before it misses some.
+/// Number of typing notices buffered for a slow tail before it misses some.
 const TYPING_BUFFER: usize = 16;
 
-/// That somebody types: a participant's number, no name.
+/// A typing notice. It carries a participant's number, never a name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TypingNotice {
     /// Number of the participant.
     pub participant: u32,
-    /// Whether they type, or stopped.
+    /// Whether the participant is typing or has stopped.
     pub active: bool,
 }
 
@@ -28,21 +29,21 @@ struct Channels {
     listeners: usize,
 }
 
-/// The tails of this node.
+/// Notification hub for the tails on this node.
 #[derive(Default)]
 pub struct Hub {
     conversations: Mutex<HashMap<ConversationId, Channels>>,
-    /// Counts changes of what keys open.
+    /// Counts changes to the set of usable keys.
     keys: watch::Sender<u64>,
 }
 
-/// What one tail listens to.
+/// One tail's subscription.
 pub(crate) struct Listener {
     hub: Arc<Hub>,
     id: ConversationId,
-    /// Changes when the conversation may have.
+    /// Signals that the conversation may have changed.
     pub(crate) changed: watch::Receiver<()>,
-    /// Who types.
+    /// Typing notices.
     pub(crate) typing: broadcast::Receiver<TypingNotice>,
 }
 
@@ -63,7 +64,7 @@ impl Hub {
         self.conversations.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Listens from now on. Read the state after this call, or a change is missed.
+    /// Subscribes from now on. Read the state after this call, or a change may be missed.
     pub(crate) fn listen(self: &Arc<Self>, id: ConversationId) -> Listener {
         let mut conversations = self.lock();
         let channels = conversations.entry(id).or_insert_with(|| Channels {
@@ -83,17 +84,17 @@ impl Hub {
     /// Passes a typing notice to the tails of a conversation.
     pub fn typing(&self, id: &ConversationId, notice: TypingNotice) {
         if let Some(channels) = self.lock().get(id) {
-            // Nobody may be listening any more.
+            // There may be no listeners left.
             let _listeners = channels.typing.send(notice);
         }
     }
 
-    /// Says that keys were fenced, changed or forgotten.
+    /// Signals that keys were fenced, changed or dropped.
     pub fn keys_changed(&self) {
         self.keys.send_modify(|count| *count += 1);
     }
 
-    /// Changes of what keys open.
+    /// Subscribes to changes to the set of usable keys.
     pub fn watch_keys(&self) -> watch::Receiver<u64> {
         self.keys.subscribe()
     }
@@ -143,9 +144,9 @@ mod tests {
         let mut listener = hub.listen(one);
         let second = hub.listen(one);
         hub.applied(GroupId(1), &[Effect::ConversationChanged(two)]);
-        assert!(!listener.changed.has_changed().expect("the hub lives"));
+        assert!(!listener.changed.has_changed().expect("the hub is alive"));
         hub.applied(GroupId(1), &[Effect::ConversationChanged(one)]);
-        assert!(listener.changed.has_changed().expect("the hub lives"));
+        assert!(listener.changed.has_changed().expect("the hub is alive"));
         hub.typing(
             &one,
             TypingNotice {

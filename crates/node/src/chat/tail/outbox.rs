@@ -1,5 +1,5 @@
-//! What waits for a slow caller of a tail: bounded in bytes, because a few of the largest messages of many tails that nobody
-//! reads would take a node's memory.
+//! The send buffer of a tail with a slow caller. It is bounded in bytes: otherwise many unread tails, each
+//! holding a few maximum-size messages, would exhaust a node's memory.
 
 use std::sync::Arc;
 
@@ -7,32 +7,32 @@ use futures::stream::{Stream, StreamExt as _};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio_stream::wrappers::ReceiverStream;
 
-/// Events that wait; then the tail waits as well.
+/// Maximum buffered events. Beyond that, the tail blocks.
 const EVENTS_MAX: usize = 64;
-/// Bytes of content that wait: two of the largest messages. What is larger waits alone.
+/// Maximum buffered bytes of content: two maximum-size messages. A larger event is buffered alone.
 const BYTES_MAX: u32 = 512 * 1024;
 
-/// The caller is gone.
+/// The caller has disconnected.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Gone;
 
-/// Where events are put.
+/// The sending half of the buffer.
 pub(super) struct Outbox<T> {
     events: mpsc::Sender<(T, Option<OwnedSemaphorePermit>)>,
     room: Arc<Semaphore>,
 }
 
-/// An outbox, and the stream of what is put into it.
+/// Creates an outbox and the stream of its events.
 pub(super) fn outbox<T>() -> (Outbox<T>, impl Stream<Item = T>) {
     let (events, waiting) = mpsc::channel(EVENTS_MAX);
     let room = Arc::new(Semaphore::new(BYTES_MAX as usize));
-    // Its bytes make room for others when an event is taken.
+    // Receiving an event releases its bytes for other events.
     let taken = ReceiverStream::new(waiting).map(|(event, _room)| event);
     (Outbox { events, room }, taken)
 }
 
 impl<T> Outbox<T> {
-    /// Waits until there is room for an event with so many bytes of content, and puts it there.
+    /// Waits for capacity for an event with `bytes` of content, then enqueues it.
     pub(crate) async fn send(&self, event: T, bytes: usize) -> Result<(), Gone> {
         let bytes = u32::try_from(bytes).unwrap_or(BYTES_MAX).min(BYTES_MAX);
         let room = match bytes {
@@ -40,14 +40,14 @@ impl<T> Outbox<T> {
             bytes => tokio::select! {
                 biased;
                 () = self.events.closed() => return Err(Gone),
-                // It is closed by nobody.
+                // The semaphore is never closed.
                 room = Arc::clone(&self.room).acquire_many_owned(bytes) => Some(room.map_err(|_| Gone)?),
             },
         };
         self.events.send((event, room)).await.map_err(|_| Gone)
     }
 
-    /// Ends when the caller is gone.
+    /// Waits until the caller has disconnected.
     pub(crate) async fn closed(&self) {
         self.events.closed().await;
     }
@@ -73,7 +73,7 @@ mod tests {
         assert_eq!(
             out.send(4, 0).now_or_never(),
             Some(Ok(())),
-            "what has no content takes no room"
+            "an event without content uses no byte budget"
         );
         assert_eq!(events.next().await, Some(1));
         assert_eq!(third.await, Ok(()));

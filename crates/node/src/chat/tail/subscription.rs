@@ -1,5 +1,5 @@
-//! Tails: what comes after a position, each message once and in order, from this node's applied state. A tail that
-//! ends is resumed from its last position, on any node.
+//! Tails stream the messages after a position, exactly once and in order, from this node's applied state. A
+//! tail that ends can be resumed from its last position on any node.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,19 +19,20 @@ use crate::chat::permits::Place;
 use crate::chat::read::{Size, page_of, read_page};
 use crate::chat::{ConversationName, Edge, MessageView, Position, Reader, TypingNotice};
 
-/// What is read and opened at a time: a tail that waits for its caller keeps the rest of it.
+/// Limits of a batch that is read and decrypted together. A tail blocked on its caller holds the rest of the
+/// batch in memory.
 const RUN: Size = Size {
     rows: 128,
     bytes: 128 * 1024,
 };
-/// Bytes of a message's frame in memory, beside its content.
+/// In-memory overhead of a message in bytes, in addition to its content.
 const FRAME_BYTES: usize = 256;
-/// Silence after which a sign of life is sent.
+/// Idle time after which a heartbeat is sent.
 const HEARTBEAT: Duration = Duration::from_secs(10);
 
-/// Where a tail begins.
+/// Where a tail starts.
 pub enum TailStart {
-    /// After the present last message.
+    /// After the current last message.
     Now,
     /// After this message.
     After(Seq),
@@ -39,21 +40,22 @@ pub enum TailStart {
     Position(String),
 }
 
-/// What a tail tells.
+/// An event that a tail sends.
 pub enum TailEvent {
     /// The next message.
     Message(Box<MessageView>),
-    /// A message that was told before, or before the tail began, has another content: this one.
+    /// A message that was already sent, or that precedes the tail's start, was edited. Carries the new
+    /// content.
     Edited(Box<MessageView>),
-    /// Such a message has no content any more.
+    /// Such a message was redacted.
     Redacted(Box<MessageView>),
-    /// No message comes any more.
+    /// The conversation is closed, so no more messages follow.
     Closed(TimeMs),
-    /// Something of the conversation was erased since the position that the tail began at.
+    /// Part of the conversation was erased after the tail's start position.
     Erased,
-    /// Somebody types.
+    /// A participant is typing or has stopped.
     Typing(ParticipantView, bool),
-    /// Nothing happened for a while, or yet.
+    /// Nothing has happened yet, or for a while.
     Heartbeat,
 }
 
@@ -66,17 +68,18 @@ struct Tail {
     listener: Listener,
     /// The last message that was sent.
     last: Seq,
-    /// The last change of a message that was sent, or that needs not to be: the message comes later, as it is then.
+    /// The last message revision that was sent or skipped. A revision is skipped if its message is sent
+    /// later, in its state at that time.
     revision: u64,
-    /// Something was erased between the position that the tail began at and the tail.
+    /// Whether something was erased between the start position and the creation of the tail.
     missed_erasure: bool,
     guard: ErasureGuard,
     out: Arc<Outbox<TailItem>>,
-    /// Also held by the stream, which may outlast the tail with what waits in it.
+    /// Also held by the stream, whose buffered events may outlive the tail.
     _place: Arc<Place>,
 }
 
-/// Changed messages with the numbers of their changes, and the last change that was looked at.
+/// Changed messages with their revision numbers, and the last revision that was scanned.
 #[derive(Default)]
 struct Revised {
     page: SealedPage,
@@ -84,7 +87,7 @@ struct Revised {
     last: Option<u64>,
 }
 
-/// Why a tail ended without an error: the caller went, or nothing comes any more.
+/// The tail ended without an error: the caller disconnected, or no more events follow.
 struct Ended;
 
 impl Edge {
@@ -169,13 +172,13 @@ impl Tail {
             () = stopping.cancelled() => Err(ApiError::stopping()),
         };
         if let Err(error) = ended {
-            // A caller that is gone needs no reason.
+            // If the caller has disconnected, the error is not needed.
             let _gone = out.send(Err(error), 0).await;
         }
     }
 
     async fn follow(&mut self) -> ApiResult<()> {
-        // At once, so that a caller who loses the connection knows where it was.
+        // Send immediately, so that a caller that loses the connection has a position to resume from.
         let first = match self.missed_erasure {
             true => TailEvent::Erased,
             false => TailEvent::Heartbeat,
@@ -194,16 +197,16 @@ impl Tail {
         }
     }
 
-    /// Sends what became of earlier messages, a page of it.
+    /// Sends one page of edits and redactions of earlier messages.
     async fn send_revised(&mut self) -> ApiResult<Option<Ended>> {
         let (id, after, told) = (self.id, self.revision, self.last);
         let group = self.edge.inner.groups.of(&id);
         let revised = group.with_view(|view| revised(view, &id, after, told))??;
         let last = revised
             .last
-            .ok_or_else(|| Fault::broken("a change of a message is not listed"))?;
+            .ok_or_else(|| Fault::broken("a message revision is missing from the index"))?;
         if !revised.revisions.is_empty() {
-            // Before anything is opened: rules that are in effect now count for it.
+            // Pass the barrier before decrypting, so that all current fences apply.
             self.edge.inner.keys.barrier().await?;
         }
         let sizes: Vec<usize> = revised.page.messages.iter().map(|(_, row)| size(row)).collect();
@@ -222,7 +225,7 @@ impl Tail {
         Ok(None)
     }
 
-    /// Sends everything that is there, page by page: what became of earlier messages first.
+    /// Sends everything available, page by page, starting with revisions of earlier messages.
     async fn send_new(&mut self) -> ApiResult<Option<Ended>> {
         loop {
             let (id, from, revision) = (self.id, Seq(self.last.0 + 1), self.revision);
@@ -230,7 +233,7 @@ impl Tail {
                 let Some(head) = data::head(view, &id)? else {
                     return Ok::<_, Fault>(Some((SealedPage::default(), None)));
                 };
-                // What was changed goes before what is new, and before the end.
+                // Revisions are sent before new messages and before the close event.
                 if head.revisions > revision {
                     return Ok(None);
                 }
@@ -255,7 +258,7 @@ impl Tail {
                     None => Ok(None),
                 };
             }
-            // Before anything is opened: rules that are in effect now count for it.
+            // Pass the barrier before decrypting, so that all current fences apply.
             self.edge.inner.keys.barrier().await?;
             let sizes: Vec<usize> = page.messages.iter().map(|(_, row)| size(row)).collect();
             for (message, bytes) in self.edge.open_page(&id, page)?.into_iter().zip(sizes) {
@@ -293,7 +296,7 @@ impl Tail {
     async fn typing(&self, notice: TypingNotice) -> ApiResult<Option<TailEvent>> {
         let group = self.edge.inner.groups.of(&self.id);
         let row = group.with_view(|view| data::participant(view, &self.id, notice.participant))??;
-        // Somebody whom this node does not know yet: the notice is lost, as notices may be.
+        // This node does not know the participant yet. Drop the notice: delivery is best effort.
         let Some(row) = row else { return Ok(None) };
         self.edge.inner.keys.barrier().await?;
         Ok(Some(TailEvent::Typing(
@@ -313,7 +316,7 @@ impl Tail {
     }
 }
 
-/// Messages up to `told` whose last change came after `after`, as many as are read at a time.
+/// Reads one batch of messages up to `last_sent` whose last revision is after `after`.
 fn revised(view: &dyn StateView, id: &ConversationId, after: u64, told: Seq) -> Result<Revised, Fault> {
     let (mut revised, mut messages, mut bytes) = (Revised::default(), Vec::new(), 0);
     for (revision, seq) in data::revised(view, id, after, RUN.rows)? {
@@ -334,7 +337,8 @@ fn revised(view: &dyn StateView, id: &ConversationId, after: u64, told: Seq) -> 
     Ok(revised)
 }
 
-/// Bytes that a message takes when it is opened, at most: its content is not longer than its envelopes.
+/// Returns an upper bound on a decrypted message's size in bytes. Plaintext is never longer than its
+/// envelopes.
 fn size(row: &MessageRow) -> usize {
     let sections = row.sections.iter().map(|section| section.envelope.len());
     FRAME_BYTES + sections.sum::<usize>()

@@ -1,4 +1,4 @@
-//! Typing notices: relayed to the tails of all nodes, stored nowhere, lost without notice.
+//! Typing notices are relayed to the tails on all nodes. They are never stored, and delivery is best effort.
 
 use std::sync::Arc;
 
@@ -10,8 +10,8 @@ use crate::chat::cache::absent;
 use crate::chat::{Edge, Person, Reader, TypingNotice};
 
 impl Edge {
-    /// Tells the tails of a conversation that one of its participants types, or stopped. To a person who does not take part
-    /// there is no such conversation.
+    /// Notifies a conversation's tails that a participant is typing or has stopped. To a caller who is not a
+    /// participant, the conversation appears not to exist.
     pub async fn typing(
         &self,
         tenant: &TenantId,
@@ -39,8 +39,10 @@ impl Edge {
             None => None,
         };
         let participant = number.ok_or_else(|| match reader {
-            Reader::Tenant => ApiError::invalid("participant.subject", "must take part in the conversation"),
-            // As absent as one that is not there, and in the same words.
+            Reader::Tenant => {
+                ApiError::invalid("participant.subject", "must be a participant of the conversation")
+            }
+            // Return exactly the same error as for a conversation that does not exist.
             Reader::Participant(_) | Reader::Visitor(_) => absent("conversation_id"),
         })?;
         self.relay(id, TypingNotice { participant, active })
@@ -51,7 +53,7 @@ impl Edge {
         let here = self.inner.groups.control().node_id();
         let nodes = self.inner.groups.control().with_view(control::admitted)??;
         for node in nodes.into_iter().filter(|node| *node != here) {
-            // A notice that finds no room is lost, as notices may be.
+            // Drop the notice if no permit is available: delivery is best effort.
             let Ok(turn) = Arc::clone(&self.inner.relays).try_acquire_owned() else {
                 break;
             };

@@ -1,4 +1,4 @@
-//! Gathers keys to create into commands of the control group.
+//! Batches key creations into control group commands.
 
 use std::sync::Arc;
 
@@ -13,9 +13,9 @@ use crate::api_error::{ApiError, ApiResult};
 use crate::env;
 use crate::groups::{Groups, SubmitError};
 
-/// Keys that may wait.
+/// Maximum queued keys.
 const QUEUE: usize = 4_096;
-/// Keys of one command: some 300 KiB.
+/// Maximum keys per command, about 300 KiB.
 const COMMAND_KEYS: usize = 512;
 
 struct Pending {
@@ -23,7 +23,7 @@ struct Pending {
     outcome: oneshot::Sender<Result<KeyOutcome, SubmitError>>,
 }
 
-/// The way to a task that creates keys.
+/// Handle to the task that creates keys.
 pub(super) struct Creator {
     queue: mpsc::Sender<Pending>,
 }
@@ -36,23 +36,22 @@ impl Creator {
         Self { queue }
     }
 
-    /// Creates a key, or learns that something is in its place. One that is created is there on this node, too.
+    /// Creates a key, or returns why it was not created. A created key is also applied on this node.
     ///
-    /// An attempt that was repeated may answer `Exists` for the very key that it created: look it up again.
+    /// A retried attempt may return `Exists` for the key that it created itself, so look the key up again.
     pub(super) async fn create(&self, key: PreparedKey) -> ApiResult<KeyOutcome> {
         let (outcome, created) = oneshot::channel();
         self.queue
             .try_send(Pending { key, outcome })
             .map_err(|error| match error {
                 mpsc::error::TrySendError::Full(_) => {
-                    ApiError::exhausted("OVERLOADED", "too many keys wait to be created", 50)
+                    ApiError::exhausted("OVERLOADED", "too many keys are waiting to be created", 50)
                 }
                 mpsc::error::TrySendError::Closed(_) => SubmitError::Stopped.into(),
             })?;
         match created.await {
             Ok(Ok(outcome)) => Ok(outcome),
-            // A key that was created without anybody's knowledge is found by the next attempt: no effect that
-            // the caller could see.
+            // If the key was created after all, the next attempt finds it, so the caller sees no effect.
             Ok(Err(SubmitError::Unknown)) => Err(ApiError::unavailable(
                 "KEY_NOT_CREATED",
                 "a key was not created in time; try again",
@@ -76,12 +75,14 @@ async fn run(groups: Arc<Groups>, mut waiting: mpsc::Receiver<Pending>, tasks: T
             Ok(reply) => outcomes(&reply, batch.len()),
             Err(error) => Err(error),
         };
-        // A follower applies it a little after the leader has answered, and the next command need not wait for that.
+        // A follower applies the command shortly after the leader replies. The next command need not wait for
+        // that.
         tasks.spawn(answer(Arc::clone(&groups), std::mem::take(&mut batch), outcomes));
     }
 }
 
-/// Tells callers what became of the keys of one command, once it is applied on this node if it created any.
+/// Sends the callers the outcomes of one command. If it created any keys, first waits until this node has
+/// applied it.
 async fn answer(
     groups: Arc<Groups>,
     batch: Vec<Pending>,
@@ -99,13 +100,14 @@ async fn answer(
             .as_ref()
             .map(|outcomes| outcomes[index])
             .map_err(|error| *error);
-        // A caller that is gone needs no answer.
+        // If the caller has disconnected, the outcome is not needed.
         let _gone = pending.outcome.send(outcome);
     }
 }
 
-/// Waits until this node has applied the command that created a key, and with it all others of that command, and has learned of
-/// the fences before it: who makes a key for somebody must meet an erasure of him that was answered. False if that takes too long.
+/// Waits until this node has applied the command that created a key, and thus all keys of that command, and
+/// knows the fences before it. A caller that creates a subject's key must see any acknowledged erasure of
+/// that subject. Returns false on timeout.
 async fn wait_created(groups: &Groups, kid: &Kid) -> bool {
     let control = groups.control();
     let mut applied = control.watch_applied();
@@ -115,7 +117,7 @@ async fn wait_created(groups: &Groups, kid: &Kid) -> bool {
             match control.with_view(|view| control::key_state(view, kid)) {
                 Ok(Ok(Some(_))) => return control.wait_announced(BARRIER_TIMEOUT).await.is_ok(),
                 Ok(Ok(None)) => {}
-                // Whoever looks for the key next learns of the fault.
+                // The next lookup of the key reports the fault.
                 Ok(Err(_)) | Err(_) => return false,
             }
             if applied.changed().await.is_err() {

@@ -1,8 +1,8 @@
-//! How long ago this node knew every fence that was answered.
+//! Tracks how recently this node knew every acknowledged fence.
 //!
-//! An ack that says that a message is readable needs a control barrier that is younger than the time which the answer to a fence
-//! gives to nodes that are silent. Beside a load such a barrier takes hundreds of milliseconds. So the next one is asked for before
-//! the last one is too old, and acks seldom wait for one.
+//! An ack that reports a message as readable needs a control barrier more recent than the time that a fence's
+//! response waits for unresponsive nodes. Under load, such a barrier takes hundreds of milliseconds. The next
+//! barrier is therefore prefetched before the last one goes stale, so that acks rarely wait.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -20,31 +20,31 @@ use tokio_util::task::TaskTracker;
 use super::BARRIER_TIMEOUT;
 use crate::groups::Groups;
 
-/// An answer to a fence waits for the nodes that have not applied it for this long, whether they answer or not: after that,
-/// none of them says of anything that it is readable without having asked.
+/// How long a fence's response waits for nodes that have not applied it, whether or not they respond. After
+/// this time, no node reports content as readable without a newer barrier.
 pub const FENCE_SPREAD: Duration = Duration::from_millis(1_000);
-/// For how many milliseconds the last barrier suffices for an ack that says that a message is readable: a fence that this node does
-/// not know is younger, and was not answered yet.
+/// Milliseconds for which the last barrier suffices for an ack that reports a message as readable. Any fence
+/// that this node does not know is more recent and not yet acknowledged.
 const RECENT_MS: u64 = 900;
-/// The same while there may be nodes that answer a fence after 300 ms: those of releases before [`VERSION_4`].
+/// The same limit while some nodes may acknowledge a fence after 300 ms, as releases before [`VERSION_4`] do.
 const RECENT_BEFORE_MS: u64 = 250;
-/// After so many milliseconds the next one is begun, if there are acks.
+/// Milliseconds after which the next barrier is prefetched, if acks are pending.
 const RENEWED_AFTER_MS: u64 = 300;
 
-/// Passes barriers of the control group, and knows when they were asked for, by the clock of the lease: it counts while a machine
-/// sleeps.
+/// Passes control group barriers and records when each was requested. It uses the lease clock, which keeps
+/// running while the machine sleeps.
 struct Passing {
     keyring: Arc<Keyring>,
     groups: Arc<Groups>,
-    /// Of the newest that was passed; 0 before the first.
+    /// Request time of the newest barrier that has passed; 0 before the first.
     passed_ms: watch::Sender<u64>,
-    /// Of the newest that was begun.
+    /// Request time of the newest barrier that has started.
     begun_ms: AtomicU64,
-    /// For how long one suffices.
+    /// How long a barrier suffices.
     recent_ms: AtomicU64,
 }
 
-/// What this node knows of fences.
+/// Tracks this node's knowledge of fences.
 pub(super) struct Fences {
     passing: Arc<Passing>,
     renewals: mpsc::Sender<()>,
@@ -74,7 +74,7 @@ impl Passing {
         Ok(position.index)
     }
 
-    /// Whether a barrier that was asked for then is young enough.
+    /// Returns whether a barrier requested at `requested_ms` is recent enough.
     fn is_recent(&self, asked_ms: u64) -> bool {
         let age_ms = self.now_ms().saturating_sub(asked_ms);
         asked_ms > 0 && age_ms < self.recent_ms.load(Ordering::Acquire)
@@ -85,7 +85,8 @@ impl Passing {
         self.now_ms().saturating_sub(begun_ms) >= RENEWED_AFTER_MS
     }
 
-    /// Begins barriers when they are wanted, also while others are under way: one that takes long would be too old when it ends.
+    /// Starts barriers on request, even while others are in flight, because a slow one would be stale by the
+    /// time it passes.
     async fn renew(self: Arc<Self>, mut wanted: mpsc::Receiver<()>) {
         let mut under_way = FuturesUnordered::new();
         loop {
@@ -95,7 +96,7 @@ impl Passing {
                     Some(()) => {}
                     None => return,
                 },
-                // If it fails, the next ack that needs one waits for its own.
+                // On failure, the next ack that needs a barrier waits for its own.
                 Some(_passed_or_not) = under_way.next() => {}
             }
         }
@@ -103,7 +104,7 @@ impl Passing {
 }
 
 impl Fences {
-    /// Starts the task that asks in time. It ends when this is dropped.
+    /// Starts the prefetch task. It ends when this is dropped.
     pub(super) fn start(keyring: Arc<Keyring>, groups: Arc<Groups>, tasks: &TaskTracker) -> Self {
         let passing = Arc::new(Passing {
             keyring,
@@ -117,22 +118,23 @@ impl Fences {
         Self { passing, renewals }
     }
 
-    /// Waits until this node knows what was in effect at the call, and says how far that is.
+    /// Waits until this node has applied everything in effect at the time of the call, and returns that
+    /// index.
     pub(super) async fn learn(&self) -> Result<u64, ReadError> {
         self.passing.pass().await
     }
 
-    /// Whether this node knows every fence that was answered before now.
+    /// Returns whether this node knows every fence acknowledged so far.
     pub(super) fn are_known(&self) -> bool {
         self.passing.is_recent(*self.passing.passed_ms.borrow())
     }
 
-    /// Waits for something, and has barriers begun in time meanwhile, so that what was fenced is known when it is there.
+    /// Awaits `wait` while prefetching barriers, so that the fences are known when it completes.
     pub(super) async fn beside<T>(&self, wait: impl Future<Output = T>) -> T {
         let mut wait = pin!(wait);
         loop {
             if self.passing.is_to_renew() {
-                // A full queue means that it was asked for.
+                // A full queue means that a prefetch is already requested.
                 let _asked = self.renewals.try_send(());
             }
             let renewed_after = Duration::from_millis(RENEWED_AFTER_MS);
@@ -142,10 +144,10 @@ impl Fences {
         }
     }
 
-    /// Waits until a barrier that somebody else asked for says so.
+    /// Waits until a barrier requested by another caller has passed and is recent enough.
     pub(super) async fn become_known(&self) {
         let mut passed_ms = self.passing.passed_ms.subscribe();
-        // It does not end while this is there.
+        // The channel stays open while `self` exists.
         let _recent = passed_ms
             .wait_for(|asked_ms| self.passing.is_recent(*asked_ms))
             .await;

@@ -1,7 +1,7 @@
-//! Keys by the names that callers use, created on first use.
+//! Resolves the names that callers use to keys, creating keys on first use.
 //!
-//! A lookup reads applied state of the control group on this node. A name that is not there is created through
-//! the control group, many in one command; when another node was faster, its key is used.
+//! A lookup reads the control group's applied state on this node. Missing keys are created through the
+//! control group, many per command. If another node created the key first, that key is used.
 
 mod creator;
 mod fences;
@@ -28,21 +28,22 @@ use fences::Fences;
 
 pub use fences::FENCE_SPREAD;
 
-/// How long a caller waits for the control group's read position.
+/// How long a caller waits for the control group's read index.
 pub const BARRIER_TIMEOUT: Duration = Duration::from_secs(5);
-/// How often work that waits looks whether the node still has keys.
+/// How often a waiting call checks that the node still holds keys.
 const HELD_PAUSE: Duration = Duration::from_millis(100);
-/// How long a key is tried to be created: an attempt that fails was overtaken by another node or by an epoch.
+/// How long key creation is retried. An attempt fails if it races with another node or with a re-key.
 const CREATE_TIMEOUT: Duration = Duration::from_secs(10);
-/// The pause after an attempt that an epoch was in the way of.
+/// Delay after an attempt that a re-key blocked.
 const FROZEN_PAUSE: Duration = Duration::from_millis(20);
-/// Epochs that may begin while one thing is looked up.
+/// Maximum epoch changes during one lookup.
 const EPOCHS_MAX: usize = 8;
-/// How long a lookup waits for the keyring to follow an epoch that the state has begun: it does so at once, on the thread
-/// that applied it.
+/// How long a lookup waits for the keyring to switch to an epoch that the state has entered. The keyring
+/// switches immediately, on the thread that applied the entry.
 const FOLLOW_TIMEOUT: Duration = Duration::from_secs(1);
-/// Creations of one name exclude each other, so that a burst of messages by a new author makes one key. There are so many that of
-/// hundreds of names that come at once few wait for another one.
+/// Number of lock stripes. Creations of one name are mutually exclusive, so that a burst of messages from a
+/// new author creates one key. With this many stripes, few of hundreds of concurrent names wait for each
+/// other.
 const STRIPES: usize = 4_096;
 
 /// The keys of the node.
@@ -54,7 +55,7 @@ pub struct Keys {
     fences: Fences,
 }
 
-/// What a key is looked up by and created for.
+/// The name that a key is looked up by and created for.
 enum Name<'a> {
     Tenant(&'a TenantId),
     Subject(&'a Tenant, &'a str),
@@ -63,7 +64,7 @@ enum Name<'a> {
 }
 
 impl Keys {
-    /// Keys of `keyring`, which may still be sealed.
+    /// Wraps `keyring`, which may still be sealed.
     pub fn new(keyring: Arc<Keyring>, groups: Arc<Groups>, tasks: &TaskTracker) -> Self {
         let creator = Creator::start(Arc::clone(&groups), tasks);
         let fences = Fences::start(Arc::clone(&keyring), Arc::clone(&groups), tasks);
@@ -77,37 +78,39 @@ impl Keys {
         }
     }
 
-    /// The keyring; an error while the node is sealed.
+    /// Returns the unsealed keyring, or an error while the node is sealed.
     pub fn unsealed(&self) -> ApiResult<Arc<Unsealed>> {
         Ok(self.keyring.unsealed()?)
     }
 
-    /// Waits until this node knows every rule of the control group that was in effect at the call (erasure.md
-    /// R2), and says how far that is. It stands before every open of a ciphertext.
+    /// Waits until this node has applied every control group rule in effect at the time of the call
+    /// (docs/design/erasure.md, rule R2), and returns that index. This barrier precedes every decryption.
     pub async fn barrier(&self) -> ApiResult<u64> {
-        // Boxed: an append may need one at many steps and seldom does, and its future is moved with room for all that it may do.
+        // Boxed: an append may need a barrier at many points but rarely does, and its future would otherwise
+        // reserve space for each.
         Ok(Box::pin(self.while_held(self.fences.learn())).await??)
     }
 
-    /// Waits until this node knows every fence that was answered before the call. Beside a load it knows them already.
+    /// Waits until this node knows every fence acknowledged before the call. Under load it already does.
     pub async fn know_answered_fences(&self) -> ApiResult<()> {
         if self.fences.are_known() {
             return Ok(());
         }
         tokio::select! {
             passed = self.barrier() => passed.map(drop),
-            // One that is under way may end sooner.
+            // A barrier already in flight may pass sooner.
             () = Box::pin(self.fences.become_known()) => Ok(()),
         }
     }
 
-    /// Waits for the reply to what was handed in. What was fenced meanwhile is known soon after it, or already.
+    /// Awaits the reply to a submitted operation while prefetching barriers, so that fences committed in the
+    /// meantime are known by then or soon after.
     pub async fn beside_fences<T>(&self, wait: impl Future<Output = T>) -> T {
         self.fences.beside(wait).await
     }
 
-    /// Waits for something, for as long as the node has keys if it has any. Whoever waits may hold on to a tenant's, and
-    /// when the lease is over none may be left (erasure.md §4.6).
+    /// Awaits `wait`, but fails if the node had keys and loses them. A waiting call may hold a tenant's keys,
+    /// and none may remain in memory once the lease expires (docs/design/erasure.md#leases-and-unsealing).
     pub async fn while_held<T>(&self, wait: impl Future<Output = T>) -> ApiResult<T> {
         let has_keys = self.keyring.unsealed().is_ok();
         let mut wait = pin!(wait);
@@ -120,7 +123,8 @@ impl Keys {
         }
     }
 
-    /// Takes something from memory, or looks it up in applied state: most lookups need no view of the state.
+    /// Returns a value from memory, or else looks it up in applied state. Most lookups need no view of the
+    /// state.
     fn held_or<T>(
         &self,
         held: impl FnOnce(&Unsealed) -> Option<T>,
@@ -132,12 +136,12 @@ impl Keys {
         self.look(read)
     }
 
-    /// Looks something up in applied state.
+    /// Looks up a value in applied state.
     fn look<T>(&self, read: impl Fn(&Unsealed, &dyn StateView) -> Result<T, KeyringError>) -> ApiResult<T> {
         let mut unsealed = self.keyring.unsealed()?;
         for _ in 0..EPOCHS_MAX {
             match self.groups.control().with_view(|view| read(&unsealed, view))? {
-                // An epoch began in between.
+                // The epoch changed during the lookup.
                 Err(KeyringError::StaleRoot) => {
                     unsealed = self.keyring.instead_of(&unsealed, FOLLOW_TIMEOUT)?
                 }
@@ -147,12 +151,12 @@ impl Keys {
         Err(KeyringError::StaleRoot.into())
     }
 
-    /// A tenant that has keys already.
+    /// Returns a tenant if it already has keys.
     pub fn known_tenant(&self, id: &TenantId) -> ApiResult<Option<Arc<Tenant>>> {
         self.held_or(|keys| keys.held_tenant(id), |keys, view| keys.tenant(view, id))
     }
 
-    /// A tenant; its key is made on first use.
+    /// Returns a tenant, creating its key on first use.
     pub async fn tenant(&self, id: &TenantId) -> ApiResult<Arc<Tenant>> {
         let in_use = |keys: &Unsealed, view: &dyn StateView| {
             let tenant = keys.tenant(view, id)?;
@@ -163,10 +167,10 @@ impl Keys {
         }
         self.ensure(&Name::Tenant(id)).await?;
         self.known_tenant(id)?
-            .ok_or_else(|| ApiError::internal("a tenant's key vanished"))
+            .ok_or_else(|| ApiError::internal("a tenant's key is missing after creation"))
     }
 
-    /// A subject's kid, if the subject has a key, fenced or not: an erasure is asked about.
+    /// Returns a subject's kid if it has a key, fenced or not. For erasure requests.
     pub fn known_subject(&self, tenant: &Tenant, subject: &str) -> ApiResult<Option<Kid>> {
         self.held_or(
             |keys| keys.held_subject(tenant, subject),
@@ -174,22 +178,24 @@ impl Keys {
         )
     }
 
-    /// All keys in use of a subject's name; several after an erasure was taken back whose name was used again.
+    /// Returns all keys in use for a subject's name. There are several if an erasure was cancelled after the
+    /// name was reused.
     pub fn subjects_in_use(&self, tenant: &Tenant, subject: &str) -> ApiResult<Vec<Kid>> {
         self.look(|keys, view| keys.subjects_in_use(view, tenant, subject))
     }
 
-    /// All keys of a subject's name, fenced ones too.
+    /// Returns all keys for a subject's name, including fenced ones.
     pub fn subjects(&self, tenant: &Tenant, subject: &str) -> ApiResult<Vec<Kid>> {
         self.look(|keys, view| keys.subjects(view, tenant, subject))
     }
 
-    /// All keys in use of a tenant's name, as for a subject.
+    /// Returns all keys in use for a tenant's name, as for a subject.
     pub fn tenants_in_use(&self, id: &TenantId) -> ApiResult<Vec<Kid>> {
         self.look(|keys, view| keys.tenants_in_use(view, id))
     }
 
-    /// A subject's kid, if the subject has a key in use: somebody who is erased is as absent as somebody who never was.
+    /// Returns a subject's kid if it has a key in use. An erased subject is indistinguishable from one that
+    /// never existed.
     pub fn present_subject(&self, tenant: &Tenant, subject: &str) -> ApiResult<Option<Kid>> {
         self.held_or(
             |keys| keys.held_subject(tenant, subject),
@@ -197,17 +203,17 @@ impl Keys {
         )
     }
 
-    /// A subject's kid; the key is made on first use, and anew after an erasure.
+    /// Returns a subject's kid. The key is created on first use, and again after an erasure.
     pub async fn subject(&self, tenant: &Tenant, subject: &str) -> ApiResult<Kid> {
         let held = self.unsealed()?.held_subject(tenant, subject);
         match held {
             Some(kid) => Ok(kid),
-            // The state is looked at once: whoever makes a key finds the one that is there.
+            // Read the state only once: key creation finds an existing key itself.
             None => self.ensure(&Name::Subject(tenant, subject)).await,
         }
     }
 
-    /// The kid of a day's retention bucket; the key is made on first use.
+    /// Returns the kid of a day's retention bucket, creating the key on first use.
     pub async fn bucket(&self, tenant: &Tenant, bucket: Bucket) -> ApiResult<Kid> {
         let known = self.held_or(
             |keys| keys.held_bucket(tenant, bucket),
@@ -219,13 +225,13 @@ impl Keys {
         }
     }
 
-    /// The conversation that `reference` leads to, if there is one.
+    /// Returns the conversation that `reference` resolves to, if any.
     pub fn known_conversation(&self, tenant: &Tenant, reference: &[u8]) -> ApiResult<Option<ConversationId>> {
         self.look(|keys, view| keys.conversation_id(view, tenant, reference))
     }
 
-    /// The conversation that `reference` leads to; its key, and with it its id, is made on first use, and anew after
-    /// an erasure.
+    /// Returns the conversation that `reference` resolves to. Its key, and thus its id, is created on first
+    /// use, and again after an erasure.
     pub async fn conversation(
         &self,
         tenant: &Tenant,
@@ -238,7 +244,7 @@ impl Keys {
         Ok(ConversationId(kid.0))
     }
 
-    /// The keys of a conversation; none when it is erased or not known here yet.
+    /// Returns a conversation's keys. `None` if it is erased or not yet applied on this node.
     pub fn of_conversation(&self, id: &ConversationId) -> ApiResult<Option<Arc<Conversation>>> {
         self.held_or(
             |keys| keys.held_conversation(id),
@@ -246,17 +252,19 @@ impl Keys {
         )
     }
 
-    /// The blind of a key's public commitment; none when the key is erased or not known here yet.
+    /// Returns the blind of a key's public commitment. `None` if the key is erased or not yet applied on this
+    /// node.
     pub fn blind(&self, kid: Kid) -> ApiResult<Option<SecretKey>> {
         self.look(|keys, view| keys.blind(view, kid))
     }
 
-    /// A record key; none when it is erased or not known here yet.
+    /// Returns a record key. `None` if it is erased or not yet applied on this node.
     pub fn key(&self, kid: Kid) -> ApiResult<Option<Arc<HeldKey>>> {
         self.held_or(|keys| keys.held_key(kid), |keys, view| keys.key(view, kid))
     }
 
-    /// The content key of these refs; none when one of them is erased or not known here yet.
+    /// Returns the content key for these references. `None` if one of them is erased or not yet applied on
+    /// this node.
     pub fn content_key(&self, refs: &KeyRefs) -> ApiResult<Option<Arc<ContentKey>>> {
         self.held_or(
             |keys| keys.held_content_key(refs),
@@ -264,7 +272,7 @@ impl Keys {
         )
     }
 
-    /// The key's kid, made if there is none yet.
+    /// Returns the kid for a name, creating the key if there is none.
     async fn ensure(&self, name: &Name<'_>) -> ApiResult<Kid> {
         // Boxed, as in `barrier`.
         Box::pin(self.find_or_create(name)).await
@@ -275,7 +283,7 @@ impl Keys {
         let _turn = match stripe.try_lock() {
             Ok(turn) => turn,
             Err(_) => {
-                // Whoever has a key need not wait for that of a stranger.
+                // A subject that already has a key need not wait for the creation of another name's key.
                 if let Name::Subject(tenant, subject) = name
                     && let Some(kid) = self.present_subject(tenant, subject)?
                 {
@@ -295,7 +303,7 @@ impl Keys {
                 self.while_held(self.creator.create(prepared)).await??,
             );
             if outcome != KeyOutcome::Created {
-                // What was in the way is known to the leader, and has to be known here.
+                // The leader knows what prevented the creation. Apply that on this node too.
                 self.barrier().await?;
             }
             match outcome {
@@ -325,7 +333,7 @@ impl Name<'_> {
         usize::try_from(hasher.finish() % STRIPES as u64).unwrap_or_default()
     }
 
-    /// A key for this name; the kid of the one in use instead, if there is one.
+    /// Prepares a new key for this name, or returns the kid of the key already in use.
     fn prepare(
         &self,
         keys: &Unsealed,
@@ -343,7 +351,7 @@ impl Name<'_> {
     }
 }
 
-/// The key of a name, if it is in use.
+/// Returns a name's key unless it is fenced.
 fn unless_fenced(keys: &Unsealed, named: Option<Kid>) -> Option<Kid> {
     named.filter(|kid| !keys.is_fenced(kid))
 }

@@ -1,4 +1,4 @@
-//! A machine that writes down what was proposed, each once, in the order of the log.
+//! A state machine that records each proposed number once, in log order.
 
 use eunoe_core::{Applied, Machine, ScanRange, StateView, Txn};
 use eunoe_raft::GroupHandle;
@@ -8,7 +8,8 @@ const ENTRY: u8 = 1;
 const SEEN: u8 = 2;
 const COUNT: &[u8] = &[3];
 
-/// The machine. A command is a number in 8 bytes and then anything; the reply is its place in the ledger.
+/// The state machine. A command is an 8-byte number followed by arbitrary bytes. The reply is its position in
+/// the ledger.
 pub(crate) struct Ledger;
 
 fn key(kind: u8, number: u64) -> Vec<u8> {
@@ -18,7 +19,7 @@ fn key(kind: u8, number: u64) -> Vec<u8> {
 fn number(bytes: &[u8]) -> Result<u64, Fault> {
     let head = bytes
         .first_chunk()
-        .ok_or_else(|| Fault::broken("eight bytes are wanted"))?;
+        .ok_or_else(|| Fault::broken("expected eight bytes"))?;
     Ok(u64::from_be_bytes(*head))
 }
 
@@ -42,7 +43,7 @@ impl Machine for Ledger {
     }
 }
 
-/// The numbers in the ledger of this node, in their order.
+/// Returns the numbers in this node's ledger, in order.
 pub(crate) fn read(handle: &GroupHandle) -> Vec<u64> {
     let rows = handle.with_view(|view: &dyn StateView| {
         view.scan(&ScanRange {

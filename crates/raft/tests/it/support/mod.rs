@@ -1,4 +1,5 @@
-//! A cluster in one process: real Raft, real logs on disk, state in memory or in RocksDB, connections that can be cut.
+//! An in-process cluster: real Raft, real logs on disk, state in memory or in RocksDB, and connections that
+//! can be cut.
 
 pub(crate) mod ledger;
 pub(crate) mod net;
@@ -22,11 +23,11 @@ use ledger::Ledger;
 use net::{Link, Net};
 
 pub(crate) const GROUP: GroupId = GroupId(1);
-/// Long enough for the slowest machine; nothing waits so long unless it is broken.
+/// Long enough for the slowest machine. Only a failing test waits this long.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(60);
 const POLL: Duration = Duration::from_millis(10);
 
-/// Times that keep leaders stable on a busy machine.
+/// Returns timeouts that keep leaders stable on a busy machine.
 pub(crate) fn config() -> RaftConfig {
     RaftConfig {
         heartbeat_interval: Duration::from_millis(100),
@@ -65,7 +66,7 @@ pub(crate) struct Member {
 pub(crate) trait States: StateFactory + Sized {
     fn at(dir: &Path) -> Self;
 
-    /// What a crash does to them, after the node has stopped.
+    /// Applies the effect of a crash, after the node has stopped.
     fn crash(&self);
 }
 
@@ -74,7 +75,7 @@ impl States for MemStates {
         MemStates::new(dir.to_owned())
     }
 
-    /// Nothing that was not flushed is left.
+    /// Discards everything that was not flushed.
     fn crash(&self) {
         MemStates::crash(self, 0);
     }
@@ -107,14 +108,14 @@ pub(crate) fn peer(id: u64) -> Node {
     }
 }
 
-/// A command: the number by which the ledger knows it, then `bytes` of anything.
+/// Builds a command: the number that identifies it in the ledger, then `bytes` bytes of padding.
 pub(crate) fn command(number: u64, bytes: usize) -> Bytes {
     let mut command = number.to_be_bytes().to_vec();
     command.resize(8 + bytes, 0xAB);
     command.into()
 }
 
-/// Waits until `is_so`; the test fails if it never is.
+/// Waits until `condition` holds, and fails the test on timeout.
 pub(crate) async fn eventually(what: &str, mut is_so: impl FnMut() -> bool) {
     let waited = timeout(PATIENCE, async {
         while !is_so() {
@@ -124,14 +125,14 @@ pub(crate) async fn eventually(what: &str, mut is_so: impl FnMut() -> bool) {
     assert!(waited.await.is_ok(), "never happened: {what}");
 }
 
-/// What must end in bounded time.
+/// Awaits `future`, and fails the test on timeout.
 pub(crate) async fn within<T>(what: &str, future: impl Future<Output = T>) -> T {
     timeout(PATIENCE, future)
         .await
-        .unwrap_or_else(|_| panic!("never ended: {what}"))
+        .unwrap_or_else(|_| panic!("timed out: {what}"))
 }
 
-/// Opens a log that a call of another node may still hold for a moment.
+/// Opens a log, retrying while another node's call still holds its lock.
 async fn open_log(path: &Path) -> SegmentLog {
     let options = SegmentLogOptions {
         segment_bytes: 64 << 10,
@@ -150,7 +151,7 @@ async fn open_log(path: &Path) -> SegmentLog {
 }
 
 impl<S: States> Cluster<S> {
-    /// A cluster whose voters are 1 to `count`, with a leader.
+    /// Starts a cluster with voters 1 to `count` and waits for a leader.
     pub(crate) async fn start(count: u64, config: RaftConfig) -> Self {
         let mut cluster = Self::empty(config);
         for id in 1..=count {
@@ -181,7 +182,7 @@ impl<S: States> Cluster<S> {
         open_log(&self.node_dir(id).join("log")).await
     }
 
-    /// Starts node `id` with what its disk holds.
+    /// Starts node `id` from its disk.
     pub(crate) async fn open(&mut self, id: u64) {
         let path = self.node_dir(id);
         let states = self
@@ -214,7 +215,7 @@ impl<S: States> Cluster<S> {
         );
     }
 
-    /// Stops node `id` and loses what its state did not flush.
+    /// Stops node `id` and discards its unflushed state.
     pub(crate) async fn crash(&mut self, id: u64) {
         self.net.unplug(id);
         let member = self.members.remove(&id).unwrap();
@@ -240,7 +241,7 @@ impl<S: States> Cluster<S> {
         self.members.keys().copied().collect()
     }
 
-    /// Cuts `id` off from all others, both ways.
+    /// Cuts `id` off from all other nodes, in both directions.
     pub(crate) fn isolate(&self, id: u64) {
         self.net
             .isolate(id, self.ids().into_iter().filter(|other| *other != id));
@@ -251,7 +252,7 @@ impl<S: States> Cluster<S> {
         self.leader_among(&self.ids()).await
     }
 
-    /// The leader that `ids` agree on, one of them.
+    /// Waits until `ids` agree on a leader among themselves, and returns it.
     pub(crate) async fn leader_among(&self, ids: &[u64]) -> u64 {
         let mut found = 0;
         eventually("a leader", || {
@@ -287,20 +288,20 @@ impl<S: States> Cluster<S> {
         .await;
     }
 
-    /// What node `id` shows to a reader who comes now.
+    /// Performs a linearizable read of the ledger on node `id`.
     pub(crate) async fn read(&self, id: u64) -> Vec<u64> {
         self.group(id).read_barrier(PATIENCE).await.expect("a barrier");
         ledger::read(&self.group(id))
     }
 
-    /// All nodes show the same, and all of `numbers`.
+    /// Asserts that all nodes have the same ledger and that it contains all of `numbers`.
     pub(crate) async fn all_show(&self, numbers: impl IntoIterator<Item = u64>) {
         let first = self.read(self.ids()[0]).await;
         for id in self.ids() {
-            assert_eq!(self.read(id).await, first, "node {id} shows something else");
+            assert_eq!(self.read(id).await, first, "node {id} has a different ledger");
         }
         let shown: BTreeSet<u64> = first.iter().copied().collect();
-        assert_eq!(shown.len(), first.len(), "something is there twice");
+        assert_eq!(shown.len(), first.len(), "the ledger has a duplicate");
         for number in numbers {
             assert!(shown.contains(&number), "{number} is lost");
         }

@@ -1,4 +1,4 @@
-//! Connections between nodes of one process, which can be cut.
+//! In-process connections between nodes, which can be cut.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -11,14 +11,14 @@ use eunoe_types::{GroupId, NodeId};
 use futures::future::BoxFuture;
 use futures::stream::{self, BoxStream, StreamExt};
 
-/// What connects the nodes.
+/// The simulated network.
 #[derive(Default)]
 pub(crate) struct Net {
     nodes: Mutex<BTreeMap<u64, RaftNode>>,
-    /// From whom nothing gets to whom.
+    /// The cut links, as (sender, receiver).
     cuts: Mutex<BTreeSet<(u64, u64)>>,
     calls: Mutex<BTreeMap<(u64, u64, u8), u64>>,
-    /// Append streams that were asked for, by sender and receiver.
+    /// Number of append streams requested, by sender and receiver.
     streams: Mutex<BTreeMap<(u64, u64), u64>>,
     /// Snapshots that were installed or refused, by receiver.
     snapshots: Mutex<BTreeMap<(u64, bool), u64>>,
@@ -37,7 +37,7 @@ impl Net {
         self.nodes.lock().unwrap().remove(&id);
     }
 
-    /// Cuts `id` off from all of `others`, both ways.
+    /// Cuts `id` off from all of `others`, in both directions.
     pub(crate) fn isolate(&self, id: u64, others: impl IntoIterator<Item = u64>) {
         let mut cuts = self.cuts.lock().unwrap();
         for other in others {
@@ -55,12 +55,12 @@ impl Net {
         self.cuts.lock().unwrap().clear();
     }
 
-    /// Flips a bit in every chunk of a snapshot, or no more.
+    /// Sets whether a bit is flipped in every snapshot chunk.
     pub(crate) fn damage_snapshots(&self, damage: bool) {
         self.damages_snapshots.store(damage, Ordering::SeqCst);
     }
 
-    /// Lets snapshots wait under way, or go on.
+    /// Sets whether snapshots in flight are paused.
     pub(crate) fn pause_snapshots(&self, pause: bool) {
         self.pauses_snapshots.send_replace(pause);
     }
@@ -78,19 +78,19 @@ impl Net {
         pauses.wait_for(|pauses| !pauses).await.unwrap();
     }
 
-    /// Calls that `from` made, those that did not get through included.
+    /// Counts the calls that `from` made, including those that were not delivered.
     pub(crate) fn calls(&self, from: u64, to: u64, kind: CallKind) -> u64 {
         let calls = self.calls.lock().unwrap();
         calls.get(&(from, to, kind.number())).copied().unwrap_or(0)
     }
 
-    /// Append streams that `from` asked for, those that did not get through included.
+    /// Counts the append streams that `from` requested, including those that were not delivered.
     pub(crate) fn streams(&self, from: u64, to: u64) -> u64 {
         let streams = self.streams.lock().unwrap();
         streams.get(&(from, to)).copied().unwrap_or(0)
     }
 
-    /// Snapshots that `to` installed, or refused.
+    /// Counts the snapshots that `to` installed or rejected.
     pub(crate) fn snapshots(&self, to: u64, installed: bool) -> u64 {
         let snapshots = self.snapshots.lock().unwrap();
         snapshots.get(&(to, installed)).copied().unwrap_or(0)
@@ -115,7 +115,8 @@ pub(crate) struct Link {
     pub(crate) net: Arc<Net>,
 }
 
-/// Passes what comes until the way is cut; nothing after that, not even the end, as with a dead connection.
+/// Forwards items until the link is cut. After that it yields nothing, not even the end of the stream, like a
+/// dead connection.
 fn until_cut<T: Send + 'static>(
     net: Arc<Net>,
     from: u64,
@@ -172,7 +173,7 @@ impl PeerTransport for Link {
         *net.streams.lock().unwrap().entry((from, to.0)).or_default() += 1;
         Box::pin(async move {
             let node = net.node(from, to)?;
-            // As with a real connection, the requests end when nobody waits for answers any more.
+            // As with a real connection, the requests end when the response stream is dropped.
             let (open, closed) = tokio::sync::oneshot::channel::<()>();
             let requests = until_cut(Arc::clone(&net), from, to.0, requests).take_until(closed);
             let answers = node

@@ -1,4 +1,5 @@
-//! A new node is admitted if most nodes speak for its certificate: whoever is asked to add it asks all of them (ADR 14).
+//! Admission approval. A new node is admitted if a majority of nodes approve its certificate. The node that
+//! handles the request asks all of them (ADR 14).
 
 use std::time::Duration;
 
@@ -11,17 +12,17 @@ use futures::stream::FuturesUnordered;
 
 use super::{CHANGE_TIMEOUT, Cluster, NOT_JUDGED};
 
-/// How long a node may take to look at a certificate, and to have its verdict recorded.
+/// How long a node may take to validate a certificate and record its approval.
 const VERDICT_TIMEOUT: Duration = Duration::from_secs(10);
 
 type Verdict = (NodeId, Result<(), VerdictRefusal>);
 
 impl Cluster {
-    /// Admits a node by `admit`, after most nodes have found its certificate right.
+    /// Proposes `admit` after a majority of nodes have approved the new node's certificate.
     pub(super) async fn admit(&self, admit: &Command<'_>, id: NodeId, certificate: &str) -> ApiResult<()> {
         self.gather_verdicts(id, certificate).await?;
         match self.propose(admit).await {
-            // From that moment on it takes verdicts.
+            // Approvals have just become required, so collect them and retry.
             Err(error) if error.reason == NOT_JUDGED => {
                 self.gather_verdicts(id, certificate).await?;
                 self.propose(admit).await
@@ -30,7 +31,8 @@ impl Cluster {
         }
     }
 
-    /// Has all nodes look at the certificate at once, this one included, if it takes their verdicts.
+    /// Asks all nodes, including this one, to validate the certificate in parallel, if approvals are
+    /// required.
     async fn gather_verdicts(&self, id: NodeId, certificate: &str) -> ApiResult<()> {
         let control = self.control();
         self.may_order(control)?;
@@ -44,7 +46,7 @@ impl Cluster {
         while let Some(verdict) = asked.next().await {
             verdicts.push(verdict);
             if is_approved(&verdicts, judges.len()) {
-                // Nobody waits for one that hangs.
+                // Do not wait for an unresponsive node.
                 return Ok(());
             }
         }
@@ -65,7 +67,7 @@ impl Cluster {
     }
 }
 
-/// Whether more than half of `all` nodes speak for the new one.
+/// Returns whether more than half of `all` nodes approve the new node.
 fn is_approved(verdicts: &[Verdict], all: usize) -> bool {
     2 * agreeing(verdicts) > all
 }
@@ -74,7 +76,7 @@ fn agreeing(verdicts: &[Verdict]) -> usize {
     verdicts.iter().filter(|(_, said)| said.is_ok()).count()
 }
 
-/// That too few speak for it, and why the first of the others does not.
+/// The error for too few approvals. It includes the first refusal's reason.
 fn refused(verdicts: &[Verdict]) -> ApiError {
     let all = verdicts.len();
     let mut refused = verdicts
@@ -82,7 +84,7 @@ fn refused(verdicts: &[Verdict]) -> ApiError {
         .filter_map(|(node, said)| Some((node, said.err()?)));
     let first = refused.next().map(|(node, why)| format!("; node {node}: {why}"));
     let message = format!(
-        "{} of {all} nodes speak for the certificate, and it takes {}{}",
+        "{} of {all} nodes approve the certificate, but the required number is {}{}",
         agreeing(verdicts),
         all / 2 + 1,
         first.unwrap_or_default()
@@ -103,14 +105,15 @@ mod tests {
         };
         assert!(is_approved(&judged(&[Ok(())]), 1));
         assert!(is_approved(&judged(&[UNTRUSTED, Ok(()), Ok(())]), 3));
-        // The third has not answered.
+        // The third node has not responded.
         assert!(is_approved(&judged(&[Ok(()), Ok(())]), 3));
         assert!(!is_approved(&judged(&[Ok(())]), 2));
         let silent = Err(VerdictRefusal::Silent);
         let verdicts = judged(&[Ok(()), UNTRUSTED, silent, Ok(())]);
         assert!(!is_approved(&verdicts, 4));
         let message = refused(&verdicts).message;
-        let expected = "2 of 4 nodes speak for the certificate, and it takes 3; node 2: the certificate does not lead to an authority";
+        let expected = "2 of 4 nodes approve the certificate, but the required number is 3; node 2: the \
+             certificate does not chain to an authority";
         assert!(message.starts_with(expected), "{message}");
     }
 }

@@ -1,4 +1,4 @@
-//! The calls about backups.
+//! The backup RPCs.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -12,10 +12,10 @@ use tonic::Status;
 use super::Cluster;
 use crate::grpc::{backups, roots};
 
-/// Sets of a kind that an operator may keep: as many as are listed.
+/// Maximum backup sets of one kind that an operator may keep. Equal to the listing limit.
 const KEEP_MAX: usize = 1_000;
 
-/// Responses that tell how far a call is.
+/// A stream of progress responses.
 pub(super) type Told<T> = BoxStream<'static, Result<T, Status>>;
 
 impl Cluster {

@@ -1,10 +1,10 @@
-//! Raft groups as operators see them.
+//! Raft groups as reported to operators.
 
 use eunoe_proto::cluster as proto;
 use eunoe_raft::GroupHandle;
 use eunoe_types::{Fault, LogPosition, NodeId};
 
-/// A group as this node sees it; `nodes` are those that were asked just now.
+/// Describes a group as this node sees it. `nodes` holds the results of a fresh probe.
 pub(super) fn group(handle: &GroupHandle, nodes: &[proto::Node]) -> Result<proto::Group, Fault> {
     let status = handle.status();
     let members = &status.leadership.members;
@@ -31,7 +31,8 @@ pub(super) fn group(handle: &GroupHandle, nodes: &[proto::Node]) -> Result<proto
     })
 }
 
-/// Who leads, unless that node does not answer: one that is gone is known as the leader until there is another.
+/// Returns the leader unless it is unreachable. An unreachable node remains the last known leader until
+/// another is elected.
 fn leader(known: Option<NodeId>, nodes: &[proto::Node]) -> Option<u64> {
     let is_silent = |id: u64| nodes.iter().any(|node| node.id == id && !node.reachable);
     known.map(|leader| leader.0).filter(|leader| !is_silent(*leader))
@@ -58,7 +59,7 @@ mod tests {
         assert_eq!(leader(Some(NodeId(1)), &nodes), Some(1));
         assert_eq!(leader(Some(NodeId(2)), &nodes), None);
         assert_eq!(leader(None, &nodes), None);
-        // Before the realm has begun no row says who is a node.
+        // Before bootstrap there are no node rows.
         assert_eq!(leader(Some(NodeId(2)), &[]), Some(2));
     }
 }

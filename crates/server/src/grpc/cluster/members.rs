@@ -1,5 +1,5 @@
-//! Nodes come and go. What could leave a group without a majority that answers is refused before anything is changed; whoever
-//! was interrupted asks again, and it goes on.
+//! Adding and removing nodes. A change that could leave a group without a responsive quorum is refused before
+//! anything is changed. An interrupted change resumes when the call is repeated.
 
 use std::time::Duration;
 
@@ -21,22 +21,21 @@ use crate::grpc::removal;
 use crate::tls::CERTIFICATE_BYTES_MAX;
 
 const PROMOTE_TIMEOUT: Duration = Duration::from_secs(150);
-/// How a change stands that some groups made.
-const SOME_GROUPS: &str = "it is so in some groups and not in all; the same call again goes on with that";
-/// How the removal of a lost node stands when only its row is left.
-const OUT_OF_GROUPS: &str =
-    "the node is out of every group, and still admitted; removing it again goes on with that";
+/// Describes a change that only some groups applied.
+const SOME_GROUPS: &str = "the change is applied in some groups but not in all; repeat the call to continue";
+/// Describes the removal of a lost node when only its row remains.
+const OUT_OF_GROUPS: &str = "the node is out of every group but still admitted; remove it again to continue";
 
 impl Cluster {
-    /// All groups at once: a leader that waits for the answer of a node that is gone must not keep the others waiting. Each
-    /// change comes to its end, whatever becomes of the others.
+    /// Changes all groups in parallel, so that a leader waiting for an unreachable node does not delay the
+    /// others. Each change runs to completion even if others fail.
     async fn change_all(&self, wanted: &GroupChange, within: Duration) -> ApiResult<()> {
         let groups = self.groups().all();
         let changes = join_all(groups.map(|group| self.change(group, wanted, within)));
         together(changes.await)
     }
 
-    /// Whether all groups could do without the node. Changes nothing.
+    /// Checks that every group could lose the node. Changes nothing.
     async fn may_remove(&self, removal: Removal) -> ApiResult<()> {
         let (groups, asked) = (self.groups().all(), GroupChange::MayRemove(removal));
         let answers = join_all(groups.map(|group| self.change(group, &asked, CHANGE_TIMEOUT)));
@@ -63,13 +62,15 @@ impl Cluster {
             },
             ChangeError::NoLeader => ApiError::unavailable(
                 "NO_LEADER",
-                "a group has no leader: a majority of its voters may be missing; ask again once they run",
+                "a group has no leader: a majority of its voters may be down; try again once they are \
+                 running",
             ),
-            ChangeError::Unknown => ApiError::unknown("the change may go on by itself; asking again is safe"),
+            ChangeError::Unknown => ApiError::unknown("the change may still complete; retrying is safe"),
         })
     }
 
-    /// Whether the cluster's placement policy allows the node. `apply` decides; this says which rule it is.
+    /// Checks the node against the cluster's placement policy. `apply` makes the decision; this check reports
+    /// which rule is violated.
     fn judge(&self, row: &NodeRow) -> ApiResult<()> {
         let policy = self.control().with_view(control::placement_policy)??;
         let (Some(policy), Ok(site)) = (policy, Site::parse(&row.site)) else {
@@ -102,9 +103,7 @@ impl Cluster {
             false => self.change_all(&learner, CHANGE_TIMEOUT).await,
         };
         added.map_err(|error| {
-            error.halfway(
-                "the node is admitted, and not yet in every group; adding it again goes on with that",
-            )
+            error.halfway("the node is admitted but not yet in every group; add it again to continue")
         })?;
         Ok(proto::AddNodeResponse {
             node: Some(self.find(row.id.0).await?),
@@ -119,13 +118,13 @@ impl Cluster {
         if node.recovery {
             return Err(ApiError::precondition(
                 "RECOVERY_HOLDER",
-                "the node keeps a share of the root key and nothing else; it votes in no group",
+                "the node only stores a share of the root key; it votes in no group",
             ));
         }
         if node.state() == proto::NodeState::Leaving {
             return Err(ApiError::precondition(
                 "NODE_LEAVING",
-                "the node is being removed; finish that, or add it again as it is to keep it",
+                "the node is being removed; finish the removal, or add it again unchanged to keep it",
             ));
         }
         self.change_all(&GroupChange::Promote(NodeId(request.node_id)), PROMOTE_TIMEOUT)
@@ -150,10 +149,10 @@ impl Cluster {
         if request.lost && node.reachable {
             return Err(ApiError::precondition(
                 "NODE_ANSWERS",
-                "the node answers, so it is not lost: remove it in order, or stop it first",
+                "the node is reachable, so it is not lost: remove it gracefully, or stop it first",
             ));
         }
-        // All groups are asked before the first one is changed: each has a leader of its own, which hears others.
+        // Check all groups before changing any: each has its own leader, which may reach different nodes.
         self.may_remove(removal).await?;
         if request.lost {
             self.change_all(&GroupChange::Remove(removal), PROMOTE_TIMEOUT)
@@ -162,21 +161,21 @@ impl Cluster {
             recorded.map_err(|error| error.halfway(OUT_OF_GROUPS))?;
         } else {
             removal::check(&self.operator, removal.id).await?;
-            // The root is shared without it while its share can still be reached.
+            // Reshare the root without the node while its share is still reachable.
             self.propose(&Command::LetLeave(removal.id)).await?;
             let left = self.take_leave(removal).await;
-            left.map_err(|error| error.halfway("the node is LEAVING; removing it again goes on with that"))?;
+            left.map_err(|error| error.halfway("the node is LEAVING; remove it again to continue"))?;
         }
         Ok(proto::RemoveNodeResponse {
             node: Some(self.find(request.node_id).await?),
         })
     }
 
-    /// The rest of the removal of a node that is leaving.
+    /// Completes the removal of a leaving node.
     async fn take_leave(&self, removal: Removal) -> ApiResult<()> {
         removal::await_refresh(&self.operator, removal.id).await?;
-        // Out of every group first: from then on nobody sends it anything. Then it destroys its keys; then its own is
-        // refused.
+        // First remove it from every group, so that it receives nothing more. Then it destroys its keys, and
+        // finally its TLS key is rejected.
         self.change_all(&GroupChange::Remove(removal), PROMOTE_TIMEOUT)
             .await?;
         removal::retire(&self.operator, removal.id).await?;
@@ -190,7 +189,7 @@ impl Cluster {
         let evidence = digest(&request.evidence_sha256)?;
         let kind = match request.kind() {
             proto::EvidenceKind::Unspecified => {
-                return Err(ApiError::invalid("kind", "must say what the evidence is"));
+                return Err(ApiError::invalid("kind", "must specify the kind of evidence"));
             }
             proto::EvidenceKind::MediumDestroyed => EvidenceKind::MediumDestroyed,
             proto::EvidenceKind::VaultReset => EvidenceKind::VaultReset,
@@ -220,18 +219,18 @@ impl Cluster {
         if node.state() == proto::NodeState::Removed {
             return Err(ApiError::precondition(
                 "NODE_REMOVED",
-                "the node was removed for good",
+                "the node was permanently removed",
             ));
         }
         Ok(node)
     }
 }
 
-/// What came of a change in all groups: the worst of what came of it in each.
+/// Combines the groups' results of a change into the worst of them.
 fn together(changes: Vec<ApiResult<()>>) -> ApiResult<()> {
     let is_done_somewhere = changes.iter().any(Result::is_ok);
     let failed = changes.into_iter().filter_map(Result::err);
-    // That it may have been done says more than that it was not.
+    // Prefer an error that may have had an effect over one that had none.
     match failed.max_by_key(|error| error.outcome != Outcome::NoEffect) {
         None => Ok(()),
         Some(error) if is_done_somewhere => Err(error.halfway(SOME_GROUPS)),
@@ -239,27 +238,31 @@ fn together(changes: Vec<ApiResult<()>>) -> ApiResult<()> {
     }
 }
 
-/// Why a group's leader refused a change, and what to do.
+/// The error for a change that a group's leader refused, with advice on what to do.
 fn refused_by(group: GroupId, refusal: ChangeRefusal) -> ApiError {
     let (reason, what_to_do) = match refusal {
         ChangeRefusal::NoMajority => (
             "NO_MAJORITY",
-            "too few voters answer, and without this one the group would stop for good: start those that do not answer; if they will never run again, restore a backup",
+            "too few voters respond, and without this one the group would stop permanently: start the \
+             unresponsive voters; if they will never run again, restore a backup",
         ),
         ChangeRefusal::NoSpare => (
             "NO_SPARE",
-            "add and promote another node first, or allow that the cluster then stops when one more fails",
+            "add and promote another node first, or accept that one more failure will stop the cluster",
         ),
-        ChangeRefusal::Silent => ("NODE_SILENT", "start it, and look at the links between the nodes"),
+        ChangeRefusal::Silent => ("NODE_SILENT", "start it, and check the network between the nodes"),
         ChangeRefusal::LastVoter => ("LAST_VOTER", "add and promote another node first"),
-        ChangeRefusal::TooManyVoters => ("TOO_MANY_VOTERS", "remove one first, or leave the node a learner"),
+        ChangeRefusal::TooManyVoters => (
+            "TOO_MANY_VOTERS",
+            "remove a voter first, or keep the node as a learner",
+        ),
         ChangeRefusal::UnderWay => {
             return ApiError {
                 retry: Retry::AfterMs(1_000),
                 ..ApiError::new(
                     ErrorCode::Unavailable,
                     "CHANGE_UNDER_WAY",
-                    format!("group {group}: {refusal}; ask again when it has ended"),
+                    format!("group {group}: {refusal}; try again when it has finished"),
                 )
             };
         }
@@ -269,7 +272,7 @@ fn refused_by(group: GroupId, refusal: ChangeRefusal) -> ApiError {
     ApiError::new(ErrorCode::FailedPrecondition, reason, message)
 }
 
-/// The node that a request describes, as its certificate names it.
+/// Builds the row of the node in a request, with the identity from its certificate.
 pub(in crate::grpc) fn new_node(request: proto::AddNodeRequest, realm: Realm) -> ApiResult<NodeRow> {
     for (field, value) in [
         ("client_address", &request.client_address),

@@ -1,4 +1,4 @@
-//! `eunoe.cluster.v1.ClusterService`: the cluster as its operators see and change it.
+//! `eunoe.cluster.v1.ClusterService`: cluster status and administration for operators.
 
 mod approval;
 mod backup;
@@ -27,9 +27,9 @@ use futures::future::{BoxFuture, join_all};
 
 use super::roots;
 
-/// The reason of a refusal for where a node stands.
+/// The error reason for a node whose location violates the placement policy.
 const PLACEMENT: &str = "PLACEMENT";
-/// The reason of a refusal because too few nodes speak for a new one.
+/// The error reason for a new node that too few nodes have approved.
 const NOT_JUDGED: &str = "NOT_JUDGED";
 
 #[cfg(feature = "fuzzing")]
@@ -38,7 +38,7 @@ pub(super) use members::new_node;
 pub(super) const CHANGE_TIMEOUT: Duration = Duration::from_secs(15);
 const PROBE_TIMEOUT: Duration = Duration::from_millis(1_500);
 
-/// What the service works on.
+/// The dependencies of the cluster service.
 pub struct Operator {
     /// The groups.
     pub groups: Arc<Groups>,
@@ -46,28 +46,28 @@ pub struct Operator {
     pub peers: Peers,
     /// Identity of the data.
     pub realm: Realm,
-    /// How this node is.
+    /// Returns this node's state.
     pub own: Box<dyn Fn() -> PeerState + Send + Sync>,
-    /// Refuses if the root could not be put together from the vaults now.
+    /// Fails if the root could not currently be reconstructed from the vaults.
     pub try_vaults: Box<dyn Fn() -> BoxFuture<'static, ApiResult<()>> + Send + Sync>,
-    /// This node's verdict on the certificate of a new one, in PEM.
+    /// Validates a new node's PEM certificate and records this node's approval.
     pub judge: Box<dyn Fn(String) -> BoxFuture<'static, Result<(), VerdictRefusal>> + Send + Sync>,
-    /// The log of all groups, for its counters.
+    /// The Raft log shared by all groups, for its counters.
     pub log: SegmentLog,
-    /// Where faults go.
+    /// Receives faults.
     pub faults: Faults,
-    /// Backups, if there is a destination for them.
+    /// The backup subsystem, if a destination is configured.
     pub backups: Option<Arc<Backups>>,
 }
 
-/// The cluster service of one node. Clones are the same service.
+/// The cluster service of one node. Clones share its state.
 #[derive(Clone)]
 pub struct Cluster {
     operator: Arc<Operator>,
 }
 
 impl Cluster {
-    /// Serves `operator`.
+    /// Creates a service from `context`.
     pub fn new(operator: Operator) -> Self {
         Self {
             operator: Arc::new(operator),
@@ -147,7 +147,7 @@ impl Cluster {
     }
 
     fn node(&self, row: NodeRow, state: Option<&PeerState>) -> ApiResult<proto::Node> {
-        // One that is gone is known as the leader until there is another.
+        // An unreachable node remains the last known leader until another is elected.
         let leads = |group: &&GroupHandle| state.is_some() && group.leadership().leader == Some(row.id);
         let node_state = match row.state {
             NodeState::Removed => proto::NodeState::Removed,
@@ -180,7 +180,7 @@ impl Cluster {
         })
     }
 
-    /// A node by its id, removed or not.
+    /// Returns a node by its id, even if it was removed.
     async fn find(&self, id: u64) -> ApiResult<proto::Node> {
         let read = |view: &dyn eunoe_core::StateView| {
             let recovery = control::recovery_holders(view)?.contains(&NodeId(id));
@@ -201,14 +201,15 @@ impl Cluster {
             Reply::Done | Reply::Keys(_) | Reply::Erasure { .. } => {}
             Reply::Rejected(rejection) => return Err(refused(rejection)),
         }
-        // So that the answer is about the state after it.
+        // Pass a barrier so that the response reflects the command.
         let confirmed = self.control().read_barrier(CHANGE_TIMEOUT).await;
         confirmed
             .map(drop)
             .map_err(|error| ApiError::from(error).after_the_effect())
     }
 
-    /// Refuses what this node would have others do if it is suspended: they do nothing for it. What it leads it changes itself.
+    /// Fails if this node is suspended and does not lead `group`, because other nodes reject its requests. It
+    /// can still change a group that it leads.
     fn may_order(&self, group: &GroupHandle) -> ApiResult<()> {
         if group.leadership().is_leader || self.suspension(group.node_id())?.is_none() {
             return Ok(());
@@ -216,10 +217,10 @@ impl Cluster {
         Err(SubmitError::OtherNode.into())
     }
 
-    /// Puts the seal on, if it can be taken off again.
+    /// Seals the cluster, provided that it can be unsealed again.
     async fn seal(&self) -> ApiResult<proto::SealResponse> {
         self.may_order(self.control())?;
-        // One that is on already stays, whatever became of the vaults since.
+        // If the cluster is already sealed, succeed regardless of the vaults' current state.
         self.control().read_barrier(CHANGE_TIMEOUT).await?;
         if !self.control().with_view(control::is_sealed)?? {
             (self.operator.try_vaults)().await?;
@@ -250,13 +251,10 @@ impl Cluster {
         let drained = self.operator.peers.drain(NodeId(request.node_id)).await;
         let left = drained.map_err(|error| match error {
             TransportError::Unreachable | TransportError::Refused | TransportError::Removed => {
-                ApiError::unavailable(
-                    "NODE_UNREACHABLE",
-                    "the node cannot be reached, or does not do it",
-                )
+                ApiError::unavailable("NODE_UNREACHABLE", "the node is unreachable or refused to drain")
             }
             TransportError::Broken | TransportError::Timeout => {
-                ApiError::unknown("the node was asked and did not answer; it may drain all the same")
+                ApiError::unknown("the node did not respond to the request; it may still drain")
             }
         })?;
         Ok(proto::DrainNodeResponse {
@@ -277,7 +275,7 @@ impl Cluster {
         if self.suspension(to)?.is_some() {
             return Err(ApiError::precondition(
                 "NODE_SUSPENDED",
-                "the node is suspended, and leads nothing until it is admitted again",
+                "the node is suspended and cannot lead until it is readmitted",
             ));
         }
         self.change(group, &GroupChange::TransferLeader(to), CHANGE_TIMEOUT)
@@ -312,7 +310,7 @@ fn refused(rejection: Rejection) -> ApiError {
             ..ApiError::new(
                 ErrorCode::AlreadyExists,
                 "NODE_ID_USED",
-                "node ids are never used again",
+                "node ids cannot be reused",
             )
         },
         Rejection::NoSuchNode => ApiError::not_found("node_id", "no such node"),
@@ -321,7 +319,8 @@ fn refused(rejection: Rejection) -> ApiError {
         }
         Rejection::AnotherLeaves => ApiError::precondition(
             "REMOVAL_UNDER_WAY",
-            "another node is being removed: finish that first by asking again, or add that node again as it is to keep it",
+            "another node is being removed: repeat that removal to finish it, or add that node again \
+             unchanged to keep it",
         ),
         Rejection::SiteOutside => ApiError {
             field: Some("site".into()),
@@ -329,15 +328,16 @@ fn refused(rejection: Rejection) -> ApiError {
         },
         Rejection::NodeFar => ApiError::precondition(
             "TOO_FAR",
-            "most other nodes say that its data is too far away; they look again within a minute",
+            "most other nodes measure its data as beyond the distance limit; they measure again within a \
+             minute",
         ),
         Rejection::NotJudged => ApiError::precondition(
             NOT_JUDGED,
-            "too few nodes have found the certificate right in the last day; ask again",
+            "too few nodes have approved the certificate in the last day; try again",
         ),
         Rejection::WrongVersion => ApiError::precondition(
             "UPGRADE_UNDER_WAY",
-            "not all nodes run a release that can do this yet",
+            "not all nodes run a release that supports this yet",
         ),
         Rejection::WrongEpoch => ApiError::invalid("epoch", "must not be later than the current one"),
         Rejection::Sealed => ApiError::precondition("SEALED", "the cluster is sealed; unseal it first"),
@@ -367,7 +367,9 @@ fn refused(rejection: Rejection) -> ApiError {
         | Rejection::NoSuchErasure
         | Rejection::TenantMade
         | Rejection::AskedAgain
-        | Rejection::TooLate => ApiError::precondition("REFUSED", "the cluster's state forbids it"),
+        | Rejection::TooLate => {
+            ApiError::precondition("REFUSED", "the cluster's current state does not allow this")
+        }
     }
 }
 

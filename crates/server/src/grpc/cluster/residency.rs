@@ -1,4 +1,5 @@
-//! What operators say of where nodes stand, whose law they are under, and who may read elsewhere.
+//! Residency RPCs: operators record the location and jurisdiction of nodes, suspend and readmit them, and
+//! allow reads from third countries.
 
 use eunoe_core::control::{
     self, Command, Declare, DocumentKind, Instrument, LimitDistance, Outside, Readmit, RecordSite,
@@ -24,7 +25,7 @@ const REASONS: [(proto::SuspensionReason, SuspensionReason); 5] = [
     (proto::SuspensionReason::Other, SuspensionReason::Other),
     (proto::SuspensionReason::Far, SuspensionReason::Far),
 ];
-/// Half of the way around the Earth: what is farther is nearer.
+/// Half the Earth's circumference. No two points are farther apart.
 const DISTANCE_KM_MAX: u32 = 20_000;
 
 impl Cluster {
@@ -36,7 +37,7 @@ impl Cluster {
             .iter()
             .filter(|(_, reason)| *reason != SuspensionReason::Far);
         let reason = reasons.find(|(wire, _)| *wire == request.reason());
-        let (_, reason) = reason.ok_or_else(|| ApiError::invalid("reason", "must say why"))?;
+        let (_, reason) = reason.ok_or_else(|| ApiError::invalid("reason", "must be specified"))?;
         let said = Suspend {
             node: NodeId(request.node_id),
             reason: *reason,
@@ -85,7 +86,7 @@ impl Cluster {
     ) -> ApiResult<proto::RecordDocumentResponse> {
         let kind = match request.kind() {
             proto::DocumentKind::Unspecified => {
-                return Err(ApiError::invalid("kind", "must say whose document it is"));
+                return Err(ApiError::invalid("kind", "must specify who issued the document"));
             }
             proto::DocumentKind::Provider => DocumentKind::Provider,
             proto::DocumentKind::Network => DocumentKind::Network,
@@ -146,7 +147,7 @@ impl Cluster {
             proto::TransferInstrument::Unspecified => {
                 return Err(ApiError::invalid(
                     "instrument",
-                    "must say on what data may go there",
+                    "must specify the legal instrument for the transfer",
                 ));
             }
             proto::TransferInstrument::None => None,
@@ -163,7 +164,7 @@ impl Cluster {
         Ok(proto::RecordTransferResponse {})
     }
 
-    /// The suspension of a node, if it is suspended.
+    /// Returns a node's suspension, if it is suspended.
     pub(super) fn suspension(&self, node: NodeId) -> ApiResult<Option<proto::Suspension>> {
         let row = self
             .control()
@@ -184,11 +185,11 @@ fn shown(row: SuspensionRow) -> proto::Suspension {
 }
 
 fn country(field: &str, code: &str) -> ApiResult<Country> {
-    let rule = "must be the code of a country (ISO 3166-1, lower case)";
+    let rule = "must be a country code (ISO 3166-1, lower case)";
     Country::from_lower_case(code).ok_or_else(|| ApiError::invalid(field, rule))
 }
 
-/// The SHA-256 of evidence, which stays with the operator.
+/// Parses the SHA-256 of evidence. The evidence itself stays with the operator.
 pub(super) fn digest(bytes: &[u8]) -> ApiResult<[u8; 32]> {
     <[u8; 32]>::try_from(bytes).map_err(|_| ApiError::invalid("evidence_sha256", "must be 32 bytes"))
 }

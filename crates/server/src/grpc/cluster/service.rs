@@ -1,4 +1,4 @@
-//! The calls as tonic makes them: whoever is let in calls what [`Cluster`] does.
+//! The tonic service implementation, which forwards authenticated calls to [`Cluster`].
 
 use eunoe_core::control::Command;
 use eunoe_node::api_error::ApiResult;

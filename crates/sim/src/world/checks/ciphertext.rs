@@ -1,5 +1,5 @@
-//! Envelopes that there were, and a search for those that dead keys sealed: in the engines of a node and in its snapshots,
-//! byte by byte, whatever the forms are in which something may be left.
+//! Records the envelopes that were stored, and searches for those of erased keys. The search scans a node's
+//! engines and snapshots byte by byte, so it does not depend on the format of any residue.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -10,22 +10,22 @@ use eunoe_types::{ConversationId, Fault, Kid, Seq};
 
 use crate::world::node::Node;
 
-/// The last bytes of an envelope, which no other has.
+/// The last bytes of an envelope, which are unique to it.
 type Tag = [u8; 16];
 
-/// Envelopes by their last bytes, with the keys that all must live for them.
+/// Envelopes by their last bytes, each with the keys that are all needed to decrypt it.
 #[derive(Default)]
 pub(crate) struct Envelopes(BTreeMap<Tag, Vec<Kid>>);
 
-/// What nobody may have any more.
+/// The envelopes that no node may still hold.
 pub(crate) struct Sought {
     tags: BTreeSet<Tag>,
-    /// Which first two bytes there are: nearly all places are passed over by them.
+    /// The set of two-byte tag prefixes, which rules out almost all offsets quickly.
     begins: Vec<bool>,
 }
 
 impl Envelopes {
-    /// Adds what a data group has in messages and in their files.
+    /// Adds the envelopes of a data group's messages and attachments.
     pub(crate) fn note(&mut self, view: &dyn StateView) -> Result<(), Fault> {
         for (id, last) in data::conversation_heads(view, None, usize::MAX)? {
             let all = (Seq(1), last);
@@ -53,7 +53,7 @@ impl Envelopes {
         key_set: u32,
         envelope: &[u8],
     ) -> Result<(), Fault> {
-        // An empty one was removed already.
+        // An empty envelope has already been purged.
         if let Some(tag) = envelope
             .last_chunk::<16>()
             .filter(|tag| !self.0.contains_key(*tag))
@@ -65,7 +65,7 @@ impl Envelopes {
         Ok(())
     }
 
-    /// Those that need one of these keys.
+    /// The envelopes that need one of these keys.
     pub(crate) fn of(&self, dead: &BTreeSet<Kid>) -> Sought {
         let all = self.0.iter();
         let of_dead = all.filter(|(_, keys)| keys.iter().any(|key| dead.contains(key)));
@@ -86,7 +86,7 @@ impl Sought {
         Self { tags, begins }
     }
 
-    /// Whether there is nothing to look for.
+    /// Whether there is nothing to search for.
     pub(crate) fn is_empty(&self) -> bool {
         self.tags.is_empty()
     }
@@ -96,9 +96,14 @@ impl Sought {
         places.any(|place| self.begins[begin([place[0], place[1]])] && self.tags.contains(place))
     }
 
-    /// Says where a node has any of it.
+    /// Returns where a node still holds any of the envelopes.
     pub(crate) fn find_on(&self, node: &Node) -> Option<String> {
-        let found = |place: &str| Some(format!("node {} has what a dead key sealed in {place}", node.id));
+        let found = |place: &str| {
+            Some(format!(
+                "node {} has ciphertext of an erased key in {place}",
+                node.id
+            ))
+        };
         for group in node.core()?.raft().groups() {
             let all = ScanRange {
                 from: &[1],
@@ -130,7 +135,7 @@ impl Sought {
         if let Ok(entries) = std::fs::read_dir(path) {
             return entries.flatten().any(|entry| self.is_below(&entry.path()));
         }
-        // One that is gone by now has nothing.
+        // A file that has since been deleted holds nothing.
         std::fs::read(path).is_ok_and(|bytes| self.is_in(&bytes))
     }
 }
@@ -145,8 +150,11 @@ mod tests {
         let sought = Sought::new(BTreeSet::from([tag]));
         for before in 0..3 {
             let bytes = [&vec![0; before][..], &tag, &[7]].concat();
-            assert!(sought.is_in(&bytes), "behind {before} bytes");
-            assert!(!sought.is_in(&bytes[..before + 15]), "a part of it is none");
+            assert!(sought.is_in(&bytes), "after {before} bytes");
+            assert!(
+                !sought.is_in(&bytes[..before + 15]),
+                "a partial tag does not match"
+            );
         }
         let directory = tempfile::tempdir().unwrap();
         std::fs::create_dir(directory.path().join("one")).unwrap();

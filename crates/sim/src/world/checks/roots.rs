@@ -1,4 +1,5 @@
-//! Roots, their shares in vaults, and what nobody may be able to do with them: looked at again and again, from outside.
+//! Repeatedly checks, from outside the nodes, which roots the shares in the vaults can and cannot
+//! reconstruct.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
@@ -11,18 +12,18 @@ use eunoe_vault::Slot;
 use crate::world::coverage::{Coverage, Event};
 use crate::world::{Shape, World};
 
-/// All roots that were ever named, by what they lead to and how many shares have them.
+/// Every root that the log has mentioned, with what it can unwrap and its share threshold.
 #[derive(Default)]
 pub(crate) struct Roots {
     known: BTreeMap<Slot, Root>,
-    /// How far the state was that was looked at last.
+    /// The applied index of the state that was last read.
     applied: u64,
     current: Option<Slot>,
     /// The attempt that became each epoch.
     switched: BTreeMap<u64, u32>,
-    /// Epochs of which more than one attempt was seen to count.
+    /// Epochs for which more than one attempt was seen to take effect.
     twice: Vec<u64>,
-    /// The last attempt that was seen to erase nothing.
+    /// The last attempt that was seen to erase nothing (a reshare).
     refreshing: Option<Slot>,
     destroyed_before: u64,
     full_before: u64,
@@ -35,7 +36,7 @@ struct Root {
 }
 
 fn slot(epoch: u64, attempt: u64) -> Result<Slot, Fault> {
-    let attempt = u32::try_from(attempt).map_err(|_| Fault::broken("an attempt is too large"))?;
+    let attempt = u32::try_from(attempt).map_err(|_| Fault::broken("an attempt number is too large"))?;
     Ok(Slot { epoch, attempt })
 }
 
@@ -79,14 +80,15 @@ impl Roots {
 }
 
 impl World {
-    /// How many vaults have a share of a root, those of nodes that do not run among them.
+    /// The number of vaults that hold a share of a root, including those of stopped nodes.
     fn shares(&self, slot: Slot) -> usize {
         self.nodes.iter().filter(|node| node.disk.vault.has(slot)).count()
     }
 
-    /// Never fewer shares of the current root than it takes; never as many of one that led to what is called destroyed;
-    /// none where every node said so (erasure.md §5). And one switch an epoch. Says whether it could look: a node that is
-    /// ahead of all others may have a disk that cannot be read.
+    /// Checks the shares (docs/design/erasure.md#erasure-states). The current root always has at least its
+    /// threshold. A root that could unwrap keys reported as destroyed has fewer than its threshold, and none
+    /// if every node attested its destruction. Each epoch has only one switch. Returns whether the check
+    /// could run, since the most advanced node's disk may be unreadable.
     pub(crate) fn look_at_roots(&mut self) -> bool {
         let ahead = self.nodes.iter().filter_map(|node| {
             let group = node.core()?.raft().group(GroupId::CONTROL)?;
@@ -94,7 +96,8 @@ impl World {
         });
         let mut roots = std::mem::take(&mut self.roots);
         let ahead = ahead.max_by_key(|(applied, _)| *applied);
-        // Vaults change between entries, too: what is known is judged again when nothing new is.
+        // Vaults also change between entries, so the known roots are rechecked even if no new entry was
+        // applied.
         let news = ahead.filter(|(applied, _)| *applied > roots.applied);
         let is_known = news.is_none_or(|(applied, group)| {
             let read = group.with_view(|view| roots.read(view, &self.coverage));
@@ -126,30 +129,31 @@ impl World {
             let name = format!("{}.{}", slot.epoch, slot.attempt);
             if roots.current == Some(*slot) && shares < root.threshold {
                 wrong.push(format!(
-                    "{shares} shares of the current root {name} are left, and it takes {}",
+                    "{shares} shares of the current root {name} are left, but {} are required",
                     root.threshold
                 ));
             }
             if root.leads_to < roots.destroyed_before && shares >= root.threshold {
                 wrong.push(format!(
-                    "{shares} shares of root {name} are left, of a time that is called destroyed"
+                    "{shares} shares of root {name} are left, but its keys are reported as destroyed"
                 ));
             }
             if root.leads_to < roots.full_before && shares > 0 {
                 wrong.push(format!(
-                    "{shares} shares of root {name} are left, and every node said that it has none"
+                    "{shares} shares of root {name} are left, but every node attested that it has none"
                 ));
             }
         }
         for new in wrong {
             if self.seen.insert(new.clone()) {
-                self.trace.note(self.now, format_args!("wrong: {new}"));
+                self.trace.note(self.now, format_args!("violation: {new}"));
             }
         }
     }
 
-    /// A vault loses its share of the current root, if that is not one too many. A node that leaves the control group gives
-    /// its share to nobody any more, and until the others have shared the root anew they can lose none.
+    /// Makes a vault lose its share of the current root, provided that enough shares remain. A node that
+    /// leaves the control group stops releasing its share, so the others cannot afford to lose one until they
+    /// have reshared the root.
     pub(crate) fn lose_share(&mut self, node: usize) {
         let shape = self.shape.load(Ordering::Relaxed);
         if shape == Shape::Shrinking as u8 || shape == Shape::Grown as u8 {

@@ -1,4 +1,4 @@
-//! What nodes hold at the end: rules that hold in every state, and the same state behind the same position.
+//! Checks the nodes' final states: the invariants hold, and replicas at the same log position are identical.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +9,7 @@ use eunoe_types::{Fault, GroupId, LogPosition, NodeId};
 
 use crate::world::node::Node;
 
-/// What is wrong with the states of the nodes that run.
+/// Returns the violations in the states of the running nodes.
 pub(crate) fn check(nodes: &[Node]) -> Vec<String> {
     let mut found = Vec::new();
     let mut seen: BTreeMap<(GroupId, LogPosition), (NodeId, [u8; 32])> = BTreeMap::new();
@@ -27,13 +27,13 @@ pub(crate) fn check(nodes: &[Node]) -> Vec<String> {
             found.extend(
                 broken
                     .into_iter()
-                    .map(|rule| format!("node {} group {}: the state breaks {rule}", node.id, group.id())),
+                    .map(|rule| format!("node {} group {}: the state violates {rule}", node.id, group.id())),
             );
             let Some(applied) = group.applied() else { continue };
             let (other, theirs) = *seen.entry((group.id(), applied)).or_insert((node.id, digest));
             if theirs != digest {
                 found.push(format!(
-                    "nodes {other} and {} have other states of group {} behind the same entry",
+                    "nodes {other} and {} have different states for group {} after the same entry",
                     node.id,
                     group.id()
                 ));

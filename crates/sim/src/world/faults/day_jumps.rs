@@ -1,5 +1,6 @@
-//! Days that pass: first by the clock of one node, which must end nothing, then by all of them, and then what is over by the
-//! rules of retention must end. With the days the time comes to free files of what dead keys sealed.
+//! Advances wall clocks by days: first on one node, which must not expire anything, then on all nodes, after
+//! which data past its retention period must expire. The jump also makes nodes purge the ciphertext of erased
+//! keys from their files.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -21,25 +22,26 @@ use crate::world::workload::clients::Habit;
 use crate::world::workload::ledger::Known;
 use crate::world::{Shape, World};
 
-/// How far clocks go ahead: by more than what the rules keep, and than what nodes gather before they free their files.
+/// How far clocks jump: further than the retention period, and than the time for which nodes batch before a
+/// purge.
 const DAYS_MS: i64 = 15 * 86_400_000;
-/// How long one clock is ahead alone.
+/// How long only one clock is ahead.
 const ALONE: std::ops::Range<Micros> = 500 * MS..8_000 * MS;
-/// Between two looks at what there is and what is gone of it.
+/// Interval between scans for stored and purged data.
 const LOOK: Micros = 1_000 * MS;
 
-/// How far days have passed.
+/// The progress of the clock jump.
 #[derive(Clone, Copy)]
 enum Stage {
-    /// Nothing is written yet that could end.
+    /// Nothing that could expire has been written yet.
     Before,
-    /// One node's clock is ahead, until all are.
+    /// One node's clock is ahead, until the given time.
     OneAhead(Host, Micros),
-    /// All clocks have passed the end.
+    /// All clocks are past the expiry.
     Passed,
 }
 
-/// What a world knows in which days pass.
+/// The state of a simulation with day jumps.
 pub(crate) struct Days {
     random: SmallRng,
     stage: Stage,
@@ -48,7 +50,7 @@ pub(crate) struct Days {
 }
 
 impl Days {
-    /// With a chance of its own.
+    /// Creates the state with its own RNG.
     pub(crate) fn new(random: SmallRng) -> Self {
         Self {
             random,
@@ -60,7 +62,7 @@ impl Days {
 }
 
 impl World {
-    /// Somebody sets rules and writes what they will end.
+    /// Starts a client that sets retention rules and writes data that they will expire.
     pub(crate) fn begin_to_keep(&mut self, stop: &Arc<AtomicBool>) {
         let (asker, nodes) = (self.asker(CLIENTS + 4), self.asked());
         let Some(days) = &mut self.days else { return };
@@ -68,7 +70,7 @@ impl World {
         self.clients.spawn(habit.keep(Arc::clone(&days.is_written)));
     }
 
-    /// Lets days pass when their time has come. All have passed once nothing goes wrong any more.
+    /// Makes the clocks jump when that is due. A jump in progress completes once fault injection stops.
     pub(crate) fn turn_days(&mut self) {
         let Some(mut days) = self.days.take() else { return };
         if self.plan.is_on() && self.now.is_multiple_of(LOOK) {
@@ -89,7 +91,8 @@ impl World {
                 }
                 self.clocks.jump(host, -DAYS_MS);
                 self.clocks.pass(DAYS_MS);
-                self.trace.note(self.now, format_args!("days pass"));
+                self.trace
+                    .note(self.now, format_args!("all clocks jump ahead by days"));
                 Stage::Passed
             }
             Stage::Before | Stage::OneAhead(..) | Stage::Passed => days.stage,
@@ -97,12 +100,13 @@ impl World {
         self.days = Some(days);
     }
 
-    /// What is there on one of the nodes while things go wrong, and whether a node's files are free of anything already.
+    /// During fault injection, records the envelopes stored on one node, and whether any node has purged its
+    /// files yet.
     fn look_at_remains(&self, envelopes: &mut Envelopes) {
         let all = self.nodes.iter().filter_map(crate::world::node::Node::core);
         let groups = all.map(|core| core.raft().groups()).next().unwrap_or_default();
         for group in groups.iter().filter(|group| !group.id().is_control()) {
-            // One that cannot be read is looked at later.
+            // A group that cannot be read is scanned again later.
             let _read_or_not = group.with_view(|view| envelopes.note(view));
         }
         let is_any_free = self.control(|view| {
@@ -118,7 +122,7 @@ impl World {
         }
     }
 
-    /// What a node that can be asked knows of the control group.
+    /// Reads the control group's state on any available node.
     fn control<T>(&self, read: impl Fn(&dyn StateView) -> Result<T, Fault>) -> Option<T> {
         self.members().find_map(|node| {
             let group = node.core()?.raft().group(GroupId::CONTROL)?;
@@ -126,8 +130,8 @@ impl World {
         })
     }
 
-    /// After all faults: waits until nobody reads what is over, and until no file has anything that dead keys sealed. Says what
-    /// did not come to that.
+    /// After all faults are healed, waits until expired data is unreadable and no file holds ciphertext of
+    /// erased keys. Returns the violations.
     pub(crate) fn await_end_of_days(&mut self) -> Vec<String> {
         let Some(days) = self.days.take() else {
             return Vec::new();
@@ -136,14 +140,14 @@ impl World {
         if let Stage::Passed = days.stage {
             match self.await_expiry() {
                 true => self.coverage.count(Event::Expired),
-                false => wrong.push("something is over by the rules of retention and can be read".to_owned()),
+                false => wrong.push("data is still readable after its retention period expired".to_owned()),
             }
         }
-        // Days that pass now would end what was written too late for it to be awaited.
+        // A jump now would expire data that was written too late for its expiry to be awaited.
         if matches!(days.stage, Stage::Before) && !self.ledger.book().brief.is_empty() {
             return wrong;
         }
-        // A node that was not removed to the end, or not added to it, says nothing of its files.
+        // A node whose removal or addition did not complete never attests a purge.
         let shape = self.shape.load(Ordering::Relaxed);
         if shape != Shape::Shrinking as u8 && shape != Shape::Growing as u8 {
             wrong.extend(self.await_purge(&days.envelopes));
@@ -183,7 +187,7 @@ impl World {
 
     fn await_purge(&mut self, envelopes: &Envelopes) -> Option<String> {
         let dead = self.control(control::dead_count)?;
-        // Twice: clocks of nodes differ by days.
+        // Jump twice as far, because the nodes' clocks differ by days.
         self.clocks.pass(2 * DAYS_MS);
         let end = self.now + RECOVER_MAX;
         while self.control(|view| control::is_purged(view, dead)) != Some(true) {
@@ -195,7 +199,7 @@ impl World {
                         .collect::<Result<Vec<_>, Fault>>()
                 });
                 return Some(format!(
-                    "not all files are free of what {dead} dead keys sealed: {files:?}"
+                    "not all files are purged of the ciphertext of {dead} erased keys: {files:?}"
                 ));
             }
             self.pass(LOOK / 5);

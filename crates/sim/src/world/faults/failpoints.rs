@@ -1,5 +1,5 @@
-//! Nodes that end at a step of the protocol: one after the other is waited for, on the leader and on another node. Only
-//! with the feature `failpoints`; without it no node reaches a step.
+//! Crashes nodes at protocol failpoints. The failpoints are armed one after another, on the leader and on a
+//! follower. Nodes reach them only with the `failpoints` feature.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -14,15 +14,15 @@ use crate::world::World;
 use crate::world::disk::Crash;
 use crate::world::net::Micros;
 
-/// A step that nobody reaches is waited for so long, and then the next one is.
+/// How long an unreached failpoint stays armed before the next one is armed.
 const WAIT: Micros = 4_000 * MS;
-/// Pauses between the end of a node and the next step that is waited for.
+/// Delay between a node's crash and arming the next failpoint.
 const PAUSE: std::ops::Range<Micros> = 500 * MS..2_000 * MS;
 
-/// A step, and whether a node reaches it that leads the control group.
+/// A failpoint, and whether the node that reaches it leads the control group.
 pub type Place = (Failpoint, bool);
 
-/// Steps as whom: none is reached only by others, and some by the leader alone.
+/// All failpoints by role. The leader can reach all of them, and some only the leader reaches.
 pub fn places() -> Vec<Place> {
     let roles = |step: &Failpoint| {
         let other = (!step.is_of_leader()).then_some((*step, false));
@@ -31,11 +31,11 @@ pub fn places() -> Vec<Place> {
     Failpoint::ALL.iter().flat_map(roles).collect()
 }
 
-/// What is waited for, and what came of it.
+/// The armed failpoint, and the crashes so far.
 #[derive(Default)]
 pub(crate) struct Armed {
     place: Option<Place>,
-    /// Whether the node that runs now leads the control group.
+    /// Whether the currently running node leads the control group.
     leads: bool,
     has_ended: bool,
     next: usize,
@@ -43,10 +43,10 @@ pub(crate) struct Armed {
     ended: BTreeMap<Place, u64>,
 }
 
-/// Shared with the hook that nodes ask.
+/// Shared with the hook that nodes call.
 pub(crate) type Shared = Rc<RefCell<Armed>>;
 
-/// Lets the nodes of this thread end at steps, from a place that the seed says.
+/// Installs the failpoint hook for this thread's nodes, starting at the crash point with index `first`.
 #[cfg(feature = "failpoints")]
 pub(crate) fn install(first: usize) -> Shared {
     let armed = Shared::default();
@@ -63,7 +63,7 @@ pub(crate) fn install(first: usize) -> Shared {
 }
 
 impl World {
-    /// Says who runs next.
+    /// Records whether the node that runs next leads the control group.
     pub(crate) fn turn_failpoints(&mut self, at: usize) {
         let Some(armed) = &self.failpoints else { return };
         let group = self.nodes[at]
@@ -72,7 +72,7 @@ impl World {
         armed.borrow_mut().leads = group.is_some_and(|control| control.leadership().is_leader);
     }
 
-    /// Ends the node that reached its step, and the next step is waited for.
+    /// Crashes the node if it reached the armed failpoint, and schedules the next one.
     pub(crate) fn look_at_failpoints(&mut self, at: usize) {
         let Some(armed) = self.failpoints.clone() else {
             return;
@@ -83,7 +83,10 @@ impl World {
                 0 => Crash::Killed,
                 _ => Crash::Power,
             };
-            let place = armed.place.take().expect("a node ends at a place");
+            let place = armed
+                .place
+                .take()
+                .expect("a node crashes only at an armed failpoint");
             *armed.ended.entry(place).or_default() += 1;
             armed.has_ended = false;
             armed.at = self.now + self.random.random_range(PAUSE);
@@ -96,7 +99,7 @@ impl World {
         }
     }
 
-    /// Waits for the next step while things go wrong; for none later.
+    /// Arms the next failpoint during fault injection, and disarms it afterwards.
     pub(crate) fn arm_failpoints(&mut self, until: Option<Micros>) {
         let Some(armed) = &self.failpoints else { return };
         let mut armed = armed.borrow_mut();
@@ -112,7 +115,7 @@ impl World {
         }
     }
 
-    /// Where nodes ended.
+    /// The number of crashes at each crash point.
     pub(crate) fn ended_at(&self) -> BTreeMap<Place, u64> {
         let armed = self.failpoints.as_ref();
         armed

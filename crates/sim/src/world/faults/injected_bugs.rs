@@ -1,4 +1,4 @@
-//! Worlds with a fault on purpose: a search that does not find it would find nothing.
+//! Injected bugs in the simulated environment. They check that the simulation is able to find bugs.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -6,21 +6,22 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use eunoe_core::{Applied, Machine, Txn};
 use eunoe_types::{Fault, LogPosition};
 
-/// A fault on purpose that needs no change of the code: disks, operators and machines that break their contract.
+/// An injected bug that needs no change to the node's code: a disk, operator or machine that breaks its
+/// contract.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Broken {
-    /// Disks report syncs that they do not make.
+    /// Disks report syncs that they do not perform.
     SkippedSync,
-    /// State stores report flushes that they do not make, and a snapshot is gone with the power of its machine.
+    /// State stores report flushes that they do not perform, and snapshots are lost on power loss.
     UnflushedSnapshot,
-    /// A machine that lost its disk comes back empty under its old id, as if it had never been.
+    /// A machine that lost its disk restarts empty under its old id, as if it were new.
     ReusedNodeId,
-    /// One replica applies a little different from the others.
+    /// One replica applies commands slightly differently from the others.
     UnstableApply,
 }
 
 impl Broken {
-    /// All of them.
+    /// All injected bugs.
     pub const ALL: &[Broken] = &[
         Broken::SkippedSync,
         Broken::UnflushedSnapshot,
@@ -29,7 +30,7 @@ impl Broken {
     ];
 }
 
-/// A machine whose replicas do not agree: every so often one of them skips a command.
+/// A state machine whose replicas diverge, because one of them occasionally skips a command.
 pub(crate) struct Unstable {
     inner: Arc<dyn Machine>,
     applied: AtomicU64,
@@ -46,7 +47,7 @@ impl Unstable {
 
 impl Machine for Unstable {
     fn apply(&self, txn: &mut Txn<'_>, position: LogPosition, command: &[u8]) -> Result<Applied, Fault> {
-        // All replicas of the world share the counter, so which one skips it is a matter of who comes when.
+        // All replicas share the counter, so scheduling decides which one skips the command.
         if self.applied.fetch_add(1, Ordering::Relaxed) % 50 == 49 {
             return Ok(Applied::default());
         }

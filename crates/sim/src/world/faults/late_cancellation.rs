@@ -1,5 +1,5 @@
-//! Somebody takes an erasure back in the last moment: the root of the epoch that destroys it is made, and the switch to it
-//! is on its way. Either of the two may be first.
+//! Cancels an erasure at the last moment: the root of the epoch that destroys it has been generated, and the
+//! switch to it is in flight. Either the cancellation or the switch may win.
 
 use std::time::Duration;
 
@@ -13,12 +13,12 @@ use crate::world::World;
 use crate::world::coverage::Event;
 use crate::world::run::CLIENTS;
 
-/// One attempt in so many is come in between.
+/// One re-key attempt in this many is raced by a cancellation.
 const ONE_IN: u32 = 2;
-/// Between the making of a root and the switch to it, in µs, when nothing is in the way.
+/// The time from generating a root to switching to it when nothing interferes, in µs.
 const MOMENT: std::ops::Range<u64> = 0..8_000;
 
-/// The attempt at an epoch whose root is made, and an erasure that it destroys.
+/// The re-key attempt whose root has been generated, and an erasure that it destroys.
 fn about_to_go(view: &dyn StateView) -> Result<Option<(u32, ErasureId)>, Fault> {
     let Some(epoch) = control::epoch(view)?.filter(|epoch| epoch.pending.is_some()) else {
         return Ok(None);
@@ -38,7 +38,7 @@ fn about_to_go(view: &dyn StateView) -> Result<Option<(u32, ErasureId)>, Fault> 
 }
 
 impl World {
-    /// Lets somebody come in between, sometimes.
+    /// Occasionally races a cancellation against the epoch switch.
     pub(crate) fn regret(&mut self) {
         if !self.plan.is_on() {
             return;
@@ -68,7 +68,7 @@ impl World {
         );
         self.clients.spawn(async move {
             tokio::time::sleep(after).await;
-            // Once: whoever comes too late has to live with it.
+            // Try only once: a cancellation that is too late is not retried.
             let _written_down = asker.take_back(node, number).await;
         });
     }

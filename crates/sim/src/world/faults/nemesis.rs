@@ -1,4 +1,4 @@
-//! What goes wrong, when, and for how long. The seed says all of it.
+//! Fault injection. The seed determines which faults occur, when, and for how long.
 
 use rand::RngExt as _;
 
@@ -8,34 +8,34 @@ use crate::world::net::{CLIENTS, FAIR, Host, Link, Micros, Weather};
 use crate::world::settings::LEASE_S;
 use crate::world::{World, membership};
 
-/// A millisecond of the world's clock.
+/// One millisecond of simulated time.
 pub(crate) const MS: Micros = 1_000;
-/// Pauses between one fault and the next.
+/// Interval between faults.
 const PAUSE: std::ops::Range<Micros> = 200 * MS..1_500 * MS;
 /// How long most faults last.
 const LAST: std::ops::Range<Micros> = 200 * MS..3_000 * MS;
 
-/// How far the time of day jumps, in ms; one time in four it is up to a day.
+/// Maximum size of a wall-clock jump, in ms. One jump in four is scaled to up to a day.
 const JUMP_MS: i64 = 90_000;
 const DAY_MS: i64 = 86_400_000;
 
-/// How long faults last that must outlast a lease.
+/// The duration of faults that must outlast a lease.
 const BEYOND_LEASE: std::ops::Range<Micros> = 6_000 * MS..9_000 * MS;
 
-/// What ends a fault.
+/// An action that heals a fault.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Cure {
-    /// A link opens.
+    /// Reopens a link.
     Open(Host, Host),
-    /// The weather is fair again.
+    /// Restores normal link conditions.
     Calm,
-    /// A node's process starts again.
+    /// Restarts a node's process.
     Start(usize),
-    /// A disk and a vault answer well again.
+    /// Repairs a node's disk and vault.
     Disk(usize),
 }
 
-/// What will happen.
+/// The schedule of faults and heals.
 pub(crate) struct Plan {
     next: Micros,
     cures: Vec<(Micros, Cure)>,
@@ -55,17 +55,17 @@ impl Plan {
         self.cures.push((at, cure));
     }
 
-    /// Things go wrong from `now` on.
+    /// Starts fault injection at `now`.
     pub(crate) fn begin(&mut self, now: Micros) {
         self.next = now;
     }
 
-    /// Whether things go wrong.
+    /// Whether fault injection is active.
     pub(crate) fn is_on(&self) -> bool {
         self.next < Micros::MAX
     }
 
-    /// Forgets everything that is to come.
+    /// Clears the schedule.
     pub(crate) fn end(&mut self) {
         self.cures.clear();
         self.next = Micros::MAX;
@@ -73,7 +73,7 @@ impl Plan {
 }
 
 impl World {
-    /// Lets happen what is due.
+    /// Applies the heals and faults that are due.
     pub(crate) fn fate(&mut self) {
         let now = self.now;
         let (due, later) = std::mem::take(&mut self.plan.cures)
@@ -145,7 +145,7 @@ impl World {
         self.plan.cure_at(self.now + lasts, Cure::Start(node));
     }
 
-    /// Starts a node again some time later.
+    /// Restarts a node after a random delay.
     pub(crate) fn restart_soon(&mut self, node: usize) {
         let lasts = self.random.random_range(LAST);
         self.plan.cure_at(self.now + lasts, Cure::Start(node));

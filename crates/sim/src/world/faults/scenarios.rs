@@ -1,4 +1,4 @@
-//! Worlds that are led to a state which seeds come to rarely.
+//! Directed scenarios that reach states which random seeds rarely do.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -13,15 +13,15 @@ use crate::world::run::{BEGIN_MAX, Options, alone};
 use crate::world::workload::clients::Habit;
 use crate::world::{FOUNDERS, Shape, World, membership};
 
-/// Each step of a world takes so long at most.
+/// Timeout for each step of a scenario.
 const STEP_MAX: Micros = 60_000 * MS;
 
-/// A node has left the control group, and its removal went no further: it runs, is admitted, and never says that it holds
-/// no root. An erasure comes to its end without it.
+/// Checks that an erasure completes despite a half-removed node. The node has left the control group, but it
+/// still runs, is still admitted, and never attests that it holds no root.
 ///
 /// # Errors
 ///
-/// What did not happen.
+/// The step that did not happen.
 pub fn half_removed(seed: u64) -> Result<(), String> {
     let options = Options {
         wide: false,
@@ -34,7 +34,7 @@ impl World {
     fn half_removed(mut self) -> Result<(), String> {
         let leaving = NodeId(FOUNDERS + 1);
         self.found();
-        self.reach("the realm begins", BEGIN_MAX, World::all_serve)?;
+        self.reach("the realm is bootstrapped", BEGIN_MAX, World::all_serve)?;
         membership::add(&mut self);
         self.reach("a node is added", STEP_MAX, |world| {
             world.shape.load(Ordering::Relaxed) == Shape::Grown as u8 && world.all_serve()
@@ -47,10 +47,10 @@ impl World {
         );
         let beginning = self.clients.spawn(habit.begin());
         if !self.pass_while(STEP_MAX, &beginning) {
-            return Err("no conversations".to_owned());
+            return Err("no conversations were created".to_owned());
         }
         membership::begin_to_remove(&mut self, leaving);
-        self.reach("it leaves the control group", STEP_MAX, |world| {
+        self.reach("the node leaves the control group", STEP_MAX, |world| {
             world.nodes.iter().any(|node| {
                 let group = node.core().and_then(|core| core.raft().group(GroupId::CONTROL));
                 let now = group.map(|group| group.leadership());

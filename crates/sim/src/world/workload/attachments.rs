@@ -1,4 +1,5 @@
-//! Clients that send files with messages, and read them again. What a file holds is known from its message's text.
+//! Clients that attach files to messages and download them again. A file's content is derived from its
+//! message's text.
 
 use std::sync::atomic::Ordering;
 
@@ -19,12 +20,12 @@ use crate::world::calls::{boxed, ready, upload};
 use crate::world::coverage::Event;
 use crate::world::net::Process;
 
-/// Bytes that a client sends at a time.
+/// Number of bytes that a client sends at a time.
 const PIECE_BYTES: usize = 64 << 10;
-/// What a file counts as that has a wrong byte: a text that nobody wrote.
+/// The text reported for a file with a wrong byte. No client ever writes it.
 const NOBODYS: Text = Text(u32::MAX);
 
-/// Takes a file, on the node that was asked.
+/// Receives a file on the node that was called.
 async fn take(
     edge: Edge,
     tenant: TenantId,
@@ -38,7 +39,7 @@ async fn take(
     upload.finish().await
 }
 
-/// What could be read of a file, and why that was not all.
+/// The bytes read from a file, and the error that stopped the read, if any.
 type Read = (Vec<u8>, Option<ApiError>);
 
 async fn give(edge: Edge, tenant: TenantId, name: ConversationName, id: AttachmentId) -> ApiResult<Read> {
@@ -56,7 +57,7 @@ async fn give(edge: Edge, tenant: TenantId, name: ConversationName, id: Attachme
 }
 
 impl Asker {
-    /// Uploads the file of a message that is to come; its id, once all of it is there.
+    /// Uploads the file for a future message, and returns its id once the upload is complete.
     async fn upload(&self, node: Node, chat: &Known, append: &Append) -> Result<AttachmentId, Outcome> {
         let call = self
             .ledger
@@ -98,7 +99,7 @@ impl Asker {
         told
     }
 
-    /// Reads a file.
+    /// Downloads a file.
     pub(crate) async fn download(&self, node: Node, file: &File) -> Outcome {
         let create = &file.chat.create;
         let operation = Operation::Download(create.chat, file.row.seq);
@@ -127,7 +128,7 @@ impl Asker {
     }
 }
 
-/// The message that these bytes are the file of, or the beginning of its file.
+/// The message whose file these bytes are, or are a prefix of.
 fn seen(file: &File, read: &[u8], is_whole: bool) -> Row {
     let Some(text) = file.row.shown.text() else {
         return file.row;
@@ -141,7 +142,7 @@ fn seen(file: &File, read: &[u8], is_whole: bool) -> Row {
 }
 
 impl Habit {
-    /// Sends files and reads them until it is told to stop.
+    /// Uploads and downloads files until it is stopped.
     pub(crate) async fn attach(mut self) {
         while !self.stop.load(Ordering::Relaxed) {
             self.pause(300..1_500).await;
@@ -156,7 +157,7 @@ impl Habit {
         }
     }
 
-    /// Uploads a file and appends a message with it; each again, for as long as nobody knows whether it was taken.
+    /// Uploads a file and appends a message with it, retrying each step while its outcome is unknown.
     async fn send_file(&mut self) {
         let Some(chat) = self.chat() else { return };
         let (request, text) = self.asker.ledger.book().new_request();

@@ -1,4 +1,5 @@
-//! What clients do: they talk, edit, redact, read, follow, close and erase, in an order that the seed says.
+//! The client workload: appends, edits, redactions, reads, tails, closes and erasures, in an order determined
+//! by the seed.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -17,31 +18,31 @@ use crate::history::{
 };
 use crate::world::coverage::Event;
 
-/// People of a tenant.
+/// Number of people per tenant.
 const PEOPLE: u32 = 5;
-/// Tenants.
+/// Number of tenants.
 const TENANTS: u32 = 2;
-/// Conversations that a world begins with.
+/// Number of initial conversations.
 const CHATS: u32 = 6;
-/// Attempts at one call before a client lets go of it.
+/// Maximum number of attempts at one call before a client gives up.
 pub(super) const ATTEMPTS_MAX: usize = 60;
 
-/// The longest hold before the destruction, in s.
+/// The longest hold before destruction, in seconds.
 const HOLD_MAX_S: u32 = 6;
 
-/// A client with its own chance.
+/// One client's workload, with its own RNG.
 pub(crate) struct Habit {
-    /// What it asks with.
+    /// Makes its calls.
     pub(crate) asker: Asker,
-    /// Its chance.
+    /// Its RNG.
     pub(crate) random: SmallRng,
     nodes: Vec<Node>,
-    /// Set when it is to end.
+    /// Set when it should stop.
     pub(crate) stop: Arc<AtomicBool>,
 }
 
 impl Habit {
-    /// A client.
+    /// Creates a client's workload.
     pub(crate) fn new(asker: Asker, seed: u64, nodes: Vec<Node>, stop: Arc<AtomicBool>) -> Self {
         Self {
             asker,
@@ -51,18 +52,18 @@ impl Habit {
         }
     }
 
-    /// A node to ask.
+    /// Picks a node to call.
     pub(crate) fn node(&mut self) -> Node {
         self.nodes[self.random.random_range(0..self.nodes.len())]
     }
 
-    /// Waits for a while.
+    /// Sleeps for a random duration in this range.
     pub(crate) async fn pause(&mut self, ms: std::ops::Range<u64>) {
         let pause = self.random.random_range(ms);
         tokio::time::sleep(Duration::from_millis(pause)).await;
     }
 
-    /// Creates the conversations that a world begins with.
+    /// Creates the initial conversations.
     pub(crate) async fn begin(mut self) {
         for number in 0..CHATS {
             let tenant = Tenant(number % TENANTS);
@@ -97,7 +98,7 @@ impl Habit {
         self.asker.ledger.book().creating.remove(&create.chat);
     }
 
-    /// Does one thing after the other until it is told to stop.
+    /// Runs random operations until it is stopped.
     pub(crate) async fn live(mut self) {
         while !self.stop.load(Ordering::Relaxed) {
             self.pause(0..120).await;
@@ -118,22 +119,22 @@ impl Habit {
         }
     }
 
-    /// A conversation to do something in.
+    /// Picks a conversation.
     pub(crate) fn chat(&mut self) -> Option<Known> {
         let book = self.asker.ledger.book();
-        // Those that came late are looked at more often: the early ones end up erased or closed.
+        // Prefer newer conversations, because the older ones end up erased or closed.
         let count = book.chats.len();
         let at = self.random.random_range(0..count.max(1));
         let at = at.max(self.random.random_range(0..count.max(1)));
         book.chats.values().nth(at).cloned()
     }
 
-    /// Somebody.
+    /// Picks a person.
     pub(crate) fn person(&mut self) -> Person {
         Person(self.random.random_range(0..PEOPLE))
     }
 
-    /// Appends, and again with the same request id for as long as nobody knows whether it was taken.
+    /// Appends a message, retrying with the same request id while the outcome is unknown.
     async fn talk(&mut self, chat: &Known) {
         let (request, text) = self.asker.ledger.book().new_request();
         let about = match self.random.random_range(0..8) {
@@ -165,7 +166,7 @@ impl Habit {
         }
     }
 
-    /// Sometimes sends a message again that was stored, or another one under its request id.
+    /// Occasionally resends a stored message, or sends a different one with its request id.
     async fn repeat(&mut self, chat: &Known, mut append: Append) {
         match self.random.random_range(0..20) {
             0 => {}
@@ -177,7 +178,7 @@ impl Habit {
         let _told = self.asker.append(node, chat, append, None).await;
     }
 
-    /// Edits the last message or takes its content away, and again for as long as nobody knows whether that was taken.
+    /// Edits or redacts the last message, retrying while the outcome is unknown.
     async fn change(&mut self, chat: &Known) {
         let Some((seq, said)) = &chat.said else { return };
         let edit = (self.random.random_range(0..6) > 0).then(|| {
@@ -230,7 +231,7 @@ impl Habit {
             self.random.random_range(200..4_000),
         );
         let (asker, chat, node) = (self.asker.clone(), chat.clone(), self.node());
-        // It follows while the client goes on with other things.
+        // The tail runs while the client continues with other operations.
         tokio::spawn(async move {
             let patience = Duration::from_millis(patience);
             asker.tail(node, &chat, start, events, patience).await;
@@ -258,7 +259,8 @@ impl Habit {
         }
     }
 
-    /// Asks for an erasure, again until it is taken. Nothing is erased that a conversation under way needs.
+    /// Requests an erasure, retrying until it is accepted. It never erases anything that a conversation being
+    /// created needs.
     async fn erase(&mut self, chat: &Known) {
         let tenant = chat.create.tenant;
         let target = match self.random.random_range(0..30) {
@@ -294,7 +296,7 @@ impl Habit {
                     .asker
                     .erase(node, (tenant, erase), id, person, (urgent, hold_s));
                 match asked.await {
-                    // Some do not read that it was taken back.
+                    // Some clients retry even though the erasure was cancelled.
                     Outcome::Unknown | Outcome::Refused(Refusal::Unavailable | Refusal::TakenBack) => {
                         self.pause(50..400).await;
                     }
@@ -310,7 +312,7 @@ impl Habit {
         }
     }
 
-    /// Takes some erasures back a while later, if it is not too late, and goes on with other things meanwhile.
+    /// Tries to cancel some erasures after a delay, in the background.
     fn think_better_of(&mut self, erasure: ErasureNo, hold_s: u32) {
         if self.random.random_range(0..3) > 0 {
             return;
@@ -347,7 +349,7 @@ impl Habit {
     }
 }
 
-/// After all faults: everything that was known can be asked on every node, and erasures come to their end.
+/// After all faults are healed, reads every known conversation and file on every node.
 pub(crate) async fn look_around(asker: Asker, nodes: Vec<Node>) {
     let (chats, files): (Vec<Known>, Vec<File>) = {
         let book = asker.ledger.book();

@@ -1,4 +1,4 @@
-//! Calls that change a message in its place.
+//! Calls that edit or redact a message.
 
 use eunoe_core::data::RedactionReason;
 use eunoe_node::chat::{ConversationName, EditInput, MessageRef};
@@ -11,7 +11,7 @@ use crate::world::calls::boxed;
 use crate::world::coverage::Event;
 
 impl Asker {
-    /// Gives a message another content.
+    /// Replaces a message's content.
     pub(crate) async fn edit(&self, node: Node, chat: &Known, edit: Edit) -> Outcome {
         let call = self
             .ledger
@@ -42,7 +42,7 @@ impl Asker {
         outcome
     }
 
-    /// Takes a message's content away.
+    /// Removes a message's content.
     pub(crate) async fn redact(&self, node: Node, chat: &Known, seq: Seq) -> Outcome {
         let call = self
             .ledger

@@ -1,4 +1,4 @@
-//! Calls about erasures: asking for one, taking it back, looking at it.
+//! Calls that request, cancel or fetch an erasure.
 
 use eunoe_node::chat::ConversationName;
 use eunoe_node::erasure::cancel::ErasureCanceller;
@@ -12,7 +12,7 @@ use crate::world::calls::boxed;
 use crate::world::coverage::Event;
 
 impl Asker {
-    /// Asks for an erasure, as `person`.
+    /// Requests an erasure as `person`.
     pub(crate) async fn erase(
         &self,
         node: Node,
@@ -55,7 +55,7 @@ impl Asker {
         outcome
     }
 
-    /// Takes an erasure back.
+    /// Cancels an erasure.
     pub(crate) async fn take_back(&self, node: Node, number: ErasureNo) -> Outcome {
         let (tenant, id) = self.ledger.book().erasure(number);
         let call = self.ledger.begin(self.client, node, Operation::TakeBack(number));
@@ -82,7 +82,7 @@ impl Asker {
         outcome
     }
 
-    /// Looks at an erasure.
+    /// Fetches an erasure's state.
     pub(crate) async fn look(&self, node: Node, number: ErasureNo) -> Outcome {
         let (tenant, id): (Tenant, ErasureId) = self.ledger.book().erasure(number);
         let call = self.ledger.begin(self.client, node, Operation::Look(number));

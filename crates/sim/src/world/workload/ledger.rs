@@ -1,4 +1,5 @@
-//! What the clients of a world know together: the history, and what they may ask for next.
+//! The state shared by a simulation's clients: the history, and the objects that they can use in further
+//! calls.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -14,49 +15,49 @@ use crate::history::{
 };
 use crate::world::net::Net;
 
-/// Microseconds of a tick.
+/// Microseconds per tick.
 pub(crate) const TICK: u64 = 1_000;
 
 /// A conversation that exists.
 #[derive(Clone, Debug)]
 pub(crate) struct Known {
-    /// What it was created as.
+    /// The request that created it.
     pub(crate) create: Create,
     /// Its id.
     pub(crate) id: ConversationId,
-    /// A token of a page, and where that page begins.
+    /// A page token, and the position where that page starts.
     pub(crate) page: Option<(String, Seq)>,
-    /// A resume point: the message before it, and when it was given.
+    /// A resume token, the message before it, and when it was issued.
     pub(crate) position: Option<(String, Seq, Tick)>,
-    /// A message that was acknowledged last.
+    /// The most recently acknowledged message.
     pub(crate) said: Option<(Seq, Append)>,
 }
 
-/// A file that a message was sent with.
+/// A file attached to a message.
 #[derive(Clone, Debug)]
 pub(crate) struct File {
     /// The conversation.
     pub(crate) chat: Known,
-    /// What the server calls it.
+    /// The server's id for the file.
     pub(crate) id: AttachmentId,
     /// The message.
     pub(crate) row: Row,
 }
 
-/// What clients share.
+/// The state that clients share.
 #[derive(Default)]
 pub(crate) struct Book {
-    /// What they saw.
+    /// What they observed.
     pub(crate) history: History,
     /// Conversations that were created.
     pub(crate) chats: BTreeMap<Chat, Known>,
-    /// Conversations that end by themselves: only who opened them writes in them.
+    /// Conversations that expire. Only their creator writes to them.
     pub(crate) brief: BTreeMap<Chat, Known>,
-    /// Files of messages that were acknowledged.
+    /// The files of acknowledged messages.
     pub(crate) files: Vec<File>,
-    /// Conversations that are being created: nobody erases what they need meanwhile.
+    /// Conversations that are being created. Clients do not erase anything that they need in the meantime.
     pub(crate) creating: BTreeMap<Chat, Create>,
-    /// What somebody asked to erase.
+    /// The targets of requested erasures.
     pub(crate) erased: BTreeMap<Target, ErasureNo>,
     erasures: BTreeMap<ErasureNo, (Tenant, ErasureId)>,
     chats_named: u32,
@@ -64,13 +65,13 @@ pub(crate) struct Book {
 }
 
 impl Book {
-    /// A name that no conversation had before.
+    /// An unused conversation number.
     pub(crate) fn new_chat(&mut self) -> Chat {
         self.chats_named += 1;
         Chat(self.chats_named)
     }
 
-    /// A conversation that is there.
+    /// Records a created conversation.
     pub(crate) fn created(&mut self, known: Known) {
         let chats = match known.create.tenant == names::BRIEF {
             true => &mut self.brief,
@@ -79,13 +80,13 @@ impl Book {
         chats.insert(known.create.chat, known);
     }
 
-    /// A request id and a text that nobody used before.
+    /// An unused request id and text.
     pub(crate) fn new_request(&mut self) -> (Request, Text) {
         self.requests += 1;
         (Request(self.requests), Text(self.requests))
     }
 
-    /// An erasure by the server's id.
+    /// The number for the server's erasure id, assigned on first use.
     fn number(&mut self, tenant: Tenant, id: ErasureId) -> ErasureNo {
         match self.known_erasure(&id) {
             Some(number) => number,
@@ -97,13 +98,13 @@ impl Book {
         }
     }
 
-    /// The number of an erasure that clients know.
+    /// The number of an erasure that clients already know.
     pub(crate) fn known_erasure(&self, id: &ErasureId) -> Option<ErasureNo> {
         let known = self.erasures.iter().find(|(_, (_, known))| known == id);
         known.map(|(number, _)| *number)
     }
 
-    /// What the server calls an erasure.
+    /// The tenant and the server's id of an erasure.
     pub(crate) fn erasure(&self, number: ErasureNo) -> (Tenant, ErasureId) {
         self.erasures[&number]
     }
@@ -113,7 +114,7 @@ impl Book {
         self.erasures.keys().copied().collect()
     }
 
-    /// An erasure as it was shown.
+    /// Converts the server's view of an erasure for the history.
     pub(crate) fn shown(&mut self, tenant: Tenant, view: &ErasureView) -> Erasure {
         let row = &view.row;
         let (step, rekeyed, destroyed) = match row.state {
@@ -143,7 +144,7 @@ impl Book {
     }
 }
 
-/// The book, and the clock that it is kept by. Clones share it.
+/// The clients' shared state, and the clock for its timestamps. Clones share it.
 #[derive(Clone)]
 pub(crate) struct Ledger {
     net: Net,
@@ -151,7 +152,7 @@ pub(crate) struct Ledger {
 }
 
 impl Ledger {
-    /// An empty book.
+    /// Creates an empty ledger.
     pub(crate) fn new(net: Net) -> Self {
         Self {
             net,
@@ -159,35 +160,35 @@ impl Ledger {
         }
     }
 
-    /// The book.
+    /// Locks the shared state.
     pub(crate) fn book(&self) -> MutexGuard<'_, Book> {
         self.book.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The present tick.
+    /// The current tick.
     pub(crate) fn now(&self) -> Tick {
         self.net.now() / TICK
     }
 
-    /// A call is sent.
+    /// Records that a call was sent.
     pub(crate) fn begin(&self, client: Client, node: Node, operation: Operation) -> CallId {
         let now = self.now();
         self.book().history.begin(now, client, node, operation)
     }
 
-    /// It was answered.
+    /// Records a call's outcome.
     pub(crate) fn end(&self, call: CallId, outcome: Outcome) {
         let now = self.now();
         self.book().history.end(call, now, outcome);
     }
 
-    /// A tail told something.
+    /// Records an event of a tail.
     pub(crate) fn tail_event(&self, call: CallId, event: TailEvent) {
         let now = self.now();
         self.book().history.tail_event(call, now, event);
     }
 
-    /// A tail ended.
+    /// Records the end of a tail.
     pub(crate) fn tail_end(&self, call: CallId, end: TailEnd) {
         let now = self.now();
         self.book().history.tail_end(call, now, end);

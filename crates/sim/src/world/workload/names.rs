@@ -1,4 +1,4 @@
-//! What the numbers of a history are called by the servers, and back.
+//! Converts between the numbers in a history and the names that the servers use.
 
 use eunoe_core::control::DEFAULT_CLASS;
 use eunoe_core::data::{ParticipantKind, Profile as Owner, Standing};
@@ -12,21 +12,21 @@ use rand::{Rng as _, SeedableRng as _};
 
 use crate::history::{Create, Person, Profile, Request, Row, Shown, Tenant, Text};
 
-/// What everything is stored and read for.
+/// The purpose for all writes and reads.
 pub(super) const PURPOSE: &str = "support";
-/// The tenant whose conversations are over some days after their messages, or after they were closed.
+/// The tenant whose conversations expire some days after their messages, or after they are closed.
 pub(super) const BRIEF: Tenant = Tenant(100);
-/// The retention class of its conversations of one person, whose days end.
+/// The retention class of its SUPPORT conversations, whose messages expire by day.
 pub(super) const OF_DAYS: &str = "days";
-/// The retention class of its conversations of peers, which end when they were closed.
+/// The retention class of its peer conversations, which expire after they are closed.
 pub(super) const OF_CLOSED: &str = "closed";
 
-/// Bytes of a file: one in four does not fit into one chunk.
+/// The base size of a file. One file in four is enlarged so that it does not fit in one chunk.
 const FILE_BYTES: usize = 2_000;
 
 /// A tenant's id.
 pub(super) fn tenant(tenant: Tenant) -> TenantId {
-    TenantId::new(&format!("t{}", tenant.0)).expect("a tenant's name")
+    TenantId::new(&format!("t{}", tenant.0)).expect("a valid tenant name")
 }
 
 /// A person's reference.
@@ -34,7 +34,7 @@ pub(super) fn reference(person: Person) -> String {
     format!("person-{}", person.0)
 }
 
-/// A person as a caller names it.
+/// A person as a caller identifies them.
 pub(super) fn person(person: Person) -> Named {
     Named {
         subject: reference(person),
@@ -42,7 +42,7 @@ pub(super) fn person(person: Person) -> Named {
     }
 }
 
-/// Somebody who asks for erasures and takes them back.
+/// A person who requests and cancels erasures.
 pub(super) fn official(name: &str) -> Asker {
     Asker {
         name: name.to_owned(),
@@ -52,7 +52,7 @@ pub(super) fn official(name: &str) -> Asker {
 
 fn number(text: &str, prefix: &str) -> u32 {
     let number = text.strip_prefix(prefix).and_then(|digits| digits.parse().ok());
-    number.expect("a server shows what it was given")
+    number.expect("a server returns what it was sent")
 }
 
 /// A request id.
@@ -68,7 +68,7 @@ pub(super) fn part(text: Text, about: &[Person]) -> PartInput {
     }
 }
 
-/// The file of a message, from its text: no byte of another's is taken for it.
+/// A message's file, derived from its text so that it cannot be confused with another message's file.
 pub(super) fn file(text: Text) -> Vec<u8> {
     let is_large = text.0.is_multiple_of(4);
     let mut bytes = vec![0; FILE_BYTES + if is_large { limits::CHUNK_BYTES_MAX } else { 0 }];
@@ -97,7 +97,7 @@ fn retention_class(create: &Create) -> &'static str {
     }
 }
 
-/// A conversation to create, under a name of its own.
+/// A request to create a conversation with a unique name.
 pub(super) fn conversation(create: &Create) -> NewConversation {
     let (profile, participants) = match create.profile {
         Profile::Support(principal) => (Owner::Support, vec![person(principal)]),
@@ -121,7 +121,7 @@ fn author(author: &ParticipantView) -> Option<Person> {
     }
 }
 
-/// A message as it was shown.
+/// Converts the server's view of a message for the history.
 pub(super) fn row(message: &MessageView) -> Row {
     let content = message.parts.first().map(|part| part.content.clone());
     let shown = match (message.standing, content) {
@@ -132,7 +132,7 @@ pub(super) fn row(message: &MessageView) -> Row {
         (Standing::Edited { number: edit, .. }, Some(Opened::Ok(PartContent::Text(text)))) => {
             Shown::Edited(edit, Text(number(&text, "text-")))
         }
-        (_, Some(Opened::Ok(_))) => panic!("a server shows what it was given"),
+        (_, Some(Opened::Ok(_))) => panic!("a server returns what it was sent"),
         (_, Some(Opened::Erased) | None) => Shown::Erased,
     };
     Row {

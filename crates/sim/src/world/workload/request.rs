@@ -1,4 +1,4 @@
-//! One call of a client to one node: over the network, through the node's edge, into the history.
+//! Client calls. Each crosses the network to one node's edge and is recorded in the history.
 
 use std::time::Duration;
 
@@ -22,29 +22,29 @@ use crate::world::calls::{boxed, call, open, ready};
 use crate::world::coverage::Event;
 use crate::world::net::{CLIENTS, Host, Net, Process};
 
-/// A client gives a call up after so long.
+/// A client's timeout for a call.
 pub(super) const TIMEOUT: Duration = Duration::from_secs(8);
-/// Messages of a page.
+/// Number of messages per page.
 const PAGE: usize = 20;
 
-/// One client.
+/// Makes and records the calls of one client.
 #[derive(Clone)]
 pub(crate) struct Asker {
-    /// Which.
+    /// The client's number.
     pub(crate) client: Client,
     /// The network.
     pub(crate) net: Net,
-    /// What all clients know.
+    /// The state shared by all clients.
     pub(crate) ledger: Ledger,
 }
 
-/// What an error means to whoever reads the history.
+/// Maps an API error to an outcome in the history.
 pub(super) fn failed(error: &ApiError) -> Outcome {
     if error.outcome == eunoe_types::Outcome::Unknown {
         return Outcome::Unknown;
     }
     if error.reason == "NOT_FOUND" && error.field.as_deref() == Some("parts") {
-        // A file that waited for its message for a day, as the time of day has it, is forgotten.
+        // The server drops an upload that has waited for its message for a day of wall-clock time.
         return Outcome::Refused(Refusal::Unavailable);
     }
     Outcome::Refused(match error.reason {
@@ -64,17 +64,17 @@ impl Asker {
         (CLIENTS, Host(u64::from(node.0)))
     }
 
-    /// What an answer means to whoever reads the history.
+    /// Maps a failed call to an outcome in the history.
     pub(crate) fn outcome<T>(&self, answer: &Result<Option<ApiResult<T>>, TransportError>) -> Outcome {
         match answer {
-            Ok(Some(Ok(_))) => unreachable!("an answer is told by its reply"),
+            Ok(Some(Ok(_))) => unreachable!("the caller handles successful replies"),
             Ok(Some(Err(error))) => {
                 if error.reason == "NODE_SEALED" {
                     self.net.count(Event::WithoutKeys);
                 }
                 failed(error)
             }
-            // Nobody serves there: it was never taken.
+            // No node is serving there, so the call was never accepted.
             Ok(None)
             | Err(TransportError::Unreachable | TransportError::Refused | TransportError::Removed) => {
                 Outcome::Refused(Refusal::Unavailable)
@@ -83,7 +83,7 @@ impl Asker {
         }
     }
 
-    /// Asks the edge of a node. `None`: it serves nobody.
+    /// Calls a node's edge. Returns `None` if the node is not serving.
     pub(crate) async fn ask<T, F>(&self, node: Node, serve: F) -> Result<Option<ApiResult<T>>, TransportError>
     where
         T: Send + 'static,
@@ -147,7 +147,7 @@ impl Asker {
         outcome
     }
 
-    /// Appends a message, with a file that was uploaded for it.
+    /// Appends a message, optionally with a file that was uploaded for it.
     pub(crate) async fn append(
         &self,
         node: Node,
@@ -251,7 +251,7 @@ impl Asker {
         }
     }
 
-    /// Follows a conversation until so many events came, or until `patience` is over.
+    /// Follows a conversation until `events` events have arrived or `limit` has elapsed.
     pub(crate) async fn tail(
         &self,
         node: Node,
@@ -321,7 +321,7 @@ impl Asker {
         TailEnd::Broken
     }
 
-    /// Writes an event down; says whether it is one of the conversation.
+    /// Records an event. Returns false for typing notices and heartbeats, which are ignored.
     fn follow(
         &self,
         call: CallId,

@@ -1,4 +1,5 @@
-//! An operator who sets rules of retention, and somebody who talks where they hold and looks whether it is still there.
+//! The retention workload: an operator sets retention rules, and a client writes messages under them and
+//! keeps reading them.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -15,15 +16,16 @@ use crate::history::{Append, Node, Outcome, Person, Profile};
 use crate::world::calls::boxed;
 use crate::world::coverage::Event;
 
-/// Days after which something is over by the rules of that tenant. Clocks that are off by some days change nothing of it.
+/// The retention period of the expiring tenant. It is long enough that clock errors of a few days do not
+/// trigger it.
 const KEPT_DAYS: u32 = 5;
-/// Days that nobody lives to see.
+/// A retention period that no simulation reaches.
 const LONG_DAYS: u32 = 300;
-/// Messages of a conversation.
+/// Number of messages per conversation.
 const MESSAGES: usize = 2;
 
 impl Asker {
-    /// Sets the rule of a class; says whether it is set.
+    /// Sets the rule for a retention class. Returns whether that succeeded.
     async fn put_rule(&self, node: Node, name: &'static str, periods: RetentionPeriods) -> bool {
         let (tenant, rule) = (
             names::tenant(names::BRIEF),
@@ -43,7 +45,7 @@ impl Asker {
 }
 
 impl Habit {
-    /// Sets rules, writes what they will end, says so, and goes on reading it.
+    /// Sets the rules, writes data that they will expire, sets `is_written`, and keeps reading the data.
     pub(crate) async fn keep(mut self, is_written: Arc<AtomicBool>) {
         let Some(chats) = self.prepare().await else { return };
         is_written.store(true, Ordering::Relaxed);
@@ -56,7 +58,7 @@ impl Habit {
         }
     }
 
-    /// None if it was told to stop before.
+    /// Sets the rules and writes the data. Returns `None` if it is stopped first.
     async fn prepare(&mut self) -> Option<Vec<Known>> {
         let rules = [
             (names::OF_DAYS, KEPT_DAYS, None),
@@ -89,7 +91,7 @@ impl Habit {
         (!chats.is_empty()).then_some(chats)
     }
 
-    /// A pause before the next attempt, unless it is to stop.
+    /// Waits before the next attempt. Returns `None` if the workload should stop.
     async fn go_on(&mut self) -> Option<()> {
         self.pause(50..400).await;
         (!self.stop.load(Ordering::Relaxed)).then_some(())

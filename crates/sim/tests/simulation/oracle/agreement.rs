@@ -1,4 +1,4 @@
-//! Two checkers that share nothing give the same verdict.
+//! The two independent checkers give the same verdict.
 
 use eunoe_sim::history::{History, Outcome, Refusal, Reply, Step, Target};
 use eunoe_sim::oracle::search::Explained;
@@ -67,7 +67,7 @@ proptest! {
     }
 }
 
-/// Agreement says little if nearly all histories are right, or nearly all wrong.
+/// Agreement would mean little if nearly all histories were valid, or nearly all invalid.
 #[test]
 fn changed_histories_are_right_and_wrong() {
     let mut runner = TestRunner::deterministic();
@@ -84,10 +84,13 @@ fn changed_histories_are_right_and_wrong() {
             false => wrong += 1,
         }
     }
-    assert!(right > 200 && wrong > 200, "{right} are right, {wrong} are wrong");
+    assert!(
+        right > 200 && wrong > 200,
+        "{right} are valid, {wrong} are invalid"
+    );
 }
 
-/// Three messages, acknowledged one after the other, and a read of them all.
+/// Three messages acknowledged in sequence, and a read of them all.
 fn right() -> Log {
     let log = Log::support().append((2, 3), 1, ack(1)).append((4, 5), 2, ack(2));
     log.append((6, 7), 3, ack(3))
@@ -111,12 +114,8 @@ fn every_kind_of_change_is_seen_by_both() {
     for change in kinds {
         let mut log = right();
         apply(&mut log.0, change, 0);
-        assert!(!walk(&log.0), "{change:?} is right to the walk");
-        assert_eq!(
-            searched(&log.0),
-            Explained::No,
-            "{change:?} is right to the search"
-        );
+        assert!(!walk(&log.0), "the single-pass checker accepts {change:?}");
+        assert_eq!(searched(&log.0), Explained::No, "the search accepts {change:?}");
     }
 }
 
@@ -135,8 +134,13 @@ fn closing_and_fences_are_seen_by_both() {
         right().body((12, 13), super::builder::ANNA, 1, 9, ack(4)),
     ];
     for log in wrong {
-        assert!(!walk(&log.0), "right to the walk:\n{}", log.0);
-        assert_eq!(searched(&log.0), Explained::No, "right to the search:\n{}", log.0);
+        assert!(!walk(&log.0), "accepted by the single-pass checker:\n{}", log.0);
+        assert_eq!(
+            searched(&log.0),
+            Explained::No,
+            "accepted by the search:\n{}",
+            log.0
+        );
     }
 }
 
@@ -150,11 +154,11 @@ fn erasures_that_were_taken_back_are_seen_by_both() {
     let again = erasure(2, Step::Fenced);
     let later = all_right.clone().erase_as((50, 51), Target::Chat(CHAT), again);
     for log in [&all_right, &later.clone().read((52, 53), &[0, 0, 0, 0])] {
-        assert!(walk(&log.0), "wrong to the walk:\n{}", log.0);
+        assert!(walk(&log.0), "rejected by the single-pass checker:\n{}", log.0);
         assert_eq!(
             searched(&log.0),
             Explained::Yes,
-            "wrong to the search:\n{}",
+            "rejected by the search:\n{}",
             log.0
         );
     }
@@ -166,7 +170,12 @@ fn erasures_that_were_taken_back_are_seen_by_both() {
         later.read((52, 53), &[1, 2, 3, 4]),
     ];
     for log in wrong {
-        assert!(!walk(&log.0), "right to the walk:\n{}", log.0);
-        assert_eq!(searched(&log.0), Explained::No, "right to the search:\n{}", log.0);
+        assert!(!walk(&log.0), "accepted by the single-pass checker:\n{}", log.0);
+        assert_eq!(
+            searched(&log.0),
+            Explained::No,
+            "accepted by the search:\n{}",
+            log.0
+        );
     }
 }

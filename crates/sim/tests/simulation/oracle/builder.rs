@@ -1,4 +1,4 @@
-//! Histories in a few words. Every call is written with the ticks between which it ran.
+//! A concise builder for histories. Every call is given the ticks between which it ran.
 
 use eunoe_sim::history::{
     Append, Appended, CallId, Chat, Client, Create, Erase, Erasure, ErasureNo, History, Node, Operation,
@@ -31,7 +31,7 @@ pub(crate) fn row(seq: Seq, shown: Shown) -> Row {
     }
 }
 
-/// Rows from the first place on: a number is a text, 0 is erased.
+/// Rows from position 1 on. Each number is a text, and 0 means erased.
 pub(crate) fn rows(texts: &[u32]) -> Vec<Row> {
     let shown = |number: &u32| {
         if *number == 0 {
@@ -64,7 +64,7 @@ pub(crate) fn replayed(seq: Seq) -> Outcome {
     }))
 }
 
-/// The answer to taking the first erasure back.
+/// The response to cancelling the first erasure.
 pub(crate) fn back() -> Outcome {
     Outcome::Ok(Reply::Erasure(erasure(1, Step::TakenBack)))
 }
@@ -81,12 +81,12 @@ pub(crate) fn erasure(id: u32, step: Step) -> Erasure {
 }
 
 impl Log {
-    /// A SUPPORT conversation of Anna's.
+    /// A SUPPORT conversation with Anna as the principal.
     pub(crate) fn support() -> Self {
         Self::default().create((0, 1), Profile::Support(ANNA))
     }
 
-    /// A conversation of peers.
+    /// A peer conversation.
     pub(crate) fn peers() -> Self {
         Self::default().create((0, 1), Profile::Peer)
     }
@@ -109,7 +109,7 @@ impl Log {
         id
     }
 
-    /// Of a text under the request of the same number.
+    /// Appends a text under the request id with the same number.
     pub(crate) fn append(self, span: Span, number: u32, outcome: Outcome) -> Self {
         self.body(span, ANNA, number, number, outcome)
     }
@@ -133,7 +133,7 @@ impl Log {
         self
     }
 
-    /// All of the conversation.
+    /// Reads the whole conversation.
     pub(crate) fn read(self, span: Span, texts: &[u32]) -> Self {
         self.page(
             span,
@@ -164,7 +164,7 @@ impl Log {
         self.erase_as(span, target, erasure(1, step))
     }
 
-    /// What a later request for the same target is answered with.
+    /// An erasure request with a given response, as for a later request for the same target.
     pub(crate) fn erase_as(mut self, span: Span, target: Target, shown: Erasure) -> Self {
         let erase = Erase {
             target,
@@ -175,7 +175,7 @@ impl Log {
         self
     }
 
-    /// Of the first erasure.
+    /// Cancels the first erasure.
     pub(crate) fn take_back(mut self, span: Span, outcome: Outcome) -> Self {
         self.call(span, Operation::TakeBack(ErasureNo(1)), outcome);
         self
@@ -187,7 +187,7 @@ impl Log {
         self
     }
 
-    /// A tail that was accepted at once.
+    /// A tail that was accepted immediately.
     pub(crate) fn tail(
         mut self,
         at: Tick,
@@ -206,7 +206,7 @@ impl Log {
         self
     }
 
-    /// The kinds of what the oracle finds.
+    /// The kinds of violation that the oracle finds.
     pub(crate) fn found(&self) -> Vec<Kind> {
         let mut kinds: Vec<Kind> = oracle::check(&self.0)
             .iter()
@@ -217,7 +217,8 @@ impl Log {
         kinds
     }
 
-    /// Fails unless exactly this kind of violation is found, told with at least one call.
+    /// Asserts that exactly this kind of violation is found, and that each is reported with at least one
+    /// call.
     #[track_caller]
     pub(crate) fn violates(&self, kind: Kind) {
         let found = oracle::check(&self.0);
@@ -227,7 +228,7 @@ impl Log {
         }
     }
 
-    /// Fails if anything is found.
+    /// Asserts that no violation is found.
     #[track_caller]
     pub(crate) fn is_right(&self) {
         let found: Vec<String> = oracle::check(&self.0).iter().map(ToString::to_string).collect();

@@ -1,4 +1,4 @@
-//! What may be read when an erasure is taken back, and what must be.
+//! What may and what must be readable when an erasure is cancelled.
 
 use eunoe_sim::history::{Outcome, Refusal, Step, TailEnd, TailEvent, TailStart, Target};
 use eunoe_sim::oracle::Kind;
@@ -7,7 +7,7 @@ use super::builder::{ANNA, BERT, CHAT, Log, TENANT, ack, back, erasure, row, tex
 
 const ANNA_OF_TENANT: Target = Target::Person(TENANT, ANNA);
 
-/// A message, and an erasure that is in effect from 20 on.
+/// A message, and an erasure that is in effect from tick 20.
 fn erased(target: Target) -> Log {
     let log = Log::support().append((2, 5), 1, ack(1));
     log.erase((10, 20), target, Step::Fenced)
@@ -19,12 +19,12 @@ fn what_was_taken_back_is_readable_and_was_not_before() {
         let log = || erased(target).take_back((30, 40), back());
         log().read((21, 29), &[1]).violates(Kind::ShownAfterFence);
         log().read((21, 29), &[0]).read((41, 42), &[1]).is_right();
-        // While it is taken back either may be.
+        // During the cancellation, either result is valid.
         log().read((21, 30), &[1]).is_right();
         log().read((31, 32), &[0]).read((33, 34), &[1]).is_right();
         log().read((41, 42), &[0]).violates(Kind::ErasedWithoutReason);
         log().read((40, 42), &[0]).is_right();
-        // It does not come and go.
+        // After the cancellation, the conversation stays available.
         log().read((41, 42), &[1]).append((43, 44), 2, ack(2)).is_right();
         log()
             .append((41, 42), 2, Outcome::Refused(Refusal::Erased))
@@ -53,7 +53,7 @@ fn an_answer_that_got_lost_leaves_open_whether_it_was_taken_back() {
 
 #[test]
 fn one_erasure_that_is_taken_back_leaves_the_others() {
-    // The person's is of a key of its own, whatever becomes of the conversation's.
+    // The person's erasure covers a separate key, whatever happens to the conversation's erasure.
     let both = |first, second| {
         let log = erased(first).erase_as((22, 24), second, erasure(2, Step::Fenced));
         log.take_back((30, 40), back())
@@ -61,14 +61,15 @@ fn one_erasure_that_is_taken_back_leaves_the_others() {
     both(Target::Chat(CHAT), ANNA_OF_TENANT)
         .read((41, 42), &[1])
         .violates(Kind::ShownAfterFence);
-    // What the first took stayed its own: the second is of who came later under the name, and the first Anna comes back.
+    // The first erasure keeps its key. The second covers a later person with the same name, so the first
+    // Anna's data is reinstated.
     both(ANNA_OF_TENANT, ANNA_OF_TENANT)
         .read((41, 42), &[1])
         .is_right();
     both(ANNA_OF_TENANT, ANNA_OF_TENANT)
         .read((25, 29), &[1])
         .violates(Kind::ShownAfterFence);
-    // A later one takes everybody of the name.
+    // An erasure after the cancellation covers every person with that name.
     let later = erased(ANNA_OF_TENANT).take_back((30, 40), back());
     let later = later.erase_as((41, 44), ANNA_OF_TENANT, erasure(2, Step::Fenced));
     later.clone().read((45, 46), &[1]).violates(Kind::ShownAfterFence);
@@ -91,7 +92,7 @@ fn nothing_comes_back_that_nobody_took_back() {
     for step in [Step::Returning, Step::Fenced, Step::Rekeyed, Step::Destroyed] {
         log().look((41, 42), erasure(1, step)).violates(Kind::Ladder);
     }
-    // One of the two happened, not both.
+    // An erasure is either cancelled or re-keyed, never both.
     log()
         .look((22, 23), erasure(1, Step::Rekeyed))
         .violates(Kind::Ladder);

@@ -1,4 +1,4 @@
-//! Each violation of FENCED and of the ladder, beside a history that is nearly the same and right.
+//! Each violation of FENCED and of the erasure states, paired with a nearly identical valid history.
 
 use eunoe_sim::history::{Erasure, Outcome, Page, Refusal, Step, TailEvent, TailStart, Target};
 use eunoe_sim::oracle::Kind;
@@ -41,13 +41,13 @@ fn what_others_own_stays_readable() {
     peers()
         .read((21, 25), &[0, 0])
         .violates(Kind::ErasedWithoutReason);
-    // She comes back as somebody new under the same name.
+    // Anna returns as a new person under the same name.
     let back = || peers().body((21, 22), ANNA, 3, 3, ack(3));
     back().read((23, 25), &[0, 2, 3]).is_right();
     back()
         .read((23, 25), &[0, 2, 0])
         .violates(Kind::ErasedWithoutReason);
-    // Written while she was erased, it may be of either.
+    // A message written during her erasure may belong to either person.
     let between = || peers().body((15, 22), ANNA, 3, 3, ack(3));
     between().read((23, 25), &[0, 2, 3]).is_right();
     between().read((23, 25), &[0, 2, 0]).is_right();
@@ -83,7 +83,7 @@ fn a_tail_shows_nothing_that_was_read_later() {
         )
     };
     told(30, 21).violates(Kind::ShownAfterFence);
-    // On its way since before.
+    // The message may have been in flight since before the fence.
     told(30, 19).is_right();
 }
 
@@ -110,7 +110,7 @@ fn an_erased_conversation_takes_nothing_for_good() {
 
 #[test]
 fn nothing_comes_back() {
-    // Nobody was told FENCED yet.
+    // No client has received FENCED yet.
     let asked = || {
         let log = one();
         let mut log = log.erase((10, 90), Target::Chat(CHAT), Step::Fenced);

@@ -1,4 +1,4 @@
-//! Files of messages, and what is over by rules of retention.
+//! Attachments and retention expiry.
 
 use eunoe_sim::history::{Operation, Outcome, Page, Refusal, Reply, Shown, Step, Target};
 use eunoe_sim::oracle::{Kind, liveness};
@@ -14,7 +14,7 @@ fn begun() -> Log {
     Log::support().append((2, 3), 1, ack(1))
 }
 
-/// The file that came back is that of a text.
+/// A download that returns the file of text `number`.
 fn read(log: Log, span: Span, number: u32) -> Log {
     let reply = Reply::Downloaded(row(1, text(number)));
     called(log, span, Operation::Download(CHAT, 1), Outcome::Ok(reply))

@@ -1,5 +1,5 @@
-//! Small histories that one copy of a conversation really answered, with calls that overlap, answers that got lost,
-//! repeated requests, another body under a request id, closing, fences, and fences that are taken back.
+//! Generates small valid histories from a single copy of a conversation. They include overlapping calls, lost
+//! responses, retries, reused request ids, closing, fences and cancellations.
 
 use eunoe_sim::history::{
     Append, Appended, Client, Erase, ErasureNo, History, Node, Operation, Outcome, Page, Refusal, Reply,
@@ -15,11 +15,11 @@ pub(crate) enum Act {
     Read { from: u64, rows: usize },
     Close,
     Fence,
-    // Of the fence that somebody was told of last.
+    // Cancels the last fence that was reported to a client.
     TakeBack,
 }
 
-/// What becomes of an answer.
+/// What happens to a call's response.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum Fate {
     Arrives,
@@ -46,12 +46,12 @@ fn act() -> impl Strategy<Value = Act> {
     ]
 }
 
-/// Things to do, of which none is taken back.
+/// A plan without cancellations.
 pub(crate) fn plan() -> impl Strategy<Value = Vec<Doing>> {
     plan_of(act())
 }
 
-/// The same with more fences, some of which are taken back.
+/// A plan with more fences, some of which are cancelled.
 pub(crate) fn plan_with_returns() -> impl Strategy<Value = Vec<Doing>> {
     plan_of(prop_oneof![
         6 => act(),
@@ -82,15 +82,16 @@ struct Copy {
     messages: Vec<(u32, Text)>,
     closed: bool,
     fenced: bool,
-    /// When somebody was told of the fence first.
+    /// When the fence was first reported to a client.
     told: Option<Tick>,
     /// The number of the last fence.
     fences: u32,
-    /// That of the last one that somebody was told of.
+    /// The number of the last fence that was reported to a client.
     known: Option<u32>,
 }
 
-/// What happens when each thing is done at a moment of its own, between its call and its answer.
+/// Executes each planned call at a distinct instant between its request and its response, and returns the
+/// history.
 pub(crate) fn history(plan: &[Doing]) -> History {
     let (mut history, mut copy) = (History::default(), Copy::default());
     for (number, doing) in (0u64..).zip(plan) {
@@ -185,7 +186,7 @@ impl Copy {
         Outcome::Ok(Reply::Appended(Appended {
             seq: place as u64,
             time: 0,
-            // Nobody says here who was first; what it means is shown elsewhere.
+            // This model does not track which call was first. Other tests cover that flag.
             replayed: true,
             erased: false,
         }))

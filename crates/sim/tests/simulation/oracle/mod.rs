@@ -1,4 +1,5 @@
-//! The oracle itself: it sees what is wrong and nothing else, and its two ways of looking at an order agree.
+//! Tests of the oracle itself: it reports real violations and nothing else, and its two ordering checkers
+//! agree.
 
 mod agreement;
 mod builder;

@@ -1,27 +1,27 @@
-//! Changes to a history, each of which some defect of a cluster would make.
+//! Mutations of a history, each of which a cluster defect could cause.
 
 use eunoe_sim::history::{Call, History, Outcome, Page, Refusal, Reply, Shown, Tick};
 use proptest::prelude::*;
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Change {
-    /// A message gets another place.
+    /// A message gets a different position.
     Move(i8),
-    /// A page misses its last message and does not know.
+    /// A page omits its last message without indicating it.
     Stale,
-    /// A page misses a message in the middle.
+    /// A page omits a message in the middle.
     Gap,
-    /// Two messages of a page change places.
+    /// Two messages in a page are swapped.
     Swap,
-    /// A message is shown twice.
+    /// A message is returned twice.
     Duplicate,
-    /// A page says that it is the end, or that it is not.
+    /// A page's end flag is inverted.
     End,
-    /// What was shown as readable is shown as erased.
+    /// Readable content is returned as erased.
     Erase,
-    /// An answer is lost.
+    /// A response is lost.
     Forget,
-    /// A call takes another time.
+    /// A call's start and end ticks change.
     Shift(Tick, Tick),
     /// A call is refused.
     Refuse(Refusal),
@@ -54,7 +54,7 @@ fn page(call: &mut Call) -> Option<&mut Page> {
     }
 }
 
-/// Changes the first call that it can change, from `at` on.
+/// Applies the mutation to the first call that it fits, starting from `at`.
 pub(crate) fn apply(history: &mut History, change: Change, at: usize) {
     let calls = history.calls_mut();
     let count = calls.len();

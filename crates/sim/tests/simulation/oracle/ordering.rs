@@ -1,4 +1,4 @@
-//! Each violation of order by a least history, beside one that is nearly the same and right.
+//! A minimal history for each ordering violation, paired with a nearly identical valid one.
 
 use eunoe_sim::history::{Outcome, Page, Refusal};
 use eunoe_sim::oracle::{Kind, liveness};
@@ -11,7 +11,7 @@ fn an_acknowledged_message_is_not_lost() {
     acked().read((6, 9), &[]).violates(Kind::AcknowledgedLost);
     acked().read((5, 9), &[]).is_right();
     acked().read((6, 9), &[1]).is_right();
-    // Nobody was told.
+    // The append was never acknowledged.
     let unknown = Log::support().append((2, 5), 1, Outcome::Unknown);
     unknown.clone().read((6, 9), &[]).is_right();
     unknown.read((6, 9), &[1]).is_right();
@@ -92,7 +92,7 @@ fn another_body_under_a_request_id_is_refused() {
     Log::support()
         .body((6, 7), ANNA, 1, 9, reused.clone())
         .violates(Kind::RefusedWithoutReason);
-    // It says that the first body is in its place, which the read does not see.
+    // The refusal implies that the first body is stored, but the read does not see it.
     let unknown = || Log::support().append((2, 5), 1, Outcome::Unknown);
     let refused = || unknown().body((6, 7), ANNA, 1, 9, reused.clone());
     refused().read((8, 9), &[]).violates(Kind::AcknowledgedLost);
@@ -121,7 +121,7 @@ fn pages_have_no_gaps_and_end_where_they_say() {
     two()
         .page((8, 9), page(2, vec![], true))
         .violates(Kind::AcknowledgedLost);
-    // Nobody can stand in the first place.
+    // No request can fill position 1.
     Log::support().append((2, 5), 1, ack(2)).violates(Kind::Gap);
     Log::support()
         .append((2, 3), 2, Outcome::Unknown)
@@ -169,13 +169,13 @@ fn a_closed_conversation_takes_nothing() {
     closed((8, 9))
         .append((6, 7), 1, refused.clone())
         .violates(Kind::RefusedWithoutReason);
-    // Who was refused is nowhere.
+    // A request that was refused as closed cannot be stored.
     closed((2, 5))
         .append((1, 2), 1, Outcome::Unknown)
         .append((6, 7), 1, refused.clone())
         .read((8, 9), &[1])
         .violates(Kind::RefusedWithoutReason);
-    // A refusal says that it was closed by then.
+    // The refusal shows that the conversation was closed by then.
     Log::support()
         .close((2, 9), Outcome::Unknown)
         .append((3, 4), 1, refused)
@@ -196,7 +196,7 @@ fn a_conversation_is_found_from_its_creation_on() {
 #[test]
 fn an_answer_belongs_to_its_operation() {
     Log::support().close((2, 3), ack(1)).violates(Kind::Recording);
-    // A text is of one body.
+    // A text belongs to only one body.
     let two = Log::support().append((2, 3), 1, ack(1));
     two.body((2, 3), BERT, 1, 1, Outcome::Unknown)
         .violates(Kind::Recording);

@@ -1,4 +1,4 @@
-//! Each violation by a tail, beside a tail that is nearly the same and right.
+//! Each tail violation, paired with a nearly identical valid tail.
 
 use eunoe_sim::history::{Chat, Outcome, Profile, Reply, Step, TailEnd, TailEvent, TailStart, Target, Tick};
 use eunoe_sim::oracle::Kind;
@@ -43,7 +43,7 @@ fn a_tail_from_now_begins_behind_what_was_acknowledged() {
     let now = |at, numbers: &[u32]| three().tail(at, TailStart::Now, &messages(11, numbers), None);
     now(6, &[3]).is_right();
     now(6, &[2, 3]).violates(Kind::TailOrder);
-    // The third was asked for after it was accepted.
+    // The third message was appended after the tail was accepted.
     let fourth = || three().append((20, 21), 4, ack(4));
     let at = |at, numbers: &[u32]| fourth().tail(at, TailStart::Now, &messages(22, numbers), None);
     at(5, &[3, 4]).is_right();
@@ -57,7 +57,7 @@ fn a_tail_shows_what_reads_show() {
     three()
         .tail(10, TailStart::After(0), &differing, None)
         .violates(Kind::TwoInOnePlace);
-    // What a tail told counts as seen.
+    // A message delivered by a tail counts as seen.
     let log = Log::support().append((2, 90), 1, ack(1));
     let told = log.tail(3, TailStart::After(0), &messages(10, &[1]), None);
     told.clone().read((10, 20), &[]).is_right();
@@ -80,7 +80,7 @@ fn a_tail_ends_with_a_reason() {
     three()
         .tail(10, start, &all, Some((20, TailEnd::Broken)))
         .is_right();
-    // The end comes behind everything.
+    // The close event must come after all messages.
     let early: Vec<_> = messages(11, &[1, 2])
         .into_iter()
         .chain([(20, TailEvent::Closed)])
@@ -144,7 +144,8 @@ fn a_tail_is_told_of_what_its_conversation_had_and_not_of_who_came_later_under_a
         let start = TailStart::Position { seq: 2, given };
         log.tail(40, start, &read, None)
     };
-    // The conversation died with the first Anna; the second erasure is of somebody who came back under her name.
+    // The conversation was erased with the first Anna. The second erasure covers a later person with her
+    // name.
     let twice = || {
         let log = three().erase((15, 16), anna, Step::Fenced);
         log.erase_as((30, 31), anna, again())
@@ -152,21 +153,21 @@ fn a_tail_is_told_of_what_its_conversation_had_and_not_of_who_came_later_under_a
     resumed(twice(), 10).violates(Kind::ErasureUntold);
     resumed(twice(), 14).violates(Kind::ErasureUntold);
     resumed(twice(), 20).is_right();
-    // The same, when a tenant took her along.
+    // The same applies if she was erased with her tenant.
     let log = three().erase((15, 16), Target::Tenant(TENANT), Step::Fenced);
     resumed(log.erase_as((30, 31), anna, again()), 20).is_right();
-    // Of the first nobody knows whether it came to anything.
+    // The outcome of the first erasure is unknown.
     let mut perhaps = twice();
     let first = perhaps.0.calls().len() - 2;
     perhaps.0.calls_mut()[first].outcome = Outcome::Unknown;
     resumed(perhaps.clone(), 20).is_right();
     resumed(perhaps, 10).violates(Kind::ErasureUntold);
-    // Another conversation's erasure, or another person's, took nothing of it.
+    // Erasing another conversation or another person does not affect this conversation.
     for other in [Target::Chat(Chat(2)), Target::Person(TENANT, BERT)] {
         let log = three().erase((15, 16), other, Step::Fenced);
         resumed(log.erase_as((30, 31), anna, again()), 20).violates(Kind::ErasureUntold);
     }
-    // This conversation is of the second Anna.
+    // This conversation belongs to the second Anna.
     let log = Log::default().erase((0, 1), anna, Step::Fenced);
     let log = log.create((2, 3), Profile::Support(ANNA));
     let log = (1..=3).fold(log, |log, number| {

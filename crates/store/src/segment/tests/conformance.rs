@@ -1,4 +1,4 @@
-//! The suites that every log engine passes.
+//! Runs the log conformance suites on the segment log.
 
 use proptest::prelude::*;
 
@@ -30,7 +30,7 @@ impl LogFaults for Segments {
         self.place.open()
     }
 
-    /// Directories stand under the names of the next segments, so that a new file cannot get its name.
+    /// Creates directories with the names of the next segments, so that renaming a new file fails.
     fn break_disk(&mut self, _: &SegmentLog) {
         let last = file::list(&self.place.dir()).unwrap().pop().unwrap();
         for segment in last + 1..=last + 3 {

@@ -1,10 +1,10 @@
-//! What the system answers when it cannot write: the log reports it and stops.
+//! Write errors from the operating system: the log reports them and stops.
 
 use std::collections::BTreeMap;
 
 use super::*;
 
-/// A log whose first segment is a device that does not do what a file does.
+/// Creates a log whose first segment is a device on which writes or syncs fail.
 fn log_on(device: &str) -> (Place, SegmentLog) {
     let place = Place::new(4096);
     disk::create_dir(&place.dir()).unwrap();
@@ -52,7 +52,7 @@ fn a_sync_that_fails_stops_the_log() {
     refuses_to_go_on("/dev/null");
 }
 
-/// Where the third segment is prepared, as soon as the second is begun.
+/// Returns the draft path of the third segment, which is prepared as soon as the second is activated.
 fn third_draft(place: &Place) -> PathBuf {
     file::path(&place.dir(), 3).with_extension("next")
 }
@@ -68,7 +68,7 @@ fn write_two_segments(log: &SegmentLog) {
 fn a_disk_that_was_full_when_a_segment_was_prepared_does_not_stop_the_log_later() {
     let place = Place::new(4096);
     let log = place.open();
-    // The disk is full for as long as the draft is there.
+    // The disk appears full for as long as this draft exists.
     std::os::unix::fs::symlink("/dev/full", third_draft(&place)).unwrap();
     write_two_segments(&log);
     append(&log, A, 3..=3, 3000);
@@ -99,7 +99,7 @@ fn a_record_that_changed_on_disk_is_not_returned() {
     assert_eq!(
         log.read(A, 100, 101, usize::MAX).unwrap(),
         [record(100, 100)],
-        "memory holds it"
+        "the record is cached in memory"
     );
 }
 

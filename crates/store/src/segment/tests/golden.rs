@@ -1,4 +1,5 @@
-//! Golden bytes of whole segments, computed by another implementation: what was stored once is read for ever.
+//! Golden bytes of whole segments, computed by an independent implementation. Stored segments must always
+//! remain readable.
 
 use super::*;
 use crate::segment::frame::Location;
@@ -62,7 +63,10 @@ fn stored_bytes_are_read_back() {
     assert_eq!(written.committed.as_deref(), Some(&b"committed"[..]));
     assert_eq!(written.purged, Some((4, Bytes::from_static(b"id"))));
     assert_eq!((written.span.first(), written.span.last()), (Some(5), Some(9)));
-    assert!(recovered.check_whole().is_err(), "its records are in no segment");
+    assert!(
+        recovered.check_whole().is_err(),
+        "its records are not in any segment"
+    );
 
     let place = Place::new(4096);
     fs::create_dir(place.dir()).unwrap();

@@ -1,4 +1,4 @@
-//! The segment log in real files.
+//! Tests of the segment log on real files.
 
 mod conformance;
 mod faults;
@@ -18,7 +18,7 @@ use crate::test_support::copy_files;
 const A: GroupId = GroupId(1);
 const B: GroupId = GroupId(2);
 
-/// A log in a directory of its own.
+/// A log in its own temporary directory.
 struct Place {
     root: tempfile::TempDir,
     options: SegmentLogOptions,
@@ -47,7 +47,7 @@ impl Place {
         SegmentLog::open(&self.dir(), &self.options).unwrap()
     }
 
-    /// Goes on with the files as they are now, whatever the open log does with the old ones.
+    /// Simulates a crash by switching to a copy of the current files, which the open log cannot modify.
     fn crash(&mut self) {
         let before = self.dir();
         self.crashes += 1;

@@ -1,13 +1,13 @@
-//! Purging gives space back, and no group can keep another from it.
+//! A log purge frees disk space, and no group can prevent another from freeing it.
 
 use super::*;
 
 const SEGMENT_BYTES: u64 = 4096;
-/// Four segments of slack, the one that is written, and some that wait for their removal.
+/// Four segments of slack, the active segment, and a few awaiting removal.
 const SEGMENTS_MAX: usize = 10;
 const ROUNDS: u64 = 400;
 
-/// Appends and purges about two hundred segments' worth.
+/// Appends and purges about two hundred segments of records.
 fn fill(log: &SegmentLog, group: GroupId, mut each: impl FnMut(u64)) {
     for round in 0..ROUNDS {
         append(log, group, round * 20 + 1..=round * 20 + 20, 80);
@@ -46,9 +46,9 @@ fn a_renewed_log_keeps_nothing_that_was_purged_before_in_any_file() {
     let (oldest, renewed) = log.files();
     assert!(
         oldest <= newest && newest < renewed,
-        "held records keep the old file"
+        "live records pin the old file"
     );
-    // What holds the old file is written anew or purged, and nothing that was purged comes along.
+    // The records that pin the old file are relocated or purged. No purged record is copied with them.
     purge(&log, A, 3);
     purge(&log, B, 9);
     while log.files().0 < renewed {
@@ -73,7 +73,7 @@ fn a_group_that_never_purges_does_not_keep_the_others_segments() {
     place.crash();
     drop(log);
     let log = place.open();
-    assert_eq!(held(&log, B), lagging, "carried, not lost");
+    assert_eq!(held(&log, B), lagging, "the records are relocated, not lost");
     assert_eq!(log.group(B).vote.as_deref(), Some(&b"vote"[..]));
     call(|done| log.truncate_after(B, Some(3), done)).unwrap();
     append(&log, B, 4..=4, 7);
@@ -84,7 +84,7 @@ fn a_group_that_never_purges_does_not_keep_the_others_segments() {
     assert_eq!(held(&place.open(), B), [record(3, 200), record(4, 7)]);
 }
 
-/// Goes on with what [`fill`] left.
+/// Continues appending and purging after [`fill`].
 fn fill_after(log: &SegmentLog, group: GroupId) {
     for index in ROUNDS * 20 + 1..=ROUNDS * 20 + 500 {
         append(log, group, index..=index, 80);
@@ -105,8 +105,8 @@ fn carrying_costs_a_bounded_share_of_what_is_written() {
         (log.stats().bytes, log.stats().carried)
     };
     let ((lagging, carried), (alone, none)) = (written(true), written(false));
-    assert_eq!(none, 0, "nothing is carried while all purge");
-    assert!(carried > 20, "all of it, more than once");
+    assert_eq!(none, 0, "nothing is relocated while all groups purge");
+    assert!(carried > 20, "all records are relocated, more than once");
     assert!(lagging < alone + alone / 2, "{lagging} bytes instead of {alone}");
 }
 
@@ -116,13 +116,17 @@ fn the_group_that_keeps_the_oldest_segment_is_named() {
     let log = place.open();
     append(&log, A, 1..=5, 100);
     append(&log, B, 1..=5, 100);
-    assert_eq!(log.pinning_group(), None, "there is one segment");
+    assert_eq!(log.pinning_group(), None, "there is only one segment");
     append(&log, A, 6..=900, 100);
     assert_eq!(log.pinning_group(), Some(A));
     purge(&log, A, 800);
     assert_eq!(log.pinning_group(), Some(B));
     purge(&log, B, 5);
-    assert_eq!(log.pinning_group(), Some(A), "again: the segment before the last");
+    assert_eq!(
+        log.pinning_group(),
+        Some(A),
+        "group A pins the segment before the last"
+    );
     purge(&log, A, 900);
     assert_eq!(log.pinning_group(), None);
 }

@@ -1,4 +1,4 @@
-//! A torn last batch is cut; all else that is not as it was written is damage, never a shorter log.
+//! A torn last batch is discarded. Any other corruption is reported as damage and never shortens the log.
 
 use super::*;
 use crate::fsck::{self, Condition};
@@ -8,7 +8,7 @@ const BATCHES: u64 = 4;
 const LAST: usize = BATCHES as usize - 1;
 const SECTOR_BYTES: usize = 512;
 
-/// The bytes of a segment of some batches of three records, and where each batch ends.
+/// Returns the bytes of a segment with several batches of three records, and the end offset of each batch.
 fn segment() -> (Vec<u8>, Vec<usize>) {
     let place = Place::new(6 << 10);
     let log = place.open();
@@ -99,11 +99,11 @@ fn a_torn_log_goes_on_after_what_is_whole() {
     assert_eq!(
         held(&place.open(), A).last(),
         Some(&record(4, 10)),
-        "what was cut never comes back"
+        "discarded records never reappear"
     );
 }
 
-/// A log of several segments, closed.
+/// Creates and closes a log of several segments.
 fn segments() -> Place {
     let place = Place::new(1024);
     let log = place.open();

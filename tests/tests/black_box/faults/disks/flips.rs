@@ -1,5 +1,5 @@
-//! One byte of one file of a stopped node is another. Either the node stops, when it is started or when it needs what was
-//! damaged, or it does not need the byte. In no case is anything read that was not written, or missing.
+//! Corrupts one byte in one file of a stopped node. The node must either stop, at start-up or when it needs
+//! the damaged data, or not need the byte. Reads never return data that was not written, and never omit data.
 
 use std::collections::BTreeMap;
 use std::fs::{self, OpenOptions};
@@ -26,52 +26,54 @@ const PURPOSE: &str = "support";
 const NODE: u64 = 1;
 const CONVERSATIONS: usize = 16;
 const TEXT_BYTES: usize = 60_000;
-/// Messages of a conversation: with these the log is longer than a segment, which is 32 MiB.
+/// Messages per conversation, enough for the log to exceed one 32 MiB segment.
 const MESSAGES: usize = 40;
-/// Messages of the first conversation, so that its group makes a snapshot.
+/// Messages in the first conversation, enough for its group to take a snapshot.
 const MESSAGES_FIRST: usize = 240;
 const BATCH: usize = 40;
 const LIMITS: &str = "snapshot_log_bytes = 12582912";
-/// A call to a node that has ended is over after so long.
+/// Timeout for a call to a node that has exited.
 const CALL_TIME: Duration = Duration::from_secs(4);
-/// Between two attempts to read.
+/// Delay between read attempts.
 const PAUSE: Duration = Duration::from_millis(100);
-/// What a node says whose share of the root is gone: this one's is the only one.
-const SHARE_LOST: &str = "the share of the root in this node's vault cannot be read";
-/// Flips at random places when `EUNOE_FLIPS` does not say how many.
+/// Logged by a node that has lost its root share, which here is the only share.
+const SHARE_LOST: &str = "failed to read the root share in this node's vault";
+/// Number of flips at random offsets. `EUNOE_FLIPS` overrides it.
 const FLIPS_DEFAULT: u64 = 0;
 
-/// A kind of file: its folder, where `*` is anything, and how its name begins and ends. Of several the largest is meant.
+/// A kind of file: its directory, in which `*` matches anything, and the prefix and suffix of its name. If
+/// several files match, the largest is used.
 type Kind = (&'static str, &'static str, &'static str);
 
-/// Where a byte is.
+/// The position of a byte in a file.
 #[derive(Clone, Copy, Debug)]
 enum Place {
     At(u64),
     Middle,
     Last,
-    /// So many bytes before the end of what was written to a file that is longer.
+    /// This many bytes before the end of the written data in a preallocated file.
     BeforeWrittenEnd(u64),
-    /// In the length of the last record of a manifest of RocksDB.
+    /// In the length field of the last record of a RocksDB manifest.
     LastRecordLength,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Fsck {
     Damaged,
-    /// A crash could explain it, and the next start repairs it.
+    /// A crash could explain the damage, and the next start repairs it.
     Repairable,
-    /// It does not look at the byte, or takes it for right.
+    /// `fsck` does not check the byte, or considers it valid.
     Sound,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Node {
-    /// It stops, and its last words have this in them.
+    /// The node stops, and the log line that reports this contains the text.
     Stops(&'static str),
-    /// It stays up without the root key, reads nothing, and says why: other nodes' shares would do.
+    /// The node stays up without the root key, serves no reads, and logs the cause. Shares of other nodes
+    /// would be enough to recover.
     StaysSealed,
-    /// All is read as it was written.
+    /// All data is read back as written.
     Serves,
 }
 
@@ -84,7 +86,7 @@ const FORMAT: Kind = ("state/*", "FORMAT", "");
 const CURRENT: Kind = ("state/*/state", "CURRENT", "");
 const DATABASE_ID: Kind = ("state/*/state", "IDENTITY", "");
 const DATABASE_LOG: Kind = ("state/*/state", "LOG", "");
-/// Of a group without a snapshot, which may share the file.
+/// Uses a group without a snapshot, because a snapshot may share the file.
 const DATABASE_OPTIONS: Kind = ("state/group-0/state", "OPTIONS-", "");
 const DATABASE_MANIFEST: Kind = ("state/*/state", "MANIFEST-", "");
 const TABLE: Kind = ("state/*/state", "", ".sst");
@@ -93,13 +95,14 @@ const SNAPSHOT_CURRENT: Kind = ("state/*/snapshots/*/state", "CURRENT", "");
 const SNAPSHOT_MANIFEST: Kind = ("state/*/snapshots/*/state", "MANIFEST-", "");
 const SNAPSHOT_OPTIONS: Kind = ("state/*/snapshots/*/state", "OPTIONS-", "");
 
-/// What is said to each. What only `fsck` finds is in a snapshot, which is for other nodes and checked when it is sent.
+/// The expected outcome of each flip. Damage that only `fsck` finds is in a snapshot, which exists for other
+/// nodes and is verified when it is sent.
 const CASES: &[(Kind, Place, Fsck, Node)] = &[
     (IDENTITY, Middle, Damaged, Stops("belongs to another node, realm")),
     // The two copies of the header.
     (VAULT, At(10), Repairable, Serves),
     (VAULT, At(4_096 + 10), Repairable, Serves),
-    // The record of the root, the bytes that it is sealed under, and the record of a free slot.
+    // The root's record, the bytes that it is encrypted under, and the record of a free slot.
     (VAULT, At(8_192 + 20), Damaged, Stops("the vault is damaged")),
     (VAULT, At(12_288 + 50), Damaged, StaysSealed),
     (VAULT, At(77_824 + 10), Damaged, Stops("the vault is damaged")),
@@ -115,8 +118,9 @@ const CASES: &[(Kind, Place, Fsck, Node)] = &[
         Damaged,
         Stops("later ones exist"),
     ),
-    // The last batch cannot be told from one that a crash tore. After an orderly stop it holds positions that others
-    // have, too; after a crash it may be a vote or a message: docs/operations/disks.md.
+    // A damaged last batch is indistinguishable from one torn by a crash. After a clean stop it holds
+    // positions that other nodes also have. After a crash it may hold a vote or a message: see
+    // docs/operations/disks.md.
     (ACTIVE, BeforeWrittenEnd(1), Repairable, Serves),
     (ACTIVE, Last, Repairable, Serves),
     (PREPARED, Middle, Sound, Serves),
@@ -124,12 +128,13 @@ const CASES: &[(Kind, Place, Fsck, Node)] = &[
     (CURRENT, At(5), Damaged, Stops("CURRENT file corrupted")),
     (DATABASE_ID, Middle, Sound, Serves),
     (DATABASE_LOG, Middle, Sound, Serves),
-    // In its first words, which are for people.
+    // In the file's leading comment.
     (DATABASE_OPTIONS, At(5), Sound, Serves),
     (DATABASE_MANIFEST, At(3), Damaged, Stops("checksum mismatch")),
     (DATABASE_MANIFEST, Middle, Damaged, Stops("Corruption")),
     (DATABASE_MANIFEST, Last, Damaged, Stops("checksum mismatch")),
-    // RocksDB takes it for a record that a crash cut off, and falls back to the state before; the log brings it back.
+    // RocksDB treats it as a record truncated by a crash and falls back to the previous state. Replaying the
+    // log restores the rest.
     (DATABASE_MANIFEST, LastRecordLength, Sound, Serves),
     (TABLE, At(0), Damaged, Stops("group")),
     (TABLE, Middle, Damaged, Stops("group")),
@@ -166,14 +171,14 @@ async fn e18_a_flipped_byte_in_any_file_stops_the_node_or_harms_nothing() {
         let at = random.below(fs::metadata(world.slot().join(&path)).unwrap().len());
         let (at, fsck) = world.flip(&path, At(at), 1 << random.below(8)).await;
         eprintln!("{} byte {at}: {fsck:?}", path.display());
-        // What is read is right, or the node has stopped: that is all that holds everywhere.
+        // The only guarantee at an arbitrary offset is that reads are correct or the node stops.
         stopped += u64::from(matches!(world.run().await, Seen::Stopped(_)));
     }
     eprintln!("{flips} random flips stopped the node {stopped} times");
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
 }
 
-/// What became of the node, with the last words of one that stopped.
+/// The node's behaviour, with the log line that gives the cause if it stopped.
 #[derive(Debug)]
 enum Seen {
     Served,
@@ -181,7 +186,7 @@ enum Seen {
     StayedSealed,
 }
 
-/// A stopped node with data of every kind, a copy of which is damaged in each case.
+/// A stopped node with every kind of data. Each case damages a fresh copy.
 struct World {
     cluster: Cluster,
     folder: TempDir,
@@ -200,7 +205,7 @@ impl World {
         })
         .await;
         let texts = write(&cluster.client(TENANT).await).await;
-        until_true("there is a snapshot", async || {
+        until_true("a snapshot exists", async || {
             let groups = cluster.status_of(NODE).await.groups;
             groups.iter().any(|group| group.snapshot > 0)
         })
@@ -215,17 +220,17 @@ impl World {
         world
     }
 
-    /// Where the node keeps its data.
+    /// The node's data directory.
     fn slot(&self) -> PathBuf {
         self.folder.path().join("slot")
     }
 
-    /// The data as it was when nothing was damaged.
+    /// The undamaged copy of the data.
     fn whole(&self) -> PathBuf {
         self.folder.path().join("whole")
     }
 
-    /// The largest file of a kind, below the data directory.
+    /// The largest file of a kind, relative to the data directory.
     fn find(&self, (folder, begin, end): &Kind) -> PathBuf {
         let mut folders = vec![PathBuf::new()];
         for part in folder.split('/').filter(|part| !part.is_empty()) {
@@ -245,10 +250,10 @@ impl World {
         });
         let files = files.filter(|path| self.whole().join(path).is_file());
         let largest = files.max_by_key(|path| fs::metadata(self.whole().join(path)).unwrap().len());
-        largest.unwrap_or_else(|| panic!("there is no {folder}/{begin}…{end}"))
+        largest.unwrap_or_else(|| panic!("no file matches {folder}/{begin}…{end}"))
     }
 
-    /// Damages one byte of a fresh copy; answers where, and what `fsck` says.
+    /// Damages one byte of a fresh copy. Returns the offset and the result of `fsck`.
     async fn flip(&self, path: &Path, place: Place, mask: u8) -> (u64, Fsck) {
         fs::remove_dir_all(self.slot()).unwrap();
         copy(&self.whole(), &self.slot());
@@ -281,7 +286,7 @@ impl World {
         }
     }
 
-    /// Where the records of a segment end.
+    /// The offset at which a segment's records end.
     async fn written_end(&self, path: &Path) -> u64 {
         let (_, findings) = self.cluster.fsck(NODE).await;
         let name = path.file_name().unwrap().to_str().unwrap();
@@ -290,7 +295,7 @@ impl World {
         bytes.trim_end_matches(" bytes").parse().unwrap()
     }
 
-    /// Starts the node and reads all that was written.
+    /// Starts the node and reads back everything that was written.
     async fn run(&self) -> Seen {
         let log = self.cluster.node_dir(NODE).join("eunoed.log");
         fs::write(&log, "").unwrap();
@@ -316,7 +321,7 @@ impl World {
             }
         };
         let seen = tokio::time::timeout(PATIENCE, seen).await;
-        let seen = seen.expect("a node serves, says what it lacks, or stops");
+        let seen = seen.expect("the node serves, reports its lost share, or stops");
         if !matches!(seen, Seen::Stopped(_)) {
             process.signal(Signal::KILL);
             child.wait().await.unwrap();
@@ -324,7 +329,7 @@ impl World {
         seen
     }
 
-    /// Reads everything. What is read is right; an error says that it could not be read.
+    /// Reads everything and asserts that it is correct. Returns an error if a read fails.
     async fn read(&self) -> Result<(), ClientError> {
         let mut context = self.cluster.context("platform", TENANT, None);
         context.timeouts.call = CALL_TIME;
@@ -335,13 +340,13 @@ impl World {
             while let Some(page) = pages.next_page().await? {
                 texts.extend(page.messages.iter().map(text));
             }
-            assert!(texts == *expected, "{conversation} is not what it was");
+            assert!(texts == *expected, "{conversation} has changed");
         }
         Ok(())
     }
 }
 
-/// Writes what all kinds of file need; answers the texts of each conversation.
+/// Writes enough data to create every kind of file. Returns the texts of each conversation.
 async fn write(client: &Client) -> BTreeMap<String, Vec<String>> {
     let mut texts = BTreeMap::new();
     for number in 0..CONVERSATIONS {
@@ -369,11 +374,11 @@ async fn write(client: &Client) -> BTreeMap<String, Vec<String>> {
 fn text(message: &Message) -> String {
     match &message.parts[0].content {
         Some(part::Content::Text(text)) => text.clone(),
-        _ => panic!("a message of this test is text"),
+        _ => panic!("expected a text part"),
     }
 }
 
-/// The names in a folder; none if there is no such folder.
+/// The names in a directory, or none if it does not exist.
 fn names(folder: &Path) -> Vec<String> {
     let entries = fs::read_dir(folder).into_iter().flatten();
     let names = entries.map(|entry| entry.unwrap().file_name().into_string().unwrap());
@@ -382,13 +387,14 @@ fn names(folder: &Path) -> Vec<String> {
     names
 }
 
-/// Copies a folder with its links, holes and rights.
+/// Copies a directory, preserving links, holes and permissions.
 fn copy(from: &Path, to: &Path) {
     let copied = Command::new("cp").arg("-a").arg(from).arg(to).status().unwrap();
-    assert!(copied.success(), "{} is not copied", from.display());
+    assert!(copied.success(), "failed to copy {}", from.display());
 }
 
-/// Where the last record of a manifest begins: 4 bytes of checksum, 2 of length, 1 of type, and the content.
+/// The offset of a manifest's last record. A record has 4 bytes of checksum, 2 of length, 1 of type, and the
+/// content.
 fn last_record(manifest: &[u8]) -> u64 {
     const HEAD_BYTES: usize = 7;
     let (mut at, mut last) = (0, 0);
@@ -396,6 +402,6 @@ fn last_record(manifest: &[u8]) -> u64 {
         last = at;
         at += HEAD_BYTES + usize::from(u16::from_le_bytes([manifest[at + 4], manifest[at + 5]]));
     }
-    assert_eq!(at, manifest.len(), "the manifest has another form");
+    assert_eq!(at, manifest.len(), "the manifest has an unexpected format");
     last as u64
 }

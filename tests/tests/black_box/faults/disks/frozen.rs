@@ -1,4 +1,4 @@
-//! A disk that does not answer: the node gives up before its clients do, and the others go on.
+//! A disk that hangs: the node exits before its clients time out, and the other nodes continue.
 
 use eunoe_tests::wait::until_true;
 
@@ -12,27 +12,27 @@ async fn a_node_whose_disk_does_not_answer_ends_itself_and_the_others_lead() {
     on.advance().await;
 
     on.disk.freeze();
-    // Threads that wait for the disk stay, but nobody is served any more.
-    until_true("a node gives up a disk that hangs", async || {
+    // Threads that are blocked on the disk remain, but the node serves no more requests.
+    until_true("the node exits because its disk hangs", async || {
         !on.process.is_alive()
     })
     .await;
     let said = last_words(&on.cluster, NODE);
-    assert!(said.contains("the disk hangs"), "{said}");
+    assert!(said.contains("the disk is hung"), "{said}");
     until_true("another node leads", async || !leads(&on.cluster, NODE).await).await;
     on.advance().await;
 
-    // Its locks are free when the disk answers. Until then nothing can end the threads that wait for it.
+    // The node's locks are released once the disk responds. Until then, the blocked threads cannot be killed.
     on.disk.thaw();
     assert_eq!(
         exit_code(&mut on.child).await,
         Some(1),
-        "it ends as after any other fault of its disk"
+        "the exit code is the same as for any other disk fault"
     );
     on.recover().await;
 }
 
-/// Whether a node leads a group, as another one sees it.
+/// Whether a node leads any group, according to node 1.
 async fn leads(cluster: &eunoe_tests::cluster::Cluster, node: u64) -> bool {
     let groups = cluster.status_of(1).await.groups;
     groups.iter().any(|group| group.leader == Some(node))

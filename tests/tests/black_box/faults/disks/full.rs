@@ -1,13 +1,13 @@
-//! A disk that is full, and one on which a sync fails: the node stops at once and says why, and starts again when there
-//! is space.
+//! A full disk, and a disk on which a sync fails: the node stops immediately, logs the cause, and can restart
+//! once there is space.
 
 use eunoe_tests::wait::until_true;
 
 use super::{Failing, NODE, exit_code, last_words};
 
-/// Snapshots are made soon, which need space.
+/// Triggers snapshots early, because they need space.
 const LIMITS: &str = "snapshot_log_bytes = 1048576";
-/// Free space at first: some tables, not a segment of the log.
+/// Initial free space: enough for some tables, but not for a log segment.
 const FREE_BYTES: u64 = 1 << 20;
 
 #[tokio::test(flavor = "multi_thread")]
@@ -18,10 +18,10 @@ async fn a_node_whose_disk_is_full_stops_and_catches_up_when_there_is_space() {
     on.disk.leave_free(FREE_BYTES);
     assert_eq!(exit_code(&mut on.child).await, Some(1));
     let said = last_words(&on.cluster, NODE);
-    // Also when RocksDB kept the system's reason to itself.
+    // The message must name the cause even if RocksDB does not pass on the OS error.
     let place = format!("the disk of {}", on.cluster.data_dir(NODE).display());
     assert!(
-        said.contains(&place) && said.contains("is full") && said.contains("make space"),
+        said.contains(&place) && said.contains("is full") && said.contains("free up space"),
         "{said}"
     );
     on.advance().await;
@@ -36,12 +36,13 @@ async fn a_node_stops_at_the_first_sync_that_fails_and_acknowledges_nothing_afte
     let mut on = Failing::begin("").await;
     a_sync_fails(&mut on).await;
 
-    // What the sync was for is gone with the power; had it been acknowledged, it would be missed.
+    // The power failure loses the data of the failed sync. If it had been acknowledged, it would be reported
+    // as missing.
     on.disk.lose_unsynced();
     on.recover().await;
 }
 
-/// The system takes for written what a failed sync did not write, and shows it to whoever reads it.
+/// After a failed sync, the OS treats the unwritten data as written and still returns it to readers.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make test-all"]
 async fn what_a_failed_sync_was_for_is_durable_before_the_node_builds_on_it() {
@@ -56,7 +57,8 @@ async fn what_a_failed_sync_was_for_is_durable_before_the_node_builds_on_it() {
 
 async fn a_sync_fails(on: &mut Failing) {
     on.advance().await;
-    // One at a time: the sync after it says that all is well. The first may be for a file that is not used yet.
+    // Fail one sync at a time, so that the next one reports success. The first failure may hit a file that is
+    // not in use yet.
     until_true("a node stops when a sync fails", async || {
         on.disk.fail_syncs(1);
         !on.process.is_alive()
@@ -69,7 +71,8 @@ async fn a_sync_fails(on: &mut Failing) {
     on.advance().await;
 }
 
-/// A write of the log says the system's reason; one in RocksDB's background says it only to its own log.
+/// Whether the log line gives the cause. A failed Raft log write reports the OS error, but RocksDB's
+/// background work reports it only in RocksDB's own log.
 fn says_why(last_words: &str, reason: &str) -> bool {
     last_words.contains(reason) || last_words.contains("a flush or compaction of the state of group")
 }

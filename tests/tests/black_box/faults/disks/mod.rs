@@ -17,12 +17,12 @@ use super::kill_loop::all_files_are_sound;
 use crate::load::Load;
 
 const TENANT: &str = "demo";
-/// The node whose disk fails, where one does.
+/// The node whose disk fails, in tests with one failing disk.
 const NODE: u64 = 3;
-/// Acknowledged messages that show that the cluster works.
+/// Number of acknowledged messages that count as evidence of progress.
 const ADVANCE: u64 = 200;
 
-/// Three nodes, some of them on disks that can fail.
+/// Starts three nodes, some of them on disks that can fail.
 async fn start_on(disks: &BTreeMap<u64, Disk>, limits: &'static str) -> Cluster {
     Cluster::start_with(Setup {
         limits,
@@ -32,18 +32,18 @@ async fn start_on(disks: &BTreeMap<u64, Disk>, limits: &'static str) -> Cluster 
     .await
 }
 
-/// Disks for some nodes.
+/// Mounts a disk for each of these nodes.
 fn disks(nodes: impl IntoIterator<Item = u64>) -> BTreeMap<u64, Disk> {
     nodes.into_iter().map(|node| (node, Disk::mount())).collect()
 }
 
-/// A cluster under load, of which node 3 is on a disk that can fail and is a child of the test.
+/// A cluster under load. Node 3 runs as a child of the test, on a disk that can fail.
 struct Failing {
     child: Child,
     process: Process,
     load: Load,
     cluster: Cluster,
-    // Unmounted when nothing runs on it any more.
+    // Declared last, so that it is unmounted after all nodes have stopped.
     disk: Disk,
 }
 
@@ -65,12 +65,12 @@ impl Failing {
         }
     }
 
-    /// What was acknowledged goes on.
+    /// Waits until more messages are acknowledged.
     async fn advance(&self) {
         self.load.progress().advance(ADVANCE).await;
     }
 
-    /// The node starts again on its disk: everything that was acknowledged is there.
+    /// Restarts the node on its disk and checks that everything acknowledged is present.
     async fn recover(mut self) {
         self.cluster.restart(&[NODE]).await;
         self.advance().await;
@@ -79,16 +79,16 @@ impl Failing {
     }
 }
 
-/// The exit code of a node that ends by itself.
+/// Waits for a node to exit by itself and returns its exit code.
 async fn exit_code(child: &mut Child) -> Option<i32> {
     let ended = tokio::time::timeout(PATIENCE, child.wait()).await;
-    ended.expect("the node ends by itself").unwrap().code()
+    ended.expect("the node exits by itself").unwrap().code()
 }
 
-/// The last line of a node's log that says that it stops.
+/// The last line in a node's log that reports that it is stopping.
 fn last_words(cluster: &Cluster, node: u64) -> String {
     let log = cluster.log(node);
     let mut lines = log.lines().rev();
     let line = lines.find(|line| line.contains("the node stops"));
-    line.expect("the node says why it stops").to_owned()
+    line.expect("the node logs why it stops").to_owned()
 }

@@ -1,4 +1,4 @@
-//! The power fails: what was written and not synced is gone, or an arbitrary part of it is.
+//! Power failures, which lose all or an arbitrary part of the unsynced data.
 
 use std::collections::BTreeMap;
 
@@ -11,9 +11,9 @@ use super::{ADVANCE, TENANT, disks, start_on};
 use crate::faults::kill_loop::all_files_are_sound;
 use crate::load::Load;
 
-/// Failures when `EUNOE_POWER_FAILURES` does not say how many.
+/// Number of power failures. `EUNOE_POWER_FAILURES` overrides it.
 const FAILURES_DEFAULT: u64 = 3;
-/// Small, so that snapshots are made, the log is purged and its files change meanwhile.
+/// Small, so that snapshots, log purges and log file changes happen during the test.
 const LIMITS: &str = "snapshot_log_bytes = 1048576";
 
 #[tokio::test(flavor = "multi_thread")]
@@ -61,7 +61,7 @@ async fn kill_at_once(cluster: &Cluster, nodes: &[u64]) {
     }
 }
 
-/// The test above can see a loss: there is one when the disks lie.
+/// Control for the tests above: they detect the loss that occurs when the disks ignore syncs.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make test-all"]
 async fn acknowledged_messages_are_lost_when_all_disks_lie_about_syncs() {
@@ -87,5 +87,5 @@ async fn acknowledged_messages_are_lost_when_all_disks_lie_about_syncs() {
         })
         .await;
     eprintln!("{} acknowledged messages are lost", lost.len());
-    assert!(!lost.is_empty(), "a disk that forgets everything was not noticed");
+    assert!(!lost.is_empty(), "the loss of all unsynced data was not detected");
 }

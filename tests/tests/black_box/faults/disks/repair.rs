@@ -1,4 +1,4 @@
-//! What is done when a node's files are damaged: docs/operations/disks.md, step by step.
+//! Follows the procedure in docs/operations/disks.md for a node with damaged files, step by step.
 
 use std::fs::{self, OpenOptions};
 use std::os::unix::fs::FileExt as _;
@@ -36,7 +36,7 @@ async fn a_node_with_damaged_files_is_replaced_by_a_new_one_that_has_everything(
     fs::remove_dir_all(cluster.node_dir(2)).unwrap();
     cluster.forget(2);
     load.progress().advance(ADVANCE).await;
-    // Without another old node the new one must have all that was acknowledged.
+    // With another old node down, the new node must have everything that was acknowledged.
     cluster.kill(3).await;
     load.progress().advance(ADVANCE).await;
     cluster.restart(&[3]).await;

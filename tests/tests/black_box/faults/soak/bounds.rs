@@ -1,4 +1,4 @@
-//! What nodes have in the end, and how much that may be if nothing grows for as long as they run.
+//! The nodes' final resource usage, and the limits that it stays within if nothing grows without bound.
 
 use std::collections::BTreeMap;
 
@@ -8,21 +8,23 @@ use super::LASTING;
 use super::sampler::History;
 
 pub(super) const MIB: u64 = 1 << 20;
-/// What may come after the first third: caches, which are full late and have limits of 256 MiB for blocks, 128 for memtables and
-/// 32 for the newest of the log; and some more, for what an allocator keeps.
+/// Allowed memory growth after the first third of the run. The caches fill late and are limited to 256 MiB
+/// for blocks, 128 MiB for memtables and 32 MiB for the newest Raft log entries. The rest allows for memory
+/// that the allocator retains.
 const MEMORY_MORE: u64 = (256 + 128 + 32 + 100) * MIB;
-/// Tables of larger databases, and connections of others that began meanwhile.
+/// Allowed growth in open files: the tables of larger databases, and connections from nodes that started
+/// later.
 const FILES_MORE: u64 = 400;
-/// What is on a disk for a while only: snapshots, and files that are being merged.
+/// Allowance for temporary disk usage: snapshots, and files that are being compacted.
 const DISK_MORE: u64 = 256 * MIB;
-/// Twice what half an hour left of each message, short as they are.
+/// Allowed disk usage per message: twice what these short messages used in a half-hour run.
 const DISK_OF_MESSAGE: u64 = 600;
 
-/// What nodes have of something in the end, and how much it may be.
+/// The nodes' final usage of one resource, and its limit.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Level {
     pub(super) what: &'static str,
-    /// By node.
+    /// The usage, by node.
     pub(super) is: BTreeMap<u64, u64>,
     pub(super) at_most: u64,
 }
@@ -33,13 +35,15 @@ impl Level {
     }
 }
 
-/// The levels of these nodes, by all looks at them and by the messages that their cluster took. What the node that lasts had early is
-/// the measure for all: the others were started again and again, and some came late.
+/// Computes the usage and limits for these nodes from all their samples and the number of messages stored.
+/// The early usage of the long-running node is the baseline for all, because the others were restarted
+/// repeatedly and some joined late.
 pub(super) fn levels(history: &History, nodes: &[u64], messages: u64) -> Vec<Level> {
     let lasting = &history[&LASTING];
     let early = &lasting[..=lasting.len() / 3];
     let most = |value: fn(&Usage) -> u64| early.iter().map(value).max().unwrap();
-    // What was there in every late look stays there. Who came a moment ago may have had none.
+    // Use the minimum over the late samples, which excludes transient usage. A node that has just joined may
+    // have no samples.
     let stays = |value: fn(&Usage) -> u64| -> BTreeMap<u64, u64> {
         let looks = nodes.iter().filter_map(|node| Some((*node, history.get(node)?)));
         let late = looks.map(|(node, looks)| (node, &looks[looks.len() * 9 / 10..]));
@@ -58,14 +62,15 @@ pub(super) fn levels(history: &History, nodes: &[u64], messages: u64) -> Vec<Lev
             at_most: most(|usage| usage.open_files) + FILES_MORE,
         },
         Level {
-            what: "MiB on the disk",
+            what: "MiB on disk",
             is: stays(|usage| usage.disk_bytes / MIB),
             at_most: (lasting[0].disk_bytes + DISK_MORE + messages * DISK_OF_MESSAGE) / MIB,
         },
     ]
 }
 
-/// Half an hour of looks at a node that has so many MiB of both, and so many open files.
+/// Half an hour of samples in which `count` gives the MiB of memory, the MiB on disk and the number of open
+/// files.
 fn half_an_hour(count: impl Fn(u64) -> u64) -> Vec<Usage> {
     let look = |number| Usage {
         memory_bytes: count(number) * MIB,
@@ -75,7 +80,7 @@ fn half_an_hour(count: impl Fn(u64) -> u64) -> Vec<Usage> {
     (0..360).map(look).collect()
 }
 
-/// Whether memory, files and disk are kept by a cluster with this history.
+/// Whether memory, open files and disk are within their limits for a cluster with this history.
 fn are_kept(history: &History, messages: u64) -> Vec<bool> {
     let nodes: Vec<u64> = history.keys().copied().collect();
     let levels = levels(history, &nodes, messages);

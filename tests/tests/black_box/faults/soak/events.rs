@@ -1,4 +1,5 @@
-//! How what is planned is done to real processes, and undone. Every event is over when the cluster is whole again.
+//! Applies the planned events to real processes and reverts them. Each event ends when the cluster is healthy
+//! again.
 
 use std::fmt::Display;
 use std::fs;
@@ -14,17 +15,17 @@ use super::{DISK, LASTING, Soak};
 use crate::load::Progress;
 use crate::membership::catch_up::{applied, came_by_snapshot, is_purged_behind};
 
-/// Free space at first: some tables, not a segment of the log.
+/// Initial free space: enough for some tables, but not for a log segment.
 const FREE_BYTES: u64 = 1 << 20;
-/// Between two packets that are timed.
+/// Interval between round-trip measurements.
 const PACKET_PAUSE: Duration = Duration::from_millis(50);
-/// Between two attempts at what may be refused for a while.
+/// Delay between attempts at an operation that may be refused temporarily.
 const ATTEMPT_PAUSE: Duration = Duration::from_millis(200);
-/// Entries that a group may still apply between the look at a node and its end, by far.
+/// Generous upper bound on the entries that a group may apply between reading a node's status and killing it.
 const APPLIED_MEANWHILE: u64 = 1_000;
 
 impl Soak {
-    /// Does what is planned under this load, and notes it.
+    /// Executes a step under this load and records it.
     pub(super) async fn carry_out(&mut self, step: &Step, load: &Progress) {
         let ((victim, other), from) = (self.whom(step), Instant::now());
         let loss = match step.with_loss {
@@ -81,7 +82,7 @@ impl Soak {
         }
     }
 
-    /// Whom a step meets, and somebody else.
+    /// The node that a step targets, and a second node.
     fn whom(&self, step: &Step) -> (u64, u64) {
         let nodes = self.cluster.nodes();
         let at = |place: usize| nodes[place % nodes.len()];
@@ -106,8 +107,9 @@ impl Soak {
         }
     }
 
-    /// Returns when every node says that each of them has a share of a root that was made after this call; says its epoch. One that
-    /// was under way before may leave out a node that was away, and that node may not know yet what it missed.
+    /// Waits until every node reports that all nodes have a share of a root generated after this call, and
+    /// returns its epoch. A re-key that was already in progress may omit a node that was down, and that node
+    /// may not know yet what it missed.
     pub(super) async fn until_shared_anew(&self) -> u64 {
         let (nodes, mut before) = (self.cluster.nodes(), 0);
         for node in &nodes {
@@ -127,7 +129,7 @@ impl Soak {
         .await
     }
 
-    /// A node stands still.
+    /// Stops a node with SIGSTOP for the step's duration.
     async fn pause(&self, step: &Step, node: u64) {
         let process = self.cluster.process(node);
         process.signal(Signal::STOP);
@@ -135,7 +137,7 @@ impl Soak {
         process.signal(Signal::CONT);
     }
 
-    /// It is measured how late packets are.
+    /// Delays the packets to a node and measures the delay.
     async fn hold_up(&mut self, step: &Step, node: u64) {
         let (machines, findings) = (self.cluster.machines(), &mut self.report.findings);
         findings.usual_trips.push(machines.round_trip(node).await);
@@ -153,7 +155,7 @@ impl Soak {
         self.cluster.machines().mend(node);
     }
 
-    /// The node stops by itself, and goes on when there is space.
+    /// Fills a node's disk until the node stops, then frees space and restarts it.
     async fn fill_disk(&mut self, load: &Progress) {
         self.disk.leave_free(FREE_BYTES);
         let process = self.cluster.process(DISK).clone();
@@ -163,49 +165,47 @@ impl Soak {
         self.cluster.restart(&[DISK]).await;
     }
 
-    /// A node is away until the others have no longer what it needs next, and comes back by a snapshot.
+    /// Keeps a node down until the others have purged the entries that it needs, so that it catches up by
+    /// snapshot.
     async fn miss_much(&mut self, node: u64, load: &Progress) {
         let mut before = applied(&self.cluster, node).await;
         for (_, applied) in &mut before {
             *applied += APPLIED_MEANWHILE;
         }
         self.cluster.kill(node).await;
-        load.bring_about("the log is purged behind a node that is away", async || {
+        load.bring_about("the log is purged past the stopped node's position", async || {
             is_purged_behind(&self.cluster, &before).await
         })
         .await;
         self.cluster.restart(&[node]).await;
-        until_true("a node comes back by a snapshot", async || {
+        until_true("the node catches up by snapshot", async || {
             came_by_snapshot(&self.cluster, node, &before).await > 0
         })
         .await;
     }
 
-    /// The node takes a new certificate for the key that it has, without being started again.
+    /// Renews a node's certificate for its existing key, without a restart.
     async fn renew_certificate(&self, node: u64) {
-        let taken = || {
-            self.cluster
-                .log(node)
-                .matches("changed files are in use now")
-                .count()
-        };
+        let taken = || self.cluster.log(node).matches("reloaded changed files").count();
         let before = taken();
         let realm = self.cluster.status_of(node).await.realm;
         let uri = format!("spiffe://{realm}/site/de/dev/dev-{node}/node/{node}");
         renew(&self.cluster.dir().join("tls"), &format!("node-{node}"), &uri);
-        until_true("a renewed certificate is in use", async || taken() > before).await;
+        until_true("the renewed certificate is in use", async || taken() > before).await;
     }
 
-    /// A new node comes, and this one goes, which keeps its share until the others have shared the root without it.
+    /// Adds a node and removes `leaving`, which keeps its share until the others have reshared the root
+    /// without it.
     async fn replace_node(&mut self, leaving: u64) {
         self.cluster.add_node().await;
         self.operate(&["remove", &leaving.to_string()]).await;
         let process = self.cluster.process(leaving).clone();
-        until_true("a removed node ends", async || process.is_gone()).await;
+        until_true("the removed node exits", async || process.is_gone()).await;
         self.cluster.forget(leaving);
     }
 
-    /// Gives an operator's command until it is done: what is under way may refuse it for a while.
+    /// Runs an operator command until it succeeds. An operation in progress may cause it to be refused
+    /// temporarily.
     async fn operate(&self, arguments: &[&str]) {
         let command = [&["cluster"][..], arguments, &["--role", "operator"]].concat();
         until_done(&command.join(" "), async || {
@@ -218,7 +218,7 @@ impl Soak {
         .await;
     }
 
-    /// Saves everything, and has a node rehearse a restore of that; says how many messages it found.
+    /// Takes a backup and runs a restore drill on it. Returns the number of messages that the drill found.
     pub(super) async fn rehearse_restore(&self) -> u64 {
         self.operate(&["backup"]).await;
         let operator = self.cluster.operator_of(LASTING).await;
@@ -227,7 +227,7 @@ impl Soak {
     }
 }
 
-/// Tries until it succeeds.
+/// Retries `attempt` until it succeeds.
 async fn until_done<T, E: Display>(what: &str, mut attempt: impl AsyncFnMut() -> Result<T, E>) -> T {
     let begun = Instant::now();
     loop {
@@ -235,7 +235,7 @@ async fn until_done<T, E: Display>(what: &str, mut attempt: impl AsyncFnMut() ->
             Ok(done) => return done,
             Err(error) => assert!(
                 begun.elapsed() < PATIENCE,
-                "not within {} s: {what}: {error}",
+                "timed out after {} s: {what}: {error}",
                 PATIENCE.as_secs()
             ),
         }
@@ -243,12 +243,12 @@ async fn until_done<T, E: Display>(what: &str, mut attempt: impl AsyncFnMut() ->
     }
 }
 
-/// Lets what is wrong last.
+/// Waits for the duration of a step's fault.
 async fn last(step: &Step) {
     tokio::time::sleep(Duration::from_secs(step.seconds)).await;
 }
 
-/// Puts a new certificate of the cluster's authority in the place of a node's.
+/// Replaces a node's certificate with a new one from the cluster's CA.
 fn renew(tls: &Path, name: &str, uri: &str) {
     let read = |file: &str| fs::read_to_string(tls.join(file)).unwrap();
     let authority = KeyPair::from_pem(&read("ca.key")).unwrap();
@@ -264,7 +264,7 @@ fn renew(tls: &Path, name: &str, uri: &str) {
     ];
     let key = KeyPair::from_pem(&read(&format!("{name}.key"))).unwrap();
     let renewed = params.signed_by(&key, &authority).unwrap().pem();
-    // Whole or not at all: the node looks all the time.
+    // Write atomically, because the node checks the file continuously.
     let new = tls.join(format!("{name}.new"));
     fs::write(&new, renewed).unwrap();
     fs::rename(&new, tls.join(format!("{name}.pem"))).unwrap();

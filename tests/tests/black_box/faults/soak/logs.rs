@@ -1,9 +1,9 @@
-//! The nodes' logs, which go with the cluster unless somebody keeps them.
+//! Preserves the nodes' logs, which are otherwise deleted with the cluster.
 
 use std::path::Path;
 use std::{fs, io};
 
-/// Copies the log of every node that there was into a folder, those of nodes that were removed, too.
+/// Copies the log of every node, including removed nodes, into a directory.
 pub(super) fn keep(cluster: &Path, folder: &Path) -> io::Result<()> {
     fs::create_dir_all(folder)?;
     for entry in fs::read_dir(cluster)? {

@@ -1,6 +1,6 @@
-//! Everything at once: machines with networks of their own, a load, erasures, and one thing after another that goes wrong. After
-//! every round, everything that was acknowledged is on every node, once and in its place, and nobody who was erased can be read.
-//! After all of them the same is so once more, and everything can be restored.
+//! The soak test: nodes in their own network namespaces, a load, erasures, and one fault after another. After
+//! every round, each acknowledged message must be on every node, once and at its position, and no erased
+//! person may be readable. After the last round the same is checked again, and everything must be restorable.
 
 mod bounds;
 mod events;
@@ -26,22 +26,24 @@ use crate::erasure::{SHORT_LEASE, TENANT, shown};
 use crate::load::{Amiss, Kept, Load, Progress};
 use report::Report;
 
-/// The node whose process nobody ends, so that what it never lets go of is seen. Whatever else goes wrong meets it, too.
+/// The node that is never killed, so that its resource leaks become visible. All other faults apply to it
+/// too.
 const LASTING: u64 = 1;
-/// The node whose disk can be full. It is never removed.
+/// The node whose disk can be filled. It is never removed.
 const DISK: u64 = 3;
 const NODES: u64 = 3;
-/// Small, so that the log is purged behind a node that is away.
+/// Small, so that the log is purged past the position of a node that is down.
 const LIMITS: &str = "snapshot_log_bytes = 1048576";
-/// Acknowledged messages that show that the cluster works again.
+/// Number of acknowledged messages that count as evidence of recovery.
 const ADVANCE: u64 = 200;
-/// Messages before it is known what the cluster takes: the first ones are slow.
+/// Number of messages before the cluster's throughput is measured, because the first ones are slow.
 const WARM_UP: u64 = 3_000;
-/// So long the load runs as fast as it can, to know what half of that is.
+/// How long the load runs at full speed to measure the throughput. It then runs at half that rate.
 const SOUNDING: Duration = Duration::from_secs(5);
-/// In so long everything happens at least once.
+/// In a run of this length, every event must occur at least once.
 const COMPLETE: Duration = Duration::from_secs(30 * 60);
-/// No round and no last look takes as long, on any machine: each of their steps has a limit, and whatever has none ends here.
+/// Timeout for a round or for the final check, far above their duration on any machine. Their steps have
+/// their own timeouts; this one catches any that has none.
 const HANGS: Duration = Duration::from_secs(45 * 60);
 
 #[tokio::test(flavor = "multi_thread")]
@@ -56,27 +58,27 @@ async fn nothing_is_lost_doubled_moved_or_read_again_whatever_goes_wrong() {
     let mut soak = Soak::begin(Duration::from_secs(60 * minutes)).await;
     loop {
         let round = tokio::time::timeout(HANGS, Box::pin(soak.round(&mut random))).await;
-        round.expect("a round ends");
+        round.expect("the round finishes");
         if soak.is_over() {
             break;
         }
     }
     let end = tokio::time::timeout(HANGS, Box::pin(soak.end())).await;
-    end.expect("a last look ends");
+    end.expect("the final check finishes");
 }
 
 struct Soak {
     time: Duration,
     until: Instant,
     kept: Vec<Kept>,
-    /// Conversations of everybody who was erased.
+    /// The conversations of all erased people.
     erased: Vec<String>,
-    /// That of the node that lasts.
+    /// The process of the long-running node.
     lasting: Process,
-    // Printed before the cluster is gone.
+    // Declared before the cluster, so that it is printed before the cluster is dropped.
     report: Report,
     cluster: Cluster,
-    // Unmounted when nothing runs on it any more.
+    // Declared after the cluster, so that it is unmounted after all nodes have stopped.
     disk: Disk,
     _backups: TempDir,
 }
@@ -115,7 +117,7 @@ impl Soak {
         Instant::now() >= self.until
     }
 
-    /// Everything goes wrong once, unless the time is over before, and something always does; then all is compared.
+    /// Executes each event once, or at least one event if the time runs out, and then compares all data.
     async fn round(&mut self, random: &mut Random) {
         let client = self.cluster.client(TENANT).await;
         let load = Load::begin(&client).await;
@@ -126,7 +128,7 @@ impl Soak {
         let (held, before) = (Instant::now(), progress.acks());
         for step in plan::round(random, self.cluster.nodes().len()) {
             Box::pin(self.carry_out(&step, &progress)).await;
-            // Whoever goes before that takes what the others need.
+            // Wait for the reshare: a node that failed before it could take a share that the others need.
             self.report.findings.epoch = self.until_shared_anew().await;
             progress.advance(ADVANCE).await;
             if self.is_over() {
@@ -146,7 +148,7 @@ impl Soak {
         self.judge(amiss);
     }
 
-    /// Asks every node for people who were erased, all nodes at once.
+    /// Checks the erased conversations on all nodes concurrently.
     async fn look_at_erased(&self, conversations: &[String]) -> Amiss {
         let nodes = self.cluster.nodes().into_iter();
         let looks = nodes.map(|node| self.look_at_erased_on(node, conversations));
@@ -166,14 +168,14 @@ impl Soak {
         amiss
     }
 
-    /// Counts what is amiss, and goes no further if anything is.
+    /// Records the anomalies, and fails the test if there are any.
     fn judge(&mut self, amiss: Amiss) {
         self.report.count(amiss);
         let amiss = &self.report.findings.amiss;
         assert!(amiss.is_nothing(), "{amiss}");
     }
 
-    /// Holds a load to half of what the cluster takes.
+    /// Limits a load to half of the cluster's measured throughput.
     async fn hold_pace(&mut self, progress: &Progress) {
         let pace = &mut self.report.findings.pace;
         if pace.sounded == 0 {
@@ -185,10 +187,13 @@ impl Soak {
         progress.hold_to(pace.aim());
     }
 
-    /// What earlier rounds left is still there, the nodes take turns, and nobody who was erased is back on any of them. No node has
-    /// grown without end. What was saved can be restored.
+    /// The final check. The data of earlier rounds is intact (read from the nodes in turn), no erased person
+    /// is readable on any node, no node has grown without bound, and the backup can be restored.
     async fn end(&mut self) {
-        assert!(self.lasting.is_alive(), "a node ended that nobody had ended");
+        assert!(
+            self.lasting.is_alive(),
+            "the long-running node exited unexpectedly"
+        );
         let nodes = self.cluster.nodes();
         let mut amiss = self.look_at_erased(&self.erased).await;
         for (kept, node) in self.kept.iter().zip(nodes.iter().cycle()) {
@@ -196,7 +201,7 @@ impl Soak {
             amiss.include(kept.compare(&client).await);
         }
         self.judge(amiss);
-        // What comes next is not what nodes do every day.
+        // Stop sampling, because the following work is not normal operation.
         self.report.end_watch();
         let messages = self.report.findings.messages as u64;
         self.report.findings.levels = bounds::levels(&self.report.history, &nodes, messages);
@@ -210,12 +215,12 @@ impl Soak {
             "a backup has {restored} of {messages} messages"
         );
         for level in &findings.levels {
-            assert!(level.is_kept(), "a node took too much: {level:?}");
+            assert!(level.is_kept(), "a node exceeded a resource limit: {level:?}");
         }
         let missing = findings.missing();
         assert!(
             self.time < COMPLETE || missing.is_empty(),
-            "this never happened: {missing:?}"
+            "these events never occurred: {missing:?}"
         );
         findings.is_over = true;
     }

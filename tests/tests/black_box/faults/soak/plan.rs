@@ -1,31 +1,32 @@
-//! What goes wrong, in which order and with whom: a seed decides all of it, and no clock does.
+//! The fault plan: which events happen, in which order and to which nodes. It depends only on the seed, never
+//! on a clock.
 
 use eunoe_tests::random::Random;
 
-/// What goes wrong, or is done to a cluster that is at work.
+/// A fault or an operation that is applied to a cluster under load.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Event {
-    /// What one node sends to another is lost; the other direction is whole.
+    /// Packets from one node to another are dropped. The reverse direction works.
     CutOneWay,
-    /// One of 32 packets to a node is lost.
+    /// One in 32 packets to a node is dropped.
     Loss,
-    /// What is sent to a node comes late.
+    /// Packets to a node are delayed.
     Delay,
-    /// Nobody reaches a node.
+    /// A node is unreachable.
     Unplugged,
-    /// A node stands still, at times for longer than its lease.
+    /// A node is paused, sometimes for longer than its lease.
     Pause,
     /// A node is killed.
     Kill,
     /// A node's disk is full.
     FullDisk,
-    /// A node's certificate is renewed while another node stands still.
+    /// A node's certificate is renewed while another node is paused.
     Certificate,
-    /// A node comes, and the one that came before it goes.
+    /// A node is added, and the previously added one is removed.
     Members,
-    /// Data and keys are saved.
+    /// Data and keys are backed up.
     Backup,
-    /// A node is away for so long that only a snapshot brings it back.
+    /// A node is down for so long that it must catch up by snapshot.
     Snapshot,
 }
 
@@ -42,26 +43,26 @@ pub(super) const EVENTS: [Event; 11] = [
     Event::Backup,
     Event::Snapshot,
 ];
-/// What harms one node alone: the other two are a majority, also while packets to one of them are lost.
+/// Events that affect only one node. The other two form a majority, even with packet loss to one of them.
 const WITH_LOSS: [Event; 4] = [Event::Delay, Event::Unplugged, Event::Pause, Event::Kill];
 /// The longest pause is longer than a lease.
 const SECONDS_MAX: u64 = 8;
 
-/// An event, and whom it meets.
+/// An event and the nodes that it targets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Step {
     pub(super) event: Event,
-    /// Which of the nodes that there are, in the order of their ids.
+    /// Index of the target among the current nodes, in id order.
     pub(super) victim: usize,
-    /// Which of the others, counted from the victim.
+    /// The second node, as an offset from the target.
     pub(super) other: usize,
-    /// How long it lasts, where it does.
+    /// The duration, for events that have one.
     pub(super) seconds: u64,
-    /// Whether packets to the other one are lost meanwhile.
+    /// Whether packets to the second node are dropped during the event.
     pub(super) with_loss: bool,
 }
 
-/// All events, once each.
+/// Plans a round that contains each event once.
 pub(super) fn round(random: &mut Random, nodes: usize) -> Vec<Step> {
     let mut left = EVENTS.to_vec();
     let mut steps = Vec::new();

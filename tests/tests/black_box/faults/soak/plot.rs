@@ -1,4 +1,4 @@
-//! A soak as a picture, from the lines that it wrote: what the nodes took, how much was acknowledged, and what went wrong meanwhile.
+//! Plots a soak test from its JSON lines: the nodes' resource usage, the ack rate, and the injected faults.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::error::Error;
@@ -14,25 +14,25 @@ use super::bounds::MIB;
 
 const SIZE: (u32, u32) = (1_000, 1_000);
 const FONT: (&str, u32) = ("sans-serif", 14);
-/// Numbers on each axis, about.
+/// Approximate number of labels on each axis.
 const LABELS: usize = 8;
 /// Space above the highest point, as a factor.
 const ROOM: f64 = 1.1;
-/// The shortest bar, as a part of the whole time: what was over sooner is to be seen, too.
+/// Minimum bar length as a fraction of the total time, so that short events are visible.
 const SHORTEST: f64 = 1.0 / 400.0;
 
 type Failure = Box<dyn Error + Send + Sync>;
 type Panel<'a> = DrawingArea<SVGBackend<'a>, Shift>;
-/// Points that are joined, by the node that they are of.
+/// The points of each node's curve.
 type Curves = BTreeMap<u64, Vec<(f64, f64)>>;
 
-/// What lines say, by the minute.
+/// The data read from the JSON lines, with times in minutes.
 #[derive(Default)]
 struct Seen {
     end: f64,
     memory: Curves,
     disk: Curves,
-    /// A second, of the cluster: it has the place of a node that there is not.
+    /// Acks per second for the whole cluster, stored under the unused node id 0.
     acknowledged: Curves,
     events: Vec<Bar>,
 }
@@ -64,7 +64,7 @@ impl Seen {
                 seen.disk.entry(node).or_default().push((minute, disk));
             } else if let Some(acknowledged) = line["acknowledged"].as_f64() {
                 let now = (seconds, acknowledged);
-                // The first look comes at once.
+                // The first sample is taken at time zero.
                 let rate = (now.1 - before.1) / (now.0 - before.0).max(1.0);
                 seen.acknowledged.entry(0).or_default().push((minute, rate));
                 before = now;
@@ -74,7 +74,7 @@ impl Seen {
     }
 }
 
-/// Makes a picture of what is in a file of lines.
+/// Plots a JSON lines file.
 pub(super) fn draw(lines: &Path, picture: &Path) -> Result<(), Failure> {
     let seen = Seen::read(lines)?;
     if let Some(folder) = picture.parent() {
@@ -85,13 +85,13 @@ pub(super) fn draw(lines: &Path, picture: &Path) -> Result<(), Failure> {
     let panels = area.split_evenly((4, 1));
     draw_curves(&panels[0], "memory of each node, MiB", seen.end, &seen.memory)?;
     draw_curves(&panels[1], "disk of each node, MiB", seen.end, &seen.disk)?;
-    draw_curves(&panels[2], "acknowledged a second", seen.end, &seen.acknowledged)?;
+    draw_curves(&panels[2], "acks per second", seen.end, &seen.acknowledged)?;
     draw_events(&panels[3], &seen)?;
     area.present()?;
     Ok(())
 }
 
-/// The node that lasts has the thick line.
+/// Draws the curves, with a thick line for the long-running node.
 fn draw_curves(panel: &Panel<'_>, what: &str, end: f64, curves: &Curves) -> Result<(), Failure> {
     let points = curves.values().flatten();
     let most = points.fold(1.0, |most: f64, point| most.max(point.1));
@@ -119,7 +119,7 @@ fn draw_curves(panel: &Panel<'_>, what: &str, end: f64, curves: &Curves) -> Resu
     Ok(())
 }
 
-/// A row for each sort, with a bar for each time.
+/// Draws one row per kind of event, with a bar for each occurrence.
 fn draw_events(panel: &Panel<'_>, seen: &Seen) -> Result<(), Failure> {
     let names: BTreeSet<&str> = seen.events.iter().map(|event| event.name.as_str()).collect();
     let names: Vec<&str> = names.into_iter().collect();
@@ -171,6 +171,6 @@ fn a_picture_has_a_curve_for_each_node_and_names_what_went_wrong() {
     draw(&lines, &picture).unwrap();
     let svg = fs::read_to_string(&picture).unwrap();
     assert!(svg.contains("Pause"));
-    // Its memory and its disk.
+    // One thick line for its memory and one for its disk.
     assert_eq!(svg.matches("stroke-width=\"3\"").count(), 2);
 }

@@ -1,5 +1,5 @@
-//! What a soak did and found, as tables, and what it leaves: these, every look at the nodes, a picture of them, and the nodes' logs
-//! if it failed.
+//! The results of a soak test as tables, and the files that it leaves: the tables, all samples of the nodes,
+//! a plot of them, and the nodes' logs if it failed.
 
 use std::collections::BTreeMap;
 use std::fmt::{self, Display, Formatter};
@@ -16,57 +16,58 @@ use super::table::Nodes;
 use super::{logs, plot};
 use crate::load::{Amiss, Progress};
 
-/// In the folder of the programs.
+/// Output files, in the build directory.
 const LINES: &str = "soak.jsonl";
 const TABLES: &str = "soak.md";
 const PICTURE: &str = "soak.svg";
 const LOGS: &str = "soak-logs";
-/// Names another folder for the picture, as it does for those of benchmarks.
+/// Overrides the directory for the plot, as it does for the benchmarks.
 const PLOTS: &str = "EUNOE_BENCH_PLOTS";
-/// With fewer messages a second a full disk and a log that is purged are minutes away.
+/// Minimum messages per second. At a lower rate, filling a disk or triggering a log purge takes minutes.
 const PACE_MIN: u64 = 200;
-/// Whoever is reached sooner was hardly held up.
+/// A shorter round trip means that the injected delay had little effect.
 const LATE_MIN: Duration = Duration::from_millis(10);
 
-/// What was done and checked so far.
+/// The work done and checked so far.
 #[derive(Default)]
 pub(super) struct Findings {
     pub(super) messages: usize,
     pub(super) fenced: usize,
-    /// What must be nothing.
+    /// The anomalies, of which there must be none.
     pub(super) amiss: Amiss,
     /// The newest epoch.
     pub(super) epoch: u64,
     pub(super) pace: Pace,
-    /// Round trips to nodes that were to be held up, before they were and then.
+    /// Round-trip times to nodes before and during an injected delay.
     pub(super) usual_trips: Vec<Duration>,
     pub(super) late_trips: Vec<Duration>,
     pub(super) levels: Vec<Level>,
-    /// Messages in a backup that was restored for a rehearsal.
+    /// Number of messages in the backup that the restore drill read.
     pub(super) restored: u64,
-    /// Steps in which packets were lost to a node besides.
+    /// Number of steps that also had packet loss to another node.
     pub(super) two_at_once: usize,
-    /// Whether everything was done and looked at. If it was not, something else than what is counted here may have ended it.
+    /// Whether the run and all its checks completed. If not, the cause may be something that is not counted
+    /// here.
     pub(super) is_over: bool,
     events: BTreeMap<Event, usize>,
 }
 
-/// Messages a second.
+/// Rates in messages per second.
 #[derive(Default)]
 pub(super) struct Pace {
-    /// What the cluster took at first, when nothing held the load back.
+    /// The cluster's initial throughput without a rate limit.
     pub(super) sounded: u64,
     acknowledged: u64,
     time: Duration,
 }
 
 impl Pace {
-    /// Half of that, and no less than what goes wrong needs to come about.
+    /// The target rate: half the initial throughput, but enough to trigger the faults that depend on load.
     pub(super) fn aim(&self) -> u64 {
         (self.sounded / 2).max(PACE_MIN)
     }
 
-    /// Counts what was acknowledged of a load that was held to half, while things went wrong.
+    /// Records the acks of a rate-limited load while faults were injected.
     pub(super) fn note(&mut self, acknowledged: u64, time: Duration) {
         self.acknowledged += acknowledged;
         self.time += time;
@@ -77,22 +78,22 @@ impl Pace {
     }
 }
 
-/// It is printed when it is dropped, also by a test that fails.
+/// The report. It is printed on drop, even if the test fails.
 pub(super) struct Report {
     pub(super) findings: Findings,
     pub(super) history: History,
     watch: Option<Watch>,
-    /// The folder of the cluster, which goes with it.
+    /// The cluster's directory, which is deleted with the cluster.
     cluster: PathBuf,
-    /// Where everything is left.
+    /// The output directory.
     folder: PathBuf,
 }
 
 impl Report {
-    /// Begins to look at the nodes of a cluster.
+    /// Starts sampling the nodes of a cluster.
     pub(super) fn begin(cluster: &Cluster) -> Self {
         let folder = programs::build_folder();
-        // They are of another soak, if there are any.
+        // Remove any logs from an earlier run.
         let _gone = fs::remove_dir_all(folder.join(LOGS));
         Self {
             findings: Findings::default(),
@@ -103,14 +104,14 @@ impl Report {
         }
     }
 
-    /// Counts what this load gets acknowledged.
+    /// Counts the acks of this load.
     pub(super) fn follow(&self, load: &Progress) {
         if let Some(watch) = &self.watch {
             watch.follow(load.clone());
         }
     }
 
-    /// Counts what a comparison found amiss.
+    /// Records the anomalies that a comparison found.
     pub(super) fn count(&mut self, amiss: Amiss) {
         self.findings.amiss.include(amiss);
         if let Some(watch) = &self.watch {
@@ -118,7 +119,7 @@ impl Report {
         }
     }
 
-    /// Notes what went wrong with a node from a moment until now.
+    /// Records an event on a node that lasted from `from` until now.
     pub(super) fn note(&mut self, event: Event, node: u64, from: Instant) {
         *self.findings.events.entry(event).or_default() += 1;
         if let Some(watch) = &self.watch {
@@ -126,7 +127,7 @@ impl Report {
         }
     }
 
-    /// Looks no more.
+    /// Stops sampling.
     pub(super) fn end_watch(&mut self) {
         if let Some(watch) = self.watch.take() {
             self.history = watch.end();
@@ -136,21 +137,21 @@ impl Report {
     fn draw(&self) {
         let plots = env::var_os(PLOTS).map_or_else(|| self.folder.clone(), PathBuf::from);
         let (lines, picture) = (self.folder.join(LINES), plots.join(PICTURE));
-        eprintln!("every look at the nodes: {}", lines.display());
+        eprintln!("samples of the nodes: {}", lines.display());
         let shown = picture.display().to_string();
-        // In a thread, so that no panic of it meets one that is under way.
+        // Plot in a thread, so that a panic in it cannot abort a panic that is already unwinding.
         match std::thread::spawn(move || plot::draw(&lines, &picture)).join() {
-            Ok(Ok(())) => eprintln!("as a picture: {shown}"),
-            Ok(Err(error)) => eprintln!("there is no picture of it: {error}"),
-            Err(_) => eprintln!("there is no picture of it"),
+            Ok(Ok(())) => eprintln!("plot: {shown}"),
+            Ok(Err(error)) => eprintln!("failed to draw the plot: {error}"),
+            Err(_) => eprintln!("failed to draw the plot"),
         }
     }
 
     fn keep_logs(&self) {
         let folder = self.folder.join(LOGS);
         match logs::keep(&self.cluster, &folder) {
-            Ok(()) => eprintln!("the logs of all nodes: {}", folder.display()),
-            Err(error) => eprintln!("the logs of the nodes are lost: {error}"),
+            Ok(()) => eprintln!("logs of all nodes: {}", folder.display()),
+            Err(error) => eprintln!("failed to copy the nodes' logs: {error}"),
         }
     }
 }
@@ -161,7 +162,7 @@ impl Drop for Report {
         let tables = format!("{}\n{}", self.findings, Nodes(&self.history));
         eprintln!("\n{tables}");
         if let Err(error) = fs::write(self.folder.join(TABLES), tables) {
-            eprintln!("the tables are nowhere but here: {error}");
+            eprintln!("failed to write the tables to a file: {error}");
         }
         self.draw();
         if !self.findings.is_over {
@@ -172,7 +173,7 @@ impl Drop for Report {
 
 impl Display for Findings {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
-        writeln!(f, "| what | how many |\n|---|---|")?;
+        writeln!(f, "| measure | value |\n|---|---|")?;
         for (what, value) in self.counts() {
             writeln!(f, "| {what} | {value} |")?;
         }
@@ -180,7 +181,7 @@ impl Display for Findings {
             let is: Vec<String> = is.values().map(u64::to_string).collect();
             writeln!(
                 f,
-                "| {what} of each node in the end; its limit | {}; {at_most} |",
+                "| final {what} of each node; limit | {}; {at_most} |",
                 is.join(", ")
             )?;
         }
@@ -198,7 +199,7 @@ impl Findings {
         let pace = [pace.sounded, pace.aim(), pace.reached()].map(|pace| pace.to_string());
         let end = match self.is_over {
             true => "yes",
-            false => "NO: the first panic above says why",
+            false => "NO: see the first panic above",
         };
         let count = |count: usize| count.to_string();
         [
@@ -209,30 +210,30 @@ impl Findings {
             ("of them lost", count(amiss.lost.len())),
             ("doubled", count(amiss.doubled.len())),
             ("out of order", count(amiss.out_of_order.len())),
-            ("people fenced, and asked for on every node", count(self.fenced)),
+            ("people fenced, and checked on every node", count(self.fenced)),
             ("of them read after FENCED", count(amiss.read_again.len())),
-            ("everything was done and looked at", end.to_owned()),
+            ("run and checks completed", end.to_owned()),
             (
-                "messages in the backup that was restored for a rehearsal",
+                "messages in the backup read by the restore drill",
                 self.restored.to_string(),
             ),
             ("epochs", self.epoch.to_string()),
             (
-                "messages a second: at first, aimed at, and reached while things went wrong",
+                "messages per second: initial, target, and reached during faults",
                 pace.join(", "),
             ),
             (
-                "ms to a node and back: before it was held up, then, and at most",
+                "round trip to a node in ms: before a delay, during it, and maximum",
                 self.round_trips(),
             ),
             (
-                "steps in which packets to another node were lost, too",
+                "steps that also had packet loss to another node",
                 count(self.two_at_once),
             ),
         ]
     }
 
-    /// What never went wrong.
+    /// The events that never occurred.
     pub(super) fn missing(&self) -> Vec<Event> {
         let missing = EVENTS.into_iter();
         missing.filter(|event| !self.events.contains_key(event)).collect()
@@ -240,11 +241,11 @@ impl Findings {
 
     fn round_trips(&self) -> String {
         let Some(late) = middle(&self.late_trips) else {
-            return "none was".to_owned();
+            return "no delay was injected".to_owned();
         };
         let ms = |time: Option<&Duration>| time.map_or(0.0, |time| time.as_secs_f64() * 1_000.0);
         let (usual, most) = (middle(&self.usual_trips), self.late_trips.iter().max());
-        let hardly = if late < LATE_MIN { ": hardly late" } else { "" };
+        let hardly = if late < LATE_MIN { ": barely delayed" } else { "" };
         format!(
             "{:.1}, {:.1}, {:.1}{hardly}",
             ms(usual.as_ref()),
@@ -254,7 +255,7 @@ impl Findings {
     }
 }
 
-/// The one in the middle.
+/// The median.
 fn middle(times: &[Duration]) -> Option<Duration> {
     let mut times = times.to_vec();
     times.sort_unstable();
@@ -272,8 +273,8 @@ fn a_node_that_was_hardly_held_up_is_told_from_one_that_was() {
         findings.round_trips()
     };
     assert_eq!(trips([90, 1, 40]), "0.2, 40.0, 90.0");
-    assert_eq!(trips([90, 1, 2]), "0.2, 2.0, 90.0: hardly late");
-    assert_eq!(Findings::default().round_trips(), "none was");
+    assert_eq!(trips([90, 1, 2]), "0.2, 2.0, 90.0: barely delayed");
+    assert_eq!(Findings::default().round_trips(), "no delay was injected");
 }
 
 #[test]
@@ -286,7 +287,7 @@ fn a_soak_that_did_not_come_to_its_end_has_lost_nothing_by_that_and_says_what_ne
         "| doubled | 0 |",
         "| out of order | 0 |",
         "| of them read after FENCED | 0 |",
-        "| everything was done and looked at | NO",
+        "| run and checks completed | NO",
         "| Kill | 2 |",
         "| Pause | 0 |",
     ] {

@@ -1,5 +1,5 @@
-//! Looks at a soak while it runs, and writes line by line what there is to see: what the nodes take, how much is acknowledged,
-//! and what goes wrong.
+//! Samples a running soak test and writes JSON lines with the nodes' resource usage, the number of acks, and
+//! the injected faults.
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -15,21 +15,21 @@ use serde_json::{Value, json};
 use super::plan::Event;
 use crate::load::{Amiss, Progress};
 
-/// Between two looks at the nodes.
+/// Interval between samples.
 const INTERVAL: Duration = Duration::from_secs(5);
 
-/// What each node took, look by look.
+/// The usage samples of each node.
 pub(super) type History = BTreeMap<u64, Vec<Usage>>;
 
-/// What whoever looks is told.
+/// A message to the sampling thread.
 enum News {
-    /// Another load has begun; the one before is over.
+    /// A new load has started, and the previous one has ended.
     Load(Progress),
-    /// Something happened that is a line of its own.
+    /// A record to write as its own line.
     Line(Value),
 }
 
-/// Somebody who looks until this is gone.
+/// A handle to the sampling thread, which runs until this is dropped.
 pub(super) struct Watch {
     begun: Instant,
     news: Sender<News>,
@@ -47,13 +47,13 @@ impl Watch {
         }
     }
 
-    /// Counts what this load gets acknowledged, too.
+    /// Adds this load's acks to the count.
     pub(super) fn follow(&self, load: Progress) {
-        // Without anybody who looks there is no history in the end, and that is seen then.
+        // If the thread has died, the history is empty at the end, and the failure is detected then.
         let _told = self.news.send(News::Load(load));
     }
 
-    /// Notes what went wrong with a node from a moment until now.
+    /// Records an event on a node that lasted from `from` until now.
     pub(super) fn note(&self, event: Event, node: u64, from: Instant) {
         let line = json!({
             "seconds": seconds(from.duration_since(self.begun)),
@@ -64,7 +64,8 @@ impl Watch {
         let _told = self.news.send(News::Line(line));
     }
 
-    /// Notes how many messages were compared so far, and what was amiss with them and with people who were erased.
+    /// Records the number of messages compared so far, and the anomalies in them and in the erased
+    /// conversations.
     pub(super) fn compared(&self, messages: usize, amiss: &Amiss) {
         let line = json!({
             "seconds": seconds(self.begun.elapsed()),
@@ -78,7 +79,7 @@ impl Watch {
         let _told = self.news.send(News::Line(line));
     }
 
-    /// Ends it; what was seen.
+    /// Stops sampling and returns the history.
     pub(super) fn end(self) -> History {
         drop(self.news);
         self.looking.join().unwrap_or_default()
@@ -111,7 +112,7 @@ fn look(meter: &Meter, mut lines: File, news: &Receiver<News>, begun: Instant) -
     }
 }
 
-/// To a tenth.
+/// Seconds, rounded to one decimal place.
 fn seconds(time: Duration) -> f64 {
     (time.as_secs_f64() * 10.0).round() / 10.0
 }

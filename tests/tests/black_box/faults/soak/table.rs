@@ -1,4 +1,4 @@
-//! What nodes took, as a table: at first, at most and in the end.
+//! A table of the nodes' resource usage: initial, maximum and final.
 
 use std::fmt::{self, Display, Formatter};
 
@@ -7,10 +7,10 @@ use eunoe_tests::cluster::Usage;
 use super::bounds::MIB;
 use super::sampler::History;
 
-/// Characters of a curve.
+/// Width of a sparkline in characters.
 const CURVE_POINTS: usize = 40;
 
-/// Shows itself as the table.
+/// Displays as the table.
 pub(super) struct Nodes<'a>(pub(super) &'a History);
 
 impl Display for Nodes<'_> {
@@ -41,7 +41,7 @@ fn range(values: &[u64]) -> String {
     format!("{first}, at most {most}, {last}")
 }
 
-/// A line of text that is as high as the values.
+/// Renders the values as a sparkline.
 fn curve(values: &[u64]) -> String {
     const LEVELS: [char; 8] = ['▁', '▂', '▃', '▄', '▅', '▆', '▇', '█'];
     let most = values.iter().max().map_or(1, |most| *most.max(&1));

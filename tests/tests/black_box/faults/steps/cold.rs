@@ -1,4 +1,4 @@
-//! E12: every node is killed right after a switch, before any of them destroyed anything.
+//! E12: all nodes are killed right after a root switch, before any of them has destroyed anything.
 
 use eunoe_tests::cluster::instrumented::{Armed, Fate};
 use eunoe_tests::wait::until_true;
@@ -22,10 +22,11 @@ async fn e12_all_nodes_killed_right_after_a_switch_put_the_new_root_together_and
     let nodes = stage.cluster.nodes();
     let arm = |node: &u64| (*node, stage.arm(*node, "switch-applied", Fate::Stop));
     let armed: Vec<(u64, Armed)> = nodes.iter().map(arm).collect();
-    // Whoever answers may stand still first: then the same request is made again, until a node answers that started anew.
+    // The node that handles the request may stop first. The request is then retried until a restarted node
+    // responds.
     let hurried = stage.begin_erasing(leader, "bert").await;
-    // The last one cannot learn of the switch any more, or stands still as well.
-    until_true("most nodes have applied the switch", async || {
+    // The last node either cannot learn of the switch or is stopped as well.
+    until_true("a majority has applied the switch", async || {
         let stands = |node: u64| stage.cluster.process(node).is_stopped();
         let stopped = armed
             .iter()

@@ -1,5 +1,5 @@
-//! E11: `kill -9` at every step of an epoch, of the node that leads it and of one that keeps a share; and the same with the
-//! power gone, so that what the node had not synced is lost.
+//! E11: `kill -9` at every step of a re-key, of its leader and of a share holder. The same is repeated with a
+//! power failure, so that the node loses its unsynced data.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +11,7 @@ use eunoe_tests::wait::until;
 use super::Stage;
 use crate::erasure::{TENANT, in_full, look_at, talk};
 
-/// Steps of an epoch in their order, and whether others than the leader come to them.
+/// The steps of a re-key in order, and whether nodes other than the leader reach them.
 const STEPS: [(&str, bool); 11] = [
     ("epoch-begun", false),
     ("chunk-proposed", false),
@@ -25,7 +25,8 @@ const STEPS: [(&str, bool); 11] = [
     ("share-destroyed", true),
     ("attested", true),
 ];
-/// An epoch may need one node less than there are: whoever is late comes to some steps in another one.
+/// Maximum number of re-keys per step. A re-key can complete without one node, so a slow node may reach some
+/// steps only in a later one.
 const EPOCHS_MAX: u32 = 10;
 
 #[tokio::test(flavor = "multi_thread")]
@@ -46,7 +47,7 @@ async fn e11_a_node_that_is_killed_at_any_step_of_an_epoch_loses_nothing_and_kee
     }
 }
 
-/// One pass: of steps to which every node comes, a leader is taken and another node in turn.
+/// A single pass: for the steps that every node reaches, it alternates between the leader and another node.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make test-all"]
 async fn e11_a_node_that_loses_its_power_at_any_step_of_an_epoch_loses_nothing_and_keeps_nothing() {
@@ -60,11 +61,12 @@ async fn e11_a_node_that_loses_its_power_at_any_step_of_an_epoch_loses_nothing_a
         let erased = kill_at(&mut stage, step, leads, &mut disks).await;
         stage.assert_read(&[&kept], &erased).await;
         stage.assert_one_root().await;
-        eprintln!("without power at {step}, leading: {leads}");
+        eprintln!("lost power at {step}, leading: {leads}");
     }
 }
 
-/// Answers the conversations that were erased meanwhile. A node that is on one of the disks loses what it had not synced.
+/// Kills a node at a step and returns the conversations erased in the meantime. A node on one of `disks` also
+/// loses its unsynced data.
 async fn kill_at(stage: &mut Stage, step: &str, leads: bool, disks: &mut BTreeMap<u64, Disk>) -> Vec<String> {
     let (leader, others) = stage.roles().await;
     let (victim, witness) = if leads {
@@ -80,14 +82,17 @@ async fn kill_at(stage: &mut Stage, step: &str, leads: bool, disks: &mut BTreeMa
         let name = format!("{step}-{leads}-{number}");
         erased.push(talk(&client, &name).await);
         let erasure = stage.begin_erasing(witness, &name).await.await.unwrap();
-        let is_killed = until("a node is killed, or the epoch is over without it", async || {
-            if armed.is_reached() && !process.is_alive() {
-                return Some(true);
-            }
-            let now = look_at(&client, &erasure.id).await;
-            let is_over = now.state() >= ErasureState::Destroyed && now.missing_nodes.is_empty();
-            (is_over && !armed.is_reached()).then_some(false)
-        })
+        let is_killed = until(
+            "the node is killed, or the re-key completes without it",
+            async || {
+                if armed.is_reached() && !process.is_alive() {
+                    return Some(true);
+                }
+                let now = look_at(&client, &erasure.id).await;
+                let is_over = now.state() >= ErasureState::Destroyed && now.missing_nodes.is_empty();
+                (is_over && !armed.is_reached()).then_some(false)
+            },
+        )
         .await;
         erasures.push(erasure.id);
         if is_killed {
@@ -103,7 +108,7 @@ async fn kill_at(stage: &mut Stage, step: &str, leads: bool, disks: &mut BTreeMa
     for id in &erasures {
         in_full(&client, id).await;
     }
-    // A root that came back half-way is shared anew, and then there is one.
+    // Wait until an incompletely shared root is reshared, which leaves a single root.
     stage.roles().await;
     erased
 }

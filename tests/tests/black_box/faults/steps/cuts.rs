@@ -1,5 +1,5 @@
-//! E10: whoever leads an epoch is cut off in the middle of it. Every step in every role is a matter of the simulator's
-//! seeds; here are the moments that differ.
+//! E10: the leader of a re-key is partitioned in the middle of it. The simulator's seeds cover every step in
+//! every role; this test covers the steps that behave differently.
 
 use eunoe_client::erasure_types::ErasureState;
 use eunoe_tests::cluster::instrumented::Fate;
@@ -9,7 +9,8 @@ use rustix::process::Signal;
 use super::Stage;
 use crate::erasure::{TENANT, assert_intact, in_full, talk, wait_for};
 
-/// Nothing is staged; all is staged; the switch is on its way; it is over and nothing is destroyed.
+/// In order: nothing is staged; everything is staged; the switch is in flight; the switch is applied but
+/// nothing is destroyed.
 const MOMENTS: [&str; 4] = [
     "epoch-begun",
     "shares-proposed",
@@ -31,12 +32,12 @@ async fn e10_a_leader_that_is_cut_off_in_an_epoch_makes_no_second_switch_and_sto
         erased.push(talk(&of_other, moment).await);
         let armed = stage.arm(leader, moment, Fate::Stop);
         let erasing = stage.begin_erasing(others[0], moment).await;
-        until_true("the leader stands still", async || {
+        until_true("the leader is stopped", async || {
             armed.is_reached() && process.is_stopped()
         })
         .await;
         stage.cluster.cut_off(leader);
-        // It goes on, and does not know that nobody hears it.
+        // The leader resumes without knowing that it is partitioned.
         process.signal(Signal::CONT);
         let erasure = erasing.await.unwrap();
         wait_for(&of_other, &erasure.id, ErasureState::Destroyed).await;

@@ -1,4 +1,4 @@
-//! E14: a message that was sealed before a fence and is stored after it.
+//! E14: a message that is encrypted before a fence and stored after it.
 
 use eunoe_client::types::ContentState;
 use eunoe_client::{Outcome, StreamOptions, input};
@@ -23,10 +23,10 @@ async fn e14_a_message_sealed_before_a_fence_and_stored_after_it_is_erased_or_re
             stage.cluster.client_of(slow, TENANT).await,
             stage.cluster.client_of(witness, TENANT).await,
         );
-        // It has every key that it needs.
+        // Make sure that the node has every key that it needs.
         assert_eq!(shown(&of_slow, &id).await.0.len() as u64, MESSAGES);
         let armed = stage.arm(slow, "append-sealed", Fate::Stop);
-        let message = input::text_message(&id, visitor(way), PURPOSE, "sealed in time");
+        let message = input::text_message(&id, visitor(way), PURPOSE, "encrypted in time");
         let sending = tokio::spawn(async move {
             if way == "unary" {
                 return of_slow.append(message).await;
@@ -34,7 +34,7 @@ async fn e14_a_message_sealed_before_a_fence_and_stored_after_it_is_erased_or_re
             let mut stream = of_slow.stream_append(StreamOptions::default());
             stream.send(message).await?.await
         });
-        until_true("the message is sealed", async || {
+        until_true("the message is encrypted", async || {
             armed.is_reached() && process.is_stopped()
         })
         .await;
@@ -45,13 +45,14 @@ async fn e14_a_message_sealed_before_a_fence_and_stored_after_it_is_erased_or_re
             Ok(ack) => {
                 assert!(
                     ack.state() == ContentState::Erased,
-                    "an ack says that it is readable"
+                    "the ack reports the message as readable"
                 );
                 1..=1
             }
             Err(error) => {
                 assert_eq!(reason(&error), "ERASED");
-                // Sent again after an answer was lost: the first one may be stored, and may still come to it.
+                // If this was a retry after a lost response, the first attempt may be stored already or
+                // later.
                 0..=u64::from(error.outcome == Outcome::Unknown)
             }
         };
@@ -62,7 +63,7 @@ async fn e14_a_message_sealed_before_a_fence_and_stored_after_it_is_erased_or_re
             assert_eq!(texts, Vec::<String>::new());
             assert!(
                 stored.contains(&(erased - MESSAGES)),
-                "{erased} are in their places"
+                "unexpected number of erased messages: {erased}"
             );
         }
     }

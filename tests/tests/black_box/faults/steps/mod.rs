@@ -1,5 +1,5 @@
-//! Nodes that are killed, stopped or cut off exactly where it hurts: at the steps of an epoch, and with a message that is
-//! sealed and not stored. The nodes are built for it: see [`eunoe_tests::cluster::instrumented`].
+//! Kills, stops or partitions nodes at the critical points: at the steps of a re-key, and between encrypting
+//! and storing a message. The nodes are instrumented: see [`eunoe_tests::cluster::instrumented`].
 
 mod cold;
 mod crashes;
@@ -23,7 +23,7 @@ use tokio::task::JoinHandle;
 use super::partition::leader;
 use crate::erasure::{SHORT_LEASE, TENANT, assert_erased, assert_intact, erase, subject};
 
-/// A cluster whose nodes can be armed.
+/// A cluster in whose nodes failpoints can be armed.
 struct Stage {
     cluster: Cluster,
     failpoints: TempDir,
@@ -34,7 +34,7 @@ impl Stage {
         Self::begin_on(cuttable, &BTreeMap::new()).await
     }
 
-    /// As [`Self::begin`], with some nodes on disks that can lose what was not synced.
+    /// Like [`Self::start`], with some nodes on disks that can lose unsynced data.
     async fn begin_on(cuttable: bool, disks: &BTreeMap<u64, Disk>) -> Self {
         let failpoints = tempfile::tempdir().unwrap();
         let cluster = Cluster::start_with(Setup {
@@ -53,11 +53,11 @@ impl Stage {
         self.cluster.arm(self.failpoints.path(), node, step, fate)
     }
 
-    /// The leader of the control group, and the other nodes; as soon as all have a share of the root again, and the lead is where it stays
-    /// while all are well.
+    /// Returns the control group's leader and the other nodes. First waits until all have a root share and
+    /// leadership is on the node that keeps it in a healthy cluster.
     async fn roles(&self) -> (u64, Vec<u64>) {
         let nodes = self.cluster.nodes();
-        let leads = until("all nodes keep shares and one leads", async || {
+        let leads = until("all nodes hold shares and the first node leads", async || {
             let root = self.cluster.status_of(nodes[0]).await.root?;
             let is_whole = root.holders == nodes && root.present == nodes;
             let leads = leader(&self.cluster, nodes[0]).await;
@@ -67,7 +67,8 @@ impl Stage {
         (leads, nodes.into_iter().filter(|node| *node != leads).collect())
     }
 
-    /// Asks for an erasure without waiting for the answer: whoever answers may be about to end.
+    /// Requests an erasure without waiting for the response, because the node that handles it may be about to
+    /// stop.
     async fn begin_erasing(&self, of_node: u64, name: &str) -> JoinHandle<Erasure> {
         let client = self.cluster.client_of(of_node, TENANT).await;
         let request = RequestErasureRequest {
@@ -77,10 +78,10 @@ impl Stage {
         tokio::spawn(async move { erase(&client, request).await })
     }
 
-    /// Waits until every vault has one share, all of one root, and says where it is.
+    /// Waits until every vault has one share, all of the same root, and returns its slot.
     async fn only_share(&self) -> Slot {
         let listed = |node: u64| list(&self.cluster.data_dir(node).join("vault"));
-        until("every vault has one share, all of one root", async || {
+        until("every vault has one share, all of the same root", async || {
             let mut all: Vec<Slot> = self.cluster.nodes().into_iter().flat_map(listed).collect();
             let count = all.len();
             all.dedup();
@@ -89,7 +90,8 @@ impl Stage {
         .await
     }
 
-    /// Every vault has one share, of the root that every node says is the current one; no epoch was begun twice.
+    /// Asserts that every vault has one share, of the root that every node reports as current, and that no
+    /// epoch was started twice.
     async fn assert_one_root(&self) {
         let mut slots = BTreeSet::new();
         for node in self.cluster.nodes() {
@@ -111,30 +113,32 @@ impl Stage {
         assert_eq!(
             epochs.len(),
             begun.len(),
-            "two attempts became one epoch: {begun:?}"
+            "two attempts produced the same epoch: {begun:?}"
         );
     }
 
-    /// Epoch and attempt of every switch that a leader said it made.
+    /// The epoch and attempt of every switch that a leader logged.
     fn begun(&self) -> BTreeSet<(u64, u64)> {
         let nodes = self.cluster.nodes().into_iter();
         let logs: Vec<String> = nodes.map(|node| self.cluster.log(node)).collect();
         let lines = logs.iter().flat_map(|log| log.lines());
-        let lines = lines.filter(|line| line.contains("an epoch begins"));
+        let lines = lines.filter(|line| line.contains("starting a re-key"));
         let numbers = lines.map(|line| {
             let number = |name: &str| {
-                let (_, rest) = line.split_once(&format!("\"{name}\":")).expect("a line names it");
+                let (_, rest) = line
+                    .split_once(&format!("\"{name}\":"))
+                    .expect("the log line has the field");
                 let digits: String = rest.chars().take_while(char::is_ascii_digit).collect();
-                digits.parse().expect("a number")
+                digits.parse().expect("the field is a number")
             };
             (number("epoch"), number("attempt"))
         });
         let numbers: BTreeSet<(u64, u64)> = numbers.collect();
-        assert!(!numbers.is_empty(), "nobody says which epochs began");
+        assert!(!numbers.is_empty(), "no node logged a re-key");
         numbers
     }
 
-    /// The living are read on every node, the erased on none.
+    /// Asserts that the live conversations are readable on every node, and the erased ones on none.
     async fn assert_read(&self, living: &[&str], erased: &[String]) {
         for node in self.cluster.nodes() {
             let of_node = self.cluster.client_of(node, TENANT).await;
@@ -148,7 +152,7 @@ impl Stage {
     }
 }
 
-/// What the vault of a node that runs keeps, from a copy of it.
+/// Lists the slots in a running node's vault, using a copy of it.
 pub(crate) fn list(vault: &Path) -> Vec<Slot> {
     let folder = tempfile::tempdir().unwrap();
     let copy = folder.path().join("vault");

@@ -1,4 +1,4 @@
-//! Everything that was on disks, from before and after an erasure.
+//! Checks what can be recovered from disk copies taken before and after an erasure.
 
 use std::path::PathBuf;
 
@@ -26,7 +26,7 @@ async fn e2_to_e5_all_disks_of_all_times_read_what_lives_and_what_old_vaults_ope
     assert_tally(&nothing, "active", 4, false);
     assert!(nothing.texts.is_empty());
 
-    // E5: a key that is deleted and whose root stays. Fences alone are that.
+    // E5: a key is deleted but its root remains. This is the state after a fence without a re-key.
     let client = cluster.client(TENANT).await;
     let mut erasures = Vec::new();
     for name in ERASED {
@@ -40,7 +40,7 @@ async fn e2_to_e5_all_disks_of_all_times_read_what_lives_and_what_old_vaults_ope
     assert_tally(&report, "active", 2, true);
     assert!(ERASED.iter().all(|name| is_read(&report, name)));
 
-    // E2: everything of before but the vaults, and everything of after.
+    // E2: all earlier files except the vaults, and all later files.
     let client = cluster.client(TENANT).await;
     talk(&client, "fifi").await;
     erasures.push(erase(&client, subject("fifi", true)).await.id);
@@ -57,7 +57,7 @@ async fn e2_to_e5_all_disks_of_all_times_read_what_lives_and_what_old_vaults_ope
     assert!(KEPT.iter().all(|name| is_read(&report, name)));
     assert!(!ERASED.iter().any(|name| is_read(&report, name)));
 
-    // E3: one old vault fewer than make a root.
+    // E3: one old vault fewer than is needed to reconstruct a root.
     let with = |old: usize| {
         current
             .iter()
@@ -69,7 +69,7 @@ async fn e2_to_e5_all_disks_of_all_times_read_what_lives_and_what_old_vaults_ope
     assert_tally(&report, "erased", 3, false);
     assert_tally(&report, "active", 2, true);
 
-    // E4: as many as make one.
+    // E4: enough old vaults to reconstruct a root.
     let report = attack(&all, &with(VAULTS_OF_A_ROOT), &[]);
     assert_eq!(report.roots.len(), 2);
     assert!(ERASED.iter().all(|name| is_read(&report, name)));

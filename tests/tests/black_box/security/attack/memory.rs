@@ -1,4 +1,4 @@
-//! Memories of nodes that run.
+//! Checks what can be recovered from memory dumps of running nodes.
 
 use std::path::PathBuf;
 
@@ -15,7 +15,7 @@ use crate::faults::partition::{
     assert_does_not_answer, impatient, leader, shows_nothing, until_it_holds_no_keys,
 };
 
-/// The memories of all nodes, as files beside the copies.
+/// Dumps the memory of all nodes into files next to the disk copies.
 fn memories(cluster: &Cluster, copies: &Copies, when: &str) -> Vec<PathBuf> {
     let nodes = cluster.nodes();
     let files = nodes.iter().map(|node| {
@@ -40,9 +40,9 @@ async fn e27_no_memory_has_a_key_of_what_was_erased_and_the_search_finds_keys_th
     }
     let serving = memories(&cluster, &before, "before");
 
-    // The control: with no vault at all, a memory of a node that serves reads everything.
+    // Positive control: without any vault, the memory of one serving node decrypts everything.
     let report = attack(&[&before], &[], &serving[..1]);
-    assert!(report.memory_keys.3 > 0, "no record key is found in memory");
+    assert!(report.memory_keys.3 > 0, "no record key was found in memory");
     assert_tally(&report, "active", 2, true);
     assert!(is_read(&report, "anna"));
 
@@ -64,11 +64,11 @@ async fn e27_no_memory_has_a_key_of_what_was_erased_and_the_search_finds_keys_th
     assert!(!is_read(&report, "anna"));
     assert_eq!(
         report.memory.page_trials_left_out, 0,
-        "keys of pages were not tried"
+        "some page keys were not tried"
     );
 }
 
-/// E9: what a node that was cut off during an erasure still has in memory once its lease is over: no key at all.
+/// E9: a node that was cut off during an erasure has no keys in memory once its lease has expired.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make test-all"]
 async fn e9_a_node_that_was_cut_off_during_an_erasure_refuses_reads_and_has_no_key_left() {
@@ -100,15 +100,15 @@ async fn e9_a_node_that_was_cut_off_during_an_erasure_refuses_reads_and_has_no_k
     let (destroyed, _) = until_destroyed(&client, &erasure.id).await;
     assert!(
         destroyed.grade() == ErasureGrade::Threshold,
-        "a node that hears nobody spoke"
+        "a partitioned node attested the destruction"
     );
     assert_eq!(destroyed.missing_nodes, [cut]);
     until_it_holds_no_keys(&cluster, cut, &of_cut, &anna).await;
     assert_does_not_answer(&of_cut, &bert).await;
-    let dark = memory("dark");
+    let dark = memory("lease-expired");
     assert_erased(&client, &anna).await;
     cluster.heal();
-    until_true("the node answers again", async || {
+    until_true("the node responds again", async || {
         shows_nothing(&of_cut, &anna).await.is_ok()
     })
     .await;
@@ -116,16 +116,16 @@ async fn e9_a_node_that_was_cut_off_during_an_erasure_refuses_reads_and_has_no_k
     drop((client, of_cut));
     let after = Copies::of(&mut cluster).await;
 
-    // The control: before it was cut off, its memory alone read everything.
+    // Positive control: before the node was cut off, its memory alone decrypted everything.
     let report = attack(&[&before], &[], &[serving]);
     assert_tally(&report, "active", 2, true);
     let report = attack(&[&before], &[], std::slice::from_ref(&dark));
     assert_eq!(report.memory_keys, (0, 0, 0, 0), "a key is left in memory");
     assert_eq!(
         report.memory.page_trials_left_out, 0,
-        "keys of pages were not tried"
+        "some page keys were not tried"
     );
-    // Nor is there one with everything else that exists.
+    // Combining the dump with all other files does not reveal the erased data either.
     let vaults: Vec<PathBuf> = after.vaults().collect();
     let report = attack(&[&before, &after], &vaults, &[dark]);
     assert_tally(&report, "erased", 1, false);

@@ -1,4 +1,4 @@
-//! What an attacker reads who has everything that nodes ever stored, and the keys that are left.
+//! Checks what an attacker can read with everything that nodes ever stored and the remaining keys.
 
 mod disks;
 mod memory;
@@ -14,19 +14,19 @@ use tempfile::TempDir;
 
 use crate::erasure::MESSAGES;
 
-/// Vaults that make a root together.
+/// Number of vaults needed to reconstruct a root.
 const VAULTS_OF_A_ROOT: usize = 2;
-/// What is tried on pages that nothing else opens, at most.
+/// Maximum number of trial decryptions on pages that no known key decrypts.
 const PAGE_TRIALS: u64 = 200_000_000;
 
-/// The data directories of all nodes at one time.
+/// Copies of the data directories of all nodes at one point in time.
 struct Copies {
     folder: TempDir,
     nodes: Vec<u64>,
 }
 
 impl Copies {
-    /// The nodes end for it and start again.
+    /// Stops the nodes, copies their directories and restarts them.
     async fn of(cluster: &mut Cluster) -> Self {
         cluster.stop().await;
         let copies = Self::of_stopped(cluster, cluster.nodes());
@@ -34,7 +34,7 @@ impl Copies {
         copies
     }
 
-    /// Of nodes that do not run.
+    /// Copies the directories of stopped nodes.
     fn of_stopped(cluster: &Cluster, nodes: Vec<u64>) -> Self {
         let folder = tempfile::Builder::new()
             .prefix("eunoe-copies-")
@@ -61,7 +61,8 @@ impl Copies {
     }
 }
 
-/// All directories without their vaults, and these vaults and memories.
+/// Runs the recovery tool on all copied directories without their vaults, plus the given vaults and memory
+/// dumps.
 fn attack(copies: &[&Copies], vaults: &[PathBuf], memories: &[PathBuf]) -> Report {
     let args = Args {
         dir: copies.iter().flat_map(|copies| copies.dirs()).collect(),
@@ -81,14 +82,14 @@ fn attack(copies: &[&Copies], vaults: &[PathBuf], memories: &[PathBuf]) -> Repor
     report
 }
 
-/// Whether something that a person said is among what was read.
+/// Whether any of a person's messages, or their name, was recovered.
 fn is_read(report: &Report, name: &str) -> bool {
     let begin = format!("{name} says ");
     let mut texts = report.texts.iter();
     texts.any(|text| text.text.starts_with(&begin) || text.text == format!("visitor/{name}"))
 }
 
-/// All of `people` conversations in a state is read, or nothing of it.
+/// Asserts that `people` conversations in `state` were recovered completely (`read`) or not at all.
 fn assert_tally(report: &Report, state: &str, people: u64, read: bool) {
     let of = |count: u64| Tally {
         read: if read { count } else { 0 },
@@ -100,8 +101,8 @@ fn assert_tally(report: &Report, state: &str, people: u64, read: bool) {
         of(people * MESSAGES),
         "{state}"
     );
-    // A conversation is named once and has one participant; a repeated request seals its names again. A person has a
-    // key, and the conversation; those that live have a day's and the tenant's beside.
+    // A conversation has one name and one participant; a retried request encrypts its names again. The person
+    // and the conversation each have a key; the live keys also include a day key and the tenant key.
     for tally in [
         Report::tally(&report.names, state),
         Report::tally(&report.keys, state),

@@ -1,4 +1,5 @@
-//! What is left of a node that was removed as lost, in other hands: its disk, its vault, and the keys that its configuration names.
+//! Checks what a node that was removed as lost reveals to an attacker who has its disk, its vault, and the
+//! keys that its configuration names.
 
 use std::fs;
 use std::path::PathBuf;
@@ -10,8 +11,9 @@ use rustls::pki_types::pem::PemObject as _;
 use super::{Copies, assert_tally, attack, is_read, write};
 use crate::erasure::MESSAGES;
 
-/// Anna was erased after the node was removed, bert was not. By itself all that opens neither: one vault is less than a root takes.
-/// With everything that the others have by now it adds nothing of anna. The nodes end for it.
+/// Anna was erased after the node was removed; Bert was not. Asserts that the node's files alone reveal
+/// neither, because one vault is not enough to reconstruct a root. Combined with the current files of all
+/// other nodes, they reveal nothing about Anna. Stops the nodes.
 pub(crate) async fn opens_nobody(cluster: &Cluster, node: u64) {
     cluster.stop().await;
     let removed = Copies::of_stopped(cluster, vec![node]);
@@ -34,7 +36,7 @@ pub(crate) async fn opens_nobody(cluster: &Cluster, node: u64) {
     assert!(is_read(&report, "bert") && !is_read(&report, "anna"));
 }
 
-/// The key of its certificate, and what it signs with: tried as if they opened something.
+/// The node's certificate key and signing key, to be tried as decryption keys.
 fn keys(cluster: &Cluster, node: u64, copies: &Copies) -> Vec<PathBuf> {
     let pem = fs::read(cluster.dir().join(format!("tls/node-{node}.key"))).unwrap();
     let certified = PrivateKeyDer::from_pem_slice(&pem).unwrap();

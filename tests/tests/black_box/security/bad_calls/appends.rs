@@ -1,4 +1,4 @@
-//! Messages that must not be stored.
+//! Appends that must be rejected.
 
 use eunoe_client::input::{attachment, text};
 use eunoe_client::types::{MessageInput, Part, Participant, part};
@@ -31,7 +31,7 @@ fn many(messages: Vec<MessageInput>) -> AppendMessagesRequest {
 fn about(people: &[&str]) -> Part {
     Part {
         about: people.iter().map(|person| (*person).into()).collect(),
-        ..text("about somebody")
+        ..text("about a person")
     }
 }
 
@@ -58,21 +58,21 @@ pub(super) fn malformed(world: &World) -> Vec<Row> {
     #[rustfmt::skip]
     let calls = [
         ("no conversation", MessageInput { conversation_id: String::new(), ..good() }, "conversation_id"),
-        ("no id", MessageInput { conversation_id: "z".repeat(32), ..good() }, "conversation_id"),
+        ("a malformed id", MessageInput { conversation_id: "z".repeat(32), ..good() }, "conversation_id"),
         ("a request id of 129 bytes", MessageInput { request_id: "x".repeat(129), ..good() }, "request_id"),
         ("no part", MessageInput { parts: Vec::new(), ..good() }, "parts"),
         ("17 parts", MessageInput { parts: vec![text("x"); 17], ..good() }, "parts"),
         ("256 KiB and a byte", MessageInput { parts: vec![text("x".repeat(256 << 10)), text("x")], ..good() }, "parts"),
         ("a part without content", MessageInput { parts: vec![Part::default()], ..good() }, "parts[0]"),
         ("about 4 people", MessageInput { parts: vec![about(&["a", "b", "c", "d"])], ..good() }, "parts[0].about"),
-        ("about nobody", MessageInput { parts: vec![text("x"), about(&[""])], ..good() }, "parts[1].about[0]"),
-        ("data of no type", MessageInput { parts: vec![untyped], ..good() }, "parts[0].data.content_type"),
-        ("a quotation of nothing", MessageInput { parts: vec![quote], ..good() }, "parts[0].quoted_message_id"),
-        ("no attachment", MessageInput { parts: vec![attachment("x", "a", "a/b")], ..good() }, "parts[0].attachment.id"),
+        ("about an empty name", MessageInput { parts: vec![text("x"), about(&[""])], ..good() }, "parts[1].about[0]"),
+        ("data without a content type", MessageInput { parts: vec![untyped], ..good() }, "parts[0].data.content_type"),
+        ("a malformed quoted id", MessageInput { parts: vec![quote], ..good() }, "parts[0].quoted_message_id"),
+        ("a malformed attachment id", MessageInput { parts: vec![attachment("x", "a", "a/b")], ..good() }, "parts[0].attachment.id"),
         ("an attachment without a name", MessageInput { parts: vec![attachment(NO_ID, "", "a/b")], ..good() }, "parts[0].attachment.name"),
-        ("an attachment of no type", MessageInput { parts: vec![attachment(NO_ID, "a", "")], ..good() }, "parts[0].attachment.content_type"),
+        ("an attachment without a content type", MessageInput { parts: vec![attachment(NO_ID, "a", "")], ..good() }, "parts[0].attachment.content_type"),
         ("no author", MessageInput { author: None, ..good() }, "author"),
-        ("an author of no kind", MessageInput { author: Some(person("visitor/anna", 0)), ..good() }, "author.kind"),
+        ("an author without a kind", MessageInput { author: Some(person("visitor/anna", 0)), ..good() }, "author.kind"),
         ("an author of an unknown kind", MessageInput { author: Some(person("visitor/anna", 44)), ..good() }, "author.kind"),
         ("an author without a name", MessageInput { author: Some(person("", 1)), ..good() }, "author.subject"),
         ("an author of 129 bytes", MessageInput { author: Some(person(&"x".repeat(129), 1)), ..good() }, "author.subject"),
@@ -177,7 +177,7 @@ pub(super) fn sequences(world: &World) -> Vec<Row> {
     };
     let behind = (Code::Aborted, "PREDECESSOR_REFUSED", "");
     rows.refused(
-        "behind a refused one",
+        "after a rejected message",
         APPEND_MANY,
         &many(vec![elsewhere, good()]),
         behind,
@@ -187,7 +187,7 @@ pub(super) fn sequences(world: &World) -> Vec<Row> {
         ..good()
     };
     let call = many(vec![malformed, good()]);
-    rows.refused("behind a malformed one", APPEND_MANY, &call, behind);
+    rows.refused("after a malformed message", APPEND_MANY, &call, behind);
 
     let stream = |tenant: &str| StreamAppendRequest {
         tenant: tenant.into(),
@@ -197,12 +197,12 @@ pub(super) fn sequences(world: &World) -> Vec<Row> {
     rows.invalid("no tenant", STREAM, &stream(""), "tenant");
     rows.absent("an unknown tenant", STREAM, &stream("nobody"), "tenant");
     let unreadable = (Code::InvalidArgument, "REQUEST_MALFORMED", "");
-    rows.bytes("no message of this method", STREAM, vec![0xff; 16], unreadable);
+    rows.bytes("undecodable bytes", STREAM, vec![0xff; 16], unreadable);
     let too_large = (Code::ResourceExhausted, "REQUEST_TOO_LARGE", "");
     rows.bytes("6 MiB", STREAM, vec![0; 6 << 20], too_large);
     rows.bytes("6 MiB", APPEND_MANY, vec![0; 6 << 20], too_large);
     rows.caller.timeout = Some("1n");
-    // It is stored already: whether this call comes so far or not, nothing is new.
+    // The message is already stored, so nothing changes whether or not this call is executed.
     let again = append(message(&world.open, "anna", 1));
     rows.refused(
         "past the deadline",

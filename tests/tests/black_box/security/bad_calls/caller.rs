@@ -1,4 +1,4 @@
-//! Calls without any help of the SDK: a connection of its own for each, bytes out and bytes back.
+//! Raw gRPC calls without the SDK. Each uses its own connection, and sends and receives raw bytes.
 
 use std::fs;
 use std::io;
@@ -36,7 +36,7 @@ pub(crate) struct Identity {
 }
 
 impl Identity {
-    /// The development cluster's, for a role or a node.
+    /// Loads the development cluster's identity for a role or a node.
     pub(crate) fn of_cluster(tls: &Path, name: &str) -> Self {
         let read = |extension: &str| fs::read(tls.join(format!("{name}.{extension}"))).unwrap();
         Self {
@@ -46,29 +46,29 @@ impl Identity {
     }
 }
 
-/// A connection to a node, opened by the first call. Unlike tonic's own it knows no deadlines: what comes of one is
-/// the server's answer.
+/// A connection to a node, opened by the first call. Unlike tonic's channel it does not enforce deadlines, so
+/// any deadline error comes from the server.
 pub(crate) type Http = Client<Connector, Body>;
 type Connector = BoxCloneSyncService<Uri, TokioIo<Io>, io::Error>;
 
-/// Where a node is, and whom it is certified by.
+/// A node's endpoint and its CA certificate.
 #[derive(Clone)]
 pub(crate) struct Address {
     pub(crate) endpoint: String,
     pub(crate) ca: Vec<u8>,
 }
 
-/// Who calls, and how.
+/// A caller's credentials and request headers.
 #[derive(Clone, Default)]
 pub(crate) struct Caller {
     pub(crate) identity: Option<Identity>,
-    /// Of the header `authorization`.
+    /// The value of the `authorization` header.
     pub(crate) authorization: Option<String>,
-    /// Of the header `grpc-timeout`.
+    /// The value of the `grpc-timeout` header.
     pub(crate) timeout: Option<&'static str>,
 }
 
-/// Bytes as they are.
+/// A codec that passes bytes through unchanged.
 #[derive(Clone, Default)]
 struct Raw;
 
@@ -106,7 +106,7 @@ impl Decoder for Raw {
     }
 }
 
-/// A connection as the HTTP client needs it.
+/// Adapts a TLS stream for the HTTP client.
 pub(crate) struct Io(TlsStream<TcpStream>);
 
 impl Connection for Io {
@@ -159,7 +159,7 @@ fn tls(ca: &[u8], identity: Option<&Identity>, protocol: &[u8]) -> TlsConnector 
     TlsConnector::from(Arc::new(config))
 }
 
-/// A connection from an address that no honest caller has.
+/// Connects from a loopback address that no legitimate caller uses.
 pub(super) async fn stranger(to: &Address) -> io::Result<TcpStream> {
     let socket = TcpSocket::new_v4()?;
     socket.bind("127.0.0.66:0".parse().unwrap())?;
@@ -168,7 +168,7 @@ pub(super) async fn stranger(to: &Address) -> io::Result<TcpStream> {
 }
 
 impl Caller {
-    /// A connection with nothing on it, from where strangers come from.
+    /// Opens a bare TLS connection from the attacker's address.
     pub(super) async fn raw(&self, to: &Address) -> io::Result<TlsStream<TcpStream>> {
         let (tcp, name) = (stranger(to).await?, ServerName::try_from("localhost").unwrap());
         tls(&to.ca, self.identity.as_ref(), b"h2")
@@ -176,7 +176,7 @@ impl Caller {
             .await
     }
 
-    /// A connection of this caller.
+    /// An HTTP/2 connection for this caller.
     pub(crate) fn connect(&self, to: &Address) -> Http {
         let connector = self.connector(to, b"h2");
         Client::builder(TokioExecutor::new())
@@ -184,7 +184,7 @@ impl Caller {
             .build(connector)
     }
 
-    /// A connection as a browser may open it that knows no HTTP/2.
+    /// An HTTP/1.1 connection, as opened by a browser without HTTP/2.
     pub(crate) fn connect_http1(&self, to: &Address) -> Http {
         Client::builder(TokioExecutor::new()).build(self.connector(to, b"http/1.1"))
     }
@@ -203,7 +203,8 @@ impl Caller {
         BoxCloneSyncService::new(connector)
     }
 
-    /// Opens a connection and waits for the first word of the server, which is its refusal if it refuses.
+    /// Opens a connection and waits for the server's first byte. If the server rejects the connection, its
+    /// alert is returned as the error.
     pub(crate) async fn handshake(&self, to: &Address) -> io::Result<()> {
         let word = async {
             let tcp = TcpStream::connect(to.endpoint.trim_start_matches("https://")).await?;
@@ -216,7 +217,8 @@ impl Caller {
         tokio::time::timeout(PATIENCE, word).await?
     }
 
-    /// Calls a method of any kind with one message; all messages of the answer, or the error that it ends with.
+    /// Calls a unary or streaming method with one message. Returns all response messages, or the error that
+    /// ends the call.
     pub(super) async fn call(
         &self,
         to: &Address,
@@ -235,9 +237,9 @@ impl Caller {
             let answers: Vec<_> = answer.into_inner().collect().await;
             answers.into_iter().collect()
         };
-        // A tail that was taken never ends.
+        // A tail that is accepted would never end.
         let ended = tokio::time::timeout(PATIENCE, answers).await;
-        ended.unwrap_or_else(|_| Err(Status::unknown("the call does not end")))
+        ended.unwrap_or_else(|_| Err(Status::unknown("the call did not finish")))
     }
 
     /// A request with this caller's headers.

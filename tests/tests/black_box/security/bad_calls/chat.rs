@@ -1,4 +1,5 @@
-//! Conversations: what is missing, huge, malformed, unknown, or somebody else's.
+//! Conversation requests with fields that are missing, too large, malformed or unknown, or that belong to
+//! another tenant.
 
 use eunoe_client::input::{by_id, support};
 use eunoe_client::types::{ConversationName, Participant};
@@ -19,10 +20,10 @@ pub(super) const CLOSE: &str = "/eunoe.chat.v1.ChatService/CloseConversation";
 pub(super) const LIST_MESSAGES: &str = "/eunoe.chat.v1.ChatService/ListMessages";
 pub(super) const TYPING: &str = "/eunoe.chat.v1.ChatService/Typing";
 
-/// An id that nothing has.
+/// An id that does not exist.
 pub(super) const NO_ID: &str = "00000000000000000000000000000000";
 
-/// A conversation that would be created if it were sent as it is.
+/// A valid request to create a conversation.
 pub(super) fn new() -> CreateConversationRequest {
     CreateConversationRequest {
         tenant: TENANT.into(),
@@ -100,7 +101,7 @@ pub(super) fn creations(world: &World) -> Vec<Row> {
         ("neither reference nor request id", CreateConversationRequest { external_ref: String::new(), ..new() }, "request_id"),
         ("a request id of 129 bytes", CreateConversationRequest { request_id: "x".repeat(129), ..new() }, "request_id"),
         ("a title of 1,025 bytes", CreateConversationRequest { title: "x".repeat(1_025), ..new() }, "title"),
-        ("nobody", CreateConversationRequest { participants: Vec::new(), ..new() }, "participants"),
+        ("no participants", CreateConversationRequest { participants: Vec::new(), ..new() }, "participants"),
         ("257 people", CreateConversationRequest { participants: people(257), ..new() }, "participants"),
         ("an unknown kind", CreateConversationRequest { participants: vec![unknown_kind], ..new() }, "participants[0].kind"),
         ("no name", CreateConversationRequest { participants: vec![nameless], ..new() }, "participants[0].subject"),
@@ -121,7 +122,7 @@ pub(super) fn creations(world: &World) -> Vec<Row> {
     let differs = (Code::AlreadyExists, "CONVERSATION_DIFFERS", "external_ref");
     rows.refused("a reference with another principal", CREATE, &taken, differs);
     rows.bytes(
-        "no message",
+        "undecodable bytes",
         CREATE,
         vec![0xff; 16],
         (Code::InvalidArgument, "REQUEST_MALFORMED", ""),
@@ -138,7 +139,7 @@ pub(super) fn creations(world: &World) -> Vec<Row> {
 pub(super) fn conversations(world: &World) -> Vec<Row> {
     let mut rows = Rows::of(world.certified("platform"));
     rows.invalid("no conversation", GET, &get(None), "conversation");
-    rows.invalid("no id", GET, &get(Some(by_id("1"))), "conversation.id");
+    rows.invalid("a malformed id", GET, &get(Some(by_id("1"))), "conversation.id");
     rows.invalid(
         "capitals",
         GET,
@@ -210,7 +211,7 @@ pub(super) fn lists(world: &World) -> Vec<Row> {
     };
     rows.invalid("a negative page size", LIST_CONVERSATIONS, &call, "page_size");
     for (name, token) in [
-        ("no token", "!"),
+        ("a malformed token", "!"),
         ("half a token", "AQ"),
         ("a huge token", &"A".repeat(200)),
     ] {

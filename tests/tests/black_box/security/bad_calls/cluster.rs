@@ -1,4 +1,4 @@
-//! Changes of the cluster that must not happen.
+//! Cluster changes that must be rejected.
 
 use eunoe_proto::cluster::{
     AddNodeRequest, CreateBackupRequest, DocumentKind, DrainNodeRequest, DrillRestoreRequest,
@@ -31,12 +31,12 @@ const PRUNE: &str = "/eunoe.cluster.v1.ClusterService/PruneBackups";
 /// An id that no node has.
 const NO_NODE: u64 = 77;
 
-/// A node that would be admitted if it were sent as it is.
+/// A valid request to add a node.
 fn node(world: &World) -> AddNodeRequest {
     named(world, &format!("site/de/fra/fra1/node/{NO_NODE}"))
 }
 
-/// A node whose certificate names this.
+/// A request to add a node whose certificate names `path`.
 fn named(world: &World, path: &str) -> AddNodeRequest {
     let certificate = world.named(path).identity.unwrap().cert;
     AddNodeRequest {
@@ -54,10 +54,10 @@ fn removal(node_id: u64) -> RemoveNodeRequest {
     }
 }
 
-/// Removals that the others could not do without.
+/// Adds rows for node removals that must be rejected.
 fn removals(rows: &mut Rows) {
     let forbidden = |reason| (Code::FailedPrecondition, reason, "");
-    // Two voters would be left, of which none may fail.
+    // Two voters would remain, with no failure tolerance.
     rows.refused("one of three", REMOVE, &removal(1), forbidden("NO_SPARE"));
     let lost = RemoveNodeRequest {
         lost: true,
@@ -65,14 +65,14 @@ fn removals(rows: &mut Rows) {
         ..removal(2)
     };
     rows.refused(
-        "a lost node that answers",
+        "a lost node that responds",
         REMOVE,
         &lost,
         forbidden("NODE_ANSWERS"),
     );
 }
 
-/// Records of where a site is.
+/// Adds rows for invalid site records, location documents and distance limits.
 fn sites(rows: &mut Rows) {
     let record = RecordSiteRequest {
         site: "de/fra/fra1".into(),
@@ -81,7 +81,7 @@ fn sites(rows: &mut Rows) {
     };
     #[rustfmt::skip]
     let calls = [
-        ("a site that is none", RecordSiteRequest { site: "Frankfurt".into(), ..record.clone() }, "site"),
+        ("a malformed site", RecordSiteRequest { site: "Frankfurt".into(), ..record.clone() }, "site"),
         ("no coordinates", RecordSiteRequest { coordinates: String::new(), ..record.clone() }, "coordinates"),
         ("beyond the pole", RecordSiteRequest { coordinates: "90.001,8.682".into(), ..record.clone() }, "coordinates"),
         ("half a hash", RecordSiteRequest { evidence_sha256: vec![1; 16].into(), ..record.clone() }, "evidence_sha256"),
@@ -94,7 +94,7 @@ fn sites(rows: &mut Rows) {
         ..record
     };
     let refusal = (Code::FailedPrecondition, "PLACEMENT", "site");
-    rows.refused("a site outside", RECORD_SITE, &outside, refusal);
+    rows.refused("a site outside the policy", RECORD_SITE, &outside, refusal);
     let document = RecordDocumentRequest {
         node_id: 1,
         kind: DocumentKind::Network.into(),
@@ -102,14 +102,19 @@ fn sites(rows: &mut Rows) {
     };
     #[rustfmt::skip]
     let calls = [
-        ("nobody's document", RecordDocumentRequest { kind: 0, ..document.clone() }, "kind"),
+        ("a document without a kind", RecordDocumentRequest { kind: 0, ..document.clone() }, "kind"),
         ("half a document's hash", RecordDocumentRequest { evidence_sha256: vec![1; 16].into(), ..document }, "evidence_sha256"),
     ];
     for (name, call, field) in calls {
         rows.invalid(name, RECORD_DOCUMENT, &call, field);
     }
     let beyond = LimitDistanceRequest { distance_km: 20_001 };
-    rows.invalid("farther than there is", LIMIT_DISTANCE, &beyond, "distance_km");
+    rows.invalid(
+        "a distance above the maximum",
+        LIMIT_DISTANCE,
+        &beyond,
+        "distance_km",
+    );
 }
 
 pub(super) fn changes(world: &World) -> Vec<Row> {
@@ -123,11 +128,11 @@ pub(super) fn changes(world: &World) -> Vec<Row> {
         ("no peer address", AddNodeRequest { peer_address: String::new(), ..good.clone() }, "peer_address"),
         ("no certificate", AddNodeRequest { certificate: String::new(), ..good.clone() }, "certificate"),
         ("half a certificate", AddNodeRequest { certificate: half, ..good.clone() }, "certificate"),
-        ("more than a certificate", AddNodeRequest { certificate: good.certificate.repeat(200), ..good }, "certificate"),
+        ("an oversized certificate", AddNodeRequest { certificate: good.certificate.repeat(200), ..good }, "certificate"),
         ("an operator's certificate", with("tenant/*/role/operator"), "certificate"),
         ("id 0", with("site/de/fra/fra1/node/0"), "certificate"),
-        ("a region for a site", with("site/eu-central-1/node/77"), "certificate"),
-        ("a country that is none", with("site/germany/fra/fra1/node/77"), "certificate"),
+        ("a region instead of a site", with("site/eu-central-1/node/77"), "certificate"),
+        ("a malformed country", with("site/germany/fra/fra1/node/77"), "certificate"),
     ];
     for (name, call, field) in calls {
         rows.invalid(name, ADD, &call, field);
@@ -155,24 +160,29 @@ pub(super) fn changes(world: &World) -> Vec<Row> {
     let future = RotateRootRequest {
         epoch: Some(u64::MAX),
     };
-    rows.invalid("an epoch to come", ROTATE, &future, "epoch");
+    rows.invalid("a future epoch", ROTATE, &future, "epoch");
     let transfer = |group, to_node_id| TransferLeaderRequest { group, to_node_id };
     rows.absent("an unknown group", TRANSFER, &transfer(999, 1), "group");
     rows.invalid(
-        "to a node that is none",
+        "to an unknown node",
         TRANSFER,
         &transfer(0, NO_NODE),
         "to_node_id",
     );
-    // The world has no destination for backups.
+    // The test cluster has no backup destination.
     let nowhere = (Code::FailedPrecondition, "NO_DESTINATION", "");
     rows.refused("without a destination", BACKUP, &CreateBackupRequest {}, nowhere);
     rows.refused("without a destination", BACKUPS, &ListBackupsRequest {}, nowhere);
     rows.refused("without a destination", DRILL, &DrillRestoreRequest {}, nowhere);
     let prune = |keep| PruneBackupsRequest { keep };
     rows.refused("without a destination", PRUNE, &prune(1), nowhere);
-    rows.invalid("no set is to stay", PRUNE, &prune(0), "keep");
-    rows.invalid("more sets than are listed", PRUNE, &prune(1_001), "keep");
+    rows.invalid("keep no backup set", PRUNE, &prune(0), "keep");
+    rows.invalid(
+        "keep more backup sets than can be listed",
+        PRUNE,
+        &prune(1_001),
+        "keep",
+    );
     rows.finish()
 }
 

@@ -1,4 +1,4 @@
-//! Erasures that must not begin, and those that nobody may see.
+//! Erasure requests that must be rejected, and erasures that the caller must not see.
 
 use eunoe_proto::audit::ReplaceLogKeyRequest;
 use eunoe_proto::erasure::request_erasure_request::Target;
@@ -80,13 +80,13 @@ pub(super) fn malformed(world: &World) -> Vec<Row> {
         ("no target", RequestErasureRequest { target: None, ..erase(anna()) }, "target"),
         ("no reason", RequestErasureRequest { reason: 0, ..erase(anna()) }, "reason"),
         ("an unknown reason", RequestErasureRequest { reason: 99, ..erase(anna()) }, "reason"),
-        ("the cluster's own reason", RequestErasureRequest { reason: 5, ..erase(anna()) }, "reason"),
+        ("a reason reserved for the cluster", RequestErasureRequest { reason: 5, ..erase(anna()) }, "reason"),
         ("a request id of 129 bytes", RequestErasureRequest { request_id: "x".repeat(129), ..erase(anna()) }, "request_id"),
         ("a hold of more than 30 days", RequestErasureRequest { hold_seconds: 2_592_001, ..erase(anna()) }, "hold_seconds"),
         ("a nonce of 31 bytes", RequestErasureRequest { nonce: vec![0; 31].into(), ..erase(anna()) }, "nonce"),
         ("an empty subject", erase(Target::Subject(String::new())), "subject"),
         ("a subject of 129 bytes", erase(Target::Subject("x".repeat(129))), "subject"),
-        ("no id", conversation("1"), "conversation_id"),
+        ("a malformed id", conversation("1"), "conversation_id"),
         ("an empty reference", reference(""), "conversation_external_ref"),
         ("a reference of 129 bytes", reference(&"x".repeat(129)), "conversation_external_ref"),
         ("not the whole tenant", whole(false, "leaving"), "whole_tenant"),
@@ -98,12 +98,17 @@ pub(super) fn malformed(world: &World) -> Vec<Row> {
     rows.finish()
 }
 
-/// Rows of callers who ask in nobody's name, or in their own.
+/// Adds rows for callers whose token has no subject, and for subjects who request their own erasure.
 fn in_own_name(world: &World, rows: &mut Rows) {
     let unnamed = (Code::PermissionDenied, "SUBJECT", "");
     rows.caller = World::bearer(&world.issuer.wrong("sub", serde_json::Value::Null));
-    rows.refused("a tenant by nobody", REQUEST, &whole(true, "leaving"), unnamed);
-    // The id is taken among the tenant's, and free among this person's own.
+    rows.refused(
+        "a tenant erasure without a named requester",
+        REQUEST,
+        &whole(true, "leaving"),
+        unnamed,
+    );
+    // The request id is in use in the tenant's scope, but free in this subject's own scope.
     rows.caller = World::bearer(&world.issuer.token("subject", "visitor/nobody"));
     let own_id = RequestErasureRequest {
         request_id: "erasure-1".into(),
@@ -152,7 +157,7 @@ pub(super) fn refused(world: &World) -> Vec<Row> {
     let reuse = (Code::AlreadyExists, "REQUEST_ID_REUSED", "request_id");
     rows.refused("a request id with another target", REQUEST, &reused, reuse);
     rows.refused(
-        "a platform that ends a tenant",
+        "a tenant erasure by a platform",
         REQUEST,
         &whole(true, "leaving"),
         ROLE,
@@ -166,7 +171,7 @@ pub(super) fn refused(world: &World) -> Vec<Row> {
     rows.refused("agent by token", REQUEST, &erase(anna()), ROLE);
     let other = (Code::PermissionDenied, "SUBJECT", "target");
     rows.caller = World::bearer(&world.issuer.token("subject", "visitor/bert"));
-    rows.refused("somebody else", REQUEST, &erase(anna()), other);
+    rows.refused("another subject", REQUEST, &erase(anna()), other);
     rows.refused(
         "a subject's whole tenant",
         REQUEST,
@@ -185,7 +190,7 @@ pub(super) fn refused(world: &World) -> Vec<Row> {
     rows.finish()
 }
 
-/// Who only checks the log does not change its key.
+/// Only an operator may replace the transparency log's key; an auditor may not.
 pub(super) fn log(world: &World) -> Vec<Row> {
     const REPLACE: &str = "/eunoe.audit.v1.AuditService/ReplaceLogKey";
     let mut rows = Rows::of(world.certified("auditor"));
@@ -199,15 +204,15 @@ pub(super) fn log(world: &World) -> Vec<Row> {
 pub(super) fn looks(world: &World) -> Vec<Row> {
     let mut rows = Rows::of(world.certified("dpo"));
     for id in ["", "1"] {
-        rows.invalid("no id", GET, &get(id), "erasure_id");
-        rows.invalid("no id", WATCH, &watch(id), "erasure_id");
-        rows.invalid("no id", CANCEL, &cancel(id), "erasure_id");
+        rows.invalid("a malformed id", GET, &get(id), "erasure_id");
+        rows.invalid("a malformed id", WATCH, &watch(id), "erasure_id");
+        rows.invalid("a malformed id", CANCEL, &cancel(id), "erasure_id");
     }
     let no_ticket = GetErasureRequest {
         ticket: "{}".into(),
         ..get(&world.erasure)
     };
-    rows.invalid("no ticket", GET, &no_ticket, "ticket");
+    rows.invalid("a malformed ticket", GET, &no_ticket, "ticket");
     rows.absent("an unknown erasure", GET, &get(NO_ID), "erasure_id");
     rows.absent("an unknown erasure", WATCH, &watch(NO_ID), "erasure_id");
     rows.absent("an unknown erasure", CANCEL, &cancel(NO_ID), "erasure_id");
@@ -227,7 +232,7 @@ pub(super) fn looks(world: &World) -> Vec<Row> {
         page_token: token.into(),
     };
     rows.invalid("a negative page size", LIST, &list(-5, ""), "page_size");
-    rows.invalid("no token", LIST, &list(0, "!!"), "page_token");
+    rows.invalid("a malformed token", LIST, &list(0, "!!"), "page_token");
     let unknown = ListErasuresRequest {
         tenant: "nobody".into(),
         ..list(0, "")
@@ -241,11 +246,16 @@ pub(super) fn looks(world: &World) -> Vec<Row> {
     rows.caller = world.certified("operator");
     rows.refused("operator", GET, &get(&world.erasure), ROLE);
     rows.refused("operator", WATCH, &watch(&world.erasure), ROLE);
-    // Somebody else asked for it.
+    // A different requester created this erasure.
     rows.caller = World::bearer(&world.issuer.token("subject", "visitor/bert"));
-    rows.absent("another one's erasure", GET, &get(&world.erasure), "erasure_id");
     rows.absent(
-        "another one's erasure",
+        "another requester's erasure",
+        GET,
+        &get(&world.erasure),
+        "erasure_id",
+    );
+    rows.absent(
+        "another requester's erasure",
         WATCH,
         &watch(&world.erasure),
         "erasure_id",

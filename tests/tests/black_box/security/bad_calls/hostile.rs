@@ -1,5 +1,6 @@
-//! Callers who want to bring a node down: silence, floods, broken frames. Meanwhile an honest caller of the same node is answered,
-//! strangers are refused as ever, and the node takes no more of its machine than it may.
+//! Denial-of-service resistance: idle connections, floods and malformed frames. Meanwhile the same node must
+//! keep serving a legitimate client, keep rejecting unauthorised clients, and stay within its resource
+//! limits.
 
 use std::io;
 use std::iter::repeat_n;
@@ -17,18 +18,19 @@ use super::caller::{Address, stranger};
 use super::world::{World, message};
 use super::{TENANT, identity};
 
-/// The node that is attacked.
+/// The node under attack.
 const NODE: u64 = 1;
-/// What one address may have, by default, and a little for everybody else.
+/// The default connection limit per address, plus a margin for other clients.
 const OPEN_FILES_MORE_MAX: u64 = 1_024 + 256;
-/// Far above what the attacks cost, far below what they would if they were kept.
+/// Far above what the attacks should cost, and far below what they would cost if the node retained their
+/// data.
 const MEMORY_MORE_MAX: u64 = 512 << 20;
 const SILENT: usize = 1_500;
 const HALF_REQUESTS: usize = 200;
 const STREAMS: u32 = 20_000;
-/// Between two messages of the honest caller, who leaves something of the tenant's quota to others.
+/// Interval between the legitimate client's messages. It leaves part of the tenant's quota for other calls.
 const PACE: Duration = Duration::from_millis(10);
-/// A flood is over after so long.
+/// Maximum duration of a flood.
 const FLOOD_TIME: Duration = Duration::from_secs(10);
 
 const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
@@ -49,7 +51,7 @@ async fn an_honest_caller_is_answered_while_others_try_to_bring_the_node_down() 
         world: &world,
     };
     tokio::select! {
-        () = target.talk(&honest) => panic!("an honest caller has no end"),
+        () = target.talk(&honest) => panic!("the legitimate client stopped"),
         () = target.attack() => {}
     }
 }
@@ -61,7 +63,7 @@ fn usage(world: &World) -> Usage {
 struct Target<'a> {
     world: &'a World,
     before: Usage,
-    /// Messages of the honest caller.
+    /// Number of messages that the legitimate client has appended.
     said: AtomicU64,
 }
 
@@ -79,11 +81,11 @@ impl Target<'_> {
     async fn attack(&self) {
         let node = &self.world.addresses[0];
         let silent = silence(node).await;
-        self.stands("connections that say nothing").await;
+        self.stands("idle connections").await;
         self.refuses(node).await;
         drop(silent);
         let half = self.half_requests(node).await;
-        self.stands("requests that do not end").await;
+        self.stands("unfinished requests").await;
         self.refuses(node).await;
         drop(half);
         for reset in [false, true] {
@@ -97,12 +99,12 @@ impl Target<'_> {
         }
     }
 
-    /// The honest caller goes on, and the node keeps to its limits.
+    /// Asserts that the legitimate client makes progress and that the node stays within its limits.
     async fn stands(&self, attack: &str) {
         let goal = self.said.load(Ordering::Relaxed) + 10;
         until_true(attack, async || self.said.load(Ordering::Relaxed) >= goal).await;
         let now = usage(self.world);
-        eprintln!("{attack}: {now:?}, before it all {:?}", self.before);
+        eprintln!("{attack}: {now:?}, baseline {:?}", self.before);
         assert!(
             now.open_files <= self.before.open_files + OPEN_FILES_MORE_MAX,
             "{attack}"
@@ -113,7 +115,8 @@ impl Target<'_> {
         );
     }
 
-    /// Whoever has no good credentials, or those of somebody else, is refused by name; each on a new connection.
+    /// Asserts that callers with invalid or insufficient credentials get the expected error, each on a new
+    /// connection.
     async fn refuses(&self, node: &Address) {
         let (nobody, people) = (identity::nobody(self.world), identity::people(self.world));
         for row in nobody.iter().chain(&people) {
@@ -121,11 +124,14 @@ impl Target<'_> {
         }
     }
 
-    /// A connection of somebody whose certificate is good.
+    /// Opens an HTTP/2 connection with a valid certificate.
     async fn connect(&self, node: &Address) -> TlsStream<TcpStream> {
         let caller = self.world.certified("platform");
-        // Those of the attack before count until the node has seen their end.
-        let mut connection = until("a place for an attacker", async || caller.raw(node).await.ok()).await;
+        // Connections from the previous attack count towards the limit until the node sees them close.
+        let mut connection = until("the node accepts the attacker's connection", async || {
+            caller.raw(node).await.ok()
+        })
+        .await;
         let begun = [PREFACE, &frame(SETTINGS, 0, 0, &[])].concat();
         connection.write_all(&begun).await.unwrap();
         connection
@@ -142,7 +148,8 @@ impl Target<'_> {
         connections
     }
 
-    /// Requests on one connection that never end, or are taken back at once (rapid reset).
+    /// Sends requests on one connection that never finish or, with `reset`, are cancelled immediately (rapid
+    /// reset).
     async fn flood(&self, node: &Address, reset: bool) -> TlsStream<TcpStream> {
         let mut connection = self.connect(node).await;
         let requests = async {
@@ -155,7 +162,7 @@ impl Target<'_> {
             }
             Ok::<_, io::Error>(())
         };
-        // The node may have had enough, or wait until its answers are read, which nobody does.
+        // The node may close the connection, or block until its responses are read, which never happens.
         let _sent = tokio::time::timeout(FLOOD_TIME, requests).await;
         connection
     }
@@ -164,23 +171,23 @@ impl Target<'_> {
         let (mut from, mut to) = tokio::io::split(self.connect(node).await);
         let _sent = tokio::time::timeout(PATIENCE, to.write_all(frames)).await;
         let end = tokio::time::timeout(PATIENCE, from.read_to_end(&mut Vec::new())).await;
-        assert!(end.is_ok(), "{name} does not end the connection");
+        assert!(end.is_ok(), "the node did not close the connection after {name}");
     }
 }
 
-/// More connections than one address may have, each with half a word.
+/// Opens more connections than one address is allowed, each with a partial TLS record header.
 async fn silence(node: &Address) -> Vec<TcpStream> {
     let mut connections = Vec::new();
     for _ in 0..SILENT {
         let mut connection = stranger(node).await.unwrap();
-        // Those beyond the limit are closed already.
+        // Connections beyond the limit are already closed.
         let _sent = connection.write_all(&[22, 3]).await;
         connections.push(connection);
     }
     connections
 }
 
-/// What no honest caller sends.
+/// Malformed input that no legitimate client sends.
 fn broken() -> [(&'static str, Vec<u8>); 3] {
     let endless = frame(CONTINUATION, 0, 1, &[0; 16_000]);
     let mut headers = frame(HEADERS, 0, 1, &request());
@@ -190,20 +197,20 @@ fn broken() -> [(&'static str, Vec<u8>); 3] {
             "a frame of 16 MiB",
             [&[0xff; 3][..], &[0; 6], &[0; 100_000]].concat(),
         ),
-        ("bytes without a meaning", vec![0x5a; 100_000]),
-        ("headers without an end", headers),
+        ("garbage bytes", vec![0x5a; 100_000]),
+        ("endless headers", headers),
     ]
 }
 
-/// A frame of HTTP/2.
+/// Encodes an HTTP/2 frame.
 fn frame(kind: u8, flags: u8, stream: u32, payload: &[u8]) -> Vec<u8> {
     let length = u32::try_from(payload.len()).unwrap().to_be_bytes();
     [&length[1..], &[kind, flags], &stream.to_be_bytes(), payload].concat()
 }
 
-/// The headers of a call, packed without any table.
+/// The HPACK header block of a call, encoded without the dynamic table.
 fn request() -> Vec<u8> {
-    // POST and https are in everybody's table; then the path, the host and the content type.
+    // POST and https come from the static table. The path, the host and the content type follow.
     let mut block = vec![0x83, 0x87];
     let fields: [(&[u8], &str); 3] = [
         (&[0x04], "/eunoe.chat.v1.ChatService/AppendMessage"),

@@ -1,4 +1,4 @@
-//! Callers who are nobody, or not who they would have to be.
+//! Callers that are unauthenticated or unauthorised.
 
 use eunoe_client::input::{by_id, by_ref};
 use eunoe_proto::chat::AppendMessageRequest;
@@ -23,7 +23,12 @@ pub(super) fn nobody(world: &World) -> Vec<Row> {
     let mut rows = Rows::of(Caller::default());
     let unknown = (Unauthenticated, "NO_IDENTITY", "");
     rows.refused("neither certificate nor token", GET, &good, unknown);
-    rows.refused("a stranger", "/eunoe.chat.v1.ChatService/Nothing", &good, unknown);
+    rows.refused(
+        "an unknown method without credentials",
+        "/eunoe.chat.v1.ChatService/Nothing",
+        &good,
+        unknown,
+    );
     for text in ["Basic YW5uYTphbm5h", "Bearer", "Bearer a b"] {
         rows.caller.authorization = Some(text.into());
         rows.refused(text, GET, &good, (Unauthenticated, "TOKEN_MALFORMED", ""));
@@ -32,7 +37,7 @@ pub(super) fn nobody(world: &World) -> Vec<Row> {
         let expected = (Unauthenticated, reason, "");
         rows.caller = World::bearer(&token);
         rows.refused(name, GET, &good, expected);
-        // A good certificate does not make up for it.
+        // A valid certificate does not make up for a bad token.
         rows.caller.identity = world.certified("platform").identity;
         rows.refused(&format!("{name}, with a certificate"), GET, &good, expected);
     }
@@ -44,12 +49,7 @@ pub(super) fn nobody(world: &World) -> Vec<Row> {
         &good,
         none,
     );
-    rows.refused(
-        "a method of nodes",
-        "/eunoe.peer.v1.PeerService/Ping",
-        &good,
-        none,
-    );
+    rows.refused("a peer method", "/eunoe.peer.v1.PeerService/Ping", &good, none);
     rows.finish()
 }
 
@@ -61,7 +61,7 @@ pub(super) fn roles(world: &World) -> Vec<Row> {
     };
     let mut rows = Rows::of(Caller::default());
     for role in ["dpo", "auditor", "operator"] {
-        let token = world.issuer.token(role, "somebody");
+        let token = world.issuer.token(role, "someone");
         for (what, caller) in [
             ("certificate", world.certified(role)),
             ("token", World::bearer(&token)),
@@ -87,7 +87,7 @@ pub(super) fn roles(world: &World) -> Vec<Row> {
         rows.refused(&format!("{role} who edits"), EDIT, &edit, ROLE);
         rows.refused(&format!("{role} who creates"), chat::CREATE, &chat::new(), ROLE);
         rows.refused(
-            &format!("{role} who looks after the cluster"),
+            &format!("{role} who reads the cluster status"),
             GET_STATUS,
             &GetStatusRequest {},
             ROLE,
@@ -100,36 +100,36 @@ pub(super) fn people(world: &World) -> Vec<Row> {
     let mut rows = Rows::of(World::bearer(&world.issuer.token("subject", "visitor/anna")));
     let other = (PermissionDenied, "SUBJECT", "subject");
     rows.refused(
-        "somebody else's",
+        "another person's",
         LIST_CONVERSATIONS,
         &chat::list("visitor/bert"),
         other,
     );
     rows.absent(
-        "somebody else's",
+        "another person's",
         GET,
         &chat::get(Some(by_id(&world.closed))),
         "conversation",
     );
     rows.absent(
-        "somebody else's",
+        "another person's",
         LIST_MESSAGES,
         &chat::page(&world.closed),
         "conversation",
     );
-    // What is there for somebody else and what is not there at all are told in the same words.
+    // Another person's conversation and a nonexistent one get the same error.
     for reference in ["case/bert", "case/none"] {
         let call = chat::get(Some(by_ref(reference)));
         rows.absent(reference, GET, &call, "conversation");
     }
     for id in [world.closed.as_str(), chat::NO_ID] {
         let call = chat::typing(id, Some(visitor("anna")));
-        rows.absent("typing elsewhere", TYPING, &call, "conversation_id");
+        rows.absent("typing in another conversation", TYPING, &call, "conversation_id");
     }
     let as_another = (PermissionDenied, "SUBJECT", "participant.subject");
     let call = chat::typing(&world.open, Some(visitor("bert")));
-    rows.refused("as somebody else", TYPING, &call, as_another);
-    // Bo takes part, and is not the one served.
+    rows.refused("as another person", TYPING, &call, as_another);
+    // Bo is a participant, but not the conversation's principal.
     rows.caller = World::bearer(&world.issuer.token("subject", "agent/bo"));
     rows.absent(
         "an agent as a subject",
@@ -139,7 +139,7 @@ pub(super) fn people(world: &World) -> Vec<Row> {
     );
     rows.caller = World::bearer(&world.issuer.token("agent", "agent/jo"));
     rows.absent(
-        "an agent outside",
+        "an agent who is not a participant",
         GET,
         &chat::get(Some(by_id(&world.open))),
         "conversation",
@@ -166,7 +166,7 @@ pub(super) fn tenants(world: &World) -> Vec<Row> {
     let mut elsewhere = chat::get(Some(by_id(&world.foreign)));
     elsewhere.tenant = OTHER.into();
     rows.refused("another tenant's token", GET, &elsewhere, WRONG_TENANT);
-    // A token beside a certificate narrows it.
+    // A token that is sent with a certificate narrows the certificate's permissions.
     let token = rows.caller.authorization.clone();
     let both = |mut caller: Caller| {
         caller.authorization.clone_from(&token);
@@ -174,13 +174,18 @@ pub(super) fn tenants(world: &World) -> Vec<Row> {
     };
     rows.caller = both(world.named(&format!("tenant/{OTHER}/role/platform")));
     rows.refused(
-        "a certificate beside the token's tenant",
+        "a certificate for a different tenant than the token",
         GET,
         &good,
         WRONG_TENANT,
     );
     rows.caller = both(world.certified("agent"));
-    rows.refused("a token above the certificate", GET, &good, ROLE);
+    rows.refused(
+        "a token with a higher role than the certificate",
+        GET,
+        &good,
+        ROLE,
+    );
     rows.caller = both(world.certified("platform"));
     rows.refused(
         "a tenant that the token does not name",

@@ -1,4 +1,4 @@
-//! An OpenID Connect issuer with one key, and tokens of all kinds.
+//! A test OpenID Connect issuer with one key, which issues valid and invalid tokens.
 
 use std::fs;
 use std::path::Path;
@@ -15,7 +15,7 @@ use super::TENANT;
 const ISSUER: &str = "https://login.example.eu";
 const KEY: &str = "one";
 
-/// What is wrong with a token, the token, and the reason of its refusal.
+/// A description of the defect, the token, and the expected error reason.
 type BadToken = (&'static str, String, &'static str);
 
 pub(super) struct Issuer {
@@ -41,7 +41,8 @@ fn sign(key: &KeyPair, id: &str, claims: &Value) -> String {
 }
 
 impl Issuer {
-    /// An issuer whose keys are in a file; the lines of a node's configuration that name it.
+    /// Creates an issuer and writes its public keys to `file`. Also returns the node configuration table that
+    /// trusts it.
     pub(super) fn publish(file: &Path) -> (Self, String) {
         let pair = || KeyPair::generate_for(&PKCS_ED25519).unwrap();
         let issuer = Self {
@@ -58,12 +59,12 @@ impl Issuer {
         (issuer, table)
     }
 
-    /// A good token.
+    /// A valid token.
     pub(super) fn token(&self, role: &str, person: &str) -> String {
         sign(&self.key, KEY, &claims(role, person))
     }
 
-    /// A platform's token, good but for one claim; without the claim where the value is null.
+    /// A platform token with one claim replaced by `value`, or removed if `value` is null.
     pub(super) fn wrong(&self, claim: &str, value: Value) -> String {
         let mut claims = claims("platform", "clerk");
         if value.is_null() {
@@ -74,7 +75,7 @@ impl Issuer {
         sign(&self.key, KEY, &claims)
     }
 
-    /// Tokens that name nobody.
+    /// Tokens that must fail authentication.
     pub(super) fn bad_tokens(&self) -> Vec<BadToken> {
         [self.forged(), self.ill_worded()].concat()
     }
@@ -82,7 +83,7 @@ impl Issuer {
     fn forged(&self) -> Vec<BadToken> {
         let good = claims("platform", "clerk");
         let part = |value: &Value| URL_SAFE_NO_PAD.encode(value.to_string());
-        // The public key is no secret: whoever takes it for one of a MAC accepts everybody's tokens.
+        // Algorithm confusion: a verifier that used the public key as a MAC key would accept forged tokens.
         let mut mac = Header::new(Algorithm::HS256);
         mac.kid = Some(KEY.to_owned());
         let secret = EncodingKey::from_secret(self.key.der_bytes());
@@ -102,7 +103,7 @@ impl Issuer {
         critical.crit = Some(vec!["exp".to_owned()]);
         let own = EncodingKey::from_ed_der(&self.key.serialize_der());
         vec![
-            ("no token at all", "no.token".into(), "TOKEN_MALFORMED"),
+            ("not a token", "no.token".into(), "TOKEN_MALFORMED"),
             ("half a token", signed.into(), "TOKEN_MALFORMED"),
             ("a token of 9,000 bytes", "x".repeat(9_000), "TOKEN_MALFORMED"),
             ("alg none", unsigned, "TOKEN_MALFORMED"),
@@ -119,14 +120,14 @@ impl Issuer {
                 "TOKEN_SIGNATURE",
             ),
             (
-                "what nobody understands",
+                "an unsupported critical header",
                 encode(&critical, &good, &own).unwrap(),
                 "TOKEN_MALFORMED",
             ),
         ]
     }
 
-    /// Signed as they should be.
+    /// Correctly signed tokens with invalid claims.
     fn ill_worded(&self) -> Vec<BadToken> {
         vec![
             ("expired", self.wrong("exp", json!(now() - 600)), "TOKEN_EXPIRED"),
@@ -135,7 +136,11 @@ impl Issuer {
                 self.wrong("nbf", json!(now() + 600)),
                 "TOKEN_NOT_YET_VALID",
             ),
-            ("without an end", self.wrong("exp", Value::Null), "TOKEN_CLAIMS"),
+            (
+                "without an expiry",
+                self.wrong("exp", Value::Null),
+                "TOKEN_CLAIMS",
+            ),
             (
                 "a foreign issuer",
                 self.wrong("iss", json!("https://login.example.com")),

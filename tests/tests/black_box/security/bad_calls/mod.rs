@@ -1,4 +1,5 @@
-//! Calls that must be refused, each with its code, reason and field, and nothing of the cluster changed by any of them.
+//! Calls that must be rejected, each with the expected code, reason and field, and without changing the
+//! cluster.
 
 mod appends;
 pub(crate) mod caller;
@@ -27,7 +28,7 @@ use world::World;
 const TENANT: &str = "demo";
 const OTHER: &str = "other";
 const PURPOSE: &str = "support";
-/// Fewer would be a table that lost rows.
+/// Guards against rows being dropped from the table by accident.
 const ROWS_MIN: usize = 200;
 
 async fn table(world: &World) -> Vec<Row> {
@@ -66,8 +67,8 @@ async fn table(world: &World) -> Vec<Row> {
 #[tokio::test(flavor = "multi_thread")]
 async fn bad_calls_are_refused_by_name_and_change_nothing() {
     let world = World::begin().await;
-    // What the erasure has below it is found a little later.
-    let before = until("two looks at the cluster show the same", async || {
+    // The keys that depend on the erased key are found shortly after the erasure, so wait for a stable state.
+    let before = until("two consecutive reads of the cluster state agree", async || {
         let first = State::read(&world).await;
         let second = State::read(&world).await;
         first.differences(&second).is_empty().then_some(second)
@@ -77,7 +78,7 @@ async fn bad_calls_are_refused_by_name_and_change_nothing() {
     let rows = table(&world).await;
     assert!(rows.len() >= ROWS_MIN, "{}", rows.len());
     let mut complaints = Vec::new();
-    // The nodes take turns: each would answer the same.
+    // Rotate through the nodes, which all must respond in the same way.
     for (row, address) in rows.iter().zip(world.addresses.iter().cycle()) {
         complaints.extend(row.complaint(address).await);
     }

@@ -1,4 +1,4 @@
-//! Rules that no controller can have, and people who must not set them.
+//! Invalid retention rules, and callers that may not set rules.
 
 use eunoe_proto::policy::{ListRetentionsRequest, PutRetentionRequest};
 use tonic::Code;
@@ -34,10 +34,10 @@ pub(super) fn rules(world: &World) -> Vec<Row> {
         request.retention_class = "x".repeat(65)
     });
     wrong("no days", "message_days", |request| request.message_days = 0);
-    wrong("for ever", "message_days", |request| {
+    wrong("too many message days", "message_days", |request| {
         request.message_days = 36_526
     });
-    wrong("closed for ever", "closed_days", |request| {
+    wrong("too many closed days", "closed_days", |request| {
         request.closed_days = Some(u32::MAX)
     });
     let other = (Code::FailedPrecondition, "OTHER_VERSION", "after_version");
@@ -45,7 +45,7 @@ pub(super) fn rules(world: &World) -> Vec<Row> {
         after_version: Some(7),
         ..put()
     };
-    rows.refused("after a version that is not there", PUT, &request, other);
+    rows.refused("after an unknown version", PUT, &request, other);
     let role = (Code::PermissionDenied, "ROLE", "");
     for name in ["platform", "agent", "subject", "auditor", "operator"] {
         rows.caller = world.certified(name);
@@ -58,12 +58,12 @@ pub(super) fn rules(world: &World) -> Vec<Row> {
         rows.caller = world.certified(name);
         rows.refused(name, LIST, &list, role);
     }
-    rows.caller = World::bearer(&world.issuer.token("dpo", "somebody"));
+    rows.caller = World::bearer(&world.issuer.token("dpo", "someone"));
     let tenant = (Code::PermissionDenied, "TENANT", "");
     let foreign = PutRetentionRequest {
         tenant: OTHER.into(),
         ..put()
     };
-    rows.refused("of another tenant", PUT, &foreign, tenant);
+    rows.refused("for another tenant", PUT, &foreign, tenant);
     rows.finish()
 }

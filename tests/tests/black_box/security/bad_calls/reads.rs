@@ -1,4 +1,4 @@
-//! Reads of what is not there, or from where there is nothing.
+//! Reads of nonexistent data, or from invalid positions.
 
 use eunoe_client::input::by_id;
 use eunoe_client::types::{Participant, ParticipantKind};
@@ -26,15 +26,15 @@ pub(super) fn pages(world: &World, foreign_token: &str, foreign_position: &str) 
         purpose: PURPOSE.into(),
     };
     rows.invalid("no name", GET_MESSAGE, &message(None), "message");
-    rows.invalid("place 0", GET_MESSAGE, &message(Some(Named::Seq(0))), "seq");
+    rows.invalid("seq 0", GET_MESSAGE, &message(Some(Named::Seq(0))), "seq");
     rows.absent(
-        "a place without a message",
+        "a seq without a message",
         GET_MESSAGE,
         &message(Some(Named::Seq(999))),
         "message",
     );
     rows.invalid(
-        "no id",
+        "a malformed id",
         GET_MESSAGE,
         &message(Some(Named::MessageId("x".into()))),
         "message_id",
@@ -52,12 +52,12 @@ pub(super) fn pages(world: &World, foreign_token: &str, foreign_position: &str) 
         ("an unknown order", ListMessagesRequest { order: 9, ..good.clone() }, "order"),
         ("from 0", ListMessagesRequest { start: Some(From::FromSeq(0)), ..good.clone() }, "from_seq"),
         ("from before 1970", ListMessagesRequest { start: Some(From::FromTime(Timestamp { seconds: -1, nanos: 0 })), ..good.clone() }, "from_time"),
-        ("from a time without end", ListMessagesRequest { start: Some(From::FromTime(Timestamp { seconds: i64::MAX, nanos: 0 })), ..good.clone() }, "from_time"),
-        ("a second of 2 seconds", ListMessagesRequest { start: Some(From::FromTime(Timestamp { seconds: 0, nanos: 2_000_000_000 })), ..good.clone() }, "from_time"),
+        ("from a time out of range", ListMessagesRequest { start: Some(From::FromTime(Timestamp { seconds: i64::MAX, nanos: 0 })), ..good.clone() }, "from_time"),
+        ("nanos out of range", ListMessagesRequest { start: Some(From::FromTime(Timestamp { seconds: 0, nanos: 2_000_000_000 })), ..good.clone() }, "from_time"),
         ("a negative page size", ListMessagesRequest { page_size: i32::MIN, ..good.clone() }, "page_size"),
-        ("no token", ListMessagesRequest { page_token: "%".into(), ..good.clone() }, "page_token"),
+        ("a malformed token", ListMessagesRequest { page_token: "%".into(), ..good.clone() }, "page_token"),
         ("another conversation's token", ListMessagesRequest { page_token: foreign_token.into(), ..good.clone() }, "page_token"),
-        ("a position for a token", ListMessagesRequest { page_token: foreign_position.into(), ..good }, "page_token"),
+        ("a position instead of a token", ListMessagesRequest { page_token: foreign_position.into(), ..good }, "page_token"),
     ];
     for (name, call, field) in calls {
         rows.invalid(name, chat::LIST_MESSAGES, &call, field);
@@ -75,13 +75,13 @@ pub(super) fn tails(world: &World, foreign_position: &str) -> Vec<Row> {
         start: Some(start),
     };
     rows.invalid(
-        "after what has not come",
+        "after a future seq",
         TAIL,
         &tail(Start::AfterSeq(99)),
         "after_seq",
     );
     rows.invalid(
-        "no position",
+        "a malformed position",
         TAIL,
         &tail(Start::Position("?".into())),
         "position",
@@ -92,9 +92,9 @@ pub(super) fn tails(world: &World, foreign_position: &str) -> Vec<Row> {
         &tail(Start::Position(String::new())),
         "position",
     );
-    // It is behind the end of this one.
+    // The position is beyond the end of this conversation.
     rows.invalid(
-        "another's position",
+        "another conversation's position",
         TAIL,
         &tail(Start::Position(foreign_position.into())),
         "position",
@@ -123,7 +123,7 @@ pub(super) fn typing(world: &World) -> Vec<Row> {
         "conversation_id",
     );
     rows.invalid(
-        "nobody",
+        "no participant",
         chat::TYPING,
         &chat::typing(&world.open, None),
         "participant",
@@ -140,7 +140,7 @@ pub(super) fn typing(world: &World) -> Vec<Row> {
     );
     for name in ["bert", "nobody"] {
         let call = chat::typing(&world.open, Some(visitor(name)));
-        rows.invalid("somebody outside", chat::TYPING, &call, "participant.subject");
+        rows.invalid("not a participant", chat::TYPING, &call, "participant.subject");
     }
     rows.finish()
 }

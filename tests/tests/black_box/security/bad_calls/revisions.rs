@@ -1,4 +1,4 @@
-//! Edits and redactions of what is not there, not the caller's, or not to be changed any more.
+//! Edits and redactions of messages that do not exist, are not the caller's, or cannot be changed.
 
 use eunoe_client::input::{by_id, text};
 use eunoe_client::types::{EditMessageRequest, Part, RedactMessageRequest, RedactionReason};
@@ -44,10 +44,10 @@ pub(super) fn edits(world: &World) -> Vec<Row> {
     let calls = [
         ("no conversation", EditMessageRequest { conversation: None, ..good() }, "conversation"),
         ("no message", EditMessageRequest { message: None, ..good() }, "message"),
-        ("place 0", EditMessageRequest { message: Some(Named::Seq(0)), ..good() }, "seq"),
-        ("no id", EditMessageRequest { message: Some(Named::MessageId("x".into())), ..good() }, "message_id"),
+        ("seq 0", EditMessageRequest { message: Some(Named::Seq(0)), ..good() }, "seq"),
+        ("a malformed id", EditMessageRequest { message: Some(Named::MessageId("x".into())), ..good() }, "message_id"),
         ("a request id of 129 bytes", EditMessageRequest { request_id: "x".repeat(129), ..good() }, "request_id"),
-        ("nobody", EditMessageRequest { author: None, ..good() }, "author"),
+        ("no author", EditMessageRequest { author: None, ..good() }, "author"),
         ("no part", EditMessageRequest { parts: Vec::new(), ..good() }, "parts"),
         ("a part without content", EditMessageRequest { parts: vec![Part::default()], ..good() }, "parts[0]"),
         ("256 KiB and a byte", EditMessageRequest { parts: vec![text("x".repeat((256 << 10) + 1))], ..good() }, "parts"),
@@ -62,7 +62,7 @@ pub(super) fn edits(world: &World) -> Vec<Row> {
     };
     rows.absent("an unknown id", EDIT, &unknown, "message");
     rows.absent(
-        "a place without a message",
+        "a seq without a message",
         EDIT,
         &edit(&world.open, "anna", 99),
         "message",
@@ -100,8 +100,8 @@ pub(super) fn redactions(world: &World) -> Vec<Row> {
     let calls = [
         ("no conversation", RedactMessageRequest { conversation: None, ..good() }, "conversation"),
         ("no message", RedactMessageRequest { message: None, ..good() }, "message"),
-        ("place 0", RedactMessageRequest { message: Some(Named::Seq(0)), ..good() }, "seq"),
-        ("no id", RedactMessageRequest { message: Some(Named::MessageId("x".into())), ..good() }, "message_id"),
+        ("seq 0", RedactMessageRequest { message: Some(Named::Seq(0)), ..good() }, "seq"),
+        ("a malformed id", RedactMessageRequest { message: Some(Named::MessageId("x".into())), ..good() }, "message_id"),
         ("a request id of 129 bytes", RedactMessageRequest { request_id: "x".repeat(129), ..good() }, "request_id"),
         ("no reason", RedactMessageRequest { reason: 0, ..good() }, "reason"),
         ("an unknown reason", RedactMessageRequest { reason: 99, ..good() }, "reason"),
@@ -111,7 +111,7 @@ pub(super) fn redactions(world: &World) -> Vec<Row> {
         rows.invalid(name, REDACT, &call, field);
     }
     rows.absent(
-        "a place without a message",
+        "a seq without a message",
         REDACT,
         &redact(&world.open, 99),
         "message",

@@ -1,4 +1,4 @@
-//! Bad calls that are more than one message and one answer.
+//! Bad calls that involve more than one request and one response.
 
 use eunoe_client::input::support;
 use eunoe_proto::chat::chat_service_client::ChatServiceClient;
@@ -16,7 +16,7 @@ use super::chat;
 use super::world::{World, authority, issue, message, visitor};
 use super::{PURPOSE, TENANT};
 
-/// Messages of the stream that is cancelled, and those whose acks are read before.
+/// Number of messages in the cancelled stream, and number of acks that are read before it is cancelled.
 const STREAMED: u64 = 20;
 const ACKED: usize = 10;
 
@@ -25,7 +25,7 @@ fn client(world: &World, node: usize) -> ChatServiceClient<Http> {
     ChatServiceClient::with_origin(http, Uri::from_static("https://localhost"))
 }
 
-/// A page token of one conversation, and a position that is behind the end of it.
+/// Returns a page token of the closed conversation, and a position beyond that conversation's end.
 pub(super) async fn foreign_tokens(world: &World) -> (String, String) {
     let mut client = client(world, 0);
     let first = ListMessagesRequest {
@@ -44,7 +44,8 @@ pub(super) async fn foreign_tokens(world: &World) -> (String, String) {
     (token, position)
 }
 
-/// Certificates that end the handshake, and the alert of each; complaints about those that do not.
+/// Checks that each invalid certificate fails the handshake with the expected alert. Returns a message for
+/// each mismatch.
 pub(super) async fn handshakes(world: &World) -> Vec<String> {
     let realm = &world.realm;
     let ours = authority(&world.tls());
@@ -57,20 +58,24 @@ pub(super) async fn handshakes(world: &World) -> Vec<String> {
     let mut complaints = Vec::new();
     for (name, identity, alert) in [
         ("expired", issue(&ours, &good, 2000), "CertificateExpired"),
-        ("of another authority", issue(&foreign, &good, 4096), "UnknownCA"),
+        ("from another CA", issue(&foreign, &good, 4096), "UnknownCA"),
         (
-            "of another realm",
+            "for another realm",
             issue(&ours, &other_realm, 4096),
             "AccessDenied",
         ),
         (
-            "of no realm",
+            "without a realm",
             issue(&ours, "https://eunoe.example.eu", 4096),
             "AccessDenied",
         ),
-        ("of an unknown role", of("tenant/demo/role/root"), "AccessDenied"),
         (
-            "of a tenant in capitals",
+            "with an unknown role",
+            of("tenant/demo/role/root"),
+            "AccessDenied",
+        ),
+        (
+            "with a tenant in capitals",
             of("tenant/DEMO/role/platform"),
             "AccessDenied",
         ),
@@ -93,13 +98,13 @@ pub(super) async fn handshakes(world: &World) -> Vec<String> {
     complaints.extend(
         (world.certified("platform").handshake(&world.addresses[0]).await)
             .err()
-            .map(|error| format!("a good certificate: {error}")),
+            .map(|error| format!("a valid certificate: {error}")),
     );
     complaints
 }
 
-/// More than a tenant may send: refused, with the time to wait. The tenant has nothing, so that what passes is refused
-/// as well.
+/// Asserts that calls above a tenant's quota are rejected with a retry delay. The tenant has no data, so
+/// calls within the quota fail too.
 pub(super) async fn over_quota(world: &World) {
     let client = client(world, 1);
     let call = AppendMessageRequest {
@@ -130,7 +135,8 @@ pub(super) async fn over_quota(world: &World) {
     }
 }
 
-/// What a cancelled stream has acknowledged is there once, and what it has not can be sent again under its request id.
+/// Asserts that the acknowledged messages of a cancelled stream are stored once, and that the others can be
+/// resent under their request ids.
 pub(super) async fn a_cancelled_stream_leaves_what_it_acknowledged(world: &World) {
     let sdk = world.cluster.client(TENANT).await;
     let new = support("case/dora", visitor("dora"), PURPOSE);
@@ -139,7 +145,7 @@ pub(super) async fn a_cancelled_stream_leaves_what_it_acknowledged(world: &World
         tenant: TENANT.into(),
         message: Some(message(&id, "dora", number)),
     });
-    // It does not end: the caller goes in the middle.
+    // The request stream never ends: the caller disconnects in the middle.
     let requests = futures::stream::iter(requests.collect::<Vec<_>>()).chain(futures::stream::pending());
     let answers = client(world, 2)
         .stream_append(requests)
@@ -182,7 +188,7 @@ pub(super) async fn a_cancelled_stream_leaves_what_it_acknowledged(world: &World
         .map(|mut message| match message.parts.remove(0).content.unwrap() {
             part::Content::Text(text) => text,
             part::Content::Data(_) | part::Content::QuotedMessageId(_) | part::Content::Attachment(_) => {
-                panic!("it was text")
+                panic!("expected a text part")
             }
         })
         .collect();

@@ -1,4 +1,4 @@
-//! What must be the same before and after.
+//! The cluster state that bad calls must leave unchanged.
 
 use std::collections::BTreeMap;
 
@@ -17,7 +17,7 @@ use super::world::World;
 use super::{OTHER, PURPOSE, TENANT, chat, cluster, erasure, policy};
 use crate::transparency::log::head_of_log;
 
-/// People who are there, and those whom only bad calls name.
+/// People who exist, and people whom only bad calls name.
 const PEOPLE: &[&str] = &[
     "visitor/anna",
     "visitor/bert",
@@ -27,10 +27,10 @@ const PEOPLE: &[&str] = &[
     "visitor/nobody",
 ];
 
-/// Everything of the cluster that a call could change and a client can see, as every node shows it: conversations
-/// with their heads and messages, erasures, rules of retention, members and their groups, and the transparency log: a key that
-/// was made for nobody would be there. Positions in the groups' logs are not in it: a call that is refused where it would be
-/// applied has its place there.
+/// Everything that a call could change and a client can see, as reported by every node: conversations with
+/// their heads and messages, erasures, retention rules, members and their groups, and the transparency log,
+/// which would show a key created by a rejected call. Raft log positions are excluded, because a call that is
+/// rejected at apply time still occupies a log entry.
 #[derive(PartialEq, Eq)]
 pub(super) struct State(BTreeMap<String, Vec<u8>>);
 
@@ -61,7 +61,7 @@ impl State {
         state
     }
 
-    /// What differs.
+    /// The names of the items that differ.
     pub(super) fn differences(&self, other: &Self) -> Vec<String> {
         let names = self.0.keys().chain(other.0.keys());
         let mut names: Vec<_> = names
@@ -72,7 +72,7 @@ impl State {
         names
     }
 
-    /// Things that were looked at.
+    /// Number of items in the state.
     pub(super) fn len(&self) -> usize {
         self.0.len()
     }
@@ -134,7 +134,7 @@ impl View<'_> {
             .await;
         let page = ListMessagesResponse::decode(only(answer)).unwrap();
         assert!(page.next_page_token.is_empty());
-        // The position tells how far the node is.
+        // The position depends on how far the node has applied the log.
         let page = ListMessagesResponse {
             position: String::new(),
             ..page
@@ -142,7 +142,7 @@ impl View<'_> {
         page.encode_to_vec()
     }
 
-    /// Erasures and rules of retention.
+    /// Reads the erasures and the retention rules.
     async fn records(&self, tenant: &str, state: &mut BTreeMap<String, Vec<u8>>) {
         let erasures = ListErasuresRequest {
             tenant: tenant.into(),
@@ -165,7 +165,7 @@ impl View<'_> {
     }
 }
 
-/// Who is a member of what, the epoch and the version.
+/// Reduces a status to the membership, the epoch and the version.
 fn members(mut status: GetStatusResponse) -> Vec<u8> {
     for group in &mut status.groups {
         (group.term, group.last_log, group.applied) = (0, 0, 0);

@@ -1,5 +1,5 @@
-//! Somebody has the certificate of a node and the key to it, or its signing key as well, and reaches the peer listeners of the others:
-//! what docs/threat-model.md says of him.
+//! Checks the statements in docs/threat-model.md about an attacker who has a node's certificate and its key,
+//! possibly also its signing key, and can reach the other nodes' peer listeners.
 
 use std::fs;
 
@@ -28,11 +28,11 @@ use crate::transparency::receipts::{has, path};
 /// The node whose keys are stolen.
 const NODE: u64 = 3;
 const OTHERS: [u64; 2] = [1, 2];
-/// The thief's process: the node never ran as this one.
+/// The boot id of the attacker's process, which the real node never had.
 const RUN: BootId = BootId([0xb7; 16]);
-/// The number of a heartbeat among Raft's calls.
+/// The kind of a heartbeat among the Raft calls.
 const HEARTBEAT: u32 = 3;
-/// A term that no election comes to.
+/// A term higher than any that an election reaches.
 const TERM: u64 = 1 << 20;
 
 struct Thief<'a> {
@@ -78,9 +78,9 @@ impl<'a> Thief<'a> {
         answer.into_inner().outcome.unwrap()
     }
 
-    /// Has a command carried out by whichever of the others leads the group.
+    /// Proposes a command to the other nodes until the group's leader executes it.
     async fn order(&self, group: GroupId, command: &[u8]) -> Bytes {
-        until("a leader does what the thief says", async || {
+        until("a leader executes the attacker's command", async || {
             for node in OTHERS {
                 if let Outcome::Reply(reply) = self.propose(node, group, command).await {
                     return Some(reply);
@@ -91,7 +91,7 @@ impl<'a> Thief<'a> {
         .await
     }
 
-    /// Asks a node for the whole root, for a process of his own.
+    /// Requests the whole root from a node, for the attacker's own process.
     async fn ask(&self, node: u64, root: Slot, signs: bool) -> Result<SecretBytes, Status> {
         let keys = HandOver::begin().unwrap();
         let said = [&node.to_be_bytes()[..], &keys.public()].concat();
@@ -110,14 +110,15 @@ impl<'a> Thief<'a> {
 
     async fn assert_refused(&self, node: u64, root: Slot, signs: bool) {
         let refused = self.ask(node, root, signs).await.err();
-        let refused = refused.expect("a thief was given the root");
+        let refused = refused.expect("the attacker was given the root");
         assert_eq!(refused.code(), Code::PermissionDenied, "{refused}");
     }
 
-    /// Tells a node that `leader` leads a data group, in a term without an election.
+    /// Sends a node a heartbeat claiming that `leader` leads a data group, in a term that had no election.
     async fn lead(&self, node: u64, leader: u64) -> Result<Bytes, Status> {
         let mut heartbeat = Encoder::new();
-        // The version of the form, and a vote that a majority gave; no entry before, none that is committed, none to append.
+        // The encoding version and a committed vote, then no previous entry, no committed entry and no
+        // entries to append.
         heartbeat.u8(1).varint(TERM).varint(leader).fixed(&[1, 0, 0, 0]);
         let request = RaftCallRequest {
             group: 1,
@@ -128,7 +129,7 @@ impl<'a> Thief<'a> {
         Ok(answer.into_inner().body)
     }
 
-    /// Whether the log names his process.
+    /// Whether the transparency log contains the attacker's boot id.
     async fn is_in_log(&self) -> bool {
         let log = tempfile::tempdir().unwrap();
         self.cluster.cli(&["audit", "fetch", path(log.path())]).await;
@@ -137,7 +138,7 @@ impl<'a> Thief<'a> {
     }
 }
 
-/// Says that the thief's process is one of a node, and is about to have the root.
+/// A command that grants the root to the attacker's process as a process of `node`.
 fn grant(node: u64, epoch: u64) -> Vec<u8> {
     let process = Process {
         node: NodeId(node),
@@ -147,7 +148,7 @@ fn grant(node: u64, epoch: u64) -> Vec<u8> {
     Command::GrantRoot { process, epoch }.encode()
 }
 
-/// Says that a node destroyed all that it had, for good.
+/// A command that attests that `node` has permanently destroyed all its shares.
 fn retired(node: u64) -> Vec<u8> {
     let said = AttestDestroyed {
         node: NodeId(node),
@@ -179,47 +180,57 @@ async fn a_stolen_node_certificate_speaks_for_no_other_node_and_gets_no_root_bes
     for said in [grant(1, root.epoch), grant(2, root.epoch), retired(2)] {
         for node in OTHERS {
             let outcome = thief.propose(node, GroupId::CONTROL, &said).await;
-            // Of what it takes, a node does it or says who leads.
-            assert!(matches!(outcome, Outcome::NotLeader(0)), "node {node} takes it");
+            // If a node accepted the command, it would execute it or name the leader.
+            assert!(
+                matches!(outcome, Outcome::NotLeader(0)),
+                "node {node} accepted the command"
+            );
         }
     }
-    // Whoever applied what is no command would stop, and again after each restart.
+    // A node that applied an undecodable command would stop, and would stop again after each restart.
     for group in [GroupId::CONTROL, GroupId(1), GroupId(2)] {
         for node in OTHERS {
             let outcome = thief.propose(node, group, &[0xff; 9]).await;
-            assert!(matches!(outcome, Outcome::NotLeader(0)), "node {node} takes it");
+            assert!(
+                matches!(outcome, Outcome::NotLeader(0)),
+                "node {node} accepted the command"
+            );
         }
     }
     for (node, leader) in [(1, 1), (1, 2), (2, 1), (2, 2)] {
         let refused = thief.lead(node, leader).await.unwrap_err();
         assert_eq!(refused.code(), Code::PermissionDenied, "{refused}");
     }
-    assert!(!thief.is_in_log().await, "it had an effect");
+    assert!(!thief.is_in_log().await, "a rejected command had an effect");
 
-    // In the name of the node that he robbed he may speak. That does not make him a second one.
+    // The attacker can propose in the name of the compromised node, but gets no root while that node is
+    // running.
     let named = thief.order(GroupId::CONTROL, &grant(NODE, root.epoch)).await;
     assert!(Reply::decode(&named) == Ok(Reply::Done));
-    until_true("the log names his process", async || thief.is_in_log().await).await;
+    until_true("the transparency log names the attacker's process", async || {
+        thief.is_in_log().await
+    })
+    .await;
     for node in OTHERS {
         thief.assert_refused(node, root, false).await;
         thief.assert_refused(node, root, true).await;
     }
 
-    // The control: once the node is down, only its signing key tells the two apart.
+    // Positive control: once the node is down, only the signing key distinguishes it from the attacker.
     cluster.kill(NODE).await;
     thief.assert_refused(1, root, false).await;
-    until("he is given the root", async || {
+    until("the attacker is given the root", async || {
         thief.ask(1, root, true).await.ok()
     })
     .await;
 
-    // What any node may have others do: he closes a conversation, and seals the cluster.
+    // The attacker can propose whatever any node can: here it closes a conversation and seals the cluster.
     close(&thief, &anna).await;
     let refused = say(&client, &anna, "anna", "who closed this?").await.unwrap_err();
     assert_eq!(reason(&refused), "CONVERSATION_CLOSED");
     let sealed = thief.order(GroupId::CONTROL, &Command::Seal(true).encode()).await;
     assert!(Reply::decode(&sealed) == Ok(Reply::Done));
-    // And what is worse: in the name of the node that he robbed he leads, without an election.
+    // Worse, it can claim leadership in the name of the compromised node, without an election.
     let taken = thief.lead(1, NODE).await.unwrap();
     assert_eq!(taken[..], [1, 0, 0]);
 }

@@ -1,4 +1,4 @@
-//! The rows, and how one is tried.
+//! The rows of the bad-call table, and how a row is checked.
 
 use std::fmt;
 
@@ -10,10 +10,10 @@ use tonic_types::StatusExt as _;
 
 use super::caller::{Address, Caller};
 
-/// Reason of a field that breaks a rule of its own.
+/// The error reason for a field that fails validation.
 pub(super) const INVALID: &str = "INVALID_FIELD";
 
-/// A refusal: code, reason and field; the last two empty where there is none.
+/// A rejection: code, reason and field. The last two are empty if absent.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Refusal {
     pub(super) code: Code,
@@ -49,7 +49,7 @@ impl Refusal {
     }
 }
 
-/// A bad call and the refusal that it must get.
+/// A bad call and its expected rejection.
 pub(super) struct Row {
     pub(super) name: String,
     pub(super) caller: Caller,
@@ -66,7 +66,7 @@ impl fmt::Display for Row {
 }
 
 impl Row {
-    /// Makes the call; what is wrong with the answer, if anything is.
+    /// Makes the call. Returns a message if the response is not the expected rejection.
     pub(super) async fn complaint(&self, to: &Address) -> Option<String> {
         let got = match self.caller.call(to, self.path, self.message.clone()).await {
             Ok(answers) => refusal_in(self.path, &answers),
@@ -80,7 +80,7 @@ impl Row {
     }
 }
 
-/// The refusal of the last message of a call that answers for each.
+/// The rejection of the last message, for methods that return one result per message.
 pub(super) fn refusal_in(path: &str, answers: &[Bytes]) -> Option<Refusal> {
     let last = answers.last()?.clone();
     let result: Option<AppendResult> = if path.ends_with("/AppendMessages") {
@@ -103,7 +103,7 @@ pub(super) fn refusal_in(path: &str, answers: &[Bytes]) -> Option<Refusal> {
     }
 }
 
-/// Rows of one caller.
+/// Collects the rows of one caller.
 pub(super) struct Rows {
     pub(super) caller: Caller,
     rows: Vec<Row>,
@@ -117,7 +117,7 @@ impl Rows {
         }
     }
 
-    /// A call that is refused.
+    /// Adds a call that must be rejected.
     pub(super) fn refused(
         &mut self,
         name: &str,
@@ -128,17 +128,17 @@ impl Rows {
         self.bytes(name, path, message.encode_to_vec(), (code, reason, field));
     }
 
-    /// A call of which a field breaks a rule.
+    /// Adds a call with an invalid field.
     pub(super) fn invalid(&mut self, name: &str, path: &'static str, message: &impl Message, field: &str) {
         self.refused(name, path, message, (Code::InvalidArgument, INVALID, field));
     }
 
-    /// A call that names what is not there.
+    /// Adds a call that names something nonexistent.
     pub(super) fn absent(&mut self, name: &str, path: &'static str, message: &impl Message, field: &str) {
         self.refused(name, path, message, (Code::NotFound, "NOT_FOUND", field));
     }
 
-    /// A call of bytes that need not be a message.
+    /// Adds a call with raw bytes, which need not be a valid message.
     pub(super) fn bytes(
         &mut self,
         name: &str,

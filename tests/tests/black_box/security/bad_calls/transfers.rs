@@ -1,4 +1,4 @@
-//! Attachments: headers that are wrong, contents that are not what was said, and reads of what is not there.
+//! Attachment calls with invalid headers, content that does not match its header, or nonexistent attachments.
 
 use eunoe_client::input::by_id;
 use eunoe_client::types::AttachmentHeader;
@@ -12,7 +12,7 @@ use super::{PURPOSE, TENANT, chat};
 pub(super) const PUT: &str = "/eunoe.chat.v1.ChatService/PutAttachment";
 pub(super) const GET: &str = "/eunoe.chat.v1.ChatService/GetAttachment";
 
-/// An upload of nothing, which would be stored if it were sent as it is.
+/// A valid header for an empty upload.
 pub(super) fn header(conversation: &str, author: &str) -> AttachmentHeader {
     AttachmentHeader {
         tenant: TENANT.into(),
@@ -37,15 +37,15 @@ pub(super) fn uploads(world: &World) -> Vec<Row> {
     let good = || header(&world.open, "anna");
     #[rustfmt::skip]
     let calls = [
-        ("no id", AttachmentHeader { conversation_id: "1".into(), ..good() }, "conversation_id"),
+        ("a malformed id", AttachmentHeader { conversation_id: "1".into(), ..good() }, "conversation_id"),
         ("a request id of 129 bytes", AttachmentHeader { request_id: "x".repeat(129), ..good() }, "request_id"),
-        ("nobody", AttachmentHeader { author: None, ..good() }, "author"),
+        ("no author", AttachmentHeader { author: None, ..good() }, "author"),
         ("about 4 people", AttachmentHeader { about: vec!["a".into(); 4], ..good() }, "about"),
-        ("about nobody", AttachmentHeader { about: vec![String::new()], ..good() }, "about[0]"),
+        ("about an empty name", AttachmentHeader { about: vec![String::new()], ..good() }, "about[0]"),
         ("no purpose", AttachmentHeader { purpose: String::new(), ..good() }, "purpose"),
         ("64 MiB and a byte", AttachmentHeader { size: (64 << 20) + 1, ..good() }, "size"),
-        ("no message id", AttachmentHeader { edited_message_id: "1".into(), ..good() }, "edited_message_id"),
-        ("fewer bytes than were said", AttachmentHeader { size: 1, ..good() }, "size"),
+        ("a malformed message id", AttachmentHeader { edited_message_id: "1".into(), ..good() }, "edited_message_id"),
+        ("fewer bytes than declared", AttachmentHeader { size: 1, ..good() }, "size"),
     ];
     for (name, call, field) in calls {
         rows.invalid(name, PUT, &put(call), &format!("header.{field}"));
@@ -69,7 +69,12 @@ pub(super) fn uploads(world: &World) -> Vec<Row> {
         edited_message_id: chat::NO_ID.into(),
         ..good()
     };
-    rows.absent("of no message", PUT, &put(nowhere), "header.edited_message_id");
+    rows.absent(
+        "for an unknown message",
+        PUT,
+        &put(nowhere),
+        "header.edited_message_id",
+    );
     let closed = (Code::FailedPrecondition, "CONVERSATION_CLOSED", "");
     rows.refused(
         "a closed conversation",
@@ -96,7 +101,7 @@ pub(super) fn downloads(world: &World) -> Vec<Row> {
         purpose: PURPOSE.into(),
         offset: 0,
     };
-    rows.invalid("no id", GET, &get(&world.open, "x"), "attachment_id");
+    rows.invalid("a malformed id", GET, &get(&world.open, "x"), "attachment_id");
     rows.absent(
         "an unknown id",
         GET,

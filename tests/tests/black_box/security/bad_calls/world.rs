@@ -1,4 +1,4 @@
-//! A cluster with something in it that bad calls could spoil.
+//! A cluster with data that bad calls could corrupt.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -14,24 +14,24 @@ use super::caller::{Address, Caller, Identity};
 use super::issuer::Issuer;
 use super::{OTHER, PURPOSE, TENANT, revisions};
 
-/// Messages a second that a tenant may send to a node.
+/// Limit on the messages per second that a tenant may send to a node.
 const QUOTA: &str = "tenant_messages_per_second = 100";
 
-/// The cluster and what is known of it.
+/// The cluster and the ids of its test data.
 pub(super) struct World {
     pub(super) cluster: Cluster,
     pub(super) issuer: Issuer,
     pub(super) addresses: Vec<Address>,
     pub(super) realm: String,
-    /// Of anna, with bo as her agent; three messages.
+    /// Anna's conversation, with Bo as her agent and three messages.
     pub(super) open: String,
-    /// Of bert, with two messages, the first one redacted, and closed.
+    /// Bert's closed conversation, with two messages, of which the first is redacted.
     pub(super) closed: String,
-    /// Of gone, who is erased.
+    /// The conversation of `visitor/gone`, who is erased.
     pub(super) erased: String,
-    /// Of carl, who is another tenant's.
+    /// Carl's conversation, which belongs to another tenant.
     pub(super) foreign: String,
-    /// The erasure of gone.
+    /// The erasure of `visitor/gone`.
     pub(super) erasure: String,
     _keys: TempDir,
 }
@@ -40,7 +40,7 @@ pub(super) fn visitor(name: &str) -> Participant {
     input::participant(ParticipantKind::Visitor, format!("visitor/{name}"))
 }
 
-/// A good message of the person served, by its number.
+/// A valid message from the conversation's principal, identified by its number.
 pub(super) fn message(conversation: &str, name: &str, number: u64) -> MessageInput {
     MessageInput {
         request_id: format!("message-{number}"),
@@ -71,7 +71,8 @@ impl World {
         let cluster = Cluster::start_with(Setup {
             limits: QUOTA,
             tables,
-            // Epochs begin only when somebody is in a hurry: an erasure stays where it is.
+            // With this period only an urgent erasure starts a re-key, so the erasure's state does not
+            // change.
             arguments: &["--epoch-period", "86400"],
             ..Setup::default()
         })
@@ -119,7 +120,7 @@ impl World {
         self.cluster.dir().join("tls")
     }
 
-    /// The holder of the cluster's certificate for a role, for all tenants.
+    /// A caller with the cluster's certificate for a role, valid for all tenants.
     pub(super) fn certified(&self, role: &str) -> Caller {
         Caller {
             identity: Some(Identity::of_cluster(&self.tls(), role)),
@@ -127,7 +128,7 @@ impl World {
         }
     }
 
-    /// The holder of a certificate that names `path` in this realm.
+    /// A caller with a certificate that names `path` in this realm.
     pub(super) fn named(&self, path: &str) -> Caller {
         let uri = format!("spiffe://{}/{path}", self.realm);
         Caller {
@@ -136,7 +137,7 @@ impl World {
         }
     }
 
-    /// A caller without a certificate.
+    /// A caller with a token and no certificate.
     pub(super) fn bearer(token: &str) -> Caller {
         Caller {
             authorization: Some(format!("Bearer {token}")),
@@ -145,14 +146,14 @@ impl World {
     }
 }
 
-/// The cluster's authority.
+/// The cluster's certificate authority.
 pub(super) fn authority(tls: &Path) -> Authority<'static, KeyPair> {
     let read = |name: &str| fs::read_to_string(tls.join(name)).unwrap();
     let key = KeyPair::from_pem(&read("ca.key")).unwrap();
     Authority::from_ca_cert_pem(&read("ca.pem"), key).unwrap()
 }
 
-/// A certificate of an authority, that ends with the year before `year`.
+/// Issues a certificate that expires at the start of `year`.
 pub(super) fn issue(authority: &Authority<'_, KeyPair>, uri: &str, year: i32) -> Identity {
     let mut params = CertificateParams::default();
     params.subject_alt_names = vec![SanType::URI(uri.try_into().unwrap())];

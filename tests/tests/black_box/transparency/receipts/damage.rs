@@ -1,4 +1,4 @@
-//! A node whose entries of the log were changed, beside hashes that were not.
+//! A node whose transparency log entries were changed while the stored hashes were not.
 
 use eunoe_tests::cluster::Cluster;
 use eunoe_tests::wait::{until, until_true};
@@ -9,19 +9,20 @@ use crate::transparency::log::{checkpoint, create};
 
 /// The node whose entry is changed.
 const NODE: u64 = 3;
-/// Entries of which the log keeps one hash.
+/// Number of entries covered by one stored hash.
 const BUNDLE: u64 = 256;
-/// Each has a key of its own, and its person another.
+/// Each conversation adds one key for itself and one for its person.
 const CONVERSATIONS: u32 = 150;
 
-/// How many entries a node has, and whether it signs for them.
+/// The size of the node's transparency log, and whether the node signs its checkpoint.
 async fn signed(cluster: &Cluster) -> (u64, bool) {
     let checkpoint = checkpoint(cluster, NODE).await;
     let size = checkpoint.lines().nth(1).unwrap().parse().unwrap();
     (size, checkpoint.contains(&format!("/node-{NODE} ")))
 }
 
-/// The tree that it makes of the kept hashes is the right one. What it would give to auditors is not.
+/// The tree built from the stored hashes is correct, but the entries that the node would serve to auditors
+/// are not.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make test-all"]
 async fn a_node_that_finds_its_log_damaged_signs_no_longer_although_its_tree_is_right() {
@@ -30,7 +31,7 @@ async fn a_node_that_finds_its_log_damaged_signs_no_longer_although_its_tree_is_
     for number in 0..CONVERSATIONS {
         create(&client, &format!("person-{number}")).await;
     }
-    until_true("it signs for more than a bundle", async || {
+    until_true("the node signs more than one bundle of entries", async || {
         let (size, signs) = signed(&cluster).await;
         size > BUNDLE && signs
     })
@@ -39,17 +40,17 @@ async fn a_node_that_finds_its_log_damaged_signs_no_longer_although_its_tree_is_
     change_an_entry(&cluster, NODE);
     cluster.start_again().await;
 
-    until_true("it has looked at its log", async || {
-        cluster.log(NODE).contains("stored rows break a rule")
+    until_true("the node has checked its transparency log", async || {
+        cluster.log(NODE).contains("stored rows violate an invariant")
     })
     .await;
-    // The last checkpoint is given again until there are more entries.
+    // The last checkpoint is served again until there are new entries.
     let (known, _) = signed(&cluster).await;
     create(&cluster.client(TENANT).await, "one-more").await;
-    let signs = until("it has what is new", async || {
+    let signs = until("the node has the new entries", async || {
         let (size, signs) = signed(&cluster).await;
         (size > known).then_some(signs)
     })
     .await;
-    assert!(!signs, "it signs for entries that it does not have");
+    assert!(!signs, "the node signs entries that it does not have");
 }

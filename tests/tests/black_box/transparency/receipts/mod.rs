@@ -1,4 +1,4 @@
-//! Receipts of real erasures, checked by a program that asks no server.
+//! Receipts of real erasures, verified offline.
 
 mod damage;
 mod witnesses;
@@ -21,7 +21,7 @@ use tempfile::TempDir;
 
 use crate::erasure::{PATIENT, TENANT, erase, reason, start, subject, talk, until_destroyed, wait_for};
 
-/// What an auditor and a requester keep.
+/// The files that an auditor and a requester keep.
 pub(crate) struct Desk {
     place: TempDir,
     policy: PathBuf,
@@ -31,7 +31,7 @@ impl Desk {
     pub(crate) async fn of(cluster: &Cluster) -> Self {
         let place = tempfile::tempdir().unwrap();
         let policy = place.path().join("policy");
-        // It names a node once the node has registered its keys.
+        // The policy lists a node once that node has registered its keys.
         until_true("the policy names all nodes", async || {
             cluster.cli(&["audit", "policy", "-o", path(&policy)]).await;
             let text = fs::read_to_string(&policy).unwrap();
@@ -46,7 +46,7 @@ impl Desk {
         self.place.path().join(name)
     }
 
-    /// What `eunoe verify receipt` says, with its exit code.
+    /// Runs `eunoe verify receipt` and returns its exit code and output.
     pub(crate) async fn verify(
         &self,
         cluster: &Cluster,
@@ -64,7 +64,7 @@ impl Desk {
     }
 }
 
-/// What a command says that must not need a cluster, with its exit code.
+/// Runs a command without access to a cluster and returns its exit code and output.
 pub(crate) async fn offline(cluster: &Cluster, arguments: &[&str]) -> (Option<i32>, String) {
     let mut command = cluster.eunoe(arguments);
     command.env("EUNOE_CONTEXT", "/nonexistent");
@@ -73,16 +73,17 @@ pub(crate) async fn offline(cluster: &Cluster, arguments: &[&str]) -> (Option<i3
     (output.status.code(), String::from_utf8(said).unwrap())
 }
 
-/// The key that signs the log as a policy has it.
+/// The transparency log's signing key in a policy file.
 pub(crate) fn log_key(policy: &Path) -> String {
     let policy = fs::read_to_string(policy).unwrap();
     let line = policy.lines().next().unwrap();
     line.strip_prefix("log ").unwrap().to_owned()
 }
 
-/// Waits until the cluster's policy has another key for the log than `before`; it is in `policy` then.
+/// Waits until the cluster's policy has a log key other than `before`, and leaves that policy in the file
+/// `policy`.
 pub(crate) async fn until_another_log_key(cluster: &Cluster, before: &str, policy: &Path) {
-    until_true("the log has another key", async || {
+    until_true("the transparency log has a new key", async || {
         cluster.cli(&["audit", "policy", "-o", path(policy)]).await;
         log_key(policy) != before
     })
@@ -105,7 +106,7 @@ async fn receipts_of_a_person_a_conversation_and_a_tenant_outlive_the_cluster() 
         talk(&client, person).await;
     }
     let desk = Desk::of(&cluster).await;
-    // Before it is destroyed there is none, whatever else is true already.
+    // No receipt is issued before DESTROYED, whichever earlier state the erasure has reached.
     let held = erase(&client, subject("bert", false)).await;
     let refused = client.erasures().receipt(&held.id).await.unwrap_err();
     assert_eq!(
@@ -160,7 +161,7 @@ async fn receipts_of_a_person_a_conversation_and_a_tenant_outlive_the_cluster() 
     }
     destroyed(&client, &held).await;
     cluster.stop().await;
-    // They name nobody.
+    // The receipts contain no names.
     let names = Words::new(&["visitor/anna", "anna says"]);
     for (receipt, _) in &kept {
         assert!(names.find_in(receipt, &fs::read(receipt).unwrap()).is_empty());
@@ -170,7 +171,7 @@ async fn receipts_of_a_person_a_conversation_and_a_tenant_outlive_the_cluster() 
     assert_holds_by_hand(&desk, &kept[0].0, (&ticket, &nonce));
 }
 
-/// The commands of the auditor's guide, as they are printed there, on the files of this cluster.
+/// Runs the commands of the auditor's guide verbatim on this cluster's files.
 fn assert_holds_by_hand(desk: &Desk, receipt: &Path, (ticket, nonce): (&Path, &Path)) {
     let place = desk.file("by-hand");
     fs::create_dir(&place).unwrap();
@@ -192,7 +193,7 @@ fn assert_holds_by_hand(desk: &Desk, receipt: &Path, (ticket, nonce): (&Path, &P
     );
 }
 
-/// All receipts hold, and the ticket and the nonce are of the first of them.
+/// Asserts that all receipts verify, and that the ticket and the nonce belong to the first.
 async fn assert_kept(
     cluster: &Cluster,
     desk: &Desk,
@@ -204,13 +205,13 @@ async fn assert_kept(
         assert_eq!(code, Some(0), "{kind}: {said}");
         assert!(said.contains(kind), "{said}");
     }
-    // The ticket says whom it was about; that of nobody else does.
+    // The ticket proves whom the erasure was about. It does not match another erasure's receipt.
     let (code, said) = desk.verify(cluster, &kept[0].0, Some(ticket)).await;
     assert_eq!(code, Some(0), "{said}");
     let (code, said) = desk.verify(cluster, &kept[3].0, Some(ticket)).await;
     assert_eq!(code, Some(3), "{said}");
     assert!(said.contains("V6"), "{said}");
-    // Who lost the ticket can still show that he asked.
+    // A requester who lost the ticket can still prove the request with the nonce.
     let with_nonce = ["--nonce", path(nonce)];
     let (code, said) = desk.verify_with(cluster, &kept[0].0, &with_nonce).await;
     assert!(code == Some(0) && said.contains("\"claimed\":true"), "{said}");
@@ -218,7 +219,7 @@ async fn assert_kept(
     assert!(code == Some(3) && said.contains("V6"), "{said}");
 }
 
-/// Two people ask.
+/// Erases the tenant, which requires two requesters.
 async fn erase_tenant(cluster: &Cluster) -> String {
     let ask = [
         "--tenant",
@@ -243,9 +244,9 @@ async fn a_node_that_is_down_is_named_and_all_that_is_left_out_is_said() {
     let desk = Desk::of(&cluster).await;
     cluster.kill(3).await;
     let erasure = erase(&client, subject("anna", true)).await;
-    // As long as node 3 may have the old root in memory, for all that the others know.
+    // The erasure stays REKEYED while the others cannot rule out that node 3 has the old root in memory.
     let (_, refused) = until_destroyed(&client, &erasure.id).await;
-    assert!(refused > 0, "it was never seen REKEYED");
+    assert!(refused > 0, "the erasure was never observed as REKEYED");
     let receipt = desk.file("receipt");
     let fetch = ["--node", "1", "erasure", "receipt", &erasure.id, "-o"];
     cluster.cli(&[&fetch[..], &[path(&receipt)]].concat()).await;
@@ -265,8 +266,8 @@ async fn a_node_that_is_down_is_named_and_all_that_is_left_out_is_said() {
     cluster.stop().await;
 }
 
-/// A node whose tree is another one: one entry of its log was changed on its disk. The root that comes to light is out of the
-/// other nodes' vaults.
+/// One entry of a node's transparency log is changed on disk, so its tree differs. The leaked root is
+/// reconstructed from the other nodes' vaults.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make test-all"]
 async fn a_node_with_another_tree_signs_nothing_and_p6_a_root_that_surfaces_convicts() {
@@ -292,11 +293,11 @@ async fn a_node_with_another_tree_signs_nothing_and_p6_a_root_that_surfaces_conv
         let all = [&all[..], &[against, path(evidence)]].concat();
         all.into_iter().map(str::to_owned).collect::<Vec<_>>()
     };
-    // Nobody says yet that it is destroyed.
+    // No entry claims yet that this root is destroyed.
     cluster.cli(&["--node", "1", "audit", "fetch", path(&log)]).await;
     let (code, said) = offline(&cluster, &texts(&convict("--log", &log))).await;
     assert!(
-        code == Some(3) && said.contains("none calls it destroyed"),
+        code == Some(3) && said.contains("no entry claims that it is destroyed"),
         "{said}"
     );
 
@@ -311,7 +312,10 @@ async fn a_node_with_another_tree_signs_nothing_and_p6_a_root_that_surfaces_conv
     let said: serde_json::Value = serde_json::from_str(&said).unwrap();
     assert_eq!(said["cosigners"], serde_json::json!(["node-1", "node-2"]));
     let missed = r#"eunoe_log_cosignatures_missed_total{node="3""#;
-    assert!(cluster.metrics(1).await.contains(missed), "nobody names it");
+    assert!(
+        cluster.metrics(1).await.contains(missed),
+        "the metric does not name node 3"
+    );
 
     cluster.cli(&["--node", "1", "audit", "fetch", path(&log)]).await;
     cluster.stop().await;
@@ -329,7 +333,7 @@ fn texts(words: &[String]) -> Vec<&str> {
     words.iter().map(String::as_str).collect()
 }
 
-/// Changes a byte of the transparency log's first entry in the state of a node that is not running.
+/// Changes a byte of the transparency log's first entry in a stopped node's state.
 fn change_an_entry(cluster: &Cluster, node: u64) {
     const FIRST: [u8; 9] = [0x27, 0, 0, 0, 0, 0, 0, 0, 0];
     let states = RocksStates::new(&cluster.node_dir(node).join("state"), &RocksOptions::default()).unwrap();
@@ -366,7 +370,8 @@ async fn p5_no_file_links_to_an_erased_person_and_p7_nobody_gives_the_opening_ag
     let decoded = |field: &str| STANDARD.decode(ticket[field].as_str().unwrap()).unwrap();
     let (kid, blind) = (decoded("kid"), decoded("blind"));
     assert_eq!((kid.len(), blind.len()), (16, 32));
-    // The key's random name is in the log in no form; the blind, which would open its commitment, is nowhere.
+    // The key's random id is not in the transparency log in any encoding. The blind, which would open its
+    // commitment, is in no file.
     let of_log = files_below(log.path());
     let of_nodes = cluster
         .nodes()
@@ -378,7 +383,7 @@ async fn p5_no_file_links_to_an_erased_person_and_p7_nobody_gives_the_opening_ag
         assert!(!has(file, &kid), "{} names a key", file.display());
     }
     for file in &all {
-        assert!(!has(file, &blind), "{} has the blind", file.display());
+        assert!(!has(file, &blind), "{} contains the blind", file.display());
     }
     let names = Words::new(&["visitor/anna", "anna says"]);
     let places = cluster.nodes().into_iter().map(|node| cluster.node_dir(node));
@@ -387,7 +392,7 @@ async fn p5_no_file_links_to_an_erased_person_and_p7_nobody_gives_the_opening_ag
     }
 }
 
-/// Whether a file has some bytes as they are, in hexadecimal or in base64.
+/// Whether a file contains these bytes, either raw or encoded as hex or base64.
 pub(crate) fn has(file: &Path, bytes: &[u8]) -> bool {
     let hex: String = bytes.iter().map(|byte| format!("{byte:02x}")).collect();
     let content = fs::read(file).unwrap();

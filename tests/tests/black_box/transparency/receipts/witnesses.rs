@@ -1,4 +1,4 @@
-//! Receipts of a cluster whose log somebody else has to sign.
+//! Receipts from a cluster whose transparency log must be cosigned by an external witness.
 
 use std::path::Path;
 use std::process::Stdio;
@@ -13,7 +13,7 @@ use super::{Desk, destroyed, log_key, path, until_another_log_key};
 use crate::erasure::{PATIENT, TENANT, erase, reason, subject, talk};
 use crate::faults::partition::impatient;
 
-/// Somebody else who remembers what the log was, as a real process.
+/// An external witness, running as a real process.
 struct Witness {
     key: String,
     address: String,
@@ -21,7 +21,7 @@ struct Witness {
 }
 
 impl Witness {
-    /// Starts it with the keys of the log that it witnesses.
+    /// Starts a witness for the logs with these keys.
     async fn start(folder: &Path, address: &str, log: &[&str]) -> Self {
         let mut command = Command::new(programs::eunoe());
         command
@@ -45,7 +45,8 @@ impl Witness {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make test-all"]
 async fn a_receipt_is_given_once_a_witness_that_must_sign_has_signed() {
-    // The nodes have to know its key, and it theirs: it is started once to make it, with a log that nobody asks for.
+    // The nodes need the witness's key, and the witness needs theirs. Start it once with an unrelated log to
+    // generate its key.
     const OTHER_LOG: &str = "PeterNeumann+c74f20a3+ARpc2QcUPDhMQegwxbzhKqiBfsVkmqq/LDE4izWy10TW";
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path().join("witness");
@@ -77,8 +78,8 @@ async fn a_receipt_is_given_once_a_witness_that_must_sign_has_signed() {
     assert_eq!(code, Some(0), "{said}");
     assert!(said.contains("witness-1"), "{said}");
 
-    // A log whose key changed is another one to the witness until it is told: till then there is no receipt that the policy
-    // would take.
+    // The witness treats a log with a new key as unknown until it is configured with that key. Until then, no
+    // receipt satisfies the policy.
     cluster.cli(&["audit", "replace-key"]).await;
     let next = desk.file("next-policy");
     until_another_log_key(&cluster, &log, &next).await;
@@ -93,13 +94,13 @@ async fn a_receipt_is_given_once_a_witness_that_must_sign_has_signed() {
     witness.process.kill().await.unwrap();
     let _witness = Witness::start(&folder, address, &[&log, &log_key(&next)]).await;
     let later = desk.file("later");
-    until_true("the witness signs the log with its next key", async || {
+    until_true("the witness cosigns the log under its new key", async || {
         let (code, _) = online(&cluster, &["erasure", "receipt", &erasure.id, "-o", path(&later)]).await;
         code == Some(0)
     })
     .await;
     cluster.stop().await;
-    // Each receipt holds for the policy of its time.
+    // Each receipt verifies only against the policy of its time.
     let next = Desk {
         place: tempfile::tempdir().unwrap(),
         policy: next,
@@ -115,7 +116,7 @@ async fn a_receipt_is_given_once_a_witness_that_must_sign_has_signed() {
     }
 }
 
-/// What a command says that may be refused, with its exit code.
+/// Runs a command that may fail against the cluster, and returns its exit code and output.
 async fn online(cluster: &Cluster, arguments: &[&str]) -> (Option<i32>, String) {
     let output = cluster.eunoe(arguments).output().await.unwrap();
     let said = [output.stdout, output.stderr].concat();

@@ -1,5 +1,5 @@
-//! What nodes of a former life of the data may have that this one does not know of: shares of roots that came after the key trees
-//! that it began from (erasure.md §4.10).
+//! Shares that old-cluster nodes may hold without this incarnation's knowledge: those of roots newer than the
+//! restored key trees (docs/design/erasure.md#backup-and-restore).
 
 use eunoe_types::{Fault, NodeId};
 
@@ -10,14 +10,15 @@ use crate::control::erasure::apply::epoch;
 use crate::control::erasure::row::EpochRow;
 use crate::control::{epoch, holder};
 
-/// Has a node count as if it had a whole root that leads to everything that is alive now. Among whom later roots were shared is not
-/// known here: with nodes that this life never heard of, one that is may have been enough.
+/// Treats a node as if it held a whole root that can unwrap every current key. The holders of the newer roots
+/// are unknown here: together with nodes that this incarnation has no record of, one known node may be enough
+/// to reconstruct them.
 pub(super) fn suspect(txn: &mut Txn<'_>, node: NodeId) -> Result<(), Fault> {
     let is_retired = holder(txn, node)?.is_some_and(|held| held.retired);
     let Some(mut row) = epoch(txn)?.filter(|_| !is_retired) else {
         return Ok(());
     };
-    // Filed as what is left of an attempt that was given up, under a number that no attempt gets any more.
+    // Store it as the remains of an aborted attempt, under a number that no later attempt will get.
     row.last_attempt += 1;
     let root = RootRow {
         leads_to: row.epoch,

@@ -17,7 +17,7 @@ use crate::control::transparency::event::Event;
 use crate::control::transparency::query::event_count;
 use crate::{Txn, VERSION_5, table};
 
-/// Records a set. The log names every one, whoever made it.
+/// Records a backup set. Every set appears in the transparency log, regardless of which node created it.
 pub(crate) fn record(txn: &mut Txn<'_>, new: &RecordBackup) -> Result<Answer, Fault> {
     let Some(now) = epoch(txn)? else {
         return Ok(Err(Rejection::NoGenesis));
@@ -39,9 +39,10 @@ pub(crate) fn record(txn: &mut Txn<'_>, new: &RecordBackup) -> Result<Answer, Fa
         time: new.time,
     };
     let known = txn.decoded(&ExportRow::key(), ExportRow::decode)?;
-    // Two nodes may export at once, and the slower one be recorded last.
+    // Two nodes may export concurrently, and the older export may be recorded last.
     let is_newer = known.is_none_or(|known| (known.epoch, known.index) < (row.epoch, row.index));
-    // Vaults destroyed the share of an epoch in between: its key trees open nothing, and must not take the place of those that do.
+    // Vaults have destroyed their shares of an intermediate epoch. Its key trees decrypt nothing, so they
+    // must not replace an export that is still usable.
     let opens = new.epoch == now.epoch || cluster_version(txn)? < Some(VERSION_5);
     if new.kind == SetKind::Keys && is_newer && opens {
         txn.put(ExportRow::key(), row.encode());
@@ -57,8 +58,9 @@ pub(crate) fn record(txn: &mut Txn<'_>, new: &RecordBackup) -> Result<Answer, Fa
     Ok(Ok(Reply::Done))
 }
 
-/// Begins a new life of the data: its former nodes are gone, and the first one of now is admitted. What former nodes may hold
-/// of roots counts on, until they say otherwise, their leases are over, or there is evidence.
+/// Starts a new incarnation: removes the old cluster's nodes and admits the first new one. Roots and shares
+/// that old-cluster nodes may hold still count until those nodes attest their destruction, their leases
+/// expire, or evidence is recorded.
 pub(crate) fn begin_incarnation(
     txn: &mut Txn<'_>,
     at: LogPosition,
@@ -79,7 +81,7 @@ pub(crate) fn begin_incarnation(
         leaf: event_count(txn)?,
     });
     txn.put(GenesisRow::key(), genesis.encode());
-    // Before anything else that is new: up to here the log is that of the life before.
+    // This must be the first new leaf: all earlier leaves belong to the previous incarnation.
     Event::new()
         .bytes("data_sha256", &new.data)
         .number("incarnation", genesis.incarnation.0.into())
@@ -93,10 +95,10 @@ pub(crate) fn begin_incarnation(
         if new.is_behind && known.state.is_admitted() {
             old_shares::suspect(txn, known.id)?;
         }
-        // A node that is there can be removed, and one that was is left as it is.
+        // Removal cannot be rejected: the node exists, and one that is already removed is left unchanged.
         let _removed = lifecycle::remove(txn, known.id)?;
     }
-    // Whoever restores has what it takes to unseal.
+    // The operator who restores already has everything needed to unseal.
     let _unsealed = seal::set(txn, false)?;
     purge::forget_clean(txn)?;
     txn.delete(ExportRow::key());

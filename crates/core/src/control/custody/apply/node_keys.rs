@@ -10,12 +10,12 @@ use crate::control::residency::apply::index;
 use crate::control::transparency::event::record_of_cluster;
 use crate::{Txn, VERSION_2};
 
-/// Appends a word that a node signed. Says which leaf it is.
+/// Appends a signed attestation and returns its leaf index.
 pub(crate) fn record_word(txn: &mut Txn<'_>, word: &impl Word) -> Result<u64, Fault> {
     record_of_cluster(txn, word.leaf(Some(word.signature())))
 }
 
-/// Whether the node that is said to speak signed its word. One that registered no key has said nothing.
+/// Whether the named signer signed the attestation. False if it has no registered key.
 pub(crate) fn is_own(txn: &Txn<'_>, word: &impl Word) -> Result<bool, Fault> {
     match txn.decoded(&NodeKeys::key(word.speaker()), NodeKeys::decode)? {
         Some(keys) => is_signed_with(txn, word, &keys.attest),
@@ -31,7 +31,8 @@ fn is_signed_with(txn: &Txn<'_>, word: &impl Word, key: &[u8; 32]) -> Result<boo
     Ok(word.statement().verify(signed, key, word.signature()).is_ok())
 }
 
-/// Whether a node spoke first in a former life of the data. Epochs of that life have the numbers of others in this one.
+/// Whether a node registered its keys in an earlier incarnation. That incarnation's epoch numbers refer to
+/// different epochs in this one.
 pub(super) fn is_of_former_life(txn: &Txn<'_>, node: NodeId) -> Result<bool, Fault> {
     let genesis = genesis(txn)?;
     let began = genesis.and_then(|genesis| genesis.former.last().map(|life| life.leaf));
@@ -41,7 +42,7 @@ pub(super) fn is_of_former_life(txn: &Txn<'_>, node: NodeId) -> Result<bool, Fau
         .is_some_and(|(registered, began)| registered < began))
 }
 
-/// Binds a node to its keys, if it has them and no others.
+/// Binds a node to its keys, if it proves possession and has not registered different ones.
 pub(crate) fn register(txn: &mut Txn<'_>, said: &RegisterKeys) -> Result<Answer, Fault> {
     if !is_admitted(txn, said.node)? {
         return Ok(Err(Rejection::NoSuchNode));
@@ -53,7 +54,7 @@ pub(crate) fn register(txn: &mut Txn<'_>, said: &RegisterKeys) -> Result<Answer,
     if !is_signed_with(txn, said, &said.attest)? {
         return Ok(Err(Rejection::NotSigned));
     }
-    // Two nodes with one key are one speaker.
+    // Two nodes with the same key would be a single signer.
     if query::cluster_version(txn)? >= Some(VERSION_2) {
         for node in crate::control::nodes(txn)? {
             if keys_of(txn, node.id)?.is_some_and(|known| known.attest == said.attest) {
@@ -62,7 +63,7 @@ pub(crate) fn register(txn: &mut Txn<'_>, said: &RegisterKeys) -> Result<Answer,
         }
     }
     let leaf = record_word(txn, said)?;
-    // Whoever reads where nodes stand checks with it what this one measured.
+    // Readers of the residency entries need this key to verify the node's measurements.
     index::note(txn, leaf, &said.leaf(Some(&said.signature)))?;
     let row = NodeKeys {
         node: said.node,

@@ -10,7 +10,7 @@ use crate::control::reply::{Answer, Rejection, Reply};
 use crate::control::transparency::event::Event;
 use crate::{Txn, VERSION_2};
 
-/// Notes that the root of `replaced` is to be replaced. One that was replaced already needs nothing.
+/// Records a request to rotate the root of epoch `replaced`. Does nothing if that root is already replaced.
 pub(crate) fn request(txn: &mut Txn<'_>, replaced: u64) -> Result<Answer, Fault> {
     let Some(now) = epoch(txn)? else {
         return Ok(Err(Rejection::NoGenesis));
@@ -23,7 +23,7 @@ pub(crate) fn request(txn: &mut Txn<'_>, replaced: u64) -> Result<Answer, Fault>
     if replaced < now.epoch || known == Some(wanted) {
         return Ok(Ok(Reply::Done));
     }
-    // Nobody holds a root then that a new one could be made with.
+    // While the cluster is sealed, no node holds the root that a re-key needs.
     if seal::is_sealed(txn)? {
         return Ok(Err(Rejection::Sealed));
     }

@@ -8,7 +8,7 @@ use crate::control::query::genesis;
 use crate::control::reply::{Answer, Rejection, Reply};
 use crate::control::transparency::event::Event;
 
-/// Puts the seal on or takes it off.
+/// Seals or unseals the cluster.
 pub(crate) fn set(txn: &mut Txn<'_>, sealed: bool) -> Result<Answer, Fault> {
     if genesis(txn)?.is_none() {
         return Ok(Err(Rejection::NoGenesis));

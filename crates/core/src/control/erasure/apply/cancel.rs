@@ -1,7 +1,7 @@
-//! `apply` of taking an erasure back: its keys are in use again, some at a time.
+//! Cancelling an erasure: its keys are reinstated in batches.
 //!
-//! As long as some are fenced still, a later erasure takes what it meets of them, so that nothing that it covers comes
-//! back (see [`hand_over`]).
+//! While some are still fenced, a later erasure takes over those that it covers, so that none of them is
+//! reinstated (see [`transfer_key`]).
 
 use eunoe_types::{ErasureId, Fault, Kid, LogPosition, TimeMs, limits};
 
@@ -20,14 +20,15 @@ use crate::control::row::{KeyState, KeyStateRow};
 use crate::control::transparency::event::Event;
 use crate::{Txn, VERSION_5};
 
-/// Whether an erasure was taken back and its keys are on their way. One whose request is being applied has no row yet.
+/// Whether an erasure is cancelled and its keys are being reinstated. An erasure whose request is still being
+/// applied has no row yet.
 pub(super) fn is_returning(txn: &Txn<'_>, id: &ErasureId) -> Result<bool, Fault> {
     let state = erasure(txn, id)?.map(|row| row.state);
     Ok(matches!(state, Some(ErasureState::Cancelling { .. })))
 }
 
-/// Takes an erasure back as long as no key of it is erased. An attempt at an epoch that would erase one is given up:
-/// until its switch, taking back wins.
+/// Cancels an erasure, provided that none of its keys is erased. Aborts a re-key attempt that would erase one
+/// of them: until the switch, cancellation wins.
 pub(crate) fn cancel(txn: &mut Txn<'_>, at: LogPosition, asked: &CancelErasure) -> Result<Answer, Fault> {
     let Some(mut row) = erasure(txn, &asked.id)? else {
         return Ok(Err(Rejection::NoSuchErasure));
@@ -37,7 +38,7 @@ pub(crate) fn cancel(txn: &mut Txn<'_>, at: LogPosition, asked: &CancelErasure) 
         ErasureState::Cancelling { .. } | ErasureState::Cancelled { .. } => return Ok(Ok(Reply::Done)),
         ErasureState::Rekeyed { .. } | ErasureState::Destroyed { .. } => return Ok(Err(Rejection::TooLate)),
         ErasureState::Requested => {
-            // Nothing was fenced, and the transparency log never heard of it.
+            // Nothing was fenced, and the transparency log has no entry for the request.
             row.state = ErasureState::Cancelled { time };
             txn.put(ErasureRow::key(&asked.id), row.encode());
             return Ok(Ok(Reply::Done));
@@ -45,7 +46,8 @@ pub(crate) fn cancel(txn: &mut Txn<'_>, at: LogPosition, asked: &CancelErasure) 
         ErasureState::Fenced if row.left < row.keys || !may_return(txn, &row.target)? => {
             return Ok(Err(Rejection::TooLate));
         }
-        // Nothing here leads from a tenant to its name, so whoever asks sees that no other has it (ADR 0007).
+        // The state does not map a tenant to its name, so the proposer must check that no other tenant has
+        // taken the name (ADR 0007).
         ErasureState::Fenced
             if row.target == row.tenant
                 && asked.newest_tenant.is_some()
@@ -68,39 +70,41 @@ pub(crate) fn cancel(txn: &mut Txn<'_>, at: LogPosition, asked: &CancelErasure) 
         .bytes("request", asked.id.as_bytes())
         .text("t", "eunoe/erase-cancelled@v1")
         .record_of_key(txn)?;
-    // What a person usually has is back in the same moment.
+    // This reinstates all of a typical subject's keys in the same command.
     return_more(txn, &asked.id, &mut row, time)?;
     txn.put(ErasureRow::key(&asked.id), row.encode());
     Ok(Ok(Reply::Done))
 }
 
-/// Notes that a name was erased again whose earlier key this erasure has: who was told that all of it is gone must not see
-/// that one come back. An erasure of something else that has the key, as a tenant's, is none of that name.
+/// Records that a name was erased again while the erasure `earlier` still has an older key of that name. A
+/// requester who learned that everything under the name is erased must not see that key reinstated. An
+/// erasure that covers the key through a different target, such as its tenant, is not an erasure of that
+/// name.
 pub(super) fn note_asked_again(
     txn: &mut Txn<'_>,
     earlier: &ErasureId,
     (later, kind): (&ErasureId, u8),
 ) -> Result<(), Fault> {
     let is_of_name = earlier != later && erasure(txn, earlier)?.is_some_and(|row| row.kind == kind);
-    // The one that is named stands as long as any after it.
+    // The recorded erasure stays in effect at least as long as any later one.
     if cluster_version(txn)? >= Some(VERSION_5) && is_of_name && !is_asked_again(txn, earlier)? {
         txn.put(asked_again_key(earlier), later.0.to_vec());
     }
     Ok(())
 }
 
-/// Whether a later erasure of the same name stands.
+/// Whether a later erasure of the same name is in effect.
 fn is_asked_again(txn: &Txn<'_>, id: &ErasureId) -> Result<bool, Fault> {
     let Some(later) = txn.get(&asked_again_key(id))? else {
         return Ok(false);
     };
     let later = ErasureId::try_from(&later[..])
         .map_err(|_| Fault::broken("the later erasure of a name is malformed"))?;
-    // One that is being applied has no row yet.
+    // An erasure that is still being applied has no row yet.
     Ok(erasure(txn, &later)?.is_none_or(|row| row.state.cancelled().is_none()))
 }
 
-/// Forgets that, when it makes no difference any more.
+/// Deletes the record that an erasure is superseded, once it is irrelevant.
 pub(super) fn forget_asked_again(txn: &mut Txn<'_>, id: &ErasureId) -> Result<(), Fault> {
     let key = asked_again_key(id);
     if txn.contains(&key)? {
@@ -109,13 +113,13 @@ pub(super) fn forget_asked_again(txn: &mut Txn<'_>, id: &ErasureId) -> Result<()
     Ok(())
 }
 
-/// Whether all that a key dies with is in use, or on its way back.
+/// Whether all ancestors of a key are active or being reinstated.
 fn may_return(txn: &Txn<'_>, kid: &Kid) -> Result<bool, Fault> {
     let parent = key_state(txn, kid)?.and_then(|key| key.parent);
     lineage_is(txn, parent, |key| may_be_fenced(txn, key))
 }
 
-/// Brings some keys of an erasure back that was taken back, its target first.
+/// Reinstates a batch of a cancelled erasure's keys, starting with its target.
 pub(super) fn return_more(
     txn: &mut Txn<'_>,
     id: &ErasureId,
@@ -133,12 +137,14 @@ pub(super) fn return_more(
         }
     }
     for kid in &kids {
-        let mut key = key_state(txn, kid)?.ok_or_else(|| Fault::broken("a fenced key is not there"))?;
+        let mut key = key_state(txn, kid)?.ok_or_else(|| Fault::broken("a fenced key is missing"))?;
         let KeyState::Fenced { erasure, index } = key.state else {
             return Err(Fault::broken("a key of an erasure is not fenced"));
         };
         if erasure != *id {
-            return Err(Fault::broken("a key of an erasure is fenced by another"));
+            return Err(Fault::broken(
+                "a key of an erasure is fenced by a different erasure",
+            ));
         }
         key.state = KeyState::Active;
         txn.put(KeyStateRow::key(kid), key.encode());
@@ -150,12 +156,12 @@ pub(super) fn return_more(
     Ok(())
 }
 
-/// Takes a key from an erasure that was taken back: a later one fences it.
+/// Removes a key from a cancelled erasure so that a later erasure can fence it.
 pub(super) fn hand_over(txn: &mut Txn<'_>, id: &ErasureId, index: u64, kid: &Kid) -> Result<(), Fault> {
     let mut row = named_erasure(txn, id)?;
     let ErasureState::Cancelling { time } = row.state else {
         return Err(Fault::broken(
-            "a key is taken from an erasure that was not taken back",
+            "a key is transferred from an erasure that is not being cancelled",
         ));
     };
     leave(txn, id, &mut row, index, kid)?;
@@ -164,7 +170,7 @@ pub(super) fn hand_over(txn: &mut Txn<'_>, id: &ErasureId, index: u64, kid: &Kid
     Ok(())
 }
 
-/// Deletes what makes a key one of an erasure's.
+/// Deletes the rows that link a key to an erasure.
 fn leave(
     txn: &mut Txn<'_>,
     id: &ErasureId,
@@ -182,7 +188,7 @@ fn leave(
     Ok(())
 }
 
-/// Says so when no key is left to come back.
+/// Marks the erasure as cancelled if no key is left to reinstate.
 fn note_end(txn: &mut Txn<'_>, id: &ErasureId, row: &mut ErasureRow, time: TimeMs) {
     if row.left == 0 {
         txn.delete(row.under_way_key(id));

@@ -1,8 +1,9 @@
-//! `apply` of epochs: a new root, under which the fenced keys are left out (erasure.md §4.5).
+//! Re-keying: a new epoch has a new root, whose key trees omit the fenced keys
+//! (docs/design/erasure.md#erasure-flow).
 //!
-//! Rows of a replaced leaf page are staged under the page's next generation, where nobody looks before the switch,
-//! so that the switch is small; the old generation is swept away afterwards. It is unreadable by then: its page key
-//! hung on the old root.
+//! To keep the switch small, the rows of a replaced leaf page are staged under the page's next generation,
+//! which readers do not use before the switch. The old generation is swept afterwards. By then it is
+//! unreadable, because its page key was wrapped by the old root.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -30,17 +31,17 @@ use crate::control::transparency::apply::log_key;
 use crate::control::transparency::event::Event;
 use crate::{Txn, VERSION_3, VERSION_4, table};
 
-/// Staged pages that are looked at together.
+/// Number of staged pages read in one scan.
 const STAGED_PAGES: usize = 1_024;
-/// Replaced pages whose rows one command looks for.
+/// Maximum number of replaced pages that one command sweeps.
 const SWEEP_PAGES: usize = 16;
 
 fn pending(txn: &Txn<'_>) -> Result<PendingRow, Fault> {
     let found = txn.decoded(&PendingRow::key(), PendingRow::decode)?;
-    found.ok_or_else(|| Fault::broken("the epoch under preparation has no list"))
+    found.ok_or_else(|| Fault::broken("the pending epoch has no list of keys and pages"))
 }
 
-/// Begins an attempt. Whatever attempt was under way is over.
+/// Starts a re-key attempt and aborts any attempt in progress.
 pub(crate) fn begin(txn: &mut Txn<'_>, new: &BeginEpoch) -> Result<Answer, Fault> {
     let Some(mut row) = epoch(txn)? else {
         return Ok(Err(Rejection::NoGenesis));
@@ -60,7 +61,7 @@ pub(crate) fn begin(txn: &mut Txn<'_>, new: &BeginEpoch) -> Result<Answer, Fault
         if !process.has_lease() {
             return Ok(Err(Rejection::BadLease));
         }
-        // A holder that does not exist would never say that it destroyed anything.
+        // A holder that is not a node would never attest that it destroyed its share.
         if !holder::may_be_given(txn, process.node)? {
             return Ok(Err(Rejection::NoSuchNode));
         }
@@ -78,7 +79,7 @@ pub(crate) fn begin(txn: &mut Txn<'_>, new: &BeginEpoch) -> Result<Answer, Fault
         return Ok(Err(Rejection::BadSharing));
     }
     give_up(txn, &mut row)?;
-    // Nothing is left out or replaced twice: the second time, the generation just made would be swept away.
+    // Deduplicate: replacing a page twice would sweep the generation that was just created.
     let list = PendingRow {
         keys: distinct(&new.keys),
         pages: distinct(&new.pages),
@@ -113,8 +114,8 @@ fn distinct<T: Ord + Copy>(items: &[T]) -> Vec<T> {
     BTreeSet::from_iter(items.iter().copied()).into_iter().collect()
 }
 
-/// Whether a key is fenced, and so are all keys that its erasure takes with it: else an erasure could run out of keys
-/// before it knows them all.
+/// Whether a key is fenced and its erasure has fenced all of its keys. Otherwise an erasure could run out of
+/// keys before it has found them all.
 fn is_ripe(txn: &Txn<'_>, kid: &Kid) -> Result<bool, Fault> {
     match key_state(txn, kid)?.map(|key| key.state) {
         Some(KeyState::Fenced { erasure, .. }) => {
@@ -125,9 +126,9 @@ fn is_ripe(txn: &Txn<'_>, kid: &Kid) -> Result<bool, Fault> {
     }
 }
 
-/// Ends the attempt under way, if there is one: its pages thaw, what it staged goes.
+/// Aborts the attempt in progress, if any: unfreezes its pages and discards what it staged.
 fn give_up(txn: &mut Txn<'_>, row: &mut EpochRow) -> Result<(), Fault> {
-    // Also those that a genesis left: its attempts have numbers of their own.
+    // This includes pages left by genesis, whose attempts are numbered separately.
     take_staged(txn, |_, _, _| {})?;
     if row.pending.take().is_none() {
         return Ok(());
@@ -143,7 +144,7 @@ fn give_up(txn: &mut Txn<'_>, row: &mut EpochRow) -> Result<(), Fault> {
     record_given_up(txn, row, &sharing)
 }
 
-/// Says in the log that the last attempt came to nothing, and how its root is shared.
+/// Records in the transparency log that the last attempt was aborted, and how its root is shared.
 pub(crate) fn record_given_up(txn: &mut Txn<'_>, row: &EpochRow, sharing: &Sharing) -> Result<(), Fault> {
     Event::new()
         .number("attempt", u64::from(row.last_attempt))
@@ -156,7 +157,7 @@ pub(crate) fn record_given_up(txn: &mut Txn<'_>, row: &EpochRow, sharing: &Shari
     Ok(())
 }
 
-/// Gives up whatever attempt is under way, and lets go of what one left.
+/// Aborts any attempt in progress and discards leftover staged pages.
 pub(crate) fn abandon(txn: &mut Txn<'_>) -> Result<(), Fault> {
     if let Some(mut row) = epoch(txn)? {
         give_up(txn, &mut row)?;
@@ -165,7 +166,7 @@ pub(crate) fn abandon(txn: &mut Txn<'_>) -> Result<(), Fault> {
     Ok(())
 }
 
-/// Gives the attempt under way up if it would leave out keys of an erasure.
+/// Aborts the attempt in progress if it would erase keys of this erasure.
 pub(super) fn spare(txn: &mut Txn<'_>, id: &ErasureId) -> Result<(), Fault> {
     let Some(mut row) = epoch(txn)?.filter(|row| row.pending.is_some()) else {
         return Ok(());
@@ -181,7 +182,7 @@ pub(super) fn spare(txn: &mut Txn<'_>, id: &ErasureId) -> Result<(), Fault> {
     Ok(())
 }
 
-/// Gives an attempt up.
+/// Aborts the given attempt.
 pub(crate) fn abort(txn: &mut Txn<'_>, attempt: u32) -> Result<Answer, Fault> {
     match epoch(txn)? {
         Some(mut row) if row.pending.is_some() && row.last_attempt == attempt => {
@@ -193,7 +194,7 @@ pub(crate) fn abort(txn: &mut Txn<'_>, attempt: u32) -> Result<Answer, Fault> {
     }
 }
 
-/// Stages a chunk; `command` is its bytes.
+/// Stages a chunk. `command` is its encoding.
 pub(crate) fn stage(txn: &mut Txn<'_>, chunk: &EpochChunk<'_>, command: &[u8]) -> Result<Answer, Fault> {
     let Some(mut row) = epoch(txn)? else {
         return Ok(Err(Rejection::NoGenesis));
@@ -224,29 +225,29 @@ pub(crate) fn stage(txn: &mut Txn<'_>, chunk: &EpochChunk<'_>, command: &[u8]) -
     txn.put(EpochRow::key(), row.encode());
     let mut root = pending_root(txn, &row)?;
     if !root.verified.is_empty() {
-        // They looked at less.
+        // The verifications so far did not cover this chunk.
         root.verified.clear();
         put_pending_root(txn, &row, &root);
     }
     Ok(Ok(Reply::Done))
 }
 
-/// Where the root of the last attempt is.
+/// Row key of the last attempt's root.
 fn pending_root_key(row: &EpochRow) -> Vec<u8> {
     RootRow::key(row.epoch + 1, row.last_attempt.into())
 }
 
-/// The root of the attempt under way.
+/// Returns the root of the attempt in progress.
 fn pending_root(txn: &Txn<'_>, row: &EpochRow) -> Result<RootRow, Fault> {
     let root = txn.decoded(&pending_root_key(row), RootRow::decode)?;
-    root.ok_or_else(|| Fault::broken("the epoch under preparation has no root"))
+    root.ok_or_else(|| Fault::broken("the pending epoch has no root"))
 }
 
 fn put_pending_root(txn: &mut Txn<'_>, row: &EpochRow, root: &RootRow) {
     txn.put(pending_root_key(row), root.encode());
 }
 
-/// The attempt that a command is about, if it is the one under way.
+/// Returns the epoch row if `attempt` is the attempt in progress.
 fn under_way(txn: &Txn<'_>, attempt: u32) -> Result<Result<EpochRow, Rejection>, Fault> {
     Ok(match epoch(txn)? {
         None => Err(Rejection::NoGenesis),
@@ -255,7 +256,7 @@ fn under_way(txn: &Txn<'_>, attempt: u32) -> Result<Result<EpochRow, Rejection>,
     })
 }
 
-/// Records what commits to an attempt's root, and whose vaults keep shares of it.
+/// Records the commitments to an attempt's root and the holders whose vaults store shares of it.
 pub(crate) fn share(txn: &mut Txn<'_>, new: &ShareEpoch) -> Result<Answer, Fault> {
     let row = match under_way(txn, new.attempt)? {
         Ok(row) => row,
@@ -263,7 +264,7 @@ pub(crate) fn share(txn: &mut Txn<'_>, new: &ShareEpoch) -> Result<Answer, Fault
     };
     let mut root = pending_root(txn, &row)?;
     match &root.made {
-        // The same again, after an answer that got lost.
+        // A retry after a lost reply.
         Some(made) if *made == new.made => return Ok(Ok(Reply::Done)),
         Some(_) => return Ok(Err(Rejection::BadSharing)),
         None => {}
@@ -283,7 +284,7 @@ pub(crate) fn share(txn: &mut Txn<'_>, new: &ShareEpoch) -> Result<Answer, Fault
     Ok(Ok(Reply::Done))
 }
 
-/// Records that a node looked at the attempt, and at what.
+/// Records that a node verified the attempt, after checking that it verified the same root and chunks.
 pub(crate) fn verify(txn: &mut Txn<'_>, said: &VerifyEpoch) -> Result<Answer, Fault> {
     let row = match under_way(txn, said.attempt)? {
         Ok(row) => row,
@@ -311,7 +312,8 @@ pub(crate) fn verify(txn: &mut Txn<'_>, said: &VerifyEpoch) -> Result<Answer, Fa
     Ok(Ok(Reply::Done))
 }
 
-/// What [`Sabotage::StaleSwitch`] does: a root that was made counts, whatever became of its attempt.
+/// The injected bug [`Sabotage::StaleSwitch`]: switches to any generated root, even if its attempt was
+/// aborted.
 fn switch_to_any(txn: &mut Txn<'_>, new: &SwitchEpoch) -> Result<Answer, Fault> {
     let Some(mut row) = epoch(txn)? else {
         return Ok(Err(Rejection::NoGenesis));
@@ -394,7 +396,8 @@ fn replace_pages(txn: &mut Txn<'_>, attempt: u32, list: &PendingRow) -> Result<(
     Ok(())
 }
 
-/// Takes every staged page away, after `each` saw it. An attempt begins without any, so all are its own.
+/// Passes every staged page to `each` and then deletes it. An attempt starts with no staged pages, so all of
+/// them belong to it.
 fn take_staged(txn: &mut Txn<'_>, each: impl Fn(&mut Txn<'_>, PageName, &[u8])) -> Result<(), Fault> {
     loop {
         let staged = txn.scan_prefix(&[table::STAGED_PAGE], None, STAGED_PAGES)?;
@@ -403,7 +406,7 @@ fn take_staged(txn: &mut Txn<'_>, each: impl Fn(&mut Txn<'_>, PageName, &[u8])) 
         }
         for (key, value) in staged {
             let sealed = value.get(8..);
-            let sealed = sealed.ok_or_else(|| Fault::broken("a staged page is short"))?;
+            let sealed = sealed.ok_or_else(|| Fault::broken("a staged page is truncated"))?;
             each(txn, staged_name(&key)?, sealed);
             txn.delete(key);
         }
@@ -412,10 +415,10 @@ fn take_staged(txn: &mut Txn<'_>, each: impl Fn(&mut Txn<'_>, PageName, &[u8])) 
 
 fn staged_name(key: &[u8]) -> Result<PageName, Fault> {
     let [_, tree, level, index @ ..] = key else {
-        return Err(Fault::broken("the key of a staged page is short"));
+        return Err(Fault::broken("the row key of a staged page is truncated"));
     };
     let index = index.try_into().map(u32::from_be_bytes);
-    let index = index.map_err(|_| Fault::broken("the key of a staged page is malformed"))?;
+    let index = index.map_err(|_| Fault::broken("the row key of a staged page is malformed"))?;
     Ok(PageName {
         tree: *tree,
         level: *level,
@@ -423,13 +426,13 @@ fn staged_name(key: &[u8]) -> Result<PageName, Fault> {
     })
 }
 
-/// Marks keys as erased, and the erasures that they were the last of as rekeyed.
+/// Marks keys as erased, and marks erasures that have no keys left as rekeyed.
 fn drop_keys(txn: &mut Txn<'_>, keys: &[Kid], epoch: u64, time: TimeMs) -> Result<(), Fault> {
     let mut dropped: BTreeMap<ErasureId, u64> = BTreeMap::new();
     for kid in keys {
-        let mut key = key_state(txn, kid)?.ok_or_else(|| Fault::broken("a fenced key is not there"))?;
+        let mut key = key_state(txn, kid)?.ok_or_else(|| Fault::broken("a fenced key is missing"))?;
         let KeyState::Fenced { erasure, index } = key.state else {
-            return Err(Fault::broken("a key that is left out is not fenced"));
+            return Err(Fault::broken("a key to erase is not fenced"));
         };
         if let Some(parent) = key.parent.take() {
             txn.delete(child_key(&parent, kid));
@@ -468,17 +471,17 @@ fn drop_keys(txn: &mut Txn<'_>, keys: &[Kid], epoch: u64, time: TimeMs) -> Resul
     Ok(())
 }
 
-/// Deletes some rows of generations that nobody looks at any more.
+/// Deletes a batch of rows of unused page generations.
 pub(crate) fn sweep(txn: &mut Txn<'_>) -> Result<Answer, Fault> {
     let pages_max = match cluster_version(txn)? {
-        // The rows of each are read from another place, and whatever waits for the group waits for that.
+        // Each page needs a separate seek, which delays everything that waits for the group.
         version if version >= Some(VERSION_4) => SWEEP_PAGES,
         version if version >= Some(VERSION_3) => limits::SWEEP_PAGES_MAX,
         _ => 1,
     };
     let mut rows_left = limits::SWEEP_ROWS_MAX;
     for (due, _) in txn.scan_prefix(&[table::SWEEP], None, pages_max)? {
-        // The same name in the table of rows.
+        // The same page and generation, in the table of leaf rows.
         let mut prefix = due.clone();
         prefix[0] = table::LEAF_ROW;
         let rows = txn.scan_prefix(&prefix, None, rows_left)?;

@@ -1,4 +1,4 @@
-//! `apply` of erasures: fencing a key and everything that dies with it.
+//! Applying erasures: fences a key and all its descendants.
 
 use eunoe_types::{ErasureId, Fault, Kid, LogPosition, TimeMs, limits};
 
@@ -15,12 +15,12 @@ use crate::control::row::{KeyState, KeyStateRow, fence_event_key};
 use crate::control::transparency::event::Event;
 use crate::{Txn, table};
 
-/// Records a request, and fences its target unless a second person has to ask for the same.
+/// Records a request and fences its target, unless a second person must confirm it first.
 pub(crate) fn request(txn: &mut Txn<'_>, at: LogPosition, request: &RequestErasure) -> Result<Answer, Fault> {
     request_by_rule(txn, at, request, None)
 }
 
-/// The same for a key whose time is over by a rule of retention, of which this is the leaf.
+/// Like [`request`]. For a key that has expired, `rule` is the transparency log leaf of the retention rule.
 pub(crate) fn request_by_rule(
     txn: &mut Txn<'_>,
     at: LogPosition,
@@ -66,7 +66,7 @@ pub(crate) fn request_by_rule(
     }))
 }
 
-/// The same request again: a repetition, or the second person.
+/// Handles a known request id: either a retry or the second person's confirmation.
 fn again(
     txn: &mut Txn<'_>,
     at: LogPosition,
@@ -80,8 +80,8 @@ fn again(
         known.state == ErasureState::Requested && are_two_people(&known.requester, &request.requester);
     if is_second {
         let key = key_state(txn, &known.target)?
-            .ok_or_else(|| Fault::broken("the target of an erasure is not there"))?;
-        // Meanwhile another erasure may have taken the target.
+            .ok_or_else(|| Fault::broken("the target of an erasure is missing"))?;
+        // Another erasure may have fenced the target in the meantime.
         if let Some(answer) = taken(txn, &key)? {
             return Ok(answer);
         }
@@ -96,7 +96,8 @@ fn again(
     }))
 }
 
-/// What is answered if another erasure has a target, or had it. One that would come back is free: this one takes it.
+/// Returns the reply for a target that another erasure has fenced or erased. A key that is being reinstated
+/// counts as free, and the new erasure takes it over.
 fn taken(txn: &Txn<'_>, key: &KeyStateRow) -> Result<Option<Answer>, Fault> {
     Ok(match key.state {
         KeyState::Active => None,
@@ -106,7 +107,7 @@ fn taken(txn: &Txn<'_>, key: &KeyStateRow) -> Result<Option<Answer>, Fault> {
     })
 }
 
-/// Erasures of a tenant so far.
+/// Returns the number of erasures of a tenant.
 fn count(txn: &Txn<'_>, tenant: &Kid) -> Result<u64, Fault> {
     let prefix = table::key(table::ERASURE_OF, &[tenant.as_bytes()]);
     let last = txn.last_with_prefix(&prefix)?;
@@ -114,7 +115,7 @@ fn count(txn: &Txn<'_>, tenant: &Kid) -> Result<u64, Fault> {
     match number {
         None => Ok(0),
         Some(Some(number)) => Ok(number + 1),
-        Some(None) => Err(Fault::broken("the key of a tenant's erasure is short")),
+        Some(None) => Err(Fault::broken("the row key of a tenant's erasure is truncated")),
     }
 }
 
@@ -139,7 +140,7 @@ fn fence_target(
             cancel::note_asked_again(txn, &erasure, (id, row.kind))?;
         }
     }
-    // What a person usually has is fenced in the same moment, under each key of the name.
+    // This fences all of a typical subject's keys in the same command, under each key of the name.
     for _ in 0..=request.namesakes.len() {
         fence_more(txn, at, id, row)?;
     }
@@ -161,7 +162,7 @@ fn fence_target(
     Ok(())
 }
 
-/// Whether a key is in use, or on its way back.
+/// Whether a key is active or being reinstated.
 pub(super) fn may_be_fenced(txn: &Txn<'_>, key: &KeyStateRow) -> Result<bool, Fault> {
     match key.state {
         KeyState::Active => Ok(true),
@@ -170,7 +171,7 @@ pub(super) fn may_be_fenced(txn: &Txn<'_>, key: &KeyStateRow) -> Result<bool, Fa
     }
 }
 
-/// Fences a key that is in use, or on its way back. Its children follow.
+/// Fences a key that is active or being reinstated, and queues its children for fencing.
 fn fence(
     txn: &mut Txn<'_>,
     at: LogPosition,
@@ -178,7 +179,7 @@ fn fence(
     row: &mut ErasureRow,
     kid: &Kid,
 ) -> Result<(), Fault> {
-    let mut key = key_state(txn, kid)?.ok_or_else(|| Fault::broken("a key to fence is not there"))?;
+    let mut key = key_state(txn, kid)?.ok_or_else(|| Fault::broken("a key to fence is missing"))?;
     if let KeyState::Fenced { erasure, index } = key.state {
         cancel::hand_over(txn, &erasure, index, kid)?;
     }
@@ -198,8 +199,8 @@ fn fence(
     Ok(())
 }
 
-/// Fences some more keys below those that an erasure fenced, or takes some more back. No new ones can come: a key is
-/// created only below keys that are in use.
+/// Fences the next batch of descendants of an erasure's keys, or reinstates the next batch of a cancelled
+/// erasure. No new descendants can appear, because keys are created only under active keys.
 pub(crate) fn expand(txn: &mut Txn<'_>, at: LogPosition, id: &ErasureId) -> Result<Answer, Fault> {
     let Some(mut row) = erasure(txn, id)? else {
         return Ok(Err(Rejection::NothingToExpand));
@@ -228,7 +229,7 @@ fn fence_more(txn: &mut Txn<'_>, at: LogPosition, id: &ErasureId, row: &mut Eras
     let found = txn.scan_prefix(&children, after.as_deref(), limits::EXPAND_KEYS_MAX)?;
     for (key, _) in &found {
         let child = kid_of(key)?;
-        // One that has an erasure of its own is destroyed with that.
+        // A child that has its own erasure is destroyed by that erasure.
         if let Some(key) = key_state(txn, &child)?
             && may_be_fenced(txn, &key)?
         {
@@ -247,7 +248,7 @@ fn fence_more(txn: &mut Txn<'_>, at: LogPosition, id: &ErasureId, row: &mut Eras
     Ok(())
 }
 
-/// Makes a new key die with its parent.
+/// Links a new key to its parent, so that it is erased with the parent.
 pub(crate) fn note_child(txn: &mut Txn<'_>, parent: &Kid, child: &Kid) {
     txn.put(child_key(parent, child), Vec::new());
 }

@@ -9,12 +9,12 @@ use crate::control::erasure::full_rekey::{ReplacingRow, free_of_key, pages_from,
 use crate::control::transparency::event::Event;
 use crate::{Txn, table};
 
-/// All pages are to get new keys, from the first one on.
+/// Starts a full re-key at the first page.
 pub(crate) fn begin(txn: &mut Txn<'_>, since: u64) {
     txn.put(ReplacingRow::key(), ReplacingRow { since, done: 0 }.encode());
 }
 
-/// An epoch that begins replaced these pages.
+/// Records that the re-key to `epoch` replaced these pages.
 pub(super) fn note(txn: &mut Txn<'_>, epoch: u64, pages: &[(u8, u32)]) -> Result<(), Fault> {
     let Some(mut row) = txn.decoded(&ReplacingRow::key(), ReplacingRow::decode)? else {
         return Ok(());
@@ -32,7 +32,7 @@ pub(super) fn note(txn: &mut Txn<'_>, epoch: u64, pages: &[(u8, u32)]) -> Result
             HolderRow::node_of(&key)?,
             HolderRow::decode(&holder)?.silent_before,
         );
-        // It was given no root of the epochs in which the pages got their keys.
+        // The node received no root of the epochs in which the pages got their new keys.
         if (1..=row.since + 1).contains(&silent_before) && !txn.contains(&free_of_key(node))? {
             txn.put(free_of_key(node), epoch.to_be_bytes().to_vec());
         }

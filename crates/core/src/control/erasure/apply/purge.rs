@@ -14,7 +14,7 @@ use crate::control::reply::{Answer, Rejection, Reply};
 use crate::control::transparency::event::Event;
 use crate::{Txn, table};
 
-/// Gives dead keys their numbers, and says the last one.
+/// Assigns sequence numbers to erased keys and returns the last one.
 pub(super) fn note_dead(txn: &mut Txn<'_>, keys: &[Kid]) -> Result<u64, Fault> {
     let mut last = dead_count(txn)?;
     for kid in keys {
@@ -24,7 +24,7 @@ pub(super) fn note_dead(txn: &mut Txn<'_>, keys: &[Kid]) -> Result<u64, Fault> {
     Ok(last)
 }
 
-/// Takes a node's word, and moves on what is settled by it everywhere.
+/// Applies a node's purge attestation, and marks erasures as purged once they are settled on all nodes.
 pub(crate) fn clean(txn: &mut Txn<'_>, said: &CleanFiles) -> Result<Answer, Fault> {
     if !is_admitted(txn, said.node)? {
         return Ok(Err(Rejection::NoSuchNode));
@@ -38,7 +38,7 @@ pub(crate) fn clean(txn: &mut Txn<'_>, said: &CleanFiles) -> Result<Answer, Faul
     let mut row = files(txn, said.node)?;
     row.clean = row.clean.max(said.files.clean);
     txn.put(FilesRow::key(said.node), row.encode());
-    // What is said to be settled before all files are clean of it is not: the node says it again.
+    // A `settled` count is ignored until all nodes are clean up to it. The node attests it again later.
     let by_all = files_of_all(txn)?.clean;
     if (row.settled + 1..=by_all).contains(&said.files.settled) {
         row.settled = said.files.settled;
@@ -47,7 +47,7 @@ pub(crate) fn clean(txn: &mut Txn<'_>, said: &CleanFiles) -> Result<Answer, Faul
     }
     let settled = files_of_all(txn)?.settled;
     summarize(txn, settled)?;
-    // One word moves only so many erasures on; a repetition takes the next ones.
+    // One attestation advances a limited number of erasures. A retry advances the next batch.
     for (key, _) in txn.scan_prefix(&[table::UNPURGED], None, limits::EPOCH_ERASURES_MAX)? {
         if number_of(&key)? > settled {
             break;
@@ -61,8 +61,8 @@ pub(crate) fn clean(txn: &mut Txn<'_>, said: &CleanFiles) -> Result<Answer, Faul
     Ok(Ok(Reply::Done))
 }
 
-/// Takes back that erasures are purged: the data of before was restored, and may have what they had removed. They are purged
-/// again when the nodes of now have said so of their files.
+/// Marks erasures as unpurged again, because restored data may contain ciphertext that had been removed. They
+/// become purged again when the current nodes attest it.
 pub(crate) fn begin_again(txn: &mut Txn<'_>, erasures: &[ErasureId]) -> Result<Answer, Fault> {
     for id in erasures {
         let row = txn.decoded(&ErasureRow::key(id), ErasureRow::decode)?;
@@ -76,7 +76,8 @@ pub(crate) fn begin_again(txn: &mut Txn<'_>, erasures: &[ErasureId]) -> Result<A
     Ok(Ok(Reply::Done))
 }
 
-/// The files of a new life of the data are free of nothing yet, whatever the log says of those before.
+/// Resets the purged count for a new incarnation, whose files are not purged yet regardless of what the
+/// transparency log records for the previous one.
 pub(crate) fn forget_clean(txn: &mut Txn<'_>) -> Result<(), Fault> {
     let said = txn.decoded(&SummaryRow::key(), SummaryRow::decode)?;
     if let Some(said) = said.filter(|said| said.purged > 0) {
@@ -85,7 +86,8 @@ pub(crate) fn forget_clean(txn: &mut Txn<'_>) -> Result<(), Fault> {
     Ok(())
 }
 
-/// Says in the log of how many dead keys the files of all nodes are free, and who they are, if that are more than it says.
+/// Records in the transparency log how many erased keys all nodes are purged of, and which nodes these are,
+/// if the number has grown.
 fn summarize(txn: &mut Txn<'_>, settled: u64) -> Result<(), Fault> {
     let said = txn
         .decoded(&SummaryRow::key(), SummaryRow::decode)?

@@ -1,4 +1,4 @@
-//! `apply` of new keys, many in one command: what is the same for all of them is read once.
+//! Key creation. One command creates many keys, and reads the state that they share only once.
 
 use std::collections::BTreeSet;
 
@@ -16,13 +16,13 @@ use crate::control::row::{KeyState, KeyStateRow, leaf_row_key};
 use crate::control::transparency::event::{Appending, Event};
 use crate::{Txn, VERSION_2, table};
 
-/// One command's creation of keys.
+/// State shared by all keys of one command.
 struct Creation {
-    /// The epoch, and how often keys had come back.
+    /// The current epoch and reinstatement count.
     now: (u64, u64),
-    /// Whether an epoch is being prepared. Only then are pages frozen.
+    /// Whether a re-key is in progress. Pages are frozen only then.
     is_preparing: bool,
-    /// Keys that new ones die with and that are in use. Creating keys ends none of them.
+    /// Parents of new keys that are known to be active. Creating keys cannot deactivate them.
     parents: BTreeSet<Kid>,
     log: Appending,
 }
@@ -87,7 +87,7 @@ impl Creation {
         Ok(KeyOutcome::Created)
     }
 
-    /// Why a key cannot be created, if it cannot.
+    /// Returns the reason why a key cannot be created, if any.
     fn obstacle(&mut self, txn: &Txn<'_>, key: &NewKey<'_>) -> Result<Option<KeyOutcome>, Fault> {
         if txn.contains(&KeyStateRow::key(&key.kid))? {
             return Ok(Some(KeyOutcome::Exists));
@@ -119,7 +119,8 @@ impl Creation {
         Ok(None)
     }
 
-    /// Whether a key to die with is in use. One that is not may still be created by the same command: only a yes is remembered.
+    /// Whether a parent key is active. Only positive results are cached, because the same command may still
+    /// create a missing parent.
     fn is_in_use(&mut self, txn: &Txn<'_>, parent: Kid) -> Result<bool, Fault> {
         if self.parents.contains(&parent) {
             return Ok(true);

@@ -16,7 +16,7 @@ pub(crate) fn stage_pages(txn: &mut Txn<'_>, attempt: u64, pages: &[Page<'_>]) -
     Ok(Ok(Reply::Done))
 }
 
-/// Stages an interior page. A later attempt overwrites what an abandoned one left.
+/// Stages an interior page, overwriting any page left by an abandoned attempt.
 pub(crate) fn stage_page(txn: &mut Txn<'_>, attempt: u64, page: &Page<'_>) {
     let value = [&attempt.to_be_bytes()[..], page.sealed].concat();
     txn.put(staged_page_key(page.name), value);

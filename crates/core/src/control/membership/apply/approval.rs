@@ -16,10 +16,10 @@ use crate::control::retention::newest_time;
 use crate::control::row::NodeRow;
 use crate::{Txn, VERSION_4, table};
 
-/// New nodes that one node speaks for at once. Of more the oldest word goes.
+/// Maximum number of open approvals per approver. Beyond that, the oldest is dropped.
 const OPEN_MAX: usize = 16;
 
-/// Takes a node's word in the place of its last one of the same new node.
+/// Records an approval, replacing the approver's previous one for the same candidate.
 pub(crate) fn judge(txn: &mut Txn<'_>, said: &Judged) -> Result<Answer, Fault> {
     if cluster_version(txn)? < Some(VERSION_4) {
         return Ok(Err(Rejection::WrongVersion));
@@ -40,7 +40,7 @@ pub(crate) fn judge(txn: &mut Txn<'_>, said: &Judged) -> Result<Answer, Fault> {
     let key = VerdictRow::key(said.node, said.candidate);
     let known = txn.decoded(&key, VerdictRow::decode)?;
     let claims = (&said.spki_sha256, &*said.site);
-    // Whoever asks again and again must not fill the log.
+    // Repeated requests must not fill the transparency log.
     if known.is_some_and(|known| known.is_of(claims, said.time, VERDICT_MS / 2)) {
         return Ok(Ok(Reply::Done));
     }
@@ -62,7 +62,7 @@ pub(crate) fn judge(txn: &mut Txn<'_>, said: &Judged) -> Result<Answer, Fault> {
     Ok(Ok(Reply::Done))
 }
 
-/// When a node said what it says of new nodes, with the keys of these rows.
+/// Returns the times and row keys of a node's open approvals.
 fn words_of(txn: &Txn<'_>, judge: NodeId) -> Result<Vec<(TimeMs, Vec<u8>)>, Fault> {
     let prefix = table::key(table::VERDICT, &[&judge.0.to_be_bytes()]);
     let rows = txn.scan_prefix(&prefix, None, OPEN_MAX)?.into_iter();
@@ -70,8 +70,8 @@ fn words_of(txn: &Txn<'_>, judge: NodeId) -> Result<Vec<(TimeMs, Vec<u8>)>, Faul
     words.collect()
 }
 
-/// Whether most nodes speak for a new one. Their words have done their service then. Says how many there are, if it took their
-/// verdicts.
+/// Checks that a majority approved a new node, then deletes the approvals. Returns the number of eligible
+/// approvers if approval was required.
 pub(super) fn approve(
     txn: &mut Txn<'_>,
     new: &NodeRow,
@@ -80,7 +80,8 @@ pub(super) fn approve(
     let Some(judges) = judges(txn, new.id)? else {
         return Ok(Ok(None));
     };
-    // Whoever proposes it sets its time: what the group knows to be over stays over.
+    // The proposer chooses the command's time. An approval that the group knows to have expired must stay
+    // expired.
     let time = time.max(newest_time(txn)?);
     let (mut agreeing, claims) = (0, (&new.spki_sha256, &*new.site));
     for judge in &judges {
@@ -96,7 +97,7 @@ pub(super) fn approve(
     Ok(Ok(Some(judges.len() as u64)))
 }
 
-/// Lets go of what a node said: it is suspended, or removed.
+/// Deletes the approvals of a node that is suspended or removed.
 pub(crate) fn forget(txn: &mut Txn<'_>, judge: NodeId) -> Result<(), Fault> {
     for (_, key) in words_of(txn, judge)? {
         txn.delete(key);

@@ -12,7 +12,7 @@ use crate::control::transparency::apply::log_key;
 use crate::control::transparency::event::Event;
 use crate::{Txn, table};
 
-/// Admits a node; `judges` is of how many nodes it took the verdicts, if it did.
+/// Admits a node. `approvers` is the number of nodes entitled to approve it, if approval was required.
 pub(crate) fn admit(
     txn: &mut Txn<'_>,
     new: &NodeRow,
@@ -24,9 +24,9 @@ pub(crate) fn admit(
         ..new.clone()
     };
     match node(txn, new.id)? {
-        // The same admission again, after an answer that got lost.
+        // A retry of the same admission after a lost reply.
         Some(known) if known == row => return Ok(Ok(Reply::Done)),
-        // It was about to leave, and stays after all.
+        // The node was marked as leaving; admitting it again cancels that.
         Some(known) if known.state == NodeState::Leaving && known.is_as(&row) => {}
         Some(_) => return Ok(Err(Rejection::NodeIdUsed)),
         None => {}
@@ -46,7 +46,8 @@ pub(crate) fn admit(
     Ok(Ok(Reply::Done))
 }
 
-/// Nodes leave one after the other: of those that leave none gets a share, and two could leave too few others.
+/// Marks a node as leaving. Only one node may be leaving at a time: a leaving node gets no shares, so two
+/// could leave too few holders.
 pub(crate) fn let_leave(txn: &mut Txn<'_>, id: NodeId) -> Result<Answer, Fault> {
     for (_, row) in txn.scan_prefix(&[table::NODE], None, NODES_MAX)? {
         let other = NodeRow::decode(&row)?;
@@ -64,7 +65,7 @@ pub(crate) fn remove(txn: &mut Txn<'_>, id: NodeId) -> Result<Answer, Fault> {
     go_on(txn, id, NodeState::Removed, "eunoe/node-removed@v1")
 }
 
-/// Takes a node to a later state of its life. One that is removed stays so.
+/// Advances a node to a later lifecycle state. A removed node stays removed.
 fn go_on(txn: &mut Txn<'_>, id: NodeId, state: NodeState, event: &str) -> Result<Answer, Fault> {
     let Some(mut row) = node(txn, id)? else {
         return Ok(Err(Rejection::NoSuchNode));
@@ -86,14 +87,15 @@ fn go_on(txn: &mut Txn<'_>, id: NodeId, state: NodeState, event: &str) -> Result
     Ok(Ok(Reply::Done))
 }
 
-/// Admits a node, if the policy allows its site and most nodes speak for its certificate.
+/// Admits a node if the policy allows its site and a majority approved its certificate.
 ///
-/// The day is the proposer's, but none before the realm began: a clock that is behind opens no old border.
+/// The date is the proposer's, but no earlier than genesis, so that a slow clock cannot admit a country that
+/// has since left.
 pub(super) fn admit_allowed(txn: &mut Txn<'_>, new: &NodeRow, time: TimeMs) -> Result<Answer, Fault> {
     if genesis(txn)?.is_none() {
         return Ok(Err(Rejection::NoGenesis));
     }
-    // What was admitted is not judged again: the same call may come a second time.
+    // A known node is not checked again, because the command may be a retry.
     if node(txn, new.id)?.is_none()
         && let Err(rejection) = judge_place(txn, &new.site, time)?
     {

@@ -9,7 +9,7 @@ use crate::control::query::node;
 use crate::control::reply::{Answer, Rejection};
 use crate::control::row::NodeRow;
 
-/// Admits a node as one, or as another one. What a node is never changes.
+/// Admits a node as a recovery holder or as a regular node. A node's role never changes.
 pub(crate) fn admit(txn: &mut Txn<'_>, new: &NodeRow, as_one: bool, time: TimeMs) -> Result<Answer, Fault> {
     if node(txn, new.id)?.is_some() && is_one(txn, new.id)? != as_one {
         return Ok(Err(Rejection::NodeIdUsed));

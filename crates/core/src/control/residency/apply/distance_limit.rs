@@ -13,7 +13,7 @@ use crate::control::residency::suspension::{Suspend, SuspensionReason, is_suspen
 use crate::control::transparency::event::Event;
 use crate::{Txn, VERSION_2, table};
 
-/// What nodes say of each other: whether they are shown to be near.
+/// For each node, whether its measurements show each peer to be within the limit.
 type Words = BTreeMap<NodeId, BTreeMap<NodeId, bool>>;
 
 pub(crate) fn limit(txn: &mut Txn<'_>, new: &LimitDistance) -> Result<Answer, Fault> {
@@ -32,14 +32,15 @@ pub(crate) fn limit(txn: &mut Txn<'_>, new: &LimitDistance) -> Result<Answer, Fa
         .text("t", "eunoe/distance-limit@v1")
         .number("time", new.time.0)
         .record_of_place(txn)?;
-    // What was said before was not found three times in a row. All measure anew within seconds.
+    // Earlier attestations did not require three consecutive violations. All nodes measure again within
+    // seconds.
     for node in admitted(txn)? {
         latency::forget(txn, node);
     }
     Ok(Ok(Reply::Done))
 }
 
-/// Suspends who is too far away by the words of now.
+/// Suspends the nodes that the current attestations place beyond the limit.
 pub(super) fn suspend_far(txn: &mut Txn<'_>, time: TimeMs) -> Result<(), Fault> {
     let mut words = words(txn)?;
     if words.is_empty() {
@@ -54,7 +55,7 @@ pub(super) fn suspend_far(txn: &mut Txn<'_>, time: TimeMs) -> Result<(), Fault> 
                 evidence: residency::latency::root(txn, &residency::latency::words(txn)?)?,
                 time,
             };
-            // One that is admitted cannot be refused that.
+            // Suspending an admitted node cannot be rejected.
             let _done = suspension::suspend(txn, &said)?;
             words.remove(node);
         }
@@ -62,13 +63,13 @@ pub(super) fn suspend_far(txn: &mut Txn<'_>, time: TimeMs) -> Result<(), Fault> 
     Ok(())
 }
 
-/// Whether a node is too far away by the words of now.
+/// Whether the current attestations place a node beyond the limit.
 pub(super) fn is_far(txn: &Txn<'_>, node: NodeId) -> Result<bool, Fault> {
     Ok(most_say_so(&words(txn)?, admitted(txn)?.len(), node))
 }
 
-/// What nodes say of each other now; nothing where no distance is too far. Where a suspended node is, is in doubt: it shows nothing of
-/// others.
+/// Returns the nodes' current reports about each other; empty if there is no limit. Reports of suspended
+/// nodes are ignored, because their own location is in doubt.
 fn words(txn: &Txn<'_>) -> Result<Words, Fault> {
     let mut words = Words::new();
     let Some(km) = distance_limit(txn)? else {
@@ -86,8 +87,8 @@ fn words(txn: &Txn<'_>) -> Result<Words, Fault> {
     Ok(words)
 }
 
-/// Whether of `all` nodes more than half say that `node` is far, each of whom is near more than half with itself. What `node` says
-/// counts for nothing.
+/// Whether a majority of `all` nodes report `node` as beyond the limit, each of them being within the limit
+/// of a majority (itself included). Reports by `node` are ignored.
 fn most_say_so(words: &Words, all: usize, node: NodeId) -> bool {
     let says = |by: &NodeId, of: &NodeId, near: bool| {
         let said = words.get(by).and_then(|said| said.get(of));
@@ -106,7 +107,8 @@ fn most_say_so(words: &Words, all: usize, node: NodeId) -> bool {
 mod tests {
     use super::*;
 
-    /// Who says that whom is far, of so many nodes that answered each other.
+    /// Builds the reports of `all` nodes that measured each other. Each pair in `far` is a reporter and a
+    /// peer that it finds beyond the limit.
     fn words(all: u64, far: &[(u64, u64)]) -> Words {
         let nodes = || (1..=all).map(NodeId);
         let said = |by: NodeId| {
@@ -125,10 +127,14 @@ mod tests {
     fn a_node_is_far_by_the_words_of_most_who_are_near_each_other() {
         let none: [u64; 0] = [];
         assert_eq!(far(3, &[(1, 3), (2, 3)]), [3]);
-        // It moved, and says that the others did.
+        // Node 3 moved and claims that the others did.
         assert_eq!(far(3, &[(1, 3), (2, 3), (3, 1), (3, 2)]), [3]);
-        assert_eq!(far(3, &[(1, 3)]), none, "one word");
-        assert_eq!(far(2, &[(1, 2), (2, 1)]), none, "neither of two can tell");
+        assert_eq!(far(3, &[(1, 3)]), none, "a single report");
+        assert_eq!(
+            far(2, &[(1, 2), (2, 1)]),
+            none,
+            "two nodes cannot outvote each other"
+        );
         let all = [(1, 2), (1, 3), (2, 1), (2, 3), (3, 1), (3, 2)];
         assert_eq!(far(3, &all), none, "the network is slow");
         assert_eq!(far(5, &[(1, 5), (2, 5)]), none);

@@ -8,7 +8,7 @@ use crate::control::residency::documents::Vouch;
 use crate::control::transparency::event::Event;
 use crate::{Txn, VERSION_2, table};
 
-/// Takes a document in the place of the last one of its kind.
+/// Records a document, replacing the node's previous one of the same kind.
 pub(crate) fn vouch(txn: &mut Txn<'_>, said: &Vouch) -> Result<Answer, Fault> {
     if cluster_version(txn)? < Some(VERSION_2) {
         return Ok(Err(Rejection::WrongVersion));

@@ -10,10 +10,10 @@ use crate::control::residency::{egress, latency};
 use crate::control::transparency::event::Event;
 use crate::{Txn, table};
 
-/// A summary is as good for so long, if nothing changed.
+/// How long a summary stays current if nothing changes.
 const SUMMARY_MS: u64 = 600_000;
 
-/// Notes where something is sent, the first time that it is.
+/// Records an external sink, unless it is already recorded.
 pub(crate) fn note_sink(txn: &mut Txn<'_>, kind: &str, site: &str, time: TimeMs) -> Result<(), Fault> {
     let key = sink_key(kind, site);
     if txn.contains(&key)? {
@@ -29,7 +29,7 @@ pub(crate) fn note_sink(txn: &mut Txn<'_>, kind: &str, site: &str, time: TimeMs)
     Ok(())
 }
 
-/// Records what is said of a node beside its site.
+/// Records the jurisdictions of a node.
 pub(crate) fn declare(txn: &mut Txn<'_>, said: &Declare) -> Result<Answer, Fault> {
     if !is_admitted(txn, said.node)? {
         return Ok(Err(Rejection::NoSuchNode));
@@ -53,7 +53,7 @@ pub(crate) fn declare(txn: &mut Txn<'_>, said: &Declare) -> Result<Answer, Fault
     Ok(Ok(Reply::Done))
 }
 
-/// Sums up, unless that was just done.
+/// Appends a residency summary, unless the latest one is still current.
 pub(crate) fn sum_up(txn: &mut Txn<'_>, time: TimeMs) -> Result<Answer, Fault> {
     if genesis(txn)?.is_none() {
         return Ok(Err(Rejection::NoGenesis));
@@ -61,7 +61,7 @@ pub(crate) fn sum_up(txn: &mut Txn<'_>, time: TimeMs) -> Result<Answer, Fault> {
     let mut row = places(txn)?;
     let (size, measured) = (row.tree.size(), latency::words(txn)?);
     let is_new = |summary: &Summary| {
-        // One that a wrong clock dated far ahead is no more use than an old one.
+        // A summary that a wrong clock dated far in the future is treated like an old one.
         let is_young = time.0.abs_diff(summary.time.0) < SUMMARY_MS;
         is_young && summary.size == size && summary.measured == measured
     };

@@ -14,7 +14,7 @@ pub(super) fn places(txn: &Txn<'_>) -> Result<PlacesRow, Fault> {
     }))
 }
 
-/// Notes that an entry of the log says where something stands.
+/// Registers a transparency log entry as a residency entry.
 pub(crate) fn note(txn: &mut Txn<'_>, index: u64, leaf: &[u8]) -> Result<(), Fault> {
     let mut row = places(txn)?;
     txn.put(place_event_key(row.tree.size()), index.to_be_bytes().to_vec());

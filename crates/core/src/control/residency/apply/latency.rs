@@ -13,7 +13,7 @@ use crate::control::residency::placement::judge_place;
 use crate::control::transparency::event::Event;
 use crate::control::transparency::query::event;
 
-/// Records where a site is.
+/// Records the coordinates of a site.
 pub(crate) fn record_site(txn: &mut Txn<'_>, new: &RecordSite) -> Result<Answer, Fault> {
     if let Err(rejection) = judge_place(txn, &new.site, new.time)? {
         return Ok(Err(rejection));
@@ -33,7 +33,7 @@ pub(crate) fn record_site(txn: &mut Txn<'_>, new: &RecordSite) -> Result<Answer,
     Ok(Ok(Reply::Done))
 }
 
-/// Takes a node's word in the place of its last one.
+/// Records a node's round-trip attestation, replacing its previous one.
 pub(crate) fn measured(txn: &mut Txn<'_>, said: &RoundTrips) -> Result<Answer, Fault> {
     for node in said.answers.iter().map(|answer| answer.peer).chain([said.node]) {
         if !is_admitted(txn, node)? {
@@ -55,7 +55,7 @@ pub(crate) fn measured(txn: &mut Txn<'_>, said: &RoundTrips) -> Result<Answer, F
     Ok(Ok(Reply::Done))
 }
 
-/// A node that is removed is nowhere any more.
+/// Deletes a node's measurement, for example when the node is removed.
 pub(crate) fn forget(txn: &mut Txn<'_>, node: NodeId) {
     txn.delete(measured_key(node));
 }

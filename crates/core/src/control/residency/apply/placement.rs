@@ -7,7 +7,7 @@ use crate::control::residency::placement::{encode, policy_key};
 use crate::control::transparency::event::Event;
 use crate::placement::Policy;
 
-/// Makes `policy` the cluster's.
+/// Stores `policy` as the cluster's placement policy.
 pub(crate) fn fix(txn: &mut Txn<'_>, policy: Policy) -> Result<(), Fault> {
     txn.put(policy_key(), encode(policy));
     Event::new()

@@ -11,7 +11,7 @@ use crate::control::residency::placement::judge_place;
 use crate::control::residency::suspension::{Readmit, Suspend, SuspensionRow, is_suspended};
 use crate::control::transparency::event::Event;
 
-/// A node that is suspended stays so for the first reason.
+/// Suspends a node. One that is already suspended keeps its original reason.
 pub(crate) fn suspend(txn: &mut Txn<'_>, said: &Suspend) -> Result<Answer, Fault> {
     if !is_admitted(txn, said.node)? {
         return Ok(Err(Rejection::NoSuchNode));
@@ -36,7 +36,7 @@ pub(crate) fn suspend(txn: &mut Txn<'_>, said: &Suspend) -> Result<Answer, Fault
     Ok(Ok(Reply::Done))
 }
 
-/// Gives a node its place back, if the placement policy still allows it.
+/// Ends a node's suspension, if the placement policy still allows its site.
 pub(crate) fn readmit(txn: &mut Txn<'_>, said: &Readmit) -> Result<Answer, Fault> {
     let Some(node) = node(txn, said.node)?.filter(|node| node.state.is_admitted()) else {
         return Ok(Err(Rejection::NoSuchNode));
@@ -60,7 +60,7 @@ pub(crate) fn readmit(txn: &mut Txn<'_>, said: &Readmit) -> Result<Answer, Fault
     Ok(Ok(Reply::Done))
 }
 
-/// A node that is removed is no longer suspended: it is nothing any more.
+/// Deletes a node's suspension, on readmission or removal.
 pub(crate) fn forget(txn: &mut Txn<'_>, node: NodeId) {
     txn.delete(SuspensionRow::key(node));
 }

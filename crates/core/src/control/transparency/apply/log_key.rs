@@ -25,13 +25,14 @@ fn change(txn: &mut Txn<'_>, edit: impl FnOnce(&mut LogKeyRow)) -> Result<(), Fa
     Ok(())
 }
 
-/// Somebody has the key who should not have it any more, and may have that of the attempt under way.
+/// Marks the key for replacement, because a party has it that should not. That party may also have the key of
+/// the attempt in progress.
 pub(crate) fn retire(txn: &mut Txn<'_>) -> Result<(), Fault> {
     let last_attempt = epoch(txn)?.map(|row| row.last_attempt);
     change(txn, |row| row.known_since = last_attempt.or(row.known_since))
 }
 
-/// An operator wants another key.
+/// Applies an operator's request to replace the key.
 pub(crate) fn replace(txn: &mut Txn<'_>) -> Result<Answer, Fault> {
     if genesis(txn)?.is_none() {
         return Ok(Err(Rejection::NoGenesis));
@@ -40,12 +41,12 @@ pub(crate) fn replace(txn: &mut Txn<'_>) -> Result<Answer, Fault> {
     Ok(Ok(Reply::Done))
 }
 
-/// Notes which key the attempt under way brings; none if that attempt is over or brings none.
+/// Records the key that the attempt in progress introduces. `None` if the attempt has ended or keeps the key.
 pub(crate) fn expect(txn: &mut Txn<'_>, next: Option<NextLogKey>) -> Result<(), Fault> {
     change(txn, |row| row.next = next)
 }
 
-/// The attempt counts: the key that it brought signs from the next leaf on.
+/// Applies an epoch switch: the attempt's key, if any, signs from the next leaf on.
 pub(crate) fn switch(txn: &mut Txn<'_>, attempt: u32, epoch: u64) -> Result<(), Fault> {
     let mut brought = None;
     change(txn, |row| {

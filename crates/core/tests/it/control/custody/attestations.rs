@@ -1,4 +1,5 @@
-//! Whoever leads the group proposes what others say: it counts only if they signed it.
+//! Node attestations. The leader proposes them on behalf of other nodes, so each counts only if its node
+//! signed it.
 
 use eunoe_core::control::{
     AttestDestroyed, CleanFiles, Command, FilesRow, HOLDS_NONE, LeaseOver, RegisterKeys, Rejection, Reply,
@@ -9,13 +10,13 @@ use eunoe_types::{NodeId, Realm, TimeMs};
 use crate::control::group::{BOOT, Group, REALM, ROOT, erasure_id, kid, request, word};
 use crate::support::signatures::{UNSIGNED, keys, signed, signed_by};
 
-/// A word that its node signs counts, and nobody else's signature makes it one.
+/// Asserts that the attestation is accepted with its node's signature and rejected with any other.
 fn assert_own<W: Word + Copy>(group: &mut Group, word: W, command: fn(W) -> Command<'static>) {
     let before = group.rows.clone();
     let strangers = [
         word.signed(UNSIGNED),
         signed_by(NodeId(9), REALM, word),
-        // The node's, for another realm.
+        // Signed by the right node, but for another realm.
         signed(Realm([2; 16]), word),
     ];
     for forged in strangers {
@@ -24,7 +25,7 @@ fn assert_own<W: Word + Copy>(group: &mut Group, word: W, command: fn(W) -> Comm
         assert_eq!(group.rows, before);
     }
     assert_eq!(group.propose(&command(signed(REALM, word))), Reply::Done);
-    assert_ne!(group.rows, before, "the word changes nothing");
+    assert_ne!(group.rows, before, "the valid attestation had no effect");
 }
 
 #[test]
@@ -80,7 +81,7 @@ fn no_leader_speaks_for_another_node() {
 fn a_node_has_one_key_for_life() {
     let mut group = Group::with_subjects(0);
     let own = keys(REALM, NodeId(2));
-    // Another key, whose owner signs as if he were the node.
+    // A different key, whose owner signs as if it were the node.
     let others = RegisterKeys {
         node: NodeId(2),
         ..keys(REALM, NodeId(9))
@@ -119,7 +120,7 @@ fn nobody_registers_a_key_that_he_does_not_have() {
         assert_eq!(reply, Reply::Rejected(Rejection::NotSigned));
     }
     assert_eq!(group.rows, before);
-    // Without a key nothing counts that it is said to say.
+    // No attestation is accepted for a node that has not registered a key.
     group.grant(4);
     let reply = group.propose(&Command::AttestDestroyed(word(4, HOLDS_NONE)));
     assert_eq!(reply, Reply::Rejected(Rejection::NotSigned));

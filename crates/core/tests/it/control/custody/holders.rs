@@ -1,4 +1,4 @@
-//! Which nodes count as holders of a root, and what their words do.
+//! Which nodes count as holders of a root, and the effect of their attestations.
 
 use eunoe_core::VERSION_2;
 use eunoe_core::control::{
@@ -15,13 +15,14 @@ pub(super) fn is_destroyed(group: &Group, subject: u32) -> bool {
     matches!(state, ErasureState::Destroyed { .. })
 }
 
-/// Whether every node, or evidence for it, said so.
+/// Returns whether the destruction is covered for every node, by its attestation or by decommissioning
+/// evidence.
 fn is_full(group: &Group, subject: u32) -> bool {
     let state = group.erasure(erasure_id(subject)).state;
     matches!(state, ErasureState::Destroyed { full: Some(_), .. })
 }
 
-/// By whose word an erasure is destroyed.
+/// Returns the grade of an erasure's destruction, if it is destroyed.
 fn grade(group: &Group, subject: u32) -> Option<Grade> {
     let state = group.erasure(erasure_id(subject)).state;
     let ErasureState::Destroyed { grade, .. } = state else {
@@ -30,20 +31,20 @@ fn grade(group: &Group, subject: u32) -> Option<Grade> {
     Some(grade)
 }
 
-/// The leaves of the transparency log.
+/// Returns the leaves of the transparency log.
 pub(crate) fn events(group: &Group) -> Vec<String> {
     let count = control::event_count(&group.rows).expect("reads");
     let event = |index| {
         control::event(&group.rows, index)
             .expect("reads")
-            .expect("is there")
+            .expect("the leaf exists")
     };
     (0..count)
         .map(|index| String::from_utf8(event(index)).expect("ASCII"))
         .collect()
 }
 
-/// Everyone but `but` says that it holds none but the current root.
+/// Makes every node except `but` attest that it holds no root other than the current one.
 pub(super) fn attest_all_but(group: &mut Group, nodes: std::ops::RangeInclusive<u64>, but: u64) {
     let epoch = group.epoch().epoch;
     for node in nodes.filter(|node| *node != but) {
@@ -72,7 +73,7 @@ fn the_root_of_an_attempt_that_was_given_up_counts_until_its_node_speaks() {
     group.grant_all();
     group.admit(4);
     group.propose(&request(erasure_id(0), kid(0), 1, false));
-    // The fourth node's disk keeps a root that leads to the second subject.
+    // The fourth node's disk stores a root that can unwrap the second subject's key.
     assert_eq!(group.begin_for(1..=4, vec![kid(0)], Vec::new()), Reply::Done);
     assert_eq!(group.propose(&Command::AbortEpoch { attempt: 1 }), Reply::Done);
     group.propose(&request(erasure_id(1), kid(1), 1, false));
@@ -106,7 +107,7 @@ fn a_node_that_holds_none_for_good_blocks_nothing_and_is_given_none() {
     assert_eq!(
         group.attest(3, 1),
         Reply::Done,
-        "a late word about one epoch takes nothing back"
+        "a late attestation for one epoch revokes nothing"
     );
     assert_eq!(group.propose(&Command::RemoveNode(NodeId(3))), Reply::Done);
     group.propose(&request(erasure_id(1), kid(1), 1, false));
@@ -115,12 +116,12 @@ fn a_node_that_holds_none_for_good_blocks_nothing_and_is_given_none() {
     attest_all_but(&mut group, 1..=2, 0);
     assert!(
         is_destroyed(&group, 1),
-        "a node that was removed in order is waited for"
+        "a gracefully removed node must not block destruction"
     );
     let said = events(&group).into_iter();
     let retired = said
         .filter(|event| event.contains(r#""node":3,"#) && event.contains(r#""t":"eunoe/holder-retired@v1""#));
-    assert_eq!(retired.count(), 1, "the transparency log says it once");
+    assert_eq!(retired.count(), 1, "the transparency log records it once");
 }
 
 #[test]
@@ -130,7 +131,7 @@ fn a_node_that_was_removed_without_its_word_is_named_until_evidence_speaks_for_i
     assert_eq!(
         group.decommission(3),
         Reply::Rejected(Rejection::NodeAdmitted),
-        "a node of the cluster speaks for itself"
+        "a cluster member must attest for itself"
     );
     assert_eq!(group.decommission(9), Reply::Rejected(Rejection::NoSuchNode));
     assert_eq!(group.propose(&Command::RemoveNode(NodeId(3))), Reply::Done);
@@ -141,27 +142,36 @@ fn a_node_that_was_removed_without_its_word_is_named_until_evidence_speaks_for_i
     assert_eq!(
         group.missing(erasure_id(0)),
         [NodeId(3)],
-        "its memory has the root"
+        "node 3 has the root in memory"
     );
     assert!(!is_destroyed(&group, 0));
     assert_eq!(group.lease_over(3), Reply::Done);
     assert!(is_destroyed(&group, 0) && !is_full(&group, 0));
-    assert_eq!(group.missing(erasure_id(0)), [NodeId(3)], "its vault has a share");
+    assert_eq!(
+        group.missing(erasure_id(0)),
+        [NodeId(3)],
+        "node 3 has a share in its vault"
+    );
     for _ in 0..2 {
         assert_eq!(group.decommission(3), Reply::Done);
     }
     assert!(is_full(&group, 0) && group.missing(erasure_id(0)).is_empty());
-    assert_ne!(grade(&group, 0), Some(Grade::Full), "evidence is not its word");
+    assert_ne!(
+        grade(&group, 0),
+        Some(Grade::Full),
+        "evidence is not the node's own attestation"
+    );
     let said = events(&group).into_iter();
     assert_eq!(
         said.filter(|event| event.contains("eunoe/decommissioned@v1"))
             .count(),
         1,
-        "the transparency log says it once"
+        "the transparency log records it once"
     );
 }
 
-/// The prefix-closed rule: holders of an older root, since replaced, still rebuild that one, and it leads to the key too.
+/// The prefix-closed rule: replaced holders of an older root can still reconstruct that root, which can also
+/// unwrap the key.
 #[test]
 fn e29_holders_that_went_silent_and_were_replaced_keep_it_rekeyed_until_they_attest_or_are_decommissioned() {
     for by_word in [true, false] {
@@ -169,13 +179,15 @@ fn e29_holders_that_went_silent_and_were_replaced_keep_it_rekeyed_until_they_att
         for node in 4..=5 {
             group.admit(node);
         }
-        // The first root is shared among 1, 2 and 3; of these 2 and 3 fall silent and are replaced.
+        // The first root is shared among nodes 1, 2 and 3. Nodes 2 and 3 become unresponsive and are
+        // replaced.
         assert_eq!(group.begin_for([1, 4, 5], Vec::new(), Vec::new()), Reply::Done);
         group.switch();
         group.propose(&request(erasure_id(0), kid(0), 1, false));
         assert_eq!(group.begin_for([1, 4, 5], vec![kid(0)], Vec::new()), Reply::Done);
         group.switch();
-        // All holders of the last root that led to it speak, and nobody's memory has anything.
+        // All holders of the last root that could unwrap the key attest, and no node has an old root in
+        // memory.
         for node in [1, 4, 5] {
             assert_eq!(group.attest(node, 2), Reply::Done);
         }
@@ -184,21 +196,24 @@ fn e29_holders_that_went_silent_and_were_replaced_keep_it_rekeyed_until_they_att
         for node in [2, 3] {
             assert_eq!(group.propose(&Command::RemoveNode(NodeId(node))), Reply::Done);
         }
-        assert!(!is_destroyed(&group, 0), "to be removed is to say nothing");
+        assert!(!is_destroyed(&group, 0), "removal is not an attestation");
         let answer = if by_word {
             group.attest(2, 2)
         } else {
             group.decommission(2)
         };
         assert_eq!(answer, Reply::Done);
-        assert!(is_destroyed(&group, 0), "one of three has too little");
+        assert!(
+            is_destroyed(&group, 0),
+            "one holder of three cannot reconstruct the root"
+        );
         assert_eq!(group.missing(erasure_id(0)), [NodeId(3)]);
         assert_eq!(group.decommission(3), Reply::Done);
         assert!(is_full(&group, 0));
     }
 }
 
-/// A key that is as old as a root of which a node had a share, and that is erased long after the node was lost.
+/// The key dates from a root of which a node held a share, and is erased long after that node was lost.
 #[test]
 fn the_log_tells_for_which_keys_evidence_stands_in_for_a_node() {
     for (gone, had_root, evidence) in [(&[3][..], false, 0), (&[3], true, 1), (&[2, 3], false, 1)] {
@@ -220,9 +235,9 @@ fn the_log_tells_for_which_keys_evidence_stands_in_for_a_node() {
             assert_eq!(group.attest(node, 2), Reply::Done);
         }
         let said = format!(r#""full_before":2,"on_evidence_before":{evidence},"silent_before":1,"#);
-        let last = events(&group).pop().expect("there is one");
+        let last = events(&group).pop().expect("the log has a leaf");
         assert!(last.contains(&said), "{last}");
-        // The key is of epoch 0: receipts have the same from the same entry.
+        // The key is from epoch 0. Receipts derive the same grade from the same entry.
         let wanted = match evidence {
             0 => Grade::Threshold,
             _ => Grade::Evidence,
@@ -231,7 +246,7 @@ fn the_log_tells_for_which_keys_evidence_stands_in_for_a_node() {
     }
 }
 
-/// Pages keep their keys over epochs. So what is filed there later hangs on roots of before, too.
+/// Page keys persist across epochs, so older roots can also unwrap a key that is stored on the page later.
 #[test]
 fn keys_hang_on_what_a_lost_node_never_spoke_of_until_every_page_has_a_new_one() {
     const LEFT: [u64; 4] = [1, 2, 4, 5];
@@ -268,7 +283,7 @@ fn keys_hang_on_what_a_lost_node_never_spoke_of_until_every_page_has_a_new_one()
         group.switch();
         assert!(left(&group) < before);
     }
-    let last = events(&group).pop().expect("there is one");
+    let last = events(&group).pop().expect("the log has a leaf");
     let epoch = group.epoch().epoch;
     let wanted = format!(r#"{{"epoch":{epoch},"since":{now},"t":"eunoe/pages-replaced@v1"}}"#);
     assert_eq!(last, wanted);
@@ -282,7 +297,7 @@ fn e29_holders_of_an_attempt_that_came_to_nothing_keep_it_rekeyed_too() {
     for node in 4..=6 {
         group.admit(node);
     }
-    // The shares of a root that never counted are in three vaults that nobody hears of again.
+    // Three vaults store shares of a root that never became current, and then become unreachable.
     assert_eq!(group.begin_for(4..=6, Vec::new(), Vec::new()), Reply::Done);
     assert_eq!(group.share(&[4, 5, 6]), Reply::Done);
     assert_eq!(group.propose(&Command::AbortEpoch { attempt: 1 }), Reply::Done);
@@ -295,7 +310,10 @@ fn e29_holders_of_an_attempt_that_came_to_nothing_keep_it_rekeyed_too() {
     }
     assert_eq!(group.missing(erasure_id(0)), [4, 5, 6].map(NodeId));
     assert_eq!(group.attest(5, 1), Reply::Done);
-    assert!(!is_destroyed(&group, 0), "two of three rebuild it");
+    assert!(
+        !is_destroyed(&group, 0),
+        "two holders of three can reconstruct the root"
+    );
     assert_eq!(group.attest(4, 1), Reply::Done);
     assert!(is_destroyed(&group, 0) && !is_full(&group, 0));
     assert_eq!(group.attest(6, 1), Reply::Done);
@@ -318,7 +336,7 @@ fn under_the_seal_nobody_is_given_the_root() {
     let seals = said
         .iter()
         .filter(|event| event.contains("eunoe/sealed@v1") || event.contains("eunoe/unsealed@v1"));
-    assert_eq!(seals.count(), 2, "each change is said once");
+    assert_eq!(seals.count(), 2, "each change is logged once");
 }
 
 #[test]
@@ -338,7 +356,7 @@ fn a_share_that_came_back_is_told_of_known_holders_only() {
     assert_eq!(group.propose(&report(9)), Reply::Rejected(Rejection::NoSuchNode));
     assert_eq!(group.rows, before);
     assert_eq!(group.propose(&report(2)), Reply::Done);
-    let last = events(&group).pop().expect("there is one");
+    let last = events(&group).pop().expect("the log has a leaf");
     let has = |part| assert!(last.contains(part), "{last}");
     has(r#""node":2,"#);
     has(r#""t":"eunoe/vault-rollback-detected@v1""#);
@@ -359,10 +377,14 @@ fn what_one_attestation_leaves_is_due_until_a_repetition_took_it() {
         group.switch();
     }
     attest_all_but(&mut group, 1..=3, 3);
-    assert!(!is_due(&group), "a node has not spoken");
+    assert!(!is_due(&group), "one node has not attested");
     assert_eq!(group.attest(3, 2), Reply::Done);
     assert!(is_due(&group));
-    assert_eq!(group.attest(1, 2), Reply::Done, "any node's repetition will do");
+    assert_eq!(
+        group.attest(1, 2),
+        Reply::Done,
+        "any node can repeat its attestation"
+    );
     assert!(!is_due(&group));
     assert!((0..count).all(|subject| is_destroyed(&group, subject)));
 }
@@ -371,7 +393,7 @@ fn what_one_attestation_leaves_is_due_until_a_repetition_took_it() {
 fn a_node_that_is_leaving_has_the_root_and_gets_no_share_of_a_new_one_unless_it_stays() {
     let mut group = Group::with_subjects(1);
     group.grant_all();
-    // It was given a share of an attempt that is under way: that one does not count on it any more.
+    // Node 3 has a share of the pending attempt's root. Once the node is leaving, that share does not count.
     assert_eq!(group.begin(Vec::new(), Vec::new()), Reply::Done);
     assert_eq!(group.share(&[2, 3]), Reply::Done);
     for node in [2, 3] {
@@ -387,13 +409,17 @@ fn a_node_that_is_leaving_has_the_root_and_gets_no_share_of_a_new_one_unless_it_
     let refused = Reply::Rejected(Rejection::NoSuchNode);
     assert_eq!(group.begin_for(1..=3, Vec::new(), Vec::new()), refused);
     assert_eq!(group.begin_for(1..=2, Vec::new(), Vec::new()), Reply::Done);
-    assert_eq!(group.grant(3), Reply::Done, "it serves until it is gone");
+    assert_eq!(
+        group.grant(3),
+        Reply::Done,
+        "a leaving node serves until it is removed"
+    );
     group.admit(3);
     assert_eq!(group.begin_for(1..=3, Vec::new(), Vec::new()), Reply::Done);
 
     assert_eq!(group.propose(&leave), Reply::Done);
     assert_eq!(group.propose(&Command::RemoveNode(NodeId(3))), Reply::Done);
-    assert_eq!(group.propose(&leave), Reply::Done, "it is gone already");
+    assert_eq!(group.propose(&leave), Reply::Done, "the node is already removed");
     assert_eq!(group.grant(3), refused);
     let (time, node) = (TimeMs(3), crate::control::group::node(3));
     assert_eq!(
@@ -402,7 +428,7 @@ fn a_node_that_is_leaving_has_the_root_and_gets_no_share_of_a_new_one_unless_it_
     );
     let said = events(&group).into_iter();
     let leaving = said.filter(|event| event.contains("node-leaving")).count();
-    assert_eq!(leaving, 2, "the transparency log says it each time");
+    assert_eq!(leaving, 2, "the transparency log records it each time");
     assert_eq!(
         group.propose(&Command::LetLeave(NodeId(9))),
         Reply::Rejected(Rejection::NoSuchNode)
@@ -425,8 +451,8 @@ fn a_root_is_replaced_once_for_those_who_want_it_replaced() {
     assert!(is_due(&group));
     assert_eq!(group.begin(Vec::new(), Vec::new()), Reply::Done);
     group.switch();
-    assert!(!is_due(&group), "the next root replaced it");
-    // Whoever asks again because the answer was lost asks for nothing more.
+    assert!(!is_due(&group), "the new root satisfies the rotation request");
+    // A retry after a lost reply does not request another rotation.
     assert_eq!(group.propose(&Command::RotateRoot(now)), Reply::Done);
     assert!(!is_due(&group));
     assert_eq!(group.propose(&Command::Seal(true)), Reply::Done);
@@ -447,7 +473,7 @@ fn nodes_leave_one_after_the_other_and_one_that_was_to_leave_may_stay() {
     }
     let second = Command::LetLeave(NodeId(2));
     assert_eq!(group.propose(&second), Reply::Rejected(Rejection::AnotherLeaves));
-    // A lost one leaves without being let.
+    // A lost node is removed without being marked as leaving.
     assert_eq!(group.propose(&Command::RemoveNode(NodeId(3))), Reply::Done);
     assert_eq!(group.propose(&Command::RemoveNode(NodeId(1))), Reply::Done);
     assert_eq!(group.propose(&second), Reply::Done);

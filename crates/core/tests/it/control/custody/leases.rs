@@ -1,4 +1,4 @@
-//! How the end of its lease speaks for the memory of a process that is silent.
+//! Lease expiry as evidence that an unresponsive process holds no root in memory.
 
 use eunoe_core::control::{self, BeginEpoch, Command, ErasureState, Process, Rejection, Reply};
 use eunoe_evidence::Grade;
@@ -27,7 +27,7 @@ fn one_silent_node_of_three_keeps_nothing_from_being_destroyed_once_its_lease_is
             grade: Grade::Threshold,
         }
     );
-    // It comes back.
+    // The node becomes reachable again.
     assert_eq!(group.attest(3, 1), Reply::Done);
     let full = Some(TimeMs(6));
     let time = TimeMs(7);
@@ -72,24 +72,24 @@ fn a_lease_is_over_only_for_the_process_that_was_given_a_root_last_and_for_what_
     assert_eq!(
         group.lease_over_of(3, BOOT, 1),
         unknown,
-        "it started anew, and was given the root again"
+        "the node restarted and was granted the root again"
     );
     assert_eq!(group.lease_over_of(9, later, 1), unknown);
     assert_eq!(
         group.lease_over_of(3, later, 2),
         Reply::Rejected(Rejection::WrongEpoch),
-        "an epoch that has not come"
+        "the epoch is in the future"
     );
     assert_eq!(
         group.lease_over_of(3, later, 0),
         Reply::Done,
-        "as was said before the switch: nothing follows"
+        "an expiry attested before the switch has no effect"
     );
     assert!(!is_destroyed(&group, 0));
     assert_eq!(group.lease_over_of(3, later, 1), Reply::Done);
     assert!(is_destroyed(&group, 0));
 
-    // A root that it is given afterwards counts anew.
+    // A root that is granted to the node after the expiry counts again.
     assert_eq!(group.grant_to(3, later), Reply::Done);
     let (_, held) = control::holders(&group.rows).expect("reads")[2];
     assert_eq!((held.memory, held.dark, held.in_memory()), (0, 1, 1));
@@ -101,7 +101,7 @@ fn a_lease_is_over_only_for_the_process_that_was_given_a_root_last_and_for_what_
     assert_eq!(
         group.lease_over_of(3, later, 1),
         Reply::Done,
-        "the end of the lease of before"
+        "this is the expiry of the previous lease"
     );
     assert!(!is_destroyed(&group, 1));
     assert_eq!(group.missing(erasure_id(1)), [NodeId(3)]);
@@ -122,14 +122,14 @@ fn a_lease_is_waited_for_as_long_as_its_own_process_may_use_it() {
     assert_eq!(
         group.grant(3),
         Reply::Done,
-        "that it names a shorter one takes nothing back"
+        "a later grant with a shorter lease does not shorten the wait"
     );
     group.propose(&request(erasure_id(0), kid(0), 1, false));
     assert_eq!(group.begin_for(1..=2, vec![kid(0)], Vec::new()), Reply::Done);
     group.switch();
     attest_all_but(&mut group, 1..=3, 3);
     let before = group.rows.clone();
-    // Long enough for a lease of the one who waits.
+    // These waits are too short for this process, even those that would cover the waiting node's own lease.
     for waited_ms in [0, 32_300, 62_599] {
         assert_eq!(
             group.lease_over_after(3, (BOOT, 1), waited_ms),

@@ -1,4 +1,5 @@
-//! How roots are shared: which ways are refused, what must be known before one counts, and what takes that back.
+//! Root sharing: which parameters are rejected, what must be recorded before a root takes effect, and what
+//! invalidates those records.
 
 use eunoe_core::control::{self, Command, MadeRoot, Rejection, Reply, Sharing};
 use eunoe_types::NodeId;
@@ -9,7 +10,7 @@ fn bad() -> Reply {
     Reply::Rejected(Rejection::BadSharing)
 }
 
-/// An attempt whose root 1, 2 and 3 share.
+/// A group with a pending re-key attempt whose root is shared among nodes 1, 2 and 3.
 fn begun() -> Group {
     let mut group = Group::with_subjects(0);
     assert_eq!(group.begin(Vec::new(), Vec::new()), Reply::Done);
@@ -98,7 +99,7 @@ fn what_is_said_of_a_root_fits_how_it_is_shared() {
         let answer = group.share(kept);
         assert_eq!(answer, Reply::Rejected(Rejection::TooFewHolders), "{kept:?}");
     }
-    assert_eq!(group.rows, rows, "nothing came of it");
+    assert_eq!(group.rows, rows, "the rejected commands changed nothing");
     for _ in 0..2 {
         assert_eq!(group.share_as(right.clone()), Reply::Done);
     }
@@ -112,7 +113,11 @@ fn what_is_said_of_a_root_fits_how_it_is_shared() {
             ..right
         },
     ] {
-        assert_eq!(group.share_as(other), bad(), "a root is made once");
+        assert_eq!(
+            group.share_as(other),
+            bad(),
+            "the commitments of a root cannot be replaced"
+        );
     }
 }
 
@@ -170,7 +175,11 @@ fn a_genesis_is_shared_among_its_own_nodes_and_kept_by_all() {
 fn a_holder_says_what_it_looked_at_and_it_is_the_root_and_the_chunks_of_this_attempt() {
     let mut group = begun();
     let wrong = Reply::Rejected(Rejection::WrongDigest);
-    assert_eq!(group.verify(1), wrong, "the root is not known yet");
+    assert_eq!(
+        group.verify(1),
+        wrong,
+        "the root's commitments are not recorded yet"
+    );
     assert_eq!(group.share(&[1, 2, 3]), Reply::Done);
     assert_eq!(group.verify_as(1, [1; 32], ROOT), wrong);
     assert_eq!(group.verify_as(1, [0; 32], [2; 32]), wrong);
@@ -200,7 +209,7 @@ fn a_chunk_that_comes_after_a_verification_voids_it() {
     assert_eq!(
         group.switch_to(digest),
         not_verified,
-        "the other one looked at less"
+        "the other holder's verification does not cover the new chunk"
     );
     assert_eq!(group.verify(3), Reply::Done);
     assert_eq!(group.switch_to(digest), Reply::Done);
@@ -227,8 +236,8 @@ fn a_root_is_forgotten_once_nobody_has_a_share_of_it() {
     assert_eq!(roots(&group), 3);
     for node in 1..=2 {
         assert_eq!(group.attest(node, 1), Reply::Done);
-        assert_eq!(roots(&group), 3, "a share is left");
+        assert_eq!(roots(&group), 3, "a share remains");
     }
     assert_eq!(group.attest(3, 1), Reply::Done);
-    assert_eq!(roots(&group), 1, "the current one");
+    assert_eq!(roots(&group), 1, "only the current root remains");
 }

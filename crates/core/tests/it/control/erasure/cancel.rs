@@ -1,4 +1,4 @@
-//! Erasures that are taken back.
+//! Cancellation of erasures.
 
 use eunoe_core::control::{
     self, Command, ErasureState, KeyOutcome, KeyState, NewKey, Rejection, Reply, RequestErasure, Stage,
@@ -23,7 +23,7 @@ fn fenced(group: &Group) -> Vec<Kid> {
     keys.into_iter().map(|key| key.kid).collect()
 }
 
-/// Does what an erasure, or its end, still needs.
+/// Runs the remaining expansion steps of all erasures and cancellations.
 fn finish(group: &mut Group) {
     while let Some(id) = control::expanding(&group.rows).expect("reads") {
         assert_eq!(group.propose(&Command::ExpandErasure(id)), Reply::Done);
@@ -39,7 +39,7 @@ fn an_erasure_that_is_taken_back_leaves_its_keys_in_use_and_a_leaf() {
     );
     let id = erasure_id(0);
     group.propose(&request(id, kid(0), 1, false));
-    assert_eq!(fenced(&group).len(), 2, "the person and what is below");
+    assert_eq!(fenced(&group).len(), 2, "the subject's key and its child");
     assert_eq!(
         group.create(kid(8), Some(kid(0)), Vec::new()),
         KeyOutcome::ParentErased
@@ -59,14 +59,14 @@ fn an_erasure_that_is_taken_back_leaves_its_keys_in_use_and_a_leaf() {
     let cancels = (0..leaves).filter(|index| {
         let leaf = control::event(&group.rows, *index)
             .expect("reads")
-            .expect("is there");
+            .expect("exists");
         String::from_utf8(leaf)
             .expect("ASCII")
             .contains("eunoe/erase-cancelled@v1")
     });
     assert_eq!(cancels.count(), 1);
 
-    // Again, and for good: the id stays that of what was taken back.
+    // Cancellation is idempotent and permanent: the id still refers to the cancelled erasure.
     assert_eq!(group.cancel(id), Reply::Done);
     assert_eq!(control::event_count(&group.rows).expect("decodes"), leaves);
     assert_eq!(group.propose(&request(id, kid(0), 1, false)), known(id));
@@ -100,7 +100,7 @@ fn a_tenant_is_taken_back_by_whoever_knows_the_newest_one() {
     group.propose(&request(id, TENANT, 1, false));
     assert_eq!(group.propose(&Command::RaiseVersion(VERSION_2)), Reply::Done);
     let seen = newest(&group);
-    // Nobody here can tell whether it has the same name.
+    // The state machine cannot determine whether the new tenant has the same name.
     assert_eq!(group.create(kid(8), None, Vec::new()), KeyOutcome::Created);
     assert!(newest(&group) > seen);
     let refused = Reply::Rejected(Rejection::TenantMade);
@@ -114,7 +114,7 @@ fn a_tenant_is_taken_back_by_whoever_knows_the_newest_one() {
     assert_eq!(
         group.cancel_knowing(of_a_person, seen),
         Reply::Done,
-        "a person has the own tenant"
+        "a newer tenant does not affect a subject's erasure"
     );
 }
 
@@ -128,7 +128,11 @@ fn the_keys_of_a_tenant_come_back_some_at_a_time() {
     let all = fenced(&group).len();
     assert_eq!(group.cancel(id), Reply::Done);
     assert_eq!(group.erasure(id).state, cancelling());
-    assert_eq!(group.state(TENANT), KeyState::Active, "its target comes first");
+    assert_eq!(
+        group.state(TENANT),
+        KeyState::Active,
+        "the target is reinstated first"
+    );
     let back = control::returned(&group.rows).expect("decodes");
     assert_eq!((back.number, back.kids.len()), (1, all - fenced(&group).len()));
     assert!(back.kids.len() <= limits::EXPAND_KEYS_MAX + 1);
@@ -136,7 +140,7 @@ fn the_keys_of_a_tenant_come_back_some_at_a_time() {
     assert_eq!(
         group.begin(left[..1].to_vec(), Vec::new()),
         Reply::Rejected(Rejection::KeyNotFenced),
-        "nothing of it is erased any more"
+        "no key of a cancelled erasure can be erased"
     );
     assert_eq!(
         control::under_way(&group.rows, Stage::Returning, None, 9).expect("reads"),
@@ -179,7 +183,7 @@ fn a_later_erasure_takes_all_that_is_on_its_way_back() {
     assert_eq!(
         group.propose(&request(second, one, 1, false)),
         begun(second),
-        "what is on its way back can be asked for"
+        "a key that is being reinstated can be the target of a new erasure"
     );
     let third = erasure_id(2);
     group.propose(&request(third, TENANT, 1, false));
@@ -192,7 +196,11 @@ fn a_later_erasure_takes_all_that_is_on_its_way_back() {
     );
     assert_eq!(group.cancel(second), TOO_LATE, "its tenant is being erased");
     assert_eq!(group.cancel(third), Reply::Done);
-    assert_eq!(group.cancel(second), Reply::Done, "its tenant is on its way back");
+    assert_eq!(
+        group.cancel(second),
+        Reply::Done,
+        "its tenant is being reinstated"
+    );
     finish(&mut group);
     assert!(fenced(&group).is_empty());
 }
@@ -204,7 +212,7 @@ fn taking_back_wins_over_an_attempt_and_loses_to_a_switch() {
     group.propose(&request(one, kid(0), 1, false));
     group.propose(&request(other, kid(1), 1, false));
     group.begin(vec![kid(0), kid(1)], vec![(2, 5)]);
-    let digest = group.epoch().pending.expect("is under way").digest;
+    let digest = group.epoch().pending.expect("a re-key is in progress").digest;
     assert_eq!(
         group.create(kid(7), None, vec![row(2, 5, 0, b"row")]),
         KeyOutcome::Frozen
@@ -217,7 +225,7 @@ fn taking_back_wins_over_an_attempt_and_loses_to_a_switch() {
         KeyOutcome::Created
     );
 
-    // An attempt that has nothing of it goes on.
+    // An attempt that includes no key of the cancelled erasure continues.
     let third = erasure_id(2);
     group.propose(&request(third, kid(2), 1, false));
     group.begin(vec![kid(1)], Vec::new());
@@ -250,7 +258,7 @@ fn what_has_an_erasure_of_its_own_stays_fenced_when_another_is_taken_back() {
     let (own, person) = (erasure_id(0), erasure_id(1));
     group.propose(&request(own, kid(7), 1, false));
     group.propose(&request(person, kid(0), 1, false));
-    assert_eq!(group.cancel(own), TOO_LATE, "whom it dies with is being erased");
+    assert_eq!(group.cancel(own), TOO_LATE, "its parent key is being erased");
     assert_eq!(group.cancel(person), Reply::Done);
     assert_eq!(fenced(&group), [kid(7)]);
     assert_eq!(group.cancel(own), Reply::Done);
@@ -277,9 +285,9 @@ fn an_erasure_takes_the_other_keys_of_its_name_along() {
     group.create(kid(8), Some(kid(1)), Vec::new());
     let id = erasure_id(0);
     let Command::RequestErasure(one) = request(id, kid(0), 1, false) else {
-        panic!("a request")
+        panic!("expected a request")
     };
-    // One that is below another key, and one that is not there, are none of its name.
+    // A key with a different parent and a key that does not exist do not count as keys of the same name.
     let namesakes = vec![kid(1), kid(7), kid(99)];
     let command = Command::RequestErasure(RequestErasure {
         namesakes,
@@ -291,7 +299,7 @@ fn an_erasure_takes_the_other_keys_of_its_name_along() {
     assert_eq!(held, [(group.erasure(id).fenced.1, id)]);
     let mut keys = control::keys_of_erasure(&group.rows, &id, 9).expect("reads");
     keys.sort_unstable();
-    // With what is below each, in the same moment.
+    // The children of each key are fenced by the same command.
     let mut expected = vec![kid(0), kid(1), kid(7), kid(8)];
     expected.sort_unstable();
     assert_eq!((keys, group.state(kid(2))), (expected, KeyState::Active));
@@ -300,10 +308,10 @@ fn an_erasure_takes_the_other_keys_of_its_name_along() {
     assert!(fenced(&group).is_empty());
 }
 
-/// An erasure of a key whose name had these before.
+/// Builds an erasure request for `target`, whose name also has the earlier keys `same_name_keys`.
 fn request_again(id: ErasureId, target: Kid, namesakes: Vec<Kid>) -> Command<'static> {
     let Command::RequestErasure(one) = request(id, target, 1, false) else {
-        panic!("a request")
+        panic!("expected a request")
     };
     Command::RequestErasure(RequestErasure { namesakes, ..one })
 }
@@ -323,14 +331,18 @@ fn an_erasure_is_not_taken_back_while_a_later_one_of_its_name_stands() {
         [asked_again.clone(), asked_again.clone()]
     );
     assert_eq!(group.cancel(third), Reply::Done);
-    assert_eq!(group.cancel(first), asked_again, "the second one stands");
+    assert_eq!(
+        group.cancel(first),
+        asked_again,
+        "the second erasure is still in effect"
+    );
     assert_eq!(
         [second, first].map(|id| group.cancel(id)),
         [Reply::Done, Reply::Done]
     );
     assert!(fenced(&group).is_empty());
 
-    // One that was taken back is no reason, and one that is over is one.
+    // A cancelled later erasure does not prevent cancellation, but a completed one does.
     group.propose(&request(erasure_id(3), kid(0), 1, false));
     group.propose(&request_again(erasure_id(4), kid(1), vec![kid(0)]));
     assert_eq!(group.begin(vec![kid(1)], Vec::new()), Reply::Done);
@@ -347,7 +359,7 @@ fn one_erasure_of_two_keys_of_a_name_stays_while_a_later_one_does() {
     assert_eq!(group.propose(&Command::RaiseVersion(VERSION_5)), Reply::Done);
     let (first, second) = (erasure_id(0), erasure_id(1));
     group.propose(&request_again(first, kid(0), vec![kid(1)]));
-    // The same key twice says nothing more.
+    // Listing a key twice has no further effect.
     let namesakes = vec![kid(0), kid(1), kid(0)];
     assert_eq!(
         group.propose(&request_again(second, kid(2), namesakes)),

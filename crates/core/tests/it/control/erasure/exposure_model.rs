@@ -1,5 +1,5 @@
-//! Who may still have a share of a root, or a root itself, as the history alone says it: a model that knows every root ever
-//! begun, and none of the rows.
+//! A model of which nodes may still hold a root or a share of one. It is derived from the command history
+//! alone: it tracks every root whose attempt was ever started, independently of the rows that record this.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,29 +8,30 @@ use eunoe_types::NodeId;
 
 use crate::support::Rows;
 
-/// The epoch and the attempt that a root was made for.
+/// The epoch and attempt for which a root was generated.
 type Name = (u64, u64);
 
 struct Root {
-    /// A root leads to everything that was alive when it was made, whether its attempt came to anything or not.
+    /// The epoch whose keys this root can unwrap. A root unwraps every key that was live when it was
+    /// generated, whether or not its attempt succeeded.
     leads_to: u64,
     sharing: Sharing,
-    /// Holders whose vaults may have their shares.
+    /// The holders whose vaults may still contain their shares.
     keeping: BTreeSet<NodeId>,
 }
 
-/// What everybody may have.
+/// The roots and shares that each node may hold.
 #[derive(Default)]
 pub(super) struct Reach {
     roots: BTreeMap<Name, Root>,
-    /// To which epochs' keys the roots lead that each node may have in memory.
+    /// For each node, the epochs whose keys can be unwrapped by the roots that it may have in memory.
     memory: BTreeMap<NodeId, BTreeSet<u64>>,
-    /// The same, if the end of a lease counts for nothing.
+    /// Like `memory`, but ignoring lease expiry.
     unspoken: BTreeMap<NodeId, BTreeSet<u64>>,
 }
 
 impl Reach {
-    /// Takes in a command and its reply, in the state before it.
+    /// Updates the model with a command and its reply. `before` is the state before the command.
     pub(super) fn follow(&mut self, before: &Rows, command: &Command<'_>, reply: &Reply) {
         if *reply != Reply::Done {
             return;
@@ -51,7 +52,10 @@ impl Reach {
             }
             Command::SwitchEpoch(switch) => {
                 let name = (present + 1, switch.attempt.into());
-                self.roots.get_mut(&name).expect("has begun").leads_to = present + 1;
+                self.roots
+                    .get_mut(&name)
+                    .expect("the attempt was started")
+                    .leads_to = present + 1;
             }
             Command::GrantRoot { process, .. } => self.given(process.node, present),
             Command::AttestDestroyed(said) => self.spoke(said.node, said.epoch),
@@ -106,10 +110,13 @@ impl Reach {
             sharing: sharing.clone(),
             keeping: sharing.holders.iter().copied().collect(),
         };
-        assert!(self.roots.insert(name, root).is_none(), "a root was begun twice");
+        assert!(
+            self.roots.insert(name, root).is_none(),
+            "an attempt was started twice"
+        );
     }
 
-    /// Each former node may have a later root whole.
+    /// Assumes that each old-cluster node may hold a complete later root.
     fn may_have_more(&mut self, before: &Rows, (present, last_attempt): Name) {
         let holders = control::holders(before).expect("decodes");
         let is_retired = |node: &NodeId| holders.iter().any(|(id, row)| id == node && row.retired);
@@ -140,13 +147,15 @@ impl Reach {
         self.roots.values().filter(move |root| root.leads_to <= epoch)
     }
 
-    /// Whether nobody has a root, or enough shares of one, that led to keys whose last epoch is `epoch`.
+    /// Whether no node holds a root, or enough shares of a root, that can unwrap keys whose last epoch is
+    /// `epoch`.
     pub(super) fn is_out_of_reach(&self, epoch: u64) -> bool {
         let is_open = |root: &Root| root.keeping.len() >= root.sharing.threshold.into();
         !self.leading_to(epoch).any(is_open) && !may_have(&self.memory, epoch)
     }
 
-    /// Whether every node said itself, or evidence says for it, that it has nothing of such a root.
+    /// Whether every node has attested, or evidence shows on its behalf, that it holds no part of a root that
+    /// can unwrap keys whose last epoch is `epoch`.
     pub(super) fn is_gone(&self, epoch: u64) -> bool {
         self.leading_to(epoch).all(|root| root.keeping.is_empty()) && !may_have(&self.unspoken, epoch)
     }

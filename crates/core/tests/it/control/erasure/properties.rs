@@ -1,4 +1,4 @@
-//! What holds over every history of erasures and epochs, whoever proposed them.
+//! Invariants of every history of erasures and epochs, regardless of the proposer.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -26,14 +26,14 @@ const PENDING: u8 = 0x34;
 const REKEYED: u8 = 0x35;
 const DESTROYED: u8 = 0x37;
 
-/// Keys of a table, without its byte.
+/// Returns the keys of a table, without the table byte.
 fn table(rows: &Rows, table: u8) -> Vec<Vec<u8>> {
     let inside = rows.0.range(vec![table]..vec![table + 1]);
     inside.map(|(key, _)| key[1..].to_vec()).collect()
 }
 
 fn id<const N: usize>(bytes: &[u8]) -> [u8; N] {
-    bytes.try_into().expect("an id of this length")
+    bytes.try_into().expect("the id has the expected length")
 }
 
 fn keys(rows: &Rows) -> BTreeMap<Kid, KeyStateRow> {
@@ -61,7 +61,8 @@ fn erasures(rows: &Rows) -> BTreeMap<ErasureId, control::ErasureRow> {
         .collect()
 }
 
-/// Runs a history command by command; `check` sees the state before, the command, its reply and the state after.
+/// Applies a history one command at a time. `check` receives the state before, the command, its reply and the
+/// state after.
 fn each(
     commands: &[Command<'_>],
     mut check: impl FnMut(&Rows, &Command<'_>, &Reply, &Rows) -> Result<(), TestCaseError>,
@@ -77,7 +78,7 @@ fn each(
 }
 
 fn is_returning(rows: &Rows, id: &ErasureId) -> bool {
-    let row = control::erasure(rows, id).expect("decodes").expect("is there");
+    let row = control::erasure(rows, id).expect("decodes").expect("exists");
     matches!(row.state, ErasureState::Cancelling { .. })
 }
 
@@ -86,7 +87,7 @@ proptest! {
     fn a_key_goes_from_use_to_fence_to_end_and_back_only_if_its_erasure_is_taken_back(commands in history()) {
         each(&commands, |before, command, _, after| {
             for (kid, was) in keys(before) {
-                let now = key(after, &kid).expect("a key is never forgotten");
+                let now = key(after, &kid).expect("a key's row is never deleted");
                 prop_assert_eq!((now.kind, now.commit, now.key_commit), (was.kind, was.commit, was.key_commit));
                 match (was.state, now.state) {
                     (same, other) if same == other => prop_assert_eq!(was.parent, now.parent),
@@ -97,11 +98,11 @@ proptest! {
                         prop_assert_eq!(was.parent, now.parent);
                     }
                     (KeyState::Fenced { erasure, .. }, KeyState::Fenced { .. }) => {
-                        prop_assert!(is_returning(before, &erasure), "a fence changed hands");
+                        prop_assert!(is_returning(before, &erasure), "a fenced key moved to another erasure");
                         prop_assert_eq!(was.parent, now.parent);
                     }
                     (KeyState::Fenced { .. }, KeyState::Erased { epoch }) => {
-                        let ended = control::epoch(before).expect("decodes").expect("is there").epoch;
+                        let ended = control::epoch(before).expect("decodes").expect("exists").epoch;
                         prop_assert_eq!(epoch, ended);
                     }
                     (was, now) => prop_assert!(false, "a key went from {was:?} to {now:?}"),
@@ -212,7 +213,7 @@ proptest! {
                         ErasureState::Cancelling { .. } | ErasureState::Cancelled { .. },
                     ) => {}
                     (Some(ErasureState::Fenced), ErasureState::Rekeyed { epoch, .. }) => {
-                        let present = control::epoch(after).expect("decodes").expect("is there").epoch;
+                        let present = control::epoch(after).expect("decodes").expect("exists").epoch;
                         prop_assert_eq!(epoch + 1, present);
                     }
                     (Some(ErasureState::Rekeyed { epoch, time }), ErasureState::Destroyed { epoch: last, rekeyed, full, .. }) => {
@@ -269,7 +270,7 @@ proptest! {
             let present = control::epoch(after).expect("decodes").map_or(0, |row| row.epoch);
             let held = control::holders(after).expect("decodes");
             for (node, was) in control::holders(before).expect("decodes") {
-                let now = held.iter().find(|(id, _)| *id == node).expect("a holder is never forgotten").1;
+                let now = held.iter().find(|(id, _)| *id == node).expect("a holder's row is never deleted").1;
                 let said = if let Command::AttestDestroyed(said) = command && said.node == node {
                     Some(said.epoch)
                 } else if let Command::Decommission(said) = command && said.node == node {
@@ -318,7 +319,7 @@ proptest! {
             prop_assert_eq!(table(after, PENDING).len(), usize::from(under_way));
             let named = pending.map_or_else(Vec::new, |list| list.pages);
             let frozen: Vec<_> = named.iter().map(|(tree, page)| [&[*tree][..], &page.to_be_bytes()].concat()).collect();
-            // As a list: no page is named twice.
+            // Compared as lists, which also checks that no page is listed twice.
             prop_assert_eq!(table(after, FROZEN), frozen);
             if !under_way && epoch.is_some_and(|row| row.last_attempt > 0) {
                 prop_assert!(table(after, STAGED_PAGE).is_empty(), "staged pages outlived their attempt");
@@ -332,13 +333,13 @@ proptest! {
         let mut replaced = BTreeMap::new();
         each(&commands, |before, command, reply, after| {
             if let (Command::SwitchEpoch(switch), Reply::Done) = (command, reply) {
-                let list = control::pending_epoch(before).expect("decodes").expect("is under way");
+                let list = control::pending_epoch(before).expect("decodes").expect("a re-key is in progress");
                 replaced.extend(list.pages.iter().map(|page| (*page, switch.attempt)));
-                let row = control::epoch(after).expect("decodes").expect("is there");
+                let row = control::epoch(after).expect("decodes").expect("exists");
                 prop_assert_eq!(row.attempt, u64::from(switch.attempt));
             } else {
                 let count = |rows| control::epoch(rows).expect("decodes").map(|row| (row.epoch, row.attempt, row.root_commit));
-                prop_assert!(count(before).is_none() || count(before) == count(after), "an epoch came without a switch");
+                prop_assert!(count(before).is_none() || count(before) == count(after), "the epoch changed without a switch");
             }
             for ((tree, page), attempt) in &replaced {
                 prop_assert_eq!(control::page_generation(after, *tree, *page).expect("decodes"), *attempt);
@@ -352,7 +353,7 @@ proptest! {
     fn sweeping_leaves_exactly_the_rows_of_generations_in_use(commands in history()) {
         each(&commands, |_, _, _, after| {
             let mut swept = after.clone();
-            // Each command sweeps one page at least.
+            // Each command sweeps at least one page.
             for _ in 0..table(after, 0x31).len() {
                 if !control::sweep_is_due(&swept).expect("reads") {
                     break;
@@ -386,14 +387,14 @@ proptest! {
                     let digest = staged.iter().fold([0; 32], |digest, chunk| chunk_digest(&digest, chunk));
                     prop_assert_eq!(switch.digest, digest);
                     for chunk in staged.drain(..) {
-                        let Ok(Command::EpochChunk(chunk)) = Command::decode(&chunk) else { panic!("a chunk") };
+                        let Ok(Command::EpochChunk(chunk)) = Command::decode(&chunk) else { panic!("expected a chunk") };
                         for row in chunk.rows {
                             let stored = control::leaf_row(after, row.tree, row.page, &row.tag).expect("reads");
-                            prop_assert!(stored.is_some(), "a staged row did not come");
+                            prop_assert!(stored.is_some(), "a staged row is missing after the switch");
                         }
                         for page in chunk.pages {
                             let stored = control::page(after, page.name).expect("reads");
-                            prop_assert!(stored.is_some(), "a staged page did not come");
+                            prop_assert!(stored.is_some(), "a staged page is missing after the switch");
                         }
                     }
                 }

@@ -1,4 +1,5 @@
-//! When an erasure is purged: when all admitted nodes said twice that nothing of it is in their files.
+//! Purge tracking. An erasure is purged once every admitted node has attested twice that its files hold none
+//! of the erased data.
 
 use eunoe_core::control::{self, BeginIncarnation, CleanFiles, Command, FilesRow, Rejection, Reply};
 use eunoe_types::{NodeId, TimeMs};
@@ -38,7 +39,7 @@ fn one_word_of_each_is_not_enough() {
     let mut group = erased();
     assert_eq!(control::dead_keys(&group.rows, 0, 9).expect("decode"), [kid(0)]);
     assert_eq!(missing(&group), [1, 2, 3]);
-    // Node 1 says everything at once: others may still send it what they have.
+    // Node 1 attests both stages together, which is too early: other nodes may still send it their copies.
     assert_eq!(say(&mut group, 1, 1, 1), Reply::Done);
     say(&mut group, 2, 1, 0);
     assert_eq!(
@@ -56,13 +57,13 @@ fn one_word_of_each_is_not_enough() {
     assert_eq!(
         after(&group, 1),
         0,
-        "whoever has his files free of it waits for others"
+        "a node that has purged its own files is only waiting for the others"
     );
     say(&mut group, 2, 0, 1);
     assert_eq!(group.erasure(erasure_id(0)).purged, Some(NOW));
     assert_eq!(missing(&group), [0; 0]);
     assert_eq!(age(&group), 0);
-    // Each node's last word, and what they come to.
+    // The last node's final attestation, and the resulting summary leaf.
     let said: Vec<String> = events(&group).into_iter().rev().take(2).collect();
     assert_eq!(
         said[0],
@@ -75,7 +76,11 @@ fn one_word_of_each_is_not_enough() {
     );
     let words = events(&group);
     let words = words.iter().filter(|leaf| leaf.contains("eunoe/files-clean@v1"));
-    assert_eq!(words.count(), 3, "a word that settles nothing is no leaf");
+    assert_eq!(
+        words.count(),
+        3,
+        "an attestation that settles nothing must not append a leaf"
+    );
 }
 
 #[test]

@@ -1,4 +1,5 @@
-//! Single ways along the ladder of an erasure, larger and more particular than what histories meet by chance.
+//! Individual paths through the erasure states that are larger or more specific than those that random
+//! histories reach.
 
 use eunoe_core::control::{
     self, BeginEpoch, Command, EpochRowOf, ErasureState, KeyOutcome, KeyState, Page, PageName, Rejection,
@@ -25,18 +26,18 @@ fn a_tenants_keys_are_fenced_some_at_a_time_and_die_together() {
     assert_eq!(
         fenced(&group),
         1 + limits::EXPAND_KEYS_MAX,
-        "most people have fewer"
+        "the request fences one batch, which covers most users' keys"
     );
     assert_eq!(control::expanding(&group.rows).expect("reads"), Some(id));
     assert_eq!(
         group.create(kid(9_999), Some(TENANT), Vec::new()),
         KeyOutcome::ParentErased,
-        "no child comes while the others are fenced"
+        "no child key is created while the others are being fenced"
     );
     assert_eq!(
         group.begin(vec![TENANT], Vec::new()),
         Reply::Rejected(Rejection::KeyNotFenced),
-        "an epoch before all its keys are known would end the erasure too early"
+        "a re-key before all keys are known would complete the erasure too early"
     );
     while control::expanding(&group.rows).expect("reads").is_some() {
         let before = fenced(&group);
@@ -50,7 +51,7 @@ fn a_tenants_keys_are_fenced_some_at_a_time_and_die_together() {
     let all = u64::from(children) + 1;
     assert_eq!((group.erasure(id).keys, group.erasure(id).left), (all, all));
 
-    // More keys than one epoch takes: the erasure is through with the last of them.
+    // There are more keys than fit in one epoch. The erasure is re-keyed only when its last key is.
     let keys: Vec<Kid> = control::fenced(&group.rows, None, usize::MAX)
         .expect("reads")
         .into_iter()
@@ -85,7 +86,7 @@ fn fenced_keys_are_read_page_by_page_without_a_gap() {
     assert_eq!(all.len(), 10);
     assert!(
         all.is_sorted_by_key(|key| key.index),
-        "in the order of their fences"
+        "keys are sorted by fence index"
     );
     let mut pages = Vec::new();
     loop {
@@ -117,7 +118,7 @@ fn what_takes_two_people_is_fenced_by_the_second_only() {
         (ErasureState::Requested, KeyState::Active)
     );
     let Command::RequestErasure(other) = request(id, kid(0), 3, true) else {
-        panic!("a request")
+        panic!("expected an erasure request")
     };
     let other_target = Command::RequestErasure(RequestErasure {
         target: kid(1),
@@ -139,7 +140,7 @@ fn a_certificate_and_a_token_are_never_two_people() {
         let id = erasure_id(1);
         let ask = |person: u8, by_token: bool| {
             let Command::RequestErasure(request) = request(id, kid(0), person, true) else {
-                panic!("a request")
+                panic!("expected an erasure request")
             };
             Command::RequestErasure(RequestErasure {
                 requester: control::requester(request.requester, by_token),
@@ -194,7 +195,7 @@ fn a_key_or_page_named_twice_is_left_out_and_replaced_once() {
     assert_eq!(
         kept.as_deref(),
         Some(&b"sealed anew"[..]),
-        "the present generation was swept away"
+        "the sweep must keep the current generation"
     );
     assert_eq!(group.erasure(erasure_id(1)).left, 0);
 }
@@ -206,7 +207,7 @@ fn what_an_attempt_or_a_genesis_left_staged_never_comes_back() {
         name: PageName { index, ..PAGE },
         sealed,
     };
-    // The genesis, too, was attempt 1.
+    // The genesis also used attempt number 1.
     assert_eq!(group.begin(Vec::new(), Vec::new()), Reply::Done);
     group.switch();
     assert_eq!(control::page(&group.rows, PAGE).expect("reads"), None);
@@ -238,7 +239,7 @@ fn a_switch_takes_every_page_of_a_large_epoch() {
         assert_eq!(
             stored.as_deref(),
             Some(&b"new"[..]),
-            "{:?} did not come",
+            "{:?} was not applied by the switch",
             page.name
         );
     }
@@ -256,17 +257,25 @@ fn a_switch_needs_what_was_staged_kept_and_looked_at() {
     assert_eq!(group.chunk(Vec::new(), Vec::new()), Reply::Done);
     assert_eq!(group.switch_to([0; 32]), Reply::Rejected(Rejection::WrongDigest));
     let too_few = Reply::Rejected(Rejection::TooFewHolders);
-    assert_eq!(switched(&mut group), too_few, "nobody is known to keep a share");
+    assert_eq!(
+        switched(&mut group),
+        too_few,
+        "no holder is known to store a share"
+    );
     assert_eq!(group.share(&[1, 3]), Reply::Done);
     for _ in 0..2 {
         assert_eq!(switched(&mut group), Reply::Rejected(Rejection::NotVerified));
-        // The same node twice is one.
+        // Two verifications by the same node count as one.
         assert_eq!(group.verify(2), Reply::Done);
     }
     assert_eq!(switched(&mut group), Reply::Rejected(Rejection::NotVerified));
     assert_eq!(group.verify(1), Reply::Done);
     assert_eq!(group.propose(&Command::RemoveNode(NodeId(3))), Reply::Done);
-    assert_eq!(switched(&mut group), too_few, "a removed node counts as a holder");
+    assert_eq!(
+        switched(&mut group),
+        too_few,
+        "a removed node must not count as a holder"
+    );
     assert_eq!(group.begin_for(1..=2, Vec::new(), Vec::new()), Reply::Done);
     group.switch();
     assert_eq!((group.epoch().epoch, group.epoch().root_commit), (1, ROOT));
@@ -301,11 +310,15 @@ fn an_erasure_is_destroyed_by_the_last_nodes_word_about_the_past() {
     assert_eq!(
         group.attest(1, 1),
         Reply::Rejected(Rejection::WrongEpoch),
-        "a root that does not count yet"
+        "the root is not current yet"
     );
     group.switch();
     assert_eq!(group.attest(9, 1), Reply::Rejected(Rejection::NoSuchNode));
-    assert_eq!(group.attest(1, 0), Reply::Done, "which says nothing");
+    assert_eq!(
+        group.attest(1, 0),
+        Reply::Done,
+        "an attestation for epoch 0 has no effect"
+    );
     let missing = |group: &Group| control::missing_holders(&group.rows, &group.erasure(id)).expect("reads");
     assert_eq!(missing(&group), [NodeId(1), NodeId(2), NodeId(3)]);
     for node in [1, 3] {
@@ -317,7 +330,7 @@ fn an_erasure_is_destroyed_by_the_last_nodes_word_about_the_past() {
     assert_eq!(
         missing(&group),
         [NodeId(2)],
-        "a removed node may hold a root still"
+        "a removed node may still hold a root"
     );
     assert_eq!(group.attest(2, 1), Reply::Done);
     let destroyed = ErasureState::Destroyed {

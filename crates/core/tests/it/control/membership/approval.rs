@@ -1,4 +1,5 @@
-//! From the fourth cluster version on a node is admitted if most others found its certificate right.
+//! Admission approval. From cluster version 4, a node is admitted only if a majority of the other nodes
+//! approve its certificate.
 
 use eunoe_core::control::{self, Command, Judged, Rejection, Reply, Word};
 use eunoe_core::{VERSION_3, VERSION_4};
@@ -17,7 +18,7 @@ fn begun() -> Group {
     group
 }
 
-/// What a node finds in the certificate of a new one.
+/// Returns an unsigned approval of a new node's certificate.
 fn judged(judge: u64, new: u64) -> Judged {
     let new = node(new);
     Judged {
@@ -35,7 +36,7 @@ fn say(group: &mut Group, said: Judged) -> Reply {
     group.propose(&Command::JudgeNode(signed(REALM, said)))
 }
 
-/// Some nodes speak for a new one.
+/// Makes each of `approvers` approve a new node.
 fn speak(group: &mut Group, judges: &[u64], new: u64) {
     for judge in judges {
         assert_eq!(say(group, judged(*judge, new)), Reply::Done, "node {judge}");
@@ -53,7 +54,7 @@ fn leaves(group: &Group) -> u64 {
 
 fn last_leaf(group: &Group) -> String {
     let leaf = control::event(&group.rows, leaves(group) - 1).expect("reads");
-    String::from_utf8(leaf.expect("is there")).expect("ASCII")
+    String::from_utf8(leaf.expect("the leaf exists")).expect("ASCII")
 }
 
 #[test]
@@ -69,13 +70,13 @@ fn a_node_is_admitted_if_most_speak_for_it() {
     assert_eq!(admit(&mut group, 4), Reply::Done);
     assert!(last_leaf(&group).starts_with(r#"{"judges":3,"node":4,"site""#));
 
-    // An answer that got lost, and a node that was to leave and stays: neither is judged again.
+    // Neither a retry after a lost reply nor the readmission of a leaving node needs new approvals.
     assert_eq!(admit(&mut group, 4), Reply::Done);
     assert_eq!(group.propose(&Command::LetLeave(NodeId(4))), Reply::Done);
     assert_eq!(admit(&mut group, 4), Reply::Done);
     let again = say(&mut group, judged(1, 4));
     assert_eq!(again, Reply::Rejected(Rejection::NodeIdUsed));
-    // Of four it takes three.
+    // With four members, three approvals are required.
     speak(&mut group, &[1, 2], 5);
     assert_eq!(admit(&mut group, 5), NOT_JUDGED);
     speak(&mut group, &[3], 5);
@@ -88,7 +89,7 @@ fn a_verdict_is_of_one_key_at_one_site_for_a_day() {
         |said| said.spki_sha256 = [9; 32],
         |said| said.site = "de/fra/fra2".to_owned(),
         |said| said.time = TimeMs(BEGUN.0 - DAY - 1),
-        // A clock that is far ahead makes no word that counts for ever.
+        // A clock that is far ahead cannot produce an approval that stays valid indefinitely.
         |said| said.time = TimeMs(BEGUN.0 + DAY + 1),
     ];
     for change in wrong {
@@ -98,7 +99,7 @@ fn a_verdict_is_of_one_key_at_one_site_for_a_day() {
         change(&mut said);
         assert_eq!(say(&mut group, said), Reply::Done);
         assert_eq!(admit(&mut group, 4), NOT_JUDGED);
-        // The last word of a node counts.
+        // A node's latest approval is the one that counts.
         speak(&mut group, &[2], 4);
         assert_eq!(admit(&mut group, 4), Reply::Done);
     }
@@ -123,7 +124,7 @@ fn a_suspended_node_counts_in_the_whole_and_its_word_does_not() {
     assert_eq!(
         admit(&mut group, 4),
         NOT_JUDGED,
-        "what it said before is forgotten"
+        "suspension discards the node's earlier approval"
     );
     speak(&mut group, &[2], 4);
     assert_eq!(admit(&mut group, 4), Reply::Done);
@@ -154,7 +155,7 @@ fn recovery_holders_are_judged_and_judge_nobody() {
     group.register(4);
     let refused = say(&mut group, judged(4, 5));
     assert_eq!(refused, Reply::Rejected(Rejection::NoSuchNode));
-    // Two of three, and not of four.
+    // The majority is two of three: the recovery holder does not count as a fourth member.
     speak(&mut group, &[1, 2], 5);
     assert_eq!(admit(&mut group, 5), Reply::Done);
 }
@@ -177,7 +178,7 @@ fn the_same_word_adds_nothing_for_half_a_day() {
     speak(&mut group, &[1], 4);
     let before = group.rows.clone();
     let later = |ms| Judged {
-        // A certificate that was renewed for the same key.
+        // A renewed certificate for the same key.
         certificate: [0xcf; 32],
         time: TimeMs(BEGUN.0 + ms),
         ..judged(1, 4)
@@ -203,7 +204,7 @@ fn a_node_speaks_for_sixteen_new_ones_at_once() {
             assert_eq!(say(&mut group, said), Reply::Done);
         }
     }
-    // The first was forgotten for the last.
+    // The approvals of the last candidate evicted those of the first.
     assert_eq!(admit(&mut group, *new.start()), NOT_JUDGED);
     assert_eq!(admit(&mut group, new.start() + 1), Reply::Done);
 }
@@ -221,5 +222,5 @@ fn before_the_fourth_version_nobody_is_asked() {
     assert_eq!(group.propose(&Command::RaiseVersion(VERSION_4)), Reply::Done);
     let judges = |new| control::judges(&group.rows, NodeId(new)).expect("reads");
     assert_eq!(judges(5), Some((1..=4).map(NodeId).collect()));
-    assert_eq!(judges(4), None, "it is no new one");
+    assert_eq!(judges(4), None, "node 4 is already a member");
 }

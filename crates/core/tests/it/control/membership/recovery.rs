@@ -1,4 +1,4 @@
-//! Recovery holders: nodes that keep a share of each root and nothing else.
+//! Recovery holders: nodes that store a share of each root and nothing else.
 
 use eunoe_core::control::{self, BeginEpoch, Command, Rejection, Reply, Sharing};
 use eunoe_types::{Kid, NodeId, TimeMs};
@@ -13,7 +13,7 @@ fn admit(group: &mut Group, id: u64, as_recovery: bool) -> Reply {
     })
 }
 
-/// Begins an epoch whose root these nodes are given, and all five share.
+/// Starts a re-key whose root is granted to `grantees` and shared among all five nodes.
 fn begin(group: &mut Group, given: &[u64], keys: Vec<Kid>) -> Reply {
     let row = group.epoch();
     group.propose(&Command::BeginEpoch(BeginEpoch {
@@ -39,7 +39,7 @@ fn a_recovery_holder_keeps_shares_and_is_never_given_a_root() {
     group.register(4);
     let known = control::recovery_holders(&group.rows).expect("decodes");
     assert_eq!(known, [4, 5].map(NodeId));
-    // What a node is never changes.
+    // A node's role never changes.
     for (id, as_recovery) in [(4, false), (1, true)] {
         let refused = admit(&mut group, id, as_recovery);
         assert_eq!(refused, Reply::Rejected(Rejection::NodeIdUsed));
@@ -53,7 +53,7 @@ fn a_recovery_holder_keeps_shares_and_is_never_given_a_root() {
     assert_eq!(begin(&mut group, &[1, 2, 3], Vec::new()), Reply::Done);
     group.switch();
 
-    // Its share stands in the way of an erasure like any other.
+    // A recovery holder's share blocks destruction like any other share.
     group.propose(&request(erasure_id(0), kid(0), 1, false));
     assert_eq!(begin(&mut group, &[1, 2, 3], vec![kid(0)]), Reply::Done);
     group.switch();

@@ -1,4 +1,4 @@
-//! What the log says of what leaves the cluster, and of who reads.
+//! What the transparency log records about egress: external sinks, and reads by country.
 
 use eunoe_core::control::{
     self, Command, CountReads, Instrument, NoteSink, Outside, RecordTransfer, Rejection, Reply, SinkKind,
@@ -10,7 +10,7 @@ use eunoe_types::NodeId;
 use crate::control::group::{BEGUN, Group};
 
 fn country(code: &str) -> Country {
-    Country::from_lower_case(code).expect("a country")
+    Country::from_lower_case(code).expect("a valid country code")
 }
 
 fn say(group: &mut Group, said: Outside) -> Reply {
@@ -97,9 +97,9 @@ fn reads_are_summed_up_by_country_in_full_hundreds() {
 
     assert_eq!(group.propose(&Command::SumUpPlaces(BEGUN)), Reply::Done);
     let places = control::summed_places(&group.rows).expect("decodes");
-    let summary = places.expect("is there").summary;
+    let summary = places.expect("a summary exists").summary;
     let leaf = control::event(&group.rows, summary).expect("reads");
-    let leaf = leaf.expect("is there");
+    let leaf = leaf.expect("the leaf exists");
     let summary = Object::parse(&leaf).expect("canonical");
     assert_eq!(summary.text("readers"), Ok("none CH"));
     assert_eq!(summary.numbers("reads"), Ok(vec![100, 100]));

@@ -1,4 +1,4 @@
-//! What the log sums up about where nodes and copies of the data stand.
+//! Residency summaries in the transparency log, which cover where nodes and copies of the data are located.
 
 use eunoe_core::control::{self, Command, ControlMachine, Declare, RecordBackup, Rejection, Reply, SetKind};
 use eunoe_core::placement::Site;
@@ -14,15 +14,15 @@ const MINUTE: u64 = 60_000;
 fn leaf(group: &Group, index: u64) -> String {
     let leaf = control::event(&group.rows, index)
         .expect("reads")
-        .expect("is there");
+        .expect("the leaf exists");
     String::from_utf8(leaf).expect("ASCII")
 }
 
-/// The types of the entries that the last summary is of, after checking that it is of them.
+/// Checks the count and root of the latest summary against its entries, and returns the entries' types.
 fn summed(group: &Group) -> Vec<String> {
     let places = control::summed_places(&group.rows)
         .expect("decodes")
-        .expect("is there");
+        .expect("a summary exists");
     let leaves: Vec<String> = places.entries.iter().map(|index| leaf(group, *index)).collect();
     let summary = leaf(group, places.summary);
     let summary = Object::parse(summary.as_bytes()).expect("canonical");
@@ -31,7 +31,7 @@ fn summed(group: &Group) -> Vec<String> {
     assert_eq!(summary.array("root"), Ok(root));
     let kind = |leaf: &String| {
         let leaf = Object::parse(leaf.as_bytes()).expect("canonical");
-        let name = leaf.text("t").expect("a type");
+        let name = leaf.text("t").expect("the leaf has a type");
         name["eunoe/".len()..name.len() - "@v1".len()].to_owned()
     };
     leaves.iter().map(kind).collect()
@@ -43,7 +43,11 @@ fn sum_up(group: &mut Group, minutes: u64) {
 }
 
 fn declared(node: u64, provider: &str) -> Command<'static> {
-    let country = |code: &str| Site::parse(&format!("{code}/a/a")).expect("a site").country();
+    let country = |code: &str| {
+        Site::parse(&format!("{code}/a/a"))
+            .expect("the site is valid")
+            .country()
+    };
     Command::Declare(Declare {
         node: NodeId(node),
         operator: country("de"),
@@ -111,7 +115,8 @@ fn it_is_made_anew_when_something_changed_or_it_is_old() {
     sum_up(&mut group, 10);
     assert_eq!(count(&group), first + 3);
     assert_eq!(summed(&group).last().map(String::as_str), Some("node-claims"));
-    // A clock that was far ahead: nobody believes its summary, and none has to wait until its time has come.
+    // A clock was far ahead. No verifier accepts its summary, and the next summary does not have to wait
+    // until that time.
     sum_up(&mut group, 100_000);
     sum_up(&mut group, 11);
     assert_eq!(count(&group), first + 5);

@@ -1,4 +1,4 @@
-//! How soon nodes answer each other, and where their sites are: what the log keeps of it and sums up.
+//! Round-trip times between nodes and site coordinates: what the transparency log records and summarises.
 
 use std::num::NonZeroU64;
 
@@ -45,14 +45,15 @@ fn record(group: &mut Group, site: &str, coordinates: &str) -> Reply {
 
 fn leaf(group: &Group, index: u64) -> Vec<u8> {
     let leaf = control::event(&group.rows, index).expect("reads");
-    leaf.expect("is there")
+    leaf.expect("the leaf exists")
 }
 
-/// Which nodes' words the log sums up, after checking that the summary is of them.
+/// Appends a residency summary, checks that it commits to the latency attestations, and returns the nodes
+/// that signed them.
 fn summed(group: &mut Group) -> Vec<u64> {
     assert_eq!(group.propose(&Command::SumUpPlaces(BEGUN)), Reply::Done);
     let places = control::summed_places(&group.rows).expect("decodes");
-    let places = places.expect("is there");
+    let places = places.expect("a summary exists");
     let words = places.measured.iter().map(|index| leaf(group, *index));
     let words: Vec<Vec<u8>> = words.collect();
     let summary = leaf(group, places.summary);
@@ -63,7 +64,10 @@ fn summed(group: &mut Group) -> Vec<u64> {
         false => assert_eq!(summary.array("measured"), Ok(root)),
     }
     let node = |word: &Vec<u8>| Object::parse(word).and_then(|word| word.number("node"));
-    words.iter().map(|word| node(word).expect("a node")).collect()
+    words
+        .iter()
+        .map(|word| node(word).expect("the leaf names a node"))
+        .collect()
 }
 
 #[test]
@@ -79,12 +83,12 @@ fn the_last_word_of_each_node_is_summed_up_until_it_is_removed() {
     }
     assert_eq!(summed(&mut group), [1, 2]);
     let places = control::summed_places(&group.rows).expect("decodes");
-    let last = leaf(&group, places.expect("is there").measured[1]);
+    let last = leaf(&group, places.expect("a summary exists").measured[1]);
     let last = Object::parse(&last).expect("canonical");
     assert_eq!(last.numbers("micros"), Ok(vec![384, 9_000]));
     assert_eq!(last.numbers("peers"), Ok(vec![1, 3]));
 
-    // The same word once more, after an answer that got lost.
+    // The same attestation is retried after a lost reply.
     let count = control::event_count(&group.rows).expect("reads");
     assert_eq!(say(&mut group, answered(1, &[(2, 320), (3, 9_000)])), Reply::Done);
     assert_eq!(control::event_count(&group.rows).expect("reads"), count);
@@ -145,7 +149,7 @@ fn a_node_that_most_find_too_far_away_is_suspended_if_an_operator_wants_it() {
     assert_eq!(
         group.propose(&limit(1_000)),
         Reply::Rejected(Rejection::WrongVersion),
-        "not all nodes know that yet"
+        "not all nodes support the distance limit yet"
     );
     group.propose(&Command::RaiseVersion(VERSION_2));
     assert_eq!(group.propose(&limit(1_000)), Reply::Done);
@@ -154,7 +158,7 @@ fn a_node_that_most_find_too_far_away_is_suspended_if_an_operator_wants_it() {
         Some(1_000)
     );
 
-    // Within 90 km, and within 4,500.
+    // 600 µs bounds the distance to 90 km, and 30,000 µs to 4,500 km.
     for said in [
         answered(1, &[(2, 600), (3, 600)]),
         answered(2, &[(1, 600), (3, 30_000)]),
@@ -162,22 +166,26 @@ fn a_node_that_most_find_too_far_away_is_suspended_if_an_operator_wants_it() {
     ] {
         say(&mut group, said);
     }
-    assert_eq!(suspended(&group), [], "one of three says so");
+    assert_eq!(
+        suspended(&group),
+        [],
+        "only one node of three reports the violation"
+    );
     say(&mut group, answered(1, &[(2, 600), (3, 30_000)]));
     assert_eq!(suspended(&group), [NodeId(3)]);
     let row = control::suspension(&group.rows, NodeId(3)).expect("decodes");
-    let row = row.expect("is suspended");
+    let row = row.expect("the node is suspended");
     assert_eq!(row.reason, SuspensionReason::Far);
     group.propose(&Command::SumUpPlaces(BEGUN));
     let places = control::summed_places(&group.rows)
         .expect("decodes")
-        .expect("is there");
+        .expect("a summary exists");
     let summary = leaf(&group, places.summary);
     let summary = Object::parse(&summary).expect("canonical");
     assert_eq!(
         summary.array("measured"),
         Ok(row.evidence),
-        "what it was suspended for"
+        "the suspension's evidence is the summarised measurements"
     );
 
     let readmit = Command::Readmit(Readmit {
@@ -187,7 +195,11 @@ fn a_node_that_most_find_too_far_away_is_suspended_if_an_operator_wants_it() {
     });
     assert_eq!(group.propose(&readmit), Reply::Rejected(Rejection::NodeFar));
     say(&mut group, answered(2, &[(1, 600), (3, 600)]));
-    assert_eq!(suspended(&group), [NodeId(3)], "that is for an operator");
+    assert_eq!(
+        suspended(&group),
+        [NodeId(3)],
+        "only an operator can readmit the node"
+    );
     assert_eq!(group.propose(&readmit), Reply::Done);
     assert_eq!(suspended(&group), []);
 
@@ -198,9 +210,13 @@ fn a_node_that_most_find_too_far_away_is_suspended_if_an_operator_wants_it() {
     };
     assert_eq!(group.propose(&limit(0)), Reply::Done);
     both_say_so(&mut group);
-    assert_eq!(suspended(&group), [], "nothing is too far");
+    assert_eq!(suspended(&group), [], "a limit of 0 disables the check");
     group.propose(&limit(1_000));
-    assert_eq!(suspended(&group), [], "that was measured by another rule");
+    assert_eq!(
+        suspended(&group),
+        [],
+        "the measurements were taken under a different limit"
+    );
     both_say_so(&mut group);
     assert_eq!(suspended(&group), [NodeId(3)]);
 }

@@ -1,4 +1,4 @@
-//! What the control group makes of sites: before, at and after genesis.
+//! How the control group validates sites before, at and after genesis.
 
 use eunoe_core::control::{self, Command, ControlMachine, NodeRow, NodeState, Rejection, Reply};
 use eunoe_core::placement::{Policy, Site, verdict};
@@ -123,8 +123,8 @@ fn the_policy_of_genesis_holds_for_whoever_comes_later() {
 fn names_of_regions_that_are_new_change_no_answer_of_apply() {
     let mut rows = begun(Policy::Eu27);
     for (id, place) in (2..).zip(["se/osl/norwayeast-1", "de/eu-crissier-1/a"]) {
-        let site = Site::parse(place).expect("a site");
-        // Nodes refuse it before they propose it, and in each handshake.
+        let site = Site::parse(place).expect("a valid site");
+        // Nodes reject this site before they propose it, and in every handshake.
         assert!(verdict(Policy::Eu27, &site, BEGUN.day()).is_err(), "{place}");
         assert_eq!(apply(&mut rows, &admit(id, place, BEGUN)), Reply::Done, "{place}");
     }
@@ -141,7 +141,7 @@ fn a_clock_that_is_behind_opens_no_old_border() {
     let mut rows = begun(Policy::Eu27);
     let reply = apply(&mut rows, &admit(2, "gb/lon/lon1", LONG_AGO));
     assert_eq!(reply, Reply::Rejected(Rejection::SiteOutside));
-    // Croatia was not a member then, and is on the day on which the realm began.
+    // Croatia was not a member state in 2010, but is one on the day of the realm's genesis.
     assert_eq!(apply(&mut rows, &admit(2, "hr/zag/zag1", LONG_AGO)), Reply::Done);
 }
 
@@ -156,7 +156,7 @@ fn an_admission_that_comes_again_is_not_judged_again() {
 
 #[test]
 fn an_adequacy_decision_is_kept_with_the_policy_and_ends_with_its_day() {
-    let policy = Policy::from_name("EEA+ADEQUATE(2021/1772)").expect("a policy");
+    let policy = Policy::from_name("EEA+ADEQUATE(2021/1772)").expect("a valid policy");
     let mut rows = begun(policy);
     assert_eq!(control::placement_policy(&rows).expect("decodes"), Some(policy));
     assert_eq!(apply(&mut rows, &admit(2, "gb/lon/lon1", BEGUN)), Reply::Done);

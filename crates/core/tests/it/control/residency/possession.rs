@@ -1,4 +1,4 @@
-//! Rows by which nodes show that they have the data.
+//! Sampled rows with which nodes prove that they hold the data.
 
 use eunoe_core::{Row, control};
 use eunoe_types::Kid;
@@ -31,8 +31,11 @@ fn what_one_node_draws_another_one_has() {
     let known = keys.len();
     keys.sort_unstable();
     keys.dedup();
-    assert!(known > keys.len() && keys.len() == 3, "all are drawn some time");
-    // Neither what is not there nor what is no row of a key tree.
+    assert!(
+        known > keys.len() && keys.len() == 3,
+        "every row is sampled at least once"
+    );
+    // Nothing is returned for a missing row, or for a row that is not part of a key tree.
     for other in [&b"\x23nothing"[..], b"\x20"] {
         assert_eq!(held(&group, &[other.to_vec()]), None);
     }

@@ -1,4 +1,4 @@
-//! A suspended node is a member still, and is given nothing.
+//! A suspended node remains a member, but receives no root and no share.
 
 use eunoe_core::control::{self, Command, Readmit, Rejection, Reply, Suspend, SuspensionReason};
 use eunoe_types::{NodeId, TimeMs};
@@ -47,7 +47,7 @@ fn a_suspended_node_is_given_no_root_and_no_share_until_it_is_admitted_again() {
     assert_eq!(
         group.begin_for(1..=2, Vec::new(), Vec::new()),
         Reply::Done,
-        "the next epoch goes without it"
+        "the next re-key proceeds without the suspended node"
     );
     group.switch();
 
@@ -95,7 +95,7 @@ fn every_node_can_be_suspended_and_what_was_asked_for_stays() {
     for node in 1..=3 {
         assert_eq!(suspend(&mut group, node), Reply::Done);
     }
-    // Requests are kept; only nobody can carry them out.
+    // Erasure requests are still recorded, although no node can carry them out.
     let erasure = crate::control::group::erasure_id(0);
     assert!(matches!(
         group.propose(&request(erasure, kid(0), 1, false)),

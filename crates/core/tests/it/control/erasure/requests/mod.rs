@@ -1,4 +1,5 @@
-//! Erasures and epochs in histories: some as a driver would propose them to the state that they meet, some hostile.
+//! Generators for the erasure and epoch steps of a history. Some steps are what a driver would propose in the
+//! current state, and some are hostile.
 
 mod resolve;
 
@@ -20,25 +21,26 @@ pub(crate) use resolve::resolved;
 /// One step of a history.
 #[derive(Clone, Debug)]
 pub(crate) enum Step {
-    /// A command as it is.
+    /// A command that is proposed unchanged.
     Is(Command<'static>),
-    /// Keys, prepared in the present epoch for the present generations of their pages.
+    /// Creates keys, prepared in the current epoch for the current generations of their pages.
     Create(Command<'static>),
-    /// The next attempt at the next epoch, for so many of the keys that are ripe, shared among nodes that may be given it.
+    /// Starts the next attempt at the next epoch, for up to `erasable` of the erasable keys. The root is
+    /// shared among nodes that may receive it.
     Begin { command: BeginEpoch, ripe: usize },
-    /// The attempt's root, kept by all of its holders or by just enough.
+    /// Shares the attempt's root, which is stored by all of its holders or by just the threshold.
     Share { all: bool, flaw: Option<Flaw> },
-    /// What the holder with this number finds, one after the other.
+    /// The verification result of the holder at this index, wrapping around.
     Verify(usize),
     /// The next chunk, with those rows whose pages are frozen.
     Chunk(EpochChunk<'static>),
-    /// The switch to what is staged.
+    /// Switches to the staged epoch.
     Switch(SwitchEpoch),
-    /// A grant of the present root.
+    /// Grants the current root.
     Grant(NodeId, BootId),
-    /// What a node holds in truth: no root but the present one, or none for good.
+    /// A truthful attestation: the node holds only the current root, or permanently holds none.
     Attest(AttestDestroyed),
-    /// The end of the lease of the process that this node was last known by.
+    /// Lease expiry of this node's last known process.
     LeaseOver(LeaseOver),
 }
 
@@ -64,7 +66,7 @@ fn request() -> impl Strategy<Value = Command<'static>> {
             |((id, target, tenant), (hold, requester, people, urgent), (time, namesakes))| {
                 Command::RequestErasure(RequestErasure {
                     id: ErasureId([id; 16]),
-                    // Mostly the target of this id.
+                    // Usually the target that belongs to this id.
                     target: if hold == 0 {
                         target
                     } else {
@@ -138,7 +140,7 @@ fn verify() -> impl Strategy<Value = VerifyEpoch> {
     })
 }
 
-/// Every other attempt brings another key for the log.
+/// Every second attempt introduces a new transparency log key.
 fn next_log_key(attempt: u32) -> Option<NextLogKey> {
     attempt.is_multiple_of(2).then_some(NextLogKey {
         key: [0x10 + attempt as u8; 32],
@@ -146,7 +148,7 @@ fn next_log_key(attempt: u32) -> Option<NextLogKey> {
     })
 }
 
-/// What commits to the root of an attempt.
+/// The commitment to an attempt's root.
 fn root_commit(attempt: u32) -> [u8; 32] {
     [0x60 + attempt as u8; 32]
 }
@@ -178,7 +180,7 @@ fn switch() -> impl Strategy<Value = SwitchEpoch> {
 }
 
 fn attest() -> impl Strategy<Value = AttestDestroyed> {
-    // Epochs that have not come yet among them.
+    // Includes future epochs.
     let epoch = prop_oneof![29 => 0u64..6, 1 => Just(control::HOLDS_NONE)];
     (node_id(), boot(), epoch).prop_map(|(node, boot, epoch)| AttestDestroyed {
         node,
@@ -202,7 +204,7 @@ fn lease_over() -> impl Strategy<Value = LeaseOver> {
     })
 }
 
-/// What is said of nodes that do not speak for themselves, or of what nobody expected.
+/// Commands about nodes that do not attest for themselves, and about unexpected events.
 fn evidence() -> impl Strategy<Value = Command<'static>> {
     prop_oneof![
         2 => lease_over().prop_map(Command::LeaseOver),
@@ -235,7 +237,7 @@ fn evidence() -> impl Strategy<Value = Command<'static>> {
             is_behind,
         })),
         1 => (0u64..4).prop_map(Command::RotateRoot),
-        // Its own, or those of a stranger who speaks for it.
+        // Either the node's own keys, or those of an impersonator.
         1 => (node_id(), any::<bool>()).prop_map(|(node, is_own)| Command::RegisterKeys(match is_own {
             true => keys(REALM, node),
             false => signed_by(NodeId(99), REALM, RegisterKeys { node, ..keys(REALM, NodeId(99)) }),
@@ -243,8 +245,8 @@ fn evidence() -> impl Strategy<Value = Command<'static>> {
     ]
 }
 
-/// An epoch from its beginning to its switch, sometimes without an end or with another beginning in between; nodes
-/// come meanwhile, and are given the root that counts until the switch.
+/// An epoch from start to switch. Sometimes the switch is missing, or another attempt starts in between.
+/// Nodes join in the meantime and are granted the root that is current until the switch.
 fn whole_epoch() -> impl Strategy<Value = Vec<Step>> {
     let inside = prop_oneof![
         6 => chunk().prop_map(Step::Chunk),
@@ -275,7 +277,7 @@ pub(crate) fn steps() -> impl Strategy<Value = Vec<Step>> {
         4 => (0xe0u8..0xe6).prop_map(|id| Command::ExpandErasure(ErasureId([id; 16]))),
         4 => (0xe0u8..0xe7, 0u64..8, any::<u16>()).prop_map(|(id, behind, time)| Command::CancelErasure(CancelErasure {
             id: ErasureId([id; 16]),
-            // Nearly all know the newest.
+            // Nearly all cancellations name the newest tenant.
             newest_tenant: Some(behind / 7),
             time: TimeMs(u64::from(time)),
         })),
@@ -295,7 +297,7 @@ pub(crate) fn steps() -> impl Strategy<Value = Vec<Step>> {
         2 => whole_epoch(),
         2 => (node_id(), boot()).prop_map(|(node, boot)| vec![Step::Grant(node, boot)]),
         1 => attest().prop_map(|attest| vec![Step::Attest(attest)]),
-        // The end of every lease, or the word of every node but few.
+        // Every lease expires, or all but a few nodes attest.
         1 => Just(all(|node| Step::LeaseOver(over(node)))),
         1 => proptest::sample::subsequence(NODES.collect::<Vec<_>>(), 4..=7).prop_map(|nodes| {
             nodes.into_iter().map(|node| Step::Attest(word(NodeId(node)))).collect()

@@ -1,4 +1,4 @@
-//! Steps as commands that fit the state that they meet.
+//! Resolves steps into commands that match the state in which they are applied.
 
 use eunoe_core::control::{
     self, AttestDestroyed, BeginEpoch, CancelErasure, Command, ControlMachine, EpochChunk, EpochRow,
@@ -12,7 +12,8 @@ use crate::control::group::{among, made, process};
 use crate::support::signatures::{UNSIGNED, keys, signed};
 use crate::support::{Rows, run_from};
 
-/// The commands of a history whose steps fit the state that they meet. Who speaks registers his keys before, and signs.
+/// Resolves each step of a history against the state at that point. A node that attests registers its keys
+/// first, and signs its command.
 pub(crate) fn resolved(steps: Vec<Step>) -> Vec<Command<'static>> {
     let mut rows = Rows::default();
     let mut commands: Vec<Command<'static>> = Vec::new();
@@ -30,7 +31,7 @@ pub(crate) fn resolved(steps: Vec<Step>) -> Vec<Command<'static>> {
     commands
 }
 
-/// A command as its node signs it, and that node.
+/// Signs a command as its node would. Returns that node, if any, and the command.
 fn spoken(rows: &Rows, command: Command<'static>) -> (Option<NodeId>, Command<'static>) {
     if let Command::AttestDestroyed(said) = command {
         (Some(said.node), Command::AttestDestroyed(signed(REALM, said)))
@@ -110,7 +111,7 @@ fn next_attempt(rows: &Rows, epoch: &EpochRow, command: BeginEpoch, ripe: usize)
         .into_iter()
         .filter(|process| may_be_given(rows, process.node))
         .collect();
-    // Some get a root that they hold no share of.
+    // Some recipients get a root of which they hold no share.
     let holders = recipients.iter().map(|process| process.node.0);
     let few = usize::from(command.sharing.threshold.max(1));
     let mut sharing = among(holders.take(few));
@@ -139,7 +140,7 @@ fn next_chunk(rows: &Rows, epoch: &EpochRow, chunk: EpochChunk<'static>) -> Epoc
     }
 }
 
-/// The root of the attempt under way, if there is one.
+/// Returns the root of the attempt in progress, if there is one.
 fn pending_root(rows: &Rows, epoch: Option<&EpochRow>) -> Option<control::RootRow> {
     epoch.and_then(|row| control::pending_root(rows, row).expect("decodes"))
 }
