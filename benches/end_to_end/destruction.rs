@@ -10,9 +10,9 @@ use eunoe_client::{Client, ClientError, input};
 use futures::stream::{self, StreamExt as _, TryStreamExt as _};
 use serde_json::{Value, json};
 
-use eunoe_benches::background::{Appended, Background};
+use eunoe_benches::background::{AppendStats, Background};
 use eunoe_benches::cases::PURPOSE;
-use eunoe_benches::cluster::{Cluster, Spent};
+use eunoe_benches::cluster::{Cluster, IntervalUsage};
 use eunoe_benches::measure::{ms, percentile};
 use eunoe_benches::setting;
 
@@ -24,13 +24,13 @@ const ERASURES: usize = 200;
 /// can be isolated.
 const PER_QUIET: usize = 10;
 /// Concurrency for creating people, and for erasure requests.
-const MAKING: usize = 64;
-const ASKING: usize = 4;
+const CREATE_CONCURRENCY: usize = 64;
+const ERASE_CONCURRENCY: usize = 4;
 /// The duration of the two baseline phases: load only, and idle.
-const COMPARED: Duration = Duration::from_secs(10);
-const PAUSE: Duration = Duration::from_millis(100);
+const BASELINE: Duration = Duration::from_secs(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// An erasure that is not destroyed within this time is treated as stuck.
-const PATIENCE: Duration = Duration::from_secs(600);
+const TIMEOUT: Duration = Duration::from_secs(600);
 
 /// One phase of the run.
 struct Phase {
@@ -38,8 +38,8 @@ struct Phase {
     epochs: u64,
     /// Times from FENCED to DESTROYED, in ascending order.
     erased: Vec<Duration>,
-    appended: Option<Appended>,
-    spent: Spent,
+    appended: Option<AppendStats>,
+    spent: IntervalUsage,
 }
 
 /// Erases people and prints the cost.
@@ -49,16 +49,16 @@ struct Phase {
 )]
 pub(crate) async fn run(cluster: &Cluster, client: &Client, ids: &[String]) -> Result<Value, Box<dyn Error>> {
     let people = setting("EUNOE_BENCH_PEOPLE", PEOPLE);
-    let (quiet, beside) = people_to_erase(cluster, client, people).await?;
+    let (quiet, under_load) = people_to_erase(cluster, client, people).await?;
     let phases = [
         phase(cluster, client, "erasures alone", None, &quiet).await?,
         phase(cluster, client, "nothing", None, &[]).await?,
         phase(cluster, client, "appends alone", Some(ids), &[]).await?,
-        phase(cluster, client, "erasures beside appends", Some(ids), &beside).await?,
+        phase(cluster, client, "erasures beside appends", Some(ids), &under_load).await?,
     ];
     print(people, &phases);
-    let [alone, nothing, ..] = &phases;
-    let (count, cost) = (quiet.len().max(1) as f64, alone.spent.without(nothing.spent));
+    let [alone, idle, ..] = &phases;
+    let (count, cost) = (quiet.len().max(1) as f64, alone.spent.without(idle.spent));
     let (cpu_ms, log_kb) = (ms(cost.cpu) / count, cost.written as f64 / 1e3 / count);
     println!(
         "\nEach of the {} erasures without load took {cpu_ms:.1} ms of CPU, {log_kb:.1} KB of log and \
@@ -82,26 +82,26 @@ async fn people_to_erase(
 ) -> Result<(Vec<String>, Vec<String>), Box<dyn Error>> {
     // For a persistent cluster, this file records how many people were created and how many of them are
     // erased.
-    let noted = cluster.dir().join("people");
-    let before = std::fs::read_to_string(&noted).unwrap_or_default();
+    let state_file = cluster.dir().join("people");
+    let before = std::fs::read_to_string(&state_file).unwrap_or_default();
     let erased: usize = match before.trim().split_once(' ') {
-        Some((made, erased)) if made == people.to_string() => erased.parse()?,
+        Some((created, erased)) if created == people.to_string() => erased.parse()?,
         _ => {
-            make(client, people).await?;
+            create_people(client, people).await?;
             0
         }
     };
     eprintln!("{people} people exist, of whom {erased} are erased");
     let left = people.saturating_sub(erased);
-    let beside = setting("EUNOE_BENCH_ERASURES", ERASURES).min(left);
-    if beside == 0 {
+    let under_load = setting("EUNOE_BENCH_ERASURES", ERASURES).min(left);
+    if under_load == 0 {
         return Err("no people are left to erase".into());
     }
-    let all = (beside + beside / PER_QUIET).min(left);
-    std::fs::write(noted, format!("{people} {}", erased + all))?;
+    let all = (under_load + under_load / PER_QUIET).min(left);
+    std::fs::write(state_file, format!("{people} {}", erased + all))?;
     let mut names: Vec<String> = (erased..erased + all).map(name).collect();
-    let beside = names.split_off(all - beside);
-    Ok((names, beside))
+    let under_load = names.split_off(all - under_load);
+    Ok((names, under_load))
 }
 
 fn name(number: usize) -> String {
@@ -109,8 +109,8 @@ fn name(number: usize) -> String {
 }
 
 /// Creates a conversation with one message for each person.
-async fn make(client: &Client, people: usize) -> Result<(), ClientError> {
-    let made = stream::iter((0..people).map(name)).map(async |name| {
+async fn create_people(client: &Client, people: usize) -> Result<(), ClientError> {
+    let created = stream::iter((0..people).map(name)).map(async |name| {
         let person = input::participant(ParticipantKind::Visitor, name.clone());
         let request = input::support(name, person.clone(), PURPOSE);
         let id = client.create_conversation(request).await?.conversation.id;
@@ -119,7 +119,7 @@ async fn make(client: &Client, people: usize) -> Result<(), ClientError> {
             .await?;
         Ok(())
     });
-    made.buffer_unordered(MAKING).try_collect().await
+    created.buffer_unordered(CREATE_CONCURRENCY).try_collect().await
 }
 
 /// Erases these people, or waits for a while if there are none. With `ids`, appends to those conversations
@@ -132,10 +132,10 @@ async fn phase(
     people: &[String],
 ) -> Result<Phase, Box<dyn Error>> {
     let epoch = epoch(client).await?;
-    let load = ids.map(|ids| Background::begin(client, ids));
+    let load = ids.map(|ids| Background::start(client, ids));
     let before = cluster.reading().await?;
     let erased = if people.is_empty() {
-        tokio::time::sleep(COMPARED).await;
+        tokio::time::sleep(BASELINE).await;
         Vec::new()
     } else {
         erase(client, people).await?
@@ -161,7 +161,7 @@ async fn epoch(client: &Client) -> Result<u64, ClientError> {
 
 /// Erases people urgently. Returns the time from fence to key destruction for each, in ascending order.
 pub(crate) async fn erase(client: &Client, names: &[String]) -> Result<Vec<Duration>, Box<dyn Error>> {
-    let asked = stream::iter(names).map(async |name| {
+    let requests = stream::iter(names).map(async |name| {
         let request = RequestErasureRequest {
             target: Some(Target::Subject(name.clone())),
             reason: ErasureReason::SubjectRequest.into(),
@@ -170,8 +170,8 @@ pub(crate) async fn erase(client: &Client, names: &[String]) -> Result<Vec<Durat
         };
         Ok::<_, ClientError>(client.erasures().request(request).await?.erasure.id)
     });
-    let ids: Vec<String> = asked.buffer_unordered(ASKING).try_collect().await?;
-    let begun = Instant::now();
+    let ids: Vec<String> = requests.buffer_unordered(ERASE_CONCURRENCY).try_collect().await?;
+    let started = Instant::now();
     let waiting = stream::iter(ids).map(async |id| {
         loop {
             let erasure = client.erasures().get(&id).await?;
@@ -179,13 +179,13 @@ pub(crate) async fn erase(client: &Client, names: &[String]) -> Result<Vec<Durat
                 let took = between(&erasure.fence_time, &erasure.destroy_time);
                 return took.ok_or("an erasure has no timestamps".into());
             }
-            if begun.elapsed() > PATIENCE {
+            if started.elapsed() > TIMEOUT {
                 return Err::<_, Box<dyn Error>>("an erasure was not destroyed".into());
             }
-            tokio::time::sleep(PAUSE).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     });
-    let mut times: Vec<Duration> = waiting.buffer_unordered(ASKING).try_collect().await?;
+    let mut times: Vec<Duration> = waiting.buffer_unordered(ERASE_CONCURRENCY).try_collect().await?;
     times.sort_unstable();
     Ok(times)
 }
@@ -207,11 +207,11 @@ impl Phase {
 
     /// CPU time across all cores per second of the phase.
     fn cores(&self) -> f64 {
-        self.spent.counters.cpu.as_secs_f64() / self.spent.within.as_secs_f64()
+        self.spent.counters.cpu.as_secs_f64() / self.spent.elapsed.as_secs_f64()
     }
 
     fn log_mb_per_second(&self) -> f64 {
-        self.spent.counters.written as f64 / 1e6 / self.spent.within.as_secs_f64()
+        self.spent.counters.written as f64 / 1e6 / self.spent.elapsed.as_secs_f64()
     }
 
     fn figures(&self) -> Value {
@@ -226,7 +226,7 @@ impl Phase {
                 "slowest_ms": ms(appended.slowest),
                 "errors": appended.errors,
             })),
-            "seconds": self.spent.within.as_secs_f64(),
+            "seconds": self.spent.elapsed.as_secs_f64(),
             "cpu_seconds": self.spent.counters.cpu.as_secs_f64(),
             "log_bytes": self.spent.counters.written,
         })

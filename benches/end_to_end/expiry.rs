@@ -10,7 +10,7 @@ use eunoe_client::{Client, ClientError, StreamOptions, input};
 use serde_json::{Value, json};
 
 use crate::destruction::between;
-use eunoe_benches::background::{Appended, Background};
+use eunoe_benches::background::{AppendStats, Background};
 use eunoe_benches::cases::PURPOSE;
 use eunoe_benches::clocks::Clocks;
 use eunoe_benches::cluster::{Cluster, Counters};
@@ -27,9 +27,9 @@ const PER_CONVERSATION: usize = 100;
 /// Longer than the retention period that applies without a rule.
 const DAYS: u32 = 400;
 /// The duration of the two baselines: load only, and idle.
-const COMPARED: Duration = Duration::from_secs(10);
-const PAUSE: Duration = Duration::from_millis(200);
-const PATIENCE: Duration = Duration::from_secs(900);
+const BASELINE: Duration = Duration::from_secs(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
+const TIMEOUT: Duration = Duration::from_secs(900);
 
 /// The measurements for an expired day.
 struct Day {
@@ -38,8 +38,8 @@ struct Day {
     /// The cost from expiry until no current key can unwrap the day's key, excluding idle work. The purge
     /// starts only after that.
     spent: Counters,
-    beside: Appended,
-    alone: Appended,
+    during_purge: AppendStats,
+    alone: AppendStats,
 }
 
 /// Expires two days, one after the other, and prints the cost.
@@ -55,54 +55,54 @@ pub(crate) async fn run(
          → purged from all files s | appends/s alone | during the purge |"
     );
     println!("|---|---|---|---|---|---|---|---|");
-    let (mut over, mut days) = (0, Vec::new());
+    let (mut expired, mut days) = (0, Vec::new());
     for messages in [setting("EUNOE_BENCH_MESSAGES", MANY), FEW] {
-        if over > 0 {
+        if expired > 0 {
             // Expire the previous load's day unmeasured, so that the next day holds only the messages written
             // for it.
-            over += 1;
-            clocks.put_ahead(over * DAYS)?;
-            newest(client, over as usize, is_purged).await?;
+            expired += 1;
+            clocks.set_days_ahead(expired * DAYS)?;
+            newest(client, expired as usize, is_purged).await?;
         }
-        write(client, over, messages).await?;
-        over += 1;
-        let day = end(cluster, client, ids, clocks, over, messages).await?;
+        write(client, expired, messages).await?;
+        expired += 1;
+        let day = expire_day(cluster, client, ids, clocks, expired, messages).await?;
         days.push(day.print());
     }
     Ok(days.into())
 }
 
 /// Expires and measures the last of `expired` days, which holds `messages` messages.
-async fn end(
+async fn expire_day(
     cluster: &Cluster,
     client: &Client,
     ids: &[String],
     clocks: &Clocks,
-    over: u32,
+    expired: u32,
     messages: usize,
 ) -> Result<Day, Box<dyn Error>> {
     // Let background work from the writes finish, so that it is not attributed to the expiry.
-    tokio::time::sleep(COMPARED).await;
-    let idle = cluster.idle(COMPARED).await?;
+    tokio::time::sleep(BASELINE).await;
+    let idle = cluster.idle(BASELINE).await?;
     let before = cluster.reading().await?;
-    clocks.put_ahead(over * DAYS)?;
-    let fenced = newest(client, over as usize, |_| true).await?;
+    clocks.set_days_ahead(expired * DAYS)?;
+    let fenced = newest(client, expired as usize, |_| true).await?;
     client
         .erasures()
-        .wait_for(&fenced.id, ErasureState::Rekeyed, PATIENCE)
+        .wait_for(&fenced.id, ErasureState::Rekeyed, TIMEOUT)
         .await?;
     let spent = (cluster.reading().await? - before).without(idle);
-    let load = Background::begin(client, ids);
-    let erasure = newest(client, over as usize, is_purged).await?;
-    let beside = load.end().await?;
-    let load = Background::begin(client, ids);
-    tokio::time::sleep(COMPARED).await;
+    let load = Background::start(client, ids);
+    let erasure = newest(client, expired as usize, is_purged).await?;
+    let during_purge = load.end().await?;
+    let load = Background::start(client, ids);
+    tokio::time::sleep(BASELINE).await;
     let alone = load.end().await?;
     Ok(Day {
         messages,
         erasure,
         spent,
-        beside,
+        during_purge,
         alone,
     })
 }
@@ -116,9 +116,9 @@ impl Day {
         let destroyed = seconds(&erasure.fence_time, &erasure.destroy_time);
         let purged = seconds(&erasure.rekey_time, &erasure.purge_time);
         let (cpu_ms, log_kb) = (ms(self.spent.cpu), self.spent.written as f64 / 1e3);
-        let (alone, beside) = (self.alone.per_second(), self.beside.per_second());
+        let (alone, during_purge) = (self.alone.per_second(), self.during_purge.per_second());
         println!(
-            "| {} | {} | {cpu_ms:.0} | {log_kb:.1} | {destroyed:.1} | {purged:.1} | {alone:.0} | {beside:.0} |",
+            "| {} | {} | {cpu_ms:.0} | {log_kb:.1} | {destroyed:.1} | {purged:.1} | {alone:.0} | {during_purge:.0} |",
             self.messages, erasure.keys
         );
         json!({
@@ -129,8 +129,8 @@ impl Day {
             "fenced_to_destroyed_s": destroyed,
             "rekeyed_to_purged_s": purged,
             "appends_per_second_alone": alone,
-            "appends_per_second_beside": beside,
-            "slowest_append_ms_beside": ms(self.beside.slowest),
+            "appends_per_second_beside": during_purge,
+            "slowest_append_ms_beside": ms(self.during_purge.slowest),
         })
     }
 }
@@ -172,8 +172,8 @@ async fn newest(
     count: usize,
     is_far_enough: fn(&Erasure) -> bool,
 ) -> Result<Erasure, Box<dyn Error>> {
-    let begun = Instant::now();
-    while begun.elapsed() < PATIENCE {
+    let started = Instant::now();
+    while started.elapsed() < TIMEOUT {
         let page = client.erasures().list(0).next_page().await?.unwrap_or_default();
         let own: Vec<Erasure> = page
             .into_iter()
@@ -185,7 +185,7 @@ async fn newest(
         {
             return Ok(newest);
         }
-        tokio::time::sleep(PAUSE).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
     Err("a day did not expire, or its messages were not purged from the files".into())
 }

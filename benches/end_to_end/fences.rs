@@ -14,7 +14,7 @@ use eunoe_benches::cases::{self, PURPOSE};
 use eunoe_benches::measure::{ms, percentile};
 
 /// Time for the load to reach a steady state.
-const STEADY: Duration = Duration::from_secs(2);
+const WARM_UP: Duration = Duration::from_secs(2);
 /// The person's message count, for each table row.
 const MESSAGES: [u64; 2] = [10, 100_000];
 /// Number of fences per row.
@@ -22,7 +22,7 @@ const FENCES: usize = 200;
 /// The hold time, during which no re-key destroys the key and the erasure can be cancelled.
 const HOLD_S: u32 = 3_600;
 /// Delay between fences, so that each measurement covers a single fence and not a queue.
-const PAUSE: Duration = Duration::from_millis(20);
+const FENCE_INTERVAL: Duration = Duration::from_millis(20);
 
 /// One row of the table.
 struct Row {
@@ -39,9 +39,9 @@ pub(crate) async fn run(client: &Client, ids: &[String]) -> Result<Value, Box<dy
         for messages in MESSAGES {
             let subject = format!("{name}/{messages}");
             prepare(client, &subject, messages).await?;
-            let load = has_load.then(|| Background::begin(client, ids));
+            let load = has_load.then(|| Background::start(client, ids));
             if has_load {
-                tokio::time::sleep(STEADY).await;
+                tokio::time::sleep(WARM_UP).await;
             }
             let latencies = fence(client, &subject).await?;
             let appended = match load {
@@ -79,13 +79,13 @@ pub(crate) async fn fence(client: &Client, subject: &str) -> Result<Vec<Duration
             hold_seconds: HOLD_S,
             ..RequestErasureRequest::default()
         };
-        let asked = Instant::now();
+        let started = Instant::now();
         let id = client.erasures().request(request).await?.erasure.id;
-        latencies.push(asked.elapsed());
+        latencies.push(started.elapsed());
         while client.erasures().cancel(&id).await?.state() != ErasureState::Cancelled {
-            tokio::time::sleep(PAUSE).await;
+            tokio::time::sleep(FENCE_INTERVAL).await;
         }
-        tokio::time::sleep(PAUSE).await;
+        tokio::time::sleep(FENCE_INTERVAL).await;
     }
     latencies.sort_unstable();
     Ok(latencies)

@@ -38,16 +38,16 @@ const TEXT: &str = "Could you look whether my parcel is on its way?";
 const READ: usize = 1_000;
 const LENGTH: Duration = Duration::from_secs(5);
 /// Number of people created concurrently. It stays constant, so that no core waits for the slowest creation.
-const MAKING: usize = 256;
+const CREATE_CONCURRENCY: usize = 256;
 /// Number of streams that write messages meanwhile, and of conversations that may queue for each.
 const WRITERS: usize = 32;
 const WAITING: usize = 16;
 /// Number of people created without messages at each measurement.
-const ALONE: u32 = 500;
+const WITHOUT_MESSAGES: u32 = 500;
 /// Number of people erased at each measurement.
 const ERASED: usize = 20;
 /// Time for the Raft log written by the load to be purged, or nearly so.
-const PATIENCE: Duration = Duration::from_secs(30);
+const LOG_PURGE_WAIT: Duration = Duration::from_secs(30);
 
 /// The amount of stored data.
 #[derive(Clone, Copy)]
@@ -67,7 +67,7 @@ struct Row {
     destroy: Duration,
     start: Duration,
     /// CPU time across all nodes to create a person with a conversation.
-    making: Duration,
+    creation_cpu: Duration,
     state_bytes: f64,
     memory_mb: f64,
     memory_mb_later: f64,
@@ -90,7 +90,7 @@ const COSTS: [Cost; 9] = [
         |row| row.start.as_secs_f64(),
     ),
     ("CPU per new person ms, 3 nodes", "new_person_cpu_ms", |row| {
-        ms(row.making)
+        ms(row.creation_cpu)
     }),
     ("bytes of state per message and node", "state_bytes", |row| {
         row.state_bytes
@@ -117,23 +117,23 @@ pub(crate) async fn run(
     let (mut rows, mut people, mut pages) = (Vec::new(), 0, Vec::new());
     for messages in steps.take_while(|messages| *messages <= last) {
         let client = Client::connect(cluster.context()?).await?;
-        let (begun, before) = (Instant::now(), people);
+        let (started, before) = (Instant::now(), people);
         people = people.max(messages / each);
         pages.extend(fill(&client, before..people, each).await?);
         let size = Size {
             messages,
             people,
-            written_per_second: ((people - before) * each) as f64 / begun.elapsed().as_secs_f64(),
+            written_per_second: ((people - before) * each) as f64 / started.elapsed().as_secs_f64(),
         };
         eprintln!("{messages} messages of {people} people are stored");
         // Erase only people whose pages are not read.
         let few = (before..people).filter(|number| number % TALKATIVE != 0);
         let erased: Vec<String> = few.take(ERASED).map(name).collect();
-        rows.push(look(cluster, ids, &pages, &erased, size).await?);
+        rows.push(measure(cluster, ids, &pages, &erased, size).await?);
         print(&rows);
         record.add("growth", rows.iter().map(Row::figures).collect())?;
-        if let Some(folder) = plot::folder() {
-            draw(&rows, &folder.join("growth.svg")).map_err(|error| error.to_string())?;
+        if let Some(dir) = plot::output_dir() {
+            draw(&rows, &dir.join("growth.svg")).map_err(|error| error.to_string())?;
         }
     }
     Ok(())
@@ -170,7 +170,7 @@ struct Chat {
 }
 
 /// Creates a person with a conversation.
-async fn make(client: &Client, name: String, messages: usize) -> Result<Chat, ClientError> {
+async fn create_person(client: &Client, name: String, messages: usize) -> Result<Chat, ClientError> {
     let person = input::participant(ParticipantKind::Visitor, name.clone());
     let request = input::support(name, person.clone(), PURPOSE);
     let id = client.create_conversation(request).await?.conversation.id;
@@ -187,19 +187,22 @@ async fn fill(client: &Client, people: Range<usize>, each: usize) -> Result<Vec<
         })
         .unzip();
     // The writers finish when this drops their channels.
-    let made = async move {
-        let made = stream::iter(people).map(async |number| {
+    let created = async move {
+        let created = stream::iter(people).map(async |number| {
             let is_talkative = number % TALKATIVE == 0;
             let many = if is_talkative { TALKATIVE / 2 * each } else { 0 };
-            let chat = make(client, name(number), each / 2 + many).await?;
+            let chat = create_person(client, name(number), each / 2 + many).await?;
             let pages = is_talkative.then(|| chat.id.clone());
             // A writer that has exited has failed, and returns its own error.
             let _ended = writers[number / TALKATIVE % WRITERS].send(chat).await;
             Ok::<_, ClientError>(pages)
         });
-        made.buffer_unordered(MAKING).try_collect::<Vec<_>>().await
+        created
+            .buffer_unordered(CREATE_CONCURRENCY)
+            .try_collect::<Vec<_>>()
+            .await
     };
-    let (pages, _written) = try_join(made, try_join_all(written)).await?;
+    let (pages, _written) = try_join(created, try_join_all(written)).await?;
     Ok(pages.into_iter().flatten().collect())
 }
 
@@ -228,18 +231,21 @@ async fn write(client: &Client, mut chats: mpsc::Receiver<Chat>) -> Result<(), C
 }
 
 /// The nodes' CPU time for a new person with a conversation, excluding idle work.
-async fn making(cluster: &Cluster, client: &Client, size: Size) -> Result<Duration, Box<dyn Error>> {
+async fn creation_cpu(cluster: &Cluster, client: &Client, size: Size) -> Result<Duration, Box<dyn Error>> {
     let idle = cluster.idle(LENGTH).await?;
     let before = cluster.reading().await?;
-    let names = (0..ALONE).map(|number| format!("alone/{}/{number}", size.messages));
-    let made = stream::iter(names).map(|name| make(client, name, 0));
-    made.buffer_unordered(MAKING).try_collect::<Vec<_>>().await?;
+    let names = (0..WITHOUT_MESSAGES).map(|number| format!("alone/{}/{number}", size.messages));
+    let created = stream::iter(names).map(|name| create_person(client, name, 0));
+    created
+        .buffer_unordered(CREATE_CONCURRENCY)
+        .try_collect::<Vec<_>>()
+        .await?;
     let spent = (cluster.reading().await? - before).without(idle);
-    Ok(spent.cpu / ALONE)
+    Ok(spent.cpu / WITHOUT_MESSAGES)
 }
 
 /// Takes all measurements, and erases these people.
-async fn look(
+async fn measure(
     cluster: &mut Cluster,
     ids: &[String],
     pages: &[String],
@@ -261,16 +267,16 @@ async fn look(
     let page = median(Case::Page(64), &read).await?;
     let memory_mb = memory_mb(cluster).await?;
     let fence = percentile(&fences::fence(&client, &name(0)).await?, 50);
-    tokio::time::sleep(PATIENCE).await;
+    tokio::time::sleep(LOG_PURGE_WAIT).await;
     let mut state_bytes = 0;
     for node in 1..=NODES {
         state_bytes += processes::disk_bytes(&cluster.dir().join(format!("node-{node}/state")))?;
     }
-    let making = making(cluster, &client, size).await?;
+    let creation_cpu = creation_cpu(cluster, &client, size).await?;
     let destroy = percentile(&destruction::erase(&client, erased).await?, 50);
     let memory_mb_later = self::memory_mb(cluster).await?;
     drop(client);
-    let begun = Instant::now();
+    let started = Instant::now();
     cluster.kill_and_start()?;
     // The cluster counts as serving once it returns a page.
     let client = Client::connect(cluster.context()?).await?;
@@ -283,8 +289,8 @@ async fn look(
         page,
         fence,
         destroy,
-        start: begun.elapsed(),
-        making,
+        start: started.elapsed(),
+        creation_cpu,
         state_bytes: state_bytes as f64 / NODES as f64 / size.messages as f64,
         memory_mb,
         memory_mb_later,

@@ -41,7 +41,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
         .filter(|part| !part.starts_with('-'))
         .collect();
     let is_named = |part: &str| named.iter().any(|name| name == part);
-    let is_asked = |part: &str| named.is_empty() || is_named(part);
+    let is_selected = |part: &str| named.is_empty() || is_named(part);
     if named.is_empty() {
         eprintln!(
             "skipping `expiry`, which needs differently configured nodes, and `growth`, which is slow; \
@@ -55,21 +55,21 @@ async fn main() -> Result<(), Box<dyn Error>> {
         &[]
     };
     let length = Duration::from_secs(setting("EUNOE_BENCH_SECONDS", 5) as u64);
-    let mut record = Record::begin();
+    let mut record = Record::from_env();
     let mut cluster = Cluster::start(arguments)?;
     let client = Client::connect(cluster.context()?).await?;
     let conversations = conversations(&client).await?;
-    if is_asked("calls") {
+    if is_selected("calls") {
         record.add("calls", calls(&cluster, &client, &conversations, length).await?)?;
     }
-    if is_asked("fences") {
+    if is_selected("fences") {
         record.add("fences", fences::run(&client, &conversations).await?)?;
     }
-    if is_asked("uploads") {
+    if is_selected("uploads") {
         let figures = uploads::run(&cluster, &client, &conversations, length).await?;
         record.add("uploads", figures)?;
     }
-    if is_asked("destruction") {
+    if is_selected("destruction") {
         let figures = destruction::run(&cluster, &client, &conversations).await?;
         record.add("destruction", figures)?;
     }
@@ -78,7 +78,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
         record.add("expiry", figures)?;
     }
     drop(client);
-    if is_asked("disk") {
+    if is_selected("disk") {
         record.add("disk", disk::run(&mut cluster).await?)?;
     }
     if is_named("growth") {
@@ -102,9 +102,9 @@ async fn calls(
     )
     .await?;
     let mut table = Table::default();
-    let wanted = std::env::var("EUNOE_BENCH_CASES").unwrap_or_default();
-    let is_wanted = |case: &Case| wanted.split('|').any(|part| case.name().contains(part));
-    for case in Case::ALL.into_iter().filter(is_wanted) {
+    let filter = std::env::var("EUNOE_BENCH_CASES").unwrap_or_default();
+    let matches_filter = |case: &Case| filter.split('|').any(|part| case.name().contains(part));
+    for case in Case::ALL.into_iter().filter(matches_filter) {
         let before = cluster.counters().await?;
         let load = case.run(client, conversations, length).await?;
         let spent = cluster.counters().await? - before;

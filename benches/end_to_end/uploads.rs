@@ -35,7 +35,7 @@ pub(crate) async fn run(
     let mut table = Table::default();
     for uploads in [0, UPLOADS] {
         let (stop, bytes) = (Arc::new(AtomicBool::new(false)), Arc::new(AtomicU64::new(0)));
-        let (mut uploading, begun) = (JoinSet::new(), Instant::now());
+        let (mut uploading, started) = (JoinSet::new(), Instant::now());
         for (number, id) in ids.iter().enumerate().take(uploads) {
             let upload = upload(
                 client.clone(),
@@ -61,7 +61,7 @@ pub(crate) async fn run(
             done??;
         }
         let mib = bytes.load(Ordering::Relaxed) as f64 / f64::from(1 << 20);
-        let per_second = mib / begun.elapsed().as_secs_f64();
+        let per_second = mib / started.elapsed().as_secs_f64();
         println!("{uploads} uploads: {per_second:.1} MiB/s");
     }
     table.print();

@@ -25,9 +25,9 @@ const TIME: TimeMs = TimeMs(20_000 * 86_400_000);
 pub(crate) type Command = Vec<u8>;
 
 /// The same "random" bytes in every run.
-pub(crate) struct Counting;
+pub(crate) struct FixedEntropy;
 
-impl Entropy for Counting {
+impl Entropy for FixedEntropy {
     fn fill(&mut self, out: &mut [u8]) -> Result<(), EntropyError> {
         out.fill(7);
         Ok(())
@@ -51,7 +51,7 @@ impl StateView for Rows {
 /// Content with the key and the AAD to encrypt it with.
 pub(crate) struct Message {
     pub(crate) key: ContentKey,
-    pub(crate) place: MessageAad,
+    pub(crate) aad: MessageAad,
     pub(crate) content: Vec<u8>,
 }
 
@@ -71,7 +71,7 @@ pub(crate) fn message() -> Message {
     let keys: Vec<_> = refs().into_iter().map(|key| (key, &secret)).collect();
     Message {
         key: ContentKey::derive(&arena, &keys).expect("keys of four kinds"),
-        place: MessageAad {
+        aad: MessageAad {
             realm: Realm([2; 16]),
             conversation: CONVERSATION,
             message: MessageId([3; 16]),
@@ -84,7 +84,7 @@ pub(crate) fn message() -> Message {
 
 pub(crate) fn sealed() -> (Message, Vec<u8>) {
     let message = message();
-    let envelope = seal(&message.key, &message.place, &message.content, &mut Counting);
+    let envelope = seal(&message.key, &message.aad, &message.content, &mut FixedEntropy);
     (message, envelope.expect("a key and randomness"))
 }
 
@@ -136,9 +136,9 @@ pub(crate) fn command() -> (Rows, Command) {
     });
     let mut rows = Rows::default();
     let mut txn = Txn::new(&rows);
-    let begun = [create, first()].map(|operation| encode_operation(&operation));
+    let initial = [create, first()].map(|operation| encode_operation(&operation));
     let at = LogPosition { term: 1, index: 1 };
-    let applied = DataMachine.apply(&mut txn, at, &encode_command(begun.iter().map(Vec::as_slice)));
+    let applied = DataMachine.apply(&mut txn, at, &encode_command(initial.iter().map(Vec::as_slice)));
     assert!(applied.is_ok(), "a valid command applies");
     let changes = txn.into_changes();
     rows.0

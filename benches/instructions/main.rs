@@ -28,9 +28,9 @@ fn at_most(instructions: u64) -> LibraryBenchmarkConfig {
 fn seals(message: Message) -> (Message, Vec<u8>) {
     let envelope = seal(
         &message.key,
-        &message.place,
+        &message.aad,
         &message.content,
-        &mut inputs::Counting,
+        &mut inputs::FixedEntropy,
     );
     (message, envelope.expect("a key and randomness"))
 }
@@ -38,7 +38,7 @@ fn seals(message: Message) -> (Message, Vec<u8>) {
 #[library_benchmark(config = at_most(12_000))]
 #[bench::of_512_bytes(inputs::sealed())]
 fn opens((message, envelope): (Message, Vec<u8>)) -> (Message, SecretBytes) {
-    let content = open(&message.key, &message.place, &envelope);
+    let content = open(&message.key, &message.aad, &envelope);
     (message, content.expect("an envelope for this key and AAD"))
 }
 

@@ -31,12 +31,12 @@ impl Files {
     /// messages.
     pub(crate) fn find(
         system: &'static str,
-        folder: &Path,
+        dir: &Path,
         prefix: &str,
         log: Option<&'static str>,
     ) -> Result<Self, Failure> {
         let mut nodes = Vec::with_capacity(NODES);
-        for entry in fs::read_dir(folder)? {
+        for entry in fs::read_dir(dir)? {
             let entry = entry?;
             if entry.file_type()?.is_dir() && entry.file_name().to_string_lossy().starts_with(prefix) {
                 nodes.push(entry.path());
@@ -55,7 +55,7 @@ impl Files {
     }
 
     /// Growth in disk usage since [`Self::find`].
-    pub(crate) fn grown(&self) -> Result<Bytes, Failure> {
+    pub(crate) fn growth(&self) -> Result<Bytes, Failure> {
         let now = bytes(&self.nodes, self.log)?;
         Ok(Bytes {
             all: now.all - self.before.all,
@@ -65,7 +65,7 @@ impl Files {
 }
 
 fn bytes(nodes: &[PathBuf], log: Option<&str>) -> Result<Bytes, Failure> {
-    let size = |folder: &Path| disk_bytes(folder).map_err(|error| error.to_string());
+    let size = |dir: &Path| disk_bytes(dir).map_err(|error| error.to_string());
     let (mut all, mut logs) = (0, 0);
     for node in nodes {
         all += size(node)?;

@@ -15,7 +15,7 @@ use tonic::transport::{Channel, Endpoint};
 use tonic_prost::ProstCodec;
 
 use crate::system::{
-    Failure, NODES, PAGE, Server, System, Work, free_ports, keep_up, program, until_it_serves,
+    Failure, NODES, PAGE, Server, System, Workload, free_ports, program, run_load, wait_until_serving,
 };
 
 pub(crate) struct Etcd {
@@ -72,7 +72,7 @@ struct StatusResponse {
 }
 
 impl Etcd {
-    pub(crate) async fn start(folder: &Path) -> Result<Self, Failure> {
+    pub(crate) async fn start(dir: &Path) -> Result<Self, Failure> {
         let program = program("EUNOE_ETCD")?;
         let ports: [u16; 2 * NODES] = free_ports()?;
         let (clients, peers) = ports.split_at(NODES);
@@ -89,7 +89,7 @@ impl Etcd {
             servers.push(Server::start(
                 Command::new(&program)
                     .args(["--name", &format!("n{node}"), "--data-dir"])
-                    .arg(folder.join(format!("etcd-{node}")))
+                    .arg(dir.join(format!("etcd-{node}")))
                     .args([
                         "--listen-client-urls",
                         &client,
@@ -112,7 +112,7 @@ impl Etcd {
                     .args(["--quota-backend-bytes", "8589934592", "--log-level", "error"]),
             )?);
         }
-        let leader = until_it_serves("etcd", || leader(clients)).await?;
+        let leader = wait_until_serving("etcd", || leader(clients)).await?;
         Ok(Self {
             servers,
             leader,
@@ -147,14 +147,14 @@ where
     let mut grpc = Grpc::new(channel.clone());
     grpc.ready().await?;
     let method = PathAndQuery::from_static(method);
-    let answer = grpc
+    let response = grpc
         .unary(
             tonic::Request::new(request),
             method,
             ProstCodec::<Q, A>::default(),
         )
         .await?;
-    Ok(answer.into_inner())
+    Ok(response.into_inner())
 }
 
 /// Nanoseconds since 1970.
@@ -164,8 +164,8 @@ fn now() -> Result<u64, Failure> {
 }
 
 /// Builds a key that sorts newest first, because etcd reads a whole range if it has to sort it.
-fn key(place: usize, time: u64) -> String {
-    format!("{place:03}/{:020}", u64::MAX - time)
+fn key(conversation: usize, time: u64) -> String {
+    format!("{conversation:03}/{:020}", u64::MAX - time)
 }
 
 impl System for Etcd {
@@ -173,12 +173,12 @@ impl System for Etcd {
         "etcd"
     }
 
-    async fn run(&self, work: Work, length: Duration) -> Result<Option<Load>, Failure> {
+    async fn run(&self, work: Workload, length: Duration) -> Result<Option<Load>, Failure> {
         let leader = self.leader.clone();
         let load = match work {
-            Work::Append(in_flight) => {
+            Workload::Append(in_flight) => {
                 self.since.store(now()?, Ordering::Relaxed);
-                keep_up(in_flight, length, move |worker, number| {
+                run_load(in_flight, length, move |worker, number| {
                     let leader = leader.clone();
                     async move {
                         // Workers that share a conversation use distinct keys.
@@ -192,16 +192,16 @@ impl System for Etcd {
                 })
                 .await?
             }
-            Work::Page(in_flight) => {
+            Workload::Page(in_flight) => {
                 // etcd counts all keys in a range, so a range that covers only the newest keys is fastest.
                 let since = self.since.load(Ordering::Relaxed);
-                keep_up(in_flight, length, move |worker, _| {
+                run_load(in_flight, length, move |worker, _| {
                     let leader = leader.clone();
                     async move {
-                        let place = worker % CONVERSATIONS;
+                        let conversation = worker % CONVERSATIONS;
                         let range = RangeRequest {
-                            key: key(place, u64::MAX).into_bytes(),
-                            range_end: key(place, since).into_bytes(),
+                            key: key(conversation, u64::MAX).into_bytes(),
+                            range_end: key(conversation, since).into_bytes(),
                             limit: PAGE as i64,
                         };
                         let page: RangeResponse = call(&leader, "/etcdserverpb.KV/Range", range).await?;

@@ -15,7 +15,7 @@ use futures::stream::{self, StreamExt as _, TryStreamExt as _};
 use prost::Message as _;
 use serde_json::{Value, json};
 
-use crate::system::{Failure, PAGE, System, Work};
+use crate::system::{Failure, PAGE, System, Workload};
 
 /// Number of streams that share the in-flight messages. Each has its own conversation, because the load on
 /// the other systems also uses many conversations.
@@ -45,13 +45,13 @@ pub(crate) enum Calls {
 }
 
 /// Eunoe, accessed through one kind of call.
-pub(crate) struct By<'a>(&'a Eunoe, Calls);
+pub(crate) struct EunoeVariant<'a>(&'a Eunoe, Calls);
 
 impl Eunoe {
     pub(crate) async fn start() -> Result<Self, Failure> {
-        let cluster = Cluster::start(&[]).map_err(said)?;
-        let client = Client::connect(cluster.context().map_err(said)?).await?;
-        let conversations = conversations(&client).await.map_err(said)?;
+        let cluster = Cluster::start(&[]).map_err(to_failure)?;
+        let client = Client::connect(cluster.context().map_err(to_failure)?).await?;
+        let conversations = conversations(&client).await.map_err(to_failure)?;
         Ok(Self {
             cluster,
             client,
@@ -60,32 +60,32 @@ impl Eunoe {
         })
     }
 
-    pub(crate) fn folder(&self) -> &Path {
+    pub(crate) fn dir(&self) -> &Path {
         self.cluster.dir()
     }
 
-    pub(crate) fn by(&self, calls: Calls) -> By<'_> {
-        By(self, calls)
+    pub(crate) fn variant(&self, calls: Calls) -> EunoeVariant<'_> {
+        EunoeVariant(self, calls)
     }
 
     /// Kills all nodes simultaneously, restarts them, and compares their contents before and after. This
     /// checks that the speed does not come at the cost of durability.
     #[expect(clippy::print_stdout, reason = "the output is part of the report")]
-    pub(crate) async fn survives_kill(&mut self) -> Result<Killed, Failure> {
+    pub(crate) async fn survives_kill(&mut self) -> Result<KillOutcome, Failure> {
         let before = contents(&self.client, &self.conversations).await?;
-        self.cluster.kill_and_start().map_err(said)?;
-        let client = Client::connect(self.cluster.context().map_err(said)?).await?;
+        self.cluster.kill_and_start().map_err(to_failure)?;
+        let client = Client::connect(self.cluster.context().map_err(to_failure)?).await?;
         let after = contents(&client, &self.conversations).await?;
-        let killed = Killed {
+        let killed = KillOutcome {
             acknowledged: self.acknowledged.load(Ordering::Relaxed),
             stored: after.iter().map(|conversation| conversation.messages).sum(),
-            is_the_same: before == after,
+            is_unchanged: before == after,
         };
         println!(
             "\nEunoe after `kill -9` of all nodes: {} messages, of which {} had been acknowledged; {}.",
             killed.stored,
             killed.acknowledged,
-            if killed.is_the_same {
+            if killed.is_unchanged {
                 "every byte is unchanged"
             } else {
                 "the contents have changed"
@@ -96,24 +96,24 @@ impl Eunoe {
 }
 
 /// The outcome of killing and restarting all nodes.
-pub(crate) struct Killed {
+pub(crate) struct KillOutcome {
     acknowledged: u64,
     stored: u64,
-    is_the_same: bool,
+    is_unchanged: bool,
 }
 
-impl Killed {
+impl KillOutcome {
     pub(crate) fn figures(&self) -> Value {
         json!({
             "acknowledged": self.acknowledged,
             "stored": self.stored,
-            "same_contents": self.is_the_same,
+            "same_contents": self.is_unchanged,
         })
     }
 
     /// Returns an error if anything was lost.
-    pub(crate) fn judge(&self) -> Result<(), Failure> {
-        if self.is_the_same && self.stored >= self.acknowledged {
+    pub(crate) fn check(&self) -> Result<(), Failure> {
+        if self.is_unchanged && self.stored >= self.acknowledged {
             return Ok(());
         }
         Err("acknowledged messages were lost or changed".into())
@@ -159,7 +159,7 @@ async fn newest(client: &Client, id: &str, count: usize) -> Result<Vec<Message>,
     Ok(page.map(|page| page.messages).unwrap_or_default())
 }
 
-impl System for By<'_> {
+impl System for EunoeVariant<'_> {
     fn name(&self) -> &'static str {
         match self.1 {
             Calls::Unary => OURS[1],
@@ -167,17 +167,17 @@ impl System for By<'_> {
         }
     }
 
-    async fn run(&self, work: Work, length: Duration) -> Result<Option<Load>, Failure> {
+    async fn run(&self, work: Workload, length: Duration) -> Result<Option<Load>, Failure> {
         let case = match (work, self.1) {
-            (Work::Append(in_flight), Calls::Unary) => Case::Unary(in_flight),
-            (Work::Append(in_flight), Calls::Streamed) => {
+            (Workload::Append(in_flight), Calls::Unary) => Case::Unary(in_flight),
+            (Workload::Append(in_flight), Calls::Streamed) => {
                 let streams = in_flight.min(STREAMS);
                 Case::Streams(streams, in_flight / streams)
             }
-            (Work::Page(in_flight), Calls::Unary) => Case::Page(in_flight),
-            (Work::Page(_), Calls::Streamed) => return Ok(None),
+            (Workload::Page(in_flight), Calls::Unary) => Case::Page(in_flight),
+            (Workload::Page(_), Calls::Streamed) => return Ok(None),
         };
-        if matches!(work, Work::Page(_)) {
+        if matches!(work, Workload::Page(_)) {
             for id in &self.0.conversations {
                 if newest(&self.0.client, id, PAGE).await?.len() != PAGE {
                     return Err("a page is not full".into());
@@ -187,8 +187,8 @@ impl System for By<'_> {
         let load = case
             .run(&self.0.client, &self.0.conversations, length)
             .await
-            .map_err(said)?;
-        if matches!(work, Work::Append(_)) {
+            .map_err(to_failure)?;
+        if matches!(work, Workload::Append(_)) {
             self.0.acknowledged.fetch_add(load.done, Ordering::Relaxed);
         }
         Ok(Some(load))
@@ -201,6 +201,6 @@ impl System for By<'_> {
 
 /// Converts an error of the shared benchmark library, which is not `Send`, into one that is, keeping its
 /// message.
-fn said(error: Box<dyn std::error::Error>) -> Failure {
+fn to_failure(error: Box<dyn std::error::Error>) -> Failure {
     error.to_string().into()
 }

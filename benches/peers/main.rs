@@ -26,10 +26,10 @@ use eunoe::{Calls, Eunoe};
 use eunoe_benches::record::Record;
 use eunoe_benches::{plot, setting};
 use nats::Nats;
-use postgres::{Form, Postgres};
+use postgres::{Postgres, StorageFormat};
 use redis::Redis;
 use report::Report;
-use system::{Failure, Work};
+use system::{Failure, Workload};
 
 /// Number of systems that are measured in turn.
 const SYSTEMS: usize = 7;
@@ -38,27 +38,27 @@ const SYSTEMS: usize = 7;
 async fn main() -> Result<(), Failure> {
     let length = Duration::from_secs(setting("EUNOE_BENCH_SECONDS", 5) as u64);
     let rounds = setting("EUNOE_BENCH_ROUNDS", 3);
-    let folder = tempfile::Builder::new().prefix("eunoe-peers-").tempdir()?;
+    let dir = tempfile::Builder::new().prefix("eunoe-peers-").tempdir()?;
     let mut eunoe = Eunoe::start().await?;
-    let etcd = Etcd::start(folder.path()).await?;
-    let nats = Nats::start(folder.path()).await?;
-    let redis = Redis::start(folder.path()).await?;
+    let etcd = Etcd::start(dir.path()).await?;
+    let nats = Nats::start(dir.path()).await?;
+    let redis = Redis::start(dir.path()).await?;
     let postgres = postgres::Cluster::start().await?;
-    let plain = Postgres::prepare(&postgres, Form::Plain).await?;
-    let sealed = Postgres::prepare(&postgres, Form::Aes).await?;
-    let streamed = eunoe.by(Calls::Streamed);
-    let unary = eunoe.by(Calls::Unary);
+    let plain = Postgres::prepare(&postgres, StorageFormat::Plain).await?;
+    let encrypted = Postgres::prepare(&postgres, StorageFormat::Aes).await?;
+    let streamed = eunoe.variant(Calls::Streamed);
+    let unary = eunoe.variant(Calls::Unary);
     let files = [
-        Files::find("Eunoe", eunoe.folder(), "node-", Some("log"))?,
-        Files::find("etcd", folder.path(), "etcd-", Some("member/wal"))?,
-        Files::find("PostgreSQL", postgres.folder(), "data-", Some("pg_wal"))?,
-        Files::find("NATS JetStream", folder.path(), "nats-", Some("jetstream/$SYS"))?,
-        Files::find("Redis", folder.path(), "redis-", None)?,
+        Files::find("Eunoe", eunoe.dir(), "node-", Some("log"))?,
+        Files::find("etcd", dir.path(), "etcd-", Some("member/wal"))?,
+        Files::find("PostgreSQL", postgres.dir(), "data-", Some("pg_wal"))?,
+        Files::find("NATS JetStream", dir.path(), "nats-", Some("jetstream/$SYS"))?,
+        Files::find("Redis", dir.path(), "redis-", None)?,
     ];
 
     let mut report = Report::default();
     for round in 0..rounds {
-        for work in Work::ALL {
+        for work in Workload::ALL {
             for turn in 0..SYSTEMS {
                 // Reverse the order in every other round, so that no system always runs after the same one.
                 let system = if round % 2 == 0 { turn } else { SYSTEMS - 1 - turn };
@@ -67,7 +67,7 @@ async fn main() -> Result<(), Failure> {
                     1 => report.measure(&unary, work, length).await?,
                     2 => report.measure(&etcd, work, length).await?,
                     3 => report.measure(&plain, work, length).await?,
-                    4 => report.measure(&sealed, work, length).await?,
+                    4 => report.measure(&encrypted, work, length).await?,
                     5 => report.measure(&nats, work, length).await?,
                     _ => report.measure(&redis, work, length).await?,
                 }
@@ -75,13 +75,13 @@ async fn main() -> Result<(), Failure> {
         }
         eprintln!("round {} of {rounds} done", round + 1);
     }
-    let mut record = Record::begin();
+    let mut record = Record::from_env();
     report.print(&files, &mut record)?;
     targets::print(&report);
-    if let Some(folder) = plot::folder() {
-        report.plot(&folder)?;
+    if let Some(dir) = plot::output_dir() {
+        report.plot(&dir)?;
     }
     let killed = eunoe.survives_kill().await?;
     record.add("killed", killed.figures())?;
-    killed.judge()
+    killed.check()
 }

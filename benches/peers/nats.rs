@@ -9,7 +9,9 @@ use async_nats::jetstream::{self, stream};
 use eunoe_benches::cases::{CONVERSATIONS, text};
 use eunoe_benches::measure::Load;
 
-use crate::system::{Failure, NODES, Server, System, Work, free_ports, keep_up, program, until_it_serves};
+use crate::system::{
+    Failure, NODES, Server, System, Workload, free_ports, program, run_load, wait_until_serving,
+};
 
 pub(crate) struct Nats {
     servers: Vec<Server>,
@@ -17,7 +19,7 @@ pub(crate) struct Nats {
 }
 
 impl Nats {
-    pub(crate) async fn start(folder: &Path) -> Result<Self, Failure> {
+    pub(crate) async fn start(dir: &Path) -> Result<Self, Failure> {
         let program = program("EUNOE_NATS_SERVER")?;
         let ports: [u16; 2 * NODES] = free_ports()?;
         let (clients, peers) = ports.split_at(NODES);
@@ -28,8 +30,8 @@ impl Nats {
         let routes = routes.join(", ");
         let mut servers = Vec::with_capacity(NODES);
         for node in 0..NODES {
-            let store = folder.join(format!("nats-{node}"));
-            let config = folder.join(format!("nats-{node}.conf"));
+            let store = dir.join(format!("nats-{node}"));
+            let config = dir.join(format!("nats-{node}.conf"));
             let text = format!(
                 "server_name: n{node}\nlisten: 127.0.0.1:{}\n\
                  jetstream {{ store_dir: \"{}\", sync_interval: always }}\n\
@@ -41,7 +43,7 @@ impl Nats {
             fs::write(&config, text)?;
             servers.push(Server::start(Command::new(&program).arg("-c").arg(&config))?);
         }
-        let context = until_it_serves("nats-server", || prepare(clients)).await?;
+        let context = wait_until_serving("nats-server", || prepare(clients)).await?;
         Ok(Self { servers, context })
     }
 }
@@ -73,12 +75,12 @@ impl System for Nats {
         "NATS JetStream"
     }
 
-    async fn run(&self, work: Work, length: Duration) -> Result<Option<Load>, Failure> {
-        let Work::Append(in_flight) = work else {
+    async fn run(&self, work: Workload, length: Duration) -> Result<Option<Load>, Failure> {
+        let Workload::Append(in_flight) = work else {
             return Ok(None);
         };
         let context = self.context.clone();
-        let load = keep_up(in_flight, length, move |worker, number| {
+        let load = run_load(in_flight, length, move |worker, number| {
             let context = context.clone();
             async move {
                 let subject = format!("messages.{}", worker % CONVERSATIONS);

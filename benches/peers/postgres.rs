@@ -15,7 +15,7 @@ use eunoe_benches::measure::Load;
 use tokio_postgres::{Client, NoTls, Statement};
 
 use crate::system::{
-    Failure, NODES, PAGE, Server, System, Work, free_ports, keep_up, program, until_it_serves,
+    Failure, NODES, PAGE, Server, System, Workload, free_ports, program, run_load, wait_until_serving,
 };
 
 /// Maximum number of connections that a load uses. Each has one call in flight.
@@ -23,7 +23,7 @@ const CONNECTIONS: usize = 256;
 
 /// How a text is stored.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Form {
+pub(crate) enum StorageFormat {
     Plain,
     Aes,
 }
@@ -32,13 +32,13 @@ pub(crate) enum Form {
 pub(crate) struct Cluster {
     servers: Vec<Server>,
     address: String,
-    folder: tempfile::TempDir,
+    dir: tempfile::TempDir,
 }
 
 /// A table on the cluster, with its own connections.
 pub(crate) struct Postgres<'a> {
     cluster: &'a Cluster,
-    form: Form,
+    storage: StorageFormat,
     connections: Arc<[Connection]>,
 }
 
@@ -84,12 +84,12 @@ impl Cluster {
     pub(crate) async fn start() -> Result<Self, Failure> {
         let programs = program("EUNOE_POSTGRES_BIN")?;
         let account = Account::find()?;
-        let folder = tempfile::Builder::new().prefix("eunoe-postgres-").tempdir()?;
-        chown(folder.path(), Some(account.uid), Some(account.gid))?;
+        let dir = tempfile::Builder::new().prefix("eunoe-postgres-").tempdir()?;
+        chown(dir.path(), Some(account.uid), Some(account.gid))?;
         let ports: [u16; NODES] = free_ports()?;
-        let data = |node: usize| folder.path().join(format!("data-{node}"));
+        let data = |node: usize| dir.path().join(format!("data-{node}"));
 
-        done(
+        run_to_success(
             account
                 .command(&programs.join("initdb"))
                 .args(["-U", "bench", "--auth=trust", "-D"])
@@ -113,25 +113,25 @@ impl Cluster {
         };
         let mut servers = vec![start(0)?];
         let address = format!("host=127.0.0.1 port={} user=bench dbname=postgres", ports[0]);
-        until_it_serves("postgres", || connect(&address)).await?;
+        wait_until_serving("postgres", || connect(&address)).await?;
         for node in 1..NODES {
             let copy = account.command(&programs.join("pg_basebackup"));
-            done(copied(copy, ports[0]).arg("-D").arg(data(node)))?;
+            run_to_success(with_basebackup_args(copy, ports[0]).arg("-D").arg(data(node)))?;
             servers.push(start(node)?);
         }
         Ok(Self {
             servers,
             address,
-            folder,
+            dir,
         })
     }
 
-    pub(crate) fn folder(&self) -> &Path {
-        self.folder.path()
+    pub(crate) fn dir(&self) -> &Path {
+        self.dir.path()
     }
 }
 
-fn copied(mut command: Command, port: u16) -> Command {
+fn with_basebackup_args(mut command: Command, port: u16) -> Command {
     command.args([
         "-h",
         "127.0.0.1",
@@ -145,10 +145,14 @@ fn copied(mut command: Command, port: u16) -> Command {
     command
 }
 
-fn done(command: &mut Command) -> Result<(), Failure> {
+fn run_to_success(command: &mut Command) -> Result<(), Failure> {
     let output = command.output()?;
-    let said = || format!("{command:?}: {}", String::from_utf8_lossy(&output.stderr));
-    output.status.success().then_some(()).ok_or_else(|| said().into())
+    let describe_failure = || format!("{command:?}: {}", String::from_utf8_lossy(&output.stderr));
+    output
+        .status
+        .success()
+        .then_some(())
+        .ok_or_else(|| describe_failure().into())
 }
 
 async fn connect(address: &str) -> Result<Client, Failure> {
@@ -157,18 +161,18 @@ async fn connect(address: &str) -> Result<Client, Failure> {
     Ok(client)
 }
 
-impl Form {
+impl StorageFormat {
     fn table(self) -> &'static str {
         match self {
-            Form::Plain => "plain",
-            Form::Aes => "sealed",
+            StorageFormat::Plain => "plain",
+            StorageFormat::Aes => "sealed",
         }
     }
 
     fn append(self) -> &'static str {
         match self {
-            Form::Plain => "INSERT INTO plain (conversation, body) VALUES ($1, $2)",
-            Form::Aes => {
+            StorageFormat::Plain => "INSERT INTO plain (conversation, body) VALUES ($1, $2)",
+            StorageFormat::Aes => {
                 "INSERT INTO sealed (conversation, body) SELECT $1, iv || encrypt_iv($2, key, iv, 'aes-cbc') \
                  FROM keys, gen_random_bytes(16) AS iv WHERE author = $1"
             }
@@ -177,12 +181,12 @@ impl Form {
 }
 
 impl<'a> Postgres<'a> {
-    pub(crate) async fn prepare(cluster: &'a Cluster, form: Form) -> Result<Self, Failure> {
-        let table = form.table();
+    pub(crate) async fn prepare(cluster: &'a Cluster, storage: StorageFormat) -> Result<Self, Failure> {
+        let table = storage.table();
         let mut tables = format!(
             "CREATE TABLE {table} (conversation int, id bigserial, body bytea NOT NULL, PRIMARY KEY (conversation, id));"
         );
-        if form == Form::Aes {
+        if storage == StorageFormat::Aes {
             tables.push_str(
                 "CREATE EXTENSION pgcrypto; CREATE TABLE keys (author int PRIMARY KEY, key bytea NOT NULL);
                  INSERT INTO keys SELECT author, gen_random_bytes(32) FROM generate_series(0, 999) AS author;",
@@ -195,14 +199,14 @@ impl<'a> Postgres<'a> {
             let page =
                 format!("SELECT body FROM {table} WHERE conversation = $1 ORDER BY id DESC LIMIT {PAGE}");
             connections.push(Connection {
-                append: client.prepare(form.append()).await?,
+                append: client.prepare(storage.append()).await?,
                 page: client.prepare(&page).await?,
                 client,
             });
         }
         Ok(Self {
             cluster,
-            form,
+            storage,
             connections: connections.into(),
         })
     }
@@ -210,24 +214,24 @@ impl<'a> Postgres<'a> {
 
 impl System for Postgres<'_> {
     fn name(&self) -> &'static str {
-        match self.form {
-            Form::Plain => "PostgreSQL",
-            Form::Aes => "PostgreSQL, AES",
+        match self.storage {
+            StorageFormat::Plain => "PostgreSQL",
+            StorageFormat::Aes => "PostgreSQL, AES",
         }
     }
 
-    async fn run(&self, work: Work, length: Duration) -> Result<Option<Load>, Failure> {
+    async fn run(&self, work: Workload, length: Duration) -> Result<Option<Load>, Failure> {
         let connections = Arc::clone(&self.connections);
         let load = match work {
-            Work::Append(in_flight) => {
-                keep_up(in_flight, length, move |worker, number| {
+            Workload::Append(in_flight) => {
+                run_load(in_flight, length, move |worker, number| {
                     let connections = Arc::clone(&connections);
                     async move {
-                        let (connection, place) = (&connections[worker], place(worker)?);
+                        let (connection, conversation) = (&connections[worker], conversation(worker)?);
                         let text = text(number);
                         connection
                             .client
-                            .execute(&connection.append, &[&place, &text.as_bytes()])
+                            .execute(&connection.append, &[&conversation, &text.as_bytes()])
                             .await?;
                         Ok(())
                     }
@@ -235,13 +239,16 @@ impl System for Postgres<'_> {
                 .await?
             }
             // In-database decryption is not measured: page reads are compared with the fastest variant.
-            Work::Page(_) if self.form == Form::Aes => return Ok(None),
-            Work::Page(in_flight) => {
-                keep_up(in_flight, length, move |worker, _| {
+            Workload::Page(_) if self.storage == StorageFormat::Aes => return Ok(None),
+            Workload::Page(in_flight) => {
+                run_load(in_flight, length, move |worker, _| {
                     let connections = Arc::clone(&connections);
                     async move {
-                        let (connection, place) = (&connections[worker], place(worker)?);
-                        let page = connection.client.query(&connection.page, &[&place]).await?;
+                        let (connection, conversation) = (&connections[worker], conversation(worker)?);
+                        let page = connection
+                            .client
+                            .query(&connection.page, &[&conversation])
+                            .await?;
                         (page.len() == PAGE)
                             .then_some(())
                             .ok_or_else(|| "a page is not full".into())
@@ -258,6 +265,6 @@ impl System for Postgres<'_> {
     }
 }
 
-fn place(worker: usize) -> Result<i32, Failure> {
+fn conversation(worker: usize) -> Result<i32, Failure> {
     Ok(i32::try_from(worker % CONVERSATIONS)?)
 }

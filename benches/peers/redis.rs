@@ -14,12 +14,14 @@ use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::net::TcpStream;
 use tokio::sync::Mutex;
 
-use crate::system::{Failure, NODES, Server, System, Work, free_ports, keep_up, program, until_it_serves};
+use crate::system::{
+    Failure, NODES, Server, System, Workload, free_ports, program, run_load, wait_until_serving,
+};
 
 /// Maximum number of connections that a load uses. Each has one call in flight.
 const CONNECTIONS: usize = 256;
 /// The run fails if no replica has a write within this time.
-const PATIENCE_MS: &str = "30000";
+const WAIT_TIMEOUT_MS: &str = "30000";
 
 pub(crate) struct Redis {
     servers: Vec<Server>,
@@ -31,13 +33,13 @@ pub(crate) struct Redis {
 struct Connection(BufReader<TcpStream>);
 
 impl Redis {
-    pub(crate) async fn start(folder: &Path) -> Result<Self, Failure> {
+    pub(crate) async fn start(dir: &Path) -> Result<Self, Failure> {
         let program = program("EUNOE_REDIS_SERVER")?;
         let ports: [u16; NODES] = free_ports()?;
         let mut servers = Vec::with_capacity(NODES);
         for (node, port) in ports.iter().enumerate() {
-            let data = folder.join(format!("redis-{node}"));
-            let config = folder.join(format!("redis-{node}.conf"));
+            let data = dir.join(format!("redis-{node}"));
+            let config = dir.join(format!("redis-{node}.conf"));
             fs::create_dir(&data)?;
             // Disable snapshots and log rewrites, which would take time from all systems under test.
             let mut text = format!(
@@ -51,7 +53,7 @@ impl Redis {
             fs::write(&config, text)?;
             servers.push(Server::start(Command::new(&program).arg(&config))?);
         }
-        until_it_serves("redis-server", || first(ports[0])).await?;
+        wait_until_serving("redis-server", || store_first(ports[0])).await?;
         let mut connections = Vec::with_capacity(CONNECTIONS);
         for _ in 0..CONNECTIONS {
             connections.push(Mutex::new(Connection::open(ports[0]).await?));
@@ -65,7 +67,7 @@ impl Redis {
 }
 
 /// Stores a first value on all nodes.
-async fn first(port: u16) -> Result<(), Failure> {
+async fn store_first(port: u16) -> Result<(), Failure> {
     let mut connection = Connection::open(port).await?;
     connection.store("first", "", NODES - 1).await
 }
@@ -79,18 +81,18 @@ impl Connection {
 
     /// Stores a value and waits until `replicas` replicas have it.
     async fn store(&mut self, key: &str, value: &str, replicas: usize) -> Result<(), Failure> {
-        let many = replicas.to_string();
-        let both = command(["SET", key, value]) + &command(["WAIT", &many, PATIENCE_MS]);
+        let replica_count = replicas.to_string();
+        let both = command(["SET", key, value]) + &command(["WAIT", &replica_count, WAIT_TIMEOUT_MS]);
         self.0.write_all(both.as_bytes()).await?;
-        let (stored, had) = (self.answer().await?, self.answer().await?);
-        let had: usize = had.strip_prefix(':').unwrap_or_default().parse()?;
-        if stored == "+OK" && had >= replicas {
+        let (stored, replicated) = (self.read_reply().await?, self.read_reply().await?);
+        let replicated: usize = replicated.strip_prefix(':').unwrap_or_default().parse()?;
+        if stored == "+OK" && replicated >= replicas {
             return Ok(());
         }
-        Err(format!("Redis replied {stored}, and {had} replicas have the value").into())
+        Err(format!("Redis replied {stored}, and {replicated} replicas have the value").into())
     }
 
-    async fn answer(&mut self) -> Result<String, Failure> {
+    async fn read_reply(&mut self) -> Result<String, Failure> {
         let mut line = String::new();
         self.0.read_line(&mut line).await?;
         line.truncate(line.trim_end().len());
@@ -99,9 +101,9 @@ impl Connection {
 }
 
 /// Encodes a command in the Redis protocol: the number of arguments, then each argument with its length.
-fn command(words: [&str; 3]) -> String {
-    let words = words.map(|word| format!("${}\r\n{word}\r\n", word.len()));
-    format!("*{}\r\n{}", words.len(), words.concat())
+fn command(args: [&str; 3]) -> String {
+    let args = args.map(|arg| format!("${}\r\n{arg}\r\n", arg.len()));
+    format!("*{}\r\n{}", args.len(), args.concat())
 }
 
 impl System for Redis {
@@ -109,13 +111,13 @@ impl System for Redis {
         "Redis"
     }
 
-    async fn run(&self, work: Work, length: Duration) -> Result<Option<Load>, Failure> {
-        let Work::Append(in_flight) = work else {
+    async fn run(&self, work: Workload, length: Duration) -> Result<Option<Load>, Failure> {
+        let Workload::Append(in_flight) = work else {
             return Ok(None);
         };
         let connections = Arc::clone(&self.connections);
         let before = self.loads.fetch_add(1, Ordering::Relaxed);
-        let load = keep_up(in_flight, length, move |worker, number| {
+        let load = run_load(in_flight, length, move |worker, number| {
             let connections = Arc::clone(&connections);
             async move {
                 let key = format!("{}/{before}/{number}", worker % CONVERSATIONS);

@@ -12,7 +12,7 @@ use serde_json::json;
 
 use crate::disk::Files;
 use crate::eunoe::OURS;
-use crate::system::{Failure, NODES, System, Work};
+use crate::system::{Failure, NODES, System, Workload};
 
 /// Delay after a load. Background work that a system does after a load is charged to it and must not disturb
 /// the next load.
@@ -32,7 +32,7 @@ pub(crate) struct Figures {
 pub(crate) struct Report {
     /// In the order of their first run.
     systems: Vec<&'static str>,
-    rows: BTreeMap<(Work, &'static str), Vec<Figures>>,
+    rows: BTreeMap<(Workload, &'static str), Vec<Figures>>,
 }
 
 impl Report {
@@ -40,7 +40,7 @@ impl Report {
     pub(crate) async fn measure(
         &mut self,
         system: &impl System,
-        work: Work,
+        work: Workload,
         length: Duration,
     ) -> Result<(), Failure> {
         let pids = system.pids();
@@ -71,7 +71,12 @@ impl Report {
     }
 
     /// The median over all rounds, or `None` if the system did not run the workload.
-    pub(crate) fn median(&self, work: Work, system: &'static str, of: fn(&Figures) -> f64) -> Option<f64> {
+    pub(crate) fn median(
+        &self,
+        work: Workload,
+        system: &'static str,
+        of: fn(&Figures) -> f64,
+    ) -> Option<f64> {
         let rounds = self.rows.get(&(work, system))?;
         Some(median(rounds.iter().map(of).collect()))
     }
@@ -79,7 +84,7 @@ impl Report {
     /// Prints one table per workload and one for disk usage.
     #[expect(clippy::print_stdout, reason = "printing the tables is the program's purpose")]
     pub(crate) fn print(&self, files: &[Files], record: &mut Record) -> Result<(), Failure> {
-        for work in Work::ALL {
+        for work in Workload::ALL {
             println!("\n### {}\n", work.name());
             println!(
                 "| system | per second (lowest–highest) | our streams ÷ it | our calls ÷ it | p50 ms | p99 ms | \
@@ -97,8 +102,8 @@ impl Report {
                     "| {system} | {per_second:.0} ({:.0}–{:.0}) | {} | {} | {:.2} | {:.2} | {:.0} | {:.0} |",
                     speeds().fold(f64::INFINITY, f64::min),
                     speeds().fold(0.0, f64::max),
-                    self.ahead(work, OURS[0], per_second),
-                    self.ahead(work, OURS[1], per_second),
+                    self.speedup(work, OURS[0], per_second),
+                    self.speedup(work, OURS[1], per_second),
                     of(|round| round.p50_ms),
                     of(|round| round.p99_ms),
                     of(|round| round.server_cpu_us),
@@ -112,12 +117,12 @@ impl Report {
     }
 
     /// Plots ack latency against throughput, with one point per in-flight level of the append workloads.
-    pub(crate) fn plot(&self, folder: &Path) -> Result<(), Failure> {
+    pub(crate) fn plot(&self, dir: &Path) -> Result<(), Failure> {
         let of = |system: &str, value: fn(&Figures) -> f64| {
             let rows = self
                 .rows
                 .iter()
-                .filter(|((work, name), _)| matches!(work, Work::Append(_)) && *name == system);
+                .filter(|((work, name), _)| matches!(work, Workload::Append(_)) && *name == system);
             let points = rows.map(|(_, rounds)| {
                 let median = |value: fn(&Figures) -> f64| median(rounds.iter().map(value).collect());
                 (median(|round| round.per_second), median(value))
@@ -137,7 +142,7 @@ impl Report {
                 .map(|system| of(system, value))
                 .collect::<Vec<_>>()
         };
-        let file = |name: &str| folder.join(name);
+        let file = |name: &str| dir.join(name);
         plot::draw(
             &file("append-p50.svg"),
             axes("ack latency in ms, median"),
@@ -158,9 +163,9 @@ impl Report {
         println!("|---|---|---|---|");
         let mut disk = Vec::with_capacity(files.len());
         for files in files {
-            let (system, messages, grown) = (files.system, self.messages(files.system), files.grown()?);
+            let (system, messages, growth) = (files.system, self.messages(files.system), files.growth()?);
             let each = |bytes: f64| bytes / messages.max(1) as f64;
-            let (without_log, all) = (each(grown.without_log), each(grown.all));
+            let (without_log, all) = (each(growth.without_log), each(growth.all));
             println!("| {system} | {messages} | {without_log:.0} | {all:.0} |");
             disk.push(json!({
                 "system": system,
@@ -174,13 +179,17 @@ impl Report {
 
     /// Number of messages that a system stored, over all its variants.
     fn messages(&self, system: &str) -> u64 {
-        let is_its = |work: &Work, name: &str| matches!(work, Work::Append(_)) && name.starts_with(system);
-        let rows = self.rows.iter().filter(|((work, name), _)| is_its(work, name));
+        let is_append_of_system =
+            |work: &Workload, name: &str| matches!(work, Workload::Append(_)) && name.starts_with(system);
+        let rows = self
+            .rows
+            .iter()
+            .filter(|((work, name), _)| is_append_of_system(work, name));
         rows.flat_map(|(_, rounds)| rounds).map(|round| round.done).sum()
     }
 
     /// Ratio of an Eunoe variant's throughput to `per_second`.
-    fn ahead(&self, work: Work, ours: &'static str, per_second: f64) -> String {
+    fn speedup(&self, work: Workload, ours: &'static str, per_second: f64) -> String {
         let ours = self.median(work, ours, |round| round.per_second);
         ours.map_or("–".to_owned(), |ours| format!("{:.2}", ours / per_second))
     }

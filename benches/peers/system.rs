@@ -16,30 +16,30 @@ pub(crate) type Failure = Box<dyn Error + Send + Sync>;
 /// Number of nodes per system.
 pub(crate) const NODES: usize = 3;
 /// Timeout for a server to start serving.
-const START: Duration = Duration::from_secs(60);
+const START_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A workload.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Work {
+pub(crate) enum Workload {
     /// Durable appends, with this many unacknowledged.
     Append(usize),
     /// Up-to-date reads of the newest 50 messages of a conversation, with this many concurrent calls.
     Page(usize),
 }
 
-impl Work {
-    pub(crate) const ALL: [Work; 5] = [
-        Work::Append(1),
-        Work::Append(16),
-        Work::Append(64),
-        Work::Append(256),
-        Work::Page(64),
+impl Workload {
+    pub(crate) const ALL: [Workload; 5] = [
+        Workload::Append(1),
+        Workload::Append(16),
+        Workload::Append(64),
+        Workload::Append(256),
+        Workload::Page(64),
     ];
 
     pub(crate) fn name(self) -> String {
         match self {
-            Work::Append(in_flight) => format!("append, {in_flight} in flight"),
-            Work::Page(in_flight) => format!("page of {PAGE}, {in_flight} in flight"),
+            Workload::Append(in_flight) => format!("append, {in_flight} in flight"),
+            Workload::Page(in_flight) => format!("page of {PAGE}, {in_flight} in flight"),
         }
     }
 }
@@ -51,28 +51,28 @@ pub(crate) const PAGE: usize = 50;
 pub(crate) trait System {
     fn name(&self) -> &'static str;
     /// Runs a load. Returns `None` if the system does not support the workload.
-    async fn run(&self, work: Work, length: Duration) -> Result<Option<Load>, Failure>;
+    async fn run(&self, work: Workload, length: Duration) -> Result<Option<Load>, Failure>;
     /// Process ids of its servers.
     fn pids(&self) -> Vec<u32>;
 }
 
 /// Keeps `in_flight` calls in flight for `length`. Each call gets its worker's index and a unique number.
-pub(crate) async fn keep_up<F, C>(in_flight: usize, length: Duration, call: F) -> Result<Load, Failure>
+pub(crate) async fn run_load<F, C>(in_flight: usize, length: Duration, call: F) -> Result<Load, Failure>
 where
     F: Fn(usize, u64) -> C + Clone + Send + 'static,
     C: Future<Output = Result<(), Failure>> + Send + 'static,
 {
-    let begun = Instant::now();
+    let started = Instant::now();
     let mut workers: JoinSet<Result<Vec<Duration>, Failure>> = JoinSet::new();
     for worker in 0..in_flight {
         let call = call.clone();
         workers.spawn(async move {
             let mut latencies = Vec::new();
-            while begun.elapsed() < length {
+            while started.elapsed() < length {
                 let number = (latencies.len() * in_flight + worker) as u64;
-                let asked = Instant::now();
+                let sent_at = Instant::now();
                 call(worker, number).await?;
-                latencies.push(asked.elapsed());
+                latencies.push(sent_at.elapsed());
             }
             Ok(latencies)
         });
@@ -83,7 +83,7 @@ where
     }
     Ok(Load {
         done: latencies.len() as u64,
-        wall: begun.elapsed(),
+        wall: started.elapsed(),
         latencies,
     })
 }
@@ -98,8 +98,8 @@ impl Server {
             .stdout(Stdio::null())
             .stderr(Stdio::null())
             .spawn();
-        let named = |error| format!("failed to start {}: {error}", command.get_program().display());
-        Ok(Self(started.map_err(named)?))
+        let describe_error = |error| format!("failed to start {}: {error}", command.get_program().display());
+        Ok(Self(started.map_err(describe_error)?))
     }
 
     pub(crate) fn pid(&self) -> u32 {
@@ -111,24 +111,24 @@ impl Drop for Server {
     /// Sends SIGINT, which all the servers treat as a request for an immediate, clean shutdown.
     fn drop(&mut self) {
         let pid = i32::try_from(self.0.id()).ok().and_then(Pid::from_raw);
-        let asked = pid.map(|pid| kill_process(pid, Signal::INT));
-        if !matches!(asked, Some(Ok(()))) || self.0.wait().is_err() {
+        let signalled = pid.map(|pid| kill_process(pid, Signal::INT));
+        if !matches!(signalled, Some(Ok(()))) || self.0.wait().is_err() {
             eprintln!("failed to stop process {}", self.0.id());
         }
     }
 }
 
 /// Retries `attempt` until the server is up.
-pub(crate) async fn until_it_serves<T, F, C>(name: &str, mut attempt: F) -> Result<T, Failure>
+pub(crate) async fn wait_until_serving<T, F, C>(name: &str, mut attempt: F) -> Result<T, Failure>
 where
     F: FnMut() -> C,
     C: Future<Output = Result<T, Failure>>,
 {
-    let begun = Instant::now();
+    let started = Instant::now();
     loop {
         match attempt().await {
             Ok(done) => return Ok(done),
-            Err(error) if begun.elapsed() > START => {
+            Err(error) if started.elapsed() > START_TIMEOUT => {
                 return Err(format!("{name} did not start serving: {error}").into());
             }
             Err(_) => tokio::time::sleep(Duration::from_millis(100)).await,
@@ -150,6 +150,6 @@ pub(crate) fn free_ports<const N: usize>() -> Result<[u16; N], Failure> {
 
 /// Reads a program's path from an environment variable.
 pub(crate) fn program(variable: &str) -> Result<PathBuf, Failure> {
-    let named = std::env::var_os(variable).map(PathBuf::from);
-    named.ok_or_else(|| format!("{variable} is not set; `make bench-peers` sets it").into())
+    let path = std::env::var_os(variable).map(PathBuf::from);
+    path.ok_or_else(|| format!("{variable} is not set; `make bench-peers` sets it").into())
 }

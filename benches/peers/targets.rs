@@ -2,91 +2,91 @@
 
 use crate::eunoe::OURS;
 use crate::report::{Figures, Report};
-use crate::system::Work;
+use crate::system::Workload;
 
 const PEERS: [&str; 5] = ["etcd", "PostgreSQL", "PostgreSQL, AES", "NATS JetStream", "Redis"];
 
 /// One of Eunoe's figures and its target.
 struct Target {
-    what: &'static str,
+    description: &'static str,
     ours: &'static str,
-    work: Work,
+    work: Workload,
     figure: fn(&Figures) -> f64,
-    is_more_better: bool,
+    higher_is_better: bool,
     /// Target ratios of the figure to that of these systems.
     ratios: &'static [(&'static str, f64)],
     /// Absolute upper limit.
-    most: Option<f64>,
+    max: Option<f64>,
 }
 
 const TARGETS: [Target; 7] = [
     Target {
-        what: "StreamAppend, 256 in flight, per second",
+        description: "StreamAppend, 256 in flight, per second",
         ours: OURS[0],
-        work: Work::Append(256),
+        work: Workload::Append(256),
         figure: |round| round.per_second,
-        is_more_better: true,
+        higher_is_better: true,
         ratios: &[
             ("etcd", 11.0),
             ("PostgreSQL, AES", 10.0),
             ("NATS JetStream", 3.0),
             ("Redis", 2.0),
         ],
-        most: None,
+        max: None,
     },
     Target {
-        what: "the same, server CPU µs per message",
+        description: "the same, server CPU µs per message",
         ours: OURS[0],
-        work: Work::Append(256),
+        work: Workload::Append(256),
         figure: |round| round.server_cpu_us,
-        is_more_better: false,
+        higher_is_better: false,
         ratios: &[],
-        most: Some(20.0),
+        max: Some(20.0),
     },
     Target {
-        what: "StreamAppend, 1 in flight, p50 ms",
+        description: "StreamAppend, 1 in flight, p50 ms",
         ours: OURS[0],
-        work: Work::Append(1),
+        work: Workload::Append(1),
         figure: |round| round.p50_ms,
-        is_more_better: false,
+        higher_is_better: false,
         ratios: &[("etcd", 0.4), ("PostgreSQL, AES", 0.75)],
-        most: None,
+        max: None,
     },
     Target {
-        what: "AppendMessage, 64 in flight, per second",
+        description: "AppendMessage, 64 in flight, per second",
         ours: OURS[1],
-        work: Work::Append(64),
+        work: Workload::Append(64),
         figure: |round| round.per_second,
-        is_more_better: true,
+        higher_is_better: true,
         ratios: &[("etcd", 3.0), ("PostgreSQL, AES", 2.0), ("NATS JetStream", 1.0)],
-        most: None,
+        max: None,
     },
     Target {
-        what: "the same, p99 ms",
+        description: "the same, p99 ms",
         ours: OURS[1],
-        work: Work::Append(64),
+        work: Workload::Append(64),
         figure: |round| round.p99_ms,
-        is_more_better: false,
+        higher_is_better: false,
         ratios: &[("etcd", 0.25), ("PostgreSQL, AES", 0.6)],
-        most: None,
+        max: None,
     },
     Target {
-        what: "AppendMessage, 1 in flight, p50 ms",
+        description: "AppendMessage, 1 in flight, p50 ms",
         ours: OURS[1],
-        work: Work::Append(1),
+        work: Workload::Append(1),
         figure: |round| round.p50_ms,
-        is_more_better: false,
+        higher_is_better: false,
         ratios: &[("etcd", 0.55), ("PostgreSQL, AES", 1.0), ("NATS JetStream", 0.75)],
-        most: None,
+        max: None,
     },
     Target {
-        what: "ListMessages, page of 50, 64 in flight, per second",
+        description: "ListMessages, page of 50, 64 in flight, per second",
         ours: OURS[1],
-        work: Work::Page(64),
+        work: Workload::Page(64),
         figure: |round| round.per_second,
-        is_more_better: true,
+        higher_is_better: true,
         ratios: &[("etcd", 3.0), ("PostgreSQL", 2.2)],
-        most: None,
+        max: None,
     },
 ];
 
@@ -101,8 +101,8 @@ pub(crate) fn print(report: &Report) {
             continue;
         };
         let digits = if ours < 100.0 { 2 } else { 0 };
-        let most = target.most.map(|most| format!(" (≤ {most})"));
-        let mut is_met = target.most.is_none_or(|most| ours <= most);
+        let max = target.max.map(|max| format!(" (≤ {max})"));
+        let mut is_met = target.max.is_none_or(|max| ours <= max);
         let ratios = PEERS.map(|peer| {
             let Some(theirs) = report.median(target.work, peer, target.figure) else {
                 return "–".to_owned();
@@ -111,7 +111,7 @@ pub(crate) fn print(report: &Report) {
             let Some((_, aim)) = target.ratios.iter().find(|(name, _)| *name == peer) else {
                 return format!("{ratio:.2}");
             };
-            let (sign, is_reached) = if target.is_more_better {
+            let (sign, is_reached) = if target.higher_is_better {
                 ("≥", ratio >= *aim)
             } else {
                 ("≤", ratio <= *aim)
@@ -121,8 +121,8 @@ pub(crate) fn print(report: &Report) {
         });
         println!(
             "| {} | {ours:.digits$}{} | {} | {} |",
-            target.what,
-            most.unwrap_or_default(),
+            target.description,
+            max.unwrap_or_default(),
             ratios.join(" | "),
             if is_met { "yes" } else { "no" },
         );

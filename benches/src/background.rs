@@ -17,44 +17,44 @@ const PER_SECOND: usize = 10_000;
 const STREAMS: usize = 8;
 const STEP: Duration = Duration::from_millis(20);
 /// Delay between an error and the next attempt.
-const PAUSE: Duration = Duration::from_millis(20);
+const RETRY_DELAY: Duration = Duration::from_millis(20);
 /// The run fails if an append is not stored within this time.
-const PATIENCE: Duration = Duration::from_secs(120);
+const APPEND_TIMEOUT: Duration = Duration::from_secs(120);
 
-type Written = Result<(), Box<dyn Error + Send + Sync>>;
+type WriterResult = Result<(), Box<dyn Error + Send + Sync>>;
 
 /// A background append load that runs until [`Background::end`] is called.
 pub struct Background {
-    begun: Instant,
+    started: Instant,
     ended: Arc<AtomicBool>,
     acks: Arc<Acks>,
-    streams: Vec<JoinHandle<Written>>,
+    streams: Vec<JoinHandle<WriterResult>>,
 }
 
 /// Statistics of a background load.
-pub struct Appended {
+pub struct AppendStats {
     /// Stored messages.
     pub count: u64,
-    within: Duration,
+    elapsed: Duration,
     /// The longest time until a message was stored, including all retries.
     pub slowest: Duration,
     /// Error responses, excluding those that the SDK retries itself.
     pub errors: u64,
 }
 
-impl Appended {
+impl AppendStats {
     /// Average rate over the whole run.
     pub fn per_second(&self) -> f64 {
-        self.count as f64 / self.within.as_secs_f64()
+        self.count as f64 / self.elapsed.as_secs_f64()
     }
 }
 
 impl Background {
     /// Starts appending to the first few of these conversations.
-    pub fn begin(client: &Client, ids: &[String]) -> Self {
+    pub fn start(client: &Client, ids: &[String]) -> Self {
         let (ended, acks) = (Arc::new(AtomicBool::new(false)), Arc::new(Acks::default()));
-        let streams = ids.iter().take(STREAMS).enumerate().map(|(place, id)| {
-            let author = input::participant(ParticipantKind::Visitor, format!("visitor/{place}"));
+        let streams = ids.iter().take(STREAMS).enumerate().map(|(index, id)| {
+            let author = input::participant(ParticipantKind::Visitor, format!("visitor/{index}"));
             let writer = Writer {
                 client: client.clone(),
                 message: input::text_message(id, author, PURPOSE, "x".repeat(VALUE_BYTES)),
@@ -64,7 +64,7 @@ impl Background {
             tokio::spawn(writer.write())
         });
         Self {
-            begun: Instant::now(),
+            started: Instant::now(),
             streams: streams.collect(),
             ended,
             acks,
@@ -72,15 +72,15 @@ impl Background {
     }
 
     /// Stops the load and waits until all its messages are stored.
-    pub async fn end(self) -> Result<Appended, Box<dyn Error>> {
-        let (count, within) = (self.acks.count.load(Ordering::Relaxed), self.begun.elapsed());
+    pub async fn end(self) -> Result<AppendStats, Box<dyn Error>> {
+        let (count, elapsed) = (self.acks.count.load(Ordering::Relaxed), self.started.elapsed());
         self.ended.store(true, Ordering::Relaxed);
         for stream in self.streams {
             stream.await?.map_err(|error| error.to_string())?;
         }
-        Ok(Appended {
+        Ok(AppendStats {
             count,
-            within,
+            elapsed,
             slowest: Duration::from_micros(self.acks.slowest_us.load(Ordering::Relaxed)),
             errors: self.acks.errors.load(Ordering::Relaxed),
         })
@@ -109,19 +109,19 @@ impl Writer {
         }
     }
 
-    async fn write(self) -> Written {
+    async fn write(self) -> WriterResult {
         let per_second = setting("EUNOE_BENCH_LOAD", PER_SECOND) as f64;
         let each = (per_second * STEP.as_secs_f64() / STREAMS as f64).ceil() as usize;
         // Request ids never repeat those of an earlier load, even on a reused cluster.
         let mut number = SystemTime::now().duration_since(UNIX_EPOCH)?.as_nanos();
         let (mut stream, mut step) = (self.stream(), tokio::time::interval(STEP));
-        let mut under_way: JoinSet<Result<(), ClientError>> = JoinSet::new();
+        let mut in_flight: JoinSet<Result<(), ClientError>> = JoinSet::new();
         while !self.ended.load(Ordering::Relaxed) {
             step.tick().await;
             if stream.has_refused.load(Ordering::Relaxed) {
-                let refusing = std::mem::replace(&mut stream, self.stream());
-                under_way.spawn(async move {
-                    refusing.appender.finish().await;
+                let failed_stream = std::mem::replace(&mut stream, self.stream());
+                in_flight.spawn(async move {
+                    failed_stream.appender.finish().await;
                     Ok(())
                 });
             }
@@ -131,14 +131,14 @@ impl Writer {
                     request_id: number.to_string(),
                     ..self.message.clone()
                 };
-                self.append(&mut stream, message, &mut under_way).await;
+                self.append(&mut stream, message, &mut in_flight).await;
             }
-            while let Some(stored) = under_way.try_join_next() {
+            while let Some(stored) = in_flight.try_join_next() {
                 stored??;
             }
         }
         stream.appender.finish().await;
-        while let Some(stored) = under_way.join_next().await {
+        while let Some(stored) = in_flight.join_next().await {
             stored??;
         }
         Ok(())
@@ -148,27 +148,27 @@ impl Writer {
         &self,
         stream: &mut Stream,
         message: MessageInput,
-        under_way: &mut JoinSet<Result<(), ClientError>>,
+        in_flight: &mut JoinSet<Result<(), ClientError>>,
     ) {
         // Start timing before the send: a stream that accepts no more messages also counts as a stall.
-        let asked = Instant::now();
+        let sent_at = Instant::now();
         let sent = stream.appender.send(message.clone()).await;
         let has_refused = Arc::clone(&stream.has_refused);
         let first = async move {
-            let answer = match sent {
+            let result = match sent {
                 Ok(ack) => ack.await,
                 Err(error) => Err(error),
             };
-            has_refused.fetch_or(answer.is_err(), Ordering::Relaxed);
-            answer
+            has_refused.fetch_or(result.is_err(), Ordering::Relaxed);
+            result
         };
         let client = self.client.clone();
-        let again = move || {
+        let retry = move || {
             let (client, message) = (client.clone(), message.clone());
             Box::pin(async move { client.append(message).await })
         };
         let acks = Arc::clone(&self.acks);
-        under_way.spawn(async move { acks.count(asked, first, again).await });
+        in_flight.spawn(async move { acks.count(sent_at, first, retry).await });
     }
 }
 
@@ -184,23 +184,23 @@ impl Acks {
     /// still be waiting.
     async fn count<T, E, C>(
         &self,
-        asked: Instant,
+        sent_at: Instant,
         first: impl Future<Output = Result<T, E>>,
-        again: impl Fn() -> C,
+        retry: impl Fn() -> C,
     ) -> Result<(), E>
     where
         C: Future<Output = Result<T, E>>,
     {
-        let mut answer = first.await;
-        while let Err(error) = answer {
+        let mut result = first.await;
+        while let Err(error) = result {
             self.errors.fetch_add(1, Ordering::Relaxed);
-            if asked.elapsed() > PATIENCE {
+            if sent_at.elapsed() > APPEND_TIMEOUT {
                 return Err(error);
             }
-            tokio::time::sleep(PAUSE).await;
-            answer = again().await;
+            tokio::time::sleep(RETRY_DELAY).await;
+            result = retry().await;
         }
-        let waited = u64::try_from(asked.elapsed().as_micros()).unwrap_or(u64::MAX);
+        let waited = u64::try_from(sent_at.elapsed().as_micros()).unwrap_or(u64::MAX);
         self.count.fetch_add(1, Ordering::Relaxed);
         self.slowest_us.fetch_max(waited, Ordering::Relaxed);
         Ok(())
@@ -212,16 +212,16 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_message_that_was_refused_has_waited_until_it_is_stored() {
-        let (acks, asked) = (Acks::default(), Instant::now());
+    async fn latency_of_a_rejected_message_includes_its_retries() {
+        let (acks, sent_at) = (Acks::default(), Instant::now());
         let (attempts, stored_us) = (AtomicU64::new(0), AtomicU64::new(0));
-        let again = || async {
-            let now = u64::try_from(asked.elapsed().as_micros()).unwrap();
+        let retry = || async {
+            let now = u64::try_from(sent_at.elapsed().as_micros()).unwrap();
             stored_us.store(now, Ordering::Relaxed);
             let is_refused = attempts.fetch_add(1, Ordering::Relaxed) == 0;
             if is_refused { Err("again") } else { Ok(()) }
         };
-        let counted = acks.count(asked, async { Err("refused") }, again).await;
+        let counted = acks.count(sent_at, async { Err("refused") }, retry).await;
         assert_eq!(counted, Ok(()));
         assert_eq!(acks.count.into_inner(), 1);
         assert_eq!(acks.errors.into_inner(), 2);

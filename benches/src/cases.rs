@@ -56,13 +56,13 @@ impl Case {
     /// The case's name in the table.
     pub fn name(self) -> String {
         match self {
-            Case::Unary(at_once) => format!("AppendMessage, {at_once} in flight"),
+            Case::Unary(in_flight) => format!("AppendMessage, {in_flight} in flight"),
             Case::Stream(window) => format!("StreamAppend, 1 conversation, {window} in flight"),
             Case::Streams(streams, window) => {
                 format!("StreamAppend, {streams} streams, {window} in flight each")
             }
             Case::Batch => format!("AppendMessages of {BATCH}, 1 call in flight"),
-            Case::Page(at_once) => format!("ListMessages, page of {PAGE}, {at_once} in flight"),
+            Case::Page(in_flight) => format!("ListMessages, page of {PAGE}, {in_flight} in flight"),
         }
     }
 
@@ -75,10 +75,10 @@ impl Case {
     ) -> Result<Load, Box<dyn Error>> {
         let next = Arc::new(AtomicU64::new(0));
         let end = Instant::now() + length;
-        let begun = Instant::now();
+        let started = Instant::now();
         let mut tasks: JoinSet<Latencies> = JoinSet::new();
         let (workers, messages_per_call) = match self {
-            Case::Unary(at_once) | Case::Page(at_once) => (at_once, 1),
+            Case::Unary(in_flight) | Case::Page(in_flight) => (in_flight, 1),
             Case::Stream(_) => (1, 1),
             Case::Streams(streams, _) => (streams, 1),
             Case::Batch => (1, BATCH as u64),
@@ -107,7 +107,7 @@ impl Case {
         let done = latencies.len() as u64 * messages_per_call;
         Ok(Load {
             done,
-            wall: begun.elapsed(),
+            wall: started.elapsed(),
             latencies,
         })
     }
@@ -181,23 +181,23 @@ struct Worker {
 }
 
 impl Worker {
-    fn message(&self, place: usize) -> MessageInput {
+    fn message(&self, index: usize) -> MessageInput {
         let number = self.next.fetch_add(1, Ordering::Relaxed);
-        let place = place % self.ids.len();
-        input::text_message(self.ids[place].clone(), visitor(place), PURPOSE, text(number))
+        let index = index % self.ids.len();
+        input::text_message(self.ids[index].clone(), visitor(index), PURPOSE, text(number))
     }
 
-    fn place(&self) -> usize {
+    fn index(&self) -> usize {
         usize::try_from(self.next.load(Ordering::Relaxed)).unwrap_or_default()
     }
 
     async fn unary(self) -> Latencies {
         let mut latencies = Vec::new();
         while Instant::now() < self.end {
-            let message = self.message(self.place());
-            let begun = Instant::now();
+            let message = self.message(self.index());
+            let started = Instant::now();
             self.client.append(message).await?;
-            latencies.push(begun.elapsed());
+            latencies.push(started.elapsed());
         }
         Ok(latencies)
     }
@@ -210,9 +210,9 @@ impl Worker {
         let (sender, mut acks) = tokio::sync::mpsc::channel::<(Instant, eunoe_client::PendingAck)>(window);
         let collected = tokio::spawn(async move {
             let mut latencies = Vec::new();
-            while let Some((begun, ack)) = acks.recv().await {
+            while let Some((started, ack)) = acks.recv().await {
                 ack.await?;
-                latencies.push(begun.elapsed());
+                latencies.push(started.elapsed());
             }
             Ok::<_, ClientError>(latencies)
         });
@@ -231,31 +231,31 @@ impl Worker {
     async fn batch(self) -> Latencies {
         let mut latencies = Vec::new();
         while Instant::now() < self.end {
-            let messages = (0..BATCH).map(|place| self.message(place)).collect();
-            let begun = Instant::now();
+            let messages = (0..BATCH).map(|index| self.message(index)).collect();
+            let started = Instant::now();
             for ack in self.client.append_many(messages).await {
                 ack?;
             }
-            latencies.push(begun.elapsed());
+            latencies.push(started.elapsed());
         }
         Ok(latencies)
     }
 
     async fn page(self) -> Latencies {
         let mut latencies = Vec::new();
-        let mut place = self.worker;
+        let mut index = self.worker;
         while Instant::now() < self.end {
             let query = MessageQuery {
-                conversation: input::by_id(self.ids[place % self.ids.len()].clone()),
+                conversation: input::by_id(self.ids[index % self.ids.len()].clone()),
                 purpose: PURPOSE.into(),
                 order: Order::Backward,
                 start: MessageStart::End,
                 page_size: PAGE,
             };
-            let begun = Instant::now();
+            let started = Instant::now();
             self.client.list_messages(query).next_page().await?;
-            latencies.push(begun.elapsed());
-            place += 1;
+            latencies.push(started.elapsed());
+            index += 1;
         }
         Ok(latencies)
     }

@@ -4,7 +4,7 @@ use std::ffi::OsString;
 use std::path::PathBuf;
 
 /// Error message for when no instrumented nodes are configured.
-const HOW: &str = "advancing the date requires instrumented nodes. Build them with `. scripts/env.sh && \
+const SETUP_HINT: &str = "advancing the date requires instrumented nodes. Build them with `. scripts/env.sh && \
      cargo build --release -p eunoe-tests --features instrumented --bin \
      eunoed-instrumented`; then set EUNOE_EUNOED to the program and EUNOE_FAILPOINTS to an \
      empty directory, both as absolute paths";
@@ -22,14 +22,14 @@ impl Clocks {
         )
     }
 
-    fn of(eunoed: Option<OsString>, folder: Option<OsString>) -> Result<Self, String> {
-        let folder = folder.filter(|_| eunoed.is_some()).map(PathBuf::from);
-        let there = folder.filter(|folder| folder.is_dir()).map(Self);
-        there.ok_or_else(|| HOW.to_owned())
+    fn of(eunoed: Option<OsString>, dir: Option<OsString>) -> Result<Self, String> {
+        let dir = dir.filter(|_| eunoed.is_some()).map(PathBuf::from);
+        let clocks = dir.filter(|dir| dir.is_dir()).map(Self);
+        clocks.ok_or_else(|| SETUP_HINT.to_owned())
     }
 
     /// Sets the clocks `days` days ahead of the machine's.
-    pub fn put_ahead(&self, days: u32) -> std::io::Result<()> {
+    pub fn set_days_ahead(&self, days: u32) -> std::io::Result<()> {
         let new = self.0.join("days-ahead.new");
         // Write atomically, because the nodes read the file continuously.
         std::fs::write(&new, days.to_string())?;
@@ -42,24 +42,24 @@ mod tests {
     use super::*;
 
     #[test]
-    fn without_such_nodes_it_says_how_to_build_them() {
-        let folder = tempfile::tempdir().unwrap();
-        let (eunoed, folder) = (
+    fn error_explains_how_to_build_instrumented_nodes() {
+        let dir = tempfile::tempdir().unwrap();
+        let (eunoed, dir) = (
             Some(OsString::from("eunoed-instrumented")),
-            Some(folder.path().as_os_str().to_owned()),
+            Some(dir.path().as_os_str().to_owned()),
         );
-        for (eunoed, folder) in [
+        for (eunoed, dir) in [
             (None, None),
             (eunoed.clone(), None),
-            (None, folder.clone()),
+            (None, dir.clone()),
             (eunoed.clone(), Some(OsString::from("/no/such/dir"))),
         ] {
-            let refused = Clocks::of(eunoed, folder).err().unwrap_or_default();
+            let error = Clocks::of(eunoed, dir).err().unwrap_or_default();
             assert!(
-                refused.contains("cargo build") && refused.contains("eunoed-instrumented"),
-                "{refused}"
+                error.contains("cargo build") && error.contains("eunoed-instrumented"),
+                "{error}"
             );
         }
-        assert!(Clocks::of(eunoed, folder).is_ok());
+        assert!(Clocks::of(eunoed, dir).is_ok());
     }
 }

@@ -20,7 +20,7 @@ pub const NODES: usize = 3;
 pub struct Cluster {
     dir: PathBuf,
     /// Deletes the cluster's directory on drop. `None` if the directory is kept.
-    _passing: Option<tempfile::TempDir>,
+    _temp_dir: Option<tempfile::TempDir>,
     eunoe: PathBuf,
     arguments: Vec<String>,
     pids: Vec<u32>,
@@ -62,28 +62,28 @@ pub struct Reading {
 
 /// Resource usage over an interval.
 #[derive(Clone, Copy)]
-pub struct Spent {
+pub struct IntervalUsage {
     /// The usage.
     pub counters: Counters,
     /// The length of the interval.
-    pub within: Duration,
+    pub elapsed: Duration,
 }
 
 impl Sub for Reading {
-    type Output = Spent;
+    type Output = IntervalUsage;
 
-    fn sub(self, earlier: Self) -> Spent {
-        Spent {
+    fn sub(self, earlier: Self) -> IntervalUsage {
+        IntervalUsage {
             counters: self.counters - earlier.counters,
-            within: self.at - earlier.at,
+            elapsed: self.at - earlier.at,
         }
     }
 }
 
-impl Spent {
+impl IntervalUsage {
     /// Subtracts idle usage at the rate measured in `idle`.
     pub fn without(self, idle: Self) -> Counters {
-        let share = self.within.as_secs_f64() / idle.within.as_secs_f64();
+        let share = self.elapsed.as_secs_f64() / idle.elapsed.as_secs_f64();
         let of = |count: u64| (count as f64 * share) as u64;
         let (all, idle) = (self.counters, idle.counters);
         Counters {
@@ -99,16 +99,16 @@ impl Cluster {
     /// Starts a cluster, passing extra `arguments` to `eunoe dev`. If `EUNOE_BENCH_DIR` is set, uses the
     /// cluster in that directory and keeps its data afterwards.
     pub fn start(arguments: &[&str]) -> Result<Self, Box<dyn Error>> {
-        let (dir, passing) = match std::env::var_os("EUNOE_BENCH_DIR") {
-            Some(staying) => (staying.into(), None),
+        let (dir, temp_dir) = match std::env::var_os("EUNOE_BENCH_DIR") {
+            Some(kept_dir) => (kept_dir.into(), None),
             None => {
-                let passing = tempfile::tempdir()?;
-                (passing.path().to_owned(), Some(passing))
+                let temp_dir = tempfile::tempdir()?;
+                (temp_dir.path().to_owned(), Some(temp_dir))
             }
         };
         let mut cluster = Self {
             dir,
-            _passing: passing,
+            _temp_dir: temp_dir,
             eunoe: binaries()?.join("eunoe"),
             arguments: arguments.iter().map(|argument| (*argument).to_owned()).collect(),
             pids: Vec::new(),
@@ -143,7 +143,7 @@ impl Cluster {
             kill_process(pid.ok_or("invalid process id")?, Signal::KILL)?;
         }
         // A node holds its directory and its ports until its process is gone.
-        while self.pids.iter().any(|pid| processes::runs(*pid)) {
+        while self.pids.iter().any(|pid| processes::is_running(*pid)) {
             std::thread::sleep(Duration::from_millis(10));
         }
         self.run()
@@ -152,12 +152,12 @@ impl Cluster {
     /// Stops all nodes gracefully, calls `inspect` to examine their files, and restarts them.
     pub fn while_stopped<T>(
         &mut self,
-        look: impl FnOnce(&Self) -> Result<T, Box<dyn Error>>,
+        inspect: impl FnOnce(&Self) -> Result<T, Box<dyn Error>>,
     ) -> Result<T, Box<dyn Error>> {
         self.stop()?;
-        let seen = look(self)?;
+        let result = inspect(self)?;
         self.run()?;
-        Ok(seen)
+        Ok(result)
     }
 
     fn stop(&self) -> Result<(), Box<dyn Error>> {
@@ -211,7 +211,7 @@ impl Cluster {
     }
 
     /// Measures the nodes' usage over `length` with no client requests.
-    pub async fn idle(&self, length: Duration) -> Result<Spent, Box<dyn Error>> {
+    pub async fn idle(&self, length: Duration) -> Result<IntervalUsage, Box<dyn Error>> {
         let before = self.reading().await?;
         tokio::time::sleep(length).await;
         Ok(self.reading().await? - before)
@@ -258,9 +258,9 @@ impl Cluster {
         let mut stream = TcpStream::connect(admin).await?;
         let request = format!("GET /metrics HTTP/1.1\r\nHost: {admin}\r\nConnection: close\r\n\r\n");
         stream.write_all(request.as_bytes()).await?;
-        let mut answer = String::new();
-        stream.read_to_string(&mut answer).await?;
-        Ok(answer)
+        let mut response = String::new();
+        stream.read_to_string(&mut response).await?;
+        Ok(response)
     }
 }
 
@@ -273,9 +273,9 @@ impl Drop for Cluster {
 }
 
 fn succeed(dev: &mut Command) -> Result<(), Box<dyn Error>> {
-    let ended = dev.output()?;
-    if !ended.status.success() {
-        return Err(format!("eunoe dev failed: {}", String::from_utf8_lossy(&ended.stderr)).into());
+    let output = dev.output()?;
+    if !output.status.success() {
+        return Err(format!("eunoe dev failed: {}", String::from_utf8_lossy(&output.stderr)).into());
     }
     Ok(())
 }
@@ -298,15 +298,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn idle_work_is_taken_off_for_as_long_as_it_went_on() {
-        let spent = |cpu_ms, syncs, written, seconds| Spent {
+    fn idle_usage_is_subtracted_in_proportion_to_elapsed_time() {
+        let spent = |cpu_ms, syncs, written, seconds| IntervalUsage {
             counters: Counters {
                 cpu: Duration::from_millis(cpu_ms),
                 syncs,
                 written,
                 write_calls: 0,
             },
-            within: Duration::from_secs(seconds),
+            elapsed: Duration::from_secs(seconds),
         };
         let left = spent(500, 60, 7_000, 20).without(spent(100, 10, 1_000, 10));
         assert_eq!(

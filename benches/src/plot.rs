@@ -11,7 +11,7 @@ const FONT: (&str, u32) = ("sans-serif", 15);
 /// Approximate number of labels on each axis.
 const LABELS: usize = 6;
 /// Space between the outermost points and the frame, as a factor.
-const ROOM: f64 = 1.15;
+const MARGIN: f64 = 1.15;
 
 /// One data series.
 pub struct Curve {
@@ -31,25 +31,25 @@ pub struct Axes {
 }
 
 /// The directory for plots, if `EUNOE_BENCH_PLOTS` is set.
-pub fn folder() -> Option<PathBuf> {
+pub fn output_dir() -> Option<PathBuf> {
     std::env::var_os("EUNOE_BENCH_PLOTS").map(PathBuf::from)
 }
 
 /// Draws curves into a file.
 pub fn draw(file: &Path, axes: Axes, curves: &[Curve]) -> Result<(), Box<dyn Error + Send + Sync>> {
-    if let Some(folder) = file.parent() {
-        std::fs::create_dir_all(folder)?;
+    if let Some(output_dir) = file.parent() {
+        std::fs::create_dir_all(output_dir)?;
     }
     let points = || curves.iter().flat_map(|curve| &curve.points);
-    let across = range(points().map(|point| point.0));
-    let up = range(points().map(|point| point.1));
+    let x_range = range(points().map(|point| point.0));
+    let y_range = range(points().map(|point| point.1));
     let area = SVGBackend::new(file, SIZE).into_drawing_area();
     area.fill(&WHITE)?;
     let mut chart = ChartBuilder::on(&area)
         .margin(12)
         .x_label_area_size(44)
         .y_label_area_size(64)
-        .build_cartesian_2d(across.log_scale(), up.log_scale())?;
+        .build_cartesian_2d(x_range.log_scale(), y_range.log_scale())?;
     chart
         .configure_mesh()
         .x_desc(axes.x)
@@ -86,7 +86,7 @@ fn range(values: impl Iterator<Item = f64>) -> std::ops::Range<f64> {
         (least.min(value), most.max(value))
     });
     if most > 0.0 {
-        least / ROOM..most * ROOM
+        least / MARGIN..most * MARGIN
     } else {
         1.0..10.0
     }

@@ -46,7 +46,7 @@ pub fn io_count(pid: u32, name: &str) -> std::io::Result<u64> {
 
 /// Whether any thread of a process is still running. Other threads may still hold its files after the main
 /// thread has exited. A zombie counts as exited.
-pub fn runs(pid: u32) -> bool {
+pub fn is_running(pid: u32) -> bool {
     let stat = fs::read_to_string(format!("/proc/{pid}/stat")).unwrap_or_default();
     let Some((_, fields)) = stat.rsplit_once(") ") else {
         return false;
@@ -64,22 +64,22 @@ fn children(pid: u32) -> Vec<u32> {
 
 /// Disk usage of the files under a directory. A hard-linked file counts once, because snapshots share files
 /// with the state that they were taken from.
-pub fn disk_bytes(folder: &Path) -> Result<u64, Box<dyn Error>> {
-    bytes_of_new(folder, &mut HashSet::new())
+pub fn disk_bytes(dir: &Path) -> Result<u64, Box<dyn Error>> {
+    unvisited_bytes(dir, &mut HashSet::new())
 }
 
-fn bytes_of_new(folder: &Path, seen: &mut HashSet<(u64, u64)>) -> Result<u64, Box<dyn Error>> {
+fn unvisited_bytes(dir: &Path, visited: &mut HashSet<(u64, u64)>) -> Result<u64, Box<dyn Error>> {
     let mut bytes = 0;
-    for entry in fs::read_dir(folder)? {
+    for entry in fs::read_dir(dir)? {
         let entry = entry?;
         // Databases may delete files during the scan.
         let Ok(metadata) = entry.metadata() else { continue };
-        if !seen.insert((metadata.dev(), metadata.ino())) {
+        if !visited.insert((metadata.dev(), metadata.ino())) {
             continue;
         }
         bytes += metadata.blocks() * 512;
         if metadata.is_dir() {
-            bytes += bytes_of_new(&entry.path(), seen).unwrap_or_default();
+            bytes += unvisited_bytes(&entry.path(), visited).unwrap_or_default();
         }
     }
     Ok(bytes)
@@ -90,20 +90,23 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_file_with_two_names_takes_its_room_once() {
-        let folder = tempfile::tempdir().unwrap();
-        let (state, snapshot) = (folder.path().join("state"), folder.path().join("snapshot"));
+    fn hard_linked_file_is_counted_once() {
+        let dir = tempfile::tempdir().unwrap();
+        let (state, snapshot) = (dir.path().join("state"), dir.path().join("snapshot"));
         fs::create_dir(&state).unwrap();
         fs::create_dir(&snapshot).unwrap();
         let file = state.join("table");
         fs::write(&file, vec![1_u8; 1 << 20]).unwrap();
         fs::File::open(&file).unwrap().sync_all().unwrap();
-        let (room, before) = (
+        let (file_bytes, before) = (
             fs::metadata(&file).unwrap().blocks() * 512,
-            disk_bytes(folder.path()).unwrap(),
+            disk_bytes(dir.path()).unwrap(),
         );
         fs::hard_link(&file, snapshot.join("table")).unwrap();
-        let after = disk_bytes(folder.path()).unwrap();
-        assert!(room > 0 && after < before + room, "{room} {before} {after}");
+        let after = disk_bytes(dir.path()).unwrap();
+        assert!(
+            file_bytes > 0 && after < before + file_bytes,
+            "{file_bytes} {before} {after}"
+        );
     }
 }

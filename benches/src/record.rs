@@ -13,7 +13,7 @@ pub struct Record {
 
 impl Record {
     /// Creates an empty record. `EUNOE_BENCH_JSON` names the output file; if it is unset, nothing is written.
-    pub fn begin() -> Self {
+    pub fn from_env() -> Self {
         Self::into_file(std::env::var_os("EUNOE_BENCH_JSON").map(PathBuf::from))
     }
 
@@ -38,8 +38,8 @@ mod tests {
 
     #[test]
     fn each_part_is_in_the_file_as_soon_as_it_is_measured() {
-        let folder = tempfile::tempdir().unwrap();
-        let file = folder.path().join("figures.json");
+        let dir = tempfile::tempdir().unwrap();
+        let file = dir.path().join("figures.json");
         let mut record = Record::into_file(Some(file.clone()));
         let written = || serde_json::from_slice::<Value>(&std::fs::read(&file).unwrap()).unwrap();
         record.add("calls", json!([1])).unwrap();

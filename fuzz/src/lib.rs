@@ -97,8 +97,8 @@ impl Case {
         let input = Bytes::copy_from_slice(input);
         match self.check {
             Check::Reader(read) => read(&input),
-            Check::Form(recode) => recode(&input).is_ok_and(|again| {
-                assert_eq!(again, input, "{}: a value has two encodings", self.name);
+            Check::Form(recode) => recode(&input).is_ok_and(|encoded| {
+                assert_eq!(encoded, input, "{}: a value has two encodings", self.name);
                 true
             }),
         }

@@ -3,7 +3,7 @@
 use crate::random::Random;
 
 /// Seeds up to this length are mutated at every offset. Longer ones are sampled.
-const EVERY_PLACE_MAX: usize = 512;
+const EXHAUSTIVE_BYTES_MAX: usize = 512;
 /// Boundary values that tend to break decoders, written as little-endian bytes.
 const EDGES: [u64; 8] = [
     0,
@@ -18,7 +18,7 @@ const EDGES: [u64; 8] = [
 
 /// Every truncation of `seed`, and five changes to each of its bytes.
 pub fn neighbours(seed: &[u8]) -> impl Iterator<Item = Vec<u8>> {
-    let step = seed.len() / EVERY_PLACE_MAX + 1;
+    let step = seed.len() / EXHAUSTIVE_BYTES_MAX + 1;
     let cuts = (0..seed.len()).step_by(step).map(|end| seed[..end].to_vec());
     let changes: [fn(u8) -> u8; 5] = [|b| b ^ 1, |b| b ^ 0x80, |b| b.wrapping_add(1), |_| 0, |_| 0xff];
     let flips = (0..seed.len()).step_by(step).flat_map(move |at| {
@@ -68,14 +68,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_place_of_a_seed_is_cut_and_changed() {
+    fn a_seed_is_truncated_and_changed_at_every_offset() {
         let near: Vec<Vec<u8>> = neighbours(b"abc").collect();
         assert_eq!(near.len(), 3 + 3 * 5);
         assert!(near.contains(&b"ab".to_vec()) && near.contains(&b"a\xffc".to_vec()));
     }
 
     #[test]
-    fn mutations_are_the_same_every_time_and_not_the_seed() {
+    fn mutations_are_deterministic_and_differ_from_the_seeds() {
         let seeds = vec![b"one seed".to_vec(), b"another".to_vec()];
         let run = || {
             let mut random = Random::of("x");

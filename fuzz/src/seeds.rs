@@ -20,7 +20,7 @@ struct Inputs {
     text: Vec<String>,
 }
 
-fn folder() -> &'static Path {
+fn package_dir() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))
 }
 
@@ -30,7 +30,10 @@ fn folder() -> &'static Path {
 ///
 /// If its file is missing or malformed.
 pub fn of(target: &Target) -> BTreeMap<String, Vec<Vec<u8>>> {
-    let path = folder().join("seeds").join(target.name).with_extension("toml");
+    let path = package_dir()
+        .join("seeds")
+        .join(target.name)
+        .with_extension("toml");
     let text = fs::read_to_string(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()));
     let cases: BTreeMap<String, Inputs> =
         toml::from_str(&text).unwrap_or_else(|error| panic!("{}: {error}", path.display()));
@@ -50,9 +53,9 @@ pub fn of(target: &Target) -> BTreeMap<String, Vec<Vec<u8>>> {
 /// # Panics
 ///
 /// If a directory cannot be read.
-pub fn kept(target: &Target) -> BTreeMap<String, Vec<Vec<u8>>> {
+pub fn regressions(target: &Target) -> BTreeMap<String, Vec<Vec<u8>>> {
     let mut found = BTreeMap::new();
-    for case in entries(&folder().join("corpus-kept").join(target.name)) {
+    for case in entries(&package_dir().join("corpus-kept").join(target.name)) {
         let inputs = entries(&case)
             .iter()
             .map(|path| fs::read(path).expect("an input is read"))
@@ -67,11 +70,11 @@ pub fn kept(target: &Target) -> BTreeMap<String, Vec<Vec<u8>>> {
     found
 }
 
-fn entries(folder: &Path) -> Vec<PathBuf> {
-    if !folder.exists() {
+fn entries(dir: &Path) -> Vec<PathBuf> {
+    if !dir.exists() {
         return Vec::new();
     }
-    let entries = fs::read_dir(folder).expect("a directory of inputs is readable");
+    let entries = fs::read_dir(dir).expect("a directory of inputs is readable");
     let mut entries: Vec<PathBuf> = entries
         .map(|entry| entry.expect("an entry is read").path())
         .collect();
@@ -86,9 +89,9 @@ fn entries(folder: &Path) -> Vec<PathBuf> {
 /// If a file cannot be written.
 pub fn write(target: &Target, into: &Path) {
     fs::create_dir_all(into).expect("the directory is created");
-    let (seeds, kept) = (of(target), kept(target));
+    let (seeds, regressions) = (of(target), regressions(target));
     for (number, case) in target.cases().iter().enumerate() {
-        let inputs = [&seeds, &kept]
+        let inputs = [&seeds, &regressions]
             .into_iter()
             .filter_map(|inputs| inputs.get(case.name))
             .flatten();

@@ -18,23 +18,23 @@ fn run(target: &Target, case: &Case, input: &[u8]) -> bool {
 
 fn check(name: &str) {
     let target = Target::named(name).expect("a target with this name");
-    let (seeds, kept) = (seeds::of(target), seeds::kept(target));
+    let (seeds, regressions) = (seeds::of(target), seeds::regressions(target));
     let cases = target.cases();
     let names: BTreeSet<&str> = cases.iter().map(|case| case.name).collect();
     assert_eq!(names.len(), cases.len(), "{name}: two cases have the same name");
-    for case in seeds.keys().chain(kept.keys()) {
+    for case in seeds.keys().chain(regressions.keys()) {
         assert!(names.contains(case.as_str()), "{name} has no case {case}");
     }
     for case in &cases {
         let own = seeds.get(case.name).cloned().unwrap_or_default();
         // A decoder that accepts none of its seeds is not being exercised, unless it must reject every input.
-        let is_taken = own.iter().filter(|seed| run(target, case, seed)).count() > 0;
+        let is_accepted = own.iter().filter(|seed| run(target, case, seed)).count() > 0;
         assert!(
-            is_taken || target.refuses(case),
+            is_accepted || target.refuses(case),
             "{name}: {} accepts none of its own seeds",
             case.name
         );
-        for input in kept.get(case.name).into_iter().flatten() {
+        for input in regressions.get(case.name).into_iter().flatten() {
             run(target, case, input);
         }
         for input in own
@@ -47,8 +47,8 @@ fn check(name: &str) {
         let all: Vec<Vec<u8>> = own.iter().chain(seeds.values().flatten()).cloned().collect();
         let mut random = Random::of(&format!("{name}/{}", case.name));
         for _ in 0..target.mutations / cases.len() + 1 {
-            let few = if random.below(4) == 0 { &all } else { &own };
-            run(target, case, &mutate::mutation(few, &mut random));
+            let pool = if random.below(4) == 0 { &all } else { &own };
+            run(target, case, &mutate::mutation(pool, &mut random));
         }
     }
 }

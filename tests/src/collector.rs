@@ -29,17 +29,17 @@ use tonic::{Request, Response, Status};
 /// A collector that listens on localhost and stops when it is dropped.
 pub struct Collector {
     address: SocketAddr,
-    kept: Kept,
+    store: TelemetryStore,
     /// A dedicated runtime, so that connections close when the collector is dropped.
     runtime: Option<Runtime>,
 }
 
 /// Shared store of the received telemetry.
 #[derive(Clone, Default)]
-struct Kept(Arc<Mutex<Everything>>);
+struct TelemetryStore(Arc<Mutex<ReceivedTelemetry>>);
 
 #[derive(Default)]
-struct Everything {
+struct ReceivedTelemetry {
     spans: Vec<SentSpan>,
     /// The metric name, node and labels of each series.
     series: Vec<Series>,
@@ -79,10 +79,10 @@ impl Collector {
             .set_nonblocking(true)
             .expect("set the listener to non-blocking");
         let address = listener.local_addr().expect("a listener has an address");
-        let kept = Kept::default();
+        let store = TelemetryStore::default();
         let server = tonic::transport::Server::builder()
-            .add_service(TraceServiceServer::new(kept.clone()))
-            .add_service(MetricsServiceServer::new(kept.clone()));
+            .add_service(TraceServiceServer::new(store.clone()))
+            .add_service(MetricsServiceServer::new(store.clone()));
         let runtime = Builder::new_multi_thread().worker_threads(1).enable_all().build();
         let runtime = runtime.expect("start the runtime");
         runtime.spawn(async move {
@@ -93,7 +93,7 @@ impl Collector {
         let runtime = Some(runtime);
         Self {
             address,
-            kept,
+            store,
             runtime,
         }
     }
@@ -115,17 +115,17 @@ impl Collector {
 
     /// All received spans.
     pub fn spans(&self) -> Vec<SentSpan> {
-        self.kept.all().spans.clone()
+        self.store.all().spans.clone()
     }
 
     /// All received metric series.
     pub fn series(&self) -> Vec<Series> {
-        self.kept.all().series.clone()
+        self.store.all().series.clone()
     }
 
     /// All received bytes.
     pub fn bytes(&self) -> Vec<u8> {
-        self.kept.all().bytes.clone()
+        self.store.all().bytes.clone()
     }
 
     /// Stops the collector and breaks its connections.
@@ -142,12 +142,12 @@ impl Drop for Collector {
     }
 }
 
-impl Kept {
-    fn all(&self) -> MutexGuard<'_, Everything> {
+impl TelemetryStore {
+    fn all(&self) -> MutexGuard<'_, ReceivedTelemetry> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn keep<T: Message>(&self, request: Request<T>) -> T {
+    fn record<T: Message>(&self, request: Request<T>) -> T {
         let mut all = self.all();
         for header in request.metadata().iter() {
             let (name, value) = match header {
@@ -166,12 +166,12 @@ impl Kept {
 }
 
 #[tonic::async_trait]
-impl TraceService for Kept {
+impl TraceService for TelemetryStore {
     async fn export(
         &self,
         request: Request<ExportTraceServiceRequest>,
     ) -> Result<Response<ExportTraceServiceResponse>, Status> {
-        for resource in self.keep(request).resource_spans {
+        for resource in self.record(request).resource_spans {
             let node = node_of(resource.resource.as_ref());
             let spans = resource.scope_spans.into_iter().flat_map(|scope| scope.spans);
             let sent = spans.map(|span| SentSpan {
@@ -185,12 +185,12 @@ impl TraceService for Kept {
 }
 
 #[tonic::async_trait]
-impl MetricsService for Kept {
+impl MetricsService for TelemetryStore {
     async fn export(
         &self,
         request: Request<ExportMetricsServiceRequest>,
     ) -> Result<Response<ExportMetricsServiceResponse>, Status> {
-        for resource in self.keep(request).resource_metrics {
+        for resource in self.record(request).resource_metrics {
             let node = node_of(resource.resource.as_ref());
             let metrics = resource.scope_metrics.into_iter().flat_map(|scope| scope.metrics);
             for metric in metrics {

@@ -7,7 +7,7 @@ use crate::packages::{Dependency, Package};
 
 /// Each workspace member and the members that it may depend on. Dependencies point down the layers; no
 /// product crate depends on the server.
-pub const ARROWS: &[(&str, &[&str])] = &[
+pub const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("eunoe-types", &[]),
     ("eunoe-merkle", &[]),
     ("eunoe-proto", &[]),
@@ -230,7 +230,7 @@ pub const PURE: &[&str] = &[
 ];
 
 /// The only libraries that a pure crate may use outside its tests, in addition to workspace members.
-const PURE_MAY_NAME: &[&str] = &[
+const PURE_MAY_USE: &[&str] = &[
     "base64",
     "bytes",
     "ed25519-dalek",
@@ -248,22 +248,22 @@ const EXACT: &[&str] = &["openraft", "rocksdb"];
 const TOP: &[&str] = &["eunoe-cli", "eunoe-tests", "eunoe-benches", FUZZ];
 
 /// Returns one message for each violation of the rules.
-pub fn breaches(packages: &[Package]) -> Vec<String> {
-    let mut breaches: Vec<String> = packages
+pub fn violations(packages: &[Package]) -> Vec<String> {
+    let mut violations: Vec<String> = packages
         .iter()
-        .flat_map(|package| package.dependencies.iter().filter_map(|d| breach(package, d)))
+        .flat_map(|package| package.dependencies.iter().filter_map(|d| violation(package, d)))
         .collect();
     let unlisted = packages
         .iter()
-        .filter(|package| arrows_of(&package.name).is_none());
-    breaches.extend(unlisted.map(|package| format!("{} has no row in ALLOWED_DEPENDENCIES", package.name)));
-    breaches
+        .filter(|package| allowed_dependencies_of(&package.name).is_none());
+    violations.extend(unlisted.map(|package| format!("{} has no row in ALLOWED_DEPENDENCIES", package.name)));
+    violations
 }
 
-fn breach(from: &Package, to: &Dependency) -> Option<String> {
+fn violation(from: &Package, to: &Dependency) -> Option<String> {
     let (from, name) = (from.name.as_str(), to.name.as_str());
-    if arrows_of(name).is_some() {
-        return arrow_breach(from, to);
+    if allowed_dependencies_of(name).is_some() {
+        return member_violation(from, to);
     }
     if EXACT.contains(&name) && !to.req.starts_with('=') {
         return Some(format!("{from} does not pin {name} exactly"));
@@ -271,29 +271,30 @@ fn breach(from: &Package, to: &Dependency) -> Option<String> {
     if to.is_dev() {
         return None;
     }
-    if PURE.contains(&from) && !PURE_MAY_NAME.contains(&name) {
+    if PURE.contains(&from) && !PURE_MAY_USE.contains(&name) {
         return Some(format!("{from} is pure but depends on {name}"));
     }
     let owners = OWNERS.iter().find(|(library, _)| *library == name)?.1;
     // The test and benchmark packages may measure and test a library directly.
-    let outside = matches!(from, "eunoe-tests" | "eunoe-benches");
-    (!owners.contains(&from) && !outside)
+    let is_exempt = matches!(from, "eunoe-tests" | "eunoe-benches");
+    (!owners.contains(&from) && !is_exempt)
         .then(|| format!("{from} depends on {name}, which only {owners:?} may"))
 }
 
-fn arrow_breach(from: &str, to: &Dependency) -> Option<String> {
+fn member_violation(from: &str, to: &Dependency) -> Option<String> {
     let name = to.name.as_str();
     if TOP.contains(&name) && (from, name) != (FUZZ, "eunoe-cli") {
         return Some(format!("{from} depends on {name}, which nothing may"));
     }
     // A test may use any library crate, such as an in-memory engine or a client to call a server.
-    let allowed = to.is_dev() || arrows_of(from).is_some_and(|arrows| arrows.contains(&name));
+    let allowed =
+        to.is_dev() || allowed_dependencies_of(from).is_some_and(|dependencies| dependencies.contains(&name));
     (!allowed).then(|| format!("{from} depends on {name}, which ALLOWED_DEPENDENCIES does not list"))
 }
 
-fn arrows_of(member: &str) -> Option<&'static [&'static str]> {
-    ARROWS
+fn allowed_dependencies_of(member: &str) -> Option<&'static [&'static str]> {
+    ALLOWED_DEPENDENCIES
         .iter()
         .find(|(name, _)| *name == member)
-        .map(|(_, arrows)| *arrows)
+        .map(|(_, dependencies)| *dependencies)
 }

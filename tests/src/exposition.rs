@@ -29,27 +29,29 @@ pub fn parse(text: &str) -> Result<BTreeMap<String, Family>, String> {
     let mut families: BTreeMap<String, Family> = BTreeMap::new();
     let mut current = String::new();
     for line in text.lines() {
-        let wrong = |why: &str| format!("{why}: {line}");
+        let line_error = |why: &str| format!("{why}: {line}");
         if let Some(rest) = line.strip_prefix("# HELP ") {
-            let (name, help) = rest.split_once(' ').ok_or_else(|| wrong("missing help text"))?;
+            let (name, help) = rest
+                .split_once(' ')
+                .ok_or_else(|| line_error("missing help text"))?;
             let family = Family {
                 help: help.to_owned(),
                 ..Family::default()
             };
             if families.insert(name.to_owned(), family).is_some() {
-                return Err(wrong("duplicate family"));
+                return Err(line_error("duplicate family"));
             }
             current = name.to_owned();
         } else if let Some(rest) = line.strip_prefix("# TYPE ") {
-            let (name, kind) = rest.split_once(' ').ok_or_else(|| wrong("missing type"))?;
+            let (name, kind) = rest.split_once(' ').ok_or_else(|| line_error("missing type"))?;
             let family = families.get_mut(name).filter(|_| name == current);
-            let family = family.ok_or_else(|| wrong("TYPE line without a preceding HELP line"))?;
+            let family = family.ok_or_else(|| line_error("TYPE line without a preceding HELP line"))?;
             kind.clone_into(&mut family.kind);
         } else {
-            let sample = sample(line).map_err(|why| wrong(&why))?;
+            let sample = sample(line).map_err(|why| line_error(&why))?;
             let family = families
                 .get_mut(&current)
-                .ok_or_else(|| wrong("sample without a family"))?;
+                .ok_or_else(|| line_error("sample without a family"))?;
             let suffix = sample.name.strip_prefix(&current);
             let fits = match family.kind.as_str() {
                 "counter" | "gauge" => suffix == Some(""),
@@ -62,7 +64,7 @@ pub fn parse(text: &str) -> Result<BTreeMap<String, Family>, String> {
                     .iter()
                     .any(|other| other.name == sample.name && other.labels == sample.labels)
             {
-                return Err(wrong("sample is a duplicate or belongs to another family"));
+                return Err(line_error("sample is a duplicate or belongs to another family"));
             }
             family.samples.push(sample);
         }
@@ -128,7 +130,7 @@ mod tests {
         # HELP b B\n# TYPE b histogram\nb_bucket{le=\"+Inf\"} 2\nb_sum 0.5\nb_count 2\n";
 
     #[test]
-    fn a_good_text_is_read() {
+    fn valid_text_is_parsed() {
         let families = parse(GOOD).unwrap();
         assert_eq!(families["a_total"].sum("a_total", &[("code", "OK")]), 3.0);
         assert_eq!(families["a_total"].sum("a_total", &[]), 4.5);
@@ -136,7 +138,7 @@ mod tests {
     }
 
     #[test]
-    fn a_bad_line_is_refused() {
+    fn malformed_line_is_rejected() {
         for (from, to) in [
             ("# TYPE a_total counter\n", ""),
             ("a_total 1.5", "other 1.5"),

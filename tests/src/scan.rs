@@ -16,40 +16,43 @@ pub struct Finding {
     /// The byte offset.
     pub offset: usize,
     /// The index of the needle in the search list.
-    pub word: usize,
+    pub needle: usize,
     /// The encoding that it was found in.
-    pub form: &'static str,
+    pub encoding: &'static str,
 }
 
 /// A set of needles to search for.
-pub struct Words {
+pub struct Needles {
     automaton: AhoCorasick,
     /// The needle index and encoding of each pattern.
-    meaning: Vec<(usize, &'static str)>,
+    pattern_info: Vec<(usize, &'static str)>,
 }
 
-impl Words {
+impl Needles {
     /// Builds a search for these needles as raw bytes, hex, base64 (both alphabets, at any alignment) and
     /// UTF-16 (both byte orders).
     ///
     /// # Panics
     ///
     /// If a needle is shorter than 8 bytes, because it could match by chance.
-    pub fn new<Word: AsRef<[u8]>>(words: &[Word]) -> Self {
-        let (mut patterns, mut meaning) = (Vec::new(), Vec::new());
-        for (index, word) in words.iter().enumerate() {
-            let word = word.as_ref();
-            assert!(word.len() >= 8, "a short needle would match by chance");
-            for (form, pattern) in forms(word) {
+    pub fn new<Needle: AsRef<[u8]>>(needles: &[Needle]) -> Self {
+        let (mut patterns, mut pattern_info) = (Vec::new(), Vec::new());
+        for (index, needle) in needles.iter().enumerate() {
+            let needle = needle.as_ref();
+            assert!(needle.len() >= 8, "a short needle would match by chance");
+            for (encoding, pattern) in encodings(needle) {
                 patterns.push(pattern);
-                meaning.push((index, form));
+                pattern_info.push((index, encoding));
             }
         }
         let automaton = AhoCorasick::builder()
             .match_kind(MatchKind::Standard)
             .build(patterns)
             .expect("build the search automaton");
-        Self { automaton, meaning }
+        Self {
+            automaton,
+            pattern_info,
+        }
     }
 
     /// Searches the bytes of one file.
@@ -57,13 +60,13 @@ impl Words {
         let matches = self.automaton.find_overlapping_iter(bytes);
         matches
             .map(|found| {
-                let (word, form) = self.meaning[found.pattern().as_usize()];
+                let (needle, encoding) = self.pattern_info[found.pattern().as_usize()];
                 let (path, offset) = (path.to_owned(), found.start());
                 Finding {
                     path,
                     offset,
-                    word,
-                    form,
+                    needle,
+                    encoding,
                 }
             })
             .collect()
@@ -75,15 +78,15 @@ impl Words {
     /// # Panics
     ///
     /// If a file cannot be read.
-    pub fn find_below(&self, folder: &Path) -> (Vec<Finding>, usize) {
-        let (mut findings, mut bytes_seen) = (Vec::new(), 0);
-        for path in files_below(folder) {
+    pub fn find_below(&self, dir: &Path) -> (Vec<Finding>, usize) {
+        let (mut findings, mut bytes_scanned) = (Vec::new(), 0);
+        for path in files_below(dir) {
             findings.extend(self.find_in(&path, path.to_string_lossy().as_bytes()));
             let bytes = fs::read(&path).expect("read a file of a stopped node");
-            bytes_seen += bytes.len();
+            bytes_scanned += bytes.len();
             findings.extend(self.find_in(&path, &bytes));
         }
-        (findings, bytes_seen)
+        (findings, bytes_scanned)
     }
 }
 
@@ -92,9 +95,9 @@ impl Words {
 /// # Panics
 ///
 /// If a directory cannot be read.
-pub fn files_below(folder: &Path) -> Vec<PathBuf> {
+pub fn files_below(dir: &Path) -> Vec<PathBuf> {
     let mut files = Vec::new();
-    let entries = fs::read_dir(folder).expect("read the directory");
+    let entries = fs::read_dir(dir).expect("read the directory");
     for entry in entries {
         let path = entry.expect("read a directory entry").path();
         if path.is_dir() {
@@ -106,31 +109,31 @@ pub fn files_below(folder: &Path) -> Vec<PathBuf> {
     files
 }
 
-fn forms(word: &[u8]) -> Vec<(&'static str, Vec<u8>)> {
-    let lower: String = word.iter().map(|byte| format!("{byte:02x}")).collect();
-    let mut forms = vec![
-        ("raw", word.to_vec()),
+fn encodings(needle: &[u8]) -> Vec<(&'static str, Vec<u8>)> {
+    let lower: String = needle.iter().map(|byte| format!("{byte:02x}")).collect();
+    let mut encodings = vec![
+        ("raw", needle.to_vec()),
         ("hex", lower.clone().into_bytes()),
         ("HEX", lower.to_uppercase().into_bytes()),
     ];
-    for (form, engine) in [("base64", &STANDARD_NO_PAD), ("base64url", &URL_SAFE_NO_PAD)] {
-        forms.extend((0..3).map(|offset| (form, inner_base64(engine, word, offset))));
+    for (encoding, engine) in [("base64", &STANDARD_NO_PAD), ("base64url", &URL_SAFE_NO_PAD)] {
+        encodings.extend((0..3).map(|offset| (encoding, inner_base64(engine, needle, offset))));
     }
-    if let Ok(text) = std::str::from_utf8(word) {
+    if let Ok(text) = std::str::from_utf8(needle) {
         let units: Vec<u16> = text.encode_utf16().collect();
         let little = units.iter().flat_map(|unit| unit.to_le_bytes()).collect();
         let big = units.iter().flat_map(|unit| unit.to_be_bytes()).collect();
-        forms.extend([("UTF-16LE", little), ("UTF-16BE", big)]);
+        encodings.extend([("UTF-16LE", little), ("UTF-16BE", big)]);
     }
     // Base64 without `+` and `/` is the same in both alphabets.
-    forms.dedup_by(|a, b| a.1 == b.1);
-    forms
+    encodings.dedup_by(|a, b| a.1 == b.1);
+    encodings
 }
 
 /// The base64 digits that depend only on `needle` when it starts `offset` bytes into a three-byte group.
-fn inner_base64(engine: &base64::engine::GeneralPurpose, word: &[u8], offset: usize) -> Vec<u8> {
+fn inner_base64(engine: &base64::engine::GeneralPurpose, needle: &[u8], offset: usize) -> Vec<u8> {
     let mut padded = vec![0; offset];
-    padded.extend_from_slice(word);
+    padded.extend_from_slice(needle);
     let digits = engine.encode(&padded).into_bytes();
     // A digit encodes six bits. Omit the digits that include bits of the preceding or following bytes.
     let first = (offset * 8).div_ceil(6);
@@ -142,35 +145,41 @@ fn inner_base64(engine: &base64::engine::GeneralPurpose, word: &[u8], offset: us
 mod tests {
     use super::*;
 
-    fn forms_found(text: &[u8]) -> Vec<&'static str> {
-        let words = Words::new(&["nightingale"]);
-        let found = words.find_in(Path::new("file"), text);
-        found.into_iter().map(|finding| finding.form).collect()
+    fn encodings_found(text: &[u8]) -> Vec<&'static str> {
+        let needles = Needles::new(&["nightingale"]);
+        let found = needles.find_in(Path::new("file"), text);
+        found.into_iter().map(|finding| finding.encoding).collect()
     }
 
     #[test]
-    fn a_word_is_found_in_every_form_and_place() {
-        assert_eq!(forms_found(b"\x00\xffnightingale\x01"), ["raw"]);
-        assert_eq!(forms_found(b"6e69676874696e67616c65"), ["hex"]);
-        assert_eq!(forms_found(b"n\0i\0g\0h\0t\0i\0n\0g\0a\0l\0e\0"), ["UTF-16LE"]);
+    fn needle_is_found_in_every_encoding_and_alignment() {
+        assert_eq!(encodings_found(b"\x00\xffnightingale\x01"), ["raw"]);
+        assert_eq!(encodings_found(b"6e69676874696e67616c65"), ["hex"]);
+        assert_eq!(
+            encodings_found(b"n\0i\0g\0h\0t\0i\0n\0g\0a\0l\0e\0"),
+            ["UTF-16LE"]
+        );
         for before in ["", "a", "ab", "abc", "abcd"] {
             for after in ["", "z", "zy", "zyx"] {
                 let encoded = STANDARD_NO_PAD.encode(format!("{before}nightingale{after}"));
-                let found = forms_found(encoded.as_bytes());
-                assert!(found.iter().any(|form| form.starts_with("base64")), "{encoded}");
+                let found = encodings_found(encoded.as_bytes());
+                assert!(
+                    found.iter().any(|encoding| encoding.starts_with("base64")),
+                    "{encoded}"
+                );
             }
         }
-        assert_eq!(forms_found(b"a nightingal e"), [""; 0]);
+        assert_eq!(encodings_found(b"a nightingal e"), [""; 0]);
     }
 
     #[test]
     fn names_and_contents_of_files_are_searched() {
-        let folder = tempfile::tempdir().unwrap();
-        fs::create_dir(folder.path().join("below")).unwrap();
-        fs::write(folder.path().join("below/a-nightingale.txt"), "nothing").unwrap();
-        fs::write(folder.path().join("below/b"), "xxnightingalexx").unwrap();
-        let words = Words::new(&["nightingale"]);
-        let (found, bytes) = words.find_below(folder.path());
+        let dir = tempfile::tempdir().unwrap();
+        fs::create_dir(dir.path().join("below")).unwrap();
+        fs::write(dir.path().join("below/a-nightingale.txt"), "nothing").unwrap();
+        fs::write(dir.path().join("below/b"), "xxnightingalexx").unwrap();
+        let needles = Needles::new(&["nightingale"]);
+        let (found, bytes) = needles.find_below(dir.path());
         assert_eq!((found.len(), bytes), (2, 22));
     }
 }

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 pub const LINES_MAX: usize = 600;
 
 /// Directories that contain the project's own files.
-const FOLDERS: &[&str] = &[
+const DIRS: &[&str] = &[
     "crates", "tests", "benches", "fuzz", "proto", "scripts", "docs", ".ci",
 ];
 
@@ -37,18 +37,17 @@ pub struct Source {
 pub fn of_this_workspace() -> Vec<Source> {
     let root = crate::workspace_root();
     let mut found = Vec::new();
-    FOLDERS
-        .iter()
-        .map(|folder| root.join(folder))
-        .filter(|folder| folder.exists())
-        .for_each(|folder| {
-            collect(&root, &folder, &mut found);
+    DIRS.iter()
+        .map(|dir| root.join(dir))
+        .filter(|dir| dir.exists())
+        .for_each(|dir| {
+            collect(&root, &dir, &mut found);
         });
     found
 }
 
-fn collect(root: &Path, folder: &Path, found: &mut Vec<Source>) {
-    let mut entries: Vec<PathBuf> = fs::read_dir(folder)
+fn collect(root: &Path, dir: &Path, found: &mut Vec<Source>) {
+    let mut entries: Vec<PathBuf> = fs::read_dir(dir)
         .expect("read a workspace directory")
         .map(|entry| entry.expect("read a directory entry").path())
         .collect();
@@ -78,35 +77,35 @@ fn collect(root: &Path, folder: &Path, found: &mut Vec<Source>) {
 }
 
 /// Returns one message for each rule violation in a file.
-pub fn breaches(source: &Source) -> Vec<String> {
-    let mut breaches = Vec::new();
+pub fn violations(source: &Source) -> Vec<String> {
+    let mut violations = Vec::new();
     let rust = source.path.ends_with(".rs");
     let lines = source.text.lines().count();
     if rust && lines > LINES_MAX {
-        breaches.push(format!(
+        violations.push(format!(
             "{} has {lines} lines, more than {LINES_MAX}",
             source.path
         ));
     }
     for (number, line) in (1..).zip(source.text.lines()) {
-        let mut say = |what: &str| breaches.push(format!("{}:{number}: {what}", source.path));
+        let mut report = |what: &str| violations.push(format!("{}:{number}: {what}", source.path));
         if MARKS.iter().any(|mark| unnumbered(line, mark)) {
-            say("a to-do marker has no issue number");
+            report("a to-do marker has no issue number");
         }
         let clockless = CLOCKLESS
             .iter()
-            .any(|folder| source.path.starts_with(&format!("{folder}/src/")));
+            .any(|dir| source.path.starts_with(&format!("{dir}/src/")));
         if clockless && CLOCKS.iter().any(|clock| line.contains(clock)) {
-            say("a clock is read where time must be passed in as a value");
+            report("a clock is read where time must be passed in as a value");
         }
         if source.path.starts_with("crates/") && is_telemetry(&source.path, line) {
-            say("telemetry is produced outside its allow-list");
+            report("telemetry is produced outside its allow-list");
         }
         if rust && line.trim_start().starts_with("#[ignore") && !line.contains("= \"") {
-            say("a test is ignored without a reason");
+            report("a test is ignored without a reason");
         }
     }
-    breaches
+    violations
 }
 
 /// To-do markers. They are concatenated so that this file does not break its own rule.
@@ -116,7 +115,7 @@ const MARKS: &[&str] = &[concat!("TO", "DO"), concat!("FIX", "ME"), concat!("XX"
 const TELEMETRY: [&str; 2] = ["crates/node/src/telemetry/", "crates/server/src/telemetry/"];
 const ATTRIBUTES: &str = "crates/node/src/telemetry/attribute.rs";
 /// Code patterns that create span and metric attributes. Only the allow-list may use them.
-const ATTRIBUTE_MAKERS: &[&str] = &[
+const ATTRIBUTE_CONSTRUCTORS: &[&str] = &[
     "KeyValue::",
     "StringValue::",
     ".set_attributes(",
@@ -135,8 +134,11 @@ fn is_telemetry(path: &str, line: &str) -> bool {
         !TELEMETRY.iter().any(|directory| path.starts_with(directory)) && code.contains("opentelemetry");
     // The only permitted call that adds an attribute to a span passes one that the allow-list created.
     let unlisted = code.contains(".set_attribute(") && !code.contains("attribute.into_key_value()");
-    let made = path != ATTRIBUTES && ATTRIBUTE_MAKERS.iter().any(|maker| code.contains(maker));
-    foreign || unlisted || made
+    let creates_attribute = path != ATTRIBUTES
+        && ATTRIBUTE_CONSTRUCTORS
+            .iter()
+            .any(|pattern| code.contains(pattern));
+    foreign || unlisted || creates_attribute
 }
 
 /// Code patterns that read a clock.
@@ -147,7 +149,7 @@ fn unnumbered(line: &str, mark: &str) -> bool {
     line.match_indices(mark).any(|(at, _)| {
         let before = line[..at].chars().next_back();
         let after = &line[at + mark.len()..];
-        let word = before.is_none_or(|c| !c.is_alphanumeric() && c != '_')
+        let is_whole_word = before.is_none_or(|c| !c.is_alphanumeric() && c != '_')
             && after
                 .chars()
                 .next()
@@ -158,6 +160,6 @@ fn unnumbered(line: &str, mark: &str) -> bool {
             .is_some_and(|(number, _)| {
                 !number.is_empty() && number.bytes().all(|byte| byte.is_ascii_digit())
             });
-        word && !numbered
+        is_whole_word && !numbered
     })
 }

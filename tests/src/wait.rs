@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 /// Longer than any step takes on a busy machine. Only a failing test reaches this timeout.
-pub const PATIENCE: Duration = Duration::from_secs(120);
+pub const WAIT_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Interval between checks of the condition.
 const POLL: Duration = Duration::from_millis(50);
@@ -13,16 +13,16 @@ const POLL: Duration = Duration::from_millis(50);
 /// # Panics
 ///
 /// If there is no value within [`WAIT_TIMEOUT`]. `what` describes the awaited condition.
-pub async fn until<T>(what: &str, mut ask: impl AsyncFnMut() -> Option<T>) -> T {
-    let begun = Instant::now();
+pub async fn until<T>(what: &str, mut poll: impl AsyncFnMut() -> Option<T>) -> T {
+    let started = Instant::now();
     loop {
-        if let Some(answer) = ask().await {
-            return answer;
+        if let Some(value) = poll().await {
+            return value;
         }
         assert!(
-            begun.elapsed() < PATIENCE,
+            started.elapsed() < WAIT_TIMEOUT,
             "timed out after {} s waiting until: {what}",
-            PATIENCE.as_secs()
+            WAIT_TIMEOUT.as_secs()
         );
         tokio::time::sleep(POLL).await;
     }

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use clap::Parser;
 
-use crate::{AttackError, Dump, Evidence, MemoryKeys, Opened, Report, Stage};
+use crate::{AttackError, DecryptedKeys, Dump, Evidence, MemoryKeys, Report, Stage};
 
 /// The default limit on page trials, which takes a few minutes on one processor.
 const PAGE_TRIALS: u64 = 100_000_000;
@@ -55,19 +55,21 @@ impl Args {
         for vault in &self.vault {
             evidence.add_vault(vault)?;
         }
-        let memory = self.remember(&evidence)?;
+        let memory = self.search_memory(&evidence)?;
         Report::of(&evidence, &memory, self.plaintexts)
     }
 
-    fn remember(&self, evidence: &Evidence) -> Result<MemoryKeys, AttackError> {
+    fn search_memory(&self, evidence: &Evidence) -> Result<MemoryKeys, AttackError> {
         let mut found = MemoryKeys::default();
         if self.memory.is_empty() {
             return Ok(found);
         }
         for stage in [Stage::Roots, Stage::Pages] {
-            let roots = evidence.roots.found_with(&evidence.made_roots, &found.sub_keys);
+            let roots = evidence
+                .roots
+                .found_with(&evidence.sub_key_commitments, &found.sub_keys);
             let roots: Vec<_> = roots.iter().map(|root| &root.key).collect();
-            let opened = Opened::from(evidence, &roots, &found)?;
+            let opened = DecryptedKeys::from(evidence, &roots, &found)?;
             let mut dump = Dump::new(evidence, &opened, stage, self.page_trials)?;
             for path in &self.memory {
                 let bytes = std::fs::read(path).map_err(AttackError::input(path))?;

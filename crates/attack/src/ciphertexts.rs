@@ -5,16 +5,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use eunoe_crypto::{PageId, RowTag, Tree};
 
 /// A row's tag and ciphertext.
-type FiledRow = (RowTag, Vec<u8>);
+type TaggedRow = (RowTag, Vec<u8>);
 
 /// Encrypted pages and rows, by the page that they belong to.
 #[derive(Debug, Default)]
-pub struct Sealed {
+pub struct TreeCiphertexts {
     pages: BTreeMap<PageId, BTreeSet<Vec<u8>>>,
-    rows: BTreeMap<(Tree, u32), BTreeSet<FiledRow>>,
+    rows: BTreeMap<(Tree, u32), BTreeSet<TaggedRow>>,
 }
 
-impl Sealed {
+impl TreeCiphertexts {
     /// All ciphertexts of a page.
     pub fn pages(&self, page: PageId) -> impl Iterator<Item = &[u8]> {
         self.pages.get(&page).into_iter().flatten().map(Vec::as_slice)
@@ -28,8 +28,8 @@ impl Sealed {
 
     /// Every ciphertext of every page.
     pub fn all_pages(&self) -> impl Iterator<Item = (PageId, &[u8])> {
-        let forms = self.pages.iter();
-        forms.flat_map(|(page, forms)| forms.iter().map(|sealed| (*page, sealed.as_slice())))
+        let versions = self.pages.iter();
+        versions.flat_map(|(page, versions)| versions.iter().map(|sealed| (*page, sealed.as_slice())))
     }
 
     /// Leaf pages that have rows, as tree and index.
@@ -57,7 +57,7 @@ impl Sealed {
     }
 
     /// Adds a page's ciphertext. Ignores it if the tree tag is unknown.
-    pub fn take_page(&mut self, tree: u8, level: u8, index: u32, sealed: &[u8]) {
+    pub fn add_page(&mut self, tree: u8, level: u8, index: u32, sealed: &[u8]) {
         if let Ok(tree) = Tree::from_tag(tree) {
             let page = PageId { tree, level, index };
             self.pages.entry(page).or_default().insert(sealed.to_vec());
@@ -65,7 +65,7 @@ impl Sealed {
     }
 
     /// Adds a row's ciphertext.
-    pub fn take_row(&mut self, tree: u8, page: u32, tag: [u8; 16], sealed: &[u8]) {
+    pub fn add_row(&mut self, tree: u8, page: u32, tag: [u8; 16], sealed: &[u8]) {
         if let Ok(tree) = Tree::from_tag(tree) {
             let rows = self.rows.entry((tree, page)).or_default();
             rows.insert((RowTag(tag), sealed.to_vec()));

@@ -9,7 +9,7 @@ use eunoe_crypto::{
 };
 use eunoe_types::{Kid, Realm};
 
-use crate::{AttackError, Evidence, MemoryKeys, Sealed};
+use crate::{AttackError, Evidence, MemoryKeys, TreeCiphertexts};
 
 /// Length of the suite byte and generation of an encrypted page or row.
 const HEADER_BYTES: usize = 5;
@@ -17,7 +17,7 @@ const PAGE_DOMAIN: &[u8] = b"eunoe/page/v1";
 
 /// Everything that was decrypted.
 #[derive(Debug, Default)]
-pub struct Opened {
+pub struct DecryptedKeys {
     /// The number of decrypted versions of the `meta` page, from which locators are derived.
     pub meta: usize,
     /// The keys from decrypted records, by generation.
@@ -32,7 +32,7 @@ pub struct Opened {
     pub(crate) pages: BTreeSet<(PageId, u32)>,
 }
 
-impl Opened {
+impl DecryptedKeys {
     /// Decrypts everything that these roots and the keys found in memory can unwrap.
     ///
     /// # Errors
@@ -51,7 +51,7 @@ impl Opened {
     }
 
     /// Decrypts everything that these roots can unwrap, given only encrypted pages and rows.
-    pub fn from_sealed(realm: Realm, levels: Levels, sealed: &Sealed, roots: &[&SecretKey]) -> Self {
+    pub fn from_sealed(realm: Realm, levels: Levels, sealed: &TreeCiphertexts, roots: &[&SecretKey]) -> Self {
         Search::new(realm, levels, sealed, Self::default()).run(roots, &MemoryKeys::default())
     }
 
@@ -94,12 +94,12 @@ pub(crate) fn open_derived(
     page: PageId,
     sealed: &[u8],
 ) -> Option<Vec<SecretKey>> {
-    let place = [page.tree.tag(), page.level];
+    let address = [page.tree.tag(), page.level];
     let generation = generation(sealed)?.to_le_bytes();
     let aad = [
         PAGE_DOMAIN,
         &realm.0,
-        &place,
+        &address,
         &page.index.to_le_bytes(),
         &generation,
     ]
@@ -113,32 +113,32 @@ pub(crate) fn open_derived(
 struct Search<'a> {
     realm: Realm,
     levels: Levels,
-    sealed: &'a Sealed,
+    sealed: &'a TreeCiphertexts,
     /// Keys that were found but not tried yet.
-    due: Vec<(PageId, SecretKey)>,
+    pending: Vec<(PageId, SecretKey)>,
     /// Commitments to all keys found so far. They avoid repeated work, because a page keeps its key across
     /// many generations of its parent.
     known: BTreeSet<(PageId, Commitment)>,
-    opened: Opened,
+    opened: DecryptedKeys,
 }
 
 impl<'a> Search<'a> {
-    fn new(realm: Realm, levels: Levels, sealed: &'a Sealed, opened: Opened) -> Self {
+    fn new(realm: Realm, levels: Levels, sealed: &'a TreeCiphertexts, opened: DecryptedKeys) -> Self {
         Self {
             realm,
             levels,
             sealed,
-            due: Vec::new(),
+            pending: Vec::new(),
             known: BTreeSet::new(),
             opened,
         }
     }
 
-    fn run(mut self, roots: &[&SecretKey], memory: &MemoryKeys) -> Opened {
-        let forms = self.sealed;
+    fn run(mut self, roots: &[&SecretKey], memory: &MemoryKeys) -> DecryptedKeys {
+        let ciphertexts = self.sealed;
         for root in roots.iter().copied().chain(&memory.roots) {
             let keys = PageKeys::derive(root);
-            let metas = forms.pages(PageId::META);
+            let metas = ciphertexts.pages(PageId::META);
             let opening = metas.filter(|page| MetaPage::open(&keys, self.realm, page).is_ok());
             self.opened.meta += opening.count();
             for tree in [Tree::Key, Tree::Index] {
@@ -147,16 +147,16 @@ impl<'a> Search<'a> {
         }
         for (page, key) in &memory.derived {
             let key = SealingKey::new(key.duplicate());
-            for sealed in forms.pages(*page) {
+            for sealed in ciphertexts.pages(*page) {
                 if let Some(children) = open_derived(&key, self.realm, *page, sealed) {
-                    self.take_children(*page, sealed, children);
+                    self.add_children(*page, sealed, children);
                 }
             }
         }
         for (page, key) in &memory.pages {
-            self.find(*page, key.duplicate());
+            self.enqueue(*page, key.duplicate());
         }
-        while let Some((page, key)) = self.due.pop() {
+        while let Some((page, key)) = self.pending.pop() {
             let keys = PageKeys::derive(&key);
             if self.levels.is_interior(page) {
                 self.open_interior(page, &keys);
@@ -167,32 +167,32 @@ impl<'a> Search<'a> {
         self.opened
     }
 
-    fn find(&mut self, page: PageId, key: SecretKey) {
+    fn enqueue(&mut self, page: PageId, key: SecretKey) {
         if self.known.insert((page, key_commitment(&key))) {
-            self.due.push((page, key));
+            self.pending.push((page, key));
         }
     }
 
-    fn take_children(&mut self, page: PageId, sealed: &[u8], children: Vec<SecretKey>) {
+    fn add_children(&mut self, page: PageId, sealed: &[u8], children: Vec<SecretKey>) {
         self.opened.pages.extend(generation(sealed).map(|it| (page, it)));
         for (slot, key) in children.into_iter().enumerate() {
-            self.find(page.child(slot), key);
+            self.enqueue(page.child(slot), key);
         }
     }
 
     fn open_interior(&mut self, page: PageId, keys: &PageKeys) {
-        let forms = self.sealed;
-        for sealed in forms.pages(page) {
+        let ciphertexts = self.sealed;
+        for sealed in ciphertexts.pages(page) {
             if let Ok(opened) = keys.open_page(self.realm, page, sealed) {
                 let children = (0..ARITY).map(|slot| opened.children.key(slot).duplicate());
-                self.take_children(page, sealed, children.collect());
+                self.add_children(page, sealed, children.collect());
             }
         }
     }
 
     fn open_leaf(&mut self, leaf: PageId, keys: &PageKeys) {
-        let forms = self.sealed;
-        for (tag, sealed) in forms.rows(leaf.tree, leaf.index) {
+        let ciphertexts = self.sealed;
+        for (tag, sealed) in ciphertexts.rows(leaf.tree, leaf.index) {
             let Ok(row) = keys.open_row(self.realm, leaf, tag, sealed) else {
                 continue;
             };

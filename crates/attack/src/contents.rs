@@ -17,14 +17,14 @@ pub(crate) enum Keys {
     /// By the number of one of the conversation's key sets.
     Numbered(u32),
     /// Inline.
-    Given(KeySet),
+    Inline(KeySet),
 }
 
 /// The kind of content in a section, which determines its AAD.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Form {
+pub(crate) enum SectionKind {
     /// The original content of a message.
-    First,
+    Original,
     /// The content of the edit with this number.
     Edit(u32),
     /// A chunk of an attachment, and whether it is the last one.
@@ -34,7 +34,7 @@ pub(crate) enum Form {
 /// An encrypted section of a message, or a chunk of an attachment.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Section {
-    pub(crate) form: Form,
+    pub(crate) kind: SectionKind,
     pub(crate) keys: Keys,
     pub(crate) envelope: Vec<u8>,
 }
@@ -49,7 +49,7 @@ pub(crate) struct Conversation {
     pub(crate) numbered: BTreeMap<u32, KeySet>,
     pub(crate) key_sets: BTreeSet<KeySet>,
     /// Every ciphertext of the title and external reference.
-    pub(crate) namings: BTreeSet<Vec<u8>>,
+    pub(crate) titles: BTreeSet<Vec<u8>>,
     /// The encrypted references of participants.
     pub(crate) participants: BTreeSet<Vec<u8>>,
     pub(crate) messages: BTreeMap<MessageId, Message>,
@@ -63,7 +63,7 @@ pub struct Contents {
     pub(crate) conversations: BTreeMap<ConversationId, Conversation>,
 }
 
-fn stored(refs: &KeyRefs) -> Vec<u8> {
+fn encode_refs(refs: &KeyRefs) -> Vec<u8> {
     let mut e = Encoder::new();
     refs.encode(&mut e);
     e.finish()
@@ -73,7 +73,7 @@ impl Conversation {
     /// The key sets that a section may be encrypted under: its own if that is known, or else all known ones.
     pub(crate) fn key_sets_of(&self, section: &Section) -> Vec<&KeySet> {
         let own = match &section.keys {
-            Keys::Given(set) => self.key_sets.get(set),
+            Keys::Inline(set) => self.key_sets.get(set),
             Keys::Numbered(number) => self.numbered.get(number),
         };
         own.map_or_else(|| self.key_sets.iter().collect(), |set| vec![set])
@@ -91,41 +91,41 @@ impl Contents {
         self.conversations.entry(id).or_default()
     }
 
-    pub(crate) fn take_create(&mut self, create: &CreateConversation<'_>) {
+    pub(crate) fn add_create(&mut self, create: &CreateConversation<'_>) {
         let conversation = self.conversation(create.id);
-        conversation.namings.insert(create.sealed.to_vec());
+        conversation.titles.insert(create.sealed.to_vec());
         for participant in &create.participants {
-            conversation.take_participant(participant);
+            conversation.add_participant(participant);
         }
     }
 
-    pub(crate) fn take_append(&mut self, append: &Append<'_>) {
+    pub(crate) fn add_append(&mut self, append: &Append<'_>) {
         let conversation = self.conversation(append.conversation);
         if let ParticipantRef::New(participant) = &append.author {
-            conversation.take_participant(participant);
+            conversation.add_participant(participant);
         }
-        conversation.take_sections(append.id, Form::First, &append.sections);
+        conversation.add_sections(append.id, SectionKind::Original, &append.sections);
     }
 
-    pub(crate) fn take_edit(&mut self, edit: &Edit<'_>) {
+    pub(crate) fn add_edit(&mut self, edit: &Edit<'_>) {
         let conversation = self.conversation(edit.conversation);
-        conversation.take_sections(edit.message, Form::Edit(edit.number), &edit.sections);
+        conversation.add_sections(edit.message, SectionKind::Edit(edit.number), &edit.sections);
     }
 
-    pub(crate) fn take_chunk(&mut self, chunk: &StoreChunk<'_>) {
+    pub(crate) fn add_chunk(&mut self, chunk: &StoreChunk<'_>) {
         let conversation = self.conversation(chunk.conversation);
-        let section = conversation.proposed(Form::Chunk(chunk.last), &chunk.section);
+        let section = conversation.proposed(SectionKind::Chunk(chunk.last), &chunk.section);
         let attachment = conversation.attachments.entry(chunk.attachment).or_default();
         attachment.entry(chunk.number).or_default().insert(section);
     }
 
     /// Adds everything that a data group's state holds for a conversation.
-    pub(crate) fn take_state(&mut self, view: &dyn StateView, id: ConversationId) -> Result<(), Fault> {
+    pub(crate) fn add_state(&mut self, view: &dyn StateView, id: ConversationId) -> Result<(), Fault> {
         let conversation = self.conversation(id);
         // An empty value was purged after one of its keys was erased.
-        let naming = data::conversation(view, &id)?.map(|row| row.sealed);
-        let namings = naming.into_iter().filter(|sealed| !sealed.is_empty());
-        conversation.namings.extend(namings);
+        let title = data::conversation(view, &id)?.map(|row| row.sealed);
+        let titles = title.into_iter().filter(|sealed| !sealed.is_empty());
+        conversation.titles.extend(titles);
         let people = data::participants(view, &id)?.into_iter().map(|row| row.sealed);
         conversation
             .participants
@@ -133,7 +133,7 @@ impl Contents {
         let key_sets = data::head(view, &id)?.map_or(0, |head| head.key_sets);
         for number in 0..key_sets {
             if let Some(row) = data::key_set(view, &id, number)? {
-                let set = (row.day, stored(&row.refs));
+                let set = (row.day, encode_refs(&row.refs));
                 conversation.key_sets.insert(set.clone());
                 conversation.numbered.insert(number, set);
             }
@@ -141,20 +141,20 @@ impl Contents {
         let all = (Seq(1), Seq(u64::MAX));
         for (_, row) in data::messages(view, &id, all, false, usize::MAX, usize::MAX)? {
             for attachment in &row.attachments {
-                conversation.take_attachment(view, id, attachment)?;
+                conversation.add_attachment(view, id, attachment)?;
             }
             let message = conversation.messages.entry(row.id).or_default();
-            let form = match row.standing.edits() {
-                0 => Form::First,
-                number => Form::Edit(number),
+            let kind = match row.revision_state.edits() {
+                0 => SectionKind::Original,
+                number => SectionKind::Edit(number),
             };
-            for (place, section) in (0..).zip(row.sections) {
+            for (index, section) in (0..).zip(row.sections) {
                 let section = Section {
-                    form,
+                    kind,
                     keys: Keys::Numbered(section.key_set),
                     envelope: section.envelope,
                 };
-                message.entry(place).or_default().insert(section);
+                message.entry(index).or_default().insert(section);
             }
         }
         Ok(())
@@ -163,31 +163,31 @@ impl Contents {
 
 impl Conversation {
     /// Converts a section from a proposed operation.
-    fn proposed(&mut self, form: Form, section: &data::Section<'_>) -> Section {
+    fn proposed(&mut self, kind: SectionKind, section: &data::Section<'_>) -> Section {
         let keys = match &section.keys {
             KeySetRef::Number(number) => Keys::Numbered(*number),
             KeySetRef::Inline { day, refs } => {
-                let set = (*day, stored(refs));
+                let set = (*day, encode_refs(refs));
                 self.key_sets.insert(set.clone());
-                Keys::Given(set)
+                Keys::Inline(set)
             }
         };
         Section {
-            form,
+            kind,
             keys,
             envelope: section.envelope.to_vec(),
         }
     }
 
-    fn take_sections(&mut self, id: MessageId, form: Form, sections: &[data::Section<'_>]) {
-        for (place, section) in (0..).zip(sections) {
-            let section = self.proposed(form, section);
+    fn add_sections(&mut self, id: MessageId, kind: SectionKind, sections: &[data::Section<'_>]) {
+        for (index, section) in (0..).zip(sections) {
+            let section = self.proposed(kind, section);
             let message = self.messages.entry(id).or_default();
-            message.entry(place).or_default().insert(section);
+            message.entry(index).or_default().insert(section);
         }
     }
 
-    fn take_attachment(
+    fn add_attachment(
         &mut self,
         view: &dyn StateView,
         conversation: ConversationId,
@@ -197,7 +197,7 @@ impl Conversation {
         for number in 0..chunks {
             if let Some(chunk) = data::chunk(view, &conversation, id, number)? {
                 let section = Section {
-                    form: Form::Chunk(number + 1 == chunks),
+                    kind: SectionKind::Chunk(number + 1 == chunks),
                     keys: Keys::Numbered(chunk.key_set),
                     envelope: chunk.envelope,
                 };
@@ -208,7 +208,7 @@ impl Conversation {
         Ok(())
     }
 
-    fn take_participant(&mut self, participant: &NewParticipant<'_>) {
+    fn add_participant(&mut self, participant: &NewParticipant<'_>) {
         self.participants.insert(participant.sealed.to_vec());
     }
 }

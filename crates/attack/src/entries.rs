@@ -27,7 +27,9 @@ pub(crate) fn search(evidence: &mut Evidence, bytes: &[u8]) {
     evidence.counts.bytes_searched += bytes.len() as u64;
     let mut at = 0;
     while let Some(rest) = bytes.get(at..).filter(|rest| rest.len() > HEAD_BYTES) {
-        match entry(rest).and_then(|(group, command, whole)| take(evidence, group, command).map(|()| whole)) {
+        match entry(rest)
+            .and_then(|(group, command, whole)| add_command(evidence, group, command).map(|()| whole))
+        {
             Some(whole) => {
                 evidence.counts.log_entries += 1;
                 at += whole;
@@ -54,17 +56,17 @@ fn entry(bytes: &[u8]) -> Option<(u32, &[u8], usize)> {
     Some((number(9)?, d.rest(), whole))
 }
 
-fn take(evidence: &mut Evidence, group: u32, command: &[u8]) -> Option<()> {
+fn add_command(evidence: &mut Evidence, group: u32, command: &[u8]) -> Option<()> {
     if group == CONTROL {
-        take_control(evidence, &Command::decode(command).ok()?);
+        add_control(evidence, &Command::decode(command).ok()?);
         return Some(());
     }
     for operation in data::decode_command(command).ok()? {
         match operation {
-            Operation::Create(create) => evidence.contents.take_create(&create),
-            Operation::Append(append) => evidence.contents.take_append(&append),
-            Operation::Edit(edit) => evidence.contents.take_edit(&edit),
-            Operation::StoreChunk(chunk) => evidence.contents.take_chunk(&chunk),
+            Operation::Create(create) => evidence.contents.add_create(&create),
+            Operation::Append(append) => evidence.contents.add_append(&append),
+            Operation::Edit(edit) => evidence.contents.add_edit(&edit),
+            Operation::StoreChunk(chunk) => evidence.contents.add_chunk(&chunk),
             Operation::Close { .. }
             | Operation::Redact(_)
             | Operation::DropUpload(_)
@@ -75,45 +77,45 @@ fn take(evidence: &mut Evidence, group: u32, command: &[u8]) -> Option<()> {
 }
 
 /// Adds the content of a control group command. Commands not handled here contain nothing encrypted.
-fn take_control(evidence: &mut Evidence, command: &Command<'_>) {
+fn add_control(evidence: &mut Evidence, command: &Command<'_>) {
     let page = |evidence: &mut Evidence, page: &control::Page<'_>| {
         let name = page.name;
         evidence
             .sealed
-            .take_page(name.tree, name.level, name.index, page.sealed);
+            .add_page(name.tree, name.level, name.index, page.sealed);
     };
     if let Command::StagePages { pages, .. } = command {
         pages.iter().for_each(|found| page(evidence, found));
     }
     if let Command::CreateKeys { keys, .. } = command {
         for key in keys {
-            evidence.take_key_commitment(key.kid, key.key_commit);
+            evidence.add_key_commitment(key.kid, key.key_commit);
             for row in &key.rows {
-                evidence.sealed.take_row(row.tree, row.page, row.tag, row.sealed);
+                evidence.sealed.add_row(row.tree, row.page, row.tag, row.sealed);
             }
         }
     }
     if let Command::EpochChunk(chunk) = command {
         chunk.pages.iter().for_each(|found| page(evidence, found));
         for row in &chunk.rows {
-            evidence.sealed.take_row(row.tree, row.page, row.tag, row.sealed);
+            evidence.sealed.add_row(row.tree, row.page, row.tag, row.sealed);
         }
     }
-    take_commitments(evidence, command);
+    add_commitments(evidence, command);
 }
 
-fn take_commitments(evidence: &mut Evidence, command: &Command<'_>) {
+fn add_commitments(evidence: &mut Evidence, command: &Command<'_>) {
     if let Command::Genesis(genesis) = command {
         evidence.realms.insert(genesis.realm);
         evidence.levels.insert(genesis.levels);
-        evidence.take_made_root(&genesis.made, Some(FIRST_EPOCH));
+        evidence.add_root_commitments(&genesis.commitments, Some(FIRST_EPOCH));
     }
-    if let Command::BeginEpoch(begin) = command {
-        evidence.attempts.insert(u64::from(begin.attempt), begin.epoch);
+    if let Command::StartEpoch(start) = command {
+        evidence.attempts.insert(u64::from(start.attempt), start.epoch);
     }
     if let Command::ShareEpoch(share) = command {
         let epoch = evidence.attempts.get(&u64::from(share.attempt)).copied();
-        evidence.take_made_root(&share.made, epoch);
+        evidence.add_root_commitments(&share.commitments, epoch);
     }
 }
 

@@ -3,12 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
-use eunoe_core::control::{KeyState, MadeRoot};
+use eunoe_core::control::{KeyState, RootCommitments};
 use eunoe_crypto::{Commitment, Levels};
 use eunoe_types::{Kid, Realm};
 use serde::Serialize;
 
-use crate::{AttackError, Contents, Roots, Sealed, entries, files};
+use crate::{AttackError, Contents, Roots, TreeCiphertexts, entries, files};
 
 /// Counts of what was found.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
@@ -37,13 +37,13 @@ pub(crate) struct Key {
 pub struct Evidence {
     pub(crate) realms: BTreeSet<Realm>,
     pub(crate) levels: BTreeSet<u8>,
-    pub(crate) sealed: Sealed,
+    pub(crate) sealed: TreeCiphertexts,
     pub(crate) contents: Contents,
     pub(crate) keys: BTreeMap<Kid, Key>,
     /// Public commitments to roots, with the epoch where it is known.
     pub(crate) root_commitments: BTreeMap<Commitment, Option<u64>>,
     /// Public commitments to each root's sub-keys, by the commitment to the root.
-    pub(crate) made_roots: BTreeMap<Commitment, Vec<Commitment>>,
+    pub(crate) sub_key_commitments: BTreeMap<Commitment, Vec<Commitment>>,
     /// The epoch of each attempt.
     pub(crate) attempts: BTreeMap<u64, u64>,
     pub(crate) roots: Roots,
@@ -99,7 +99,7 @@ impl Evidence {
     }
 
     /// The encrypted pages and rows.
-    pub fn sealed(&self) -> &Sealed {
+    pub fn sealed(&self) -> &TreeCiphertexts {
         &self.sealed
     }
 
@@ -135,23 +135,24 @@ impl Evidence {
     }
 
     /// Records a key's state. States only advance, so the most advanced one wins.
-    pub(crate) fn take_state(&mut self, kid: Kid, state: KeyState) {
+    pub(crate) fn add_key_state(&mut self, kid: Kid, state: KeyState) {
         let known = &mut self.keys.entry(kid).or_default().state;
         if known.is_none_or(|known| rank(&known) < rank(&state)) {
             *known = Some(state);
         }
     }
 
-    pub(crate) fn take_key_commitment(&mut self, kid: Kid, commitment: Commitment) {
+    pub(crate) fn add_key_commitment(&mut self, kid: Kid, commitment: Commitment) {
         self.keys.entry(kid).or_default().commitment = Some(commitment);
     }
 
-    pub(crate) fn take_made_root(&mut self, made: &MadeRoot, epoch: Option<u64>) {
-        self.take_root_commitment(made.root_commit, epoch);
-        self.made_roots.insert(made.root_commit, made.sub_keys.clone());
+    pub(crate) fn add_root_commitments(&mut self, commitments: &RootCommitments, epoch: Option<u64>) {
+        self.add_epoch_commitment(commitments.root_commit, epoch);
+        self.sub_key_commitments
+            .insert(commitments.root_commit, commitments.sub_keys.clone());
     }
 
-    pub(crate) fn take_root_commitment(&mut self, commitment: Commitment, epoch: Option<u64>) {
+    pub(crate) fn add_epoch_commitment(&mut self, commitment: Commitment, epoch: Option<u64>) {
         let known = self.root_commitments.entry(commitment).or_default();
         *known = known.or(epoch);
     }

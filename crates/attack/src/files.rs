@@ -75,15 +75,17 @@ pub(crate) fn add_states(evidence: &mut Evidence, dir: &Path) -> Result<(), Atta
 
 /// Opens a copy of a database and adds all of its rows.
 fn add_state(evidence: &mut Evidence, id: GroupId, group: &Path, database: &Path) -> Result<(), AttackError> {
-    let apart = tempfile::tempdir().map_err(AttackError::Copy)?;
-    let copied = apart.path().join(format!("{GROUP}{id}"));
+    let scratch = tempfile::tempdir().map_err(AttackError::Copy)?;
+    let copied = scratch.path().join(format!("{GROUP}{id}"));
     copy(&group.join(FORMAT), &copied.join(FORMAT))?;
     for file in files_below(database, DEPTH_MAX)? {
-        let place = file.strip_prefix(database).unwrap_or(&file);
-        copy(&file, &copied.join(STATE).join(place))?;
+        let relative = file.strip_prefix(database).unwrap_or(&file);
+        copy(&file, &copied.join(STATE).join(relative))?;
     }
-    let taken = with_state(apart.path(), id, |view| states::take(evidence, id, view));
-    match taken {
+    let result = with_state(scratch.path(), id, |view| {
+        states::add_group_state(evidence, id, view)
+    });
+    match result {
         Ok(()) => evidence.counts.states += 1,
         Err(fault) => evidence.unread.push((database.to_owned(), fault.to_string())),
     }
@@ -101,17 +103,17 @@ fn with_state(
 }
 
 pub(crate) fn add_vault(evidence: &mut Evidence, path: &Path) -> Result<(), AttackError> {
-    let apart = tempfile::tempdir().map_err(AttackError::Copy)?;
-    let copied = apart.path().join(VAULT);
+    let scratch = tempfile::tempdir().map_err(AttackError::Copy)?;
+    let copied = scratch.path().join(VAULT);
     copy(path, &copied)?;
-    match take_vault(evidence, &copied) {
+    match read_vault(evidence, &copied) {
         Ok(()) => evidence.counts.vaults += 1,
         Err(error) => evidence.unread.push((path.to_owned(), error.to_string())),
     }
     Ok(())
 }
 
-fn take_vault(evidence: &mut Evidence, copied: &Path) -> Result<(), VaultError> {
+fn read_vault(evidence: &mut Evidence, copied: &Path) -> Result<(), VaultError> {
     let options = FileVaultOptions {
         allow_unsafe_medium: true,
     };
@@ -119,32 +121,32 @@ fn take_vault(evidence: &mut Evidence, copied: &Path) -> Result<(), VaultError> 
     for slot in vault.list()? {
         // A partly destroyed slot yields nothing, but the other slots still do.
         if let Ok(secret) = vault.get(slot) {
-            evidence.roots.take_secret(slot, &secret);
+            evidence.roots.add_secret(slot, &secret);
         }
     }
     Ok(())
 }
 
 fn copy(from: &Path, to: &Path) -> Result<(), AttackError> {
-    if let Some(folder) = to.parent() {
-        fs::create_dir_all(folder).map_err(AttackError::Copy)?;
+    if let Some(directory) = to.parent() {
+        fs::create_dir_all(directory).map_err(AttackError::Copy)?;
     }
     fs::copy(from, to).map(drop).map_err(AttackError::input(from))
 }
 
-fn list(folder: &Path) -> Result<Vec<PathBuf>, AttackError> {
-    let found = fs::read_dir(folder).map_err(AttackError::input(folder))?;
+fn list(directory: &Path) -> Result<Vec<PathBuf>, AttackError> {
+    let found = fs::read_dir(directory).map_err(AttackError::input(directory))?;
     let paths = found.map(|entry| entry.map(|entry| entry.path()));
     let mut paths: Vec<PathBuf> = paths
         .collect::<Result<_, _>>()
-        .map_err(AttackError::input(folder))?;
+        .map_err(AttackError::input(directory))?;
     paths.sort();
     Ok(paths)
 }
 
-fn files_below(folder: &Path, depth: usize) -> Result<Vec<PathBuf>, AttackError> {
+fn files_below(directory: &Path, depth: usize) -> Result<Vec<PathBuf>, AttackError> {
     let mut files = Vec::new();
-    for path in list(folder)? {
+    for path in list(directory)? {
         if path.is_dir() && depth > 0 {
             files.extend(files_below(&path, depth - 1)?);
         } else if path.is_file() {

@@ -24,12 +24,12 @@ mod report;
 mod roots;
 mod states;
 
-pub use ciphertexts::Sealed;
-pub use closure::Opened;
+pub use ciphertexts::TreeCiphertexts;
+pub use closure::DecryptedKeys;
 pub use contents::{Contents, Section};
 pub use error::AttackError;
 pub use evidence::{Counts, Evidence};
-pub use memory::{Dump, MemoryKeys, Stage, Tried};
+pub use memory::{Dump, MemoryKeys, MemorySearchStats, Stage};
 pub use report::{Report, Root, Tally, Text, Unread};
 pub use roots::{FoundRoot, Roots};
 

@@ -16,7 +16,7 @@ use eunoe_types::{Kid, Realm};
 use serde::Serialize;
 
 use crate::closure::{generation, open_derived};
-use crate::{AttackError, Evidence, Opened};
+use crate::{AttackError, DecryptedKeys, Evidence};
 
 /// The minimum number of distinct bytes in a key.
 const DISTINCT_MIN: u16 = 20;
@@ -26,7 +26,7 @@ const KEY_BYTES: usize = SecretKey::BYTES;
 
 /// Statistics of a memory search.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
-pub struct Tried {
+pub struct MemorySearchStats {
     /// The offsets at which a key could be.
     pub windows: u64,
     /// The number of those windows that had enough distinct bytes to be a key.
@@ -51,12 +51,12 @@ pub struct MemoryKeys {
     /// Keys derived from a root that encrypt a top page, found instead of the root itself.
     pub(crate) derived: Vec<(PageId, SecretKey)>,
     /// Statistics of the search.
-    pub tried: Tried,
+    pub stats: MemorySearchStats,
 }
 
 impl MemoryKeys {
     /// The numbers of roots, sub-keys, page keys and record keys.
-    pub fn found(&self) -> (usize, usize, usize, usize) {
+    pub fn counts(&self) -> (usize, usize, usize, usize) {
         let records: BTreeSet<&Kid> = self.records.iter().map(|(kid, _)| kid).collect();
         (
             self.roots.len(),
@@ -105,7 +105,7 @@ impl<'a> Dump<'a> {
     /// If the evidence identifies no realm.
     pub fn new(
         evidence: &'a Evidence,
-        opened: &Opened,
+        opened: &DecryptedKeys,
         stage: Stage,
         page_trials_max: u64,
     ) -> Result<Self, AttackError> {
@@ -124,7 +124,8 @@ impl<'a> Dump<'a> {
         match stage {
             Stage::Roots => {
                 dump.roots.extend(evidence.root_commitments.keys());
-                dump.sub_keys.extend(evidence.made_roots.values().flatten());
+                dump.sub_keys
+                    .extend(evidence.sub_key_commitments.values().flatten());
                 for (kid, key) in &evidence.keys {
                     if let Some(commitment) = key.commitment {
                         dump.records.entry(commitment).or_default().push(*kid);
@@ -148,19 +149,19 @@ impl<'a> Dump<'a> {
     /// Searches every offset of `bytes`, and adds the keys to `found`.
     pub fn search(&mut self, bytes: &[u8], found: &mut MemoryKeys) {
         let mut seen = HashSet::new();
-        let mut variety = Variety::new();
+        let mut window_bytes = DistinctBytes::new();
         for at in 0..bytes.len() {
-            variety.add(bytes[at]);
+            window_bytes.add(bytes[at]);
             if at + 1 < KEY_BYTES {
                 continue;
             }
             let first = u64::from(self.stage == Stage::Roots);
-            found.tried.windows += first;
+            found.stats.windows += first;
             let start = at + 1 - KEY_BYTES;
-            if variety.distinct >= DISTINCT_MIN
+            if window_bytes.distinct >= DISTINCT_MIN
                 && let Some(window) = bytes[start..].first_chunk()
             {
-                found.tried.candidates += first;
+                found.stats.candidates += first;
                 let key = SecretKey::from_bytes(window);
                 self.compare(&key, found);
                 // A key that occurs at many offsets is tried only once.
@@ -168,7 +169,7 @@ impl<'a> Dump<'a> {
                     self.try_pages(&key, found);
                 }
             }
-            variety.remove(bytes[start]);
+            window_bytes.remove(bytes[start]);
         }
     }
 
@@ -189,11 +190,11 @@ impl<'a> Dump<'a> {
     fn try_pages(&mut self, key: &SecretKey, found: &mut MemoryKeys) {
         let trials = self.targets.len() as u64;
         if trials > self.trials_left {
-            found.tried.page_trials_left_out += trials;
+            found.stats.page_trials_left_out += trials;
             return;
         }
         self.trials_left -= trials;
-        found.tried.page_trials += trials;
+        found.stats.page_trials += trials;
         let keys = PageKeys::derive(key);
         let derived = SealingKey::new(key.duplicate());
         for (realm, _) in &self.identities {
@@ -243,7 +244,7 @@ fn add(keys: &mut Vec<SecretKey>, key: &SecretKey) {
 }
 
 /// One row from each generation of each leaf page that is still undecrypted.
-fn unopened_rows<'a>(evidence: &'a Evidence, opened: &Opened, levels: Levels) -> Vec<Target<'a>> {
+fn unopened_rows<'a>(evidence: &'a Evidence, opened: &DecryptedKeys, levels: Levels) -> Vec<Target<'a>> {
     let mut targets = BTreeMap::new();
     for (tree, index) in evidence.sealed.leaves() {
         let level = levels.get();
@@ -259,12 +260,12 @@ fn unopened_rows<'a>(evidence: &'a Evidence, opened: &Opened, levels: Levels) ->
 }
 
 /// Counts the distinct bytes in a sliding window.
-struct Variety {
+struct DistinctBytes {
     counts: [u16; 256],
     distinct: u16,
 }
 
-impl Variety {
+impl DistinctBytes {
     fn new() -> Self {
         Self {
             counts: [0; 256],

@@ -10,14 +10,14 @@ use eunoe_crypto::{
 use eunoe_types::{AttachmentId, ConversationId, Day, Decoder, Kid, MessageId, Realm};
 use serde::Serialize;
 
-use crate::contents::{Conversation, Form, KeySet, Message, Section};
-use crate::memory::Tried;
-use crate::{AttackError, Counts, Evidence, FoundRoot, MemoryKeys, Opened};
+use crate::contents::{Conversation, KeySet, Message, Section, SectionKind};
+use crate::memory::MemorySearchStats;
+use crate::{AttackError, Counts, DecryptedKeys, Evidence, FoundRoot, MemoryKeys};
 
 /// The maximum number of content keys held for one conversation's key sets.
 const CONTENT_KEYS_MAX: usize = 1 << 20;
 /// The kinds of encrypted conversation rows other than messages.
-const NAMING: u8 = 1;
+const TITLE: u8 = 1;
 const PARTICIPANT: u8 = 2;
 
 /// Counts of items by how much of each could be read.
@@ -81,7 +81,7 @@ pub struct Report {
     /// The number of vault secrets in an unknown encoding.
     pub strange_secrets: u64,
     /// Statistics of the memory search.
-    pub memory: Tried,
+    pub memory: MemorySearchStats,
     /// The numbers of roots, sub-keys, page keys and record keys found in memory dumps.
     pub memory_keys: (usize, usize, usize, usize),
     /// Record keys, by state.
@@ -105,9 +105,11 @@ impl Report {
     ///
     /// If the evidence identifies no realm, or there is no memory for keys.
     pub fn of(evidence: &Evidence, memory: &MemoryKeys, texts: bool) -> Result<Self, AttackError> {
-        let found = evidence.roots.found_with(&evidence.made_roots, &memory.sub_keys);
+        let found = evidence
+            .roots
+            .found_with(&evidence.sub_key_commitments, &memory.sub_keys);
         let roots: Vec<&SecretKey> = found.iter().map(|root| &root.key).collect();
-        let opened = Opened::from(evidence, &roots, memory)?;
+        let opened = DecryptedKeys::from(evidence, &roots, memory)?;
         let unread = evidence.unread.iter().map(|(path, why)| Unread {
             path: path.display().to_string(),
             why: why.clone(),
@@ -118,14 +120,14 @@ impl Report {
             unread: unread.collect(),
             roots_committed: evidence.root_commitments.len(),
             roots_shared: evidence.roots.shared().collect(),
-            strange_secrets: evidence.roots.strange,
-            memory: memory.tried,
-            memory_keys: memory.found(),
+            strange_secrets: evidence.roots.unrecognised,
+            memory: memory.stats,
+            memory_keys: memory.counts(),
             ..Self::default()
         };
-        report.take_roots(evidence, &found, memory);
-        report.take_keys(evidence, &opened);
-        let mut reading = Reading {
+        report.add_roots(evidence, &found, memory);
+        report.add_keys(evidence, &opened);
+        let mut reader = ContentReader {
             evidence,
             opened: &opened,
             realms: evidence.realms.iter().copied().collect(),
@@ -135,9 +137,9 @@ impl Report {
             texts: texts.then(Vec::new),
         };
         for (id, conversation) in &evidence.contents.conversations {
-            report.take_conversation(&mut reading, *id, conversation);
+            report.add_conversation(&mut reader, *id, conversation);
         }
-        report.texts = reading.texts.unwrap_or_default();
+        report.texts = reader.texts.unwrap_or_default();
         Ok(report)
     }
 
@@ -146,7 +148,7 @@ impl Report {
         table.get(state).copied().unwrap_or_default()
     }
 
-    fn take_roots(&mut self, evidence: &Evidence, found: &[FoundRoot], memory: &MemoryKeys) {
+    fn add_roots(&mut self, evidence: &Evidence, found: &[FoundRoot], memory: &MemoryKeys) {
         let in_memory = memory.roots.iter().map(|key| (key, "memory"));
         for (key, from) in found.iter().map(|root| (&root.key, root.from)).chain(in_memory) {
             let commitment = root_commitment(key);
@@ -159,7 +161,7 @@ impl Report {
         }
     }
 
-    fn take_keys(&mut self, evidence: &Evidence, opened: &Opened) {
+    fn add_keys(&mut self, evidence: &Evidence, opened: &DecryptedKeys) {
         let records = opened.records();
         let all: BTreeSet<&Kid> = evidence.keys.keys().chain(&records).collect();
         for kid in all {
@@ -171,22 +173,22 @@ impl Report {
         }
     }
 
-    fn take_conversation(&mut self, reading: &mut Reading<'_>, id: ConversationId, found: &Conversation) {
+    fn add_conversation(&mut self, reader: &mut ContentReader<'_>, id: ConversationId, found: &Conversation) {
         for message in &found.messages {
-            let (state, tally) = reading.message(id, found, message.0.0, message.1);
+            let (state, tally) = reader.message(id, found, message.0.0, message.1);
             self.messages.entry(state.name()).or_default().add(tally);
         }
         for attachment in &found.attachments {
-            let (state, tally) = reading.message(id, found, attachment.0.0, attachment.1);
+            let (state, tally) = reader.message(id, found, attachment.0.0, attachment.1);
             self.attachments.entry(state.name()).or_default().add(tally);
         }
-        let namings = found.namings.iter().map(|sealed| (NAMING, sealed));
-        for (row, sealed) in namings.chain(found.participants.iter().map(|sealed| (PARTICIPANT, sealed))) {
-            let (state, read) = reading.row(id, row, sealed);
+        let titles = found.titles.iter().map(|sealed| (TITLE, sealed));
+        for (row, sealed) in titles.chain(found.participants.iter().map(|sealed| (PARTICIPANT, sealed))) {
+            let (state, read) = reader.row(id, row, sealed);
             let tally = Tally::of(usize::from(read), 1);
             self.names.entry(state.name()).or_default().add(tally);
         }
-        reading.keys.clear();
+        reader.keys.clear();
     }
 }
 
@@ -236,7 +238,7 @@ fn state_of(evidence: &Evidence, kid: &Kid) -> State {
 }
 
 /// The AAD fields that are common to all kinds of section.
-struct SectionPlace {
+struct SectionAad {
     realm: Realm,
     conversation: ConversationId,
     /// The id of the message or attachment.
@@ -245,7 +247,7 @@ struct SectionPlace {
     day: Day,
 }
 
-impl SectionPlace {
+impl SectionAad {
     fn open(&self, key: &ContentKey, section: &Section) -> Option<SecretBytes> {
         let message = MessageAad {
             realm: self.realm,
@@ -254,10 +256,10 @@ impl SectionPlace {
             envelope: u8::try_from(self.number).unwrap_or(u8::MAX),
             day: self.day,
         };
-        let opened = match section.form {
-            Form::First => open(key, &message, &section.envelope),
-            Form::Edit(number) => open(key, &EditAad { message, number }, &section.envelope),
-            Form::Chunk(last) => {
+        let opened = match section.kind {
+            SectionKind::Original => open(key, &message, &section.envelope),
+            SectionKind::Edit(number) => open(key, &EditAad { message, number }, &section.envelope),
+            SectionKind::Chunk(last) => {
                 let chunk = ChunkAad {
                     realm: self.realm,
                     conversation: self.conversation,
@@ -273,9 +275,9 @@ impl SectionPlace {
     }
 }
 
-struct Reading<'a> {
+struct ContentReader<'a> {
     evidence: &'a Evidence,
-    opened: &'a Opened,
+    opened: &'a DecryptedKeys,
     realms: Vec<Realm>,
     arena: KeyArena,
     /// Content keys by their encoded references. `None` if one of the record keys is missing.
@@ -283,7 +285,7 @@ struct Reading<'a> {
     texts: Option<Vec<Text>>,
 }
 
-impl Reading<'_> {
+impl ContentReader<'_> {
     fn state(&self, refs: &KeyRefs) -> State {
         let states = refs
             .as_slice()
@@ -318,11 +320,13 @@ impl Reading<'_> {
         sections: &Message,
     ) -> (State, Tally) {
         let (mut state, mut read) = (State::Active, 0);
-        for (number, forms) in sections {
-            let sets = forms.iter().map(|section| (section, found.key_sets_of(section)));
+        for (number, versions) in sections {
+            let sets = versions
+                .iter()
+                .map(|section| (section, found.key_sets_of(section)));
             let sets: Vec<(&Section, Vec<&KeySet>)> = sets.collect();
             state = state.max(self.section_state(&sets));
-            let place = |realm, day| SectionPlace {
+            let aad = |realm, day| SectionAad {
                 realm,
                 conversation,
                 id,
@@ -337,14 +341,14 @@ impl Reading<'_> {
                     let realms = self.realms.clone();
                     let key = self.content_key(refs)?;
                     let mut realms = realms.into_iter();
-                    realms.find_map(|realm| place(realm, *day).open(key, section))
+                    realms.find_map(|realm| aad(realm, *day).open(key, section))
                 });
                 if let Some(content) = opened
                     && shown.insert(&section.envelope)
                 {
-                    let texts: fn(&[u8]) -> Option<Vec<String>> = match section.form {
-                        Form::First | Form::Edit(_) => texts_of,
-                        Form::Chunk(_) => |_| None,
+                    let texts: fn(&[u8]) -> Option<Vec<String>> = match section.kind {
+                        SectionKind::Original | SectionKind::Edit(_) => texts_of,
+                        SectionKind::Chunk(_) => |_| None,
                     };
                     self.show(conversation, state, &content, texts);
                 }
@@ -356,8 +360,8 @@ impl Reading<'_> {
 
     /// The state of the keys that a section needs. If several key sets are possible, the most advanced state
     /// wins.
-    fn section_state(&self, forms: &[(&Section, Vec<&KeySet>)]) -> State {
-        let sets = forms.iter().flat_map(|(_, sets)| sets.iter());
+    fn section_state(&self, versions: &[(&Section, Vec<&KeySet>)]) -> State {
+        let sets = versions.iter().flat_map(|(_, sets)| sets.iter());
         let states = sets.map(|(_, refs)| decoded(refs).map_or(State::Unknown, |refs| self.state(&refs)));
         states.max().unwrap_or(State::Unknown)
     }
@@ -371,14 +375,14 @@ impl Reading<'_> {
         let realms = self.realms.clone();
         let opened = self.content_key(encoded).and_then(|key| {
             realms.into_iter().find_map(|realm| {
-                let place = ConversationRowAad {
+                let aad = ConversationRowAad {
                     realm,
                     conversation,
                     row,
                     item: 0,
                     version: 0,
                 };
-                open(key, &place, envelope).ok()
+                open(key, &aad, envelope).ok()
             })
         });
         match opened {
@@ -435,7 +439,7 @@ fn texts_of(content: &[u8]) -> Option<Vec<String>> {
     let (_format, parts) = (d.u8().ok()?, d.varint().ok()?);
     let mut texts = Vec::new();
     for _ in 0..parts {
-        let _place = d.u8().ok()?;
+        let _index = d.u8().ok()?;
         match d.u8().ok()? {
             1 => texts.push(d.text().ok()?.to_owned()),
             2 => {

@@ -26,7 +26,7 @@ pub struct FoundRoot {
 }
 
 /// Identifies the sharing of a slot's root: epoch, attempt, number of holders and threshold.
-type Shared = (u64, u32, u8, u8);
+type SharingId = (u64, u32, u8, u8);
 /// The values of each sub-key, by the set of holders that lack it.
 type SubKeys = BTreeMap<u16, Vec<SecretKey>>;
 
@@ -34,20 +34,20 @@ type SubKeys = BTreeMap<u16, Vec<SecretKey>>;
 #[derive(Debug, Default)]
 pub struct Roots {
     whole: Vec<SecretKey>,
-    shares: BTreeMap<Shared, SubKeys>,
+    shares: BTreeMap<SharingId, SubKeys>,
     /// The number of secrets in an unknown encoding.
-    pub(crate) strange: u64,
+    pub(crate) unrecognised: u64,
 }
 
 impl Roots {
     /// Adds the secret from a vault's slot, which is a root or a share of one.
-    pub fn take_secret(&mut self, slot: Slot, secret: &SecretBytes) {
-        if self.take(slot, secret.expose()).is_none() {
-            self.strange += 1;
+    pub fn add_secret(&mut self, slot: Slot, secret: &SecretBytes) {
+        if self.parse_secret(slot, secret.expose()).is_none() {
+            self.unrecognised += 1;
         }
     }
 
-    fn take(&mut self, slot: Slot, secret: &[u8]) -> Option<()> {
+    fn parse_secret(&mut self, slot: Slot, secret: &[u8]) -> Option<()> {
         let mut d = Decoder::new(secret);
         (d.u8().ok()? == VERSION).then_some(())?;
         match d.u8().ok()? {
@@ -79,7 +79,7 @@ impl Roots {
     /// public `commitments` identify among the sub-keys of all shares and `more`.
     pub(crate) fn found_with(
         &self,
-        made: &BTreeMap<Commitment, Vec<Commitment>>,
+        commitments: &BTreeMap<Commitment, Vec<Commitment>>,
         more: &[SecretKey],
     ) -> Vec<FoundRoot> {
         let in_shares = self
@@ -89,13 +89,13 @@ impl Roots {
         let known = in_shares.chain(more).map(|key| (sub_key_commitment(key), key));
         let known: BTreeMap<Commitment, &SecretKey> = known.collect();
         let mut found = self.found();
-        for (root, parts) in made {
+        for (root, parts) in commitments {
             let parts: Option<Vec<&SecretKey>> = parts.iter().map(|part| known.get(part).copied()).collect();
             let Some(parts) = parts.filter(|parts| !parts.is_empty()) else {
                 continue;
             };
-            let none = SecretKey::from_bytes(&[0; SecretKey::BYTES]);
-            let key = parts.into_iter().fold(none, |sum, part| xor(&sum, part));
+            let zero = SecretKey::from_bytes(&[0; SecretKey::BYTES]);
+            let key = parts.into_iter().fold(zero, |sum, part| xor(&sum, part));
             let is_new = !found.iter().any(|other| other.key.matches(&key));
             if is_new && root_commitment(&key) == *root {
                 found.push(FoundRoot { key, from: "shares" });
@@ -127,7 +127,7 @@ impl Roots {
 }
 
 /// Every root that the sub-keys combine to. Empty if a sub-key is missing.
-fn rebuild((_, _, holders, threshold): Shared, sub_keys: &SubKeys) -> Vec<SecretKey> {
+fn rebuild((_, _, holders, threshold): SharingId, sub_keys: &SubKeys) -> Vec<SecretKey> {
     let mut sums = vec![SecretKey::from_bytes(&[0; SecretKey::BYTES])];
     for set in sets(holders, threshold).unwrap_or_default() {
         let values = sub_keys.get(&set).map(Vec::as_slice).unwrap_or_default();
@@ -149,9 +149,9 @@ fn xor(one: &SecretKey, other: &SecretKey) -> SecretKey {
 
 /// The sets of holders that lack a sub-key, in the order of the sub-keys.
 fn sets(holders: u8, threshold: u8) -> Option<Vec<u16>> {
-    let sound = (1..=HOLDERS_MAX).contains(&holders) && (1..=holders).contains(&threshold);
+    let valid = (1..=HOLDERS_MAX).contains(&holders) && (1..=holders).contains(&threshold);
     let lack = u32::from(threshold).checked_sub(1)?;
-    sound.then(|| {
+    valid.then(|| {
         (0..1_u16 << holders)
             .filter(|set| set.count_ones() == lack)
             .collect()

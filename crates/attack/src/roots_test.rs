@@ -14,13 +14,13 @@ fn share((holders, threshold, position): (u8, u8, u8), sub_key: impl Fn(u16) -> 
 
 fn found(shares: &[SecretBytes]) -> Vec<u8> {
     let mut roots = Roots::default();
-    shares.iter().for_each(|share| roots.take_secret(SLOT, share));
-    assert_eq!(roots.strange, 0);
+    shares.iter().for_each(|share| roots.add_secret(SLOT, share));
+    assert_eq!(roots.unrecognised, 0);
     roots.found().iter().map(|root| root.key.expose()[31]).collect()
 }
 
 #[test]
-fn so_many_shares_make_the_root_and_one_fewer_make_none() {
+fn threshold_shares_reconstruct_the_root_and_one_fewer_do_not() {
     for (holders, threshold) in [(1, 1), (3, 2), (5, 3), (7, 4)] {
         let all = sets(holders, threshold).expect("a sharing");
         let value = |set: u16| (set as u8).wrapping_mul(31).wrapping_add(7);
@@ -54,14 +54,14 @@ fn a_holder_that_contradicts_the_others_hides_nothing() {
 }
 
 #[test]
-fn a_whole_root_is_taken_and_what_is_neither_is_counted() {
+fn whole_root_is_accepted_and_unknown_encodings_are_counted() {
     let mut roots = Roots::default();
-    roots.take_secret(
+    roots.add_secret(
         SLOT,
         &SecretBytes::new([&[VERSION, WHOLE][..], &[9; 32]].concat()),
     );
-    for strange in [&[][..], &[1, 0, 9], &[1, 1, 3, 2, 0], &[1, 7], &[2, 0]] {
-        roots.take_secret(SLOT, &SecretBytes::from(strange));
+    for unrecognised in [&[][..], &[1, 0, 9], &[1, 1, 3, 2, 0], &[1, 7], &[2, 0]] {
+        roots.add_secret(SLOT, &SecretBytes::from(unrecognised));
     }
-    assert_eq!((roots.found().len(), roots.strange), (1, 5));
+    assert_eq!((roots.found().len(), roots.unrecognised), (1, 5));
 }

@@ -1,10 +1,10 @@
 mod world;
 
-use eunoe_core::control::{KeyState, MadeRoot};
+use eunoe_core::control::{KeyState, RootCommitments};
 use eunoe_crypto::{Entropy as _, OsEntropy, SecretKey, root_commitment, sub_key_commitment};
 
-use crate::{Dump, Evidence, MemoryKeys, Opened, Report, Stage, entries};
-use world::{CONVERSATION, EDITED, FILED, NAME, SECRET, SUBJECT, World, fresh};
+use crate::{DecryptedKeys, Dump, Evidence, MemoryKeys, Report, Stage, entries};
+use world::{CONVERSATION, EDITED, FILE_CONTENT, NAME, SECRET, SUBJECT, World, fresh};
 
 const TRIALS: u64 = 1_000_000;
 
@@ -50,15 +50,15 @@ fn with_the_root_everything_is_read_and_without_it_nothing() {
 }
 
 #[test]
-fn what_an_epoch_left_out_is_read_with_the_root_before_it_alone() {
+fn erased_content_is_readable_only_with_the_previous_root() {
     let (mut world, first) = World::new();
     let second = world.epoch(1, &[SUBJECT]);
     let mut evidence = world.evidence(&[&first, &second]);
     for kid in evidence.keys.keys().copied().collect::<Vec<_>>() {
-        evidence.take_state(kid, KeyState::Active);
+        evidence.add_key_state(kid, KeyState::Active);
     }
-    evidence.take_state(SUBJECT, KeyState::Erased { epoch: 0 });
-    evidence.take_state(SUBJECT, KeyState::Active);
+    evidence.add_key_state(SUBJECT, KeyState::Erased { epoch: 0 });
+    evidence.add_key_state(SUBJECT, KeyState::Active);
 
     let report = read(&evidence, &[&second.root]);
     assert_eq!((report.keys["erased"].read, report.keys["erased"].unread), (0, 1));
@@ -75,7 +75,7 @@ fn what_an_epoch_left_out_is_read_with_the_root_before_it_alone() {
 }
 
 #[test]
-fn edits_and_attachments_are_read_with_all_their_keys_and_not_once_one_is_erased() {
+fn edits_and_attachments_are_unreadable_once_a_key_is_erased() {
     let (mut world, first) = World::new();
     world.attach_and_edit();
     let second = world.epoch(1, &[SUBJECT]);
@@ -89,7 +89,7 @@ fn edits_and_attachments_are_read_with_all_their_keys_and_not_once_one_is_erased
         ),
         (1, 1)
     );
-    for text in [SECRET, EDITED, FILED] {
+    for text in [SECRET, EDITED, FILE_CONTENT] {
         assert!(texts(&report).contains(&text), "{text}");
     }
     let report = read(&evidence, &[&second.root]);
@@ -109,7 +109,7 @@ fn evidence_that_names_no_realm_is_an_error() {
 }
 
 #[test]
-fn entries_are_found_wherever_they_stand_and_half_ones_are_none() {
+fn entries_are_found_at_any_offset_unless_truncated() {
     let (world, _) = World::new();
     let segment = world.segment();
     let noise = |bytes: usize| {
@@ -139,10 +139,10 @@ fn dump_with(key: &SecretKey, at: usize) -> Vec<u8> {
 }
 
 /// The keys found in a dump, starting with no known keys.
-fn searched(evidence: &Evidence, dump: &[u8], trials: u64) -> MemoryKeys {
+fn search_dump(evidence: &Evidence, dump: &[u8], trials: u64) -> MemoryKeys {
     let mut found = MemoryKeys::default();
     for stage in [Stage::Roots, Stage::Pages] {
-        let opened = Opened::from(evidence, &[], &found).expect("a realm");
+        let opened = DecryptedKeys::from(evidence, &[], &found).expect("a realm");
         let mut search = Dump::new(evidence, &opened, stage, trials).expect("a realm");
         search.search(dump, &mut found);
     }
@@ -155,28 +155,28 @@ fn a_root_and_a_record_key_are_found_at_any_byte_of_a_memory() {
     let second = world.epoch(1, &[SUBJECT]);
     let evidence = world.evidence(&[&first, &second]);
     for at in [0, 1_001, 4_096 - 32] {
-        let found = searched(&evidence, &dump_with(&first.root, at), 0);
-        assert_eq!(found.found(), (1, 0, 0, 0));
+        let found = search_dump(&evidence, &dump_with(&first.root, at), 0);
+        assert_eq!(found.counts(), (1, 0, 0, 0));
         assert!(found.roots[0].matches(&first.root));
-        let found = searched(&evidence, &dump_with(world.key(SUBJECT), at), 0);
-        assert_eq!(found.found(), (0, 0, 0, 1));
+        let found = search_dump(&evidence, &dump_with(world.key(SUBJECT), at), 0);
+        assert_eq!(found.counts(), (0, 0, 0, 1));
     }
-    let found = searched(&evidence, &dump_with(&fresh(), 5), 0);
-    assert_eq!(found.found(), (0, 0, 0, 0));
-    assert_eq!(found.tried.windows, 4_096 - 31);
-    assert!(found.tried.candidates > 3_000 && found.tried.page_trials == 0);
+    let found = search_dump(&evidence, &dump_with(&fresh(), 5), 0);
+    assert_eq!(found.counts(), (0, 0, 0, 0));
+    assert_eq!(found.stats.windows, 4_096 - 31);
+    assert!(found.stats.candidates > 3_000 && found.stats.page_trials == 0);
 
     // One record key cannot decrypt content that needs three more, but the root can.
-    let with_key = searched(&evidence, &dump_with(world.key(SUBJECT), 8), 0);
+    let with_key = search_dump(&evidence, &dump_with(world.key(SUBJECT), 8), 0);
     let report = Report::of(&evidence, &with_key, true).expect("an attack");
     assert_eq!((report.keys["unknown"].read, report.texts.len()), (1, 0));
-    let with_root = searched(&evidence, &dump_with(&first.root, 9), 0);
+    let with_root = search_dump(&evidence, &dump_with(&first.root, 9), 0);
     let report = Report::of(&evidence, &with_root, true).expect("an attack");
     assert!(texts(&report).contains(&SECRET));
 }
 
 #[test]
-fn parts_of_a_root_in_a_memory_are_found_and_make_it_when_all_are_there() {
+fn sub_keys_in_memory_reconstruct_the_root_when_all_are_found() {
     let (world, first) = World::new();
     let mut evidence = world.evidence(&[]);
     // Three sub-keys whose XOR is the root.
@@ -186,46 +186,46 @@ fn parts_of_a_root_in_a_memory_are_found_and_make_it_when_all_are_there() {
         *byte ^= one ^ other;
     }
     let parts = [one, other, SecretKey::from_bytes(&last)];
-    let made = MadeRoot {
+    let commitments = RootCommitments {
         root_commit: root_commitment(&first.root),
         sub_keys: parts.iter().map(sub_key_commitment).collect(),
-        kept: Vec::new(),
+        stored_by: Vec::new(),
     };
-    evidence.take_made_root(&made, Some(0));
+    evidence.add_root_commitments(&commitments, Some(0));
     let dumps = parts.each_ref().map(|part| dump_with(part, 77));
-    let two = searched(&evidence, &dumps[..2].concat(), 0);
-    assert_eq!(two.found(), (0, 2, 0, 0));
+    let two = search_dump(&evidence, &dumps[..2].concat(), 0);
+    assert_eq!(two.counts(), (0, 2, 0, 0));
     assert!(
         Report::of(&evidence, &two, true)
             .expect("an attack")
             .texts
             .is_empty()
     );
-    let all = searched(&evidence, &dumps.concat(), 0);
-    assert_eq!(all.found(), (0, 3, 0, 0));
+    let all = search_dump(&evidence, &dumps.concat(), 0);
+    assert_eq!(all.counts(), (0, 3, 0, 0));
     let report = Report::of(&evidence, &all, true).expect("an attack");
     assert_eq!(report.roots[0].from, "shares");
     assert!(texts(&report).contains(&SECRET));
 }
 
 #[test]
-fn a_pages_key_is_found_where_programs_keep_values_and_gives_what_it_opens() {
+fn aligned_page_key_is_found_and_decrypts_its_page() {
     let (mut world, first) = World::new();
     let second = world.epoch(1, &[SUBJECT]);
     let evidence = world.evidence(&[&first, &second]);
-    let found = searched(&evidence, &dump_with(&first.leaf_key, 800), TRIALS);
-    assert_eq!(found.found(), (0, 0, 1, 0));
+    let found = search_dump(&evidence, &dump_with(&first.leaf_key, 800), TRIALS);
+    assert_eq!(found.counts(), (0, 0, 1, 0));
     let report = Report::of(&evidence, &found, true).expect("an attack");
     assert_eq!(report.keys["unknown"].read, 1);
 
     // A node may hold the derived key that encrypts the top page instead of the root itself.
     let derived = SecretKey::derive("eunoe v1 page", first.root.expose());
-    let found = searched(&evidence, &dump_with(&derived, 80), TRIALS);
-    assert_eq!(found.found(), (0, 0, 1, 0));
+    let found = search_dump(&evidence, &dump_with(&derived, 80), TRIALS);
+    assert_eq!(found.counts(), (0, 0, 1, 0));
     let report = Report::of(&evidence, &found, true).expect("an attack");
     assert!(texts(&report).contains(&SECRET));
 
-    let bounded = searched(&evidence, &dump_with(&first.leaf_key, 800), 10);
-    assert_eq!(bounded.found(), (0, 0, 0, 0));
-    assert!(bounded.tried.page_trials <= 2 * 10 && bounded.tried.page_trials_left_out > 0);
+    let bounded = search_dump(&evidence, &dump_with(&first.leaf_key, 800), 10);
+    assert_eq!(bounded.counts(), (0, 0, 0, 0));
+    assert!(bounded.stats.page_trials <= 2 * 10 && bounded.stats.page_trials_left_out > 0);
 }

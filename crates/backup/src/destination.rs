@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use eunoe_core::control::SetKind;
+use eunoe_core::control::BackupSetKind;
 use eunoe_types::{NodeId, TimeMs};
 use object_store::aws::AmazonS3Builder;
 use object_store::local::LocalFileSystem;
@@ -29,16 +29,16 @@ const RETRIES: usize = 4;
 
 /// The location of a destination.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Place {
+pub enum DestinationLocation {
     /// A directory, such as a mounted volume, by its absolute path. It is created if it does not exist.
     Directory(PathBuf),
     /// A bucket.
-    S3(S3Place),
+    S3(S3Location),
 }
 
 /// An S3-compatible bucket.
 #[derive(Clone, PartialEq, Eq)]
-pub struct S3Place {
+pub struct S3Location {
     /// Its name.
     pub bucket: String,
     /// The prefix of all object names. May be empty.
@@ -53,7 +53,7 @@ pub struct S3Place {
 }
 
 /// Omits the credentials.
-impl std::fmt::Debug for S3Place {
+impl std::fmt::Debug for S3Location {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let shown = (&self.bucket, &self.prefix, &self.region, &self.endpoint);
         f.debug_tuple("S3Place").field(&shown).finish()
@@ -71,7 +71,7 @@ pub struct Destination {
 
 /// A backup set found at a destination.
 #[derive(Clone, Debug)]
-pub struct Found {
+pub struct ListedBackupSet {
     /// The name.
     pub name: String,
     /// Its manifest and the manifest's SHA-256. `None` if the backup set was never finished or its manifest
@@ -83,9 +83,9 @@ pub struct Found {
 
 impl Destination {
     /// Opens a destination. A missing one is only detected on first use.
-    pub fn open(place: &Place) -> Result<Self, BackupError> {
-        Ok(match place {
-            Place::Directory(directory) => Self {
+    pub fn open(location: &DestinationLocation) -> Result<Self, BackupError> {
+        Ok(match location {
+            DestinationLocation::Directory(directory) => Self {
                 // Remove a directory together with its last file, as in a bucket.
                 store: Arc::new(
                     LocalFileSystem::new()
@@ -95,29 +95,29 @@ impl Destination {
                 root: Path::from_absolute_path(directory).map_err(object_store::Error::from)?,
                 directory: Some(directory.clone()),
             },
-            Place::S3(place) => Self {
-                store: Arc::new(place.client()?),
-                root: Path::from(place.prefix.as_str()),
+            DestinationLocation::S3(location) => Self {
+                store: Arc::new(location.client()?),
+                root: Path::from(location.prefix.as_str()),
                 directory: None,
             },
         })
     }
 
     /// The directory of a backup set.
-    pub(crate) fn folder(&self, kind: SetKind, name: &str) -> Path {
+    pub(crate) fn set_dir(&self, kind: BackupSetKind, name: &str) -> Path {
         self.root.clone().join(kind.name()).join(name)
     }
 
     /// The creation time of the latest backup set of a kind that `node` started, whether or not it finished.
-    pub async fn latest_by(&self, node: NodeId, kind: SetKind) -> Result<Option<TimeMs>, BackupError> {
+    pub async fn latest_by(&self, node: NodeId, kind: BackupSetKind) -> Result<Option<TimeMs>, BackupError> {
         let names = self.names(kind).await?;
-        let begun = names.iter().filter_map(|name| Header::of_name(name));
-        let own = begun.filter(|(_, by)| *by == node);
+        let started = names.iter().filter_map(|name| Header::parse_name(name));
+        let own = started.filter(|(_, by)| *by == node);
         Ok(own.map(|(created, _)| created).max())
     }
 
     /// Lists the backup sets of a kind by descending name, including unfinished ones.
-    pub async fn list(&self, kind: SetKind) -> Result<Vec<Found>, BackupError> {
+    pub async fn list(&self, kind: BackupSetKind) -> Result<Vec<ListedBackupSet>, BackupError> {
         let mut names = self.names(kind).await?;
         names.sort_unstable_by(|one, other| other.cmp(one));
         names.truncate(SETS_MAX);
@@ -128,25 +128,21 @@ impl Destination {
         Ok(found)
     }
 
-    async fn names(&self, kind: SetKind) -> Result<Vec<String>, BackupError> {
-        let folder = self.root.clone().join(kind.name());
-        let folders = self
-            .store
-            .list_with_delimiter(Some(&folder))
-            .await?
-            .common_prefixes;
-        let names = folders.iter().filter_map(|folder| folder.filename());
+    async fn names(&self, kind: BackupSetKind) -> Result<Vec<String>, BackupError> {
+        let dir = self.root.clone().join(kind.name());
+        let dirs = self.store.list_with_delimiter(Some(&dir)).await?.common_prefixes;
+        let names = dirs.iter().filter_map(|dir| dir.filename());
         Ok(names.map(str::to_owned).collect())
     }
 
-    async fn find(&self, kind: SetKind, name: String) -> Result<Found, BackupError> {
-        let path = self.folder(kind, &name).join(MANIFEST);
+    async fn find(&self, kind: BackupSetKind, name: String) -> Result<ListedBackupSet, BackupError> {
+        let path = self.set_dir(kind, &name).join(MANIFEST);
         let got = match self.store.get(&path).await {
             Err(object_store::Error::NotFound { .. }) => None,
             got => Some(got?).filter(|got| got.meta.size <= MANIFEST_BYTES_MAX),
         };
         let Some(got) = got else {
-            return Ok(Found {
+            return Ok(ListedBackupSet {
                 name,
                 manifest: None,
                 is_removed: false,
@@ -157,7 +153,7 @@ impl Destination {
         let manifest = SetManifest::decode(&bytes).ok();
         let own = manifest.filter(|set| set.header.kind == kind && set.header.name() == name);
         let manifest = own.map(|set| (set, Sha256::digest(&bytes).into()));
-        Ok(Found {
+        Ok(ListedBackupSet {
             name,
             manifest,
             is_removed: bytes == REMOVED,
@@ -165,7 +161,7 @@ impl Destination {
     }
 }
 
-impl S3Place {
+impl S3Location {
     fn client(&self) -> Result<object_store::aws::AmazonS3, BackupError> {
         let is_plain = |endpoint: &String| endpoint.starts_with("http://");
         let options = ClientOptions::new()

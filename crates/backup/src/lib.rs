@@ -22,7 +22,7 @@ mod manifest;
 mod removal;
 mod transfer;
 
-pub use destination::{Destination, Found, Place, S3Place};
+pub use destination::{Destination, DestinationLocation, ListedBackupSet, S3Location};
 pub use error::BackupError;
 pub use manifest::{Header, Part, SetManifest};
-pub use transfer::{Source, Written};
+pub use transfer::{Source, WrittenBackupSet};

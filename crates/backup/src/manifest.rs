@@ -1,7 +1,7 @@
 //! The manifest of a backup set, format version 1: `version · kind · header · number of parts · (group ·
 //! index · manifest of its snapshot)… · SHA-256 of all before`.
 
-use eunoe_core::control::SetKind;
+use eunoe_core::control::BackupSetKind;
 use eunoe_store::snapshot::Manifest;
 use eunoe_types::limits::DATA_GROUPS_MAX;
 use eunoe_types::{DecodeError, Decoder, Encoder, GroupId, Incarnation, NodeId, Realm, TimeMs};
@@ -18,7 +18,7 @@ const PARTS_MAX: usize = DATA_GROUPS_MAX as usize;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Header {
     /// The kind of backup set.
-    pub kind: SetKind,
+    pub kind: BackupSetKind,
     /// The identity of the cluster's data.
     pub realm: Realm,
     /// The incarnation of the data.
@@ -59,7 +59,7 @@ pub struct SetManifest {
 impl SetManifest {
     /// A key that orders backup sets by how many entries they include. The creating nodes' clocks only break
     /// ties.
-    pub fn reach(&self) -> (Incarnation, u64, u64, TimeMs) {
+    pub fn recency(&self) -> (Incarnation, u64, u64, TimeMs) {
         let Header {
             incarnation,
             control_index,
@@ -81,7 +81,7 @@ impl Header {
     }
 
     /// Parses a backup set's name into its start time and node. `None` if the name is not valid.
-    pub fn of_name(name: &str) -> Option<(TimeMs, NodeId)> {
+    pub fn parse_name(name: &str) -> Option<(TimeMs, NodeId)> {
         let (created, node) = name.split_once('-')?;
         Some((TimeMs(created.parse().ok()?), NodeId(node.parse().ok()?)))
     }
@@ -96,7 +96,7 @@ impl Header {
 
     fn decode(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
         Ok(Self {
-            kind: SetKind::from_tag(d.u8()?)?,
+            kind: BackupSetKind::from_tag(d.u8()?)?,
             realm: Realm(d.array()?),
             incarnation: Incarnation(d.varint_u32()?),
             data_groups: d.varint_u32()?,
@@ -110,8 +110,8 @@ impl Header {
     /// The groups that a backup set of this kind contains.
     fn groups(&self) -> impl Iterator<Item = GroupId> {
         match self.kind {
-            SetKind::Keys => 0..=0,
-            SetKind::Data => 1..=self.data_groups,
+            BackupSetKind::Keys => 0..=0,
+            BackupSetKind::Data => 1..=self.data_groups,
         }
         .map(GroupId)
     }

@@ -15,7 +15,7 @@ fn hex(bytes: &[u8]) -> String {
 fn keys() -> SetManifest {
     SetManifest {
         header: Header {
-            kind: SetKind::Keys,
+            kind: BackupSetKind::Keys,
             realm: Realm([0xa0; 16]),
             incarnation: Incarnation(2),
             data_groups: 4,
@@ -45,7 +45,7 @@ fn part(group: u32, index: u64) -> Part {
 }
 
 #[test]
-fn a_manifest_has_its_bytes() {
+fn manifest_matches_golden_bytes() {
     let bytes = keys().encode();
     assert!(hex(&bytes).starts_with(GOLDEN), "{}", hex(&bytes));
     assert_eq!(SetManifest::decode(&bytes).unwrap(), keys());
@@ -54,7 +54,7 @@ fn a_manifest_has_its_bytes() {
 }
 
 #[test]
-fn every_bit_matters_and_every_cut_is_refused() {
+fn bit_flips_and_truncations_are_refused() {
     let bytes = keys().encode();
     for at in 0..bytes.len() {
         let mut changed = bytes.clone();
@@ -72,7 +72,7 @@ fn a_set_has_the_groups_of_its_kind() {
         set.parts = groups.iter().map(|group| part(*group, 1)).collect();
         SetManifest::decode(&set.encode()).is_ok()
     };
-    assert!(with(SetKind::Data, &[1, 2, 3, 4]) && with(SetKind::Keys, &[0]));
+    assert!(with(BackupSetKind::Data, &[1, 2, 3, 4]) && with(BackupSetKind::Keys, &[0]));
     for groups in [
         &[][..],
         &[0],
@@ -81,17 +81,17 @@ fn a_set_has_the_groups_of_its_kind() {
         &[2, 1, 3, 4],
         &[0, 1, 2, 3, 4],
     ] {
-        assert!(!with(SetKind::Data, groups), "{groups:?}");
+        assert!(!with(BackupSetKind::Data, groups), "{groups:?}");
     }
-    assert!(!with(SetKind::Keys, &[1]) && !with(SetKind::Keys, &[0, 0]));
+    assert!(!with(BackupSetKind::Keys, &[1]) && !with(BackupSetKind::Keys, &[0, 0]));
 }
 
 proptest! {
     #[test]
-    fn what_is_written_is_read(epoch: u64, index: u64, created: u64, node: u64, groups in 1u32..=64) {
+    fn manifest_round_trips(epoch: u64, index: u64, created: u64, node: u64, groups in 1u32..=64) {
         let mut set = keys();
         set.header = Header {
-            kind: SetKind::Data,
+            kind: BackupSetKind::Data,
             data_groups: groups,
             epoch,
             control_index: index,
@@ -104,7 +104,7 @@ proptest! {
     }
 
     #[test]
-    fn no_bytes_panic(bytes: Vec<u8>) {
+    fn arbitrary_bytes_are_refused_without_a_panic(bytes: Vec<u8>) {
         prop_assert!(SetManifest::decode(&bytes).is_err());
     }
 }

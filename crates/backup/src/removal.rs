@@ -2,7 +2,7 @@
 
 use std::io::ErrorKind;
 
-use eunoe_core::control::SetKind;
+use eunoe_core::control::BackupSetKind;
 use futures::{StreamExt as _, TryStreamExt as _};
 use object_store::{Error, ObjectStore as _, ObjectStoreExt as _, PutPayload};
 
@@ -15,26 +15,26 @@ pub(crate) const REMOVED: &[u8] = b"eunoe: this set is being removed\n";
 impl Destination {
     /// Removes a backup set, finished or not. The first step invalidates it, and a retry completes an
     /// interrupted removal.
-    pub async fn remove(&self, kind: SetKind, name: &str) -> Result<(), BackupError> {
-        let folder = self.folder(kind, name);
-        let manifest = folder.clone().join(MANIFEST);
+    pub async fn remove(&self, kind: BackupSetKind, name: &str) -> Result<(), BackupError> {
+        let dir = self.set_dir(kind, name);
+        let manifest = dir.clone().join(MANIFEST);
         self.store
             .put(&manifest, PutPayload::from_static(REMOVED))
             .await?;
-        let listed = self.store.list(Some(&folder)).map_ok(|file| file.location);
+        let listed = self.store.list(Some(&dir)).map_ok(|file| file.location);
         let last = manifest.clone();
         let others = listed.try_filter(move |path| std::future::ready(*path != last));
         let mut removed = self.store.delete_stream(others.boxed());
         while let Some(file) = removed.next().await {
-            gone(file)?;
+            ignore_not_found(file)?;
         }
-        gone(self.store.delete(&manifest).await)?;
-        self.remove_rest(kind, name).await
+        ignore_not_found(self.store.delete(&manifest).await)?;
+        self.remove_leftovers(kind, name).await
     }
 
     /// Removes leftover files that the store does not list. A node leaves one if it is killed while writing
     /// to a directory.
-    async fn remove_rest(&self, kind: SetKind, name: &str) -> Result<(), BackupError> {
+    async fn remove_leftovers(&self, kind: BackupSetKind, name: &str) -> Result<(), BackupError> {
         let Some(directory) = &self.directory else {
             return Ok(());
         };
@@ -50,7 +50,7 @@ impl Destination {
 }
 
 /// Treats a missing file as removed, because another node may be removing the same backup set.
-fn gone<T>(removed: Result<T, Error>) -> Result<(), BackupError> {
+fn ignore_not_found<T>(removed: Result<T, Error>) -> Result<(), BackupError> {
     match removed {
         Ok(_) | Err(Error::NotFound { .. }) => Ok(()),
         Err(error) => Err(error.into()),

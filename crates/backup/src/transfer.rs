@@ -32,7 +32,7 @@ pub struct Source<'a> {
 
 /// A complete and durable backup set.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Written {
+pub struct WrittenBackupSet {
     /// Its name.
     pub name: String,
     /// SHA-256 of its manifest.
@@ -50,14 +50,14 @@ impl Destination {
         header: Header,
         sources: &[Source<'_>],
         progress: &(dyn Fn(u64) + Send + Sync),
-    ) -> Result<Written, BackupError> {
+    ) -> Result<WrittenBackupSet, BackupError> {
         let name = header.name();
-        let folder = self.folder(header.kind, &name);
+        let dir = self.set_dir(header.kind, &name);
         for source in sources {
-            let folder = folder.clone().join(part_name(source.group));
+            let dir = dir.clone().join(part_name(source.group));
             for file in &source.snapshot.manifest().files {
                 let from = source.snapshot.state_dir().join(&file.name);
-                let to = folder.clone().join(file.name.as_str());
+                let to = dir.clone().join(file.name.as_str());
                 self.send(&from, to, file, progress).await?;
             }
         }
@@ -75,9 +75,9 @@ impl Destination {
         SetManifest::decode(&bytes)?;
         let sha256 = Sha256::digest(&bytes).into();
         self.store
-            .put(&folder.join(MANIFEST), PutPayload::from(bytes))
+            .put(&dir.join(MANIFEST), PutPayload::from(bytes))
             .await?;
-        Ok(Written {
+        Ok(WrittenBackupSet {
             name,
             sha256,
             bytes: manifest.bytes(),
@@ -104,13 +104,13 @@ impl Destination {
             hash.update(&chunk);
             let bytes = chunk.len() as u64;
             if let Err(error) = target.put(chunk.freeze()).await {
-                return self.stop(target, error.into()).await;
+                return self.abort_upload(target, error.into()).await;
             }
             progress(bytes);
         }
         if hash.finalize() != file.hash {
-            let rotten = Fault::broken("a snapshot file does not match its hash");
-            return self.stop(target, rotten.into()).await;
+            let corrupt = Fault::broken("a snapshot file does not match its hash");
+            return self.abort_upload(target, corrupt.into()).await;
         }
         target.shutdown().await.map_err(|error| {
             let error = object_store::Error::Generic {
@@ -122,7 +122,7 @@ impl Destination {
     }
 
     /// Aborts the upload of an incomplete file, on a best-effort basis, and returns `error`.
-    async fn stop(&self, mut target: BufWriter, error: BackupError) -> Result<(), BackupError> {
+    async fn abort_upload(&self, mut target: BufWriter, error: BackupError) -> Result<(), BackupError> {
         let _left_behind = target.abort().await;
         Err(error)
     }
@@ -134,16 +134,16 @@ impl Destination {
         into: &Directory,
         progress: &(dyn Fn(u64) + Send + Sync),
     ) -> Result<Vec<(GroupId, Snapshot)>, BackupError> {
-        let folder = self.folder(set.header.kind, &set.header.name());
+        let dir = self.set_dir(set.header.kind, &set.header.name());
         let mut fetched = Vec::with_capacity(set.parts.len());
         for part in &set.parts {
             let name = part_name(part.group);
-            let (folder, into) = (folder.clone().join(name.as_str()), into.to_owned());
+            let (dir, into) = (dir.clone().join(name.as_str()), into.to_owned());
             let (manifest, bytes) = (part.snapshot.encode(), part.snapshot.bytes());
-            let begun = blocking(move || Ok(Incoming::begin(&into, &name, &manifest, bytes)?));
-            let mut incoming = begun.await?;
+            let started = blocking(move || Ok(Incoming::start(&into, &name, &manifest, bytes)?));
+            let mut incoming = started.await?;
             for (number, file) in (0u32..).zip(&part.snapshot.files) {
-                let path = folder.clone().join(file.name.as_str());
+                let path = dir.clone().join(file.name.as_str());
                 let mut offset = 0;
                 while offset < file.bytes {
                     let end = file.bytes.min(offset + CHUNK_BYTES as u64);

@@ -14,16 +14,16 @@ use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 
 use crate::client::chat;
-use crate::resumable_stream::Resumed;
+use crate::resumable_stream::ResumableStream;
 use crate::retry::{Attempts, Repeat};
 use crate::{Client, ClientError, request_id};
 
 /// Number of chunks queued for the connection. One chunk is read while another is in flight.
-const CHUNKS_WAITING: usize = 1;
+const QUEUED_CHUNKS: usize = 1;
 
 /// An attachment download. See [`Client::get_attachment`].
 pub struct Download {
-    stream: Resumed<GetAttachmentResponse>,
+    stream: ResumableStream<GetAttachmentResponse>,
     request: GetAttachmentRequest,
     size: Option<u64>,
 }
@@ -50,11 +50,11 @@ impl Client {
         loop {
             content.rewind().await.map_err(unreadable)?;
             let mut sent = 0;
-            let told = |bytes| {
+            let on_progress = |bytes| {
                 sent = bytes;
                 progress(bytes);
             };
-            let failure = match self.upload(&attempts, avoid, &header, content, told).await {
+            let failure = match self.upload(&attempts, avoid, &header, content, on_progress).await {
                 Ok(id) => return Ok(id),
                 Err((node, error)) => {
                     avoid = node;
@@ -66,10 +66,10 @@ impl Client {
                 furthest = sent;
                 attempts = Attempts::within(self.timeouts().call);
             }
-            let Some(pause) = attempts.pause_after(&failure, Repeat::Safe) else {
-                return Err(attempts.conclude(failure));
+            let Some(backoff) = attempts.backoff_after(&failure, Repeat::Safe) else {
+                return Err(attempts.final_error(failure));
             };
-            tokio::time::sleep(pause).await;
+            tokio::time::sleep(backoff).await;
         }
     }
 
@@ -82,9 +82,12 @@ impl Client {
         content: &mut (impl AsyncRead + Unpin + Send),
         progress: impl FnMut(u64) + Send,
     ) -> Result<String, (Option<usize>, ClientError)> {
-        let leased = self.lease(attempts, avoid).await.map_err(|error| (None, error))?;
-        let (out, chunks) = mpsc::channel(CHUNKS_WAITING);
-        let mut client = chat(leased.channel.clone());
+        let pooled = self
+            .checkout(attempts, avoid)
+            .await
+            .map_err(|error| (None, error))?;
+        let (out, chunks) = mpsc::channel(QUEUED_CHUNKS);
+        let mut client = chat(pooled.channel.clone());
         let call = client.put_attachment(self.request(ReceiverStream::new(chunks)));
         let mut call = std::pin::pin!(call);
         let limit = self.timeouts().attempt;
@@ -101,11 +104,11 @@ impl Client {
             biased;
             answer = &mut call => match answer {
                 Ok(answer) => return Ok(answer.into_inner().attachment_id),
-                Err(status) => self.judge(&leased, status).await,
+                Err(status) => self.handle_status(&pooled, status).await,
             },
             error = sending => error,
         };
-        Err((Some(leased.node), error))
+        Err((Some(pooled.node), error))
     }
 
     /// Downloads a message's attachment, starting at `offset`.
@@ -124,7 +127,7 @@ impl Client {
             offset,
         };
         Download {
-            stream: Resumed::new(self.clone()),
+            stream: ResumableStream::new(self.clone()),
             request,
             size: None,
         }
@@ -143,7 +146,7 @@ impl Download {
             let rpc = |connection, request| async move { chat(connection).get_attachment(request).await };
             let error = match self.stream.receive(&self.request, rpc).await {
                 Ok(piece) if piece.offset == self.request.offset => {
-                    self.stream.goes_on();
+                    self.stream.mark_progress();
                     self.request.offset += piece.chunk.len() as u64;
                     self.size = Some(piece.size);
                     if piece.chunk.is_empty() {
@@ -186,9 +189,9 @@ async fn send(
         }
         progress(sent);
         let mut chunk = Vec::with_capacity(limits::CHUNK_BYTES_MAX);
-        let most = (header.size - sent).min(limits::CHUNK_BYTES_MAX as u64);
+        let max_len = (header.size - sent).min(limits::CHUNK_BYTES_MAX as u64);
         (&mut *content)
-            .take(most)
+            .take(max_len)
             .read_to_end(&mut chunk)
             .await
             .map_err(unreadable)?;

@@ -7,7 +7,7 @@ use eunoe_proto::cluster::{
 
 use crate::chat::present;
 use crate::cluster::{Cluster, stub};
-use crate::resumable_stream::Resumed;
+use crate::resumable_stream::ResumableStream;
 use crate::retry::Repeat;
 use crate::{Client, ClientError};
 
@@ -20,10 +20,10 @@ impl Cluster<'_> {
         &self,
         mut progress: impl FnMut(u64),
     ) -> Result<CreateBackupResponse, ClientError> {
-        let mut told = Resumed::new(Client::clone(self.client));
+        let mut responses = ResumableStream::new(Client::clone(self.client));
         loop {
             let rpc = |channel, request| async move { stub(channel).create_backup(request).await };
-            let response: CreateBackupResponse = told.receive(&CreateBackupRequest {}, rpc).await?;
+            let response: CreateBackupResponse = responses.receive(&CreateBackupRequest {}, rpc).await?;
             progress(response.bytes_written);
             if !response.sets.is_empty() {
                 return Ok(response);
@@ -44,10 +44,11 @@ impl Cluster<'_> {
         keep: u32,
         mut progress: impl FnMut(u64),
     ) -> Result<PruneBackupsResponse, ClientError> {
-        let mut told = Resumed::new(Client::clone(self.client));
+        let mut responses = ResumableStream::new(Client::clone(self.client));
         loop {
             let rpc = |channel, request| async move { stub(channel).prune_backups(request).await };
-            let response: PruneBackupsResponse = told.receive(&PruneBackupsRequest { keep }, rpc).await?;
+            let response: PruneBackupsResponse =
+                responses.receive(&PruneBackupsRequest { keep }, rpc).await?;
             progress(response.removed);
             if response.survival.is_some() {
                 return Ok(response);
@@ -58,10 +59,10 @@ impl Cluster<'_> {
     /// Rehearses a restore of the newest backup sets on one node, without affecting the cluster. `progress`
     /// receives the number of bytes checked so far.
     pub async fn drill_restore(&self, mut progress: impl FnMut(u64)) -> Result<DrillResult, ClientError> {
-        let mut told = Resumed::new(Client::clone(self.client));
+        let mut responses = ResumableStream::new(Client::clone(self.client));
         loop {
             let rpc = |channel, request| async move { stub(channel).drill_restore(request).await };
-            let response: DrillRestoreResponse = told.receive(&DrillRestoreRequest {}, rpc).await?;
+            let response: DrillRestoreResponse = responses.receive(&DrillRestoreRequest {}, rpc).await?;
             progress(response.bytes_read);
             if response.result.is_some() {
                 return present(response.result);

@@ -8,7 +8,7 @@ use eunoe_types::{Outcome, limits};
 use prost::Message as _;
 
 use crate::client::chat;
-use crate::hints::Place;
+use crate::hints::HintKey;
 use crate::retry::{Attempts, Repeat};
 use crate::{Client, ClientError, request_id};
 
@@ -27,15 +27,17 @@ impl Client {
         let mut batch = Batch::new(&messages);
         let mut attempts = Attempts::within(self.timeouts().call);
         while let Some(chunk) = batch.next_chunk() {
-            let again = match self.append_chunk(&messages, &chunk).await {
+            let retry_error = match self.append_chunk(&messages, &chunk).await {
                 Ok((results, earlier)) if results.len() == chunk.len() => {
-                    batch.doubt(&chunk, earlier);
-                    batch.settle(&chunk, results)
+                    batch.record_earlier_outcome(&chunk, earlier);
+                    batch.record_results(&chunk, results)
                 }
                 Ok(_) => {
                     return batch.fail_rest(
                         &chunk,
-                        &ClientError::contract("the response does not contain one result per message"),
+                        &ClientError::protocol_violation(
+                            "the response does not contain one result per message",
+                        ),
                     );
                 }
                 Err(error) => return batch.fail_rest(&chunk, &error),
@@ -43,9 +45,9 @@ impl Client {
             if batch.take_progress() {
                 attempts = Attempts::within(self.timeouts().call);
             }
-            let Some(error) = again else { continue };
-            match attempts.pause_after(&error, Repeat::Safe) {
-                Some(pause) => tokio::time::sleep(pause).await,
+            let Some(error) = retry_error else { continue };
+            match attempts.backoff_after(&error, Repeat::Safe) {
+                Some(backoff) => tokio::time::sleep(backoff).await,
                 None => return batch.fail_rest(&[], &error),
             }
         }
@@ -60,18 +62,20 @@ impl Client {
     ) -> Result<(Vec<AppendResult>, Outcome), ClientError> {
         let messages: Vec<_> = chunk.iter().map(|&index| messages[index].clone()).collect();
         // The whole call goes to one node, so prefer the leader of the first message's group.
-        let place = messages.first().map(|first| Place::of(&first.conversation_id));
+        let hint_key = messages.first().map(|first| HintKey::of(&first.conversation_id));
         let request = AppendMessagesRequest {
             tenant: self.tenant().to_owned(),
             messages,
         };
         let rpc = |channel, request| async move { chat(channel).append_messages(request).await };
-        let answered = self.call_with_doubt(place, Repeat::Safe, request, rpc).await?;
-        let (results, earlier) = (answered.0.results, answered.1);
+        let response = self
+            .call_with_earlier_outcome(hint_key, Repeat::Safe, request, rpc)
+            .await?;
+        let (results, earlier) = (response.0.results, response.1);
         // A node that stored nothing sends no leader hint, even if it is not the leader.
         let is_error = |first: &AppendResult| !matches!(first.result, Some(append_result::Result::Ack(_)));
-        if let Some(place) = place.filter(|_| results.first().is_none_or(is_error)) {
-            self.channels().forget_leader(place);
+        if let Some(hint_key) = hint_key.filter(|_| results.first().is_none_or(is_error)) {
+            self.channels().forget_leader(hint_key);
         }
         Ok((results, earlier))
     }
@@ -83,7 +87,7 @@ struct Batch<'a> {
     waiting: VecDeque<usize>,
     results: Vec<Option<Result<Ack, ClientError>>>,
     /// For each message, whether an earlier attempt had an unknown outcome.
-    doubtful: Vec<bool>,
+    maybe_stored: Vec<bool>,
     refused: HashSet<&'a str>,
     progress: bool,
 }
@@ -95,7 +99,7 @@ impl<'a> Batch<'a> {
             messages,
             waiting: (0..count).collect(),
             results: vec![None; count],
-            doubtful: vec![false; count],
+            maybe_stored: vec![false; count],
             refused: HashSet::new(),
             progress: false,
         }
@@ -107,7 +111,7 @@ impl<'a> Batch<'a> {
         while let Some(&index) = self.waiting.front() {
             let message = &self.messages[index];
             if self.refused.contains(message.conversation_id.as_str()) {
-                self.results[index] = Some(Err(ClientError::earlier_refused(self.doubtful[index])));
+                self.results[index] = Some(Err(ClientError::earlier_refused(self.maybe_stored[index])));
                 self.waiting.pop_front();
                 continue;
             }
@@ -125,16 +129,16 @@ impl<'a> Batch<'a> {
 
     /// Records the outcome of earlier attempts at a chunk. They may have stored messages that the final
     /// attempt rejects.
-    fn doubt(&mut self, chunk: &[usize], earlier: Outcome) {
+    fn record_earlier_outcome(&mut self, chunk: &[usize], earlier: Outcome) {
         if earlier != Outcome::NoEffect {
-            chunk.iter().for_each(|&index| self.doubtful[index] = true);
+            chunk.iter().for_each(|&index| self.maybe_stored[index] = true);
         }
     }
 
     /// Records the results of a chunk. If some messages must be resent, returns the error that determines the
     /// backoff.
-    fn settle(&mut self, chunk: &[usize], results: Vec<AppendResult>) -> Option<ClientError> {
-        let (mut again, mut again_conversations) = (VecDeque::new(), HashSet::new());
+    fn record_results(&mut self, chunk: &[usize], results: Vec<AppendResult>) -> Option<ClientError> {
+        let (mut to_resend, mut resend_conversations) = (VecDeque::new(), HashSet::new());
         let mut cause = None;
         for (&index, result) in chunk.iter().zip(results) {
             let conversation = self.messages[index].conversation_id.as_str();
@@ -144,10 +148,10 @@ impl<'a> Batch<'a> {
                     self.results[index] = Some(Ok(ack));
                 }
                 Err(error) if self.refused.contains(conversation) => self.refuse(index, error),
-                Err(error) if again_conversations.contains(conversation) || error.is_retryable() => {
-                    self.doubtful[index] |= error.outcome == Outcome::Unknown;
-                    again_conversations.insert(conversation);
-                    again.push_back(index);
+                Err(error) if resend_conversations.contains(conversation) || error.is_retryable() => {
+                    self.maybe_stored[index] |= error.outcome == Outcome::Unknown;
+                    resend_conversations.insert(conversation);
+                    to_resend.push_back(index);
                     cause.get_or_insert(error);
                 }
                 Err(error) => {
@@ -156,13 +160,13 @@ impl<'a> Batch<'a> {
                 }
             }
         }
-        again.append(&mut self.waiting);
-        self.waiting = again;
+        to_resend.append(&mut self.waiting);
+        self.waiting = to_resend;
         cause
     }
 
     fn refuse(&mut self, index: usize, error: ClientError) {
-        let error = if self.doubtful[index] {
+        let error = if self.maybe_stored[index] {
             error.with_outcome(Outcome::Unknown)
         } else {
             error
@@ -199,7 +203,9 @@ pub(crate) fn acked(result: AppendResult) -> Result<Ack, ClientError> {
     match result.result {
         Some(append_result::Result::Ack(ack)) => Ok(ack),
         Some(append_result::Result::Error(status)) => Err(ClientError::from_rpc(&status)),
-        None => Err(ClientError::contract("a result is neither an ack nor an error")),
+        None => Err(ClientError::protocol_violation(
+            "a result is neither an ack nor an error",
+        )),
     }
 }
 
@@ -239,7 +245,7 @@ mod tests {
     }
 
     #[test]
-    fn an_oversized_message_goes_alone() {
+    fn an_oversized_message_is_sent_alone() {
         let messages = [message("a", 10), message("a", 5 * 1024 * 1024), message("a", 10)];
         let mut batch = Batch::new(&messages);
         let chunks: Vec<_> = std::iter::from_fn(|| batch.next_chunk()).collect();

@@ -11,43 +11,43 @@ use crate::ClientError;
 
 /// The reason why a certificate is outside its validity period.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Lapse {
+pub(crate) enum ValidityError {
     /// The certificate expired at this time.
-    Ended(UnixTime),
+    Expired(UnixTime),
     /// The certificate becomes valid at this time.
-    NotBegun(UnixTime),
+    NotYetValid(UnixTime),
 }
 
-impl Lapse {
+impl ValidityError {
     /// Returns `None` if the certificate is valid at `time` or cannot be parsed.
     pub(crate) fn of(certificate: &CertificateDer<'_>, time: UnixTime) -> Option<Self> {
         let parsed = ParsedCertificate::try_from(certificate).ok()?;
         // Verification always fails with an empty trust store, but the validity period is checked first.
-        let nobody = RootCertStore::empty();
-        let judged = verify_server_cert_signed_by_trust_anchor(&parsed, &nobody, &[], time, &[]);
-        let Err(rustls::Error::InvalidCertificate(problem)) = judged else {
+        let empty_roots = RootCertStore::empty();
+        let verification = verify_server_cert_signed_by_trust_anchor(&parsed, &empty_roots, &[], time, &[]);
+        let Err(rustls::Error::InvalidCertificate(problem)) = verification else {
             return None;
         };
         if let CertificateError::ExpiredContext { not_after, .. } = problem {
-            return Some(Self::Ended(not_after));
+            return Some(Self::Expired(not_after));
         }
         if let CertificateError::NotValidYetContext { not_before, .. } = problem {
-            return Some(Self::NotBegun(not_before));
+            return Some(Self::NotYetValid(not_before));
         }
         None
     }
 
     fn reason(self) -> &'static str {
         match self {
-            Self::Ended(_) => "CERTIFICATE_EXPIRED",
-            Self::NotBegun(_) => "CERTIFICATE_NOT_YET_VALID",
+            Self::Expired(_) => "CERTIFICATE_EXPIRED",
+            Self::NotYetValid(_) => "CERTIFICATE_NOT_YET_VALID",
         }
     }
 
     fn describe(self, certificate: &str) -> String {
         match self {
-            Self::Ended(at) => format!("{certificate} expired on {}", date(at)),
-            Self::NotBegun(at) => format!("{certificate} is not valid before {}", date(at)),
+            Self::Expired(at) => format!("{certificate} expired on {}", date(at)),
+            Self::NotYetValid(at) => format!("{certificate} is not valid before {}", date(at)),
         }
     }
 }
@@ -63,8 +63,9 @@ fn date(time: UnixTime) -> Timestamp {
 /// alert for "expired" and "not yet valid".
 pub(crate) fn is_refused(error: &(dyn std::error::Error + 'static)) -> bool {
     // The HTTP/2 layer preserves an error's message but not its type.
-    let said = rustls::Error::AlertReceived(AlertDescription::CertificateExpired).to_string();
-    std::iter::successors(Some(error), |cause| cause.source()).any(|cause| cause.to_string().contains(&said))
+    let alert_text = rustls::Error::AlertReceived(AlertDescription::CertificateExpired).to_string();
+    std::iter::successors(Some(error), |cause| cause.source())
+        .any(|cause| cause.to_string().contains(&alert_text))
 }
 
 /// Adds a certificate diagnosis to a connection failure. `certificate` is the certificate's display name,
@@ -73,14 +74,18 @@ pub(crate) fn is_refused(error: &(dyn std::error::Error + 'static)) -> bool {
 pub(crate) fn explain(
     failure: ClientError,
     certificate: &str,
-    lapse: Option<Lapse>,
+    validity_error: Option<ValidityError>,
     is_refused: bool,
 ) -> ClientError {
-    match (lapse, is_refused) {
+    match (validity_error, is_refused) {
         (None, false) => failure,
-        (Some(lapse), false) => failure.because(lapse.reason(), &lapse.describe(certificate)),
-        (Some(lapse), true) => ClientError::bad_certificate(lapse.reason(), lapse.describe(certificate)),
-        (None, true) => ClientError::doubted_certificate(format!(
+        (Some(validity_error), false) => {
+            failure.with_cause(validity_error.reason(), &validity_error.describe(certificate))
+        }
+        (Some(validity_error), true) => {
+            ClientError::bad_certificate(validity_error.reason(), validity_error.describe(certificate))
+        }
+        (None, true) => ClientError::disputed_certificate(format!(
             "a node rejects {certificate} as not currently valid, but it is valid by this machine's clock: \
              compare the clocks, and check the certificates in its chain"
         )),
@@ -107,33 +112,42 @@ mod tests {
         params.not_before = date_time_ymd(2001, 1, 1);
         params.not_after = date_time_ymd(2002, 1, 1);
         let certificate = params.self_signed(&KeyPair::generate().unwrap()).unwrap();
-        let lapse = |seconds| Lapse::of(certificate.der(), at(seconds));
-        let (begins, ends) = (978_307_200, 1_009_843_200);
-        assert_eq!(lapse(begins - 1), Some(Lapse::NotBegun(at(begins))));
-        assert_eq!((lapse(begins), lapse(ends)), (None, None));
-        assert_eq!(lapse(ends + 1), Some(Lapse::Ended(at(ends))));
+        let validity_error = |seconds| ValidityError::of(certificate.der(), at(seconds));
+        let (not_before, not_after) = (978_307_200, 1_009_843_200);
+        assert_eq!(
+            validity_error(not_before - 1),
+            Some(ValidityError::NotYetValid(at(not_before)))
+        );
+        assert_eq!(
+            (validity_error(not_before), validity_error(not_after)),
+            (None, None)
+        );
+        assert_eq!(
+            validity_error(not_after + 1),
+            Some(ValidityError::Expired(at(not_after)))
+        );
     }
 
     #[test]
-    fn a_node_that_refuses_the_dates_is_heard_through_other_errors() {
-        let heard = |alert| {
-            let words = rustls::Error::AlertReceived(alert).to_string();
+    fn an_expiry_alert_is_detected_inside_other_errors() {
+        let is_detected = |alert| {
+            let message = rustls::Error::AlertReceived(alert).to_string();
             let mut status = tonic::Status::unknown("the connection was lost");
-            status.set_source(std::sync::Arc::new(io::Error::other(words)));
+            status.set_source(std::sync::Arc::new(io::Error::other(message)));
             is_refused(&status)
         };
-        assert!(heard(AlertDescription::CertificateExpired));
-        assert!(!heard(AlertDescription::AccessDenied));
+        assert!(is_detected(AlertDescription::CertificateExpired));
+        assert!(!is_detected(AlertDescription::AccessDenied));
     }
 
     #[test]
-    fn only_a_certificate_that_both_clocks_refuse_ends_the_attempts() {
-        let ended = Some(Lapse::Ended(at(0)));
-        let explained = |lapse, is_refused| {
+    fn retries_stop_only_if_both_clocks_reject_the_certificate() {
+        let expired = Some(ValidityError::Expired(at(0)));
+        let explained = |validity_error, is_refused| {
             let lost = ClientError::interrupted("the node disconnected");
-            explain(lost, "the client certificate own.pem", lapse, is_refused)
+            explain(lost, "the client certificate own.pem", validity_error, is_refused)
         };
-        let both = explained(ended, true);
+        let both = explained(expired, true);
         assert_eq!(
             (both.code, both.retry, both.outcome),
             (ErrorCode::Unauthenticated, Retry::Never, Outcome::NoEffect)
@@ -143,16 +157,22 @@ mod tests {
             "CERTIFICATE_EXPIRED: the client certificate own.pem expired on 1970-01-01T00:00:00Z"
         );
         // The node may have disconnected for another reason, after receiving the call.
-        let here = explained(ended, false);
+        let local_only = explained(expired, false);
         assert_eq!(
-            (here.reason.as_ref(), here.retry, here.outcome),
+            (local_only.reason.as_ref(), local_only.retry, local_only.outcome),
             ("CERTIFICATE_EXPIRED", Retry::SameRequestId, Outcome::Unknown)
         );
-        assert!(here.message().ends_with("; the node disconnected"), "{here}");
+        assert!(
+            local_only.message().ends_with("; the node disconnected"),
+            "{local_only}"
+        );
         // Another node's clock may be right.
-        let there = explained(None, true);
-        assert_eq!(there.retry, Retry::OtherNode);
-        assert!(there.message().contains("compare the clocks"), "{there}");
+        let remote_only = explained(None, true);
+        assert_eq!(remote_only.retry, Retry::OtherNode);
+        assert!(
+            remote_only.message().contains("compare the clocks"),
+            "{remote_only}"
+        );
         assert_eq!(explained(None, false).reason, "INTERRUPTED");
     }
 }

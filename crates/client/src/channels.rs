@@ -16,16 +16,16 @@ use tonic::metadata::MetadataMap;
 use tonic::service::interceptor::InterceptedService;
 use tonic::transport::{Channel, Endpoint, Uri};
 
-use crate::credentials::{Bearer, CALL_AGE, Credentials, NOW};
-use crate::hints::{Hints, Place};
+use crate::credentials::{Bearer, Credentials, FORCE_RELOAD, MAX_AGE_FOR_CALL};
+use crate::hints::{HintKey, Hints};
 use crate::{ClientError, Context};
 
 const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(10);
 const KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(5);
-const LEFT_OUT: Duration = Duration::from_secs(1);
+const PENALTY: Duration = Duration::from_secs(1);
 /// For this long after a node's penalty ends, leader hints that point to it are ignored. Other nodes may be
 /// able to reach it when this client cannot.
-const NOT_FIRST_MS: u64 = 10_000;
+const IGNORE_HINTS_MS: u64 = 10_000;
 /// The response header that names the leader, if that is another node.
 const LEADER: &str = "eunoe-leader";
 const STREAM_WINDOW_BYTES: u32 = 4 * 1024 * 1024;
@@ -55,7 +55,7 @@ struct Node {
     failed: watch::Sender<Option<ClientError>>,
     connections: AtomicU64,
     started: Instant,
-    left_out_until_ms: AtomicU64,
+    penalised_until_ms: AtomicU64,
 }
 
 /// The current connection to a node.
@@ -68,7 +68,7 @@ struct Connected {
 
 /// A connection checked out of the pool, with the data needed to report its failure.
 #[derive(Clone)]
-pub(crate) struct Leased {
+pub(crate) struct PooledConnection {
     pub(crate) channel: Connection,
     pub(crate) node: usize,
     bearer: Bearer,
@@ -96,22 +96,22 @@ impl Channels {
 
     /// Returns a connection to the next reachable node. Tries the known leader for `hint_key` first and
     /// `avoid` last.
-    pub(crate) async fn lease(
+    pub(crate) async fn checkout(
         &self,
         avoid: Option<usize>,
-        place: Option<Place>,
-    ) -> Result<Leased, ClientError> {
-        self.credentials.refresh(CALL_AGE).await;
+        hint_key: Option<HintKey>,
+    ) -> Result<PooledConnection, ClientError> {
+        self.credentials.refresh(MAX_AGE_FOR_CALL).await;
         let count = self.nodes.len();
         let first = self.next.fetch_add(1, Ordering::Relaxed);
         let mut order: Vec<usize> = (0..count).map(|step| (first + step) % count).collect();
-        let leader = place.and_then(|place| self.hints.get(place));
-        let leader = leader.filter(|&node| self.nodes[node].may_be_first());
+        let leader = hint_key.and_then(|hint_key| self.hints.get(hint_key));
+        let leader = leader.filter(|&node| self.nodes[node].is_preferable());
         // Compute each sort key once, because penalties can change during the sort.
         order.sort_by_cached_key(|&node| {
             (
                 Some(node) == avoid,
-                self.nodes[node].is_left_out(),
+                self.nodes[node].is_penalised(),
                 Some(node) != leader,
             )
         });
@@ -120,7 +120,7 @@ impl Channels {
             match self.nodes[node].connection().await {
                 Ok(connected) => {
                     let bearer = self.credentials.bearer();
-                    return Ok(Leased {
+                    return Ok(PooledConnection {
                         channel: InterceptedService::new(connected.channel, bearer.clone()),
                         node,
                         bearer,
@@ -129,7 +129,7 @@ impl Channels {
                 }
                 Err(error) => failure = Some(error),
             }
-            self.leave_out(node);
+            self.penalise(node);
         }
         let failure = failure.expect("there is at least one endpoint, and it failed");
         Err(self.explain(failure, false).await)
@@ -142,32 +142,32 @@ impl Channels {
 
     /// Updates the leader hint for `hint_key` from a response. The responding node is the leader unless it
     /// names another.
-    pub(crate) fn learn(&self, place: Place, leased: &Leased, answer: &MetadataMap) {
-        let node = match answer.get(LEADER).map(|address| address.to_str()) {
-            None => Some(leased.node),
+    pub(crate) fn learn(&self, hint_key: HintKey, pooled: &PooledConnection, metadata: &MetadataMap) {
+        let node = match metadata.get(LEADER).map(|address| address.to_str()) {
+            None => Some(pooled.node),
             Some(address) => self.position(address.unwrap_or_default()),
         };
-        self.hints.set(place, node);
+        self.hints.set(hint_key, node);
     }
 
     /// Records the node at `address` as the leader for `hint_key`, and returns its index.
-    pub(crate) fn learn_leader(&self, place: Place, address: &str) -> Option<usize> {
+    pub(crate) fn learn_leader(&self, hint_key: HintKey, address: &str) -> Option<usize> {
         let node = self.position(address);
-        self.hints.set(place, node);
+        self.hints.set(hint_key, node);
         node
     }
 
     /// Clears the leader hint for `hint_key`.
-    pub(crate) fn forget_leader(&self, place: Place) {
-        self.hints.set(place, None);
+    pub(crate) fn forget_leader(&self, hint_key: HintKey) {
+        self.hints.set(hint_key, None);
     }
 
     /// Connects to a node if necessary, and returns whether a leader hint for it may be followed.
-    pub(crate) async fn reach(&self, node: usize) -> bool {
-        if self.nodes[node].may_be_first() && self.nodes[node].connection().await.is_err() {
-            self.leave_out(node);
+    pub(crate) async fn ensure_connected(&self, node: usize) -> bool {
+        if self.nodes[node].is_preferable() && self.nodes[node].connection().await.is_err() {
+            self.penalise(node);
         }
-        self.nodes[node].may_be_first()
+        self.nodes[node].is_preferable()
     }
 
     /// Finds `address` among the configured endpoints. The client never contacts any other address, whatever
@@ -177,24 +177,24 @@ impl Channels {
     }
 
     /// Drops a broken connection, unless another task has already replaced it.
-    pub(crate) fn broken(&self, leased: &Leased) {
-        self.nodes[leased.node].connected.send_if_modified(|connected| {
+    pub(crate) fn discard_broken(&self, pooled: &PooledConnection) {
+        self.nodes[pooled.node].connected.send_if_modified(|connected| {
             connected
-                .take_if(|present| present.number == leased.number)
+                .take_if(|present| present.number == pooled.number)
                 .is_some()
         });
-        self.leave_out(leased.node);
+        self.penalise(pooled.node);
     }
 
     /// Reloads the token after a rejection, and returns whether it has changed.
-    pub(crate) async fn token_renewed(&self, leased: &Leased) -> bool {
-        self.credentials.refresh(NOW).await;
-        self.credentials.bearer() != leased.bearer
+    pub(crate) async fn token_renewed(&self, pooled: &PooledConnection) -> bool {
+        self.credentials.refresh(FORCE_RELOAD).await;
+        self.credentials.bearer() != pooled.bearer
     }
 
     /// Briefly prefers the other nodes.
-    pub(crate) fn leave_out(&self, node: usize) {
-        self.nodes[node].leave_out(LEFT_OUT);
+    pub(crate) fn penalise(&self, node: usize) {
+        self.nodes[node].penalise(PENALTY);
     }
 }
 
@@ -236,45 +236,45 @@ impl Node {
             failed: watch::Sender::new(None),
             connections: AtomicU64::new(0),
             started: Instant::now(),
-            left_out_until_ms: AtomicU64::new(0),
+            penalised_until_ms: AtomicU64::new(0),
         })
     }
 
     /// Returns whether a leader hint for this node may be followed.
-    fn may_be_first(&self) -> bool {
-        match self.left_out_until_ms.load(Ordering::Relaxed) {
+    fn is_preferable(&self) -> bool {
+        match self.penalised_until_ms.load(Ordering::Relaxed) {
             0 => true,
-            until_ms => as_ms(self.started.elapsed()) >= until_ms.saturating_add(NOT_FIRST_MS),
+            until_ms => as_ms(self.started.elapsed()) >= until_ms.saturating_add(IGNORE_HINTS_MS),
         }
     }
 
-    fn is_left_out(&self) -> bool {
-        self.left_out_until_ms.load(Ordering::Relaxed) > as_ms(self.started.elapsed())
+    fn is_penalised(&self) -> bool {
+        self.penalised_until_ms.load(Ordering::Relaxed) > as_ms(self.started.elapsed())
     }
 
-    fn leave_out(&self, time: Duration) {
+    fn penalise(&self, time: Duration) {
         let until = self.started.elapsed().saturating_add(time);
-        self.left_out_until_ms.store(as_ms(until), Ordering::Relaxed);
+        self.penalised_until_ms.store(as_ms(until), Ordering::Relaxed);
     }
 
     /// Returns the current connection, unless the credential files have changed since it was opened.
-    fn present(&self) -> Option<Connected> {
+    fn current(&self) -> Option<Connected> {
         let generation = self.tls.credentials.generation();
         let connected = self.connected.borrow().clone();
-        connected.filter(|present| present.generation == generation)
+        connected.filter(|current| current.generation == generation)
     }
 
     /// Returns the current connection, or opens a new one if there is none or the credential files have
     /// changed. Calls in flight finish on the old connection. Connecting here, and not lazily inside the
     /// channel, guarantees that a call that failed to connect had no effect.
     async fn connection(&self) -> Result<Connected, ClientError> {
-        if let Some(present) = self.present() {
-            return Ok(present);
+        if let Some(current) = self.current() {
+            return Ok(current);
         }
         let failed = self.failed.subscribe();
         let _connecting = self.connecting.lock().await;
-        if let Some(present) = self.present() {
-            return Ok(present);
+        if let Some(current) = self.current() {
+            return Ok(current);
         }
         // Another attempt failed while this caller waited for the lock. Trying again would double its wait,
         // and the callers queued behind it would wait even longer.
@@ -295,11 +295,11 @@ impl Node {
         // the whole connect timeout, so prefer the other nodes for that long, even if this caller gives up
         // earlier.
         if self.connected.send_replace(None).is_none() {
-            let most = self.endpoint.get_connect_timeout().unwrap_or_default();
-            self.leave_out(most.saturating_add(LEFT_OUT));
+            let connect_timeout = self.endpoint.get_connect_timeout().unwrap_or_default();
+            self.penalise(connect_timeout.saturating_add(PENALTY));
         }
         let credentials = &self.tls.credentials;
-        credentials.refresh(NOW).await;
+        credentials.refresh(FORCE_RELOAD).await;
         let generation = credentials.generation();
         let dialer = self.tls.clone();
         let connector = tower::service_fn(move |_: Uri| dialer.clone().dial());
@@ -308,14 +308,14 @@ impl Node {
             .connect_with_connector(connector)
             .await
             .map_err(|error| self.not_connected(&error))?;
-        self.left_out_until_ms.store(0, Ordering::Relaxed);
-        let present = Connected {
+        self.penalised_until_ms.store(0, Ordering::Relaxed);
+        let current = Connected {
             number: self.connections.fetch_add(1, Ordering::Relaxed),
             generation,
             channel,
         };
-        self.connected.send_replace(Some(present.clone()));
-        Ok(present)
+        self.connected.send_replace(Some(current.clone()));
+        Ok(current)
     }
 
     fn not_connected(&self, error: &tonic::transport::Error) -> ClientError {

@@ -9,7 +9,7 @@ use eunoe_proto::chat::{
 };
 
 use crate::client::chat;
-use crate::hints::Place;
+use crate::hints::HintKey;
 use crate::retry::Repeat;
 use crate::{Client, ClientError, request_id};
 
@@ -85,13 +85,13 @@ impl Client {
     /// Appends one message. Generates a random request id if it is empty.
     pub async fn append(&self, mut message: MessageInput) -> Result<Ack, ClientError> {
         request_id::ensure(&mut message.request_id);
-        let place = Place::of(&message.conversation_id);
+        let hint_key = HintKey::of(&message.conversation_id);
         let request = AppendMessageRequest {
             tenant: self.tenant().to_owned(),
             message: Some(message),
         };
         let rpc = |channel, request| async move { chat(channel).append_message(request).await };
-        let reply = self.call_at(Some(place), Repeat::Safe, request, rpc).await?;
+        let reply = self.call_at(Some(hint_key), Repeat::Safe, request, rpc).await?;
         present(reply.ack)
     }
 
@@ -189,5 +189,5 @@ impl Client {
 
 /// Unwraps a field that the server always sets.
 pub(crate) fn present<T>(field: Option<T>) -> Result<T, ClientError> {
-    field.ok_or_else(|| ClientError::contract("the response lacks a required field"))
+    field.ok_or_else(|| ClientError::protocol_violation("the response lacks a required field"))
 }

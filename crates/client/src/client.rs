@@ -10,8 +10,8 @@ use eunoe_types::{ErrorCode, Outcome, Retry};
 use tonic::metadata::AsciiMetadataValue;
 use tonic::{Response, Status, TimeoutExpired};
 
-use crate::channels::{Channels, Connection, Leased};
-use crate::hints::Place;
+use crate::channels::{Channels, Connection, PooledConnection};
+use crate::hints::HintKey;
 use crate::retry::{Attempts, Repeat};
 use crate::{Audit, ClientError, Cluster, Context, Erasures, Policies, Timeouts, certificate};
 
@@ -53,13 +53,13 @@ impl Client {
         };
         let mut attempts = Attempts::within(timeouts.connect);
         loop {
-            let Err(error) = client.channels().lease(None, None).await else {
+            let Err(error) = client.channels().checkout(None, None).await else {
                 return Ok(client);
             };
-            let Some(pause) = attempts.pause_after(&error, Repeat::Safe) else {
+            let Some(backoff) = attempts.backoff_after(&error, Repeat::Safe) else {
                 return Err(error);
             };
-            tokio::time::sleep(pause).await;
+            tokio::time::sleep(backoff).await;
         }
     }
 
@@ -150,7 +150,7 @@ impl Client {
     /// Like [`Self::call`], but tries the known leader for `hint_key` first.
     pub(crate) async fn call_at<Request, Reply, Rpc, Answer>(
         &self,
-        place: Option<Place>,
+        hint_key: Option<HintKey>,
         repeat: Repeat,
         request: Request,
         rpc: Rpc,
@@ -160,15 +160,17 @@ impl Client {
         Rpc: Fn(Connection, tonic::Request<Request>) -> Answer,
         Answer: Future<Output = Result<Response<Reply>, Status>>,
     {
-        let answered = self.call_with_doubt(place, repeat, request, rpc).await;
-        answered.map(|(reply, _)| reply)
+        let result = self
+            .call_with_earlier_outcome(hint_key, repeat, request, rpc)
+            .await;
+        result.map(|(reply, _)| reply)
     }
 
     /// Like [`Self::call_at`], but also returns the outcome of earlier attempts. If the reply rejects parts
     /// of the request, an earlier attempt may still have applied them.
-    pub(crate) async fn call_with_doubt<Request, Reply, Rpc, Answer>(
+    pub(crate) async fn call_with_earlier_outcome<Request, Reply, Rpc, Answer>(
         &self,
-        place: Option<Place>,
+        hint_key: Option<HintKey>,
         repeat: Repeat,
         request: Request,
         rpc: Rpc,
@@ -181,15 +183,15 @@ impl Client {
         let mut attempts = Attempts::within(self.timeouts().call);
         let (mut avoid, mut earlier) = (None, Outcome::NoEffect);
         loop {
-            let failure = match self.attempt(&attempts, (avoid, place), &request, &rpc).await {
+            let failure = match self.attempt(&attempts, (avoid, hint_key), &request, &rpc).await {
                 Ok(reply) => return Ok((reply, earlier)),
                 Err((node, error)) => {
                     avoid = node;
                     error
                 }
             };
-            let Some(pause) = attempts.pause_after(&failure, repeat) else {
-                let failure = attempts.conclude(failure);
+            let Some(backoff) = attempts.backoff_after(&failure, repeat) else {
+                let failure = attempts.final_error(failure);
                 return Err(match failure.outcome {
                     Outcome::NoEffect => failure.with_outcome(earlier),
                     Outcome::Partial | Outcome::Unknown => failure,
@@ -198,7 +200,7 @@ impl Client {
             if failure.outcome != Outcome::NoEffect {
                 earlier = failure.outcome;
             }
-            tokio::time::sleep(pause).await;
+            tokio::time::sleep(backoff).await;
         }
     }
 
@@ -206,7 +208,7 @@ impl Client {
     async fn attempt<Request, Reply, Rpc, Answer>(
         &self,
         attempts: &Attempts,
-        (avoid, place): (Option<usize>, Option<Place>),
+        (avoid, hint_key): (Option<usize>, Option<HintKey>),
         request: &Request,
         rpc: &Rpc,
     ) -> Result<Reply, (Option<usize>, ClientError)>
@@ -215,50 +217,50 @@ impl Client {
         Rpc: Fn(Connection, tonic::Request<Request>) -> Answer,
         Answer: Future<Output = Result<Response<Reply>, Status>>,
     {
-        let leased = self.lease_at(attempts, avoid, place).await;
-        let leased = leased.map_err(|error| (None, error))?;
+        let pooled = self.checkout_at(attempts, avoid, hint_key).await;
+        let pooled = pooled.map_err(|error| (None, error))?;
         let time = attempts.attempt_time(self.timeouts().attempt);
         let mut message = self.request(request.clone());
         message.set_timeout(time);
-        let answer = tokio::time::timeout(time, rpc(leased.channel.clone(), message)).await;
+        let answer = tokio::time::timeout(time, rpc(pooled.channel.clone(), message)).await;
         let error = match answer {
             Ok(Ok(response)) => {
-                if let Some(place) = place {
-                    self.channels().learn(place, &leased, response.metadata());
+                if let Some(hint_key) = hint_key {
+                    self.channels().learn(hint_key, &pooled, response.metadata());
                 }
                 return Ok(response.into_inner());
             }
-            Ok(Err(status)) if !is_timeout(&status) => self.judge(&leased, status).await,
+            Ok(Err(status)) if !is_timeout(&status) => self.handle_status(&pooled, status).await,
             Ok(Err(_)) | Err(_) => {
                 // A stalled or partitioned node does not break the connection, so penalise it here. If the
                 // caller's deadline cut the attempt short, the node is not at fault.
                 if time == self.timeouts().attempt {
-                    self.channels().leave_out(leased.node);
+                    self.channels().penalise(pooled.node);
                 }
                 ClientError::attempt_timed_out()
             }
         };
-        Err((Some(leased.node), error))
+        Err((Some(pooled.node), error))
     }
 
     /// Obtains a connection within the remaining time.
-    pub(crate) async fn lease(
+    pub(crate) async fn checkout(
         &self,
         attempts: &Attempts,
         avoid: Option<usize>,
-    ) -> Result<Leased, ClientError> {
-        self.lease_at(attempts, avoid, None).await
+    ) -> Result<PooledConnection, ClientError> {
+        self.checkout_at(attempts, avoid, None).await
     }
 
     /// Like [`Self::checkout`], but tries the known leader for `hint_key` first.
-    pub(crate) async fn lease_at(
+    pub(crate) async fn checkout_at(
         &self,
         attempts: &Attempts,
         avoid: Option<usize>,
-        place: Option<Place>,
-    ) -> Result<Leased, ClientError> {
-        let leased = self.channels().lease(avoid, place);
-        tokio::time::timeout(attempts.attempt_time(Duration::MAX), leased)
+        hint_key: Option<HintKey>,
+    ) -> Result<PooledConnection, ClientError> {
+        let pooled = self.channels().checkout(avoid, hint_key);
+        tokio::time::timeout(attempts.attempt_time(Duration::MAX), pooled)
             .await
             .unwrap_or_else(|_| Err(ClientError::connect_timed_out()))
     }
@@ -267,20 +269,20 @@ impl Client {
     /// that redirects the client to other nodes, for example because it has no keys, is penalised briefly. A
     /// rejected token is retried only if it has since been renewed, which lets a stream outlive the token
     /// that opened it.
-    pub(crate) async fn judge(&self, leased: &Leased, status: Status) -> ClientError {
+    pub(crate) async fn handle_status(&self, pooled: &PooledConnection, status: Status) -> ClientError {
         // A status returned by a node has no source. A transport error has one.
         let is_refused = std::error::Error::source(&status).map(certificate::is_refused);
         let mut error = ClientError::from(status);
         if let Some(is_refused) = is_refused
             && error.is_retryable()
         {
-            self.channels().broken(leased);
+            self.channels().discard_broken(pooled);
             return self.channels().explain(error, is_refused).await;
         }
         if error.retry == Retry::OtherNode {
-            self.channels().leave_out(leased.node);
+            self.channels().penalise(pooled.node);
         }
-        if error.code == ErrorCode::Unauthenticated && self.channels().token_renewed(leased).await {
+        if error.code == ErrorCode::Unauthenticated && self.channels().token_renewed(pooled).await {
             error.retry = Retry::SameRequestId;
         }
         error

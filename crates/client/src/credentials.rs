@@ -16,15 +16,15 @@ use crate::context::{ClientCertificate, Token};
 use crate::{ClientError, Context, Pem, certificate, tls};
 
 /// Maximum age of the loaded credentials when a call is made.
-pub(crate) const CALL_AGE: Duration = Duration::from_secs(5);
+pub(crate) const MAX_AGE_FOR_CALL: Duration = Duration::from_secs(5);
 
 /// Maximum age when connecting or after a token was rejected, which forces a reload.
-pub(crate) const NOW: Duration = Duration::ZERO;
+pub(crate) const FORCE_RELOAD: Duration = Duration::ZERO;
 
 /// The credentials that all connections and calls of a client share.
 pub(crate) struct Credentials {
     sources: Arc<Sources>,
-    present: watch::Sender<Present>,
+    current: watch::Sender<LoadedCredentials>,
     read_at: Mutex<Instant>,
 }
 
@@ -34,7 +34,7 @@ struct Sources {
     token: Option<Token>,
 }
 
-struct Present {
+struct LoadedCredentials {
     files: tls::Files,
     config: Arc<ClientConfig>,
     generation: u64,
@@ -72,7 +72,7 @@ impl Credentials {
             token: context.token.clone(),
         };
         let (files, bearer) = (sources.tls()?, sources.bearer()?);
-        let present = Present {
+        let current = LoadedCredentials {
             config: files.config()?,
             files,
             generation: 0,
@@ -80,7 +80,7 @@ impl Credentials {
         };
         Ok(Arc::new(Self {
             sources: Arc::new(sources),
-            present: watch::Sender::new(present),
+            current: watch::Sender::new(current),
             read_at: Mutex::new(Instant::now()),
         }))
     }
@@ -100,17 +100,17 @@ impl Credentials {
             return;
         };
         *read_at = Instant::now();
-        self.present.send_modify(|present| {
+        self.current.send_modify(|current| {
             if let Ok(files) = files
-                && files != present.files
+                && files != current.files
                 && let Ok(config) = files.config()
             {
-                present.files = files;
-                present.config = config;
-                present.generation += 1;
+                current.files = files;
+                current.config = config;
+                current.generation += 1;
             }
             if let Ok(bearer) = bearer {
-                present.bearer = bearer;
+                current.bearer = bearer;
             }
         });
     }
@@ -123,30 +123,30 @@ impl Credentials {
         };
         if is_refused {
             // The certificate may have been renewed in the meantime.
-            self.refresh(NOW).await;
+            self.refresh(FORCE_RELOAD).await;
         }
-        let lapse = self.present.borrow().files.lapse(UnixTime::now());
+        let validity_error = self.current.borrow().files.validity_error(UnixTime::now());
         certificate::explain(
             failure,
             &own.cert.name("the client certificate"),
-            lapse,
+            validity_error,
             is_refused,
         )
     }
 
     /// Returns the TLS configuration for the next handshake.
     pub(crate) fn config(&self) -> Arc<ClientConfig> {
-        Arc::clone(&self.present.borrow().config)
+        Arc::clone(&self.current.borrow().config)
     }
 
     /// Returns a counter that increases whenever the TLS configuration changes.
     pub(crate) fn generation(&self) -> u64 {
-        self.present.borrow().generation
+        self.current.borrow().generation
     }
 
     /// Returns the bearer token for the next call.
     pub(crate) fn bearer(&self) -> Bearer {
-        self.present.borrow().bearer.clone()
+        self.current.borrow().bearer.clone()
     }
 }
 

@@ -162,7 +162,7 @@ impl<'a> Erasures<'a> {
         match reached.await {
             Ok(Ok(Some(waited))) => Ok(waited),
             // A watch ends only after a final state.
-            Ok(Ok(None)) => Err(ClientError::contract(
+            Ok(Ok(None)) => Err(ClientError::protocol_violation(
                 "the watch ended before the erasure reached its final state",
             )),
             Ok(Err(error)) => Err(error),

@@ -5,12 +5,12 @@ use futures::stream::{self, Stream};
 
 use crate::chat::present;
 use crate::erasure::stub;
-use crate::resumable_stream::Resumed;
+use crate::resumable_stream::ResumableStream;
 use crate::{Client, ClientError};
 
 /// A stream of updates to one erasure. See [`crate::Erasures::watch`].
 pub struct ErasureWatch {
-    stream: Resumed<WatchErasureResponse>,
+    stream: ResumableStream<WatchErasureResponse>,
     request: WatchErasureRequest,
     last: Option<Erasure>,
     ended: bool,
@@ -24,7 +24,7 @@ impl ErasureWatch {
             ticket: ticket.to_owned(),
         };
         Self {
-            stream: Resumed::new(client),
+            stream: ResumableStream::new(client),
             request,
             last: None,
             ended: false,
@@ -74,13 +74,13 @@ impl ErasureWatch {
 
     fn accept(&mut self, response: WatchErasureResponse) -> Result<Option<Erasure>, ClientError> {
         let erasure = present(response.erasure)?;
-        self.stream.goes_on();
+        self.stream.mark_progress();
         // A new stream starts with the current state, and its node may lag behind the previous one.
-        let known = self
+        let is_stale = self
             .last
             .as_ref()
             .is_some_and(|last| *last == erasure || rank(&erasure) < rank(last));
-        Ok((!known).then_some(erasure))
+        Ok((!is_stale).then_some(erasure))
     }
 }
 

@@ -26,7 +26,7 @@ pub struct ClientError {
     pub outcome: Outcome,
     message: Cow<'static, str>,
     /// Whether the reason came from a node of the cluster.
-    is_of_node: bool,
+    is_from_node: bool,
 }
 
 impl fmt::Display for ClientError {
@@ -56,7 +56,7 @@ impl ClientError {
             retry,
             outcome,
             message: message.into(),
-            is_of_node: false,
+            is_from_node: false,
         }
     }
 
@@ -95,7 +95,7 @@ impl ClientError {
 
     /// A node rejected the caller's certificate because of its validity period, but it is valid by the local
     /// clock.
-    pub(crate) fn doubted_certificate(message: String) -> Self {
+    pub(crate) fn disputed_certificate(message: String) -> Self {
         Self {
             retry: Retry::OtherNode,
             ..Self::bad_certificate("CERTIFICATE_EXPIRED", message)
@@ -154,7 +154,7 @@ impl ClientError {
     }
 
     /// The server's response violates the protocol.
-    pub(crate) fn contract(message: &'static str) -> Self {
+    pub(crate) fn protocol_violation(message: &'static str) -> Self {
         Self {
             outcome: Outcome::Unknown,
             ..Self::local(ErrorCode::Internal, "BAD_ANSWER", message)
@@ -172,7 +172,7 @@ impl ClientError {
     }
 
     /// Replaces the reason with a diagnosed cause, and prepends `why` to the message.
-    pub(crate) fn because(self, reason: &'static str, why: &str) -> Self {
+    pub(crate) fn with_cause(self, reason: &'static str, why: &str) -> Self {
         let message = format!("{why}; {}", self.message);
         Self {
             reason: reason.into(),
@@ -187,8 +187,8 @@ impl ClientError {
     }
 
     /// Returns whether a node gave a reason other than a timeout.
-    pub(crate) fn says_why(&self) -> bool {
-        self.is_of_node && self.code != ErrorCode::DeadlineExceeded
+    pub(crate) fn has_node_reason(&self) -> bool {
+        self.is_from_node && self.code != ErrorCode::DeadlineExceeded
     }
 
     /// Converts the error for one message of a batch or stream.
@@ -218,7 +218,7 @@ impl ClientError {
             retry: retry_of(class, outcome, retry_delay(details)),
             outcome,
             message: message.to_owned().into(),
-            is_of_node: true,
+            is_from_node: true,
         }
     }
 
@@ -242,7 +242,7 @@ impl ClientError {
             retry,
             outcome,
             message: describe(code, class),
-            is_of_node: false,
+            is_from_node: false,
         }
     }
 }
@@ -340,7 +340,7 @@ mod tests {
 
     use super::*;
 
-    fn ours(code: Code, outcome: Option<&str>, delay: Option<Duration>) -> ClientError {
+    fn node_error(code: Code, outcome: Option<&str>, delay: Option<Duration>) -> ClientError {
         let metadata: HashMap<_, _> = outcome
             .map(|o| ("outcome".to_owned(), o.to_owned()))
             .into_iter()
@@ -351,21 +351,30 @@ mod tests {
     }
 
     #[test]
-    fn the_details_decide_about_another_attempt() {
+    fn error_details_determine_the_retry() {
         assert_eq!(
-            ours(Code::Unavailable, Some("no_effect"), None).retry,
+            node_error(Code::Unavailable, Some("no_effect"), None).retry,
             Retry::OtherNode
         );
         assert_eq!(
-            ours(Code::Unavailable, Some("unknown"), None).retry,
+            node_error(Code::Unavailable, Some("unknown"), None).retry,
             Retry::SameRequestId
         );
-        assert_eq!(ours(Code::Unavailable, None, None).outcome, Outcome::Unknown);
+        assert_eq!(
+            node_error(Code::Unavailable, None, None).outcome,
+            Outcome::Unknown
+        );
         for outcome in [None, Some("partial"), Some("unknown")] {
-            assert_eq!(ours(Code::FailedPrecondition, outcome, None).retry, Retry::Never);
+            assert_eq!(
+                node_error(Code::FailedPrecondition, outcome, None).retry,
+                Retry::Never
+            );
         }
-        assert_eq!(ours(Code::Internal, Some("no_effect"), None).retry, Retry::Never);
-        let full = ours(
+        assert_eq!(
+            node_error(Code::Internal, Some("no_effect"), None).retry,
+            Retry::Never
+        );
+        let full = node_error(
             Code::ResourceExhausted,
             Some("no_effect"),
             Some(Duration::from_millis(250)),
@@ -387,7 +396,7 @@ mod tests {
     }
 
     #[test]
-    fn the_text_of_a_stranger_is_not_repeated() {
+    fn the_text_of_a_foreign_status_is_dropped() {
         let error = ClientError::from(Status::unknown("GET /secret?name=jane"));
         assert!(!format!("{error} {error:?}").contains("jane"));
         assert_eq!(

@@ -29,15 +29,15 @@ pub const READERS: &[Reader] = &[
         let (code, details) = bytes.split_first().unwrap_or((&0, &[]));
         let code = Code::from_i32(i32::from(*code));
         let status = Status::with_details(code, "message from the server", details.to_vec().into());
-        is_named(&ClientError::from(status))
+        had_no_effect(&ClientError::from(status))
     }),
     ("status of a message", |bytes| {
-        pb::Status::decode(bytes.clone()).is_ok_and(|status| is_named(&ClientError::from_rpc(&status)))
+        pb::Status::decode(bytes.clone()).is_ok_and(|status| had_no_effect(&ClientError::from_rpc(&status)))
     }),
 ];
 
 /// Checks that the error has a message, and returns whether its outcome is "no effect".
-fn is_named(error: &ClientError) -> bool {
+fn had_no_effect(error: &ClientError) -> bool {
     assert!(!error.to_string().is_empty(), "the error has no message");
     error.outcome == Outcome::NoEffect
 }

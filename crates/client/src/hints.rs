@@ -7,16 +7,16 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 /// The first two hex digits of a conversation's id are its shard.
 const SHARDS: usize = 256;
 /// Extra slots for strings that are not valid conversation ids.
-const OTHERS: usize = 64;
+const FALLBACK_SLOTS: usize = 64;
 
 /// An optional leader for each shard, stored as an index into the endpoint list.
-pub(crate) struct Hints([AtomicUsize; SHARDS + OTHERS]);
+pub(crate) struct Hints([AtomicUsize; SHARDS + FALLBACK_SLOTS]);
 
 /// The slot that holds a conversation's leader hint.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Place(usize);
+pub(crate) struct HintKey(usize);
 
-impl Place {
+impl HintKey {
     /// Returns the key for a conversation id.
     pub(crate) fn of(conversation_id: &str) -> Self {
         let shard = conversation_id
@@ -27,7 +27,7 @@ impl Place {
             Some(Err(_)) | None => {
                 let mut hasher = DefaultHasher::new();
                 conversation_id.hash(&mut hasher);
-                SHARDS + (hasher.finish() % OTHERS as u64) as usize
+                SHARDS + (hasher.finish() % FALLBACK_SLOTS as u64) as usize
             }
         })
     }
@@ -41,13 +41,13 @@ impl Default for Hints {
 
 impl Hints {
     /// Returns the node to try first.
-    pub(crate) fn get(&self, place: Place) -> Option<usize> {
-        self.0[place.0].load(Ordering::Relaxed).checked_sub(1)
+    pub(crate) fn get(&self, hint_key: HintKey) -> Option<usize> {
+        self.0[hint_key.0].load(Ordering::Relaxed).checked_sub(1)
     }
 
     /// Sets or clears a hint.
-    pub(crate) fn set(&self, place: Place, node: Option<usize>) {
-        self.0[place.0].store(node.map_or(0, |node| node + 1), Ordering::Relaxed);
+    pub(crate) fn set(&self, hint_key: HintKey, node: Option<usize>) {
+        self.0[hint_key.0].store(node.map_or(0, |node| node + 1), Ordering::Relaxed);
     }
 }
 
@@ -58,15 +58,21 @@ mod tests {
     #[test]
     fn conversations_of_a_shard_share_a_hint() {
         let hints = Hints::default();
-        let place = Place::of("fe000000000000000000000000000000");
-        assert_eq!(place, Place(254));
-        assert_eq!(hints.get(place), None);
-        hints.set(place, Some(0));
-        assert_eq!(hints.get(Place::of("FEffffffffffffffffffffffffffffff")), Some(0));
-        hints.set(place, None);
-        assert_eq!(hints.get(place), None);
+        let hint_key = HintKey::of("fe000000000000000000000000000000");
+        assert_eq!(hint_key, HintKey(254));
+        assert_eq!(hints.get(hint_key), None);
+        hints.set(hint_key, Some(0));
+        assert_eq!(
+            hints.get(HintKey::of("FEffffffffffffffffffffffffffffff")),
+            Some(0)
+        );
+        hints.set(hint_key, None);
+        assert_eq!(hints.get(hint_key), None);
         for other in ["", "f", "é", "+1", "xyz"] {
-            assert!((SHARDS..SHARDS + OTHERS).contains(&Place::of(other).0), "{other}");
+            assert!(
+                (SHARDS..SHARDS + FALLBACK_SLOTS).contains(&HintKey::of(other).0),
+                "{other}"
+            );
         }
     }
 }

@@ -10,7 +10,7 @@ use futures::stream::{self, Stream, StreamExt as _, TryStreamExt as _};
 use prost_types::Timestamp;
 
 use crate::client::chat;
-use crate::hints::Place;
+use crate::hints::HintKey;
 use crate::retry::Repeat;
 use crate::{Client, ClientError};
 
@@ -109,8 +109,10 @@ impl MessagePages {
             return Ok(None);
         };
         let rpc = |channel, request| async move { chat(channel).list_messages(request).await };
-        let (client, place) = (&self.client, place_of(request));
-        let page = client.call_at(place, Repeat::Safe, request.clone(), rpc).await?;
+        let (client, hint_key) = (&self.client, hint_key_of(request));
+        let page = client
+            .call_at(hint_key, Repeat::Safe, request.clone(), rpc)
+            .await?;
         if page.next_page_token.is_empty() {
             self.request = None;
         } else {
@@ -131,9 +133,9 @@ impl MessagePages {
 
 /// Returns the hint key for a request. Any node can serve a page, but a follower must first get a read index
 /// from the leader, so calling the leader directly is faster.
-fn place_of(request: &ListMessagesRequest) -> Option<Place> {
+fn hint_key_of(request: &ListMessagesRequest) -> Option<HintKey> {
     match request.conversation.as_ref()?.name.as_ref()? {
-        Name::Id(id) => Some(Place::of(id)),
+        Name::Id(id) => Some(HintKey::of(id)),
         Name::ExternalRef(_) => None,
     }
 }

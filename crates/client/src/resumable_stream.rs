@@ -3,18 +3,18 @@
 
 use tonic::{Response, Status, Streaming};
 
-use crate::channels::{Connection, Leased};
+use crate::channels::{Connection, PooledConnection};
 use crate::retry::{Attempts, Repeat};
 use crate::{Client, ClientError};
 
-pub(crate) struct Resumed<Item> {
+pub(crate) struct ResumableStream<Item> {
     client: Client,
-    open: Option<(Leased, Streaming<Item>)>,
+    open: Option<(PooledConnection, Streaming<Item>)>,
     attempts: Option<Attempts>,
     avoid: Option<usize>,
 }
 
-impl<Item> Resumed<Item> {
+impl<Item> ResumableStream<Item> {
     pub(crate) fn new(client: Client) -> Self {
         Self {
             client,
@@ -35,38 +35,38 @@ impl<Item> Resumed<Item> {
         Rpc: FnOnce(Connection, tonic::Request<Request>) -> Answer,
         Answer: Future<Output = Result<Response<Streaming<Item>>, Status>>,
     {
-        let (leased, stream) = match &mut self.open {
+        let (pooled, stream) = match &mut self.open {
             Some(open) => open,
             None => {
                 let opened = connect(&self.client, self.avoid, request, rpc).await?;
                 self.open.insert(opened)
             }
         };
-        let silence = self.client.timeouts().tail_silence;
-        match tokio::time::timeout(silence, stream.message()).await {
+        let idle_timeout = self.client.timeouts().tail_silence;
+        match tokio::time::timeout(idle_timeout, stream.message()).await {
             Ok(Ok(Some(item))) => Ok(item),
             Ok(Ok(None)) => Err(ClientError::interrupted("the node ended the stream")),
-            Ok(Err(status)) => Err(self.client.judge(leased, status).await),
+            Ok(Err(status)) => Err(self.client.handle_status(pooled, status).await),
             Err(_) => Err(ClientError::interrupted("the node stopped responding")),
         }
     }
 
     /// Records progress, which resets the retry budget.
-    pub(crate) fn goes_on(&mut self) {
+    pub(crate) fn mark_progress(&mut self) {
         self.attempts = None;
     }
 
     /// Drops the stream after `error` and waits for the backoff. Returns an error if there will be no retry.
     pub(crate) async fn recover(&mut self, error: ClientError) -> Result<(), ClientError> {
-        self.avoid = self.open.take().map(|(leased, _)| leased.node).or(self.avoid);
+        self.avoid = self.open.take().map(|(pooled, _)| pooled.node).or(self.avoid);
         let limit = self.client.timeouts().call;
         let attempts = self.attempts.get_or_insert_with(|| Attempts::within(limit));
-        match attempts.pause_after(&error, Repeat::Safe) {
-            Some(pause) => {
-                tokio::time::sleep(pause).await;
+        match attempts.backoff_after(&error, Repeat::Safe) {
+            Some(backoff) => {
+                tokio::time::sleep(backoff).await;
                 Ok(())
             }
-            None => Err(attempts.conclude(error)),
+            None => Err(attempts.final_error(error)),
         }
     }
 }
@@ -76,21 +76,21 @@ async fn connect<Item, Request, Rpc, Answer>(
     avoid: Option<usize>,
     request: &Request,
     rpc: Rpc,
-) -> Result<(Leased, Streaming<Item>), ClientError>
+) -> Result<(PooledConnection, Streaming<Item>), ClientError>
 where
     Request: Clone,
     Rpc: FnOnce(Connection, tonic::Request<Request>) -> Answer,
     Answer: Future<Output = Result<Response<Streaming<Item>>, Status>>,
 {
     let limit = client.timeouts().attempt;
-    let leased = client.lease(&Attempts::within(limit), avoid).await?;
+    let pooled = client.checkout(&Attempts::within(limit), avoid).await?;
     // Send no deadline. The stream is unbounded, and only the idle timeout ends it.
-    let opening = rpc(leased.channel.clone(), client.request(request.clone()));
+    let opening = rpc(pooled.channel.clone(), client.request(request.clone()));
     match tokio::time::timeout(limit, opening).await {
-        Ok(Ok(response)) => Ok((leased, response.into_inner())),
-        Ok(Err(status)) => Err(client.judge(&leased, status).await),
+        Ok(Ok(response)) => Ok((pooled, response.into_inner())),
+        Ok(Err(status)) => Err(client.handle_status(&pooled, status).await),
         Err(_) => {
-            client.channels().broken(&leased);
+            client.channels().discard_broken(&pooled);
             Err(ClientError::attempt_timed_out())
         }
     }

@@ -10,7 +10,7 @@ use futures::stream::{self, Stream};
 use prost_types::Timestamp;
 
 use crate::client::chat;
-use crate::resumable_stream::Resumed;
+use crate::resumable_stream::ResumableStream;
 use crate::{Client, ClientError};
 
 /// Where a tail starts.
@@ -45,7 +45,7 @@ pub enum TailEvent {
 
 /// A live stream of a conversation's events. See [`Client::tail`].
 pub struct Tail {
-    stream: Resumed<TailConversationResponse>,
+    stream: ResumableStream<TailConversationResponse>,
     request: TailConversationRequest,
     last_seq: Option<u64>,
     ended: bool,
@@ -79,7 +79,7 @@ impl Client {
             start: Some(start),
         };
         Ok(Tail {
-            stream: Resumed::new(self.clone()),
+            stream: ResumableStream::new(self.clone()),
             request,
             last_seq,
             ended: false,
@@ -155,7 +155,7 @@ impl Tail {
         if !response.position.is_empty() {
             self.request.start = Some(Start::Position(response.position));
         }
-        self.stream.goes_on();
+        self.stream.mark_progress();
         Ok(event)
     }
 }

@@ -9,7 +9,7 @@ use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, UnixTime};
 
 use crate::ClientError;
-use crate::certificate::Lapse;
+use crate::certificate::ValidityError;
 use crate::context::{ClientCertificate, Pem};
 
 /// The PEM data as it was read, kept to detect changes.
@@ -36,10 +36,10 @@ impl Files {
     }
 
     /// Returns why the caller's certificate is invalid at `time`, or `None` if it is valid.
-    pub(crate) fn lapse(&self, time: UnixTime) -> Option<Lapse> {
+    pub(crate) fn validity_error(&self, time: UnixTime) -> Option<ValidityError> {
         let (chain, _) = self.certificate.as_ref()?;
         let own = CertificateDer::from_pem_slice(chain).ok()?;
-        Lapse::of(&own, time)
+        ValidityError::of(&own, time)
     }
 
     /// Builds the configuration that connections share.

@@ -19,7 +19,7 @@ mod table;
 mod txn;
 
 pub use machine::{Applied, Effect, Machine};
-pub use state_view::{Row, ScanRange, StateView, TakeRow};
+pub use state_view::{Row, RowVisitor, ScanRange, StateView};
 pub use txn::{Changes, Txn};
 
 /// Format version of the commands, replies and rows that this release writes. Readers reject unknown

@@ -6,7 +6,7 @@ use eunoe_types::{DecodeError, Fault};
 pub type Row = (Vec<u8>, Vec<u8>);
 
 /// A callback that receives the key and value of each row in turn.
-pub type TakeRow<'a> = &'a mut dyn FnMut(&[u8], &[u8]) -> Result<(), Fault>;
+pub type RowVisitor<'a> = &'a mut dyn FnMut(&[u8], &[u8]) -> Result<(), Fault>;
 
 /// A range of keys to read, bounded in rows and bytes.
 #[derive(Clone, Debug)]
@@ -39,7 +39,7 @@ pub trait StateView {
 
     /// Calls `take` on each row of a range, in the requested order, until it fails. This lets a caller decode
     /// rows without copying them.
-    fn visit(&self, range: &ScanRange<'_>, take: TakeRow<'_>) -> Result<(), Fault> {
+    fn visit(&self, range: &ScanRange<'_>, take: RowVisitor<'_>) -> Result<(), Fault> {
         for (key, value) in self.scan(range)? {
             take(&key, &value)?;
         }

@@ -29,13 +29,13 @@ pub(crate) const REVISION: u8 = 0x1e;
 pub(crate) const EDIT: u8 = 0x1f;
 
 /// Data groups: erased keys. Data encrypted under one of them is rejected.
-pub(crate) const DEAD_KEY: u8 = 0x18;
+pub(crate) const ERASED_KEY: u8 = 0x18;
 /// Data groups: progress of the purge of ciphertext whose keys are erased.
 pub(crate) const PURGE: u8 = 0x19;
 /// Data groups: closed conversations that are not erased, by tenant, retention class and time.
 pub(crate) const CLOSED: u8 = 0x1a;
 /// Data groups: edits and attachments by the key sets that they are encrypted under.
-pub(crate) const LATER_USE: u8 = 0x1b;
+pub(crate) const OUT_OF_ORDER_USE: u8 = 0x1b;
 
 /// Control group: the parameters fixed at genesis.
 pub(crate) const GENESIS: u8 = 0x20;
@@ -90,9 +90,9 @@ pub(crate) const SEAL: u8 = 0x38;
 /// Control group: keys that an erasure fenced and that are not erased.
 pub(crate) const KEY_OF_ERASURE: u8 = 0x39;
 /// Control group: erasures with fenced keys, by the stage that they are waiting in.
-pub(crate) const UNDER_WAY: u8 = 0x3a;
+pub(crate) const IN_PROGRESS: u8 = 0x3a;
 /// Control group: the most recently reinstated keys.
-pub(crate) const RETURNED: u8 = 0x3b;
+pub(crate) const REINSTATED: u8 = 0x3b;
 /// Control group: the transparency log leaf that records the creation of the newest tenant's key.
 pub(crate) const NEWEST_TENANT: u8 = 0x3e;
 /// Control group: hashes of the transparency log's complete subtrees, at the levels that tiles contain.
@@ -112,16 +112,16 @@ pub(crate) const RETENTION: u8 = 0x43;
 /// Control group: bucket keys that are not erased, by tenant, class and day.
 pub(crate) const BUCKET: u8 = 0x44;
 /// Control group: the latest time that is known to have passed.
-pub(crate) const PASSED: u8 = 0x45;
+pub(crate) const TIME_PASSED: u8 = 0x45;
 /// Control group: erased keys by sequence number.
-pub(crate) const DEAD: u8 = 0x46;
+pub(crate) const ERASED_SEQ: u8 = 0x46;
 /// Control group: erasures whose ciphertext may remain in a file, by the sequence number of their last erased
 /// key.
 pub(crate) const UNPURGED: u8 = 0x47;
 /// Control group: for each node, the number of erased keys whose ciphertext is purged from its files.
-pub(crate) const FILES: u8 = 0x48;
+pub(crate) const PURGE_STATUS: u8 = 0x48;
 /// Control group: the later erasure of the same name that supersedes an erasure, by the earlier one.
-pub(crate) const ASKED_AGAIN: u8 = 0x49;
+pub(crate) const SUPERSEDED: u8 = 0x49;
 
 /// Control group: the newest export of the key trees.
 pub(crate) const EXPORT: u8 = 0x50;
@@ -134,10 +134,10 @@ pub(crate) const RECOVERY: u8 = 0x52;
 /// Control group: the epoch whose root an operator asked to rotate.
 pub(crate) const ROTATION: u8 = 0x68;
 /// Control group: the number of pages that have new keys since a full re-key was requested.
-pub(crate) const REPLACING: u8 = 0x69;
+pub(crate) const FULL_REKEY: u8 = 0x69;
 /// Control group: for each decommissioned node, the epoch from which no key is wrapped by a root that the
 /// node left unattested.
-pub(crate) const FREE_OF: u8 = 0x6a;
+pub(crate) const SAFE_FROM: u8 = 0x6a;
 /// Control group: the state of the transparency log's signing key.
 pub(crate) const LOG_KEY: u8 = 0x60;
 /// Control group: the transparency log leaf that records each erasure's fence.
@@ -146,9 +146,9 @@ pub(crate) const FENCE_EVENT: u8 = 0x61;
 /// Control group: suspended nodes.
 pub(crate) const SUSPENSION: u8 = 0x70;
 /// Control group: the transparency log's residency entries, by their index among those entries.
-pub(crate) const PLACE_EVENT: u8 = 0x71;
+pub(crate) const RESIDENCY_ENTRY: u8 = 0x71;
 /// Control group: the Merkle tree of the residency entries, and its latest summary.
-pub(crate) const PLACES: u8 = 0x72;
+pub(crate) const RESIDENCY: u8 = 0x72;
 /// Control group: claims about a node in addition to its site.
 pub(crate) const CLAIMS: u8 = 0x73;
 /// Control group: the locations where copies of the data are stored.
@@ -156,7 +156,7 @@ pub(crate) const SINK: u8 = 0x74;
 /// Control group: the geographic coordinates of sites.
 pub(crate) const SITE: u8 = 0x75;
 /// Control group: the transparency log leaf that records each node's latest round-trip times.
-pub(crate) const MEASURED: u8 = 0x76;
+pub(crate) const ROUND_TRIPS: u8 = 0x76;
 /// Control group: the legal basis on which clients in countries outside the placement policy may read.
 pub(crate) const TRANSFER: u8 = 0x77;
 /// Control group: read counts, by the country that the clients declared.
@@ -169,7 +169,7 @@ pub(crate) const DISTANCE_LIMIT: u8 = 0x79;
 pub(crate) const DOCUMENT: u8 = 0x7a;
 
 /// Control group: the nodes' approvals of joining nodes' certificates, by approver.
-pub(crate) const VERDICT: u8 = 0x7b;
+pub(crate) const APPROVAL: u8 = 0x7b;
 
 /// Builds a key of `table` from its parts.
 pub(crate) fn key(table: u8, parts: &[&[u8]]) -> Vec<u8> {

@@ -88,16 +88,16 @@ impl<'a> Txn<'a> {
         if range.from >= range.to {
             return Ok(Vec::new());
         }
-        let own = || self.changes.range(range.from.to_vec()..range.to.to_vec());
+        let buffered = || self.changes.range(range.from.to_vec()..range.to.to_vec());
         // Each buffered write may hide one stored row, so read that many extra rows, regardless of their
         // size.
         let stored = self.view.scan(&ScanRange {
-            rows_max: range.rows_max.saturating_add(own().count()),
+            rows_max: range.rows_max.saturating_add(buffered().count()),
             bytes_max: usize::MAX,
             ..*range
         })?;
         let mut rows: BTreeMap<Vec<u8>, Vec<u8>> = stored.into_iter().collect();
-        for (key, change) in own() {
+        for (key, change) in buffered() {
             match change {
                 Some(value) => rows.insert(key.clone(), value.clone()),
                 None => rows.remove(key),
@@ -105,9 +105,9 @@ impl<'a> Txn<'a> {
         }
         let mut bytes = 0;
         let fits = |(_, value): &Row| {
-            let has_room = bytes <= range.bytes_max;
+            let within_budget = bytes <= range.bytes_max;
             bytes += value.len();
-            has_room
+            within_budget
         };
         Ok(if range.backward {
             rows.into_iter()

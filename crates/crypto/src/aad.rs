@@ -48,7 +48,7 @@ impl Aad {
 
 mod private {
     /// Restricts [`Context`](super::Context) to the implementations in this crate.
-    pub trait Place {
+    pub trait AadSource {
         /// Separates the key derivations of different kinds of content.
         const LABEL: &'static [u8; 3];
         /// The associated data for this context under `key` and cipher suite `suite`.
@@ -56,10 +56,10 @@ mod private {
         fn aad(&self, key: &super::ContentKey, suite: u8) -> super::Aad;
     }
 }
-pub(crate) use private::Place;
+pub(crate) use private::AadSource;
 
 /// A context that sealed content is bound to.
-pub trait Context: Place {}
+pub trait Context: AadSource {}
 
 /// The AAD of one envelope of a message. The owners are bound through the [`ContentKey`].
 #[derive(Clone, Copy, Debug)]
@@ -78,7 +78,7 @@ pub struct MessageAad {
 
 impl Context for MessageAad {}
 
-impl Place for MessageAad {
+impl AadSource for MessageAad {
     const LABEL: &'static [u8; 3] = b"msg";
 
     fn aad(&self, key: &ContentKey, suite: u8) -> Aad {
@@ -112,7 +112,7 @@ pub struct EditAad {
 
 impl Context for EditAad {}
 
-impl Place for EditAad {
+impl AadSource for EditAad {
     const LABEL: &'static [u8; 3] = b"edt";
 
     fn aad(&self, key: &ContentKey, suite: u8) -> Aad {
@@ -143,7 +143,7 @@ pub struct ChunkAad {
 
 impl Context for ChunkAad {}
 
-impl Place for ChunkAad {
+impl AadSource for ChunkAad {
     const LABEL: &'static [u8; 3] = b"chk";
 
     fn aad(&self, key: &ContentKey, suite: u8) -> Aad {
@@ -178,7 +178,7 @@ pub struct ConversationRowAad {
 
 impl Context for ConversationRowAad {}
 
-impl Place for ConversationRowAad {
+impl AadSource for ConversationRowAad {
     const LABEL: &'static [u8; 3] = b"row";
 
     fn aad(&self, key: &ContentKey, suite: u8) -> Aad {

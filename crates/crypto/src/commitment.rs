@@ -22,13 +22,13 @@ pub fn subject_commitment(
     reference: &[u8],
 ) -> Commitment {
     // A tenant's name has no zero byte, so the separator is unambiguous.
-    let named = sha256(&[tenant.as_bytes(), &[0], reference]);
+    let name_hash = sha256(&[tenant.as_bytes(), &[0], reference]);
     sha256(&[
         b"eunoe/subject-commit/v1\0",
         &realm.0,
         &kid.0,
         blind.expose(),
-        &named,
+        &name_hash,
     ])
 }
 

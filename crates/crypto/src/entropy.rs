@@ -91,16 +91,16 @@ mod tests {
     }
 
     #[test]
-    fn a_pool_hands_out_every_byte_once_and_keeps_none_it_gave() {
+    fn pool_returns_each_byte_once_and_wipes_it() {
         let mut pool = PooledEntropy::new(Counting(0));
-        let mut seen = Vec::new();
+        let mut drawn = Vec::new();
         for _ in 0..32 {
             let mut out = [0; 32];
             pool.fill(&mut out).expect("counting never fails");
-            seen.extend_from_slice(&out);
+            drawn.extend_from_slice(&out);
         }
         let expected: Vec<u8> = (0..1024u32).map(|i| i as u8).collect();
-        assert_eq!(seen, expected);
+        assert_eq!(drawn, expected);
         assert!(pool.pool.iter().all(|byte| *byte == 0));
     }
 

@@ -27,12 +27,12 @@ pub const ENVELOPE_OVERHEAD: usize = HEADER_BYTES + TAG_BYTES;
 /// Seals `content`, bound to `context`.
 pub fn seal(
     key: &ContentKey,
-    place: &impl Context,
+    context: &impl Context,
     content: &[u8],
     entropy: &mut dyn Entropy,
 ) -> Result<Vec<u8>, SealError> {
     let mut out = Vec::with_capacity(ENVELOPE_OVERHEAD + padded_len(content.len()));
-    seal_into(key, place, content, entropy, &mut out)?;
+    seal_into(key, context, content, entropy, &mut out)?;
     Ok(out)
 }
 
@@ -42,7 +42,7 @@ pub fn seal(
 /// plus an eighth), because a vector that reallocates leaves its old bytes behind.
 pub fn seal_into<P: Context>(
     key: &ContentKey,
-    place: &P,
+    context: &P,
     content: &[u8],
     entropy: &mut dyn Entropy,
     out: &mut Vec<u8>,
@@ -54,7 +54,7 @@ pub fn seal_into<P: Context>(
     out.extend_from_slice(&[0; HEADER_BYTES]);
     pad_into(content, out);
 
-    let aad = place.aad(key, SUITE);
+    let aad = context.aad(key, SUITE);
     let aad_hash = *blake3::hash(aad.as_slice()).as_bytes();
     let (header, padded) = out[start..].split_at_mut(HEADER_BYTES);
     let nonce: [u8; NONCE_BYTES] = keyed(key.nonce_key(), &[&hedge, &aad_hash, padded]);
@@ -75,9 +75,9 @@ pub fn seal_into<P: Context>(
 }
 
 /// Opens an envelope that is bound to `context`.
-pub fn open<P: Context>(key: &ContentKey, place: &P, envelope: &[u8]) -> Result<SecretBytes, OpenError> {
-    let parts = Parts::of(envelope)?;
-    let aad = place.aad(key, SUITE);
+pub fn open<P: Context>(key: &ContentKey, context: &P, envelope: &[u8]) -> Result<SecretBytes, OpenError> {
+    let parts = Parts::parse(envelope)?;
+    let aad = context.aad(key, SUITE);
     let aad_hash = *blake3::hash(aad.as_slice()).as_bytes();
     let message_key = MessageKey::derive(key, P::LABEL, parts.nonce, &aad_hash);
     verify_slices_are_equal(&message_key.commitment, parts.commitment).map_err(|_| OpenError::WrongKey)?;
@@ -147,7 +147,7 @@ struct Parts<'a> {
 }
 
 impl<'a> Parts<'a> {
-    fn of(envelope: &'a [u8]) -> Result<Self, OpenError> {
+    fn parse(envelope: &'a [u8]) -> Result<Self, OpenError> {
         let (&[version, suite], rest) = envelope.split_first_chunk().ok_or(OpenError::Truncated)?;
         if version != VERSION {
             return Err(OpenError::UnknownVersion(version));

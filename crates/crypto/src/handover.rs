@@ -21,7 +21,7 @@ pub struct HandOver {
 
 impl HandOver {
     /// Generates a key for receiving one secret.
-    pub fn begin() -> Result<Self, EntropyError> {
+    pub fn generate() -> Result<Self, EntropyError> {
         let private =
             EphemeralPrivateKey::generate(&X25519, &SystemRandom::new()).map_err(|_| EntropyError)?;
         let public = private.compute_public_key().map_err(|_| EntropyError)?;
@@ -39,15 +39,15 @@ impl HandOver {
         let (other, sealed) = sealed
             .split_first_chunk::<PUBLIC_BYTES>()
             .ok_or(OpenError::Truncated)?;
-        agreed(self.private, *other, (other, &self.public))
+        shared_key(self.private, *other, (other, &self.public))
             .ok_or(OpenError::WrongKey)?
             .open(AAD, sealed)
     }
 
     /// Seals a secret to the recipient's public key.
     pub fn seal_to(public: &[u8; PUBLIC_BYTES], secret: &SecretBytes) -> Result<Vec<u8>, SealError> {
-        let own = Self::begin()?;
-        let key = agreed(own.private, *public, (&own.public, public)).ok_or(SealError::Cipher)?;
+        let own = Self::generate()?;
+        let key = shared_key(own.private, *public, (&own.public, public)).ok_or(SealError::Cipher)?;
         let sealed = key.seal(AAD, secret.expose(), &mut OsEntropy)?;
         Ok([&own.public[..], &sealed].concat())
     }
@@ -60,7 +60,7 @@ impl std::fmt::Debug for HandOver {
 }
 
 /// Derives the shared key. Only the two parties can compute it, and it is bound to both public keys.
-fn agreed(
+fn shared_key(
     private: EphemeralPrivateKey,
     other: [u8; PUBLIC_BYTES],
     (from, to): (&[u8; PUBLIC_BYTES], &[u8; PUBLIC_BYTES]),
@@ -78,27 +78,27 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_handed_over_is_opened_by_whom_it_is_for_and_by_nobody_else() {
+    fn only_the_recipient_can_open_the_secret() {
         let secret = SecretBytes::new(vec![7; 69]);
         let (one, other) = (
-            HandOver::begin().expect("a key"),
-            HandOver::begin().expect("a key"),
+            HandOver::generate().expect("a key"),
+            HandOver::generate().expect("a key"),
         );
         let sealed = HandOver::seal_to(&one.public(), &secret).expect("seals");
         assert!(!sealed.windows(32).any(|part| part == [7; 32]));
         assert_eq!(other.open(&sealed).err(), Some(OpenError::Forged));
         assert!(one.open(&sealed).expect("opens").matches(&secret));
-        let again = HandOver::begin().expect("a key");
+        let again = HandOver::generate().expect("a key");
         let sealed = HandOver::seal_to(&again.public(), &secret).expect("seals");
         assert_eq!(again.open(&sealed[..31]).err(), Some(OpenError::Truncated));
     }
 
     #[test]
-    fn every_bit_matters_and_a_useless_key_is_refused() {
+    fn bit_flips_and_a_low_order_key_are_rejected() {
         let secret = SecretBytes::new(vec![7; 40]);
         let length = 32 + 24 + 40 + 16;
         for at in 0..length {
-            let one = HandOver::begin().expect("a key");
+            let one = HandOver::generate().expect("a key");
             let mut sealed = HandOver::seal_to(&one.public(), &secret).expect("seals");
             assert_eq!(sealed.len(), length);
             // X25519 ignores the top bit of a public key, but the key derivation includes it.

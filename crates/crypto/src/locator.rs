@@ -59,12 +59,12 @@ impl LocatorKey {
 
     /// Computes the locator of `reference`. `name_slot` counts how often the reference was erased and created
     /// again.
-    pub fn locate(&self, kind: IndexKind, tenant: &TenantId, reference: &[u8], incarnation: u32) -> Locator {
+    pub fn locate(&self, kind: IndexKind, tenant: &TenantId, reference: &[u8], name_slot: u32) -> Locator {
         let mut name = Encoder::with_capacity(reference.len() + 80);
         name.u8(kind as u8)
             .text(tenant.as_str())
             .bytes(reference)
-            .fixed(&incarnation.to_le_bytes());
+            .fixed(&name_slot.to_le_bytes());
         let name = crate::SecretBytes::new(name.finish());
         Locator(keyed(&self.0, &[name.expose()]))
     }

@@ -68,14 +68,14 @@ mod tests {
     }
 
     #[test]
-    fn short_answers_look_alike() {
+    fn short_contents_pad_to_the_same_length() {
         assert_eq!(padded_len(0), padded_len(31));
         assert!(padded_len(32) > padded_len(31));
     }
 
     proptest! {
         #[test]
-        fn content_survives_and_grows_by_an_eighth_at_most(content in proptest::collection::vec(any::<u8>(), 0..3000)) {
+        fn padding_round_trips_and_adds_at_most_an_eighth(content in proptest::collection::vec(any::<u8>(), 0..3000)) {
             let mut padded = Vec::new();
             pad_into(&content, &mut padded);
             prop_assert_eq!(content_len(&padded), Ok(content.len()));

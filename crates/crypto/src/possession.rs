@@ -21,7 +21,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_answer_is_of_its_connection_its_question_and_all_rows() {
+    fn proof_is_bound_to_connection_nonce_and_all_rows() {
         let answer = |binding: u8, nonce: u8, rows: &[&str]| {
             possession(&SecretKey::from_bytes(&[binding; 32]), &[nonce; 32], rows)
         };

@@ -34,31 +34,31 @@ impl RootKey {
     }
 
     /// Copies the root into `arena`, where it counts among that handle's keys.
-    pub fn kept_in(&self, arena: &KeyArena) -> Result<Self, KeyError> {
+    pub fn copy_into(&self, arena: &KeyArena) -> Result<Self, KeyError> {
         Self::store(arena, &self.0)
     }
 
     /// Encodes the root for sending to another process's memory. No vault ever stores this encoding.
     pub fn encode(&self) -> SecretBytes {
-        form_of(&self.0)
+        encode_whole(&self.0)
     }
 
     /// Decodes the output of `encode`. The caller must compare [`commitment`](Self::commitment) with the
     /// epoch's.
     pub fn decode(arena: &KeyArena, bytes: &SecretBytes) -> Result<Self, KeyError> {
-        let key = read_whole(bytes.expose())?;
+        let key = decode_whole(bytes.expose())?;
         Ok(Self(arena.store(&key)?))
     }
 }
 
-fn form_of(key: &SecretKey) -> SecretBytes {
+fn encode_whole(key: &SecretKey) -> SecretBytes {
     let mut bytes = Vec::with_capacity(2 + SecretKey::BYTES);
     bytes.extend_from_slice(&[VERSION, FORM_WHOLE]);
     bytes.extend_from_slice(key.expose());
     SecretBytes::new(bytes)
 }
 
-fn read_whole(bytes: &[u8]) -> Result<SecretKey, DecodeError> {
+fn decode_whole(bytes: &[u8]) -> Result<SecretKey, DecodeError> {
     let mut d = Decoder::new(bytes);
     for expected in [VERSION, FORM_WHOLE] {
         let found = d.u8()?;
@@ -79,5 +79,5 @@ fn read_whole(bytes: &[u8]) -> Result<SecretKey, DecodeError> {
 pub(crate) fn recode(
     bytes: &eunoe_types::fuzzing::Bytes,
 ) -> Result<eunoe_types::fuzzing::Bytes, DecodeError> {
-    Ok(form_of(&read_whole(bytes)?).expose().to_vec().into())
+    Ok(encode_whole(&decode_whole(bytes)?).expose().to_vec().into())
 }

@@ -59,10 +59,10 @@ impl Sharing {
         if holders > limits::ROOT_HOLDERS_MAX || threshold > holders || 2 * threshold <= holders {
             return Err(error);
         }
-        let small = |number: usize| u8::try_from(number).map_err(|_| error);
+        let to_u8 = |number: usize| u8::try_from(number).map_err(|_| error);
         Ok(Self {
-            holders: small(holders)?,
-            threshold: small(threshold)?,
+            holders: to_u8(holders)?,
+            threshold: to_u8(threshold)?,
         })
     }
 
@@ -83,8 +83,8 @@ impl Sharing {
 
     /// The sets of `t − 1` holders, as bit masks with one bit per holder, in ascending order.
     fn sets(self) -> impl Iterator<Item = u16> {
-        let missed = u32::from(self.threshold) - 1;
-        (0..1u16 << self.holders).filter(move |set| set.count_ones() == missed)
+        let set_size = u32::from(self.threshold) - 1;
+        (0..1u16 << self.holders).filter(move |set| set.count_ones() == set_size)
     }
 
     /// Generates a new root and its shares.
@@ -266,26 +266,26 @@ impl Rebuilding {
 
     /// Adds the share of the holder at `position`. An invalid share leaves the state unchanged.
     pub fn add(&mut self, position: usize, share: RootShare) -> Result<(), ShareError> {
-        wiped_after(|| self.take(position, &share))
+        wiped_after(|| self.verify_and_add(position, &share))
     }
 
-    fn take(&mut self, position: usize, share: &RootShare) -> Result<(), ShareError> {
+    fn verify_and_add(&mut self, position: usize, share: &RootShare) -> Result<(), ShareError> {
         if share.sharing != self.sharing || share.position() != position {
             return Err(ShareError::Foreign);
         }
         let own = |(_, (set, _)): &(usize, (u16, &Commitment))| !is_in(*set, share.position);
-        let places = self.sharing.sets().zip(&self.commitments).enumerate().filter(own);
-        let places: Vec<(usize, Commitment)> = places
-            .map(|(place, (_, commitment))| (place, *commitment))
+        let expected = self.sharing.sets().zip(&self.commitments).enumerate().filter(own);
+        let expected: Vec<(usize, Commitment)> = expected
+            .map(|(index, (_, commitment))| (index, *commitment))
             .collect();
-        let mut given = places.iter().zip(&share.sub_keys);
+        let mut given = expected.iter().zip(&share.sub_keys);
         if !given.all(|((_, commitment), key)| sub_key_commitment(key) == *commitment) {
             return Err(ShareError::False);
         }
         // Copy the keys and let the originals be wiped in place. Moving a key out of a vector would leave its
         // bytes there.
-        for ((place, _), key) in places.into_iter().zip(&share.sub_keys) {
-            self.sub_keys[place] = Some(key.duplicate());
+        for ((index, _), key) in expected.into_iter().zip(&share.sub_keys) {
+            self.sub_keys[index] = Some(key.duplicate());
         }
         Ok(())
     }

@@ -25,7 +25,7 @@ pub struct PreparedKey {
     commit: [u8; 32],
     key_commit: [u8; 32],
     epoch: u64,
-    returns: u64,
+    reinstatements: u64,
     bucket: Option<Bucket>,
     rows: Vec<PreparedRow>,
 }
@@ -55,7 +55,7 @@ impl PreparedKey {
             commit: self.commit,
             key_commit: self.key_commit,
             epoch: self.epoch,
-            returns: self.returns,
+            reinstatements: self.reinstatements,
             bucket: self.bucket,
             rows: rows.collect(),
         }
@@ -63,12 +63,12 @@ impl PreparedKey {
 }
 
 /// The parameters of a new key.
-struct Purpose<'a> {
+struct KeySpec<'a> {
     kind: KeyKind,
     /// The key whose erasure also erases this one.
     parent: Option<Kid>,
     /// If set, the new kid must be on the same shard as this key.
-    beside: Option<Kid>,
+    shard_of: Option<Kid>,
     tenant: &'a str,
     reference: &'a [u8],
     bucket: Option<Bucket>,
@@ -84,15 +84,15 @@ impl Unsealed {
         now: TimeMs,
         entropy: &mut dyn Entropy,
     ) -> Result<Result<PreparedKey, Kid>, KeyringError> {
-        let purpose = Purpose {
+        let spec = KeySpec {
             kind: KeyKind::Tenant,
             parent: None,
-            beside: None,
+            shard_of: None,
             tenant: tenant.as_str(),
             reference: b"",
             bucket: None,
         };
-        self.prepare(view, Some(self.tenant_places(tenant)), purpose, now, entropy)
+        self.prepare(view, Some(self.tenant_slots(tenant)), spec, now, entropy)
     }
 
     /// Prepares a data subject's key.
@@ -104,16 +104,16 @@ impl Unsealed {
         now: TimeMs,
         entropy: &mut dyn Entropy,
     ) -> Result<Result<PreparedKey, Kid>, KeyringError> {
-        let purpose = Purpose {
+        let spec = KeySpec {
             kind: KeyKind::Subject,
             parent: Some(tenant.key().kid()),
-            beside: None,
+            shard_of: None,
             tenant: tenant.id().as_str(),
             reference: subject.as_bytes(),
             bucket: None,
         };
-        let places = tenant.places(IndexKind::Subject, subject.as_bytes());
-        self.prepare(view, Some(places), purpose, now, entropy)
+        let slots = tenant.name_slots(IndexKind::Subject, subject.as_bytes());
+        self.prepare(view, Some(slots), spec, now, entropy)
     }
 
     /// Prepares the key of a day's retention bucket.
@@ -131,16 +131,16 @@ impl Unsealed {
     ) -> Result<Result<PreparedKey, Kid>, KeyringError> {
         tenant.check_day(view, bucket)?;
         let name = bucket.name();
-        let purpose = Purpose {
+        let spec = KeySpec {
             kind: KeyKind::Bucket,
             parent: Some(tenant.key().kid()),
-            beside: None,
+            shard_of: None,
             tenant: tenant.id().as_str(),
             reference: &name,
             bucket: Some(bucket),
         };
-        let places = tenant.places(IndexKind::Bucket, &name);
-        self.prepare(view, Some(places), purpose, now, entropy)
+        let slots = tenant.name_slots(IndexKind::Bucket, &name);
+        self.prepare(view, Some(slots), spec, now, entropy)
     }
 
     /// Prepares a conversation's key, whose kid is the conversation's id. With a principal, it is on the
@@ -155,16 +155,16 @@ impl Unsealed {
         now: TimeMs,
         entropy: &mut dyn Entropy,
     ) -> Result<Result<PreparedKey, Kid>, KeyringError> {
-        let purpose = Purpose {
+        let spec = KeySpec {
             kind: KeyKind::Conv,
             parent: Some(principal.unwrap_or(tenant.key().kid())),
-            beside: principal,
+            shard_of: principal,
             tenant: tenant.id().as_str(),
             reference: reference.unwrap_or_default(),
             bucket: None,
         };
-        let places = reference.map(|name| tenant.places(IndexKind::ConvRef, name));
-        self.prepare(view, places, purpose, now, entropy)
+        let slots = reference.map(|name| tenant.name_slots(IndexKind::ConvRef, name));
+        self.prepare(view, slots, spec, now, entropy)
     }
 
     /// Returns the first empty name slot or, if a slot holds a key that is in use, that key's kid. `view`
@@ -173,17 +173,17 @@ impl Unsealed {
     /// # Errors
     ///
     /// [`KeyringError::NameTaken`] if every slot holds a fenced key.
-    fn free_place(
+    fn free_slot(
         &self,
         view: &dyn StateView,
-        places: impl Iterator<Item = Locator>,
+        slots: impl Iterator<Item = Locator>,
     ) -> Result<Result<Locator, Kid>, KeyringError> {
         let mut free = None;
-        for place in places {
-            match self.filed(view, place)? {
+        for slot in slots {
+            match self.kid_in_slot(view, slot)? {
                 Some(kid) if self.is_fenced(&kid) => {}
                 Some(in_use) => return Ok(Err(in_use)),
-                None => free = free.or(Some(place)),
+                None => free = free.or(Some(slot)),
             }
         }
         free.map(Ok).ok_or(KeyringError::NameTaken)
@@ -194,38 +194,38 @@ impl Unsealed {
     fn prepare(
         &self,
         view: &dyn StateView,
-        places: Option<impl Iterator<Item = Locator>>,
-        purpose: Purpose<'_>,
+        slots: Option<impl Iterator<Item = Locator>>,
+        spec: KeySpec<'_>,
         now: TimeMs,
         entropy: &mut dyn Entropy,
     ) -> Result<Result<PreparedKey, Kid>, KeyringError> {
         self.check_epoch(view)?;
         // Read this before searching for a slot, because a key that is reinstated later may have the same
         // name.
-        let returns = self.returns();
-        let place = match places.map(|places| self.free_place(view, places)).transpose()? {
+        let reinstatements = self.reinstatements();
+        let slot = match slots.map(|slots| self.free_slot(view, slots)).transpose()? {
             Some(Err(in_use)) => return Ok(Err(in_use)),
-            Some(Ok(place)) => Some(place),
+            Some(Ok(slot)) => Some(slot),
             None => None,
         };
         let mut kid = Kid::default();
         entropy.fill(&mut kid.0)?;
-        if let Some(beside) = purpose.beside {
-            kid.0[0] = beside.shard().0;
+        if let Some(shard_of) = spec.shard_of {
+            kid.0[0] = shard_of.shard().0;
         }
         let (key, blind) = (SecretKey::generate(entropy)?, SecretKey::generate(entropy)?);
-        let commit = subject_commitment(self.realm(), kid, &blind, purpose.tenant, purpose.reference);
+        let commit = subject_commitment(self.realm(), kid, &blind, spec.tenant, spec.reference);
         let key_commit = key_commitment(&key);
         // A subject's blind goes in its index row. All other kinds store it in the key record
         // (docs/design/erasure.md#transparency-log).
-        let (index_blind, record_blind) = match purpose.kind {
+        let (index_blind, record_blind) = match spec.kind {
             KeyKind::Subject => (Some(blind), None),
             KeyKind::Conv | KeyKind::Bucket | KeyKind::Tenant | KeyKind::Purpose | KeyKind::Hold => {
                 (None, Some(blind))
             }
         };
         let record = KeyRecord {
-            kind: purpose.kind,
+            kind: spec.kind,
             kid,
             created_epoch: self.epoch(),
             generations: vec![KeyGeneration {
@@ -234,12 +234,12 @@ impl Unsealed {
                 created: now,
             }],
             flags: 0,
-            locator: place,
+            locator: slot,
             blind: record_blind,
         };
         let key_name = LeafName::Key(kid);
-        let mut rows = vec![self.seal(view, &key_name, &record.encode(), entropy)?];
-        if let Some(locator) = place {
+        let mut rows = vec![self.encrypt_row(view, &key_name, &record.encode(), entropy)?];
+        if let Some(locator) = slot {
             let index = IndexRecord {
                 kid,
                 blind: index_blind,
@@ -247,22 +247,22 @@ impl Unsealed {
                 payload: SecretBytes::from(&b""[..]),
             };
             let index_name = LeafName::Index(locator);
-            rows.push(self.seal(view, &index_name, &index.encode(), entropy)?);
+            rows.push(self.encrypt_row(view, &index_name, &index.encode(), entropy)?);
         }
         Ok(Ok(PreparedKey {
             kid,
-            kind: purpose.kind,
-            parent: purpose.parent,
+            kind: spec.kind,
+            parent: spec.parent,
             commit,
             key_commit,
             epoch: self.epoch(),
-            returns,
-            bucket: purpose.bucket,
+            reinstatements,
+            bucket: spec.bucket,
             rows,
         }))
     }
 
-    fn seal(
+    fn encrypt_row(
         &self,
         view: &dyn StateView,
         name: &LeafName,

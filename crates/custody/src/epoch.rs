@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 use eunoe_core::StateView;
-use eunoe_core::control::{self, Command, EpochChunk, EpochRowOf, Page};
+use eunoe_core::control::{self, Command, EpochChunk, EpochLeafRow, Page};
 use eunoe_crypto::{
     DealtRoot, Entropy, IndexRecord, KeyArena, KeyRecord, LeafName, LockedKey, MetaPage, PageId, PageKeys,
     RowHeader, RowTag, SecretKey, Sharing, Tree, wiped_after,
@@ -16,7 +16,7 @@ use eunoe_types::{Fault, Kid, limits};
 
 use crate::KeyringError;
 use crate::Unsealed;
-use crate::error::unopened;
+use crate::error::undecryptable;
 use crate::pages::page_name;
 
 /// Target size of one chunk. A replicated entry should be small enough not to delay heartbeats.
@@ -89,7 +89,7 @@ impl Unsealed {
             true => Some(SecretKey::generate(entropy)?),
             false => None,
         };
-        let mut making = Making {
+        let mut builder = EpochBuilder {
             keys: self,
             view,
             attempt,
@@ -105,11 +105,11 @@ impl Unsealed {
                 level: self.pages().levels().get(),
                 index: *index,
             };
-            wiped_after(|| making.leaf(page))?;
+            wiped_after(|| builder.leaf(page))?;
         }
-        making.interior()?;
-        making.top(&dealt.root().page_keys(), log_key.as_ref())?;
-        let (chunks, digest) = making.chunks.finish();
+        builder.interior()?;
+        builder.top(&dealt.root().page_keys(), log_key.as_ref())?;
+        let (chunks, digest) = builder.chunks.finish();
         Ok(PreparedEpoch {
             dealt,
             chunks,
@@ -119,7 +119,7 @@ impl Unsealed {
     }
 }
 
-struct Making<'a> {
+struct EpochBuilder<'a> {
     keys: &'a Unsealed,
     view: &'a dyn StateView,
     attempt: u32,
@@ -132,7 +132,7 @@ struct Making<'a> {
     entropy: &'a mut dyn Entropy,
 }
 
-impl Making<'_> {
+impl EpochBuilder<'_> {
     fn fresh_key(&mut self) -> Result<LockedKey, KeyringError> {
         Ok(self.arena.store(&SecretKey::generate(self.entropy)?)?)
     }
@@ -143,10 +143,10 @@ impl Making<'_> {
         let key = self.fresh_key()?;
         let new = PageKeys::derive(&key);
         let generation = control::page_generation(self.view, page.tree.tag(), page.index)?;
-        let place = (page.tree.tag(), page.index, generation);
+        let page_generation = (page.tree.tag(), page.index, generation);
         let mut after = None;
         loop {
-            let rows = control::leaf_rows(self.view, place, after.as_ref(), ROWS)?;
+            let rows = control::leaf_rows(self.view, page_generation, after.as_ref(), ROWS)?;
             let Some((last, _)) = rows.last() else { break };
             after = Some(*last);
             for (tag, sealed) in &rows {
@@ -167,7 +167,7 @@ impl Making<'_> {
         let realm = self.keys.realm();
         let row = old
             .open_row(realm, page, tag, sealed)
-            .map_err(unopened("a row of a key tree"))?;
+            .map_err(undecryptable("a row of a key tree"))?;
         let (kid, name) = if page.tree == Tree::Key {
             let kid = KeyRecord::decode(&row.content).map_err(Fault::from)?.kid;
             (kid, LeafName::Key(kid))
@@ -198,7 +198,7 @@ impl Making<'_> {
                 .collect();
             for page in above {
                 let key = self.fresh_key()?;
-                self.seal(page, &PageKeys::derive(&key))?;
+                self.encrypt_page(page, &PageKeys::derive(&key))?;
                 self.fresh.insert(page, key);
             }
         }
@@ -214,13 +214,13 @@ impl Making<'_> {
         let sealed = meta.seal(root, self.keys.realm(), self.attempt, self.entropy)?;
         self.chunks.page(PageId::META, sealed);
         for tree in [Tree::Index, Tree::Key] {
-            self.seal(PageId::top(tree), root)?;
+            self.encrypt_page(PageId::top(tree), root)?;
         }
         Ok(())
     }
 
     /// Encrypts an interior page, updated with the new keys of its children.
-    fn seal(&mut self, page: PageId, keys: &PageKeys) -> Result<(), KeyringError> {
+    fn encrypt_page(&mut self, page: PageId, keys: &PageKeys) -> Result<(), KeyringError> {
         let mut children = self.keys.pages().children(self.view, page)?;
         for (below, key) in self
             .fresh
@@ -284,7 +284,7 @@ impl Chunks {
             name: page_name(*page),
             sealed,
         });
-        let rows = self.rows.iter().map(|(page, tag, sealed)| EpochRowOf {
+        let rows = self.rows.iter().map(|(page, tag, sealed)| EpochLeafRow {
             tree: page.tree.tag(),
             page: page.index,
             tag: tag.0,

@@ -60,6 +60,6 @@ impl From<KeyRefsError> for KeyringError {
 
 /// Builds the error for a page or row of the current tree that its own page key cannot decrypt. This always
 /// means corrupt storage, never a missing key.
-pub(crate) fn unopened(what: &'static str) -> impl FnOnce(OpenError) -> KeyringError {
+pub(crate) fn undecryptable(what: &'static str) -> impl FnOnce(OpenError) -> KeyringError {
     move |error| KeyringError::Fault(Fault::broken(format!("{what} cannot be decrypted: {error}")))
 }

@@ -15,70 +15,73 @@ const PAGE: usize = 1_024;
 
 /// The fenced keys of the current epoch, as of the last refresh.
 #[derive(Default)]
-pub(crate) struct DeadKeys {
+pub(crate) struct FencedKeySet {
     any: AtomicBool,
-    known: RwLock<Known>,
+    cache: RwLock<FenceCache>,
 }
 
 #[derive(Default)]
-struct Known {
+struct FenceCache {
     /// Each fenced key, with the Raft log index of its fence.
     kids: HashMap<Kid, u64>,
     last: Option<FencedKey>,
     /// The number of reinstatements seen so far.
-    returns: u64,
+    reinstatements: u64,
 }
 
 /// The changes that a refresh found.
-pub(crate) struct Learned {
+pub(crate) struct FenceChanges {
     /// Newly fenced keys. After a reinstatement, this may include keys that were already known.
     pub(crate) fenced: Vec<Kid>,
     /// Whether keys were reinstated.
-    pub(crate) returned: bool,
+    pub(crate) reinstated: bool,
 }
 
-impl DeadKeys {
+impl FencedKeySet {
     /// Reads all keys that are currently fenced.
     pub(crate) fn read(view: &dyn StateView) -> Result<Self, Fault> {
-        let dead = Self::default();
-        dead.learn(view)?;
+        let set = Self::default();
+        set.refresh(view)?;
         if sabotage::is(Sabotage::EffectOnEntry) {
-            let mut known = dead.known.write().unwrap_or_else(PoisonError::into_inner);
-            known.kids.clear();
+            let mut cache = set.cache.write().unwrap_or_else(PoisonError::into_inner);
+            cache.kids.clear();
         }
-        Ok(dead)
+        Ok(set)
     }
 
     /// Reads the keys that were fenced or reinstated since the last call.
-    pub(crate) fn learn(&self, view: &dyn StateView) -> Result<Learned, Fault> {
-        let mut known = self.known.write().unwrap_or_else(PoisonError::into_inner);
-        let back = control::returned(view)?;
-        let returned = back.number != known.returns;
-        if back.number == known.returns + 1 {
-            for kid in &back.kids {
-                known.kids.remove(kid);
+    pub(crate) fn refresh(&self, view: &dyn StateView) -> Result<FenceChanges, Fault> {
+        let mut cache = self.cache.write().unwrap_or_else(PoisonError::into_inner);
+        let latest = control::reinstated(view)?;
+        let reinstated = latest.number != cache.reinstatements;
+        if latest.number == cache.reinstatements + 1 {
+            for kid in &latest.kids {
+                cache.kids.remove(kid);
             }
-        } else if returned {
+        } else if reinstated {
             // The state records only the latest reinstatement, so read all fenced keys again.
-            *known = Known::default();
+            *cache = FenceCache::default();
         }
-        known.returns = back.number;
+        cache.reinstatements = latest.number;
         let mut fenced = Vec::new();
         loop {
-            let page = control::fenced(view, known.last.as_ref(), PAGE)?;
+            let page = control::fenced(view, cache.last.as_ref(), PAGE)?;
             let Some(last) = page.last() else {
-                return Ok(Learned { fenced, returned });
+                return Ok(FenceChanges { fenced, reinstated });
             };
-            known.last = Some(*last);
-            known.kids.extend(page.iter().map(|key| (key.kid, key.index)));
+            cache.last = Some(*last);
+            cache.kids.extend(page.iter().map(|key| (key.kid, key.index)));
             fenced.extend(page.iter().map(|key| key.kid));
             self.any.store(true, Ordering::Release);
         }
     }
 
     /// The number of reinstatements as of the last refresh.
-    pub(crate) fn returns(&self) -> u64 {
-        self.known.read().unwrap_or_else(PoisonError::into_inner).returns
+    pub(crate) fn reinstatements(&self) -> u64 {
+        self.cache
+            .read()
+            .unwrap_or_else(PoisonError::into_inner)
+            .reinstatements
     }
 
     /// Whether a key is fenced.
@@ -91,7 +94,7 @@ impl DeadKeys {
         if !self.any.load(Ordering::Acquire) {
             return None;
         }
-        let known = self.known.read().unwrap_or_else(PoisonError::into_inner);
-        known.kids.get(kid).copied()
+        let cache = self.cache.read().unwrap_or_else(PoisonError::into_inner);
+        cache.kids.get(kid).copied()
     }
 }

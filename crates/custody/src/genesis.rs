@@ -7,7 +7,7 @@ use eunoe_types::{Realm, TimeMs};
 
 use crate::KeyringError;
 use crate::pages::page_name;
-use crate::shares::{dealing, made_root, share_among};
+use crate::shares::{root_commitments, share_among, sharing_params};
 
 /// Target bytes of pages per command. A replicated entry should be small enough not to delay heartbeats.
 const CHUNK_BYTES: usize = 256 * 1024;
@@ -22,7 +22,7 @@ pub struct PreparedGenesis {
 }
 
 /// The parameters for bootstrapping a realm.
-pub struct Founding {
+pub struct GenesisParams {
     /// The identity of the cluster's data.
     pub realm: Realm,
     /// Depth of the key trees.
@@ -38,7 +38,7 @@ pub struct Founding {
     /// The placement policy, which restricts where nodes may be located.
     pub policy: Policy,
     /// The process that generates the root.
-    pub founder: Process,
+    pub bootstrap_process: Process,
     /// The `meta` page, which the root wraps directly.
     pub meta: MetaPage,
     /// The public key of the transparency log's signing key in `meta`.
@@ -48,19 +48,19 @@ pub struct Founding {
 /// Generates a root that is shared among all nodes, and all interior pages under it.
 pub fn prepare_genesis(
     arena: &KeyArena,
-    founding: Founding,
+    params: GenesisParams,
     entropy: &mut dyn Entropy,
 ) -> Result<PreparedGenesis, KeyringError> {
-    let Founding {
+    let GenesisParams {
         realm,
         levels,
         attempt,
         nodes,
         meta,
         ..
-    } = founding;
+    } = params;
     let sharing = share_among(nodes.iter().map(|node| node.id), nodes.len());
-    let dealt = dealing(&sharing)?.deal(arena, entropy)?;
+    let dealt = sharing_params(&sharing)?.deal(arena, entropy)?;
     let mut names: Vec<PageName> = Vec::with_capacity(Genesis::pages(levels));
     let mut commands = Vec::new();
     let mut chunk: Vec<(PageName, Vec<u8>)> = Vec::new();
@@ -85,14 +85,14 @@ pub fn prepare_genesis(
         attempt,
         pages: names,
         levels: levels.get(),
-        made: made_root(&dealt, sharing.holders.clone()),
+        commitments: root_commitments(&dealt, sharing.holders.clone()),
         sharing,
-        founder: founding.founder,
-        data_groups: founding.data_groups,
-        time: founding.time,
+        bootstrap_process: params.bootstrap_process,
+        data_groups: params.data_groups,
+        time: params.time,
         nodes,
-        policy: founding.policy,
-        log_key: founding.log_key,
+        policy: params.policy,
+        log_key: params.log_key,
     };
     commands.push(Command::Genesis(genesis).encode());
     Ok(PreparedGenesis { dealt, commands })

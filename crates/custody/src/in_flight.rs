@@ -6,12 +6,12 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// Counts the roots that are expected or being processed.
 #[derive(Default)]
-pub(crate) struct InFlight(Arc<Mutex<Flights>>);
+pub(crate) struct InFlight(Arc<Mutex<InFlightCounts>>);
 
 #[derive(Default)]
-struct Flights {
+struct InFlightCounts {
     /// Roots that can unwrap keys of an epoch before this one are rejected.
-    first: u64,
+    min_epoch: u64,
     /// The number of roots in flight, by the oldest epoch whose keys they can unwrap.
     counts: BTreeMap<u64, usize>,
 }
@@ -20,38 +20,38 @@ struct Flights {
 /// after the last copy outside the vault and the keyring is dropped.
 #[derive(Debug)]
 pub struct RootInFlight {
-    flights: Arc<Mutex<Flights>>,
-    leads_to: u64,
+    tracker: Arc<Mutex<InFlightCounts>>,
+    oldest_epoch: u64,
 }
 
-impl std::fmt::Debug for Flights {
+impl std::fmt::Debug for InFlightCounts {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "{} epochs from {} on", self.counts.len(), self.first)
+        write!(f, "{} epochs from {} on", self.counts.len(), self.min_epoch)
     }
 }
 
-fn locked(flights: &Mutex<Flights>) -> MutexGuard<'_, Flights> {
-    flights.lock().unwrap_or_else(PoisonError::into_inner)
+fn locked(tracker: &Mutex<InFlightCounts>) -> MutexGuard<'_, InFlightCounts> {
+    tracker.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl InFlight {
     /// Registers a root. Returns `None` if roots of that epoch are rejected.
-    pub(crate) fn expect(&self, leads_to: u64) -> Option<RootInFlight> {
-        let mut flights = locked(&self.0);
-        if leads_to < flights.first {
+    pub(crate) fn expect(&self, oldest_epoch: u64) -> Option<RootInFlight> {
+        let mut tracker = locked(&self.0);
+        if oldest_epoch < tracker.min_epoch {
             return None;
         }
-        *flights.counts.entry(leads_to).or_default() += 1;
+        *tracker.counts.entry(oldest_epoch).or_default() += 1;
         Some(RootInFlight {
-            flights: Arc::clone(&self.0),
-            leads_to,
+            tracker: Arc::clone(&self.0),
+            oldest_epoch,
         })
     }
 
     /// From now on, rejects roots that can unwrap keys of an epoch before `epoch`.
     pub(crate) fn refuse_before(&self, epoch: u64) {
-        let mut flights = locked(&self.0);
-        flights.first = flights.first.max(epoch);
+        let mut tracker = locked(&self.0);
+        tracker.min_epoch = tracker.min_epoch.max(epoch);
     }
 
     /// Whether a root in flight can unwrap keys of an epoch before `epoch`.
@@ -62,18 +62,18 @@ impl InFlight {
 
 impl RootInFlight {
     /// The oldest epoch whose keys the root can unwrap.
-    pub(crate) fn leads_to(&self) -> u64 {
-        self.leads_to
+    pub(crate) fn oldest_epoch(&self) -> u64 {
+        self.oldest_epoch
     }
 }
 
 impl Drop for RootInFlight {
     fn drop(&mut self) {
-        let mut flights = locked(&self.flights);
-        if let Some(count) = flights.counts.get_mut(&self.leads_to) {
+        let mut tracker = locked(&self.tracker);
+        if let Some(count) = tracker.counts.get_mut(&self.oldest_epoch) {
             *count -= 1;
             if *count == 0 {
-                flights.counts.remove(&self.leads_to);
+                tracker.counts.remove(&self.oldest_epoch);
             }
         }
     }

@@ -18,7 +18,7 @@ pub struct Keyring {
     limits: KeyringLimits,
     lease: Lease,
     in_flight: InFlight,
-    turn: Mutex<()>,
+    update_lock: Mutex<()>,
     state: RwLock<State>,
     /// With `changed`, notifies waiters when the keys are replaced or dropped.
     changing: Mutex<()>,
@@ -49,11 +49,11 @@ pub enum Reconciled {
     /// Nothing changed.
     Unchanged,
     /// The keyring holds no keys, so it did not read the fences.
-    Unlearned,
+    NoKeys,
     /// Keys were fenced. Others may have been reinstated.
     Fenced,
     /// Keys were reinstated.
-    Returned,
+    Reinstated,
     /// A new root is in use. The previous root and everything unwrapped with it were dropped.
     Switched,
     /// The current root changed and this node does not hold it, so the keyring is sealed.
@@ -68,7 +68,7 @@ impl Keyring {
             limits,
             lease: Lease::new(clock),
             in_flight: InFlight::default(),
-            turn: Mutex::new(()),
+            update_lock: Mutex::new(()),
             state: RwLock::default(),
             changing: Mutex::default(),
             changed: Condvar::new(),
@@ -116,8 +116,8 @@ impl Keyring {
     /// Serialises updates from the applied state. A caller of [`unseal`](Self::unseal) or
     /// [`reconcile`](Self::reconcile) must acquire this lock before it takes the view. Otherwise keys could
     /// come into use that missed a fence applied in between.
-    pub fn turn(&self) -> MutexGuard<'_, ()> {
-        self.turn.lock().unwrap_or_else(PoisonError::into_inner)
+    pub fn update_lock(&self) -> MutexGuard<'_, ()> {
+        self.update_lock.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Installs the current root, after checking it against the control group's commitment.
@@ -142,8 +142,8 @@ impl Keyring {
     ///
     /// [`KeyringError::StaleRoot`] if roots of that epoch are [refused](Self::refuse_before). The caller must
     /// discard the root.
-    pub fn expect_root(&self, leads_to: u64) -> Result<RootInFlight, KeyringError> {
-        self.in_flight.expect(leads_to).ok_or(KeyringError::StaleRoot)
+    pub fn expect_root(&self, oldest_epoch: u64) -> Result<RootInFlight, KeyringError> {
+        self.in_flight.expect(oldest_epoch).ok_or(KeyringError::StaleRoot)
     }
 
     /// From now on, rejects roots that can unwrap keys from before this epoch. Call it before reading the
@@ -154,7 +154,7 @@ impl Keyring {
         let mut state = self.write();
         let is_changing_over = state.unsealed.as_ref().is_some_and(|keys| !keys.is_of(epoch));
         if !is_changing_over {
-            state.next.take_if(|(_, held)| held.leads_to() < epoch.epoch);
+            state.next.take_if(|(_, held)| held.oldest_epoch() < epoch.epoch);
         }
     }
 
@@ -178,11 +178,11 @@ impl Keyring {
 
     fn change(&self, unsealed: Option<Unsealed>) {
         self.write().change(unsealed.map(Arc::new));
-        self.tell();
+        self.notify_waiters();
     }
 
     /// Wakes the threads that wait for the keys to change.
-    fn tell(&self) {
+    fn notify_waiters(&self) {
         let _changing = self.changing.lock().unwrap_or_else(PoisonError::into_inner);
         self.changed.notify_all();
     }
@@ -190,17 +190,17 @@ impl Keyring {
     /// Returns the keys that replace `stale`, for a caller that found the state already at another epoch. The
     /// thread that applied the switch is about to reconcile the keyring. This blocks until it has, which
     /// takes milliseconds, and for at most `timeout`.
-    pub fn instead_of(
+    pub fn wait_for_replacement(
         &self,
         stale: &Arc<Unsealed>,
-        patience: Duration,
+        timeout: Duration,
     ) -> Result<Arc<Unsealed>, KeyringError> {
         let changing = self.changing.lock().unwrap_or_else(PoisonError::into_inner);
         let is_stale = |_: &mut ()| {
             let state = self.read();
             state.unsealed.as_ref().is_some_and(|now| Arc::ptr_eq(now, stale))
         };
-        let waited = self.changed.wait_timeout_while(changing, patience, is_stale);
+        let waited = self.changed.wait_timeout_while(changing, timeout, is_stale);
         let (changing, ended) = waited.unwrap_or_else(PoisonError::into_inner);
         drop(changing);
         if ended.timed_out() {
@@ -234,14 +234,14 @@ impl Keyring {
             return Ok(Reconciled::Sealed);
         }
         let Some(unsealed) = self.read().unsealed.clone() else {
-            return Ok(Reconciled::Unlearned);
+            return Ok(Reconciled::NoKeys);
         };
         let epoch = control::epoch(view)?.ok_or(KeyringError::WrongRoot)?;
         if unsealed.is_of(&epoch) {
-            let learned = unsealed.learn_fences(view)?;
-            return Ok(match learned.fenced.is_empty() {
+            let changes = unsealed.refresh_fences(view)?;
+            return Ok(match changes.fenced.is_empty() {
                 false => Reconciled::Fenced,
-                true if learned.returned => Reconciled::Returned,
+                true if changes.reinstated => Reconciled::Reinstated,
                 true => Reconciled::Unchanged,
             });
         }
@@ -275,7 +275,7 @@ impl Keyring {
         state.change(None);
         state.next = None;
         drop(state);
-        self.tell();
+        self.notify_waiters();
     }
 
     /// Whether only keys of this epoch remain in memory, regardless of their owner, and no root that can
@@ -286,7 +286,7 @@ impl Keyring {
         }
         let state = self.read();
         let mut former = state.former.iter().filter(|former| former.any());
-        let of_now = state.unsealed.as_ref().is_none_or(|keys| keys.is_of(epoch));
-        of_now && former.all(|former| former.is_of(epoch))
+        let is_current = state.unsealed.as_ref().is_none_or(|keys| keys.is_of(epoch));
+        is_current && former.all(|former| former.is_of(epoch))
     }
 }

@@ -31,9 +31,9 @@ impl Lease {
 
     /// Renews the lease for `ttl_ms` from `requested_ms`, the time when the renewal was requested. Renewals
     /// that arrive out of order never shorten it.
-    pub fn renew(&self, asked_ms: u64, ttl_ms: u64) {
+    pub fn renew(&self, requested_ms: u64, ttl_ms: u64) {
         self.end_ms
-            .fetch_max(asked_ms.saturating_add(ttl_ms), Ordering::AcqRel);
+            .fetch_max(requested_ms.saturating_add(ttl_ms), Ordering::AcqRel);
     }
 
     /// The remaining time, or 0 if the lease has expired.

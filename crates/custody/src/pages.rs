@@ -9,7 +9,7 @@ use eunoe_crypto::{ARITY, ChildKeys, KeyArena, Levels, LockedKey, PageId, PageKe
 use eunoe_types::{Fault, Realm};
 
 use crate::KeyringError;
-use crate::error::unopened;
+use crate::error::undecryptable;
 
 /// The page keys that were needed so far. There are at most twice `32^levels` leaf pages and a page key is 32
 /// bytes, so the map needs no limit other than the arena's.
@@ -31,7 +31,7 @@ impl Pages {
         Ok(Self {
             realm,
             levels,
-            root: root.kept_in(&arena)?,
+            root: root.copy_into(&arena)?,
             arena,
             opened: RwLock::default(),
         })
@@ -48,14 +48,14 @@ impl Pages {
 
     /// The derived keys of a leaf page.
     pub(crate) fn leaf(&self, view: &dyn StateView, leaf: PageId) -> Result<PageKeys, KeyringError> {
-        if let Some(key) = self.known(leaf) {
+        if let Some(key) = self.cached(leaf) {
             return Ok(PageKeys::derive(&key));
         }
         for (page, _) in self.levels.path(leaf) {
             self.open(view, page)?;
         }
         let key = self
-            .known(leaf)
+            .cached(leaf)
             .ok_or_else(|| Fault::broken("a key tree has no key for a leaf page"))?;
         Ok(PageKeys::derive(&key))
     }
@@ -77,14 +77,14 @@ impl Pages {
     fn read(&self, view: &dyn StateView, page: PageId) -> Result<ChildKeys, KeyringError> {
         let sealed = control::page(view, page_name(page))?
             .ok_or_else(|| Fault::broken("a page of a key tree is missing"))?;
-        let opened = match self.known(page) {
+        let opened = match self.cached(page) {
             Some(key) => PageKeys::derive(&key).open_page(self.realm, page, &sealed),
             None => self.root.page_keys().open_page(self.realm, page, &sealed),
         };
-        Ok(opened.map_err(unopened("a page of a key tree"))?.children)
+        Ok(opened.map_err(undecryptable("a page of a key tree"))?.children)
     }
 
-    fn known(&self, page: PageId) -> Option<Arc<LockedKey>> {
+    fn cached(&self, page: PageId) -> Option<Arc<LockedKey>> {
         self.opened
             .read()
             .unwrap_or_else(PoisonError::into_inner)
@@ -94,7 +94,7 @@ impl Pages {
 
     /// Decrypts an interior page and caches the keys of its children.
     fn open(&self, view: &dyn StateView, page: PageId) -> Result<(), KeyringError> {
-        if self.known(page.child(0)).is_some() {
+        if self.cached(page.child(0)).is_some() {
             return Ok(());
         }
         let children = self.read(view, page)?;

@@ -1,6 +1,6 @@
 //! Sharing a root among nodes, and reconstructing it from their shares.
 
-use eunoe_core::control::{MadeRoot, RootRow, Sharing as NodeSharing};
+use eunoe_core::control::{RootCommitments, RootRow, Sharing as NodeSharing};
 use eunoe_crypto::{DealtRoot, KeyArena, Rebuilding, RootKey, RootShare, SecretBytes, ShareError, Sharing};
 use eunoe_types::{Fault, NodeId};
 
@@ -21,23 +21,23 @@ pub fn share_among(holders: impl IntoIterator<Item = NodeId>, voters: usize) -> 
 }
 
 /// Converts a sharing among nodes into the parameters for dealing the root.
-pub fn dealing(sharing: &NodeSharing) -> Result<Sharing, KeyringError> {
+pub fn sharing_params(sharing: &NodeSharing) -> Result<Sharing, KeyringError> {
     Sharing::new(sharing.holders.len(), sharing.threshold.into())
         .map_err(|_| Fault::broken("the root's sharing parameters are invalid").into())
 }
 
 /// The public record of a root, once the nodes in `stored_by` have stored their shares.
-pub fn made_root(dealt: &DealtRoot, mut kept: Vec<NodeId>) -> MadeRoot {
-    kept.sort_unstable();
-    MadeRoot {
+pub fn root_commitments(dealt: &DealtRoot, mut stored_by: Vec<NodeId>) -> RootCommitments {
+    stored_by.sort_unstable();
+    RootCommitments {
         root_commit: dealt.root().commitment(),
         sub_keys: dealt.commitments(),
-        kept,
+        stored_by,
     }
 }
 
 /// Reconstructs a root from the shares of its holders.
-pub struct Gathering {
+pub struct ShareCombiner {
     holders: Vec<NodeId>,
     rebuilding: Rebuilding,
     root_commit: [u8; 32],
@@ -54,16 +54,18 @@ pub enum RefusedShare {
     Share(#[from] ShareError),
 }
 
-impl Gathering {
+impl ShareCombiner {
     /// Starts with no shares. Returns `None` if the root was never generated.
     pub fn new(row: &RootRow) -> Result<Option<Self>, KeyringError> {
-        let Some(made) = &row.made else { return Ok(None) };
-        let rebuilding = Rebuilding::new(dealing(&row.sharing)?, made.sub_keys.clone());
+        let Some(commitments) = &row.commitments else {
+            return Ok(None);
+        };
+        let rebuilding = Rebuilding::new(sharing_params(&row.sharing)?, commitments.sub_keys.clone());
         Ok(Some(Self {
             holders: row.sharing.holders.clone(),
             rebuilding: rebuilding
                 .ok_or_else(|| Fault::broken("a root's sub-key commitments do not match its sharing"))?,
-            root_commit: made.root_commit,
+            root_commit: commitments.root_commit,
         }))
     }
 

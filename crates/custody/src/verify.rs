@@ -51,7 +51,7 @@ impl Unsealed {
         self.check_epoch(view)?;
         let list = control::pending_epoch(view)?.filter(|_| epoch.pending.is_some());
         let list = list.ok_or(VerifyError::Wrong("no attempt is in progress"))?;
-        let mut look = Look {
+        let mut verifier = EpochVerifier {
             keys: self,
             view,
             attempt: epoch.last_attempt,
@@ -60,21 +60,21 @@ impl Unsealed {
             found: HashSet::new(),
             staged: 0,
         };
-        look.expect(
+        verifier.require(
             root.commitment() != epoch.root_commit,
             "its root is the current root",
         )?;
-        let log_key = look.shared_page(&root.page_keys())?;
+        let log_key = verifier.meta_page(&root.page_keys())?;
         for tree in [Tree::Index, Tree::Key] {
-            look.interior(PageId::top(tree), &root.page_keys())?;
+            verifier.interior(PageId::top(tree), &root.page_keys())?;
         }
-        look.expect(
-            look.found.len() == look.erased.len(),
+        verifier.require(
+            verifier.found.len() == verifier.erased.len(),
             "a key that it erases is in none of its pages",
         )?;
         let staged = control::staged_pages(view)?;
-        look.expect(
-            staged == look.staged,
+        verifier.require(
+            staged == verifier.staged,
             "it would replace pages that it does not list",
         )?;
         Ok(log_key)
@@ -99,7 +99,7 @@ fn replaced(keys: &Unsealed, list: &PendingRow) -> Result<BTreeSet<PageId>, Faul
     Ok(replaced)
 }
 
-struct Look<'a> {
+struct EpochVerifier<'a> {
     keys: &'a Unsealed,
     view: &'a dyn StateView,
     attempt: u32,
@@ -114,8 +114,8 @@ struct Look<'a> {
 /// The rows of a leaf page: version and content, by row tag.
 type Rows = BTreeMap<[u8; 16], (u32, SecretBytes)>;
 
-impl Look<'_> {
-    fn expect(&self, holds: bool, otherwise: &'static str) -> Result<(), VerifyError> {
+impl EpochVerifier<'_> {
+    fn require(&self, holds: bool, otherwise: &'static str) -> Result<(), VerifyError> {
         if holds {
             Ok(())
         } else {
@@ -131,19 +131,19 @@ impl Look<'_> {
 
     /// Checks the `meta` page. The transparency log's signing key normally stays the same, but must change if
     /// it may have been exposed.
-    fn shared_page(&mut self, root: &PageKeys) -> Result<Option<SecretKey>, VerifyError> {
+    fn meta_page(&mut self, root: &PageKeys) -> Result<Option<SecretKey>, VerifyError> {
         let sealed = self.staged_page(PageId::META)?;
         let opened = MetaPage::open(root, self.keys.realm(), &sealed);
         let (generation, meta) =
             opened.map_err(|_| VerifyError::Wrong("the meta page cannot be decrypted"))?;
         let same = meta.locator_root.matches(self.keys.locator_root());
-        self.expect(
+        self.require(
             same && generation == self.attempt,
             "the meta page has the wrong locator root or generation",
         )?;
         let stays = meta.log_key.matches(self.keys.log_key());
         let is_due = control::log_key_row(self.view)?.is_due(self.attempt);
-        self.expect(
+        self.require(
             !(stays && is_due),
             "the transparency log's signing key would not be replaced",
         )?;
@@ -155,7 +155,7 @@ impl Look<'_> {
         let sealed = self.staged_page(page)?;
         let opened = keys.open_page(self.keys.realm(), page, &sealed);
         let opened = opened.map_err(|_| VerifyError::Wrong("a page cannot be decrypted"))?;
-        self.expect(
+        self.require(
             opened.generation == self.attempt,
             "a page belongs to another attempt",
         )?;
@@ -170,7 +170,7 @@ impl Look<'_> {
             } else {
                 key.matches(before.key(slot))
             };
-            self.expect(right, "a page reuses an old key or has lost its key")?;
+            self.require(right, "a page reuses an old key or has lost its key")?;
             if !is_replaced {
                 continue;
             }
@@ -196,7 +196,7 @@ impl Look<'_> {
             name == other && before.0 == after.0 && before.1.matches(&after.1)
         });
         let all = expected.len() == staged.len() && same;
-        self.expect(
+        self.require(
             all,
             "a leaf page would lose or change a row, or retain an erased one",
         )
@@ -240,8 +240,8 @@ impl Look<'_> {
                 let row = keys.open_row(self.keys.realm(), page, RowTag(*tag), sealed);
                 let row = row.map_err(|_| VerifyError::Wrong("a row cannot be decrypted"))?;
                 let name = name_of(page.tree, &row.content)?;
-                self.expect(keys.tag(&name).0 == *tag, "a row is stored under the wrong tag")?;
-                self.expect(
+                self.require(keys.tag(&name).0 == *tag, "a row is stored under the wrong tag")?;
+                self.require(
                     row.header.generation == generation,
                     "a row belongs to another generation",
                 )?;

@@ -11,11 +11,11 @@ use std::time::Duration;
 
 use eunoe_core::control::{self, Reply};
 use eunoe_crypto::{MetaPage, PageId, SecretKey, Tree};
-use eunoe_custody::{EpochPlan, KeyringError, Reconciled, dealing};
+use eunoe_custody::{EpochPlan, KeyringError, Reconciled, sharing_params};
 use eunoe_types::ConversationId;
 use support::epoch::{Staged, copy, epoch, prepared, sharing};
 use support::people::tenant;
-use support::small_realm::Small;
+use support::small_realm::SmallRealm;
 use support::{REALM, arena, tenant_id};
 
 /// Needles are stored masked, so that a search does not find the needle itself.
@@ -39,11 +39,11 @@ fn mappings() -> Vec<Mapping> {
     let smaps = fs::read_to_string("/proc/self/smaps").expect("procfs");
     let (mut found, mut open) = (Vec::new(), None);
     for line in smaps.lines() {
-        let mut words = line.split_ascii_whitespace();
-        let first = words.next().unwrap_or_default();
+        let mut fields = line.split_ascii_whitespace();
+        let first = fields.next().unwrap_or_default();
         if let Some((from, to)) = first.split_once('-') {
             let hex = |text| u64::from_str_radix(text, 16).ok();
-            let access = words.next().unwrap_or_default();
+            let access = fields.next().unwrap_or_default();
             let range = hex(from).zip(hex(to)).filter(|_| access.starts_with("rw"));
             open = range.filter(|(from, to)| !(*from..*to).contains(&here) && !line.contains("[stack]"));
         } else if let (Some((from, to)), Some(flags)) = (open, line.strip_prefix("VmFlags:")) {
@@ -71,13 +71,13 @@ fn search(needle: &[u8; 32]) -> (usize, usize) {
         while at < mapping.to {
             let bytes = chunk.len().min((mapping.to - at) as usize);
             let read = memory.read_at(&mut chunk[..bytes], at).unwrap_or(0);
-            for (place, part) in chunk[..read].windows(needle.len()).enumerate() {
+            for (offset, part) in chunk[..read].windows(needle.len()).enumerate() {
                 let is_it = part
                     .iter()
                     .zip(needle)
                     .all(|(byte, masked)| byte ^ MASK == *masked);
                 // The read buffer is itself part of this process's memory.
-                if is_it && !own.contains(&(at + place as u64)) {
+                if is_it && !own.contains(&(at + offset as u64)) {
                     *(if mapping.is_key_memory {
                         &mut inside
                     } else {
@@ -95,10 +95,10 @@ fn search(needle: &[u8; 32]) -> (usize, usize) {
 }
 
 #[test]
-fn keys_that_all_others_hang_on_are_in_locked_memory_that_is_not_dumped_and_nowhere_else() {
-    let world = Small::begun();
-    let form = world.root.encode();
-    let bytes: &[u8; 32] = form.expose()[2..].try_into().expect("32 bytes");
+fn top_level_keys_exist_only_in_locked_undumpable_memory() {
+    let world = SmallRealm::new();
+    let encoded = world.root.encode();
+    let bytes: &[u8; 32] = encoded.expose()[2..].try_into().expect("32 bytes");
     let root = masked(&SecretKey::from_bytes(bytes));
     let top = masked(&SecretKey::derive("eunoe v1 page", bytes));
     let meta = control::page(
@@ -112,7 +112,7 @@ fn keys_that_all_others_hang_on_are_in_locked_memory_that_is_not_dumped_and_nowh
     let meta = meta.expect("reads").expect("every realm has a meta page");
     let (_, meta) = MetaPage::open(&world.root.page_keys(), REALM, &meta).expect("opens");
     let locators = masked(&meta.locator_root);
-    drop((form, meta));
+    drop((encoded, meta));
     for needle in [&root, &locators] {
         let (inside, outside) = search(needle);
         assert!(inside > 0, "the search finds a key that is present");
@@ -125,19 +125,19 @@ fn keys_that_all_others_hang_on_are_in_locked_memory_that_is_not_dumped_and_nowh
 }
 
 #[test]
-fn page_keys_that_an_epoch_makes_are_left_behind_nowhere() {
+fn rekey_leaves_no_copies_of_new_page_keys() {
     /// More entries than fit in one node of the map.
     const PAGES: usize = 12;
-    let mut world = Small::begun();
+    let mut world = SmallRealm::new();
     let plan = EpochPlan {
         keys: Vec::new(),
         pages: (0..PAGES as u32).map(|page| (Tree::Key.tag(), page)).collect(),
     };
     let keys = world.keys();
-    let dealing = dealing(&sharing()).expect("valid sharing parameters");
+    let params = sharing_params(&sharing()).expect("valid sharing parameters");
     let rows = &world.cluster.rows;
-    let made = keys.prepare_epoch(rows, &plan, 1, dealing, &arena(), &mut world.entropy);
-    let mut staged = Staged::of(1, made.expect("prepares"));
+    let next_epoch = keys.prepare_epoch(rows, &plan, 1, params, &arena(), &mut world.entropy);
+    let mut staged = Staged::of(1, next_epoch.expect("prepares"));
     let fresh = staged.children(PageId::top(Tree::Key).child(0));
     let needles: Vec<_> = (0..PAGES).map(|slot| masked(fresh.key(slot))).collect();
     drop(fresh);
@@ -147,8 +147,8 @@ fn page_keys_that_an_epoch_makes_are_left_behind_nowhere() {
 }
 
 #[test]
-fn keys_of_a_former_root_count_as_held_whoever_holds_them() {
-    let mut world = Small::begun();
+fn keys_of_a_former_root_count_as_held_by_any_owner() {
+    let mut world = SmallRealm::new();
     for holder in 0..4 {
         let keys = world.keys();
         let rows = &world.cluster.rows;
@@ -189,28 +189,33 @@ fn keys_of_a_former_root_count_as_held_whoever_holds_them() {
 }
 
 #[test]
-fn a_lookup_that_met_the_next_epoch_waits_for_its_keys() {
-    let mut world = Small::begun();
+fn lookup_that_sees_the_next_epoch_waits_for_its_keys() {
+    let mut world = SmallRealm::new();
     let stale = world.keys();
-    let (attempt, made) = prepared(&mut world.cluster, &world.keyring, Vec::new(), &mut world.entropy);
-    for chunk in &made.chunks {
+    let (attempt, next_epoch) = prepared(&mut world.cluster, &world.keyring, Vec::new(), &mut world.entropy);
+    for chunk in &next_epoch.chunks {
         assert_eq!(world.cluster.propose(chunk), Reply::Done);
     }
     let held = world.keyring.expect_root(0).unwrap();
-    world.keyring.keep_next(copy(made.dealt.root()), held).unwrap();
     world
-        .cluster
-        .switch(attempt, made.digest, support::epoch::made(&made.dealt));
+        .keyring
+        .keep_next(copy(next_epoch.dealt.root()), held)
+        .unwrap();
+    world.cluster.switch(
+        attempt,
+        next_epoch.digest,
+        support::epoch::commitments(&next_epoch.dealt),
+    );
     let (keyring, rows) = (&world.keyring, &world.cluster.rows);
     let person = world.people[0];
     assert!(matches!(
         stale.key(rows, world.people[1]),
         Err(KeyringError::StaleRoot)
     ));
-    let in_vain = keyring.instead_of(&stale, Duration::ZERO);
-    assert!(matches!(in_vain, Err(KeyringError::StaleRoot)));
+    let timed_out = keyring.wait_for_replacement(&stale, Duration::ZERO);
+    assert!(matches!(timed_out, Err(KeyringError::StaleRoot)));
     thread::scope(|scope| {
-        let waiting = scope.spawn(|| keyring.instead_of(&stale, Duration::from_secs(60)));
+        let waiting = scope.spawn(|| keyring.wait_for_replacement(&stale, Duration::from_secs(60)));
         assert_eq!(keyring.reconcile(rows).expect("reads"), Reconciled::Switched);
         let keys = waiting.join().expect("ends").expect("keys");
         assert!(keys.key(rows, person).expect("reads").is_some());
@@ -218,6 +223,6 @@ fn a_lookup_that_met_the_next_epoch_waits_for_its_keys() {
     // A sealed keyring has no keys to wait for.
     let last = world.keyring.unsealed().expect("unsealed");
     world.keyring.seal();
-    let sealed = world.keyring.instead_of(&last, Duration::from_secs(60));
+    let sealed = world.keyring.wait_for_replacement(&last, Duration::from_secs(60));
     assert!(matches!(sealed, Err(KeyringError::Sealed)));
 }

@@ -47,7 +47,7 @@ pub enum LogError {
 }
 
 /// The entry types that introduce a log signing key.
-const NAMING_KEYS: [&str; 2] = ["eunoe/genesis@v1", "eunoe/log-key@v1"];
+const LOG_KEY_TYPES: [&str; 2] = ["eunoe/genesis@v1", "eunoe/log-key@v1"];
 
 /// An audit in progress, which reads a log from its first entry.
 pub struct LogAudit<'a> {
@@ -84,15 +84,15 @@ impl<'a> LogAudit<'a> {
         let mut types = Vec::with_capacity(entries.len());
         for entry in entries {
             let index = self.read();
-            let no_entry = |error| LogError::Entry { index, error };
-            let typed = Object::parse(entry).and_then(|object| Ok(object.text("t")?.to_owned()));
-            let typed = typed.map_err(no_entry)?;
-            if NAMING_KEYS.contains(&&*typed) {
-                let leaf = Leaf::parse(entry).map_err(no_entry)?;
-                let taken = self.keys.take(index, &leaf);
-                taken.map_err(|error| LogError::LogKey { index, error })?;
+            let entry_error = |error| LogError::Entry { index, error };
+            let entry_type = Object::parse(entry).and_then(|object| Ok(object.text("t")?.to_owned()));
+            let entry_type = entry_type.map_err(entry_error)?;
+            if LOG_KEY_TYPES.contains(&&*entry_type) {
+                let leaf = Leaf::parse(entry).map_err(entry_error)?;
+                let result = self.keys.apply(index, &leaf);
+                result.map_err(|error| LogError::LogKey { index, error })?;
             }
-            types.push(typed);
+            types.push(entry_type);
             self.leaves.push(leaf_hash(entry));
         }
         Ok(types)
@@ -173,7 +173,7 @@ mod tests {
     }
 
     #[test]
-    fn a_log_is_the_one_of_its_checkpoint_with_its_tiles() {
+    fn valid_log_matches_its_checkpoint_and_tiles() {
         let log = audited(|_, _| {}).unwrap();
         let hashes: Vec<Hash> = (0..SIZE).map(|index| leaf_hash(&entry(index))).collect();
         let mut tiles = 0;
@@ -193,7 +193,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_changed_left_out_or_no_json_is_found() {
+    fn changed_missing_or_malformed_entries_are_detected() {
         let digit = |tile: &TileId, bytes: &mut Vec<u8>| {
             if tile.first() == 256 {
                 // A digit of the first entry's number.

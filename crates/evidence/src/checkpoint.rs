@@ -168,9 +168,10 @@ impl SignedCheckpoint {
         lines: &[SignatureLine],
         key: &VerifierKey,
     ) -> Result<bool, CheckpointError> {
-        let right =
-            |line: &&SignatureLine| line.is_of(key) && key.verify(self.note.text(), line.signature()).is_ok();
-        let Some(line) = lines.iter().find(right) else {
+        let is_valid = |line: &&SignatureLine| {
+            line.matches_key(key) && key.verify(self.note.text(), line.signature()).is_ok()
+        };
+        let Some(line) = lines.iter().find(is_valid) else {
             return Ok(false);
         };
         self.note.add(line.clone())?;
@@ -179,9 +180,10 @@ impl SignedCheckpoint {
 
     /// Whether `key` signed the checkpoint, regardless of other signatures.
     pub(crate) fn is_signed_by(&self, key: &VerifierKey) -> bool {
-        let is_right =
-            |line: &SignatureLine| line.is_of(key) && key.verify(self.note.text(), line.signature()).is_ok();
-        self.note.signatures().iter().any(is_right)
+        let is_valid = |line: &SignatureLine| {
+            line.matches_key(key) && key.verify(self.note.text(), line.signature()).is_ok()
+        };
+        self.note.signatures().iter().any(is_valid)
     }
 
     /// Adds a signature without verifying it, replacing any other from the same key.

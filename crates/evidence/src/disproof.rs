@@ -109,7 +109,7 @@ impl Suspicion {
             | Leaf::VaultRolledBack { .. }
             | Leaf::LogKey(_)
             | Leaf::RoundTrips(_)
-            | Leaf::Judged(_)
+            | Leaf::Approval(_)
             | Leaf::Other { .. } => {}
         }
         Ok(())

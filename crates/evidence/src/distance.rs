@@ -6,12 +6,12 @@
 use std::fmt;
 
 /// Thousandths of a degree per degree. One thousandth is at most about 111 metres.
-const PART: i32 = 1_000;
+const UNITS_PER_DEGREE: i32 = 1_000;
 /// The Earth's mean radius.
 const RADIUS_KM: f64 = 6_371.0;
 /// The Earth is not a sphere: a surface distance is never less than this fraction of the distance on the
 /// sphere.
-const SPHERE_PART: f64 = 0.99;
+const SPHERE_FACTOR: f64 = 0.99;
 /// The distance in millimetres that light in a vacuum covers out and back in one microsecond: half of
 /// 299.792458 metres, rounded up.
 const LIGHT_MM: u64 = 149_897;
@@ -46,12 +46,13 @@ impl Coordinates {
 
     /// Returns a lower bound on the surface distance to another location, in kilometres.
     pub fn apart_km(self, other: Self) -> u64 {
-        let radians = |parts: i32| (f64::from(parts) / f64::from(PART)).to_radians();
+        let radians = |parts: i32| (f64::from(parts) / f64::from(UNITS_PER_DEGREE)).to_radians();
         let half = |from: i32, to: i32| (radians(from - to) / 2.0).sin().powi(2);
-        let widths = radians(self.latitude).cos() * radians(other.latitude).cos();
-        let haversine = half(self.latitude, other.latitude) + widths * half(self.longitude, other.longitude);
+        let cos_product = radians(self.latitude).cos() * radians(other.latitude).cos();
+        let haversine =
+            half(self.latitude, other.latitude) + cos_product * half(self.longitude, other.longitude);
         let angle = 2.0 * haversine.sqrt().min(1.0).asin();
-        (angle * RADIUS_KM * SPHERE_PART) as u64
+        (angle * RADIUS_KM * SPHERE_FACTOR) as u64
     }
 }
 
@@ -60,8 +61,8 @@ fn degrees(text: &str, max: i32) -> Result<i32, CoordinatesError> {
     let (sign, digits) = text.strip_prefix('-').map_or((1, text), |digits| (-1, digits));
     let (whole, parts) = digits.split_once('.').ok_or(CoordinatesError)?;
     let number = |digits: &str| digits.parse::<i16>().map_err(|_| CoordinatesError);
-    let degrees = i32::from(number(whole)?) * PART + i32::from(number(parts)?);
-    if (0..=max * PART).contains(&degrees) {
+    let degrees = i32::from(number(whole)?) * UNITS_PER_DEGREE + i32::from(number(parts)?);
+    if (0..=max * UNITS_PER_DEGREE).contains(&degrees) {
         Ok(sign * degrees)
     } else {
         Err(CoordinatesError)
@@ -72,7 +73,7 @@ impl fmt::Display for Coordinates {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let degrees = |parts: i32| {
             let sign = if parts < 0 { "-" } else { "" };
-            let (whole, parts) = (parts.abs() / PART, parts.abs() % PART);
+            let (whole, parts) = (parts.abs() / UNITS_PER_DEGREE, parts.abs() % UNITS_PER_DEGREE);
             format!("{sign}{whole}.{parts:03}")
         };
         write!(f, "{},{}", degrees(self.latitude), degrees(self.longitude))
@@ -93,9 +94,9 @@ mod tests {
     }
 
     #[test]
-    fn distances_are_those_of_the_map_and_never_more() {
+    fn distances_are_close_lower_bounds() {
         let frankfurt = at("50.110,8.682");
-        for (place, there, on_the_map) in [
+        for (city, there, on_the_map) in [
             ("Frankfurt", "50.110,8.682", 0),
             ("Zürich", "47.377,8.541", 304),
             ("London", "51.507,-0.128", 638),
@@ -104,10 +105,10 @@ mod tests {
             ("Réunion", "-20.882,55.450", 9_132),
         ] {
             let apart = frankfurt.apart_km(at(there));
-            assert_eq!(apart, at(there).apart_km(frankfurt), "{place}");
+            assert_eq!(apart, at(there).apart_km(frankfurt), "{city}");
             assert!(
                 apart <= on_the_map && apart * 100 >= on_the_map * 98,
-                "{place}: {apart}"
+                "{city}: {apart}"
             );
         }
         // Across the date line, and from pole to pole.
@@ -116,7 +117,7 @@ mod tests {
     }
 
     #[test]
-    fn an_answer_comes_from_no_farther_than_light_goes() {
+    fn reach_is_bounded_by_the_speed_of_light() {
         for (round_trip_us, km) in [(0, 0), (1, 1), (300, 45), (1_000, 150), (43_000, 6_446)] {
             assert_eq!(reach_km(round_trip_us), km, "{round_trip_us}");
         }
@@ -125,7 +126,7 @@ mod tests {
     }
 
     #[test]
-    fn coordinates_have_one_spelling() {
+    fn only_canonical_coordinates_parse() {
         for good in [
             "0.000,0.000",
             "-0.001,180.000",

@@ -40,19 +40,22 @@ pub(crate) fn encode_hex(bytes: &[u8]) -> String {
 /// Restored data continues in a new log, whose origin ends with `/` and the incarnation number, starting at
 /// 2.
 pub(crate) fn decode_realm(origin: &str) -> Option<[u8; 16]> {
-    decode_life(origin).map(|(realm, _)| realm)
+    decode_origin(origin).map(|(realm, _)| realm)
 }
 
 /// Parses the realm and the incarnation from a log's origin.
-pub(crate) fn decode_life(origin: &str) -> Option<([u8; 16], u64)> {
+pub(crate) fn decode_origin(origin: &str) -> Option<([u8; 16], u64)> {
     let name = origin.strip_prefix("eunoe/")?;
-    let (digits, life) = match name.split_once('/') {
+    let (digits, incarnation) = match name.split_once('/') {
         None => (name, 1),
-        Some((digits, life)) => (digits, decimal(life).filter(|life| *life > 1)?),
+        Some((digits, incarnation)) => (
+            digits,
+            decimal(incarnation).filter(|incarnation| *incarnation > 1)?,
+        ),
     };
     let realm = u128::from_str_radix(digits, 16).ok()?.to_be_bytes();
     // Compared as text, so that only the canonical encoding is accepted.
-    (encode_hex(&realm) == digits).then_some((realm, life))
+    (encode_hex(&realm) == digits).then_some((realm, incarnation))
 }
 
 /// Whether the text contains a control character that signed notes forbid: any below U+0020 except newline.
@@ -65,7 +68,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_number_has_one_spelling() {
+    fn only_canonical_decimals_parse() {
         for (text, number) in [("0", 0), ("7", 7), ("9223372036854775807", SIZE_MAX)] {
             assert_eq!(decimal(text), Some(number));
         }
@@ -87,7 +90,7 @@ mod tests {
     }
 
     #[test]
-    fn an_origin_names_a_realm_and_one_of_its_lives() {
+    fn origin_encodes_realm_and_incarnation() {
         let realm = "0a".repeat(16);
         for good in [
             format!("eunoe/{realm}"),
@@ -107,7 +110,7 @@ mod tests {
     }
 
     #[test]
-    fn bytes_have_one_base64() {
+    fn only_canonical_base64_decodes() {
         assert_eq!(decode_base64("AAE="), Some(vec![0, 1]));
         // Trailing bits, padding, alphabet, whitespace.
         for text in ["AAF=", "AAE", "AAE==", "AA-_", "AAE=\n", " AAE=", "A", "AAE=AAE="] {

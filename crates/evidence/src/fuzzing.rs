@@ -13,17 +13,21 @@ use crate::{
 
 /// Formats in which each value has exactly one encoding.
 pub const FORMS: &[Form] = &[
-    ("vkey", |bytes| again(VerifierKey::parse(text(bytes)?))),
-    ("note", |bytes| again(Note::parse(bytes))),
-    ("checkpoint text", |bytes| again(Checkpoint::parse(text(bytes)?))),
-    ("checkpoint", |bytes| again(SignedCheckpoint::parse(bytes))),
-    ("proof", |bytes| again(Proof::parse(bytes))),
-    ("add-checkpoint", |bytes| again(AddCheckpoint::parse(bytes))),
-    ("tile path", |bytes| again(TileId::parse(text(bytes)?))),
-    ("leaf", |bytes| again(Object::parse(bytes))),
-    ("receipt", |bytes| again(Receipt::parse(bytes))),
-    ("residency report", |bytes| again(ResidencyReport::parse(bytes))),
-    ("ticket", |bytes| again(Ticket::parse(bytes))),
+    ("vkey", |bytes| reencode(VerifierKey::parse(text(bytes)?))),
+    ("note", |bytes| reencode(Note::parse(bytes))),
+    ("checkpoint text", |bytes| {
+        reencode(Checkpoint::parse(text(bytes)?))
+    }),
+    ("checkpoint", |bytes| reencode(SignedCheckpoint::parse(bytes))),
+    ("proof", |bytes| reencode(Proof::parse(bytes))),
+    ("add-checkpoint", |bytes| reencode(AddCheckpoint::parse(bytes))),
+    ("tile path", |bytes| reencode(TileId::parse(text(bytes)?))),
+    ("leaf", |bytes| reencode(Object::parse(bytes))),
+    ("receipt", |bytes| reencode(Receipt::parse(bytes))),
+    ("residency report", |bytes| {
+        reencode(ResidencyReport::parse(bytes))
+    }),
+    ("ticket", |bytes| reencode(Ticket::parse(bytes))),
     ("hash tile", |bytes| {
         let (tile, content) = tile_of(TileKind::Hashes { level: 0 }, bytes)?;
         let hashes = decode_hashes(&tile, content).map_err(|_| DecodeError::Range)?;
@@ -41,7 +45,7 @@ pub const FORMS: &[Form] = &[
 /// ignored.
 pub const READERS: &[Reader] = &[
     ("policy", |bytes| Policy::parse(bytes).is_ok()),
-    ("monitored log", |bytes| watch(bytes)),
+    ("monitored log", |bytes| monitor_lines(bytes)),
     ("witness answer", |bytes| {
         let Some((status, body)) = bytes.split_first_chunk() else {
             return false;
@@ -50,7 +54,7 @@ pub const READERS: &[Reader] = &[
     }),
 ];
 
-fn again<T: Display, E>(parsed: Result<T, E>) -> Result<Bytes, DecodeError> {
+fn reencode<T: Display, E>(parsed: Result<T, E>) -> Result<Bytes, DecodeError> {
     let value = parsed.map_err(|_| DecodeError::Range)?;
     Ok(value.to_string().into())
 }
@@ -67,18 +71,18 @@ fn with_width(bytes: &Bytes, content: &[u8]) -> Bytes {
 }
 
 /// Monitors each line as an entry. Returns true if no entry is invalid.
-fn watch(lines: &[u8]) -> bool {
+fn monitor_lines(lines: &[u8]) -> bool {
     let Ok(mut monitor) = Monitor::new("eunoe/07070707070707070707070707070707") else {
         return false;
     };
-    let mut suspicion = Suspicion::new(&[0; 32]);
-    let mut wrong = 0;
+    let mut scanner = Suspicion::new(&[0; 32]);
+    let mut invalid = 0;
     for (index, line) in (0..).zip(lines.split(|byte| *byte == b'\n')) {
-        let is_read = suspicion.look_at(index, line).is_ok();
+        let is_read = scanner.look_at(index, line).is_ok();
         let is_quiet = monitor.feed(index, line).is_ok_and(|alarms| alarms.is_empty());
-        wrong += usize::from(!is_read || !is_quiet);
+        invalid += usize::from(!is_read || !is_quiet);
     }
-    let known = monitor.summary();
-    assert!(known.full_before <= known.destroyed_before);
-    wrong == 0
+    let summary = monitor.summary();
+    assert!(summary.full_before <= summary.destroyed_before);
+    invalid == 0
 }

@@ -6,7 +6,7 @@
 //! cannot sign later checkpoints.
 
 use crate::checkpoint::{Checkpoint, SignedCheckpoint};
-use crate::encoding::{decode_life, decode_realm};
+use crate::encoding::{decode_origin, decode_realm};
 use crate::key::{KeyName, SignatureType, VerifierKey};
 use crate::leaf::{AttestationError, Leaf};
 
@@ -35,7 +35,7 @@ pub struct LogKeys {
 impl LogKeys {
     /// Applies the entry at `index`. Entries must arrive in order; those that introduce no key have no
     /// effect.
-    pub(crate) fn take(&mut self, index: u64, leaf: &Leaf) -> Result<(), LogKeyError> {
+    pub(crate) fn apply(&mut self, index: u64, leaf: &Leaf) -> Result<(), LogKeyError> {
         let key = if let Leaf::Genesis { realm, log_key, .. } = leaf
             && self.keys.is_empty()
         {
@@ -63,31 +63,37 @@ impl LogKeys {
     /// Returns the key that must sign a checkpoint, if the entries specify one, as those of a Eunoe log do.
     pub fn of(&self, checkpoint: &Checkpoint) -> Option<VerifierKey> {
         let (_, key) = self.until(checkpoint.size()).last()?;
-        self.named(checkpoint.origin(), key)
+        self.verifier_key(checkpoint.origin(), key)
     }
 
     /// Whether any of the keys signed a checkpoint. If the checkpoint covers different entries, the holder of
     /// that key signed two logs. Cosignatures are not required.
     pub fn have_signed(&self, signed: &SignedCheckpoint) -> bool {
         let origin = signed.checkpoint().origin();
-        let mut keys = self.keys.iter().filter_map(|(_, key)| self.named(origin, key));
+        let mut keys = self
+            .keys
+            .iter()
+            .filter_map(|(_, key)| self.verifier_key(origin, key));
         keys.any(|key| signed.is_signed_by(&key))
     }
 
     /// Builds the verifier key for `origin`, if that origin belongs to this log's realm.
-    fn named(&self, origin: &str, key: &[u8; 32]) -> Option<VerifierKey> {
+    fn verifier_key(&self, origin: &str, key: &[u8; 32]) -> Option<VerifierKey> {
         decode_realm(origin).filter(|realm| *realm == self.realm)?;
         VerifierKey::new(KeyName::new(origin).ok()?, SignatureType::Ed25519, key).ok()
     }
 
     /// Whether `key` is the checkpoint's signing key or one of its predecessors. It may belong to the log of
     /// an earlier incarnation, which is a prefix of this one.
-    pub(crate) fn lead_from(&self, key: &VerifierKey, checkpoint: &Checkpoint) -> bool {
+    pub(crate) fn chains_from(&self, key: &VerifierKey, checkpoint: &Checkpoint) -> bool {
         let mut keys = self.until(checkpoint.size()).iter();
-        let is_before = match (decode_life(key.name().as_str()), decode_life(checkpoint.origin())) {
-            (Some((realm, life)), Some((of, now))) => realm == of && life <= now,
+        let is_same_or_earlier = match (
+            decode_origin(key.name().as_str()),
+            decode_origin(checkpoint.origin()),
+        ) {
+            (Some((realm, incarnation)), Some((of, current))) => realm == of && incarnation <= current,
             (None, _) | (_, None) => false,
         };
-        is_before && keys.any(|(_, known)| known == key.public_key())
+        is_same_or_earlier && keys.any(|(_, known)| known == key.public_key())
     }
 }

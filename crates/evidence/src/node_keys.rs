@@ -10,14 +10,14 @@ use crate::leaf::{AttestationError, Leaf, Signed};
 pub(crate) struct NodeKeys {
     known: BTreeMap<u64, [u8; 32]>,
     /// Nodes of earlier incarnations.
-    former: BTreeSet<u64>,
+    old_nodes: BTreeSet<u64>,
 }
 
 impl NodeKeys {
     /// Starts a new incarnation. Epochs and erased keys reuse numbers from here on, so the only attestation
     /// accepted from an earlier node is its permanent retirement.
-    pub(crate) fn begin_life(&mut self) {
-        self.former = self.known.keys().copied().collect();
+    pub(crate) fn start_incarnation(&mut self) {
+        self.old_nodes = self.known.keys().copied().collect();
     }
 
     /// Verifies that `node` signed the entry in this incarnation, and records its key if the entry registers
@@ -32,8 +32,8 @@ impl NodeKeys {
         let known = self.known.get(&node);
         let Leaf::NodeKeys { attest, .. } = leaf else {
             signed.verify(realm, known)?;
-            let is_for_good = matches!(leaf, Leaf::Attested(said) if said.epoch.is_none());
-            return match self.former.contains(&node) && !is_for_good {
+            let is_retirement = matches!(leaf, Leaf::Attested(attestation) if attestation.epoch.is_none());
+            return match self.old_nodes.contains(&node) && !is_retirement {
                 true => Err(AttestationError::FormerLife),
                 false => Ok(()),
             };

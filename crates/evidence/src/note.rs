@@ -103,7 +103,7 @@ impl SignatureLine {
         &self.signature
     }
 
-    pub(crate) fn is_of(&self, key: &VerifierKey) -> bool {
+    pub(crate) fn matches_key(&self, key: &VerifierKey) -> bool {
         (&self.name, self.id) == (key.name(), key.id())
     }
 }
@@ -191,20 +191,20 @@ impl Note {
         let mut seen = BTreeSet::new();
         let mut signed = Vec::new();
         for line in &self.signatures {
-            let mut keys = known.iter().enumerate().filter(|(_, key)| line.is_of(key));
-            let Some((place, key)) = keys.next() else {
+            let mut keys = known.iter().enumerate().filter(|(_, key)| line.matches_key(key));
+            let Some((index, key)) = keys.next() else {
                 continue;
             };
             if keys.next().is_some() {
                 return Err(UntrustedNote::AmbiguousKey(line.name.clone()));
             }
-            if !seen.insert(place) {
+            if !seen.insert(index) {
                 return Err(UntrustedNote::Duplicate(line.name.clone()));
             }
             let time_s = key
                 .verify(&self.text, &line.signature)
                 .map_err(|error| UntrustedNote::Signature(line.name.clone(), error))?;
-            signed.push(Signed { key: place, time_s });
+            signed.push(Signed { key: index, time_s });
         }
         if signed.is_empty() {
             Err(UntrustedNote::Unsigned)

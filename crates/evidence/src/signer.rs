@@ -117,7 +117,7 @@ mod tests {
 
     /// Uses the key pair and the note from Go's golang.org/x/mod/sumdb/note.
     #[test]
-    fn go_signs_the_same() {
+    fn signature_matches_the_go_implementation() {
         let secret = decode_base64("AYEKFALVFGyNhPJEMzD1QIDr+Y7hfZx09iUvxdXHKDFz").unwrap();
         let seed = secret[1..].try_into().unwrap();
         let key = LogKey::from_seed(KeyName::new("PeterNeumann").unwrap(), seed).unwrap();

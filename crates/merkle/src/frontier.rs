@@ -43,12 +43,12 @@ impl Frontier {
     /// Appends a leaf hash and calls `on_subtree` for each subtree of two or more leaves that it completes.
     /// The arguments are the subtree's level (the base-2 logarithm of its leaf count), its index within that
     /// level, and its hash.
-    pub fn append_and_tell(&mut self, leaf: Hash, mut tell: impl FnMut(u32, u64, &Hash)) {
+    pub fn append_and_tell(&mut self, leaf: Hash, mut on_subtree: impl FnMut(u32, u64, &Hash)) {
         let mut hash = leaf;
         for level in 1..=self.size.trailing_ones() {
             if let Some(left) = self.subtrees.pop() {
                 hash = node_hash(&left, &hash);
-                tell(level, self.size >> level, &hash);
+                on_subtree(level, self.size >> level, &hash);
             }
         }
         self.subtrees.push(hash);

@@ -69,8 +69,8 @@ pub fn verify_consistency(
         };
     }
     // If the old tree is a complete subtree of the new one, its root is the first hash of the path.
-    let begun_by_old_root = old.is_power_of_two().then_some(old_root);
-    let mut path = begun_by_old_root.into_iter().chain(proof);
+    let implicit_first = old.is_power_of_two().then_some(old_root);
+    let mut path = implicit_first.into_iter().chain(proof);
     let first = *path.next().ok_or(VerifyError::Length)?;
     check_path(old - 1, new - 1, first, path, old_root, new_root)
 }

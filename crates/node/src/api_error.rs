@@ -111,8 +111,8 @@ impl ApiError {
     /// Adapts an error that occurred after the call took effect, so that it does not report the call as
     /// having had no effect.
     pub fn after_the_effect(self) -> Self {
-        let passes = matches!(self.code, ErrorCode::Unavailable | ErrorCode::ResourceExhausted);
-        if passes && self.fault.is_none() {
+        let is_transient = matches!(self.code, ErrorCode::Unavailable | ErrorCode::ResourceExhausted);
+        if is_transient && self.fault.is_none() {
             return Self::unknown(
                 "the call is complete or nearly so, but this node cannot return its result now",
             );
@@ -122,7 +122,7 @@ impl ApiError {
 
     /// Marks the error as that of a partly completed call. `done` describes what was completed and how to
     /// continue.
-    pub fn halfway(self, done: &str) -> Self {
+    pub fn partial(self, done: &str) -> Self {
         Self {
             outcome: Outcome::Partial,
             message: format!("{done}: {}", self.message).into(),

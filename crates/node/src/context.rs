@@ -14,7 +14,7 @@ use tokio::sync::{Mutex, mpsc};
 use crate::chat::Hub;
 use crate::config::Config;
 use crate::custody::attester::{Signer, SigningParts};
-use crate::custody::granted_leases::Granted;
+use crate::custody::granted_leases::GrantedLeases;
 use crate::env::{BootClock, SystemEntropy};
 use crate::error::NodeError;
 use crate::groups::Groups;
@@ -24,7 +24,7 @@ use crate::identity::directory::PeerDirectory;
 use crate::observer::Custodian;
 use crate::peer::calls::Peers;
 use crate::readiness::Quorums;
-use crate::residency::transfers::Readers;
+use crate::residency::transfers::TransferPolicy;
 
 /// Maximum keys in memory: caches, key tree pages and keys in use.
 const KEYS_MAX: usize = 1 << 20;
@@ -34,7 +34,7 @@ const LEVELS_DEVELOPMENT: u8 = 2;
 const LEVELS: u8 = 3;
 
 /// State shared by the parts of a node.
-pub struct Shared {
+pub struct NodeContext {
     /// The node's configuration.
     pub config: Config,
     pub(crate) boot: BootId,
@@ -42,7 +42,7 @@ pub struct Shared {
     pub directory: PeerDirectory,
     pub(crate) authorities: Authorities,
     /// The transfer policy and read counts by country.
-    pub readers: Readers,
+    pub readers: TransferPolicy,
     /// Calls to other nodes.
     pub peers: Peers,
     pub(crate) vault: Arc<dyn ErasableVault>,
@@ -60,8 +60,8 @@ pub struct Shared {
     groups: RwLock<Option<Arc<Groups>>>,
     draining: AtomicBool,
     keeps_share: RwLock<Option<bool>>,
-    vault_is_silent: AtomicBool,
-    pub(crate) granted: Granted,
+    vault_is_unresponsive: AtomicBool,
+    pub(crate) granted_leases: GrantedLeases,
     pub(crate) signer: Signer,
     /// How long retention expiry is overdue, in milliseconds.
     overdue: AtomicU64,
@@ -73,7 +73,7 @@ pub struct Shared {
     failures: (mpsc::Sender<NodeError>, Mutex<mpsc::Receiver<NodeError>>),
 }
 
-impl Shared {
+impl NodeContext {
     pub(crate) fn new(
         config: Config,
         vault: Arc<dyn ErasableVault>,
@@ -98,7 +98,7 @@ impl Shared {
             boot,
             directory,
             authorities,
-            readers: Readers::default(),
+            readers: TransferPolicy::default(),
             peers,
             vault,
             blocking,
@@ -111,8 +111,8 @@ impl Shared {
             groups: RwLock::new(None),
             draining: AtomicBool::new(false),
             keeps_share: RwLock::new(None),
-            vault_is_silent: AtomicBool::new(false),
-            granted: Granted::default(),
+            vault_is_unresponsive: AtomicBool::new(false),
+            granted_leases: GrantedLeases::default(),
             signer,
             overdue: AtomicU64::new(0),
             installed: AtomicU64::new(0),
@@ -121,7 +121,7 @@ impl Shared {
             failures: (failed, Mutex::new(failures)),
             config,
         });
-        shared.custodian.serve(&shared);
+        shared.custodian.attach(&shared);
         Ok(shared)
     }
 
@@ -159,7 +159,7 @@ impl Shared {
     }
 
     /// Releases the groups, which are about to stop.
-    pub(crate) fn groups_gone(&self) {
+    pub(crate) fn release_groups(&self) {
         *self.groups.write().unwrap_or_else(PoisonError::into_inner) = None;
     }
 
@@ -198,13 +198,14 @@ impl Shared {
         *self.keeps_share.read().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(crate) fn set_vault_is_silent(&self, is_silent: bool) {
-        self.vault_is_silent.store(is_silent, Ordering::Relaxed);
+    pub(crate) fn set_vault_is_unresponsive(&self, is_unresponsive: bool) {
+        self.vault_is_unresponsive
+            .store(is_unresponsive, Ordering::Relaxed);
     }
 
     /// Returns whether the vault was unresponsive or missing at the last scan.
-    pub fn vault_is_silent(&self) -> bool {
-        self.vault_is_silent.load(Ordering::Relaxed)
+    pub fn vault_is_unresponsive(&self) -> bool {
+        self.vault_is_unresponsive.load(Ordering::Relaxed)
     }
 
     pub(crate) fn set_overdue(&self, overdue_ms: u64) {
@@ -216,7 +217,7 @@ impl Shared {
         self.overdue.load(Ordering::Relaxed)
     }
 
-    pub(crate) fn note_installed(&self) {
+    pub(crate) fn record_snapshot_install(&self) {
         self.installed.fetch_add(1, Ordering::Relaxed);
     }
 
@@ -254,11 +255,11 @@ impl Shared {
     }
 
     /// Runs long CPU-bound work that is not urgent at low priority.
-    pub(crate) async fn behind<T: Send + 'static>(
+    pub(crate) async fn low_priority<T: Send + 'static>(
         &self,
         work: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T, NodeError> {
-        let done = self.blocking.run_behind(work).await;
+        let done = self.blocking.run_low_priority(work).await;
         done.map_err(|_| NodeError::Panicked)
     }
 

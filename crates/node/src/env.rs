@@ -11,7 +11,7 @@ use eunoe_types::TimeMs;
 use crate::failpoint;
 
 /// A simulated environment for the nodes on one thread.
-pub trait Surroundings {
+pub trait Environment {
     /// The wall-clock time in UTC. It may jump.
     fn time_of_day(&self) -> TimeMs;
 
@@ -23,24 +23,24 @@ pub trait Surroundings {
 }
 
 thread_local! {
-    static SIMULATED: RefCell<Option<Rc<dyn Surroundings>>> = const { RefCell::new(None) };
+    static SIMULATED: RefCell<Option<Rc<dyn Environment>>> = const { RefCell::new(None) };
 }
 
 /// Installs a simulated environment for the nodes on this thread, or restores the real one. Only simulators
 /// call this, never the server.
-pub fn simulate(surroundings: Option<Rc<dyn Surroundings>>) {
-    SIMULATED.set(surroundings);
+pub fn simulate(environment: Option<Rc<dyn Environment>>) {
+    SIMULATED.set(environment);
 }
 
-fn simulated() -> Option<Rc<dyn Surroundings>> {
+fn simulated() -> Option<Rc<dyn Environment>> {
     SIMULATED.with_borrow(Clone::clone)
 }
 
 /// The wall-clock time in UTC. It may jump, so timestamps that must be monotonic are adjusted where they are
 /// applied.
 pub fn now() -> TimeMs {
-    if let Some(world) = simulated() {
-        return world.time_of_day();
+    if let Some(environment) = simulated() {
+        return environment.time_of_day();
     }
     let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     TimeMs(u64::try_from(since.as_millis()).unwrap_or(u64::MAX)).after_days(failpoint::days_ahead())
@@ -52,8 +52,8 @@ pub struct BootClock;
 
 impl eunoe_custody::LeaseClock for BootClock {
     fn now_ms(&self) -> u64 {
-        if let Some(world) = simulated() {
-            return world.boot_ms();
+        if let Some(environment) = simulated() {
+            return environment.boot_ms();
         }
         let now = rustix::time::clock_gettime(rustix::time::ClockId::Boottime);
         // Neither part is negative on this clock.
@@ -69,8 +69,8 @@ pub struct SystemEntropy;
 impl Entropy for SystemEntropy {
     fn fill(&mut self, out: &mut [u8]) -> Result<(), EntropyError> {
         match simulated() {
-            Some(world) => {
-                world.fill(out);
+            Some(environment) => {
+                environment.fill(out);
                 Ok(())
             }
             None => OsEntropy.fill(out),
@@ -84,9 +84,9 @@ mod tests {
 
     use super::*;
 
-    struct Still;
+    struct FixedEnvironment;
 
-    impl Surroundings for Still {
+    impl Environment for FixedEnvironment {
         fn time_of_day(&self) -> TimeMs {
             TimeMs(7)
         }
@@ -101,8 +101,8 @@ mod tests {
     }
 
     #[test]
-    fn a_made_up_world_holds_for_its_thread_until_it_ends() {
-        simulate(Some(Rc::new(Still)));
+    fn a_simulated_environment_applies_to_its_thread_until_removed() {
+        simulate(Some(Rc::new(FixedEnvironment)));
         let mut bytes = [0; 4];
         SystemEntropy.fill(&mut bytes).unwrap();
         assert_eq!((now(), BootClock.now_ms(), bytes), (TimeMs(7), 9, [3; 4]));

@@ -7,7 +7,7 @@ use eunoe_raft::{MembershipError, StartError};
 use eunoe_types::{Fault, NodeId};
 use eunoe_vault::VaultError;
 
-use crate::residency::policy::Misplaced;
+use crate::residency::policy::PlacementViolation;
 
 /// Why a node fails to start or shuts down.
 #[derive(Debug, thiserror::Error)]
@@ -44,13 +44,13 @@ pub enum NodeError {
     Removed(NodeId),
     /// A group's initial membership was rejected.
     #[error("failed to bootstrap a group: {0}")]
-    Founding(#[source] MembershipError),
+    Bootstrap(#[source] MembershipError),
     /// A member is located at a site that the placement policy does not allow.
     #[error("cannot bootstrap the realm: the placement policy does not allow the site of a member")]
-    FoundingOutside,
+    BootstrapPlacement,
     /// The cluster's placement policy does not allow this node's site, or a site that it sends data to.
     #[error("the cluster does not allow this node: {0}")]
-    Misplaced(Misplaced),
+    PlacementViolation(PlacementViolation),
     /// The cluster admitted this node in a different role than its configuration specifies.
     #[error(
         "the cluster added this node with `recovery = {0}`, but its configuration differs: correct it, or \
@@ -134,5 +134,5 @@ pub enum NodeError {
     Fault(#[from] Fault),
     /// The running node detected a fault.
     #[error("the node has faulted: {0}")]
-    Unfit(String),
+    Faulted(String),
 }

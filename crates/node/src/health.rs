@@ -38,7 +38,7 @@ pub enum Impairment {
 impl fmt::Display for Impairment {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Unready(why) => f.write_str(why),
+            Self::Unready(reason) => f.write_str(reason),
             Self::Suspended { suspended, voters } => write!(
                 f,
                 "{suspended} of {voters} voters are suspended: messages cannot be written or read until \
@@ -57,9 +57,9 @@ pub struct Health {
 
 impl Default for Health {
     fn default() -> Self {
-        let begun = HealthState::Starting("the process has started");
+        let initial = HealthState::Starting("the process has started");
         Self {
-            state: Arc::new(watch::Sender::new(begun)),
+            state: Arc::new(watch::Sender::new(initial)),
             impaired: Arc::default(),
         }
     }
@@ -88,9 +88,9 @@ impl Health {
     }
 
     /// Sets or clears the impairment, which is independent of the state. Returns whether it changed.
-    pub fn impair(&self, why: Option<Impairment>) -> bool {
+    pub fn impair(&self, reason: Option<Impairment>) -> bool {
         let mut impaired = self.impaired.lock().unwrap_or_else(PoisonError::into_inner);
-        std::mem::replace(&mut *impaired, why) != why
+        std::mem::replace(&mut *impaired, reason) != reason
     }
 
     /// Returns the current impairment.

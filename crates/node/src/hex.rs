@@ -23,7 +23,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn exactly_the_digits_are_read() {
+    fn accepts_only_the_exact_number_of_hex_digits() {
         assert_eq!(bytes("0aF0"), Some([0x0a, 0xf0]));
         for bad in ["", "0a", "0aF", "0aF00", "0aF0 ", "+aF0", "0agg", "éa", "0aé"] {
             assert_eq!(bytes::<2>(bad), None, "{bad}");

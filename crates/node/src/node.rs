@@ -15,7 +15,7 @@ use tokio_util::task::TaskTracker;
 
 use crate::chat::{Edge, Quota};
 use crate::config::Config;
-use crate::context::Shared;
+use crate::context::NodeContext;
 use crate::custody::attester::SigningParts;
 use crate::custody::keys::Keys;
 use crate::custody::{custodian, key_registration, lease, unseal};
@@ -40,7 +40,7 @@ const DISK_STALL_MAX: Duration = Duration::from_secs(20);
 const RECOVERY_REPORT: Duration = Duration::from_secs(30);
 
 /// The components of a node.
-pub struct CoreParts<L, F> {
+pub struct NodeComponents<L, F> {
     /// Its configuration. Paths and addresses in it are ignored.
     pub config: Config,
     /// The settings of its groups.
@@ -67,28 +67,28 @@ pub struct CoreParts<L, F> {
     /// The node's signing keys.
     pub signing: SigningParts,
     /// Binds the node's id to its disk. Set only on the first run.
-    pub claim: Option<Claim>,
+    pub first_run_marker: Option<FirstRunMarker>,
 }
 
 /// Durably records that the node has run on its disk.
-pub type Claim = Box<dyn Fn() -> Result<(), Fault> + Send + Sync>;
+pub type FirstRunMarker = Box<dyn Fn() -> Result<(), Fault> + Send + Sync>;
 
 /// A node without its listeners. Clones refer to the same node.
 #[derive(Clone)]
-pub struct Core {
+pub struct Node {
     /// The state that all parts of the node share.
-    pub shared: Arc<Shared>,
+    pub shared: Arc<NodeContext>,
     /// The Raft groups of the node.
     pub raft: RaftNode,
     machines: (Arc<dyn Machine>, Arc<dyn Machine>),
-    claim: Arc<Option<Claim>>,
+    first_run_marker: Arc<Option<FirstRunMarker>>,
     tasks: TaskTracker,
 }
 
-impl Core {
+impl Node {
     /// Assembles a node. No task runs yet, but it can respond to its peers.
-    pub fn new<L: LogEngine, F: StateFactory>(parts: CoreParts<L, F>) -> Result<Self, NodeError> {
-        let shared = Shared::new(
+    pub fn new<L: LogEngine, F: StateFactory>(parts: NodeComponents<L, F>) -> Result<Self, NodeError> {
+        let shared = NodeContext::new(
             parts.config,
             parts.vault,
             parts.peers,
@@ -110,7 +110,7 @@ impl Core {
             shared,
             raft,
             machines: parts.machines,
-            claim: Arc::new(parts.claim),
+            first_run_marker: Arc::new(parts.first_run_marker),
             tasks: TaskTracker::new(),
         })
     }
@@ -141,10 +141,10 @@ impl Core {
     pub async fn start(&self) -> Result<(), NodeError> {
         let shared = &self.shared;
         let starting = |what| shared.health.set(HealthState::Starting(what));
-        if let Some(claim) = &*self.claim {
+        if let Some(first_run_marker) = &*self.first_run_marker {
             starting("waiting for the other members");
             bootstrap::may_start_blank(&shared.config, &shared.peers).await?;
-            claim()?;
+            first_run_marker()?;
         }
         self.start_groups().await
     }
@@ -156,10 +156,10 @@ impl Core {
         let starting = |what| shared.health.set(HealthState::Starting(what));
         let groups = shared.groups()?;
         shared.spawn(placement::follow_members(Arc::clone(shared)));
-        shared.spawn(bootstrap::begin_realm(Arc::clone(shared)));
+        shared.spawn(bootstrap::bootstrap_realm(Arc::clone(shared)));
         starting("bootstrapping or joining the cluster");
         let all: Vec<_> = groups.all().cloned().collect();
-        bootstrap::found_groups(shared, &all).await?;
+        bootstrap::bootstrap_groups(shared, &all).await?;
         starting("applying committed entries");
         for group in &all {
             while let Err(error) = group.wait_recovered(RECOVERY_REPORT).await {
@@ -174,26 +174,26 @@ impl Core {
         shared.spawn(key_registration::register(Arc::clone(shared)));
         shared.spawn(latency::measure(Arc::clone(shared)));
         shared.spawn(version::raise_version(Arc::clone(shared)));
-        shared.spawn(lease::keep(Arc::clone(shared)));
-        shared.spawn(lease::watch(Arc::clone(shared)));
+        shared.spawn(lease::keep_renewed(Arc::clone(shared)));
+        shared.spawn(lease::enforce_expiry(Arc::clone(shared)));
         shared.spawn(custodian::destroy_old_roots(Arc::clone(shared)));
         shared.spawn(custodian::sweep_keyring(Arc::clone(shared)));
-        shared.spawn(compaction::renew(Arc::clone(shared), self.raft.clone()));
+        shared.spawn(compaction::compact(Arc::clone(shared), self.raft.clone()));
         if shared.config.recovery {
             return Ok(());
         }
         starting("waiting for the root key");
-        shared.spawn(drain::lead_no_more(Arc::clone(shared)));
+        shared.spawn(drain::step_down_while_suspended(Arc::clone(shared)));
         shared.spawn(verify::verify_attempts(Arc::clone(shared)));
         shared.spawn(unseal::keep_unsealed(Arc::clone(shared)));
         shared.spawn(rekey::drive(Arc::clone(shared)));
-        shared.spawn(expiry::retain(Arc::clone(shared)));
+        shared.spawn(expiry::expire_periodically(Arc::clone(shared)));
         shared.spawn(purge::purge(Arc::clone(shared)));
-        shared.spawn(upload_gc::forget_uploads(Arc::clone(shared)));
-        unseal::first_time(shared).await;
+        shared.spawn(upload_gc::drop_stale_uploads(Arc::clone(shared)));
+        unseal::wait_first_unseal(shared).await;
         let balanced = Arc::clone(shared);
         shared.spawn(async move {
-            drain::spread_leaders(balanced).await;
+            drain::balance_leaders(balanced).await;
             Ok(())
         });
         Ok(())
@@ -236,12 +236,12 @@ impl Core {
     }
 
     /// Waits for a fault that requires the node to shut down.
-    pub async fn unfit(&self) -> NodeError {
+    pub async fn faulted(&self) -> NodeError {
         let stalled = async {
             loop {
                 tokio::time::sleep(Duration::from_secs(1)).await;
                 if self.raft.log_stalled_for() > DISK_STALL_MAX {
-                    return NodeError::Unfit(
+                    return NodeError::Faulted(
                         "a write to the Raft log does not complete: the disk is hung".into(),
                     );
                 }
@@ -249,8 +249,8 @@ impl Core {
         };
         tokio::select! {
             biased;
-            failure = self.raft.failed() => NodeError::Unfit(failure.what),
-            fault = self.shared.faults.raised() => NodeError::Unfit(fault),
+            failure = self.raft.failed() => NodeError::Faulted(failure.what),
+            fault = self.shared.faults.raised() => NodeError::Faulted(fault),
             error = self.shared.failed() => error,
             error = stalled => error,
         }
@@ -258,7 +258,7 @@ impl Core {
 
     /// Stops the groups. The node must keep responding to peers in the meantime.
     pub async fn shutdown(&self) {
-        self.shared.groups_gone();
+        self.shared.release_groups();
         self.raft.shutdown().await;
     }
 }

@@ -7,24 +7,24 @@ use eunoe_custody::Reconciled;
 use eunoe_raft::{StateObserver, watch};
 use eunoe_types::GroupId;
 
-use crate::context::Shared;
+use crate::context::NodeContext;
 
 /// Observes the entries applied on this node.
 #[derive(Default)]
 pub(crate) struct Custodian {
-    shared: OnceLock<Weak<Shared>>,
+    shared: OnceLock<Weak<NodeContext>>,
     /// Counts changes to the control group's state.
     changed: watch::Sender<u64>,
 }
 
 impl Custodian {
     /// Attaches the node. No key can have been used for anything applied before this call.
-    pub(crate) fn serve(&self, shared: &Arc<Shared>) {
+    pub(crate) fn attach(&self, shared: &Arc<NodeContext>) {
         // Called once, when the node is assembled.
         let _first = self.shared.set(Arc::downgrade(shared));
     }
 
-    fn node(&self) -> Option<Arc<Shared>> {
+    fn node(&self) -> Option<Arc<NodeContext>> {
         self.shared.get().and_then(Weak::upgrade)
     }
 
@@ -38,9 +38,9 @@ impl Custodian {
         self.changed.subscribe()
     }
 
-    fn reconcile(&self, shared: &Shared) {
+    fn reconcile(&self, shared: &NodeContext) {
         if let Some(control) = shared.group(GroupId::CONTROL) {
-            let _turn = shared.keyring.turn();
+            let _guard = shared.keyring.update_lock();
             let reconciled = control.with_view(|view| {
                 if shared.keyring.holds_any_root()
                     && control::suspension(view, shared.config.node_id)?.is_some()
@@ -53,7 +53,7 @@ impl Custodian {
             match reconciled {
                 Ok(Ok(Reconciled::Unchanged)) => {}
                 // Each open stream checks for itself before it reports a position after a fence.
-                Ok(Ok(Reconciled::Unlearned)) => shared.hub.keys_changed(),
+                Ok(Ok(Reconciled::NoKeys)) => shared.hub.keys_changed(),
                 Ok(Ok(change)) => {
                     tracing::info!(?change, "keyring reconciled with the control group");
                     shared.hub.keys_changed();
@@ -85,7 +85,7 @@ impl StateObserver for Custodian {
     fn replacing(&self, group: GroupId) {
         let Some(shared) = self.node() else { return };
         // The files exist before they are announced.
-        shared.note_installed();
+        shared.record_snapshot_install();
         if group.is_control() {
             // The snapshot's fences are unknown until it is installed, so nothing may be decrypted until
             // then.
@@ -99,7 +99,7 @@ impl StateObserver for Custodian {
         if group.is_control() {
             self.reconcile(&shared);
         }
-        shared.note_installed();
+        shared.record_snapshot_install();
         shared.hub.replaced(group);
     }
 }

@@ -12,15 +12,15 @@ use eunoe_types::{BootId, ConversationId, Fault, GroupId, NodeId};
 use eunoe_vault::Slot;
 
 use crate::chat::TypingNotice;
-use crate::context::Shared;
+use crate::context::NodeContext;
 use crate::custody::{lease, unseal};
 use crate::env;
-use crate::groups::{change_here, may_propose};
+use crate::groups::{change_locally, may_propose};
 use crate::membership::{admission, bootstrap, drain, retire};
-use crate::peer::handler::{HandOverKeys, PeerHandler};
+use crate::peer::handler::{PeerHandler, TransferSigner};
 use crate::peer::outcome::{
-    ChangeOutcome, GivenRoot, GrantedLease, GroupChange, PeerState, ProposeOutcome, RefusedGrant, RootPart,
-    VerdictRefusal,
+    ApprovalRefusal, ChangeOutcome, GrantedLease, GroupChange, PeerState, ProposeOutcome, RefusedGrant,
+    RootMaterial, RootPart,
 };
 use crate::transparency::cosign;
 
@@ -29,10 +29,10 @@ const AWAIT_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Handles calls from peers.
 pub(crate) struct Handler {
-    pub(crate) shared: Arc<Shared>,
+    pub(crate) shared: Arc<NodeContext>,
 }
 
-impl HandOverKeys for Handler {
+impl TransferSigner for Handler {
     fn sign_keys(&self, giver: NodeId, keys: &[u8]) -> [u8; 64] {
         self.shared.sign_keys(giver, keys)
     }
@@ -49,7 +49,7 @@ impl PeerHandler for Handler {
             return ProposeOutcome::NotLeader(None);
         };
         if group.id().is_control() {
-            let in_doubt = is_in_doubt(&group, from);
+            let in_doubt = may_be_suspended(&group, from);
             if !may_propose(from, in_doubt, &command) {
                 tracing::error!(node = %from, in_doubt, "a node proposed a command that it is not allowed to propose");
                 return ProposeOutcome::NotLeader(None);
@@ -69,7 +69,7 @@ impl PeerHandler for Handler {
 
     async fn change_group(&self, _from: NodeId, group: GroupId, change: GroupChange) -> ChangeOutcome {
         match self.shared.group(group) {
-            Some(group) => change_here(&group, change).await,
+            Some(group) => change_locally(&group, change).await,
             None => ChangeOutcome::NotLeader(None),
         }
     }
@@ -90,7 +90,7 @@ impl PeerHandler for Handler {
         unseal::release(&self.shared, from, part, (slot, boot_id)).await
     }
 
-    async fn install_root(&self, from: NodeId, given: GivenRoot) -> Result<(), RefusedGrant> {
+    async fn install_root(&self, from: NodeId, given: RootMaterial) -> Result<(), RefusedGrant> {
         unseal::install(&self.shared, from, given).await
     }
 
@@ -119,7 +119,7 @@ impl PeerHandler for Handler {
         retire::retire(&self.shared, from).await
     }
 
-    async fn held(&self, rows: &[Bytes]) -> Option<Vec<Vec<u8>>> {
+    async fn read_rows(&self, rows: &[Bytes]) -> Option<Vec<Vec<u8>>> {
         let control = self.shared.group(GroupId::CONTROL)?;
         control
             .with_view(|view| control::held_rows(view, rows))
@@ -127,24 +127,24 @@ impl PeerHandler for Handler {
             .ok()?
     }
 
-    async fn judge_node(&self, certificate: &str) -> Result<(), VerdictRefusal> {
-        admission::judge(&self.shared, certificate).await
+    async fn approve_node(&self, certificate: &str) -> Result<(), ApprovalRefusal> {
+        admission::approve_certificate(&self.shared, certificate).await
     }
 
-    fn state(&self, asker: NodeId) -> PeerState {
-        state(&self.shared, asker)
+    fn state(&self, requester: NodeId) -> PeerState {
+        state(&self.shared, requester)
     }
 }
 
 /// Returns whether a node is suspended, or may be: if the state cannot be read, no node is trusted.
-fn is_in_doubt(group: &GroupHandle, node: NodeId) -> bool {
+fn may_be_suspended(group: &GroupHandle, node: NodeId) -> bool {
     let found = group.with_view(|view| control::suspension(view, node));
     !matches!(found, Ok(Ok(None)))
 }
 
 /// Returns whether a node has started before: it is a voter, was selected to receive a root, or has
 /// registered its signing keys. `None` while the groups are not running.
-fn knows(shared: &Shared, node: NodeId) -> Option<bool> {
+fn has_started_before(shared: &NodeContext, node: NodeId) -> Option<bool> {
     let control = shared.group(GroupId::CONTROL)?;
     if control.leadership().members.is_voter(node) {
         return Some(true);
@@ -157,21 +157,21 @@ fn knows(shared: &Shared, node: NodeId) -> Option<bool> {
 }
 
 /// Returns this node's state, as reported to `requester`.
-pub fn state(shared: &Shared, asker: NodeId) -> PeerState {
+pub fn state(shared: &NodeContext, requester: NodeId) -> PeerState {
     let groups = shared.groups().ok();
     let handles = groups.iter().flat_map(|groups| groups.all().cloned());
     PeerState {
         node: shared.config.node_id,
         unsealed: shared.keyring.unsealed().is_ok(),
-        begun: bootstrap::begun(handles),
+        initialised_groups: bootstrap::initialised_groups(handles),
         genesis: shared.has_genesis(),
         draining: shared.is_draining(),
-        knows_asker: knows(shared, asker).unwrap_or_default(),
+        knows_requester: has_started_before(shared, requester).unwrap_or_default(),
         started: groups.is_some(),
         boot: shared.boot,
         lease_left_ms: shared.keyring.lease().left_ms(),
-        share_kept: shared.keeps_share(),
-        vault_silent: shared.vault_is_silent(),
+        holds_share: shared.keeps_share(),
+        vault_unresponsive: shared.vault_is_unresponsive(),
         vault: shared.vault.descriptor().class,
         time: env::now(),
         lease_ms: shared.config.erasure.lease_ms(),

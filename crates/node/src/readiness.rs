@@ -10,7 +10,7 @@ use eunoe_raft::RaftConfig;
 use eunoe_types::{Fault, GroupId, NodeId};
 use tokio::time::Instant;
 
-use crate::context::Shared;
+use crate::context::NodeContext;
 use crate::error::NodeError;
 use crate::health::{HealthState, Impairment};
 
@@ -24,30 +24,30 @@ pub struct Quorums(Mutex<BTreeMap<GroupId, Instant>>);
 impl Quorums {
     /// Records how long ago each group had a quorum, as this node currently knows it. `None` means that it
     /// knows of no quorum.
-    fn look(&self, now: Instant, groups: impl Iterator<Item = (GroupId, Option<Duration>)>) {
-        let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        for (group, silence) in groups {
+    fn observe(&self, now: Instant, groups: impl Iterator<Item = (GroupId, Option<Duration>)>) {
+        let mut last_quorum = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        for (group, elapsed) in groups {
             // A group that never had a quorum counts from its first observation.
-            let before = *known.entry(group).or_insert(now);
-            let heard = silence.and_then(|silence| now.checked_sub(silence));
-            known.insert(group, heard.map_or(before, |heard| heard.max(before)));
+            let before = *last_quorum.entry(group).or_insert(now);
+            let confirmed = elapsed.and_then(|elapsed| now.checked_sub(elapsed));
+            last_quorum.insert(group, confirmed.map_or(before, |confirmed| confirmed.max(before)));
         }
     }
 
     /// Returns how long each group has been without a quorum.
-    pub fn silences(&self, now: Instant) -> Vec<(GroupId, Duration)> {
-        let known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let since = |heard: &Instant| now.saturating_duration_since(*heard);
-        known
+    pub fn time_without_quorum(&self, now: Instant) -> Vec<(GroupId, Duration)> {
+        let last_quorum = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let since = |confirmed: &Instant| now.saturating_duration_since(*confirmed);
+        last_quorum
             .iter()
-            .map(|(group, heard)| (*group, since(heard)))
+            .map(|(group, confirmed)| (*group, since(confirmed)))
             .collect()
     }
 }
 
 /// How long a group may lack a quorum because of an election: two election timeouts, since the first vote may
 /// be split.
-fn election() -> Duration {
+fn election_grace() -> Duration {
     2 * RaftConfig::default().election_timeout_max
 }
 
@@ -63,16 +63,16 @@ fn stopped_by(suspended: &[NodeId], voters: &[NodeId]) -> Option<Impairment> {
 }
 
 /// Polls the groups for as long as they run, and reports to the readiness probe why the node cannot serve.
-pub async fn watch(shared: Arc<Shared>) -> Result<(), NodeError> {
-    let patience = election();
+pub async fn watch(shared: Arc<NodeContext>) -> Result<(), NodeError> {
+    let grace = election_grace();
     loop {
         // The groups are gone when the node is shutting down.
         let Ok(groups) = shared.groups() else {
             return Ok(());
         };
         let now = Instant::now();
-        let seen = groups.all().map(|group| (group.id(), group.quorum_silence()));
-        shared.quorums.look(now, seen);
+        let observations = groups.all().map(|group| (group.id(), group.time_since_quorum()));
+        shared.quorums.observe(now, observations);
         let (is_sealed, suspended) = groups
             .control()
             .with_view(|view| Ok::<_, Fault>((control::is_sealed(view)?, control::suspended(view)?)))??;
@@ -82,13 +82,13 @@ pub async fn watch(shared: Arc<Shared>) -> Result<(), NodeError> {
             .find_map(|group| stopped_by(&suspended, &group.leadership().members.voters));
         drop(groups);
         // The probe reports what a starting node is waiting for, unless one of the following applies.
-        let starts = matches!(shared.health.get(), HealthState::Starting(_));
-        let has_groups = !starts || shared.has_genesis();
-        let silent = shared
+        let is_starting = matches!(shared.health.get(), HealthState::Starting(_));
+        let has_groups = !is_starting || shared.has_genesis();
+        let lacks_quorum = shared
             .quorums
-            .silences(now)
+            .time_without_quorum(now)
             .into_iter()
-            .any(|(_, silence)| silence > patience);
+            .any(|(_, elapsed)| elapsed > grace);
         let unready = |why| Some(Impairment::Unready(why));
         let why = if is_sealed {
             unready("an operator sealed the cluster; run `eunoe cluster unseal` to unseal it")
@@ -96,9 +96,9 @@ pub async fn watch(shared: Arc<Shared>) -> Result<(), NodeError> {
             stopped
         } else if suspended.contains(&shared.config.node_id) {
             unready("the node is suspended: it may not be located where the placement policy allows")
-        } else if silent && has_groups {
+        } else if lacks_quorum && has_groups {
             unready("this node sees no quorum in one of its groups")
-        } else if !starts && shared.keyring.lease().left_ms() == 0 {
+        } else if !is_starting && shared.keyring.lease().left_ms() == 0 {
             unready("the node's key lease has expired")
         } else {
             None
@@ -117,7 +117,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_group_stops_when_those_who_are_not_suspended_are_no_majority() {
+    fn group_stops_when_unsuspended_voters_are_not_a_majority() {
         let voters = |count: u64| (1..=count).map(NodeId).collect::<Vec<_>>();
         let stopped = |all: u64, suspended: u64| {
             let why = stopped_by(&voters(suspended), &voters(all));
@@ -136,25 +136,25 @@ mod tests {
     }
 
     #[test]
-    fn silence_grows_from_the_last_quorum_that_was_known() {
-        let (quorums, begun) = (Quorums::default(), Instant::now());
-        let at = |seconds| begun + Duration::from_secs(seconds);
+    fn time_without_quorum_counts_from_the_last_known_quorum() {
+        let (quorums, started) = (Quorums::default(), Instant::now());
+        let at = |seconds| started + Duration::from_secs(seconds);
         let (one, two) = (GroupId(1), GroupId(2));
-        let silences = |seconds| {
-            let silences = quorums.silences(at(seconds)).into_iter();
-            silences
-                .map(|(group, silence)| (group.0, silence.as_secs()))
+        let time_without_quorum = |seconds| {
+            let time_without_quorum = quorums.time_without_quorum(at(seconds)).into_iter();
+            time_without_quorum
+                .map(|(group, elapsed)| (group.0, elapsed.as_secs()))
                 .collect::<Vec<_>>()
         };
-        quorums.look(at(10), [(one, Some(Duration::ZERO)), (two, None)].into_iter());
-        assert_eq!(silences(10), [(1, 0), (2, 0)]);
-        quorums.look(
+        quorums.observe(at(10), [(one, Some(Duration::ZERO)), (two, None)].into_iter());
+        assert_eq!(time_without_quorum(10), [(1, 0), (2, 0)]);
+        quorums.observe(
             at(15),
             [(one, Some(Duration::from_secs(3))), (two, None)].into_iter(),
         );
-        assert_eq!(silences(15), [(1, 3), (2, 5)]);
+        assert_eq!(time_without_quorum(15), [(1, 3), (2, 5)]);
         // The node lost leadership and knows no other leader, so the earlier observation counts.
-        quorums.look(at(20), [(one, None), (two, Some(Duration::ZERO))].into_iter());
-        assert_eq!(silences(21), [(1, 9), (2, 1)]);
+        quorums.observe(at(20), [(one, None), (two, Some(Duration::ZERO))].into_iter());
+        assert_eq!(time_without_quorum(21), [(1, 9), (2, 1)]);
     }
 }

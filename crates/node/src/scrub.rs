@@ -11,36 +11,36 @@ use eunoe_raft::GroupHandle;
 use eunoe_types::{Fault, GroupId};
 use tokio::time::Instant;
 
-use crate::context::Shared;
+use crate::context::NodeContext;
 use crate::error::NodeError;
 use crate::telemetry::attribute::Attribute;
 use crate::telemetry::metrics::{self, count};
 
 /// Interval between steps. Each step covers one group, in rotation.
-const PAUSE: Duration = Duration::from_millis(100);
+const STEP_INTERVAL: Duration = Duration::from_millis(100);
 /// Rows per step. With the interval, that is at most 250 per second across all groups, and half a millisecond
 /// of work at a time.
 const ROWS: usize = 25;
 /// Interval between passes over a group.
-const REST: Duration = Duration::from_secs(60);
+const PASS_INTERVAL: Duration = Duration::from_secs(60);
 
 /// The scrub of one group.
 struct Scrub {
     group: GroupHandle,
     pass: Pass,
     /// Invariants that this pass has found violated.
-    told: BTreeSet<Invariant>,
+    reported: BTreeSet<Invariant>,
     /// The group is skipped until then.
-    rests_until: Instant,
+    next_pass: Instant,
 }
 
 /// Scrubs all groups until the node shuts down.
-pub(crate) async fn scrub(shared: Arc<Shared>) -> Result<(), NodeError> {
+pub(crate) async fn scrub(shared: Arc<NodeContext>) -> Result<(), NodeError> {
     let mut scrubs: Vec<Scrub> = shared.groups()?.all().cloned().map(Scrub::new).collect();
     loop {
         for scrub in &mut scrubs {
-            tokio::time::sleep(PAUSE).await;
-            scrub.look(&shared)?;
+            tokio::time::sleep(STEP_INTERVAL).await;
+            scrub.step(&shared)?;
         }
     }
 }
@@ -50,39 +50,39 @@ impl Scrub {
         Self {
             pass: Pass::new(group.id()),
             group,
-            told: BTreeSet::new(),
-            rests_until: Instant::now(),
+            reported: BTreeSet::new(),
+            next_pass: Instant::now(),
         }
     }
 
-    fn look(&mut self, shared: &Shared) -> Result<(), Fault> {
-        if Instant::now() < self.rests_until {
+    fn step(&mut self, shared: &NodeContext) -> Result<(), Fault> {
+        if Instant::now() < self.next_pass {
             return Ok(());
         }
         let pass = &mut self.pass;
         let progress = self.group.with_view(|view| pass.step(view, ROWS))??;
-        self.tell(&progress);
-        let is_damaged = self.told.contains(&Invariant::TransparencyLog);
+        self.report(&progress);
+        let is_damaged = self.reported.contains(&Invariant::TransparencyLog);
         // Damage counts from when it is found until a complete pass finds none.
-        if self.group.id().is_control() && (is_damaged || progress.is_over) {
+        if self.group.id().is_control() && (is_damaged || progress.is_done) {
             shared.set_log_is_damaged(is_damaged);
         }
-        if progress.is_over {
+        if progress.is_done {
             count(&metrics::SCRUB_PASSES, 1, &[Attribute::Group(self.group.id())]);
             *self = Self {
-                rests_until: Instant::now() + REST,
+                next_pass: Instant::now() + PASS_INTERVAL,
                 ..Self::new(self.group.clone())
             };
         }
         Ok(())
     }
 
-    fn tell(&mut self, progress: &Progress) {
+    fn report(&mut self, progress: &Progress) {
         let group: GroupId = self.group.id();
         for invariant in &progress.broken {
             let labels = [Attribute::Group(group), Attribute::Invariant(*invariant)];
             count(&metrics::INVARIANT_VIOLATIONS, 1, &labels);
-            if self.told.insert(*invariant) {
+            if self.reported.insert(*invariant) {
                 tracing::error!(%group, %invariant, "stored rows violate an invariant: this node's state is damaged, or a bug wrote it");
             }
         }

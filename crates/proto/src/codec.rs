@@ -11,12 +11,12 @@ use tonic::codec::{BufferSettings, Codec, EncodeBuf, Encoder};
 use tonic_prost::ProstDecoder;
 
 /// Initial buffer size.
-const FIRST_BYTES: usize = 1 << 10;
+const INITIAL_BUFFER_BYTES: usize = 1 << 10;
 /// Stream messages that are ready are sent together, up to this many bytes.
-const TOGETHER_BYTES: usize = 32 << 10;
+const YIELD_THRESHOLD_BYTES: usize = 32 << 10;
 
 fn buffers() -> BufferSettings {
-    BufferSettings::new(FIRST_BYTES, TOGETHER_BYTES)
+    BufferSettings::new(INITIAL_BUFFER_BYTES, YIELD_THRESHOLD_BYTES)
 }
 
 /// Encodes `T` and decodes `U`.

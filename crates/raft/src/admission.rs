@@ -32,7 +32,7 @@ impl Admission {
     }
 
     /// Acquires a permit for a command of `bytes` bytes, if one is available now.
-    pub(crate) fn enter(&self, bytes: usize) -> Option<Permit> {
+    pub(crate) fn try_acquire(&self, bytes: usize) -> Option<Permit> {
         let bytes = u32::try_from(bytes.max(1)).ok()?;
         Some(Permit {
             _count: Arc::clone(&self.count).try_acquire_owned().ok()?,
@@ -66,22 +66,22 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_place_is_taken_until_the_responder_is_gone_not_until_the_caller_is() {
+    fn a_permit_is_released_with_the_responder_not_the_caller() {
         let admission = Admission::new(1, 100);
-        let permit = admission.enter(10).expect("there is capacity");
+        let permit = admission.try_acquire(10).expect("there is capacity");
         let (responder, reply) = Responder::<u8>::new(permit);
         drop(reply);
-        assert!(admission.enter(1).is_none());
+        assert!(admission.try_acquire(1).is_none());
         drop(responder);
-        assert!(admission.enter(100).is_some());
+        assert!(admission.try_acquire(100).is_some());
     }
 
     #[test]
     fn bytes_are_counted_as_well() {
         let admission = Admission::new(10, 100);
-        let taken = admission.enter(60).expect("there is capacity");
-        assert!(admission.enter(60).is_none());
+        let taken = admission.try_acquire(60).expect("there is capacity");
+        assert!(admission.try_acquire(60).is_none());
         drop(taken);
-        assert!(admission.enter(60).is_some());
+        assert!(admission.try_acquire(60).is_some());
     }
 }

@@ -76,8 +76,8 @@ impl RaftConfig {
     /// Builds openraft's settings. Each overridden default is commented with the reason.
     pub(crate) fn for_openraft(&self) -> Result<Arc<openraft::Config>, StartError> {
         if self.append_timeout > self.election_timeout_min {
-            let why = "append_timeout is longer than election_timeout_min";
-            return Err(StartError::Config(why.to_owned()));
+            let reason = "append_timeout is longer than election_timeout_min";
+            return Err(StartError::Config(reason.to_owned()));
         }
         let config = openraft::Config {
             cluster_name: "eunoe".to_owned(),

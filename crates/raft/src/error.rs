@@ -86,10 +86,10 @@ pub enum MembershipError {
     NoMajority,
     /// The group would lose its failure tolerance: one more failed voter would stop it, which is not so now.
     #[error("the remaining voters could not tolerate another failure")]
-    NoSpare,
+    NoFailureTolerance,
     /// The node to be promoted is unresponsive.
     #[error("node {0} is not responding")]
-    Silent(NodeId),
+    Unresponsive(NodeId),
     /// The node is already a member, with a different address or key.
     #[error("a member's address or key would change")]
     NodeChanged,

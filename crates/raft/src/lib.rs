@@ -33,16 +33,16 @@ mod types;
 mod usage;
 pub mod watch;
 
-pub use blocking::{Blocking, Panicked, behind};
-pub use codec::{applied_position, applied_voters, begun_anew};
+pub use blocking::{Blocking, Panicked, with_low_priority};
+pub use codec::{applied_position, applied_voters, single_member_applied};
 pub use config::RaftConfig;
 pub use error::{MembershipError, ProposeError, ReadError, ServeError, StartError};
 pub use group::{
-    GroupFailure, GroupHandle, GroupStatus, Leadership, Members, Removal, RenewalError, Replication,
+    CompactionError, GroupFailure, GroupHandle, GroupStatus, Leadership, Members, Removal, Replication,
 };
-pub use linger::Rest;
-pub use node::{KeptSnapshot, NodeParts, RaftNode};
+pub use linger::Linger;
+pub use node::{NodeParts, PinnedSnapshot, RaftNode};
 pub use peer::Node;
 pub use runtime::seed_elections;
 pub use state::StateObserver;
-pub use transport::{CallKind, Channel, PeerTransport, Target, TransportError, until_silent};
+pub use transport::{CallKind, Channel, PeerTransport, Target, TransportError, with_idle_timeout};

@@ -18,17 +18,17 @@ use crate::{
     TransportError,
 };
 
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Starts a node that is the only member and leader of a group. Also returns its directory.
-pub(crate) async fn alone(id: NodeId, group: GroupId) -> (RaftNode, GroupHandle, TempDir) {
+pub(crate) async fn single_node(id: NodeId, group: GroupId) -> (RaftNode, GroupHandle, TempDir) {
     let dir = TempDir::new().unwrap();
     let parts = NodeParts {
         id,
         config: RaftConfig::fast(),
         log: MemLog::new(),
         states: Arc::new(MemStates::new(dir.path().to_owned())),
-        transport: Arc::new(Peers::default()),
+        transport: Arc::new(MockTransport::default()),
         observer: Arc::new(|_: GroupId, _: &[Effect]| {}),
         blocking: Blocking::Pool,
     };
@@ -36,7 +36,7 @@ pub(crate) async fn alone(id: NodeId, group: GroupId) -> (RaftNode, GroupHandle,
     let group = node.start_group(group, Arc::new(NoCommands)).await.unwrap();
     group.initialize([(id, Node::default())].into()).await.unwrap();
     // Wait for the membership entry and the leader's blank entry. No other entries are written unprompted.
-    group.wait_applied(1, PATIENCE).await.unwrap();
+    group.wait_applied(1, TIMEOUT).await.unwrap();
     (node, group, dir)
 }
 
@@ -44,14 +44,14 @@ type Answer<T> = BoxFuture<'static, Result<T, TransportError>>;
 
 /// A mock transport. Peers are unreachable except as configured here.
 #[derive(Default)]
-pub(crate) struct Peers {
+pub(crate) struct MockTransport {
     /// Produces a node's response to any call.
     pub(crate) call: Option<Box<dyn Fn(NodeId) -> Answer<Bytes> + Send + Sync>>,
     /// The responses of a single append stream, which first consumes one request.
     pub(crate) answers: Mutex<Option<mpsc::UnboundedReceiver<Bytes>>>,
 }
 
-impl PeerTransport for Peers {
+impl PeerTransport for MockTransport {
     fn call(&self, to: Target, _: GroupId, _: CallKind, _: Bytes, _: Duration) -> Answer<Bytes> {
         match &self.call {
             Some(call) => call(to.id),
@@ -70,7 +70,7 @@ impl PeerTransport for Peers {
             return ready(Err(TransportError::Unreachable)).boxed();
         };
         async move {
-            let _taken = requests.next().await;
+            let _request = requests.next().await;
             let answers = stream::unfold((answers, requests), async |(mut answers, requests)| {
                 Some((Ok(answers.recv().await?), (answers, requests)))
             });

@@ -16,7 +16,7 @@ use crate::Blocking;
 use crate::log_store::LogStore;
 use crate::state::{GroupState, Slot, Snapshots, StateMachine};
 use crate::types::TypeConfig;
-use crate::usage::alive;
+use crate::usage::usage_token;
 
 const GROUP: GroupId = GroupId(1);
 
@@ -40,14 +40,14 @@ impl<L: LogEngine, F: StateFactory> StoreBuilder<TypeConfig, LogStore<L>, StateM
 {
     async fn build(&self) -> Result<(TempDir, LogStore<L>, StateMachine), StorageError<TypeConfig>> {
         let dir = TempDir::new().expect("a temporary directory");
-        let (alive, _) = alive();
-        let log = LogStore::new(GROUP, (self.log)(&dir.path().join("log")), alive.clone());
+        let (usage, _) = usage_token();
+        let log = LogStore::new(GROUP, (self.log)(&dir.path().join("log")), usage.clone());
         let states = Arc::new((self.states)(&dir.path().join("state")));
         let slot: Arc<dyn GroupState> = Arc::new(Slot::open(GROUP, states).expect("the state opens"));
         let snapshots =
             Arc::new(Snapshots::open(slot.snapshot_dir(), Blocking::Pool).expect("the snapshots open"));
         let observer = Arc::new(|_: GroupId, _: &[eunoe_core::Effect]| {});
-        let machine = StateMachine::new(GROUP, Arc::new(NoCommands), slot, snapshots, observer, alive);
+        let machine = StateMachine::new(GROUP, Arc::new(NoCommands), slot, snapshots, observer, usage);
         Ok((dir, log, machine.expect("the state is readable").0))
     }
 }

@@ -148,18 +148,18 @@ pub trait PeerTransport: Send + Sync + 'static {
 ///
 /// A transfer's duration depends on its size and the connection, so only idle time shows that it is stuck.
 /// After the last chunk the peer has the same time again to install the snapshot.
-pub fn until_silent(chunks: Chunks, silence: Duration) -> (Chunks, BoxFuture<'static, ()>) {
-    let (taken, mut watched) = watch::channel(());
-    let chunks = chunks.inspect(move |_| taken.send_replace(()));
-    let silent = async move {
-        while let Ok(taken) = tokio::time::timeout(silence, watched.changed()).await {
-            if taken.is_err() {
+pub fn with_idle_timeout(chunks: Chunks, idle_timeout: Duration) -> (Chunks, BoxFuture<'static, ()>) {
+    let (consumed, mut watched) = watch::channel(());
+    let chunks = chunks.inspect(move |_| consumed.send_replace(()));
+    let idle = async move {
+        while let Ok(consumed) = tokio::time::timeout(idle_timeout, watched.changed()).await {
+            if consumed.is_err() {
                 // The chunk stream was dropped, so only the response is outstanding.
-                return tokio::time::sleep(silence).await;
+                return tokio::time::sleep(idle_timeout).await;
             }
         }
     };
-    (chunks.boxed(), silent.boxed())
+    (chunks.boxed(), idle.boxed())
 }
 
 #[cfg(test)]
@@ -168,33 +168,33 @@ mod tests {
 
     use super::*;
 
-    const SILENCE: Duration = Duration::from_secs(10);
+    const IDLE_TIMEOUT: Duration = Duration::from_secs(10);
 
     #[tokio::test(start_paused = true)]
-    async fn a_snapshot_may_take_as_long_as_it_goes_on() {
+    async fn a_transfer_that_makes_progress_does_not_time_out() {
         let slow = stream::iter(0..5).then(|_| async {
-            tokio::time::sleep(SILENCE / 2).await;
+            tokio::time::sleep(IDLE_TIMEOUT / 2).await;
             Ok(Bytes::new())
         });
-        let (chunks, silent) = until_silent(slow.boxed(), SILENCE);
-        let taken = tokio::select! {
-            taken = chunks.count() => taken,
-            () = silent => 0,
+        let (chunks, idle) = with_idle_timeout(slow.boxed(), IDLE_TIMEOUT);
+        let consumed = tokio::select! {
+            consumed = chunks.count() => consumed,
+            () = idle => 0,
         };
-        assert_eq!(taken, 5);
+        assert_eq!(consumed, 5);
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_snapshot_that_is_stuck_is_given_up() {
+    async fn a_stuck_transfer_times_out() {
         let stuck = stream::iter([Ok(Bytes::new())]).chain(stream::pending());
-        let (chunks, silent) = until_silent(stuck.boxed(), SILENCE);
+        let (chunks, idle) = with_idle_timeout(stuck.boxed(), IDLE_TIMEOUT);
         tokio::select! {
             _ = chunks.count() => panic!("the stream never ends"),
-            () = silent => {}
+            () = idle => {}
         }
-        let (chunks, silent) = until_silent(stream::empty().boxed(), SILENCE);
+        let (chunks, idle) = with_idle_timeout(stream::empty().boxed(), IDLE_TIMEOUT);
         drop(chunks);
         // No response arrives.
-        silent.await;
+        idle.await;
     }
 }

@@ -10,22 +10,22 @@ use tokio::sync::{Mutex, mpsc};
 
 /// A token held by every user of a group's log or state.
 #[derive(Clone)]
-pub(crate) struct Alive {
+pub(crate) struct UsageToken {
     _tx: mpsc::Sender<Infallible>,
 }
 
 /// Waits until all [`UsageToken`]s are dropped.
-pub(crate) struct Gone {
+pub(crate) struct UsageWaiter {
     rx: Mutex<mpsc::Receiver<Infallible>>,
 }
 
 /// Creates a token for all users to clone, and its waiter.
-pub(crate) fn alive() -> (Alive, Gone) {
+pub(crate) fn usage_token() -> (UsageToken, UsageWaiter) {
     let (tx, rx) = mpsc::channel(1);
-    (Alive { _tx: tx }, Gone { rx: Mutex::new(rx) })
+    (UsageToken { _tx: tx }, UsageWaiter { rx: Mutex::new(rx) })
 }
 
-impl Gone {
+impl UsageWaiter {
     /// Waits until the last token is dropped. Returns `false` if that takes longer than `timeout`.
     pub(crate) async fn wait(&self, timeout: Duration) -> bool {
         let mut rx = self.rx.lock().await;
@@ -38,13 +38,13 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn it_ends_with_the_last_token_and_stays_ended() {
-        let (first, gone) = alive();
+    async fn waiting_succeeds_once_the_last_token_is_dropped() {
+        let (first, waiter) = usage_token();
         let second = first.clone();
         drop(first);
-        assert!(!gone.wait(Duration::from_millis(1)).await);
+        assert!(!waiter.wait(Duration::from_millis(1)).await);
         drop(second);
-        assert!(gone.wait(Duration::from_secs(60)).await);
-        assert!(gone.wait(Duration::from_secs(60)).await);
+        assert!(waiter.wait(Duration::from_secs(60)).await);
+        assert!(waiter.wait(Duration::from_secs(60)).await);
     }
 }

@@ -17,7 +17,7 @@ pub struct Closed;
 pub struct Sender<T> {
     // Dropped before `waiting`, which then wakes the receivers so that they see the closure.
     value: watch::Sender<T>,
-    waiting: Waiting,
+    waiting: Waiters,
 }
 
 /// The receiving half. A clone inherits which value has been seen.
@@ -29,9 +29,9 @@ pub struct Receiver<T> {
 
 /// The waiting receivers. Dropping this wakes them.
 #[derive(Clone, Debug, Default)]
-struct Waiting(Arc<Notify>);
+struct Waiters(Arc<Notify>);
 
-impl Drop for Waiting {
+impl Drop for Waiters {
     fn drop(&mut self) {
         self.0.notify_waiters();
     }
@@ -73,7 +73,7 @@ impl<T> Sender<T> {
     pub fn new(value: T) -> Self {
         Self {
             value: watch::Sender::new(value),
-            waiting: Waiting::default(),
+            waiting: Waiters::default(),
         }
     }
 
@@ -158,14 +158,14 @@ impl<T> Receiver<T> {
     }
 
     /// Waits until the value satisfies `predicate`, which it may already do, and returns it.
-    pub async fn wait_for(&mut self, mut wanted: impl FnMut(&T) -> bool) -> Result<T, Closed>
+    pub async fn wait_for(&mut self, mut predicate: impl FnMut(&T) -> bool) -> Result<T, Closed>
     where
         T: Clone,
     {
         loop {
             {
                 let value = self.value.borrow_and_update();
-                if wanted(&value) {
+                if predicate(&value) {
                     return Ok(value.clone());
                 }
             }
@@ -181,7 +181,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn receivers_wake_in_the_order_in_which_they_began_to_wait() {
+    async fn receivers_wake_in_the_order_in_which_they_waited() {
         for _ in 0..20 {
             let (sender, receiver) = channel(0);
             let woken = Arc::new(Mutex::new(Vec::new()));
@@ -202,7 +202,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn the_last_value_is_seen_and_then_the_end() {
+    async fn the_last_value_is_seen_before_the_closure() {
         let (sender, mut receiver) = channel(0);
         let waiting = tokio::spawn(async move {
             receiver.changed().await?;
@@ -219,7 +219,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn the_end_wakes_who_waits() {
+    async fn dropping_the_sender_wakes_receivers() {
         let (sender, mut receiver) = channel(0);
         let waiting = tokio::spawn(async move { receiver.wait_for(|value| *value > 0).await });
         tokio::task::yield_now().await;
@@ -228,7 +228,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn what_was_not_changed_wakes_nobody_and_what_was_seen_is_no_change() {
+    async fn unmodified_or_seen_values_do_not_wake_receivers() {
         let (sender, mut receiver) = channel(0);
         assert!(!sender.send_if_modified(|_| false));
         let waited = tokio::time::timeout(std::time::Duration::from_millis(1), receiver.changed()).await;

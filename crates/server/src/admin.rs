@@ -53,9 +53,9 @@ pub async fn serve(
         shutdown.await;
         let _ = announce.send(());
     };
-    let listener = Bounded {
+    let listener = BoundedListener {
         listener,
-        places: Arc::new(Semaphore::new(CONNECTIONS_MAX)),
+        permits: Arc::new(Semaphore::new(CONNECTIONS_MAX)),
     };
     let served = axum::serve(listener, router).with_graceful_shutdown(signal);
     tokio::select! {
@@ -66,34 +66,36 @@ pub async fn serve(
 
 type Answer = (StatusCode, Cow<'static, str>);
 
-fn yes(state: &'static str) -> Answer {
+fn ok(state: &'static str) -> Answer {
     (StatusCode::OK, state.into())
 }
 
-fn no(reason: impl Into<Cow<'static, str>>) -> Answer {
+fn unavailable(reason: impl Into<Cow<'static, str>>) -> Answer {
     (StatusCode::SERVICE_UNAVAILABLE, reason.into())
 }
 
 async fn livez(State(health): State<Health>) -> Answer {
     match health.get() {
-        HealthState::Faulted(reason) => no(reason),
-        HealthState::Starting(_) | HealthState::Serving | HealthState::Draining => yes("lives"),
+        HealthState::Faulted(reason) => unavailable(reason),
+        HealthState::Starting(_) | HealthState::Serving | HealthState::Draining => ok("lives"),
     }
 }
 
 async fn startupz(State(health): State<Health>) -> Answer {
     match health.get() {
-        HealthState::Starting(reason) | HealthState::Faulted(reason) => no(reason),
-        HealthState::Serving | HealthState::Draining => yes("started"),
+        HealthState::Starting(reason) | HealthState::Faulted(reason) => unavailable(reason),
+        HealthState::Serving | HealthState::Draining => ok("started"),
     }
 }
 
 async fn readyz(State(health): State<Health>) -> Answer {
     match (health.get(), health.impaired()) {
-        (HealthState::Starting(_) | HealthState::Serving, Some(impaired)) => no(impaired.to_string()),
-        (HealthState::Starting(reason) | HealthState::Faulted(reason), _) => no(reason),
-        (HealthState::Draining, _) => no("draining"),
-        (HealthState::Serving, None) => yes("ready"),
+        (HealthState::Starting(_) | HealthState::Serving, Some(impaired)) => {
+            unavailable(impaired.to_string())
+        }
+        (HealthState::Starting(reason) | HealthState::Faulted(reason), _) => unavailable(reason),
+        (HealthState::Draining, _) => unavailable("draining"),
+        (HealthState::Serving, None) => ok("ready"),
     }
 }
 
@@ -105,31 +107,31 @@ async fn metrics() -> Response {
 }
 
 /// A listener with a limited number of connections.
-struct Bounded {
+struct BoundedListener {
     listener: TcpListener,
-    places: Arc<Semaphore>,
+    permits: Arc<Semaphore>,
 }
 
 /// A connection with a permit and a deadline.
 struct BoundedStream {
     tcp: TcpStream,
-    end: Pin<Box<Sleep>>,
-    _place: Option<OwnedSemaphorePermit>,
+    deadline: Pin<Box<Sleep>>,
+    _permit: Option<OwnedSemaphorePermit>,
 }
 
-impl Listener for Bounded {
+impl Listener for BoundedListener {
     type Io = BoundedStream;
     type Addr = SocketAddr;
 
     async fn accept(&mut self) -> (BoundedStream, SocketAddr) {
         // The semaphore is never closed, so a permit is eventually acquired.
-        let place = Arc::clone(&self.places).acquire_owned().await.ok();
+        let permit = Arc::clone(&self.permits).acquire_owned().await.ok();
         let (tcp, address) = Listener::accept(&mut self.listener).await;
         (
             BoundedStream {
                 tcp,
-                end: Box::pin(sleep(CONNECTION_AGE_MAX)),
-                _place: place,
+                deadline: Box::pin(sleep(CONNECTION_AGE_MAX)),
+                _permit: permit,
             },
             address,
         )
@@ -146,7 +148,7 @@ impl AsyncRead for BoundedStream {
         cx: &mut Context<'_>,
         buf: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        if self.end.as_mut().poll(cx).is_ready() {
+        if self.deadline.as_mut().poll(cx).is_ready() {
             return Poll::Ready(Err(io::ErrorKind::TimedOut.into()));
         }
         Pin::new(&mut self.tcp).poll_read(cx, buf)

@@ -32,7 +32,7 @@ pub(crate) fn identity_line(config: &Config) -> String {
 }
 
 /// Returns whether the data directory belongs to this node; false if it has no owner yet.
-pub(crate) fn is_of(config: &Config) -> Result<bool, NodeError> {
+pub(crate) fn is_owned(config: &Config) -> Result<bool, NodeError> {
     match fs::read_to_string(config.data_dir.join(IDENTITY_FILE)) {
         Ok(found) if found == identity_line(config) => Ok(true),
         Ok(_) => Err(NodeError::ForeignData(config.data_dir.clone())),
@@ -43,23 +43,23 @@ pub(crate) fn is_of(config: &Config) -> Result<bool, NodeError> {
 
 /// Rejects a data directory that does not belong to this node.
 pub(crate) fn check_identity(config: &Config) -> Result<(), NodeError> {
-    match is_of(config)? {
+    match is_owned(config)? {
         true => Ok(()),
         false => Err(NodeError::ForeignData(config.data_dir.clone())),
     }
 }
 
 /// Records the node's first run, which binds its id to its data directory.
-pub(crate) fn claim(config: &Config) -> Result<(), Fault> {
+pub(crate) fn mark_first_run(config: &Config) -> Result<(), Fault> {
     let path = config.data_dir.join(IDENTITY_FILE);
     let written = write_durably(&path, identity_line(config).as_bytes());
     written.map_err(|error| Fault::io("write the node's identity", error))
 }
 
 /// Records that the node was permanently removed, so that it does not start on this directory again.
-pub(crate) fn note_removed(data_dir: &Path) -> Result<(), Fault> {
-    let said = b"This node was removed from its cluster for good.\n";
-    let written = write_durably(&data_dir.join(REMOVED_FILE), said);
+pub(crate) fn mark_removed(data_dir: &Path) -> Result<(), Fault> {
+    let content = b"This node was removed from its cluster for good.\n";
+    let written = write_durably(&data_dir.join(REMOVED_FILE), content);
     written.map_err(|error| Fault::io("record that the node was removed", error))
 }
 

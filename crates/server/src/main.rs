@@ -21,7 +21,7 @@ use mimalloc::MiMalloc;
 static ALLOCATOR: MiMalloc = MiMalloc;
 
 /// Exit code for success.
-const DONE: i32 = 0;
+const SUCCESS: i32 = 0;
 /// Exit code for a failed command or a faulted node.
 const FAILED: i32 = 1;
 /// Exit code for a node that was removed from its cluster or handed its share over to a new incarnation of
@@ -92,14 +92,14 @@ struct File {
 
 fn main() {
     let cli = Cli::parse();
-    let ended = match &cli.command {
+    let result = match &cli.command {
         None => run(&cli.run.config),
         Some(Command::CheckConfig(file)) => check_config(&file.config),
         Some(Command::Fsck(file)) => check_files(&file.config),
         Some(Command::Restore(restore)) => self::restore(restore),
         Some(Command::HandOver(hand_over)) => self::hand_over(hand_over),
     };
-    let code = ended.unwrap_or_else(|error| {
+    let code = result.unwrap_or_else(|error| {
         eprintln!("eunoed: {error}");
         FAILED
     });
@@ -119,13 +119,13 @@ fn load(path: &Path) -> Result<Config, Box<dyn std::error::Error>> {
 /// errors that appear only in their own logs.
 fn check_config(path: &Path) -> Outcome {
     let config = load(path)?;
-    policy::of_config(&config)?;
-    if let Some(over) = policy::given_up(config.placement, &config).next() {
-        return Err(over.into());
+    policy::check_config(&config)?;
+    if let Some(violation) = policy::expired_sinks(config.placement, &config).next() {
+        return Err(violation.into());
     }
     TlsMaterial::load(&config)?;
     config.oidc.as_ref().map(Issuer::load).transpose()?;
-    Ok(DONE)
+    Ok(SUCCESS)
 }
 
 const SWAP: &str = "swap is on, so decrypted messages and parts of the root key could be written to it: \
@@ -136,7 +136,7 @@ const SWAP: &str = "swap is on, so decrypted messages and parts of the root key 
 /// Common set-up for every command that holds keys.
 fn prepare(path: &Path) -> Result<(Config, tokio::runtime::Runtime), Box<dyn std::error::Error>> {
     let config = load(path)?;
-    policy::of_config(&config)?;
+    policy::check_config(&config)?;
     telemetry::init(&config.log)?;
     if let Err(error) = process::use_small_pages() {
         tracing::warn!(%error, "failed to disable huge pages; this node will use more memory");
@@ -151,14 +151,14 @@ fn prepare(path: &Path) -> Result<(Config, tokio::runtime::Runtime), Box<dyn std
     Ok((config, runtime))
 }
 
-fn restore(asked: &Restore) -> Outcome {
-    let (config, runtime) = prepare(&asked.file.config)?;
-    let wanted = restore::Wanted {
-        data: asked.data.clone(),
-        keys: asked.keys.clone(),
-        lost: asked.lost.clone(),
+fn restore(args: &Restore) -> Outcome {
+    let (config, runtime) = prepare(&args.file.config)?;
+    let options = restore::RestoreOptions {
+        data: args.data.clone(),
+        keys: args.keys.clone(),
+        lost: args.lost.clone(),
     };
-    let restored = runtime.block_on(restore::restore(config, &wanted))?;
+    let restored = runtime.block_on(restore::restore(config, &options))?;
     let nodes = |nodes: &[u64]| {
         let ids: Vec<String> = nodes.iter().map(ToString::to_string).collect();
         ids.join(", ")
@@ -198,24 +198,24 @@ fn restore(asked: &Restore) -> Outcome {
             nodes(&restored.in_the_way)
         );
     }
-    Ok(DONE)
+    Ok(SUCCESS)
 }
 
-fn hand_over(asked: &HandOver) -> Outcome {
-    let founder = load(&asked.to)?;
-    let (config, runtime) = prepare(&asked.file.config)?;
-    runtime.block_on(hand_over::hand_over(config, &founder))?;
+fn hand_over(args: &HandOver) -> Outcome {
+    let bootstrap_config = load(&args.to)?;
+    let (config, runtime) = prepare(&args.file.config)?;
+    runtime.block_on(hand_over::hand_over(config, &bootstrap_config))?;
     eprintln!("this node holds nothing of the root key and can never run again");
-    Ok(DONE)
+    Ok(SUCCESS)
 }
 
 fn run(path: &Path) -> Outcome {
     let (config, runtime) = prepare(path)?;
     let data_dir = config.data_dir.clone();
-    let ended = runtime.block_on(runtime::run(config));
+    let result = runtime.block_on(runtime::run(config));
     // Do not let remaining tasks keep the process alive: the graceful part of the shutdown is complete.
     runtime.shutdown_timeout(std::time::Duration::from_secs(2));
-    if let Err(error) = ended {
+    if let Err(error) = result {
         let causes = causes(&error);
         let full = space::full_disk(&data_dir, &format!("{error}: {causes}"));
         let full = full.map_or_else(String::new, |full| format!("; {full}"));
@@ -226,7 +226,7 @@ fn run(path: &Path) -> Outcome {
         );
         return Ok(if is_removed { REMOVED } else { FAILED });
     }
-    Ok(DONE)
+    Ok(SUCCESS)
 }
 
 fn causes(error: &dyn std::error::Error) -> String {
@@ -250,5 +250,5 @@ fn check_files(path: &Path) -> Outcome {
         damaged |= finding.condition == Condition::Damaged;
         eprintln!("{condition:<10} {}: {}", finding.path.display(), finding.detail);
     }
-    Ok(if damaged { FAILED } else { DONE })
+    Ok(if damaged { FAILED } else { SUCCESS })
 }

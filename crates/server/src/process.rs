@@ -30,20 +30,21 @@ pub fn use_small_pages() -> io::Result<()> {
 /// table cannot be read, the machine is assumed to have no swap.
 pub fn may_be_swapped() -> bool {
     read_to_string("/proc/swaps").is_ok_and(|table| has_device(&table))
-        && !read_to_string("/proc/self/cgroup").is_ok_and(|groups| is_kept_out(&groups, Path::new(CGROUPS)))
+        && !read_to_string("/proc/self/cgroup")
+            .is_ok_and(|groups| cgroup_disables_swap(&groups, Path::new(CGROUPS)))
 }
 
 /// Where systemd and container runtimes mount cgroup v2.
 const CGROUPS: &str = "/sys/fs/cgroup";
 
 /// Whether this process's cgroup, or one of its ancestors, disables swap.
-fn is_kept_out(groups: &str, mount: &Path) -> bool {
+fn cgroup_disables_swap(groups: &str, mount: &Path) -> bool {
     let Some(own) = groups.lines().find_map(|line| line.strip_prefix("0::/")) else {
         return false;
     };
     let own = mount.join(own);
-    let mut around = own.ancestors().take_while(|folder| folder.starts_with(mount));
-    around.any(|folder| read_to_string(folder.join("memory.swap.max")).is_ok_and(|most| most.trim() == "0"))
+    let mut ancestors = own.ancestors().take_while(|dir| dir.starts_with(mount));
+    ancestors.any(|dir| read_to_string(dir.join("memory.swap.max")).is_ok_and(|max| max.trim() == "0"))
 }
 
 /// Whether `/proc/swaps` lists a device. Its first line is the header.
@@ -68,13 +69,13 @@ mod tests {
     }
 
     #[test]
-    fn memory_comes_in_small_pages() {
+    fn transparent_huge_pages_are_disabled() {
         use_small_pages().unwrap();
         assert!(rustix::thread::transparent_huge_pages_are_disabled().unwrap());
     }
 
     #[test]
-    fn swap_is_seen_in_the_systems_table() {
+    fn swap_devices_are_found_in_the_swap_table() {
         let heading = "Filename\t\t\t\tType\t\tSize\t\tUsed\t\tPriority\n";
         assert!(!has_device(heading));
         assert!(has_device(&format!(
@@ -84,19 +85,19 @@ mod tests {
     }
 
     #[test]
-    fn a_control_group_without_swap_keeps_all_in_it_out() {
+    fn a_cgroup_without_swap_covers_its_descendants() {
         let mount = tempfile::tempdir().unwrap();
         let group = mount.path().join("system.slice/eunoed.service");
         std::fs::create_dir_all(&group).unwrap();
-        let is_kept_out = |groups| is_kept_out(groups, mount.path());
+        let cgroup_disables_swap = |groups| cgroup_disables_swap(groups, mount.path());
         let own = "0::/system.slice/eunoed.service\n";
-        assert!(!is_kept_out(own));
+        assert!(!cgroup_disables_swap(own));
         std::fs::write(group.join("memory.swap.max"), "max\n").unwrap();
-        assert!(!is_kept_out(own));
+        assert!(!cgroup_disables_swap(own));
         std::fs::write(mount.path().join("system.slice/memory.swap.max"), "0\n").unwrap();
-        assert!(is_kept_out(own));
-        assert!(!is_kept_out("0::/\n"));
+        assert!(cgroup_disables_swap(own));
+        assert!(!cgroup_disables_swap("0::/\n"));
         // cgroup v1 entries are ignored.
-        assert!(!is_kept_out("4:memory:/system.slice/eunoed.service\n"));
+        assert!(!cgroup_disables_swap("4:memory:/system.slice/eunoed.service\n"));
     }
 }

@@ -12,36 +12,36 @@ const INTERVAL: Duration = Duration::from_secs(5);
 
 /// The outcome of checking the files for changes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Look {
+pub enum ReloadOutcome {
     /// The files are unchanged since the last check.
-    Same,
+    Unchanged,
     /// The files changed, and the new contents are now in use.
-    New,
+    Reloaded,
     /// The files are unchanged since the last check and still unusable. The error was already reported.
-    StillBad,
+    StillInvalid,
 }
 
 /// Polls for new contents indefinitely. Each error from `reload` is logged, so unusable contents are logged
 /// once if `reload` reports them once. Every failed poll is counted. The previous contents stay in use for as
 /// long as `reload` allows.
-pub(crate) async fn follow<E: Display + Send + 'static>(
+pub(crate) async fn poll_files<E: Display + Send + 'static>(
     what: &'static str,
-    reload: impl Fn() -> Result<Look, E> + Send + Sync + 'static,
+    reload: impl Fn() -> Result<ReloadOutcome, E> + Send + Sync + 'static,
 ) {
     let reload = Arc::new(reload);
     loop {
         tokio::time::sleep(INTERVAL).await;
         let reload = Arc::clone(&reload);
-        let Ok(look) = tokio::task::spawn_blocking(move || reload()).await else {
+        let Ok(outcome) = tokio::task::spawn_blocking(move || reload()).await else {
             // The runtime is shutting down.
             return;
         };
-        match &look {
-            Ok(Look::New) => tracing::info!(what, "reloaded changed files"),
-            Ok(Look::Same | Look::StillBad) => {}
+        match &outcome {
+            Ok(ReloadOutcome::Reloaded) => tracing::info!(what, "reloaded changed files"),
+            Ok(ReloadOutcome::Unchanged | ReloadOutcome::StillInvalid) => {}
             Err(error) => tracing::error!(what, %error, "changed files cannot be used"),
         }
-        if !matches!(look, Ok(Look::Same | Look::New)) {
+        if !matches!(outcome, Ok(ReloadOutcome::Unchanged | ReloadOutcome::Reloaded)) {
             count(&metrics::RELOADS_FAILED, 1, &[Attribute::Files(what)]);
         }
     }

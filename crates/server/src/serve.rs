@@ -18,7 +18,7 @@ use tower::{Layer, Service};
 use crate::grpc::Gate;
 use crate::peer::{CONNECTION_WINDOW_BYTES, KEEPALIVE_INTERVAL, KEEPALIVE_TIMEOUT, STREAM_WINDOW_BYTES};
 use crate::telemetry::Calls;
-use crate::tls::{Acceptor, Proof};
+use crate::tls::{Acceptor, ConnectionIdentity};
 
 /// Maximum size of a client request: a batch plus protobuf overhead. Set on each service with
 /// `max_decoding_message_size`.
@@ -88,7 +88,7 @@ pub async fn serve<I, L, B>(
     shutdown: impl Future<Output = ()> + Send,
 ) -> Result<(), ServerFailed>
 where
-    I: Proof + Clone + Sync + Unpin,
+    I: ConnectionIdentity + Clone + Sync + Unpin,
     L: Layer<Routes>,
     L::Service: Service<Request<Body>, Response = Response<B>> + Clone + Send + 'static,
     <L::Service as Service<Request<Body>>>::Future: Send,

@@ -15,9 +15,9 @@ use crate::serve::client_limits;
 use crate::telemetry::Calls;
 
 /// How long a browser may cache a preflight response.
-const MEMORY: Duration = Duration::from_secs(3_600);
+const PREFLIGHT_MAX_AGE: Duration = Duration::from_secs(3_600);
 /// Request headers that pages may send in addition to the CORS-safelisted ones.
-const SENT: [HeaderName; 6] = [
+const ALLOWED_HEADERS: [HeaderName; 6] = [
     header::AUTHORIZATION,
     header::CONTENT_TYPE,
     HeaderName::from_static("x-grpc-web"),
@@ -26,7 +26,7 @@ const SENT: [HeaderName; 6] = [
     HeaderName::from_static("traceparent"),
 ];
 /// Response headers that pages may read.
-const READ: [HeaderName; 4] = [
+const EXPOSED_HEADERS: [HeaderName; 4] = [
     HeaderName::from_static("grpc-status"),
     HeaderName::from_static("grpc-message"),
     HeaderName::from_static("grpc-status-details-bin"),
@@ -41,9 +41,9 @@ pub(crate) fn web_server(config: &WebConfig, streams_per_connection: u32, gate: 
     let cors = CorsLayer::new()
         .allow_origin(AllowOrigin::list(config.origins.clone()))
         .allow_methods([Method::POST])
-        .allow_headers(SENT)
-        .expose_headers(READ)
-        .max_age(MEMORY);
+        .allow_headers(ALLOWED_HEADERS)
+        .expose_headers(EXPOSED_HEADERS)
+        .max_age(PREFLIGHT_MAX_AGE);
     // Browsers may use HTTP/1.1. A connection that presents no valid token in time is closed there too.
     let server = client_limits(Server::builder(), streams_per_connection).accept_http1(true);
     server

@@ -59,7 +59,7 @@ fn main() -> ExitCode {
     };
     let (next, end) = (AtomicU64::new(arguments.first), arguments.first + arguments.seeds);
     let failed = Mutex::new(BTreeSet::new());
-    let (coverage, begun) = (Coverage::default(), Instant::now());
+    let (coverage, started) = (Coverage::default(), Instant::now());
     std::thread::scope(|scope| {
         for _ in 0..arguments.threads.max(1) {
             scope.spawn(|| {
@@ -76,7 +76,7 @@ fn main() -> ExitCode {
                         failed_so_far = failed.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
                         failed_so_far.insert(seed);
                     }
-                    tell(seed, &report, arguments.trace);
+                    print_report(seed, &report, arguments.trace);
                 }
             });
         }
@@ -85,7 +85,7 @@ fn main() -> ExitCode {
         .into_inner()
         .unwrap_or_else(std::sync::PoisonError::into_inner);
     let missing = coverage.missing();
-    let seconds = begun.elapsed().as_secs_f64();
+    let seconds = started.elapsed().as_secs_f64();
     let ran = next.load(Ordering::Relaxed).min(end) - arguments.first;
     println!("{coverage}");
     println!(
@@ -103,7 +103,7 @@ fn main() -> ExitCode {
     }
 }
 
-fn tell(seed: u64, report: &Report, trace: bool) {
+fn print_report(seed: u64, report: &Report, trace: bool) {
     if trace {
         for line in &report.trace {
             println!("{line}");

@@ -17,8 +17,8 @@ use rustix::fs::FlockOperation;
 const LARGE_BYTES: u64 = 1 << 20;
 /// After removing a large file, sleep for this multiple of the time the removal took, up to the maximum
 /// below, so that other I/O gets the disk.
-const RESTS: u32 = 3;
-const REST_MAX: Duration = Duration::from_secs(1);
+const SLEEP_FACTOR: u32 = 3;
+const SLEEP_MAX: Duration = Duration::from_secs(1);
 /// Serialises the removal of large files. Otherwise one thread would remove files while another sleeps.
 static FREEING: Mutex<()> = Mutex::new(());
 
@@ -81,14 +81,14 @@ pub(crate) fn rename(from: &Path, to: &Path) -> Result<(), Fault> {
 }
 
 /// Writes a small file atomically: after a crash it is either complete or absent.
-pub(crate) fn write_whole(path: &Path, bytes: &[u8]) -> Result<(), Fault> {
-    let draft = path.with_extension("tmp");
-    let written = File::create(&draft).and_then(|mut file| {
+pub(crate) fn write_atomic(path: &Path, bytes: &[u8]) -> Result<(), Fault> {
+    let temp_path = path.with_extension("tmp");
+    let written = File::create(&temp_path).and_then(|mut file| {
         file.write_all(bytes)?;
         file.sync_all()
     });
-    written.map_err(fault("write", &draft))?;
-    rename(&draft, path)
+    written.map_err(fault("write", &temp_path))?;
+    rename(&temp_path, path)
 }
 
 /// Reads a small file. Returns `None` if it does not exist and a fault if it is longer than `bytes_max`.
@@ -137,11 +137,11 @@ pub(crate) fn remove_dir_slowly(dir: &Path) -> Result<(), Fault> {
             remove_file(&path)?;
         } else {
             let _freeing = FREEING.lock().unwrap_or_else(PoisonError::into_inner);
-            let begun = Instant::now();
+            let started = Instant::now();
             remove_file(&path)?;
             // A journalling file system frees the blocks when the journal is written.
             sync_dir(dir)?;
-            std::thread::sleep((begun.elapsed() * RESTS).min(REST_MAX));
+            std::thread::sleep((started.elapsed() * SLEEP_FACTOR).min(SLEEP_MAX));
         }
     }
     remove_dir(dir)
@@ -230,9 +230,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_removed_slowly_is_gone_and_other_names_of_its_files_stay() {
-        let place = tempfile::tempdir().unwrap();
-        let (dir, other) = (place.path().join("snapshot"), place.path().join("other"));
+    fn slow_removal_deletes_the_directory_and_keeps_hard_links() {
+        let temp_dir = tempfile::tempdir().unwrap();
+        let (dir, other) = (temp_dir.path().join("snapshot"), temp_dir.path().join("other"));
         fs::create_dir_all(dir.join("state")).unwrap();
         let large = vec![7; usize::try_from(LARGE_BYTES).unwrap()];
         for name in ["state/1", "state/2", "state/3"] {
@@ -242,7 +242,7 @@ mod tests {
         fs::hard_link(dir.join("state/2"), &other).unwrap();
         remove_dir_slowly(&dir).unwrap();
         remove_dir_slowly(&dir).unwrap();
-        assert!(list(place.path()).unwrap() == [other.clone()]);
+        assert!(list(temp_dir.path()).unwrap() == [other.clone()]);
         assert!(fs::read(&other).unwrap() == large);
     }
 }

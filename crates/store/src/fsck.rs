@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use eunoe_types::Fault;
 
 use crate::disk::{self, DirLock};
-use crate::segment::{file, recovery::DamageAt, recovery::Recovered};
+use crate::segment::{file, recovery::DamageAt, recovery::RecoveredLog};
 use crate::snapshot::{self, Snapshot};
 
 /// The condition of a file or directory.
@@ -45,7 +45,7 @@ impl Finding {
 pub fn check_log(dir: &Path) -> Result<Vec<Finding>, Fault> {
     let _lock = DirLock::take_shared(dir)?;
     let mut findings = Vec::new();
-    let mut recovered = Recovered::default();
+    let mut recovered = RecoveredLog::default();
     let segments = file::list(dir)?;
     for segment in &segments {
         let path = file::path(dir, *segment);
@@ -60,7 +60,7 @@ pub fn check_log(dir: &Path) -> Result<Vec<Finding>, Fault> {
             }
         }
     }
-    if let Err(fault) = recovered.check_whole() {
+    if let Err(fault) = recovered.check_complete() {
         findings.push(Finding::new(dir, Condition::Damaged, fault.to_string()));
     }
     if segments.is_empty() {
@@ -69,7 +69,7 @@ pub fn check_log(dir: &Path) -> Result<Vec<Finding>, Fault> {
     Ok(findings)
 }
 
-fn segment_finding(path: &Path, recovered: &mut Recovered) -> Finding {
+fn segment_finding(path: &Path, recovered: &mut RecoveredLog) -> Finding {
     let records = std::mem::take(&mut recovered.records);
     if recovered.torn {
         let detail = format!("{records} records, then a torn batch at byte {}", recovered.end);

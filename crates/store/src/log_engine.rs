@@ -77,7 +77,7 @@ pub trait LogEngine: Clone + Send + Sync + 'static {
 
     /// Rotates the log files: all writes made after `done` is called go into new files. `done` is called once
     /// all earlier calls have taken effect.
-    fn renew(&self, done: Completion);
+    fn rotate(&self, done: Completion);
 
     /// Returns the numbers of the oldest and the newest log file. Both only increase; the number of a deleted
     /// file is never reused.

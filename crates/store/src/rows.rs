@@ -25,12 +25,12 @@ pub(crate) fn first_key<'a>(range: &ScanRange<'a>) -> Option<&'a [u8]> {
 }
 
 /// The rows and bytes that a scan of a non-empty range may still return.
-pub(crate) struct Room {
+pub(crate) struct ScanBudget {
     rows: usize,
     bytes: usize,
 }
 
-impl Room {
+impl ScanBudget {
     pub(crate) fn of(range: &ScanRange<'_>) -> Self {
         Self {
             rows: range.rows_max,
@@ -51,12 +51,12 @@ pub(crate) fn take(
     range: &ScanRange<'_>,
     rows: impl Iterator<Item = Result<Row, Fault>>,
 ) -> Result<Vec<Row>, Fault> {
-    let (mut taken, mut room) = (Vec::new(), Room::of(range));
+    let (mut taken, mut budget) = (Vec::new(), ScanBudget::of(range));
     for row in rows {
         let row = row?;
-        let goes_on = room.take(row.1.len());
+        let has_more = budget.take(row.1.len());
         taken.push(row);
-        if !goes_on {
+        if !has_more {
             break;
         }
     }

@@ -47,7 +47,7 @@ pub trait StateEngine: Send + Sync + 'static {
 
     /// Returns the files that are not part of the live state. Obsolete files are deleted once they have no
     /// readers; some files that are still being written will become live.
-    fn spare_files(&self) -> Result<Vec<PathBuf>, Fault>;
+    fn non_live_files(&self) -> Result<Vec<PathBuf>, Fault>;
 
     /// Bytes on disk.
     fn disk_bytes(&self) -> u64;

@@ -163,8 +163,8 @@ impl<'a> Decoder<'a> {
     ) -> Result<Vec<T>, DecodeError> {
         let count = self.count(max)?;
         // Preallocate about as much as the input's size at most, because the stated count is untrusted.
-        let room = self.rest.len().div_ceil(size_of::<T>().max(1));
-        let mut items = Vec::with_capacity(count.min(room));
+        let capacity = self.rest.len().div_ceil(size_of::<T>().max(1));
+        let mut items = Vec::with_capacity(count.min(capacity));
         for _ in 0..count {
             items.push(item(self)?);
         }
@@ -226,7 +226,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn numbers_survive_and_only_their_shortest_form_does() {
+    fn varints_round_trip_and_overlong_encodings_are_rejected() {
         for value in [0, 1, 127, 128, 300, u64::from(u32::MAX), u64::MAX - 1, u64::MAX] {
             let mut e = Encoder::new();
             e.varint(value);

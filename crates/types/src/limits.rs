@@ -52,14 +52,14 @@ pub const DATA_GROUPS_MAX: u32 = 64;
 /// Maximum unacknowledged messages per StreamAppend.
 pub const STREAM_IN_FLIGHT_MAX: usize = 1_024;
 /// Maximum keys that exist for one name at the same time: the one in use, and earlier ones that are fenced.
-pub const INCARNATIONS_MAX: u32 = 4;
+pub const NAME_SLOTS_MAX: u32 = 4;
 /// Maximum keys that one epoch erases.
 pub const EPOCH_ERASURES_MAX: usize = 512;
 /// Bits of a page's index per level of a key tree, so a page has 32 children. It is part of the on-disk
 /// format and never changes.
 pub const TREE_ARITY_BITS: u32 = 5;
 /// Key-tree pages that an epoch without erasures re-keys during a full re-key.
-pub const EPOCH_PAGES_ALONG: usize = 256;
+pub const EPOCH_REKEY_PAGES: usize = 256;
 /// Maximum seconds that an erasure can be on hold after its fence, so that it can be cancelled: 30 days.
 pub const HOLD_S_MAX: u32 = 30 * 24 * 3_600;
 /// Maximum retention classes per tenant, including the default class.

@@ -123,7 +123,7 @@ mod tests {
     }
 
     #[test]
-    fn a_message_is_kept_for_all_days_whenever_on_its_day_it_was_written() {
+    fn message_retention_counts_from_the_end_of_its_day() {
         assert_eq!(periods(1, None).end_of_day(Day(10)), TimeMs(12 * DAY_MS));
         assert_eq!(
             periods(1, Some(2)).end_of_closed(TimeMs(5)),
@@ -143,7 +143,7 @@ mod tests {
     }
 
     #[test]
-    fn no_rule_keeps_for_ever() {
+    fn out_of_range_periods_are_rejected() {
         for refused in [
             periods(0, None),
             periods(u32::MAX, None),

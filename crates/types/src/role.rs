@@ -71,7 +71,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_role_is_found_by_its_own_name_only() {
+    fn role_names_must_match_exactly() {
         for role in Role::ALL {
             assert_eq!(Role::from_name(role.name()), Some(role));
             assert_eq!(Role::from_name(&role.name().to_uppercase()), None);

@@ -18,11 +18,11 @@ pub enum Sabotage {
     /// state after a restart or a snapshot.
     EffectOnEntry,
     /// A holder reports that it stored its share of a new root key, but does not store it.
-    UnkeptShareCounts,
+    UnstoredShareCounts,
     /// Keys count as destroyed after a single holder's attestation.
     DestroyedEarly,
     /// A node attests the destruction of its share before destroying it.
-    WordBeforeDeed,
+    AttestBeforeDestroy,
     /// The root key of an aborted re-key attempt takes effect.
     StaleSwitch,
 }
@@ -62,7 +62,7 @@ mod selected {
         use super::*;
 
         #[test]
-        fn one_fault_at_a_time_and_none_at_first() {
+        fn at_most_one_bug_is_selected_and_none_by_default() {
             assert!(!is(Sabotage::StaleRead));
             select(Some(Sabotage::StaleRead));
             assert!(is(Sabotage::StaleRead) && !is(Sabotage::EffectOnEntry));

@@ -81,7 +81,7 @@ pub enum VaultError {
         problem: String,
     },
     /// The key server responded with an unexpected status.
-    #[error("{what}: the server responded with status {status}{}", cause(.status))]
+    #[error("{what}: the server responded with status {status}{}", status_hint(.status))]
     Refused {
         /// The operation that failed.
         what: &'static str,
@@ -130,9 +130,9 @@ impl VaultError {
     /// Whether a retry may succeed without restarting the node. That is the case if the key backend is
     /// unreachable or busy, if it rejects the token until the token file is updated, or if slots are waiting
     /// to expire. All other errors indicate a local problem.
-    pub fn is_passing(&self) -> bool {
+    pub fn is_transient(&self) -> bool {
         if let Self::Refused { status, .. } = self {
-            return is_of_token(*status) || *status == 429 || *status >= 500;
+            return is_auth_failure(*status) || *status == 429 || *status >= 500;
         }
         matches!(
             self,
@@ -154,13 +154,13 @@ impl VaultError {
 }
 
 /// Whether the status means that the server rejected the token.
-fn is_of_token(status: u16) -> bool {
+fn is_auth_failure(status: u16) -> bool {
     matches!(status, 401 | 403)
 }
 
 /// A hint for the operator, if the status has a clear cause.
-fn cause(status: &u16) -> &'static str {
-    if is_of_token(*status) {
+fn status_hint(status: &u16) -> &'static str {
+    if is_auth_failure(*status) {
         ": the token in vault.token_file is wrong, has expired or lacks permission"
     } else {
         ""

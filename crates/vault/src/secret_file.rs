@@ -46,14 +46,14 @@ mod tests {
     }
 
     #[test]
-    fn one_line_is_read_with_and_without_its_end() {
+    fn one_line_is_read_with_or_without_a_line_ending() {
         for content in [&b"s3cret"[..], b"s3cret\n", b"s3cret\r\n"] {
             assert_eq!(read(content).expect("a line").expose(), b"s3cret");
         }
     }
 
     #[test]
-    fn anything_else_is_refused_without_being_repeated() {
+    fn invalid_content_is_refused_and_not_echoed() {
         let large = [b'x'; BYTES_MAX + 1];
         for content in [
             &b""[..],

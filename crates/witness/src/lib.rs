@@ -7,6 +7,6 @@ mod client;
 mod server;
 mod store;
 
-pub use client::{AskError, ClientError, Cosignature, WitnessClient, WitnessUrl, WitnessUrlError};
+pub use client::{ClientError, CosignRequestError, Cosignature, WitnessClient, WitnessUrl, WitnessUrlError};
 pub use server::{ServeError, serve};
-pub use store::{Fork, Keeper, KeeperError, LOG_KEYS_MAX, ORIGINS_MAX, Outcome};
+pub use store::{Fork, LOG_KEYS_MAX, ORIGINS_MAX, Outcome, WitnessStore, WitnessStoreError};

@@ -12,7 +12,7 @@ use eunoe_types::{ConversationId, Day, Decoder, Kid, MessageId, Realm};
 
 pub(super) const READERS: &[Reader] = &[
     ("forged envelope", |bytes| {
-        let opened = open(key(), &place(0), bytes).is_ok();
+        let opened = open(key(), &aad(0), bytes).is_ok();
         assert!(!opened, "a forged envelope was decrypted");
         false
     }),
@@ -20,9 +20,9 @@ pub(super) const READERS: &[Reader] = &[
 ];
 
 /// Constant entropy, which is safe because nothing encrypted here is stored.
-struct Fixed;
+struct FixedEntropy;
 
-impl Entropy for Fixed {
+impl Entropy for FixedEntropy {
     fn fill(&mut self, out: &mut [u8]) -> Result<(), EntropyError> {
         out.fill(5);
         Ok(())
@@ -47,7 +47,7 @@ fn key() -> &'static ContentKey {
     })
 }
 
-fn place(envelope: u8) -> MessageAad {
+fn aad(envelope: u8) -> MessageAad {
     MessageAad {
         realm: Realm([1; 16]),
         conversation: ConversationId([2; 16]),
@@ -61,32 +61,33 @@ fn place(envelope: u8) -> MessageAad {
 /// the numbers specify.
 fn changed(bytes: &Bytes) -> bool {
     let mut d = Decoder::new(bytes);
-    let (Ok(elsewhere), Ok(at), Ok(change)) = (d.u8(), d.varint(), d.u8()) else {
+    let (Ok(aad_number), Ok(at), Ok(change)) = (d.u8(), d.varint(), d.u8()) else {
         return false;
     };
     let content = d.rest();
-    let mut envelope = seal(key(), &place(0), content, &mut Fixed).expect("any content can be encrypted");
+    let mut envelope =
+        seal(key(), &aad(0), content, &mut FixedEntropy).expect("any content can be encrypted");
     assert!(
         envelope.len() >= ENVELOPE_OVERHEAD + content.len(),
         "an envelope is shorter than its content"
     );
-    let place_in_it = usize::try_from(at).ok().and_then(|at| envelope.get_mut(at));
-    let untouched = match place_in_it {
+    let target_byte = usize::try_from(at).ok().and_then(|at| envelope.get_mut(at));
+    let untouched = match target_byte {
         Some(byte) => {
             *byte ^= change;
             change == 0
         }
         None => true,
     };
-    match open(key(), &place(elsewhere), &envelope) {
+    match open(key(), &aad(aad_number), &envelope) {
         Ok(opened) => {
-            assert!(untouched && elsewhere == 0, "a modified envelope was decrypted");
+            assert!(untouched && aad_number == 0, "a modified envelope was decrypted");
             assert_eq!(opened.expose(), content, "decryption returned different content");
             true
         }
         Err(_) => {
             assert!(
-                !untouched || elsewhere != 0,
+                !untouched || aad_number != 0,
                 "an unmodified envelope failed to decrypt"
             );
             false

@@ -26,20 +26,20 @@ pub(super) const LOG: &[Reader] = &[
 pub(super) const VAULT: &[Reader] = &[("vault file", vault_file)];
 
 /// A temporary directory, in memory if possible.
-fn folder() -> tempfile::TempDir {
+fn temp_dir() -> tempfile::TempDir {
     let memory = Path::new("/dev/shm");
-    let made = if memory.is_dir() {
+    let created = if memory.is_dir() {
         tempfile::tempdir_in(memory)
     } else {
         tempfile::tempdir()
     };
-    made.expect("a directory is created")
+    created.expect("a directory is created")
 }
 
 /// Builds a log from segments, each given as a number, a flag for adding frame checksums, and its content.
 /// Then checks the log and opens it: the check must predict whether a node can open it.
 fn log_directory(script: &Bytes) -> bool {
-    let (folder, mut d) = (folder(), Decoder::new(script));
+    let (temp_dir, mut d) = (temp_dir(), Decoder::new(script));
     let mut is_new = true;
     for _ in 0..PARTS_MAX {
         let part = (|| Ok::<_, DecodeError>((d.u8()?, d.u8()?, d.bytes()?)))();
@@ -49,11 +49,11 @@ fn log_directory(script: &Bytes) -> bool {
             0 => content.to_vec(),
             _ => eunoe_store::fuzzing::segment(number, content),
         };
-        let path = folder.path().join(format!("seg-{number:016x}.log"));
+        let path = temp_dir.path().join(format!("seg-{number:016x}.log"));
         fs::write(path, bytes).expect("a segment is written");
         is_new = false;
     }
-    let findings = fsck::check_log(folder.path()).expect("a log is checked");
+    let findings = fsck::check_log(temp_dir.path()).expect("a log is checked");
     let sound = findings
         .iter()
         .all(|finding| finding.condition != Condition::Damaged);
@@ -61,7 +61,7 @@ fn log_directory(script: &Bytes) -> bool {
         segment_bytes: 4096,
         ..SegmentLogOptions::default()
     };
-    let opened = SegmentLog::open(folder.path(), &options);
+    let opened = SegmentLog::open(temp_dir.path(), &options);
     assert_eq!(
         opened.is_ok(),
         sound || is_new,
@@ -81,8 +81,8 @@ fn log_directory(script: &Bytes) -> bool {
 /// Builds a snapshot from a manifest offset, a change to apply there, the manifest's metadata and the
 /// snapshot's files. The check must report it as sound if and only if nothing was changed.
 fn snapshot_directory(script: &Bytes) -> bool {
-    let (folder, mut d) = (folder(), Decoder::new(script));
-    let snapshot = folder.path().join("1");
+    let (temp_dir, mut d) = (temp_dir(), Decoder::new(script));
+    let snapshot = temp_dir.path().join("1");
     fs::create_dir_all(snapshot.join("state")).expect("a directory is created");
     let parts = (|| Ok::<_, DecodeError>((d.varint()?, d.u8()?, d.bytes()?)))();
     let Ok((at, change, meta)) = parts else {
@@ -105,7 +105,7 @@ fn snapshot_directory(script: &Bytes) -> bool {
     for (name, content) in &files {
         fs::write(snapshot.join("state").join(name), content).expect("a file is written");
     }
-    let findings = fsck::check_snapshots(folder.path()).expect("snapshots are checked");
+    let findings = fsck::check_snapshots(temp_dir.path()).expect("snapshots are checked");
     let sound = findings
         .iter()
         .all(|finding| finding.condition == Condition::Sound);
@@ -122,15 +122,15 @@ const OPTIONS: FileVaultOptions = FileVaultOptions {
 
 /// A vault's path and the bytes of a valid vault, created once per thread.
 struct Vault {
-    _folder: tempfile::TempDir,
+    _dir: tempfile::TempDir,
     path: PathBuf,
     good: Vec<u8>,
 }
 
 impl Vault {
-    fn make() -> Self {
-        let folder = folder();
-        let path = folder.path().join("vault");
+    fn create() -> Self {
+        let temp_dir = temp_dir();
+        let path = temp_dir.path().join("vault");
         let vault = FileVault::create(&path, OPTIONS, Box::new(OsEntropy)).expect("a vault is created");
         for epoch in 0..2 {
             vault
@@ -140,7 +140,7 @@ impl Vault {
         drop(vault);
         let good = fs::read(&path).expect("the vault is read");
         Self {
-            _folder: folder,
+            _dir: temp_dir,
             path,
             good,
         }
@@ -156,7 +156,7 @@ impl Vault {
 /// the block's checksum, and the bytes.
 fn vault_file(script: &Bytes) -> bool {
     thread_local! {
-        static VAULT: Vault = Vault::make();
+        static VAULT: Vault = Vault::create();
     }
     VAULT.with(|vault| {
         let (mut bytes, mut d) = (vault.good.clone(), Decoder::new(script));
@@ -181,7 +181,7 @@ fn vault_file(script: &Bytes) -> bool {
             return false;
         };
         let Ok(slots) = opened.list() else { return false };
-        let given = slots.iter().filter(|slot| opened.get(**slot).is_ok()).count() > 0;
+        let is_readable = slots.iter().filter(|slot| opened.get(**slot).is_ok()).count() > 0;
         if let Some(slot) = slots.first()
             && opened.destroy(*slot).is_ok()
         {
@@ -191,6 +191,6 @@ fn vault_file(script: &Bytes) -> bool {
                 "a destroyed slot is still listed"
             );
         }
-        given
+        is_readable
     })
 }

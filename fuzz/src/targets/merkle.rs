@@ -47,7 +47,7 @@ fn any_proof(bytes: &Bytes, verify: impl Fn([&Hash; 2], [u64; 2], &[Hash]) -> bo
 fn changed_proof(bytes: &Bytes, consistency: bool) -> bool {
     let mut d = Decoder::new(bytes);
     let parts = (|| Ok::<_, DecodeError>((d.varint()?, d.varint()?, d.varint()?, d.u8()?)))();
-    let Ok((first, size, place, bit)) = parts else {
+    let Ok((first, size, hash_index, bit)) = parts else {
         return false;
     };
     let size = 1 + size % LEAVES_MAX;
@@ -55,16 +55,16 @@ fn changed_proof(bytes: &Bytes, consistency: bool) -> bool {
     let root = root_of(leaves.iter().copied());
     let end = usize::try_from(first % size).unwrap_or_default();
     let (index, old) = (first % size, first % size + 1);
-    let made = if consistency {
+    let built = if consistency {
         consistency_proof(&leaves[..], old, size)
     } else {
         inclusion_proof(&leaves[..], index, size)
     };
-    let mut proof = made.expect("a proof for an existing leaf");
+    let mut proof = built.expect("a proof for an existing leaf");
     let hashes = proof.len();
-    let changed = usize::try_from(place).is_ok_and(|place| place < hashes);
+    let changed = usize::try_from(hash_index).is_ok_and(|hash_index| hash_index < hashes);
     if changed {
-        let hash = &mut proof[usize::try_from(place).unwrap_or_default()];
+        let hash = &mut proof[usize::try_from(hash_index).unwrap_or_default()];
         hash[usize::from(bit / 8)] ^= 1 << (bit % 8);
     }
     let passes = if consistency {

@@ -29,7 +29,7 @@ impl Cluster {
 
     /// Like [`Self::admin_get`], with the body as text.
     async fn probe(&self, node: u64, path: &str) -> (String, String) {
-        let (head, body) = self.ask_admin(node, path).await;
+        let (head, body) = self.admin_get(node, path).await;
         (head, String::from_utf8(body).expect("the response is UTF-8"))
     }
 
@@ -38,10 +38,10 @@ impl Cluster {
     /// # Panics
     ///
     /// If the node does not respond.
-    pub async fn ask_admin(&self, node: u64, path: &str) -> (String, Vec<u8>) {
+    pub async fn admin_get(&self, node: u64, path: &str) -> (String, Vec<u8>) {
         let ready = files::ready(&self.dir());
-        let mut of_ids = ready.ids.iter().zip(&ready.admin);
-        let (_, address) = of_ids
+        let mut addresses = ready.ids.iter().zip(&ready.admin);
+        let (_, address) = addresses
             .find(|(id, _)| **id == node)
             .expect("the cluster has this node");
         let mut connection = TcpStream::connect(address)
@@ -50,14 +50,14 @@ impl Cluster {
         let request = format!("GET {path} HTTP/1.0\r\n\r\n");
         let sent = connection.write_all(request.as_bytes()).await;
         sent.expect("send the request");
-        let mut answer = Vec::new();
-        let read = connection.read_to_end(&mut answer).await;
+        let mut response = Vec::new();
+        let read = connection.read_to_end(&mut response).await;
         read.expect("read the response");
-        let mut between = answer.windows(4);
-        let at = between
+        let mut windows = response.windows(4);
+        let at = windows
             .position(|bytes| bytes == b"\r\n\r\n")
             .expect("the response is HTTP");
-        let head = String::from_utf8_lossy(&answer[..at]).into_owned();
-        (head, answer.split_off(at + 4))
+        let head = String::from_utf8_lossy(&response[..at]).into_owned();
+        (head, response.split_off(at + 4))
     }
 }

@@ -11,10 +11,10 @@ use super::programs;
 /// findings.
 pub(super) async fn fsck(config: &Path) -> (bool, String) {
     let mut command = Command::new(programs::eunoed());
-    let checked = command.args(["fsck", "--config"]).arg(config).output().await;
-    let checked = checked.expect("run eunoed");
-    let findings = String::from_utf8_lossy(&checked.stderr).into_owned();
-    (checked.status.success(), findings)
+    let output = command.args(["fsck", "--config"]).arg(config).output().await;
+    let output = output.expect("run eunoed");
+    let findings = String::from_utf8_lossy(&output.stderr).into_owned();
+    (output.status.success(), findings)
 }
 
 /// Runs a command that prints JSON lines.

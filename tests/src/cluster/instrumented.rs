@@ -16,7 +16,7 @@ pub const FAILPOINTS: &str = "EUNOE_FAILPOINTS";
 /// If the build fails.
 pub fn eunoed() -> PathBuf {
     let cargo = std::env::var("CARGO").unwrap_or_else(|_| "cargo".to_owned());
-    let target = programs::build_folder();
+    let target = programs::build_dir();
     let target = target
         .parent()
         .expect("the profile directory is inside the target directory");
@@ -44,7 +44,7 @@ pub fn eunoed() -> PathBuf {
 /// # Panics
 ///
 /// If the offset file cannot be written.
-pub fn put_clocks_ahead(failpoints: &Path, days: u32) {
+pub fn set_clocks_ahead(failpoints: &Path, days: u32) {
     let (file, new) = (failpoints.join("days-ahead"), failpoints.join("days-ahead.new"));
     // Write atomically, because the nodes read the file continuously.
     fs::write(&new, days.to_string()).expect("write the clock offset file");
@@ -53,7 +53,7 @@ pub fn put_clocks_ahead(failpoints: &Path, days: u32) {
 
 /// What happens to a process when it reaches a failpoint.
 #[derive(Clone, Copy, Debug)]
-pub enum Fate {
+pub enum FailpointAction {
     /// It is killed.
     Kill,
     /// It is stopped until it receives SIGCONT.
@@ -61,9 +61,9 @@ pub enum Fate {
 }
 
 /// A failpoint armed for a node's process.
-pub struct Armed(PathBuf);
+pub struct ArmedFailpoint(PathBuf);
 
-impl Armed {
+impl ArmedFailpoint {
     /// Whether the process has reached the failpoint.
     pub fn is_reached(&self) -> bool {
         !self.0.exists()
@@ -77,16 +77,16 @@ impl Cluster {
     /// # Panics
     ///
     /// If the cluster was not started with [`FAILPOINTS`] and [`eunoed`].
-    pub fn arm(&self, failpoints: &Path, node: u64, step: &str, fate: Fate) -> Armed {
-        let word = match fate {
-            Fate::Kill => "kill",
-            Fate::Stop => "stop",
+    pub fn arm(&self, failpoints: &Path, node: u64, step: &str, action: FailpointAction) -> ArmedFailpoint {
+        let keyword = match action {
+            FailpointAction::Kill => "kill",
+            FailpointAction::Stop => "stop",
         };
         let file = failpoints.join(format!("{}-{step}", self.process(node).id()));
         // Write atomically, because the process checks the file whenever it reaches the step.
         let new = file.with_extension("new");
-        fs::write(&new, word).expect("write the failpoint file");
+        fs::write(&new, keyword).expect("write the failpoint file");
         fs::rename(&new, &file).expect("rename the failpoint file");
-        Armed(file)
+        ArmedFailpoint(file)
     }
 }

@@ -38,7 +38,7 @@ pub fn root(node_dirs: &[&Path]) -> [u8; KEY_BYTES] {
     let mut roots = Roots::default();
     for dir in node_dirs {
         let (slot, share) = share(dir);
-        roots.take_secret(slot, &share);
+        roots.add_secret(slot, &share);
     }
     let found = roots.found();
     let [root] = found.as_slice() else {

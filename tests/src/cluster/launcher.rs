@@ -8,14 +8,14 @@ use super::{Setup, links};
 
 /// Writes a script that runs `eunoed` with the configuration from `eunoe dev`, followed by the test's extra
 /// tables.
-pub(super) fn write(folder: &Path, setup: &Setup) -> io::Result<PathBuf> {
-    let (launcher, limits) = (folder.join("eunoed"), folder.join("limits.toml"));
+pub(super) fn write(dir: &Path, setup: &Setup) -> io::Result<PathBuf> {
+    let (launcher, limits) = (dir.join("eunoed"), dir.join("limits.toml"));
     let more = format!("\n[limits]\n{}\n{}", setup.limits, setup.tables);
     fs::write(&limits, more)?;
     for (node, tables) in &setup.tables_of {
-        fs::write(folder.join(format!("node-{node}.toml.more")), tables)?;
+        fs::write(dir.join(format!("node-{node}.toml.more")), tables)?;
     }
-    let of_node = format!("'{}'/$(basename \"$2\").more", folder.display());
+    let of_node = format!("'{}'/$(basename \"$2\").more", dir.display());
     let edit = if setup.cuttable { links::EDIT } else { "cat" };
     // A test's own token issuer replaces the development cluster's.
     let issuer = if setup.tables.contains("[identity.oidc]") {

@@ -21,7 +21,7 @@ use super::Cluster;
 pub(super) const EDIT: &str =
     "sed '/^\\[\\[members\\]\\]/,/^\\[[^[]/s/^peer = \"127.0.0.1:/peer = \"127.0.0.2:/'";
 /// The address on which the proxy listens, using the ports that the nodes have on 127.0.0.1.
-const HERE: Ipv4Addr = Ipv4Addr::new(127, 0, 0, 2);
+const PROXY_IP: Ipv4Addr = Ipv4Addr::new(127, 0, 0, 2);
 const BUFFER_BYTES: usize = 64 << 10;
 /// The state of an open connection in `/proc/net/tcp`.
 const ESTABLISHED: &str = "01";
@@ -41,16 +41,16 @@ struct Listen {
 
 /// The faults currently injected into the links.
 #[derive(Clone, Copy, Default)]
-struct Trouble {
+struct LinkFaults {
     /// The node whose links are cut.
     cut: Option<u64>,
     /// The node whose links are slow, and the delay added in each direction.
-    far: Option<(u64, Duration)>,
+    delayed: Option<(u64, Duration)>,
 }
 
 /// All links of a cluster. Dropping this closes them.
 pub(super) struct Links {
-    trouble: watch::Sender<Trouble>,
+    faults: watch::Sender<LinkFaults>,
     _tasks: JoinSet<()>,
 }
 
@@ -58,20 +58,20 @@ impl Links {
     /// Creates proxies for nodes 1 to `nodes` of the cluster in `dir`. Each starts once its node's
     /// configuration exists.
     pub(super) fn new(dir: PathBuf, nodes: u64) -> Self {
-        let (trouble, _) = watch::channel(Trouble::default());
+        let (faults, _) = watch::channel(LinkFaults::default());
         let mut tasks = JoinSet::new();
         for node in 1..=nodes {
-            tasks.spawn(serve(dir.clone(), node, trouble.clone()));
+            tasks.spawn(serve(dir.clone(), node, faults.clone()));
         }
         Self {
-            trouble,
+            faults,
             _tasks: tasks,
         }
     }
 
     /// Cuts the links of one node and heals all others.
     fn cut(&self, node: Option<u64>) {
-        self.trouble.send_modify(|trouble| trouble.cut = node);
+        self.faults.send_modify(|faults| faults.cut = node);
     }
 }
 
@@ -103,24 +103,24 @@ impl Cluster {
     /// # Panics
     ///
     /// If the cluster was not started as [`Setup::cuttable`].
-    pub fn move_away(&self, node: u64, delay: Duration) {
+    pub fn add_latency(&self, node: u64, delay: Duration) {
         let links = self.links.as_ref().expect("the cluster is cuttable");
-        let far = Some((node, delay));
-        links.trouble.send_modify(|trouble| trouble.far = far);
+        let delayed = Some((node, delay));
+        links.faults.send_modify(|faults| faults.delayed = delayed);
     }
 }
 
-async fn serve(dir: PathBuf, node: u64, trouble: watch::Sender<Trouble>) {
+async fn serve(dir: PathBuf, node: u64, faults: watch::Sender<LinkFaults>) {
     let conf = dir.join("conf");
     let file = conf.join(format!("node-{node}.toml"));
     // Needs no timeout: the task is aborted when the cluster is dropped.
-    let there = loop {
+    let node_address = loop {
         if let Some(address) = peer_address(&file) {
             break address;
         }
         tokio::time::sleep(POLL).await;
     };
-    let listener = TcpListener::bind((HERE, there.port())).await;
+    let listener = TcpListener::bind((PROXY_IP, node_address.port())).await;
     let listener = listener.expect("the node's port is free on the proxy address");
     let mut connections = JoinSet::new();
     loop {
@@ -128,7 +128,7 @@ async fn serve(dir: PathBuf, node: u64, trouble: watch::Sender<Trouble>) {
         while connections.try_join_next().is_some() {}
         // If the caller has already gone, there is nothing to forward.
         if let Some(caller) = caller(from, &conf) {
-            connections.spawn(connect(stream, there, [caller, node], trouble.subscribe()));
+            connections.spawn(connect(stream, node_address, [caller, node], faults.subscribe()));
         }
     }
 }
@@ -190,8 +190,8 @@ fn peer_address(file: &Path) -> Option<SocketAddr> {
     Some(config.listen.peer)
 }
 
-async fn connect(stream: TcpStream, to: SocketAddr, ends: [u64; 2], trouble: watch::Receiver<Trouble>) {
-    mended(&trouble, ends).await;
+async fn connect(stream: TcpStream, to: SocketAddr, ends: [u64; 2], faults: watch::Receiver<LinkFaults>) {
+    wait_until_healed(&faults, ends).await;
     // If the node is not listening, the caller sees its connection close.
     let Ok(onward) = TcpStream::connect(to).await else {
         return;
@@ -201,38 +201,38 @@ async fn connect(stream: TcpStream, to: SocketAddr, ends: [u64; 2], trouble: wat
     }
     let ((from_caller, to_caller), (from_node, to_node)) = (stream.into_split(), onward.into_split());
     tokio::join!(
-        pass_on(from_caller, to_node, ends, trouble.clone()),
-        pass_on(from_node, to_caller, ends, trouble),
+        forward(from_caller, to_node, ends, faults.clone()),
+        forward(from_node, to_caller, ends, faults),
     );
 }
 
-async fn mended(trouble: &watch::Receiver<Trouble>, ends: [u64; 2]) {
-    let mut trouble = trouble.clone();
-    let is_whole = |trouble: &Trouble| trouble.cut.is_none_or(|node| !ends.contains(&node));
-    trouble.wait_for(is_whole).await.map(drop).unwrap_or_default();
+async fn wait_until_healed(faults: &watch::Receiver<LinkFaults>, ends: [u64; 2]) {
+    let mut faults = faults.clone();
+    let is_connected = |faults: &LinkFaults| faults.cut.is_none_or(|node| !ends.contains(&node));
+    faults.wait_for(is_connected).await.map(drop).unwrap_or_default();
 }
 
 /// The delay to add to data that is sent now.
-fn delay(trouble: &watch::Receiver<Trouble>, ends: [u64; 2]) -> Option<Duration> {
-    let far = trouble.borrow().far.filter(|(node, _)| ends.contains(node));
-    far.map(|(_, delay)| delay)
+fn delay(faults: &watch::Receiver<LinkFaults>, ends: [u64; 2]) -> Option<Duration> {
+    let delayed = faults.borrow().delayed.filter(|(node, _)| ends.contains(node));
+    delayed.map(|(_, delay)| delay)
 }
 
 /// Forwards one direction of a connection. As in a real network, data sent while the link is cut arrives once
 /// it is healed, and so does the close.
-async fn pass_on(
+async fn forward(
     mut from: OwnedReadHalf,
     mut to: OwnedWriteHalf,
     ends: [u64; 2],
-    trouble: watch::Receiver<Trouble>,
+    faults: watch::Receiver<LinkFaults>,
 ) {
     let mut buffer = vec![0; BUFFER_BYTES];
     loop {
         let read = from.read(&mut buffer).await.unwrap_or_default();
-        if let Some(delay) = delay(&trouble, ends) {
+        if let Some(delay) = delay(&faults, ends) {
             tokio::time::sleep(delay).await;
         }
-        mended(&trouble, ends).await;
+        wait_until_healed(&faults, ends).await;
         // The task for the other direction detects that `to` has closed.
         if read == 0 || to.write_all(&buffer[..read]).await.is_err() {
             return;
@@ -271,14 +271,12 @@ fn inode(address: SocketAddr) -> Option<String> {
 /// The `/proc` directories of the running nodes whose configurations are in `conf`.
 pub(super) fn processes(conf: &Path) -> BTreeMap<u64, PathBuf> {
     let entries = fs::read_dir("/proc").expect("list /proc");
-    let folders = entries.filter_map(|entry| Some(entry.ok()?.path()));
-    let node_of = |folder: &PathBuf| {
-        let line = fs::read(folder.join("cmdline")).ok()?;
+    let dirs = entries.filter_map(|entry| Some(entry.ok()?.path()));
+    let node_of = |dir: &PathBuf| {
+        let line = fs::read(dir.join("cmdline")).ok()?;
         let line = String::from_utf8_lossy(&line).into_owned();
         let (_, name) = line.split_once(&format!("{}/node-", conf.display()))?;
         name.split_once('.')?.0.parse().ok()
     };
-    folders
-        .filter_map(|folder| Some((node_of(&folder)?, folder)))
-        .collect()
+    dirs.filter_map(|dir| Some((node_of(&dir)?, dir))).collect()
 }

@@ -17,16 +17,16 @@ const INSIDE: &str = "EUNOE_TEST_OWN_NETWORK";
 /// The address at which the nodes see the test process.
 const HUB: &str = "10.77.0.254/24";
 /// A port's zero-length queue, which drops every packet.
-const NOWHERE: &str = "flowid 1:2";
+const DROP_QUEUE: &str = "flowid 1:2";
 /// How long traffic to a node is measured before it is throttled.
-const COUNTED: Duration = Duration::from_secs(1);
+const MEASUREMENT_TIME: Duration = Duration::from_secs(1);
 /// Minimum rate of a throttled link. Without it, a link that was idle during the measurement would let
 /// nothing through.
 const KBIT_MIN: u64 = 1_000;
 /// A port on which no machine listens.
 const CLOSED_PORT: u16 = 9;
 /// A packet that gets no reply within this time counts as lost.
-const ANSWER_TIME: Duration = Duration::from_secs(1);
+const REPLY_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Re-runs the named test in a new, empty network namespace that is removed when the test ends. Returns true
 /// if this process is already inside that namespace, and the test should continue. Otherwise the test has
@@ -42,10 +42,10 @@ pub async fn is_in_own_network(test: &str) -> bool {
     let _turn = TURN.lock().await;
     let program = std::env::current_exe().expect("get the path of the test executable");
     // Namespace names are files in a directory shared by all processes, so mount a private one over it.
-    let within =
+    let script =
         "mkdir -p /run/netns && mount -t tmpfs tmpfs /run/netns && ip link set lo up && exec \"$0\" \"$@\"";
     let status = tokio::process::Command::new("unshare")
-        .args(["--net", "--mount", "sh", "-c", within])
+        .args(["--net", "--mount", "sh", "-c", script])
         .arg(program)
         .args(["--exact", test, "--include-ignored", "--nocapture"])
         .env(INSIDE, "1")
@@ -95,26 +95,26 @@ impl Machines {
 
     /// Drops all packets from `from` to `to`. The reverse direction still works.
     pub fn cut_one_way(&self, from: u64, to: u64) {
-        lose(to, &format!("match ip src {}/32", address(from)));
+        drop_matching(to, &format!("match ip src {}/32", address(from)));
     }
 
     /// Drops one in 32 packets to a node, from any sender.
-    pub fn lose_some(&self, node: u64) {
+    pub fn drop_some_packets(&self, node: u64) {
         // Match on the IP identification field. A connection's first reply always has id 0 and must get
         // through.
-        lose(node, "match u16 0x0007 0x001f at 4");
+        drop_matching(node, "match u16 0x0007 0x001f at 4");
     }
 
     /// Delays traffic to a node by 40 ms. If the kernel lacks netem, throttles the link instead to four
     /// fifths of the node's recent inbound rate, so that packets queue for up to 100 ms.
-    pub async fn hold_up(&self, node: u64) {
+    pub async fn delay_traffic(&self, node: u64) {
         let queue = format!("tc qdisc add dev port{node} root");
         if succeeds(&format!("{queue} netem delay 40ms 10ms")) {
             return;
         }
         let before = sent_to(node);
-        tokio::time::sleep(COUNTED).await;
-        let kbit = (sent_to(node) - before) * 8 / 1_000 / COUNTED.as_secs();
+        tokio::time::sleep(MEASUREMENT_TIME).await;
+        let kbit = (sent_to(node) - before) * 8 / 1_000 / MEASUREMENT_TIME.as_secs();
         let kbit = (kbit * 4 / 5).max(KBIT_MIN);
         run(&format!("{queue} tbf rate {kbit}kbit burst 16kb latency 100ms"));
     }
@@ -122,10 +122,10 @@ impl Machines {
     /// Round-trip time to a node's machine, regardless of the node's state. Returns one second if the packet
     /// or its reply is lost.
     pub async fn round_trip(&self, node: u64) -> Duration {
-        let (host, begun) = (address(node), Instant::now());
+        let (host, started) = (address(node), Instant::now());
         let refused = TcpStream::connect((host.as_str(), CLOSED_PORT));
-        let _answer = tokio::time::timeout(ANSWER_TIME, refused).await;
-        begun.elapsed()
+        let _reply = tokio::time::timeout(REPLY_TIMEOUT, refused).await;
+        started.elapsed()
     }
 
     /// Disconnects a machine in both directions.
@@ -134,7 +134,7 @@ impl Machines {
     }
 
     /// Removes all faults from the link to a node.
-    pub fn mend(&self, node: u64) {
+    pub fn heal(&self, node: u64) {
         run(&format!("ip link set port{node} up"));
         // The queueing discipline exists only if packets were dropped or delayed.
         succeeds(&format!("tc qdisc del dev port{node} root"));
@@ -178,7 +178,7 @@ fn sent_through(port: &str, table: &str) -> Option<u64> {
 }
 
 /// Drops the packets to a node that match `filter`.
-fn lose(node: u64, what: &str) {
+fn drop_matching(node: u64, filter: &str) {
     let port = format!("dev port{node}");
     run(&format!("tc qdisc add {port} root handle 1: htb"));
     run(&format!(
@@ -186,7 +186,7 @@ fn lose(node: u64, what: &str) {
     ));
     run(&format!("tc qdisc add {port} parent 1:2 pfifo limit 0"));
     run(&format!(
-        "tc filter add {port} parent 1: protocol ip u32 {what} {NOWHERE}"
+        "tc filter add {port} parent 1: protocol ip u32 {filter} {DROP_QUEUE}"
     ));
 }
 
@@ -211,7 +211,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_was_sent_is_told_from_what_came_and_one_port_from_another() {
+    fn sent_through_reads_the_transmit_column_of_the_right_port() {
         let table = "Inter-|   Receive  |  Transmit
  face |bytes packets errs drop fifo frame compressed multicast|bytes packets errs drop fifo colls carrier compressed
 port10:    1000       2    0    0    0     0          0         0     3000       4    0    0    0     0       0          0

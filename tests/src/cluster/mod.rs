@@ -91,7 +91,7 @@ impl Default for Setup {
 
 /// A running cluster.
 pub struct Cluster {
-    folder: TempDir,
+    temp_dir: TempDir,
     data: BTreeMap<u64, PathBuf>,
     environment: Vec<(&'static str, PathBuf)>,
     processes: BTreeMap<u64, Process>,
@@ -113,15 +113,15 @@ impl Cluster {
     /// If they do not.
     pub async fn start_with(setup: Setup) -> Self {
         let turn = TURN.lock().await;
-        let folder = tempfile::Builder::new()
+        let temp_dir = tempfile::Builder::new()
             .prefix("eunoe-test-")
             .tempdir()
             .expect("create a temporary directory");
-        let launcher = launcher::write(folder.path(), &setup).expect("write the launcher script");
+        let launcher = launcher::write(temp_dir.path(), &setup).expect("write the launcher script");
         let mut environment = setup.environment;
         environment.push(("EUNOE_EUNOED", launcher));
         let mut cluster = Self {
-            folder,
+            temp_dir,
             data: setup.data,
             environment,
             processes: BTreeMap::new(),
@@ -147,13 +147,13 @@ impl Cluster {
 
     /// The directory of `eunoe dev`.
     pub fn dir(&self) -> PathBuf {
-        self.folder.path().join("cluster")
+        self.temp_dir.path().join("cluster")
     }
 
     /// A node's data directory.
     pub fn data_dir(&self, node: u64) -> PathBuf {
-        let elsewhere = self.data.get(&node).cloned();
-        elsewhere.unwrap_or_else(|| self.node_dir(node))
+        let custom = self.data.get(&node).cloned();
+        custom.unwrap_or_else(|| self.node_dir(node))
     }
 
     /// The configuration that a node was last started with.
@@ -239,7 +239,7 @@ impl Cluster {
 
     /// Restarts nodes on their existing data without waiting until they serve, because they may be blocked on
     /// something.
-    pub async fn restart_waiting(&mut self, nodes: &[u64]) {
+    pub async fn restart_without_waiting(&mut self, nodes: &[u64]) {
         let ids: Vec<String> = nodes.iter().map(u64::to_string).collect();
         let mut arguments = vec!["start-node", "--no-wait"];
         arguments.extend(ids.iter().map(String::as_str));
@@ -253,7 +253,7 @@ impl Cluster {
     /// # Panics
     ///
     /// If it does not start.
-    pub async fn start_here(&self, node: u64) -> (Child, Process) {
+    pub async fn start_as_child(&self, node: u64) -> (Child, Process) {
         let log = OpenOptions::new()
             .append(true)
             .open(self.node_dir(node).join("eunoed.log"))
@@ -378,7 +378,7 @@ impl Cluster {
             tenant,
         );
         context.server_name = file.server_name;
-        context.timeouts.call = crate::wait::PATIENCE;
+        context.timeouts.call = crate::wait::WAIT_TIMEOUT;
         context
     }
 
@@ -408,7 +408,7 @@ impl Cluster {
     }
 
     /// Waits until a node reports the newest cluster version. A new cluster starts at the first version.
-    pub async fn until_newest_rules(&self, node: u64) {
+    pub async fn until_newest_version(&self, node: u64) {
         until_true("the cluster version is the newest", async || {
             self.status_of(node).await.cluster_version == CLUSTER_VERSION
         })
@@ -419,7 +419,7 @@ impl Cluster {
         let ready = files::ready(&self.dir());
         for (id, pid) in ready.ids.into_iter().zip(ready.pids) {
             // Keep the old process entry for a node that has exited.
-            if let Some(process) = Process::of(pid, self.folder.path()) {
+            if let Some(process) = Process::of(pid, self.temp_dir.path()) {
                 self.processes.insert(id, process);
             }
         }
@@ -445,8 +445,8 @@ impl Drop for Cluster {
                 .status();
         }
         if std::env::var_os("EUNOE_TEST_KEEP").is_some() {
-            self.folder.disable_cleanup(true);
-            eprintln!("kept: {}", self.folder.path().display());
+            self.temp_dir.disable_cleanup(true);
+            eprintln!("kept: {}", self.temp_dir.path().display());
         }
     }
 }
@@ -474,6 +474,6 @@ impl Cluster {
 /// If no node can be reached.
 pub async fn connect(mut context: Context) -> Client {
     // The client retries until this timeout, and a node may still be starting.
-    context.timeouts.connect = crate::wait::PATIENCE;
+    context.timeouts.connect = crate::wait::WAIT_TIMEOUT;
     Client::connect(context).await.expect("a node can be reached")
 }

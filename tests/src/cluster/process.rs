@@ -16,10 +16,10 @@ pub struct Process {
 impl Process {
     /// Returns the process with this id, if it exists and its command line contains `dir`. An id read from a
     /// file may have been reused by an unrelated process.
-    pub fn of(pid: i32, folder: &Path) -> Option<Self> {
+    pub fn of(pid: i32, dir: &Path) -> Option<Self> {
         let (_, start_ticks) = stat(pid)?;
         let command_line = fs::read(format!("/proc/{pid}/cmdline")).ok()?;
-        let ours = String::from_utf8_lossy(&command_line).contains(folder.to_str()?);
+        let ours = String::from_utf8_lossy(&command_line).contains(dir.to_str()?);
         ours.then_some(Self { pid, start_ticks })
     }
 
@@ -67,11 +67,11 @@ impl Process {
         let mut bytes = Vec::new();
         for line in maps.lines() {
             let mut fields = line.split_ascii_whitespace();
-            let (range, rights) = (
+            let (range, permissions) = (
                 fields.next().unwrap_or_default(),
                 fields.next().unwrap_or_default(),
             );
-            let Some((from, to)) = range.split_once('-').filter(|_| rights == "rw-p") else {
+            let Some((from, to)) = range.split_once('-').filter(|_| permissions == "rw-p") else {
                 continue;
             };
             let number =

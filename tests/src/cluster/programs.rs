@@ -27,7 +27,7 @@ pub fn eunoed() -> PathBuf {
 ///
 /// If it was not built.
 pub fn disk() -> PathBuf {
-    present(build_folder().join("eunoe-test-disk"))
+    require_file(build_dir().join("eunoe-test-disk"))
 }
 
 /// The directory of the programs under test.
@@ -35,10 +35,10 @@ pub fn disk() -> PathBuf {
 /// # Panics
 ///
 /// If this test does not run from a build directory.
-pub fn folder() -> PathBuf {
+pub fn dir() -> PathBuf {
     match std::env::var_os("EUNOE_TEST_PROGRAMS") {
-        Some(folder) => PathBuf::from(folder),
-        None => build_folder(),
+        Some(dir) => PathBuf::from(dir),
+        None => build_dir(),
     }
 }
 
@@ -47,18 +47,18 @@ pub fn folder() -> PathBuf {
 /// # Panics
 ///
 /// If this test does not run from a build directory.
-pub fn build_folder() -> PathBuf {
+pub fn build_dir() -> PathBuf {
     let test = std::env::current_exe().expect("get the path of the test executable");
     // <profile>/deps/<test>
-    let folder = test.ancestors().nth(2).expect("the test is in a build directory");
-    folder.to_owned()
+    let dir = test.ancestors().nth(2).expect("the test is in a build directory");
+    dir.to_owned()
 }
 
 fn program(name: &str) -> PathBuf {
-    present(folder().join(name))
+    require_file(dir().join(name))
 }
 
-fn present(path: PathBuf) -> PathBuf {
+fn require_file(path: PathBuf) -> PathBuf {
     assert!(
         path.is_file(),
         "there is no {}: run scripts/build.sh",

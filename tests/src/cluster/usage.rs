@@ -42,11 +42,11 @@ impl Meter {
     pub fn read(&self) -> BTreeMap<u64, Usage> {
         let running = links::processes(&self.cluster.join("conf")).into_iter();
         let usages = running.filter_map(|(node, process)| {
-            let usual = self.cluster.join(format!("node-{node}"));
+            let default_dir = self.cluster.join(format!("node-{node}"));
             let usage = Usage {
                 memory_bytes: memory(&process)?,
                 open_files: fs::read_dir(process.join("fd")).ok()?.count() as u64,
-                disk_bytes: size(self.data.get(&node).unwrap_or(&usual)),
+                disk_bytes: size(self.data.get(&node).unwrap_or(&default_dir)),
             };
             Some((node, usage))
         });
@@ -64,14 +64,14 @@ fn memory(process: &Path) -> Option<u64> {
 }
 
 /// Total size of the files under a directory. Files may appear and disappear during the scan.
-fn size(folder: &Path) -> u64 {
-    let (mut folders, mut known, mut bytes) = (vec![folder.to_owned()], BTreeSet::new(), 0);
-    while let Some(folder) = folders.pop() {
-        let entries = fs::read_dir(folder).into_iter().flatten().flatten();
+fn size(dir: &Path) -> u64 {
+    let (mut pending, mut inodes, mut bytes) = (vec![dir.to_owned()], BTreeSet::new(), 0);
+    while let Some(dir) = pending.pop() {
+        let entries = fs::read_dir(dir).into_iter().flatten().flatten();
         for entry in entries {
             match entry.metadata() {
-                Ok(found) if found.is_dir() => folders.push(entry.path()),
-                Ok(found) if known.insert(found.ino()) => bytes += found.len(),
+                Ok(metadata) if metadata.is_dir() => pending.push(entry.path()),
+                Ok(metadata) if inodes.insert(metadata.ino()) => bytes += metadata.len(),
                 Ok(_) | Err(_) => {}
             }
         }
@@ -84,18 +84,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_file_with_two_names_counts_once() {
-        let folder = tempfile::tempdir().expect("create a temporary directory");
-        let (one, below) = (folder.path().join("one"), folder.path().join("below"));
+    fn hard_linked_file_is_counted_once() {
+        let dir = tempfile::tempdir().expect("create a temporary directory");
+        let (one, below) = (dir.path().join("one"), dir.path().join("below"));
         fs::create_dir(&below).expect("create a directory");
         fs::write(&one, [0; 100]).expect("write a file");
         fs::hard_link(&one, below.join("the same")).expect("create a hard link");
         fs::write(below.join("another"), [0; 11]).expect("write a file");
-        assert_eq!(size(folder.path()), 111);
+        assert_eq!(size(dir.path()), 111);
     }
 
     #[test]
-    fn a_process_has_memory_and_one_that_ended_has_none() {
+    fn memory_is_reported_only_for_a_running_process() {
         assert!(memory(Path::new("/proc/self")).is_some_and(|bytes| bytes > 1 << 16));
         assert_eq!(memory(Path::new("/proc/0")), None);
     }

@@ -44,14 +44,14 @@ impl File {
     }
 
     /// Simulates a power failure: see [`super::model::Model::crash`].
-    pub(super) fn crash(&mut self, some: Option<&mut Random>) {
+    pub(super) fn crash(&mut self, partial: Option<&mut Random>) {
         let pending = std::mem::take(&mut self.pending);
-        if let Some(random) = some {
-            let kept = random.below(pending.len() as u64 + 1) as usize;
-            for change in &pending[..kept] {
+        if let Some(random) = partial {
+            let surviving = random.below(pending.len() as u64 + 1) as usize;
+            for change in &pending[..surviving] {
                 change.apply(&mut self.durable);
             }
-            if let Some(change) = pending.get(kept) {
+            if let Some(change) = pending.get(surviving) {
                 change.tear(&mut self.durable, random);
             }
         }

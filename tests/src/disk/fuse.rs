@@ -16,12 +16,12 @@ use super::file::File;
 use super::model::{Content, Dir, Inode, Model};
 
 /// How long the kernel may cache a name or a size.
-const NOT_AT_ALL: Duration = Duration::ZERO;
+const CACHE_TTL: Duration = Duration::ZERO;
 const BLOCK_BYTES: u32 = 4096;
 const SECTOR_BYTES: u64 = 512;
 const NAME_BYTES_MAX: u32 = 255;
 /// The size reported for a disk without a size limit.
-const ENDLESS_BYTES: u64 = 1 << 40;
+const UNLIMITED_BYTES: u64 = 1 << 40;
 
 type Job = Box<dyn FnOnce(&mut Model) + Send>;
 
@@ -53,9 +53,9 @@ impl State {
 }
 
 /// Serves one disk.
-pub(super) struct Served(pub(super) Arc<Mutex<State>>);
+pub(super) struct FuseDisk(pub(super) Arc<Mutex<State>>);
 
-impl Served {
+impl FuseDisk {
     fn lock(&self) -> MutexGuard<'_, State> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -103,36 +103,36 @@ fn kind(inode: &Inode) -> FileType {
     }
 }
 
-fn answer(reply: ReplyEmpty, result: Result<(), rustix::io::Errno>) {
+fn reply_empty(reply: ReplyEmpty, result: Result<(), rustix::io::Errno>) {
     match result {
         Ok(()) => reply.ok(),
         Err(error) => reply.error(errno(error)),
     }
 }
 
-fn answer_entry(model: &Model, reply: ReplyEntry, found: Result<u64, rustix::io::Errno>) {
+fn reply_entry(model: &Model, reply: ReplyEntry, found: Result<u64, rustix::io::Errno>) {
     let found = found.and_then(|number| Ok((number, model.inode(number)?)));
     match found {
-        Ok((number, inode)) => reply.entry(&NOT_AT_ALL, &attributes(number, inode), Generation(0)),
+        Ok((number, inode)) => reply.entry(&CACHE_TTL, &attributes(number, inode), Generation(0)),
         Err(error) => reply.error(errno(error)),
     }
 }
 
-fn answer_attributes(model: &Model, reply: ReplyAttr, number: u64) {
+fn reply_attributes(model: &Model, reply: ReplyAttr, number: u64) {
     match model.inode(number) {
-        Ok(inode) => reply.attr(&NOT_AT_ALL, &attributes(number, inode)),
+        Ok(inode) => reply.attr(&CACHE_TTL, &attributes(number, inode)),
         Err(error) => reply.error(errno(error)),
     }
 }
 
-impl Filesystem for Served {
+impl Filesystem for FuseDisk {
     fn lookup(&self, _req: &Request, parent: INodeNo, name: &OsStr, reply: ReplyEntry) {
         let model = &self.lock().model;
-        answer_entry(model, reply, model.find(parent.0, name));
+        reply_entry(model, reply, model.find(parent.0, name));
     }
 
     fn getattr(&self, _req: &Request, ino: INodeNo, _fh: Option<FileHandle>, reply: ReplyAttr) {
-        answer_attributes(&self.lock().model, reply, ino.0);
+        reply_attributes(&self.lock().model, reply, ino.0);
     }
 
     fn setattr(
@@ -161,7 +161,7 @@ impl Filesystem for Served {
                 Ok(())
             });
             match changed {
-                Ok(()) => answer_attributes(model, reply, ino.0),
+                Ok(()) => reply_attributes(model, reply, ino.0),
                 Err(error) => reply.error(errno(error)),
             }
         });
@@ -170,8 +170,8 @@ impl Filesystem for Served {
     fn mkdir(&self, _req: &Request, parent: INodeNo, name: &OsStr, mode: u32, umask: u32, reply: ReplyEntry) {
         let name = name.to_owned();
         self.change(move |model| {
-            let made = model.create(parent.0, &name, Content::Dir(Dir::default()), mode & !umask);
-            answer_entry(model, reply, made);
+            let created = model.create(parent.0, &name, Content::Dir(Dir::default()), mode & !umask);
+            reply_entry(model, reply, created);
         });
     }
 
@@ -187,14 +187,14 @@ impl Filesystem for Served {
     ) {
         let name = name.to_owned();
         self.change(move |model| {
-            let made = model.create(parent.0, &name, Content::File(File::default()), mode & !umask);
-            let opened = made.and_then(|number| {
+            let created = model.create(parent.0, &name, Content::File(File::default()), mode & !umask);
+            let opened = created.and_then(|number| {
                 model.open(number)?;
                 Ok((number, model.inode(number)?))
             });
             match opened {
                 Ok((number, inode)) => reply.created(
-                    &NOT_AT_ALL,
+                    &CACHE_TTL,
                     &attributes(number, inode),
                     Generation(0),
                     FileHandle(0),
@@ -207,12 +207,12 @@ impl Filesystem for Served {
 
     fn unlink(&self, _req: &Request, parent: INodeNo, name: &OsStr, reply: ReplyEmpty) {
         let name = name.to_owned();
-        self.change(move |model| answer(reply, model.remove(parent.0, &name)));
+        self.change(move |model| reply_empty(reply, model.remove(parent.0, &name)));
     }
 
     fn rmdir(&self, _req: &Request, parent: INodeNo, name: &OsStr, reply: ReplyEmpty) {
         let name = name.to_owned();
-        self.change(move |model| answer(reply, model.remove(parent.0, &name)));
+        self.change(move |model| reply_empty(reply, model.remove(parent.0, &name)));
     }
 
     fn rename(
@@ -232,7 +232,7 @@ impl Filesystem for Served {
             _ => return reply.error(Errno::EINVAL),
         };
         self.change(move |model| {
-            answer(
+            reply_empty(
                 reply,
                 model.rename((parent.0, &name), (newparent.0, &newname), replace),
             )
@@ -243,7 +243,7 @@ impl Filesystem for Served {
         let name = newname.to_owned();
         self.change(move |model| {
             let linked = model.link(ino.0, newparent.0, &name).map(|()| ino.0);
-            answer_entry(model, reply, linked);
+            reply_entry(model, reply, linked);
         });
     }
 
@@ -316,11 +316,11 @@ impl Filesystem for Served {
     }
 
     fn fsync(&self, _req: &Request, ino: INodeNo, _fh: FileHandle, _datasync: bool, reply: ReplyEmpty) {
-        self.change(move |model| answer(reply, model.sync(ino.0)));
+        self.change(move |model| reply_empty(reply, model.sync(ino.0)));
     }
 
     fn fsyncdir(&self, _req: &Request, ino: INodeNo, _fh: FileHandle, _datasync: bool, reply: ReplyEmpty) {
-        self.change(move |model| answer(reply, model.sync(ino.0)));
+        self.change(move |model| reply_empty(reply, model.sync(ino.0)));
     }
 
     fn fallocate(
@@ -338,7 +338,7 @@ impl Filesystem for Served {
             // Space allocated beyond the end of the file is not counted.
             FallocateFlags::KEEP_SIZE => reply.ok(),
             flags if flags.is_empty() => {
-                self.change(move |model| answer(reply, model.allocate(ino.0, offset + length)));
+                self.change(move |model| reply_empty(reply, model.allocate(ino.0, offset + length)));
             }
             _ => reply.error(Errno::EOPNOTSUPP),
         }
@@ -361,7 +361,7 @@ impl Filesystem for Served {
 
     fn statfs(&self, _req: &Request, _ino: INodeNo, reply: ReplyStatfs) {
         let model = &self.lock().model;
-        let size = model.faults.bytes_max.unwrap_or(ENDLESS_BYTES);
+        let size = model.faults.bytes_max.unwrap_or(UNLIMITED_BYTES);
         let free = size.saturating_sub(model.bytes()) / u64::from(BLOCK_BYTES);
         let blocks = size / u64::from(BLOCK_BYTES);
         reply.statfs(blocks, free, free, 0, 0, BLOCK_BYTES, NAME_BYTES_MAX, BLOCK_BYTES);

@@ -21,10 +21,10 @@ const DONE: &str = "done";
 
 /// A mounted disk, empty at first.
 pub struct Disk {
-    folder: TempDir,
+    mount_dir: TempDir,
     process: Child,
     commands: Option<ChildStdin>,
-    answers: BufReader<ChildStdout>,
+    replies: BufReader<ChildStdout>,
 }
 
 impl Disk {
@@ -34,21 +34,21 @@ impl Disk {
     ///
     /// If mounting fails. FUSE is required (`/dev/fuse`, and root or `fusermount3`).
     pub fn mount() -> Self {
-        let folder = tempfile::Builder::new().prefix("eunoe-disk-").tempdir();
-        let folder = folder.expect("create a temporary directory");
+        let mount_dir = tempfile::Builder::new().prefix("eunoe-disk-").tempdir();
+        let mount_dir = mount_dir.expect("create a temporary directory");
         let mut process = Command::new(programs::disk())
-            .arg(folder.path())
+            .arg(mount_dir.path())
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .spawn()
             .expect("start the disk server");
         let commands = process.stdin.take();
-        let answers = process.stdout.take().expect("its output is a pipe");
+        let replies = process.stdout.take().expect("its output is a pipe");
         let mut disk = Self {
-            folder,
+            mount_dir,
             process,
             commands,
-            answers: BufReader::new(answers),
+            replies: BufReader::new(replies),
         };
         disk.expect_done("mount (requires /dev/fuse, and root or fusermount3)");
         disk
@@ -56,60 +56,60 @@ impl Disk {
 
     /// The mount point.
     pub fn path(&self) -> PathBuf {
-        self.folder.path().to_owned()
+        self.mount_dir.path().to_owned()
     }
 
     /// Simulates a power failure that loses all unsynced data. No process may be using the disk.
     pub fn lose_unsynced(&mut self) {
-        self.tell("crash");
+        self.send_command("crash");
     }
 
     /// Simulates a power failure that an arbitrary part of the unsynced data survives.
     pub fn lose_some(&mut self, seed: u64) {
-        self.tell(&format!("crash {seed}"));
+        self.send_command(&format!("crash {seed}"));
     }
 
     /// Makes all later syncs report success without syncing.
     pub fn ignore_syncs(&mut self) {
-        self.tell("ignore-syncs");
+        self.send_command("ignore-syncs");
     }
 
     /// Makes the next `count` syncs fail. The data that they cover never becomes durable.
     pub fn fail_syncs(&mut self, count: u64) {
-        self.tell(&format!("fail-syncs {count}"));
+        self.send_command(&format!("fail-syncs {count}"));
     }
 
     /// Limits the free space to `bytes`.
     pub fn leave_free(&mut self, bytes: u64) {
-        self.tell(&format!("leave-free {bytes}"));
+        self.send_command(&format!("leave-free {bytes}"));
     }
 
     /// Removes the space limit.
     pub fn make_space(&mut self) {
-        self.tell("leave-free");
+        self.send_command("leave-free");
     }
 
     /// Blocks all further changes and syncs. Reads still work.
     pub fn freeze(&mut self) {
-        self.tell("freeze");
+        self.send_command("freeze");
     }
 
     /// Undoes [`Self::freeze`] and executes the blocked operations.
     pub fn thaw(&mut self) {
-        self.tell("thaw");
+        self.send_command("thaw");
     }
 
-    fn tell(&mut self, command: &str) {
+    fn send_command(&mut self, command: &str) {
         let commands = self.commands.as_mut().expect("the disk is mounted");
         writeln!(commands, "{command}").expect("send a command to the disk server");
         self.expect_done(command);
     }
 
-    fn expect_done(&mut self, what: &str) {
-        let mut answer = String::new();
-        let read = self.answers.read_line(&mut answer);
+    fn expect_done(&mut self, command: &str) {
+        let mut reply = String::new();
+        let read = self.replies.read_line(&mut reply);
         read.expect("read the disk server's reply");
-        assert_eq!(answer.trim(), DONE, "disk command failed: {what}");
+        assert_eq!(reply.trim(), DONE, "disk command failed: {command}");
     }
 }
 
@@ -119,7 +119,7 @@ impl Drop for Disk {
         // unmounts the disk.
         drop(self.commands.take());
         let _ended = self.process.wait();
-        detach(self.folder.path());
+        detach(self.mount_dir.path());
     }
 }
 

@@ -16,7 +16,7 @@ pub(super) const ROOT: u64 = 1;
 /// Files occupy space in multiples of this size.
 const BLOCK_BYTES: u64 = 4096;
 
-type Answer<T> = Result<T, Errno>;
+type FsResult<T> = Result<T, Errno>;
 
 /// The faults that the disk simulates.
 #[derive(Debug, Default)]
@@ -32,7 +32,7 @@ pub(super) struct Faults {
 
 /// A change to one directory entry.
 #[derive(Debug)]
-struct Naming {
+struct EntryChange {
     dir: u64,
     name: OsString,
     to: Option<u64>,
@@ -80,7 +80,7 @@ pub(super) struct Model {
     inodes: BTreeMap<u64, Inode>,
     next: u64,
     /// Unsynced changes to directory entries, in order. Each inner list is applied atomically.
-    namings: Vec<Vec<Naming>>,
+    entry_changes: Vec<Vec<EntryChange>>,
     pub(super) faults: Faults,
 }
 
@@ -89,7 +89,7 @@ impl Model {
         let mut model = Self {
             inodes: BTreeMap::new(),
             next: ROOT,
-            namings: Vec::new(),
+            entry_changes: Vec::new(),
             faults: Faults::default(),
         };
         model.insert(Content::Dir(Dir::default()), 0o700);
@@ -110,45 +110,45 @@ impl Model {
         number
     }
 
-    pub(super) fn inode(&self, number: u64) -> Answer<&Inode> {
+    pub(super) fn inode(&self, number: u64) -> FsResult<&Inode> {
         self.inodes.get(&number).ok_or(Errno::STALE)
     }
 
-    pub(super) fn inode_mut(&mut self, number: u64) -> Answer<&mut Inode> {
+    pub(super) fn inode_mut(&mut self, number: u64) -> FsResult<&mut Inode> {
         self.inodes.get_mut(&number).ok_or(Errno::STALE)
     }
 
-    fn file_mut(&mut self, number: u64) -> Answer<&mut File> {
+    fn file_mut(&mut self, number: u64) -> FsResult<&mut File> {
         match &mut self.inode_mut(number)?.content {
             Content::File(file) => Ok(file),
             Content::Dir(_) => Err(Errno::ISDIR),
         }
     }
 
-    fn dir(&self, number: u64) -> Answer<&Dir> {
+    fn dir(&self, number: u64) -> FsResult<&Dir> {
         match &self.inode(number)?.content {
             Content::Dir(dir) => Ok(dir),
             Content::File(_) => Err(Errno::NOTDIR),
         }
     }
 
-    fn dir_mut(&mut self, number: u64) -> Answer<&mut Dir> {
+    fn dir_mut(&mut self, number: u64) -> FsResult<&mut Dir> {
         match &mut self.inode_mut(number)?.content {
             Content::Dir(dir) => Ok(dir),
             Content::File(_) => Err(Errno::NOTDIR),
         }
     }
 
-    pub(super) fn find(&self, dir: u64, name: &OsStr) -> Answer<u64> {
+    pub(super) fn find(&self, dir: u64, name: &OsStr) -> FsResult<u64> {
         self.dir(dir)?.live.get(name).copied().ok_or(Errno::NOENT)
     }
 
     /// The names and inode numbers in a directory.
-    pub(super) fn entries(&self, dir: u64) -> Answer<&BTreeMap<OsString, u64>> {
+    pub(super) fn entries(&self, dir: u64) -> FsResult<&BTreeMap<OsString, u64>> {
         Ok(&self.dir(dir)?.live)
     }
 
-    pub(super) fn create(&mut self, dir: u64, name: &OsStr, content: Content, mode: u32) -> Answer<u64> {
+    pub(super) fn create(&mut self, dir: u64, name: &OsStr, content: Content, mode: u32) -> FsResult<u64> {
         if self.dir(dir)?.live.contains_key(name) {
             return Err(Errno::EXIST);
         }
@@ -158,7 +158,7 @@ impl Model {
         Ok(number)
     }
 
-    pub(super) fn link(&mut self, number: u64, dir: u64, name: &OsStr) -> Answer<()> {
+    pub(super) fn link(&mut self, number: u64, dir: u64, name: &OsStr) -> FsResult<()> {
         if self.dir(dir)?.live.contains_key(name) {
             return Err(Errno::EXIST);
         }
@@ -167,14 +167,14 @@ impl Model {
     }
 
     /// Removes a directory entry. If it names a directory, that must be empty.
-    pub(super) fn remove(&mut self, dir: u64, name: &OsStr) -> Answer<()> {
+    pub(super) fn remove(&mut self, dir: u64, name: &OsStr) -> FsResult<()> {
         let number = self.find(dir, name)?;
         self.check_empty(number)?;
         self.name(vec![(dir, name, None)])?;
         self.unlink(number)
     }
 
-    pub(super) fn rename(&mut self, from: (u64, &OsStr), to: (u64, &OsStr), replace: bool) -> Answer<()> {
+    pub(super) fn rename(&mut self, from: (u64, &OsStr), to: (u64, &OsStr), replace: bool) -> FsResult<()> {
         let number = self.find(from.0, from.1)?;
         let replaced = self.dir(to.0)?.live.get(to.1).copied();
         match replaced {
@@ -188,35 +188,35 @@ impl Model {
         replaced.map_or(Ok(()), |replaced| self.unlink(replaced))
     }
 
-    fn check_empty(&self, number: u64) -> Answer<()> {
+    fn check_empty(&self, number: u64) -> FsResult<()> {
         match &self.inode(number)?.content {
             Content::Dir(dir) if !dir.live.is_empty() => Err(Errno::NOTEMPTY),
             Content::Dir(_) | Content::File(_) => Ok(()),
         }
     }
 
-    fn name(&mut self, namings: Vec<(u64, &OsStr, Option<u64>)>) -> Answer<()> {
-        let namings = namings.into_iter().map(|(dir, name, to)| Naming {
+    fn name(&mut self, entry_changes: Vec<(u64, &OsStr, Option<u64>)>) -> FsResult<()> {
+        let entry_changes = entry_changes.into_iter().map(|(dir, name, to)| EntryChange {
             dir,
             name: name.to_owned(),
             to,
         });
-        let namings: Vec<_> = namings.collect();
-        for naming in &namings {
-            naming.apply(&mut self.dir_mut(naming.dir)?.live);
+        let entry_changes: Vec<_> = entry_changes.collect();
+        for entry_change in &entry_changes {
+            entry_change.apply(&mut self.dir_mut(entry_change.dir)?.live);
         }
-        self.namings.push(namings);
+        self.entry_changes.push(entry_changes);
         Ok(())
     }
 
-    fn unlink(&mut self, number: u64) -> Answer<()> {
+    fn unlink(&mut self, number: u64) -> FsResult<()> {
         let inode = self.inode_mut(number)?;
         inode.links = inode.links.saturating_sub(1);
         self.forget_unreachable();
         Ok(())
     }
 
-    pub(super) fn open(&mut self, number: u64) -> Answer<()> {
+    pub(super) fn open(&mut self, number: u64) -> FsResult<()> {
         self.inode_mut(number)?.handles += 1;
         Ok(())
     }
@@ -228,49 +228,49 @@ impl Model {
         }
     }
 
-    pub(super) fn read(&self, number: u64, offset: u64, bytes: usize) -> Answer<&[u8]> {
+    pub(super) fn read(&self, number: u64, offset: u64, bytes: usize) -> FsResult<&[u8]> {
         let Content::File(file) = &self.inode(number)?.content else {
             return Err(Errno::ISDIR);
         };
         let live = file.bytes();
-        let from = place(offset)?.min(live.len());
+        let from = to_usize(offset)?.min(live.len());
         let to = from.saturating_add(bytes).min(live.len());
         Ok(&live[from..to])
     }
 
-    pub(super) fn write(&mut self, number: u64, offset: u64, bytes: Vec<u8>) -> Answer<()> {
-        let offset = place(offset)?;
+    pub(super) fn write(&mut self, number: u64, offset: u64, bytes: Vec<u8>) -> FsResult<()> {
+        let offset = to_usize(offset)?;
         self.grow(number, offset + bytes.len())?;
         self.change(number, Change::Write { offset, bytes })
     }
 
-    pub(super) fn set_len(&mut self, number: u64, bytes: u64) -> Answer<()> {
-        let length = place(bytes)?;
+    pub(super) fn set_len(&mut self, number: u64, bytes: u64) -> FsResult<()> {
+        let length = to_usize(bytes)?;
         self.grow(number, length)?;
         self.change(number, Change::Length(length))
     }
 
     /// Extends a file to at least `bytes` bytes.
-    pub(super) fn allocate(&mut self, number: u64, bytes: u64) -> Answer<()> {
+    pub(super) fn allocate(&mut self, number: u64, bytes: u64) -> FsResult<()> {
         if self.inode(number)?.bytes() >= bytes {
             return Ok(());
         }
         self.set_len(number, bytes)
     }
 
-    fn change(&mut self, number: u64, change: Change) -> Answer<()> {
+    fn change(&mut self, number: u64, change: Change) -> FsResult<()> {
         self.file_mut(number)?.change(change);
         self.inode_mut(number)?.modified = SystemTime::now();
         Ok(())
     }
 
-    fn grow(&self, number: u64, length: usize) -> Answer<()> {
+    fn grow(&self, number: u64, length: usize) -> FsResult<()> {
         let (before, after) = (self.inode(number)?.bytes(), length as u64);
         let more = blocks(after).saturating_sub(blocks(before));
         if more == 0 { Ok(()) } else { self.check_space(more) }
     }
 
-    fn check_space(&self, more: u64) -> Answer<()> {
+    fn check_space(&self, more: u64) -> FsResult<()> {
         match self.faults.bytes_max {
             Some(max) if self.bytes() + more > max => Err(Errno::NOSPC),
             _ => Ok(()),
@@ -283,7 +283,7 @@ impl Model {
     }
 
     /// Makes a file's data or a directory's entries durable.
-    pub(super) fn sync(&mut self, number: u64) -> Answer<()> {
+    pub(super) fn sync(&mut self, number: u64) -> FsResult<()> {
         let is_dir = self.inode(number)?.is_dir();
         if self.faults.ignores_sync {
             return Ok(());
@@ -303,30 +303,30 @@ impl Model {
     }
 
     /// Syncs the entries of a directory, and of every directory that shares a pending change with it.
-    fn sync_names(&mut self, dir: u64) -> Answer<()> {
+    fn sync_names(&mut self, dir: u64) -> FsResult<()> {
         let mut dirs = BTreeSet::from([dir]);
         loop {
-            let touched = self.namings.iter().filter(|change| touches(change, &dirs));
-            let more: BTreeSet<u64> = touched.flatten().map(|naming| naming.dir).collect();
+            let touched = self.entry_changes.iter().filter(|change| touches(change, &dirs));
+            let more: BTreeSet<u64> = touched.flatten().map(|entry_change| entry_change.dir).collect();
             if more.is_subset(&dirs) {
                 break;
             }
             dirs.extend(more);
         }
-        let (synced, left) = std::mem::take(&mut self.namings)
+        let (synced, left) = std::mem::take(&mut self.entry_changes)
             .into_iter()
             .partition(|change| touches(change, &dirs));
-        self.namings = left;
+        self.entry_changes = left;
         self.make_durable(synced);
         self.forget_unreachable();
         Ok(())
     }
 
-    fn make_durable(&mut self, namings: Vec<Vec<Naming>>) {
-        for naming in namings.into_iter().flatten() {
+    fn make_durable(&mut self, entry_changes: Vec<Vec<EntryChange>>) {
+        for entry_change in entry_changes.into_iter().flatten() {
             // Skip directories that have been deleted.
-            if let Ok(dir) = self.dir_mut(naming.dir) {
-                naming.apply(&mut dir.durable);
+            if let Ok(dir) = self.dir_mut(entry_change.dir) {
+                entry_change.apply(&mut dir.durable);
             }
         }
     }
@@ -334,18 +334,18 @@ impl Model {
     /// Simulates a power failure. All unsynced changes are lost. With `partial`, a random part of them
     /// survives: a prefix of each file's changes, any sectors of the next change, and a prefix of the
     /// directory entry changes.
-    pub(super) fn crash(&mut self, mut some: Option<Random>) {
-        let mut namings = std::mem::take(&mut self.namings);
-        if let Some(random) = &mut some {
-            let kept = random.below(namings.len() as u64 + 1) as usize;
-            namings.truncate(kept);
-            self.make_durable(namings);
+    pub(super) fn crash(&mut self, mut partial: Option<Random>) {
+        let mut entry_changes = std::mem::take(&mut self.entry_changes);
+        if let Some(random) = &mut partial {
+            let surviving = random.below(entry_changes.len() as u64 + 1) as usize;
+            entry_changes.truncate(surviving);
+            self.make_durable(entry_changes);
         }
         for inode in self.inodes.values_mut() {
             inode.links = 0;
             inode.handles = 0;
             match &mut inode.content {
-                Content::File(file) => file.crash(some.as_mut()),
+                Content::File(file) => file.crash(partial.as_mut()),
                 Content::Dir(dir) => dir.live = dir.durable.clone(),
             }
         }
@@ -378,7 +378,11 @@ impl Model {
         if !self.inodes.values().any(is_candidate) {
             return;
         }
-        let pending = self.namings.iter().flatten().filter_map(|naming| naming.to);
+        let pending = self
+            .entry_changes
+            .iter()
+            .flatten()
+            .filter_map(|entry_change| entry_change.to);
         let durable = self.inodes.values().flat_map(|inode| match &inode.content {
             Content::Dir(dir) => dir.durable.values().copied().collect(),
             Content::File(_) => Vec::new(),
@@ -389,7 +393,7 @@ impl Model {
     }
 }
 
-impl Naming {
+impl EntryChange {
     fn apply(&self, names: &mut BTreeMap<OsString, u64>) {
         match self.to {
             Some(number) => names.insert(self.name.clone(), number),
@@ -398,11 +402,11 @@ impl Naming {
     }
 }
 
-fn touches(change: &[Naming], dirs: &BTreeSet<u64>) -> bool {
-    change.iter().any(|naming| dirs.contains(&naming.dir))
+fn touches(change: &[EntryChange], dirs: &BTreeSet<u64>) -> bool {
+    change.iter().any(|entry_change| dirs.contains(&entry_change.dir))
 }
 
-fn place(offset: u64) -> Answer<usize> {
+fn to_usize(offset: u64) -> FsResult<usize> {
     usize::try_from(offset).map_err(|_| Errno::FBIG)
 }
 

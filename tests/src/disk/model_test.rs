@@ -19,12 +19,12 @@ fn with_file() -> (Model, u64) {
     (model, number)
 }
 
-fn content<'a>(model: &'a Model, of: &str) -> Answer<&'a [u8]> {
+fn content<'a>(model: &'a Model, of: &str) -> FsResult<&'a [u8]> {
     model.read(model.find(ROOT, name(of))?, 0, 1_000_000)
 }
 
 #[test]
-fn what_was_synced_is_there_after_a_crash_and_nothing_else() {
+fn only_synced_data_survives_a_crash() {
     let (mut model, number) = with_file();
     model.write(number, 3, b"after and longer".to_vec()).unwrap();
     assert_eq!(content(&model, "file"), Ok(&b"befafter and longer"[..]));
@@ -38,7 +38,7 @@ fn what_was_synced_is_there_after_a_crash_and_nothing_else() {
 }
 
 #[test]
-fn a_name_is_durable_when_its_directory_was_synced_and_a_file_is_not_with_its_name() {
+fn directory_entries_and_file_data_are_synced_separately() {
     let (mut model, _) = with_file();
     let synced = model.create(ROOT, name("unnamed"), file(), 0o600).unwrap();
     model.write(synced, 0, b"synced".to_vec()).unwrap();
@@ -60,7 +60,7 @@ fn a_name_is_durable_when_its_directory_was_synced_and_a_file_is_not_with_its_na
 }
 
 #[test]
-fn a_rename_between_directories_happens_in_both_or_in_none() {
+fn rename_across_directories_is_atomic() {
     let (mut model, number) = with_file();
     let dir = model
         .create(ROOT, name("dir"), Content::Dir(Dir::default()), 0o700)
@@ -79,7 +79,7 @@ fn a_rename_between_directories_happens_in_both_or_in_none() {
 }
 
 #[test]
-fn a_replaced_file_is_back_when_the_rename_was_not_synced() {
+fn crash_undoes_an_unsynced_replacing_rename() {
     let (mut model, _) = with_file();
     let new = model.create(ROOT, name("new"), file(), 0o600).unwrap();
     model.write(new, 0, b"new".to_vec()).unwrap();
@@ -93,7 +93,7 @@ fn a_replaced_file_is_back_when_the_rename_was_not_synced() {
 }
 
 #[test]
-fn a_file_with_two_names_outlives_one_of_them_and_an_open_one_its_last() {
+fn file_exists_while_it_is_linked_or_open() {
     let (mut model, number) = with_file();
     model.link(number, ROOT, name("second")).unwrap();
     assert_eq!(model.inode(number).unwrap().links, 2);
@@ -108,8 +108,8 @@ fn a_file_with_two_names_outlives_one_of_them_and_an_open_one_its_last() {
 }
 
 #[test]
-fn a_torn_write_is_torn_at_sectors_and_what_came_before_it_is_whole() {
-    let mut seen = BTreeSet::new();
+fn writes_tear_at_sector_boundaries_and_earlier_writes_are_intact() {
+    let mut outcomes = BTreeSet::new();
     for seed in 0..200 {
         let (mut model, number) = with_file();
         model.write(number, 0, vec![1; 100]).unwrap();
@@ -122,14 +122,14 @@ fn a_torn_write_is_torn_at_sectors_and_what_came_before_it_is_whole() {
             || sector.starts_with(b"before")
             || sector.starts_with(&[1; 100])));
         assert!(rest == b"before" || rest == [1; 100] || rest.is_empty());
-        seen.insert(after.to_vec());
+        outcomes.insert(after.to_vec());
     }
     // The outcomes: neither write, the first, both, and parts of the second.
-    assert!(seen.len() > 5, "{}", seen.len());
+    assert!(outcomes.len() > 5, "{}", outcomes.len());
 }
 
 #[test]
-fn a_sync_that_is_ignored_or_fails_keeps_nothing() {
+fn ignored_or_failed_sync_makes_nothing_durable() {
     let (mut model, number) = with_file();
     model.faults.failing_syncs = 1;
     model.write(number, 0, b"failed".to_vec()).unwrap();
@@ -147,7 +147,7 @@ fn a_sync_that_is_ignored_or_fails_keeps_nothing() {
 }
 
 #[test]
-fn a_full_disk_takes_what_needs_no_space() {
+fn full_disk_accepts_writes_that_need_no_more_space() {
     let (mut model, number) = with_file();
     model.faults.bytes_max = Some(model.bytes() + BLOCK_BYTES);
     assert_eq!(model.write(number, 0, vec![1; 2 * BLOCK_BYTES as usize]), Ok(()));

@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use fuser::{Config, MountOption};
 
-use super::fuse::{Served, State};
+use super::fuse::{FuseDisk, State};
 use super::{DONE, detach};
 use crate::random::Random;
 
@@ -20,25 +20,25 @@ pub fn serve(mount_point: &Path) -> io::Result<()> {
     let state = Arc::new(Mutex::new(State::new()));
     let mut config = Config::default();
     config.mount_options = vec![MountOption::FSName("eunoe-test-disk".into())];
-    let session = fuser::spawn_mount(Served(state.clone()), mount_point, &config)?;
-    let told = obey(&state);
+    let session = fuser::spawn_mount(FuseDisk(state.clone()), mount_point, &config)?;
+    let result = run_commands(&state);
     // Detach first, so that nothing waits for this process indefinitely. Its exit disconnects any remaining
     // users of the disk.
     detach(mount_point);
     drop(session);
-    told
+    result
 }
 
-fn obey(state: &Mutex<State>) -> io::Result<()> {
+fn run_commands(state: &Mutex<State>) -> io::Result<()> {
     let mut out = io::stdout();
     writeln!(out, "{DONE}")?;
     for line in io::stdin().lock().lines() {
         let line = line?;
-        let (word, number) = line.split_once(' ').unwrap_or((&line, ""));
+        let (command, number) = line.split_once(' ').unwrap_or((&line, ""));
         let number: Option<u64> = number.parse().ok();
         let mut state = state.lock().unwrap_or_else(PoisonError::into_inner);
-        match (word, number) {
-            ("crash", some) => state.model.crash(some.map(Random::from_seed)),
+        match (command, number) {
+            ("crash", seed) => state.model.crash(seed.map(Random::from_seed)),
             ("ignore-syncs", None) => state.model.faults.ignores_sync = true,
             ("fail-syncs", Some(count)) => state.model.faults.failing_syncs = count,
             ("leave-free", bytes) => {

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 
-use eunoe_attack::{Evidence, Opened, Sealed};
+use eunoe_attack::{DecryptedKeys, Evidence, TreeCiphertexts};
 use eunoe_core::control::{self, KeyState};
 use eunoe_core::{Row, ScanRange, StateView, data};
 use eunoe_crypto::{KeyKind, LeafName, Levels, PageId, SecretKey};
@@ -17,8 +17,8 @@ use crate::scan::files_below;
 /// Row tag of the key state table, whose rows are not encrypted.
 const KEY_STATE: u8 = 0x26;
 /// A copy of a node's files in a temporary directory.
-pub struct Carried {
-    folder: TempDir,
+pub struct NodeCopy {
+    dir: TempDir,
     realm: Realm,
     levels: Levels,
     keys: BTreeMap<Kid, Key>,
@@ -38,7 +38,7 @@ pub struct Key {
     pub parent: Option<Kid>,
 }
 
-impl Carried {
+impl NodeCopy {
     /// Copies the files of a stopped node and reads all of the control group's data: log, state and
     /// snapshots.
     ///
@@ -47,17 +47,17 @@ impl Carried {
     /// If the files cannot be read, or if the log does not reach back to the realm's creation, because the
     /// data would then be incomplete.
     pub fn from(node_dir: &Path) -> Self {
-        let folder = tempfile::Builder::new()
+        let dir = tempfile::Builder::new()
             .prefix("eunoe-carried-")
             .tempdir()
             .expect("create a temporary directory");
-        copy_dir(node_dir, folder.path());
+        copy_dir(node_dir, dir.path());
         let mut evidence = Evidence::new();
-        for segment in files_below(&folder.path().join("log")) {
+        for segment in files_below(&dir.path().join("log")) {
             evidence.add_file(&segment).expect("read the copied log");
         }
         let mut states = Evidence::new();
-        let added = states.add_states(folder.path());
+        let added = states.add_states(dir.path());
         added.expect("open the copied states");
         assert_eq!(states.unread().next(), None, "a state could not be opened");
         // If the log covers the states, it also covers rows that a state has overwritten or deleted but that
@@ -66,9 +66,9 @@ impl Carried {
             evidence.sealed().includes(states.sealed()),
             "a state contains ciphertext that is in no logged command"
         );
-        let (realm, levels, keys) = with_state(&folder.path().join("state"), read_open_rows);
+        let (realm, levels, keys) = with_state(&dir.path().join("state"), read_plaintext_rows);
         Self {
-            folder,
+            dir,
             realm,
             levels,
             keys,
@@ -77,8 +77,8 @@ impl Carried {
     }
 
     /// The directory of the copy.
-    pub fn folder(&self) -> &Path {
-        self.folder.path()
+    pub fn dir(&self) -> &Path {
+        self.dir.path()
     }
 
     /// All keys that the realm ever had.
@@ -87,14 +87,14 @@ impl Carried {
     }
 
     /// All ciphertext that was found.
-    pub fn sealed(&self) -> &Sealed {
+    pub fn sealed(&self) -> &TreeCiphertexts {
         self.evidence.sealed()
     }
 
     /// Decrypts as much of the ciphertext as these roots allow.
-    pub fn reach(&self, roots: &[SecretKey]) -> Opened {
+    pub fn decrypt_with(&self, roots: &[SecretKey]) -> DecryptedKeys {
         let roots: Vec<&SecretKey> = roots.iter().collect();
-        Opened::from_sealed(self.realm, self.levels, self.sealed(), &roots)
+        DecryptedKeys::from_sealed(self.realm, self.levels, self.sealed(), &roots)
     }
 }
 
@@ -103,10 +103,10 @@ impl Carried {
 /// # Panics
 ///
 /// If a vault cannot be opened.
-pub fn roots(carried: &[Carried]) -> Vec<SecretKey> {
+pub fn roots(copies: &[NodeCopy]) -> Vec<SecretKey> {
     let mut evidence = Evidence::new();
-    for node in carried {
-        let added = evidence.add_vault(&node.folder().join("vault"));
+    for node in copies {
+        let added = evidence.add_vault(&node.dir().join("vault"));
         added.expect("add the copied vault");
     }
     assert_eq!(
@@ -128,9 +128,9 @@ pub fn roots(carried: &[Carried]) -> Vec<SecretKey> {
 ///
 /// If the node's files cannot be read.
 pub fn envelopes(node_dir: &Path, data_groups: u32, id: ConversationId) -> Vec<Vec<u8>> {
-    let folder = tempfile::tempdir().expect("create a temporary directory");
-    copy_dir(&node_dir.join("state"), folder.path());
-    let states = RocksStates::new(folder.path(), &RocksOptions::default()).expect("open the copied states");
+    let dir = tempfile::tempdir().expect("create a temporary directory");
+    copy_dir(&node_dir.join("state"), dir.path());
+    let states = RocksStates::new(dir.path(), &RocksOptions::default()).expect("open the copied states");
     let state = states
         .open(id.shard().group(data_groups))
         .expect("open the data group's state");
@@ -150,16 +150,16 @@ pub fn envelopes(node_dir: &Path, data_groups: u32, id: ConversationId) -> Vec<V
 /// If a file cannot be copied.
 pub fn copy_dir(from: &Path, to: &Path) {
     for file in files_below(from) {
-        let place = file
+        let relative = file
             .strip_prefix(from)
             .expect("the file is under the source directory");
-        copy(&file, &to.join(place));
+        copy(&file, &to.join(relative));
     }
 }
 
 fn copy(from: &Path, to: &Path) {
-    let folder = to.parent().expect("the file has a parent directory");
-    fs::create_dir_all(folder).expect("create a directory");
+    let dir = to.parent().expect("the file has a parent directory");
+    fs::create_dir_all(dir).expect("create a directory");
     fs::copy(from, to).expect("copy a file of a stopped node");
 }
 
@@ -182,7 +182,7 @@ fn rows_of(view: &dyn StateView, from: &[u8], to: &[u8]) -> Vec<Row> {
     view.scan(&range).expect("scan the state")
 }
 
-fn read_open_rows(view: &dyn StateView) -> (Realm, Levels, BTreeMap<Kid, Key>) {
+fn read_plaintext_rows(view: &dyn StateView) -> (Realm, Levels, BTreeMap<Kid, Key>) {
     let genesis = control::genesis(view)
         .expect("read the genesis row")
         .expect("the realm exists");

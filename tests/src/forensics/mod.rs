@@ -3,4 +3,4 @@
 
 mod files;
 
-pub use files::{Carried, Key, copy_dir, envelopes, roots};
+pub use files::{Key, NodeCopy, copy_dir, envelopes, roots};

@@ -11,16 +11,16 @@ use eunoe_client::types::{
 use eunoe_client::{Client, ClientError, MessageQuery, input};
 use eunoe_tests::cluster::{Cluster, Setup, connect, instrumented};
 use eunoe_tests::forensics::envelopes;
-use eunoe_tests::scan::Words;
+use eunoe_tests::scan::Needles;
 use eunoe_tests::wait::{until, until_true};
 use eunoe_types::ConversationId;
 
 use crate::erasure::{
-    MESSAGES, PURPOSE, TENANT, assert_erased, assert_intact, erase, reason, say, subject, talk, visitor,
-    wait_for,
+    MESSAGES, PURPOSE, TENANT, append_text, assert_erased, assert_intact, create_chat, erase, reason,
+    subject, visitor, wait_for,
 };
 use crate::security::forensics::kid;
-use crate::transparency::receipts::{Desk, path};
+use crate::transparency::receipts::{AuditFiles, path};
 
 /// Number of data groups in an `eunoe dev` cluster.
 const DATA_GROUPS: u32 = 4;
@@ -72,7 +72,7 @@ async fn expired(client: &Client, count: usize) -> Vec<Erasure> {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make test-all"]
-async fn e23_a_day_and_a_conversation_end_by_one_key_each_and_all_else_stays() {
+async fn e23_day_and_conversation_each_expire_by_one_key_and_all_else_stays() {
     let failpoints = tempfile::tempdir().unwrap();
     let cluster = Cluster::start_with(Setup {
         arguments: &["--epoch-period", "1"],
@@ -93,17 +93,17 @@ async fn e23_a_day_and_a_conversation_end_by_one_key_each_and_all_else_stays() {
 
     // Two people's conversations in one class, with messages on one day and ten days later, and a
     // conversation with a long retention.
-    let kept = talk(&client, "kept").await;
+    let kept = create_chat(&client, "kept").await;
     let short = [
         open(&client, "anna", "short").await,
         open(&client, "bert", "short").await,
     ];
     for (id, name) in short.iter().zip(["anna", "bert"]) {
-        say(&client, id, name, "early").await.unwrap();
+        append_text(&client, id, name, "early").await.unwrap();
     }
-    instrumented::put_clocks_ahead(failpoints.path(), 10);
+    instrumented::set_clocks_ahead(failpoints.path(), 10);
     for (id, name) in short.iter().zip(["anna", "bert"]) {
-        say(&client, id, name, "late").await.unwrap();
+        append_text(&client, id, name, "late").await.unwrap();
     }
 
     // The early day expired before the late one started.
@@ -112,35 +112,41 @@ async fn e23_a_day_and_a_conversation_end_by_one_key_each_and_all_else_stays() {
     assert_eq!(day.keys, 1, "one key covers everything written on that day");
     wait_for(&client, &day.id, ErasureState::Destroyed).await;
     for node in cluster.nodes() {
-        let of_node = cluster.client_of(node, TENANT).await;
+        let node_client = cluster.client_of(node, TENANT).await;
         for id in &short {
-            let states: Vec<ContentState> = messages(&of_node, id).await.iter().map(Message::state).collect();
+            let states: Vec<ContentState> = messages(&node_client, id)
+                .await
+                .iter()
+                .map(Message::state)
+                .collect();
             assert!(states == [ContentState::Erased, ContentState::Ok]);
         }
-        assert_intact(&of_node, &kept).await;
+        assert_intact(&node_client, &kept).await;
     }
-    let desk = Desk::of(&cluster).await;
-    let receipt = desk.file("day.eunoe-receipt");
+    let files = AuditFiles::of(&cluster).await;
+    let receipt = files.file("day.eunoe-receipt");
     let get = ["erasure", "receipt", &day.id, "-o", path(&receipt)];
     cluster.cli(&get).await;
-    let (code, said) = desk.verify(&cluster, &receipt, None).await;
-    assert!(code == Some(0) && said.contains("BUCKET"), "{said}");
+    let (code, output) = files.verify(&cluster, &receipt, None).await;
+    assert!(code == Some(0) && output.contains("BUCKET"), "{output}");
 
     // A conversation that expires completely when it is closed, and another conversation that stays open.
     let (closing, staying) = (
         open(&client, "closing", "closing").await,
-        talk(&client, "staying").await,
+        create_chat(&client, "staying").await,
     );
     for _ in 0..MESSAGES {
-        say(&client, &closing, "closing", "soon gone").await.unwrap();
+        append_text(&client, &closing, "closing", "soon gone")
+            .await
+            .unwrap();
     }
     client
         .close_conversation(input::by_id(&closing), PURPOSE)
         .await
         .unwrap();
-    let ended = expired(&client, 2).await.remove(0);
-    assert!(ended.kind() == ErasureKind::Conversation && ended.keys == 1);
-    wait_for(&client, &ended.id, ErasureState::Destroyed).await;
+    let erasure = expired(&client, 2).await.remove(0);
+    assert!(erasure.kind() == ErasureKind::Conversation && erasure.keys == 1);
+    wait_for(&client, &erasure.id, ErasureState::Destroyed).await;
     assert_erased(&client, &closing).await;
     assert_intact(&client, &staying).await;
     assert_intact(&client, &kept).await;
@@ -174,7 +180,7 @@ async fn add_file(client: &Client, id: &str, name: &str, of_message: bool) -> Re
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make test-all"]
-async fn what_an_edit_adds_ends_with_the_day_of_its_message() {
+async fn attachment_added_by_an_edit_expires_with_its_message() {
     let failpoints = tempfile::tempdir().unwrap();
     let cluster = Cluster::start_with(Setup {
         eunoed: instrumented::eunoed(),
@@ -185,8 +191,8 @@ async fn what_an_edit_adds_ends_with_the_day_of_its_message() {
     let client = cluster.client(TENANT).await;
     put(&cluster, "short", 5, None).await;
     let id = open(&client, "anna", "short").await;
-    say(&client, &id, "anna", "early").await.unwrap();
-    instrumented::put_clocks_ahead(failpoints.path(), 3);
+    append_text(&client, &id, "anna", "early").await.unwrap();
+    instrumented::set_clocks_ahead(failpoints.path(), 3);
     let of_today = add_file(&client, &id, "anna", false).await.err().unwrap();
     assert_eq!(of_today.field.as_deref(), Some("parts[0].attachment"));
     let file = add_file(&client, &id, "anna", true).await.unwrap();
@@ -196,7 +202,7 @@ async fn what_an_edit_adds_ends_with_the_day_of_its_message() {
     };
     assert_eq!(read().await.unwrap().as_deref(), Some(&b"a photo"[..]));
     // The message's day has expired, but the day of the edit has not.
-    instrumented::put_clocks_ahead(failpoints.path(), 7);
+    instrumented::set_clocks_ahead(failpoints.path(), 7);
     expired(&client, 1).await;
     assert_eq!(reason(&read().await.err().unwrap()), "ERASED");
 }
@@ -210,18 +216,21 @@ async fn after_purged_the_bytes_are_in_no_file_of_any_node() {
     })
     .await;
     let client = cluster.client(TENANT).await;
-    let (gone, kept) = (talk(&client, "anna").await, talk(&client, "bert").await);
+    let (erased, kept) = (
+        create_chat(&client, "anna").await,
+        create_chat(&client, "bert").await,
+    );
     cluster.stop().await;
-    let words = |id: &str| {
+    let needles = |id: &str| {
         let id = ConversationId(kid(id).0);
         let found = envelopes(&cluster.node_dir(1), DATA_GROUPS, id);
         assert_eq!(found.len() as u64, MESSAGES);
-        Words::new(&found)
+        Needles::new(&found)
     };
-    let (dead, alive) = (words(&gone), words(&kept));
+    let (erased_needles, live_needles) = (needles(&erased), needles(&kept));
     for node in cluster.nodes() {
         assert!(
-            !dead.find_below(&cluster.node_dir(node)).0.is_empty(),
+            !erased_needles.find_below(&cluster.node_dir(node)).0.is_empty(),
             "the search missed the ciphertext before the erasure"
         );
     }
@@ -237,13 +246,13 @@ async fn after_purged_the_bytes_are_in_no_file_of_any_node() {
         erasure.purge_time.is_some()
     })
     .await;
-    assert_erased(&client, &gone).await;
+    assert_erased(&client, &erased).await;
     assert_intact(&client, &kept).await;
     assert_eq!(cluster.status_of(1).await.oldest_dead_seconds, 0);
     cluster.stop().await;
     for node in cluster.nodes() {
-        let (found, _) = dead.find_below(&cluster.node_dir(node));
+        let (found, _) = erased_needles.find_below(&cluster.node_dir(node));
         assert_eq!(found, [], "node {node} still has erased ciphertext");
-        assert!(!alive.find_below(&cluster.node_dir(node)).0.is_empty());
+        assert!(!live_needles.find_below(&cluster.node_dir(node)).0.is_empty());
     }
 }

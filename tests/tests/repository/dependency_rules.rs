@@ -2,38 +2,40 @@
 
 use std::collections::BTreeSet;
 
-use eunoe_tests::dependency_rules::{ARROWS, breaches};
+use eunoe_tests::dependency_rules::{ALLOWED_DEPENDENCIES, violations};
 use eunoe_tests::packages::{Dependency, Metadata, Package, of_this_workspace, tree};
 
 #[test]
-fn the_workspace_keeps_the_law() {
-    let found = breaches(&of_this_workspace().packages);
+fn workspace_follows_the_dependency_rules() {
+    let found = violations(&of_this_workspace().packages);
     assert!(found.is_empty(), "{}", found.join("\n"));
 }
 
 #[test]
-fn every_row_of_the_law_is_about_a_member() {
+fn every_rule_names_a_workspace_member() {
     let members: BTreeSet<String> = of_this_workspace()
         .packages
         .into_iter()
         .map(|package| package.name)
         .collect();
-    let gone: Vec<_> = ARROWS
+    let stale: Vec<_> = ALLOWED_DEPENDENCIES
         .iter()
         .filter(|(name, _)| !members.contains(*name))
         .collect();
-    assert!(gone.is_empty(), "rows for packages that do not exist: {gone:?}");
+    assert!(stale.is_empty(), "rows for packages that do not exist: {stale:?}");
 }
 
 #[test]
-fn arrows_point_down() {
+fn allowed_dependencies_point_down() {
     // A member may depend only on members in earlier rows, so there can be no cycle.
-    for (row, (name, arrows)) in ARROWS.iter().enumerate() {
-        for arrow in *arrows {
-            let target = ARROWS.iter().position(|(name, _)| name == arrow);
+    for (row, (name, dependencies)) in ALLOWED_DEPENDENCIES.iter().enumerate() {
+        for dependency in *dependencies {
+            let target = ALLOWED_DEPENDENCIES
+                .iter()
+                .position(|(name, _)| name == dependency);
             assert!(
                 target.is_some_and(|target| target < row),
-                "{name} depends on {arrow}, which is not in an earlier row"
+                "{name} depends on {dependency}, which is not in an earlier row"
             );
         }
     }
@@ -43,7 +45,7 @@ fn arrows_point_down() {
 const DANGEROUS: [&str; 3] = ["sabotage", "failpoints", "export-keys"];
 
 /// The lines of `cargo tree` whose package has a feature that no production node may have.
-fn sabotaged(arguments: &[&str]) -> Vec<String> {
+fn with_test_features(arguments: &[&str]) -> Vec<String> {
     let has = |line: &String| {
         let features = line.rsplit(' ').next().unwrap_or_default();
         features.split(',').any(|feature| DANGEROUS.contains(&feature))
@@ -52,36 +54,36 @@ fn sabotaged(arguments: &[&str]) -> Vec<String> {
 }
 
 #[test]
-fn no_build_has_faults_on_purpose_that_did_not_ask_for_them() {
+fn test_only_features_are_enabled_only_on_request() {
     for build in [
         &["--workspace", "--edges", "all"][..],
         &["--package", "eunoe-server", "--edges", "normal,build"],
         &["--package", "eunoe-cli", "--edges", "normal,build"],
     ] {
-        assert_eq!(sabotaged(build), Vec::<String>::new(), "{build:?}");
+        assert_eq!(with_test_features(build), Vec::<String>::new(), "{build:?}");
     }
-    let asked = sabotaged(&["--package", "eunoe-raft", "--features", "sabotage"]);
-    let named = |name: &str| asked.iter().any(|line| line.starts_with(name));
-    assert!(named("eunoe-raft ") && named("eunoe-types "), "{asked:?}");
-    let asked = sabotaged(&["--package", "eunoe-tests", "--features", "instrumented"]);
-    let named = |name: &str| asked.iter().any(|line| line.starts_with(name));
-    assert!(named("eunoe-server ") && named("eunoe-crypto "), "{asked:?}");
+    let requested = with_test_features(&["--package", "eunoe-raft", "--features", "sabotage"]);
+    let named = |name: &str| requested.iter().any(|line| line.starts_with(name));
+    assert!(named("eunoe-raft ") && named("eunoe-types "), "{requested:?}");
+    let requested = with_test_features(&["--package", "eunoe-tests", "--features", "instrumented"]);
+    let named = |name: &str| requested.iter().any(|line| line.starts_with(name));
+    assert!(named("eunoe-server ") && named("eunoe-crypto "), "{requested:?}");
 }
 
-fn naming(package: &str, dependency: &str, req: &str, kind: Option<&str>) -> Vec<String> {
+fn violations_of(package: &str, dependency: &str, req: &str, kind: Option<&str>) -> Vec<String> {
     let dependency = Dependency {
         name: dependency.to_owned(),
         req: req.to_owned(),
         kind: kind.map(str::to_owned),
     };
-    breaches(&[Package {
+    violations(&[Package {
         name: package.to_owned(),
         dependencies: vec![dependency],
     }])
 }
 
 #[test]
-fn forbidden_arrows_are_seen() {
+fn forbidden_dependencies_are_detected() {
     for (from, to, kind) in [
         // Upwards, sideways, and bypassing the crate that mediates access.
         ("eunoe-types", "eunoe-core", None),
@@ -108,7 +110,7 @@ fn forbidden_arrows_are_seen() {
         ("eunoe-extra", "thiserror", None),
     ] {
         assert_eq!(
-            naming(from, to, "=1.0.0", kind).len(),
+            violations_of(from, to, "=1.0.0", kind).len(),
             1,
             "{from} -> {to} was not detected"
         );
@@ -116,7 +118,7 @@ fn forbidden_arrows_are_seen() {
 }
 
 #[test]
-fn allowed_arrows_are_left_alone() {
+fn allowed_dependencies_are_accepted() {
     for (from, to, kind) in [
         ("eunoe-core", "eunoe-merkle", None),
         ("eunoe-evidence", "eunoe-merkle", None),
@@ -129,7 +131,7 @@ fn allowed_arrows_are_left_alone() {
         ("eunoe-server", "tokio", None),
     ] {
         assert_eq!(
-            naming(from, to, "=1.0.0", kind),
+            violations_of(from, to, "=1.0.0", kind),
             Vec::<String>::new(),
             "{from} -> {to}"
         );
@@ -137,8 +139,8 @@ fn allowed_arrows_are_left_alone() {
 }
 
 #[test]
-fn a_loose_pin_is_seen() {
-    assert_eq!(naming("eunoe-raft", "openraft", "^0.10", None).len(), 1);
+fn inexact_pin_is_detected() {
+    assert_eq!(violations_of("eunoe-raft", "openraft", "^0.10", None).len(), 1);
 }
 
 #[test]
@@ -147,7 +149,7 @@ fn metadata_is_read_as_cargo_writes_it() {
         [{"name":"openraft","req":"=0.10.0-alpha.37","kind":null,"optional":false}]}],"version":1}"#;
     let metadata: Metadata = serde_json::from_str(text).expect("valid metadata");
     assert_eq!(
-        breaches(&metadata.packages),
+        violations(&metadata.packages),
         ["eunoe-core is pure but depends on openraft"]
     );
 }

@@ -1,9 +1,9 @@
 //! The data written by a small realm: four keys, one message, its names, and as many epochs as a test needs.
 
-use eunoe_core::control::{Command, EpochChunk, EpochRowOf, NewKey, NewRow, Page, PageName};
+use eunoe_core::control::{Command, EpochChunk, EpochLeafRow, NewKey, NewRow, Page, PageName};
 use eunoe_core::data::{
-    Append, CreateConversation, Edit, KeySetRef, NewParticipant, Operation, ParticipantKind, ParticipantRef,
-    Profile, Section, StoreChunk, Taken, encode_command, encode_operation,
+    Append, AttachmentLink, CreateConversation, Edit, KeySetRef, NewParticipant, Operation, ParticipantKind,
+    ParticipantRef, Profile, Section, StoreChunk, encode_command, encode_operation,
 };
 use eunoe_crypto::KeyRefs;
 use eunoe_crypto::{
@@ -23,13 +23,13 @@ pub(super) const CONVERSATION: ConversationId = ConversationId([0x90; 16]);
 pub(super) const SECRET: &str = "the plover nests at dawn";
 pub(super) const NAME: &str = "visitor/anna";
 pub(super) const EDITED: &str = "the plover has moved";
-pub(super) const FILED: &str = "a map of the marsh";
+pub(super) const FILE_CONTENT: &str = "a map of the marsh";
 const FILE: AttachmentId = AttachmentId([5; 16]);
 const MESSAGE: MessageId = MessageId([3; 16]);
 const DAY: Day = Day(20_000);
 
 /// A root with the pages and rows that it wraps.
-pub(super) struct Filed {
+pub(super) struct EpochTree {
     pub(super) root: SecretKey,
     /// The key of the leaf page that holds or held the subject's record.
     pub(super) leaf_key: SecretKey,
@@ -50,7 +50,7 @@ pub(super) fn fresh() -> SecretKey {
 
 impl World {
     /// A realm in its first epoch.
-    pub(super) fn new() -> (Self, Filed) {
+    pub(super) fn new() -> (Self, EpochTree) {
         let kids = [
             (KeyKind::Subject, SUBJECT),
             (KeyKind::Conv, Kid(CONVERSATION.0)),
@@ -62,25 +62,25 @@ impl World {
             arena: KeyArena::new(Locking::BestEffort, 64).expect("memory for keys"),
             log: Vec::new(),
         };
-        let filed = world.file(0, &[]);
-        world.log_keys(&filed);
+        let epoch_tree = world.build_tree(0, &[]);
+        world.log_keys(&epoch_tree);
         world.log_conversation();
-        (world, filed)
+        (world, epoch_tree)
     }
 
     /// Builds the next epoch, which drops the `erased` keys.
-    pub(super) fn epoch(&mut self, generation: u32, erased: &[Kid]) -> Filed {
-        let filed = self.file(generation, erased);
+    pub(super) fn epoch(&mut self, generation: u32, erased: &[Kid]) -> EpochTree {
+        let epoch_tree = self.build_tree(generation, erased);
         let chunk = EpochChunk {
             attempt: generation,
             number: 0,
-            pages: filed
+            pages: epoch_tree
                 .pages
                 .iter()
                 .map(|(page, sealed)| named(*page, sealed))
                 .collect(),
-            rows: (filed.rows.iter())
-                .map(|(page, tag, sealed)| EpochRowOf {
+            rows: (epoch_tree.rows.iter())
+                .map(|(page, tag, sealed)| EpochLeafRow {
                     tree: page.tree.tag(),
                     page: page.index,
                     tag: tag.0,
@@ -89,16 +89,16 @@ impl World {
                 .collect(),
         };
         self.log.push((0, Command::EpochChunk(chunk).encode()));
-        filed
+        epoch_tree
     }
 
     /// Evidence made from the realm's log as a segment, plus the facts that a state would provide.
-    pub(super) fn evidence(&self, roots: &[&Filed]) -> Evidence {
+    pub(super) fn evidence(&self, roots: &[&EpochTree]) -> Evidence {
         let mut evidence = Evidence::new();
         evidence.realms.insert(REALM);
         evidence.levels.insert(levels().get());
-        for (epoch, filed) in (0..).zip(roots) {
-            evidence.take_root_commitment(root_commitment(&filed.root), Some(epoch));
+        for (epoch, epoch_tree) in (0..).zip(roots) {
+            evidence.add_epoch_commitment(root_commitment(&epoch_tree.root), Some(epoch));
         }
         entries::search(&mut evidence, &self.segment());
         assert_eq!(evidence.counts.log_entries as usize, self.log.len());
@@ -117,23 +117,23 @@ impl World {
         &found.expect("a key of the realm").2
     }
 
-    fn file(&self, generation: u32, erased: &[Kid]) -> Filed {
+    fn build_tree(&self, generation: u32, erased: &[Kid]) -> EpochTree {
         let root = fresh();
-        let mut filed = Filed {
+        let mut epoch_tree = EpochTree {
             leaf_key: fresh(),
             pages: Vec::new(),
             rows: Vec::new(),
             root,
         };
-        let under_root = PageKeys::derive(&filed.root);
+        let under_root = PageKeys::derive(&epoch_tree.root);
         let entropy = &mut OsEntropy;
         let meta = MetaPage::generate(entropy).expect("randomness");
         let meta = meta.seal(&under_root, REALM, generation, entropy).expect("seals");
-        filed.pages.push((PageId::META, meta));
+        epoch_tree.pages.push((PageId::META, meta));
         let top = PageId::top(Tree::Key);
         let below_top = ChildKeys::generate(entropy).expect("randomness");
         let sealed = under_root.seal_page(REALM, top, generation, &below_top, entropy);
-        filed.pages.push((top, sealed.expect("seals")));
+        epoch_tree.pages.push((top, sealed.expect("seals")));
         for (kind, kid, key) in &self.keys {
             let leaf = levels().leaf(&LeafName::Key(*kid));
             let (interior, slot) = leaf.parent().expect("the page has a parent");
@@ -141,10 +141,10 @@ impl World {
             let children = ChildKeys::generate(entropy).expect("randomness");
             let keys = PageKeys::derive(below_top.key(slot_of_interior));
             let sealed = keys.seal_page(REALM, interior, generation, &children, entropy);
-            filed.pages.push((interior, sealed.expect("seals")));
+            epoch_tree.pages.push((interior, sealed.expect("seals")));
             let keys = PageKeys::derive(children.key(slot));
             if *kid == SUBJECT {
-                filed.leaf_key = children.key(slot).duplicate();
+                epoch_tree.leaf_key = children.key(slot).duplicate();
             }
             if !erased.contains(kid) {
                 let tag = keys.tag(&LeafName::Key(*kid));
@@ -154,20 +154,20 @@ impl World {
                 };
                 let record = record(*kind, *kid, key).encode();
                 let sealed = keys.seal_row(REALM, leaf, tag, header, &record, entropy);
-                filed.rows.push((leaf, tag, sealed.expect("seals")));
+                epoch_tree.rows.push((leaf, tag, sealed.expect("seals")));
             }
         }
-        filed
+        epoch_tree
     }
 
-    fn log_keys(&mut self, filed: &Filed) {
-        let pages = filed.pages.iter().map(|(page, sealed)| named(*page, sealed));
+    fn log_keys(&mut self, epoch_tree: &EpochTree) {
+        let pages = epoch_tree.pages.iter().map(|(page, sealed)| named(*page, sealed));
         let stage = Command::StagePages {
             attempt: 1,
             pages: pages.collect(),
         };
         self.log.push((0, stage.encode()));
-        let keys = self.keys.iter().zip(&filed.rows);
+        let keys = self.keys.iter().zip(&epoch_tree.rows);
         let keys = keys.map(|((kind, kid, key), (page, tag, sealed))| NewKey {
             kid: *kid,
             kind: kind.tag(),
@@ -175,7 +175,7 @@ impl World {
             commit: [0; 32],
             key_commit: key_commitment(key),
             epoch: 0,
-            returns: 0,
+            reinstatements: 0,
             bucket: None,
             rows: vec![NewRow {
                 tree: page.tree.tag(),
@@ -214,7 +214,7 @@ impl World {
         title.u8(1).text("a title").text("a reference");
         let mut name = Encoder::new();
         name.u8(1).text(NAME);
-        let naming = self.sealed_row(&row(1), &title.finish());
+        let title_row = self.sealed_row(&row(1), &title.finish());
         let name = self.sealed_row(&row(2), &name.finish());
         let participant = NewParticipant {
             kid: SUBJECT,
@@ -229,7 +229,7 @@ impl World {
             time: TimeMs(1),
             retention: RetentionClass::default(),
             purposes: vec!["support"],
-            sealed: &naming,
+            sealed: &title_row,
             participants: vec![participant],
         });
         let append = Operation::Append(Append {
@@ -278,7 +278,7 @@ impl World {
             },
             number: 1,
         };
-        let (refs, chunk) = self.sealed(&chunk, FILED.as_bytes());
+        let (refs, chunk) = self.sealed(&chunk, FILE_CONTENT.as_bytes());
         let (_, edit) = self.sealed(&edit, &section(EDITED));
         let section = |envelope| Section {
             keys: KeySetRef::Inline {
@@ -302,12 +302,12 @@ impl World {
             time: TimeMs(3),
             number: 1,
             sections: vec![section(&edit)],
-            attachments: vec![Taken { id: FILE, chunks: 1 }],
+            attachments: vec![AttachmentLink { id: FILE, chunks: 1 }],
         }));
     }
 
     /// Returns the encoded references of all four keys, and `content` encrypted under them.
-    fn sealed(&self, place: &impl Context, content: &[u8]) -> (Vec<u8>, Vec<u8>) {
+    fn sealed(&self, context: &impl Context, content: &[u8]) -> (Vec<u8>, Vec<u8>) {
         let refs = self.keys.iter().map(|(kind, kid, key)| {
             let key_ref = KeyRef {
                 kind: *kind,
@@ -319,12 +319,12 @@ impl World {
         let key = ContentKey::derive(&self.arena, &refs.collect::<Vec<_>>()).expect("a content key");
         let mut encoded = Encoder::new();
         key.refs().encode(&mut encoded);
-        let envelope = seal(&key, place, content, &mut OsEntropy).expect("seals");
+        let envelope = seal(&key, context, content, &mut OsEntropy).expect("seals");
         (encoded.finish(), envelope)
     }
 
-    fn sealed_row(&self, place: &impl Context, content: &[u8]) -> Vec<u8> {
-        let (refs, envelope) = self.sealed(place, content);
+    fn sealed_row(&self, context: &impl Context, content: &[u8]) -> Vec<u8> {
+        let (refs, envelope) = self.sealed(context, content);
         let mut e = Encoder::new();
         e.fixed(&refs).bytes(&envelope);
         e.finish()

@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
-use eunoe_backup::{BackupError, Destination, Header, Place, S3Place, Source};
-use eunoe_core::control::SetKind;
+use eunoe_backup::{BackupError, Destination, DestinationLocation, Header, S3Location, Source};
+use eunoe_core::control::BackupSetKind;
 use eunoe_store::mem::MemStates;
 use eunoe_store::{Snapshot, StateEngine as _, StateFactory as _, snapshot};
 use eunoe_types::{GroupId, Incarnation, NodeId, Realm, TimeMs};
@@ -39,18 +39,21 @@ impl Moto {
             process,
             endpoint: format!("http://127.0.0.1:{port}"),
         };
-        let begun = Instant::now();
+        let started = Instant::now();
         while TcpStream::connect(("127.0.0.1", port)).is_err() {
-            assert!(begun.elapsed() < Duration::from_secs(60), "moto is not listening");
+            assert!(
+                started.elapsed() < Duration::from_secs(60),
+                "moto is not listening"
+            );
             std::thread::sleep(Duration::from_millis(50));
         }
-        let made = ureq::put(format!("{}/eunoe", moto.endpoint)).send_empty();
-        assert_eq!(made.unwrap().status(), 200);
+        let created = ureq::put(format!("{}/eunoe", moto.endpoint)).send_empty();
+        assert_eq!(created.unwrap().status(), 200);
         moto
     }
 
-    fn place(&self, bucket: &str, prefix: &str) -> Place {
-        Place::S3(S3Place {
+    fn location(&self, bucket: &str, prefix: &str) -> DestinationLocation {
+        DestinationLocation::S3(S3Location {
             bucket: bucket.to_owned(),
             prefix: prefix.to_owned(),
             region: "us-east-1".to_owned(),
@@ -82,7 +85,7 @@ fn program() -> PathBuf {
     program
 }
 
-fn made(dir: &Path) -> Snapshot {
+fn build_snapshot(dir: &Path) -> Snapshot {
     let states = MemStates::new(dir.join("states"));
     let engine = states.open(GroupId::CONTROL).unwrap();
     let rows = [(vec![1], Some(vec![7; LARGE])), (vec![2], Some(vec![8; 10]))];
@@ -91,11 +94,11 @@ fn made(dir: &Path) -> Snapshot {
 }
 
 #[tokio::test]
-async fn a_set_comes_back_from_a_bucket_and_a_missing_bucket_is_an_error() {
+async fn backup_set_round_trips_through_s3_and_a_missing_bucket_fails() {
     let (dir, moto) = (tempfile::tempdir().unwrap(), Moto::start());
-    let snapshot = made(dir.path());
+    let snapshot = build_snapshot(dir.path());
     let header = Header {
-        kind: SetKind::Keys,
+        kind: BackupSetKind::Keys,
         realm: Realm([1; 16]),
         incarnation: Incarnation(1),
         data_groups: 4,
@@ -110,20 +113,23 @@ async fn a_set_comes_back_from_a_bucket_and_a_missing_bucket_is_an_error() {
         snapshot: &snapshot,
     }];
     for prefix in ["", "production/eu"] {
-        let there = Destination::open(&moto.place("eunoe", prefix)).unwrap();
-        assert!(there.list(SetKind::Keys).await.unwrap().is_empty());
-        let written = there.write(header, &sources, &|_| {}).await.unwrap();
-        let found = there.list(SetKind::Keys).await.unwrap().remove(0);
+        let destination = Destination::open(&moto.location("eunoe", prefix)).unwrap();
+        assert!(destination.list(BackupSetKind::Keys).await.unwrap().is_empty());
+        let written = destination.write(header, &sources, &|_| {}).await.unwrap();
+        let found = destination.list(BackupSetKind::Keys).await.unwrap().remove(0);
         let (manifest, sha256) = found.manifest.unwrap();
         assert_eq!((found.name, sha256), (written.name, written.sha256));
         let back = tempfile::tempdir_in(dir.path()).unwrap();
-        let fetched = there.fetch(&manifest, back.path(), &|_| {}).await.unwrap();
+        let fetched = destination.fetch(&manifest, back.path(), &|_| {}).await.unwrap();
         fetched[0].1.verify().unwrap();
         assert_eq!(fetched[0].1.manifest(), snapshot.manifest());
-        there.remove(SetKind::Keys, &header.name()).await.unwrap();
-        assert!(there.list(SetKind::Keys).await.unwrap().is_empty());
+        destination
+            .remove(BackupSetKind::Keys, &header.name())
+            .await
+            .unwrap();
+        assert!(destination.list(BackupSetKind::Keys).await.unwrap().is_empty());
     }
-    let nowhere = Destination::open(&moto.place("nobody's", "")).unwrap();
+    let nowhere = Destination::open(&moto.location("nobody's", "")).unwrap();
     let refused = nowhere.write(header, &sources, &|_| {}).await;
     assert!(matches!(refused, Err(BackupError::Destination(_))));
 }

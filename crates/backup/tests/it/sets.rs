@@ -4,8 +4,8 @@ use std::fs;
 use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use eunoe_backup::{BackupError, Destination, Header, Place, SetManifest, Source};
-use eunoe_core::control::SetKind;
+use eunoe_backup::{BackupError, Destination, DestinationLocation, Header, SetManifest, Source};
+use eunoe_core::control::BackupSetKind;
 use eunoe_store::mem::MemStates;
 use eunoe_store::{Snapshot, StateEngine as _, StateFactory as _, snapshot};
 use eunoe_types::{GroupId, Incarnation, NodeId, Realm, TimeMs};
@@ -33,14 +33,14 @@ impl World {
     }
 
     fn destination(&self) -> Destination {
-        Destination::open(&Place::Directory(self.there())).unwrap()
+        Destination::open(&DestinationLocation::Directory(self.destination_dir())).unwrap()
     }
 
-    fn there(&self) -> std::path::PathBuf {
+    fn destination_dir(&self) -> std::path::PathBuf {
         self.dir.path().join("there")
     }
 
-    async fn write(&self, created: u64) -> Result<eunoe_backup::Written, BackupError> {
+    async fn write(&self, created: u64) -> Result<eunoe_backup::WrittenBackupSet, BackupError> {
         let sources: Vec<_> = (1..)
             .zip(&self.snapshots)
             .map(|(group, snapshot)| Source {
@@ -62,7 +62,7 @@ impl World {
     }
 
     async fn newest(&self) -> SetManifest {
-        let found = self.destination().list(SetKind::Data).await.unwrap();
+        let found = self.destination().list(BackupSetKind::Data).await.unwrap();
         found.into_iter().find_map(|set| set.manifest).unwrap().0
     }
 
@@ -76,7 +76,7 @@ impl World {
 
 fn header(created: u64) -> Header {
     Header {
-        kind: SetKind::Data,
+        kind: BackupSetKind::Data,
         realm: Realm([1; 16]),
         incarnation: Incarnation(1),
         data_groups: GROUPS,
@@ -94,16 +94,23 @@ fn files(below: &Path) -> Vec<std::path::PathBuf> {
 }
 
 #[tokio::test]
-async fn a_set_comes_back_as_it_was() {
+async fn backup_set_round_trips() {
     let world = World::new();
     let first = world.write(1_000).await.unwrap();
     let second = world.write(2_000).await.unwrap();
     assert_ne!(first.sha256, second.sha256);
-    let found = world.destination().list(SetKind::Data).await.unwrap();
+    let found = world.destination().list(BackupSetKind::Data).await.unwrap();
     let names: Vec<_> = found.iter().map(|set| set.name.clone()).collect();
     assert_eq!(names, [second.name, first.name]);
     assert_eq!(found[1].manifest.as_ref().unwrap().1, first.sha256);
-    assert!(world.destination().list(SetKind::Keys).await.unwrap().is_empty());
+    assert!(
+        world
+            .destination()
+            .list(BackupSetKind::Keys)
+            .await
+            .unwrap()
+            .is_empty()
+    );
     let fetched = world.fetch().await.unwrap();
     assert_eq!(fetched.len(), 2);
     for ((_, back), sent) in fetched.iter().zip(&world.snapshots) {
@@ -113,18 +120,22 @@ async fn a_set_comes_back_as_it_was() {
 }
 
 #[tokio::test]
-async fn a_set_without_a_whole_manifest_is_none_and_hides_no_other() {
+async fn backup_set_without_a_valid_manifest_does_not_hide_others() {
     let world = World::new();
     let (good, bad) = (
         world.write(1_000).await.unwrap(),
         world.write(2_000).await.unwrap(),
     );
-    let manifest = world.there().join("data").join(&bad.name).join("MANIFEST");
+    let manifest = world
+        .destination_dir()
+        .join("data")
+        .join(&bad.name)
+        .join("MANIFEST");
     let mut bytes = fs::read(&manifest).unwrap();
     bytes[20] ^= 1;
     fs::write(&manifest, bytes).unwrap();
     for _ in 0..2 {
-        let found = world.destination().list(SetKind::Data).await.unwrap();
+        let found = world.destination().list(BackupSetKind::Data).await.unwrap();
         assert!(found.len() == 2 && found[0].manifest.is_none());
         assert_eq!(found[1].manifest.as_ref().unwrap().1, good.sha256);
         // In the second round the manifest is missing entirely.
@@ -133,10 +144,10 @@ async fn a_set_without_a_whole_manifest_is_none_and_hides_no_other() {
 }
 
 #[tokio::test]
-async fn a_flipped_byte_or_a_lost_file_is_found() {
+async fn flipped_byte_or_lost_file_is_detected() {
     let world = World::new();
     world.write(1_000).await.unwrap();
-    let all = files(&world.there());
+    let all = files(&world.destination_dir());
     assert!(all.len() > 2);
     for path in &all {
         let good = fs::read(path).unwrap();
@@ -161,46 +172,52 @@ async fn a_flipped_byte_or_a_lost_file_is_found() {
 }
 
 #[tokio::test]
-async fn a_file_that_rotted_before_it_was_sent_makes_no_set() {
+async fn file_corrupted_before_upload_yields_no_backup_set() {
     let world = World::new();
     let path = files(&world.snapshots[1].state_dir()).pop().unwrap();
     let mut bytes = fs::read(&path).unwrap();
     bytes[0] ^= 1;
     fs::write(&path, bytes).unwrap();
     assert!(matches!(world.write(1_000).await, Err(BackupError::Fault(_))));
-    let found = world.destination().list(SetKind::Data).await.unwrap();
+    let found = world.destination().list(BackupSetKind::Data).await.unwrap();
     assert!(found.iter().all(|set| set.manifest.is_none()));
 }
 
 #[tokio::test]
-async fn a_removed_set_is_none_from_the_first_moment_on_and_a_repetition_ends_it() {
+async fn removal_invalidates_first_and_a_retry_completes_it() {
     let world = World::new();
     let (old, new) = (
         world.write(1_000).await.unwrap(),
         world.write(2_000).await.unwrap(),
     );
-    let there = world.destination();
-    let folder = world.there().join("data").join(&old.name);
+    let destination = world.destination();
+    let set_dir = world.destination_dir().join("data").join(&old.name);
     // Simulate an interrupted removal. A directory is removed with its last file.
-    let gone = files(&folder).remove(0);
-    fs::remove_file(&gone).unwrap();
-    drop(fs::remove_dir(gone.parent().unwrap()));
-    fs::write(folder.join("MANIFEST"), "eunoe: this set is being removed\n").unwrap();
-    let found = there.list(SetKind::Data).await.unwrap();
+    let removed = files(&set_dir).remove(0);
+    fs::remove_file(&removed).unwrap();
+    drop(fs::remove_dir(removed.parent().unwrap()));
+    fs::write(set_dir.join("MANIFEST"), "eunoe: this set is being removed\n").unwrap();
+    let found = destination.list(BackupSetKind::Data).await.unwrap();
     assert!(found[1].manifest.is_none() && found[1].is_removed && !found[0].is_removed);
 
     // Add a file left by a node that was killed while writing.
-    let half = files(&folder).remove(0).with_extension("sst#1");
+    let half = files(&set_dir).remove(0).with_extension("sst#1");
     fs::write(half, "half of it").unwrap();
     let node = header(0).node;
-    let latest = there.latest_by(node, SetKind::Data).await.unwrap();
+    let latest = destination.latest_by(node, BackupSetKind::Data).await.unwrap();
     assert_eq!(latest, Some(header(2_000).created));
-    assert_eq!(there.latest_by(NodeId(77), SetKind::Data).await.unwrap(), None);
+    assert_eq!(
+        destination
+            .latest_by(NodeId(77), BackupSetKind::Data)
+            .await
+            .unwrap(),
+        None
+    );
     for _ in 0..2 {
-        there.remove(SetKind::Data, &old.name).await.unwrap();
-        assert!(!folder.exists());
+        destination.remove(BackupSetKind::Data, &old.name).await.unwrap();
+        assert!(!set_dir.exists());
     }
-    let left = there.list(SetKind::Data).await.unwrap();
+    let left = destination.list(BackupSetKind::Data).await.unwrap();
     assert_eq!(left.len(), 1);
     assert_eq!(left[0].manifest.as_ref().unwrap().1, new.sha256);
     world.fetch().await.unwrap();

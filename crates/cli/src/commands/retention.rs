@@ -103,7 +103,7 @@ mod tests {
     use crate::args::Arguments;
 
     #[test]
-    fn a_rule_is_one_object_and_one_line() {
+    fn rule_prints_as_one_json_object_or_one_line() {
         let at = |seconds| Some(Timestamp { seconds, nanos: 0 });
         let rule = Retention {
             retention_class: "sales".to_owned(),
@@ -124,7 +124,7 @@ mod tests {
     }
 
     #[test]
-    fn no_rule_keeps_for_ever() {
+    fn retention_period_is_required_and_bounded() {
         let parse = |line: &str| Arguments::try_parse_from(line.split(' ')).is_ok();
         assert!(parse("eunoe retention put default --messages 30"));
         assert!(parse(

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 
 use clap::Args;
 use eunoe_evidence::{KeyName, VerifierKey};
-use eunoe_witness::{Fork, Keeper, serve};
+use eunoe_witness::{Fork, WitnessStore, serve};
 use serde_json::json;
 use tokio::net::TcpListener;
 use tokio::signal::unix::{SignalKind, signal};
@@ -44,28 +44,28 @@ pub(crate) async fn run(global: &Global, arguments: WitnessArgs) -> Result<(), F
             _ = interrupt.recv() => {}
         }
     };
-    let keeper = Keeper::open(&arguments.dir, arguments.name, arguments.log)
+    let store = WitnessStore::open(&arguments.dir, arguments.name, arguments.log)
         .map_err(|error| Failure::io("start the witness", &error))?;
     let cannot_listen = |error| Failure::io(&format!("listen on {}", arguments.listen), &error);
     let listener = TcpListener::bind(arguments.listen).await.map_err(cannot_listen)?;
     let address = listener.local_addr().map_err(cannot_listen)?;
-    let key = keeper.verifier().to_string();
+    let key = store.verifier().to_string();
     output::result(global.output, &json!({"key": key, "listen": address}), || {
         format!("{key}\nlistening on http://{address}")
     })?;
-    serve(listener, keeper, tell, shutdown)
+    serve(listener, store, report_fork, shutdown)
         .await
         .map_err(|error| Failure::io("continue running the witness", &error))
 }
 
 /// Prints both signed checkpoints. They prove the fork, and there may be no other copy of them.
-fn tell(fork: &Fork) {
+fn report_fork(fork: &Fork) {
     let log = fork.cosigned.checkpoint();
     output::note(&format!(
         "{} FORKED: it signed two trees of {} leaves. Keep both.\nCosigned earlier:\n{}Submitted now:\n{}",
         log.origin(),
         log.size(),
         fork.cosigned,
-        fork.shown
+        fork.submitted
     ));
 }

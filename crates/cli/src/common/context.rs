@@ -74,45 +74,45 @@ impl ContextFile {
 
     /// Builds the SDK context for the caller that the arguments select.
     fn for_caller(&self, global: &Global, default_role: Role) -> Result<Context, Failure> {
-        let folder = global.context.parent().unwrap_or_else(|| Path::new(""));
-        let (endpoints, ca) = (self.endpoints(global)?, Pem::Path(folder.join(&self.ca)));
-        let in_context = || self.token_file.as_ref().map(|path| folder.join(path));
+        let dir = global.context.parent().unwrap_or_else(|| Path::new(""));
+        let (endpoints, ca) = (self.endpoints(global)?, Pem::Path(dir.join(&self.ca)));
+        let in_context = || self.token_file.as_ref().map(|path| dir.join(path));
         let token = global.token_file.clone().or_else(in_context).map(Token::Path);
         let mut context = match token {
             None => {
-                let own = self.certificate(folder, global.role.unwrap_or(default_role))?;
+                let own = self.certificate(dir, global.role.unwrap_or(default_role))?;
                 Context::new(endpoints, ca, own.cert, own.key, "")
             }
             Some(token) => Context::with_token(endpoints, ca, token, ""),
         };
         if let (Some(_), Some(role)) = (&context.token, global.role) {
-            context.certificate = Some(self.certificate(folder, role)?);
+            context.certificate = Some(self.certificate(dir, role)?);
         }
         context.server_name.clone_from(&self.server_name);
         Ok(context)
     }
 
-    fn certificate(&self, folder: &Path, role: Role) -> Result<ClientCertificate, Failure> {
+    fn certificate(&self, dir: &Path, role: Role) -> Result<ClientCertificate, Failure> {
         let identity = self.roles.get(role.name()).ok_or_else(|| {
             Failure::usage(format!("the context has no certificate for role {}", role.name()))
         })?;
-        let pem = |path: &Path| Pem::Path(folder.join(path));
+        let pem = |path: &Path| Pem::Path(dir.join(path));
         let (cert, key) = (pem(&identity.cert), pem(&identity.key));
         Ok(ClientCertificate { cert, key })
     }
 
     fn endpoints(&self, global: &Global) -> Result<Vec<String>, Failure> {
-        let Some(wanted) = global.node else {
-            let given = if global.endpoint.is_empty() {
+        let Some(node_id) = global.node else {
+            let endpoints = if global.endpoint.is_empty() {
                 &self.endpoints
             } else {
                 &global.endpoint
             };
-            return Ok(given.clone());
+            return Ok(endpoints.clone());
         };
-        let known = self.nodes.iter().find(|node| node.id == wanted);
-        let known = known.ok_or_else(|| Failure::usage(format!("the context has no node {wanted}")))?;
-        Ok(vec![known.endpoint.clone()])
+        let entry = self.nodes.iter().find(|node| node.id == node_id);
+        let entry = entry.ok_or_else(|| Failure::usage(format!("the context has no node {node_id}")))?;
+        Ok(vec![entry.endpoint.clone()])
     }
 }
 
@@ -152,11 +152,11 @@ pub(crate) async fn any_tenant_client(global: &Global) -> Result<Client, Failure
 }
 
 /// Connects as an operator. `timeout` overrides the default for long-running calls.
-pub(crate) async fn operator_client(global: &Global, patience: Option<Duration>) -> Result<Client, Failure> {
+pub(crate) async fn operator_client(global: &Global, timeout: Option<Duration>) -> Result<Client, Failure> {
     let mut context = load(global, Role::Operator)?;
-    if let Some(patience) = patience {
-        context.timeouts.attempt = patience;
-        context.timeouts.call = patience;
+    if let Some(timeout) = timeout {
+        context.timeouts.attempt = timeout;
+        context.timeouts.call = timeout;
     }
     Ok(Client::connect(context).await?)
 }
@@ -198,8 +198,8 @@ mod tests {
     #[test]
     fn a_context_survives_being_written_and_read() {
         let file: ContextFile = toml::from_str(FILE).unwrap();
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("context.toml");
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("context.toml");
         file.write(&path).unwrap();
         assert_eq!(ContextFile::read(&path).unwrap(), file);
     }
@@ -222,7 +222,7 @@ mod tests {
     }
 
     #[test]
-    fn a_token_stands_for_the_certificate_unless_a_role_is_asked_for() {
+    fn a_token_replaces_the_certificate_unless_a_role_is_given() {
         let mut file: ContextFile = toml::from_str(FILE).unwrap();
         let path = |context: &Context| match &context.token {
             Some(Token::Path(path)) => path.clone(),
@@ -232,8 +232,11 @@ mod tests {
             let extra = [&["--context", "d/context.toml"], extra].concat();
             file.for_caller(&global(&extra), Role::Dpo).unwrap()
         };
-        let given = caller(&file, &["--token-file", "t"]);
-        assert_eq!((path(&given), given.certificate.is_none()), ("t".into(), true));
+        let token_only = caller(&file, &["--token-file", "t"]);
+        assert_eq!(
+            (path(&token_only), token_only.certificate.is_none()),
+            ("t".into(), true)
+        );
         let both = caller(&file, &["--token-file", "t", "--role", "platform"]);
         assert_eq!((path(&both), both.certificate.is_some()), ("t".into(), true));
         file.token_file = Some("t".into());
@@ -242,7 +245,7 @@ mod tests {
     }
 
     #[test]
-    fn a_missing_context_is_wrong_use() {
+    fn a_missing_context_is_a_usage_error() {
         let error = ContextFile::read(Path::new("/nonexistent/context.toml")).unwrap_err();
         assert_eq!(error.exit_code(), 2);
     }

@@ -12,7 +12,7 @@ use super::evidence::unproved;
 use super::failure::Failure;
 
 /// Maximum tolerated clock skew.
-const CLOCKS_APART_S: u64 = 300;
+const CLOCK_SKEW_S: u64 = 300;
 
 /// The maximum age of a log.
 #[derive(Args)]
@@ -25,21 +25,23 @@ pub(crate) struct MaxAge {
 impl MaxAge {
     /// Checks the cosignature timestamps against the local clock.
     pub(crate) fn check(&self, agreement: &Agreement) -> Result<(), Failure> {
-        let Some(most_s) = self.max_age else { return Ok(()) };
+        let Some(max_age_s) = self.max_age else {
+            return Ok(());
+        };
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
         let signed = agreement.cosigners.iter().map(|cosigned| cosigned.time_s);
         // A timestamp in the future would make the log appear fresh indefinitely.
-        let past = signed.filter(|time_s| *time_s <= now.as_secs().saturating_add(CLOCKS_APART_S));
+        let past = signed.filter(|time_s| *time_s <= now.as_secs().saturating_add(CLOCK_SKEW_S));
         let newest_s = past.max().ok_or_else(|| {
             let problem =
                 "the checkpoint has no cosignature, or only ones dated in the future, so its age is unknown";
             unproved("age", &problem)
         })?;
         let age_s = now.as_secs().saturating_sub(newest_s);
-        match age_s > most_s {
+        match age_s > max_age_s {
             true => Err(unproved(
                 "age",
-                &format!("last cosigned {age_s} seconds ago, at {}", of(newest_s)),
+                &format!("last cosigned {age_s} seconds ago, at {}", format_time(newest_s)),
             )),
             false => Ok(()),
         }
@@ -60,10 +62,10 @@ pub(crate) fn times_ms(agreement: &Agreement) -> BTreeMap<&str, u64> {
 }
 
 /// Formats the cosigners and their timestamps for text output.
-pub(crate) fn told(agreement: &Agreement) -> String {
+pub(crate) fn format_cosigners(agreement: &Agreement) -> String {
     let cosigners = agreement.cosigners.iter();
     let seen: Vec<String> = cosigners
-        .map(|cosigned| format!("{} at {}", cosigned.name, of(cosigned.time_s)))
+        .map(|cosigned| format!("{} at {}", cosigned.name, format_time(cosigned.time_s)))
         .collect();
     match seen.is_empty() {
         true => "no cosigner confirms having seen the same log".to_owned(),
@@ -71,7 +73,7 @@ pub(crate) fn told(agreement: &Agreement) -> String {
     }
 }
 
-fn of(time_s: u64) -> String {
+fn format_time(time_s: u64) -> String {
     time(time_s.saturating_mul(1_000))
 }
 

@@ -20,11 +20,11 @@ pub(crate) fn read_receipt(
     let receipt =
         Receipt::parse(&files::read_bytes(receipt)?).map_err(|error| unproved("receipt", &error))?;
     let nonce = nonce.map(files::read_secret).transpose()?;
-    let kept = Kept {
+    let requester_proof = Kept {
         ticket,
         nonce: nonce.as_ref(),
     };
-    let verdict = eunoe_evidence::verify(&receipt, &policy, kept);
+    let verdict = eunoe_evidence::verify(&receipt, &policy, requester_proof);
     let verdict = verdict.map_err(|failed: Failed| unproved(failed.clause().name(), &failed))?;
     Ok((receipt, verdict))
 }
@@ -38,8 +38,8 @@ pub(crate) fn read_policy(path: &Path) -> Result<Policy, Failure> {
 }
 
 /// Reads the checkpoint of a log copy without verifying its signatures.
-pub(crate) fn read_checkpoint(folder: &Path) -> Result<SignedCheckpoint, Failure> {
-    let bytes = files::read_bytes(&folder.join("checkpoint"))?;
+pub(crate) fn read_checkpoint(dir: &Path) -> Result<SignedCheckpoint, Failure> {
+    let bytes = files::read_bytes(&dir.join("checkpoint"))?;
     SignedCheckpoint::parse(&bytes).map_err(|error| unproved("checkpoint", &error))
 }
 
@@ -47,22 +47,22 @@ pub(crate) fn read_checkpoint(folder: &Path) -> Result<SignedCheckpoint, Failure
 /// The signer must be a key of the policy, or a successor of that key according to the entries. Calls `each`
 /// with the index, type and bytes of every entry before the entry is verified.
 pub(crate) fn read_log(
-    (folder, policy): (&Path, &Path),
+    (dir, policy): (&Path, &Path),
     signed: &SignedCheckpoint,
     mut each: impl FnMut(u64, &str, &[u8]) -> Result<(), Failure>,
 ) -> Result<(AuditedLog, Agreement), Failure> {
     let policy = read_policy(policy)?;
-    let wrong = |error: &dyn std::fmt::Display| unproved("entries", error);
+    let entries_error = |error: &dyn std::fmt::Display| unproved("entries", error);
     let mut audit = LogAudit::new(signed.checkpoint());
     while let Some(tile) = audit.wanted() {
-        let bundle = files::read_bytes(&folder.join(tile.to_string()))?;
-        let types = audit.add(&bundle).map_err(|error| wrong(&error))?;
-        let entries = decode_entries(&tile, &bundle).map_err(|error| wrong(&error))?;
+        let bundle = files::read_bytes(&dir.join(tile.to_string()))?;
+        let types = audit.add(&bundle).map_err(|error| entries_error(&error))?;
+        let entries = decode_entries(&tile, &bundle).map_err(|error| entries_error(&error))?;
         for ((index, entry), kind) in (tile.first()..).zip(entries).zip(&types) {
             each(index, kind, entry)?;
         }
     }
-    let log = audit.finish().map_err(|error| wrong(&error))?;
+    let log = audit.finish().map_err(|error| entries_error(&error))?;
     let agreement = policy.verify_log(signed, log.keys());
     Ok((log, agreement.map_err(|error| unproved("policy", &error))?))
 }

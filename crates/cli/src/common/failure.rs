@@ -41,10 +41,10 @@ pub(crate) enum Failure {
     #[error("the receipt relies on an operator's evidence for nodes that gave no attestation")]
     OnEvidence,
     /// The cluster rejected the call or was unreachable. `prefix` adds context where that helps.
-    #[error("{place}{}", describe(.error))]
+    #[error("{prefix}{}", describe(.error))]
     Client {
         /// For example `line 7: `. May be empty.
-        place: String,
+        prefix: String,
         /// The SDK's error.
         error: ClientError,
     },
@@ -53,7 +53,7 @@ pub(crate) enum Failure {
 impl From<ClientError> for Failure {
     fn from(error: ClientError) -> Self {
         Self::Client {
-            place: String::new(),
+            prefix: String::new(),
             error,
         }
     }
@@ -109,11 +109,11 @@ impl Failure {
                 json!({"code": "NOT_VALID", "clause": clause, "message": problem})
             }
             Self::OnEvidence => json!({"code": "ON_EVIDENCE", "message": self.to_string()}),
-            Self::Client { place, error } => json!({
+            Self::Client { prefix, error } => json!({
                 "code": code_name(error.code),
                 "reason": error.reason,
                 "field": error.field,
-                "message": format!("{place}{}", error.message()),
+                "message": format!("{prefix}{}", error.message()),
                 "outcome": outcome_name(error.outcome),
             }),
         };
@@ -189,7 +189,7 @@ mod tests {
     }
 
     #[test]
-    fn wrong_use_has_its_own_exit_code() {
+    fn a_usage_error_has_its_own_exit_code() {
         assert_eq!(Failure::usage("--tenant is missing").exit_code(), 2);
         assert_eq!(Failure::local("a port is taken").exit_code(), 1);
     }

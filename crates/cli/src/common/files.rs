@@ -88,7 +88,7 @@ pub(crate) fn remove(path: &Path) -> Result<(), Failure> {
 }
 
 /// Removes a directory and its contents if it exists.
-pub(crate) fn remove_folder(path: &Path) -> Result<(), Failure> {
+pub(crate) fn remove_dir(path: &Path) -> Result<(), Failure> {
     match fs::remove_dir_all(path) {
         Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
             Err(Failure::file("remove", path, &error))
@@ -98,7 +98,7 @@ pub(crate) fn remove_folder(path: &Path) -> Result<(), Failure> {
 }
 
 /// Creates a directory and any missing parents.
-pub(crate) fn make_folder(path: &Path) -> Result<(), Failure> {
+pub(crate) fn create_dir(path: &Path) -> Result<(), Failure> {
     fs::create_dir_all(path).map_err(|error| Failure::file("make", path, &error))
 }
 
@@ -113,9 +113,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_private_key_beside_a_certificate_is_not_shown_to_others() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("node.pem");
+    fn a_certificate_file_with_a_private_key_is_rejected() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("node.pem");
         let certificate = "-----BEGIN CERTIFICATE-----\n";
         write(&path, certificate, Access::Public).unwrap();
         assert_eq!(read_certificate(&path).unwrap(), certificate);

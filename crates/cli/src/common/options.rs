@@ -54,7 +54,7 @@ fn role_parser() -> impl TypedValueParser<Value = Role> {
 /// Identifies a conversation by exactly one of its two names.
 #[derive(Args)]
 #[group(required = true, multiple = false)]
-pub(crate) struct Which {
+pub(crate) struct ConversationSelector {
     /// The tenant's own reference for the conversation
     #[arg(long, value_name = "REF")]
     pub(crate) r#ref: Option<String>,

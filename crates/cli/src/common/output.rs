@@ -78,7 +78,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_message_cannot_steer_the_terminal() {
+    fn control_characters_are_escaped() {
         assert_eq!(
             printable("Grüße\n\u{1b}[2J\u{9b}1m"),
             "Grüße\\n\\u{1b}[2J\\u{9b}1m"

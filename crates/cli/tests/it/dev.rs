@@ -12,7 +12,7 @@ use serde_json::Value;
 use tempfile::TempDir;
 
 /// Longer than any step takes on a busy machine; only a failing test waits for it.
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The fake node, which the script below runs in place of `eunoed`. Answers every probe with 200, unless its
 /// data directory contains a file named `broken`.
@@ -39,14 +39,14 @@ fn fake_node() {
 
 /// A directory for a cluster of fake nodes, which is stopped when the test ends.
 struct Dev {
-    folder: TempDir,
+    temp_dir: TempDir,
     program: PathBuf,
 }
 
 impl Dev {
     fn new() -> Self {
-        let folder = tempfile::tempdir().unwrap();
-        let program = folder.path().join("fake-eunoed");
+        let temp_dir = tempfile::tempdir().unwrap();
+        let program = temp_dir.path().join("fake-eunoed");
         let this = std::env::current_exe().unwrap();
         let script = format!(
             "#!/bin/sh\nFAKE_NODE_CONFIG=\"$2\" exec '{}' dev::fake_node --exact --ignored --nocapture\n",
@@ -54,11 +54,11 @@ impl Dev {
         );
         fs::write(&program, script).unwrap();
         fs::set_permissions(&program, fs::Permissions::from_mode(0o755)).unwrap();
-        Self { folder, program }
+        Self { temp_dir, program }
     }
 
     fn dir(&self) -> PathBuf {
-        self.folder.path().join("cluster")
+        self.temp_dir.path().join("cluster")
     }
 
     fn command(&self, arguments: &[&str]) -> Command {
@@ -114,10 +114,10 @@ fn signal(name: &str, pid: u64) {
     assert!(status.unwrap().success());
 }
 
-fn until(what: &str, holds: impl Fn() -> bool) {
-    let begun = Instant::now();
-    while !holds() {
-        assert!(begun.elapsed() < PATIENCE, "{what}");
+fn wait_until(what: &str, condition: impl Fn() -> bool) {
+    let started_at = Instant::now();
+    while !condition() {
+        assert!(started_at.elapsed() < TIMEOUT, "{what}");
         std::thread::sleep(Duration::from_millis(20));
     }
 }
@@ -130,7 +130,7 @@ fn wait_for(mut child: Child) -> (bool, String) {
 }
 
 #[test]
-fn a_detached_cluster_serves_until_it_is_stopped_and_comes_back_at_the_same_addresses() {
+fn detached_cluster_runs_until_stopped_and_restarts_on_same_addresses() {
     let dev = Dev::new();
     let printed = dev.succeed(&["--nodes", "3", "--detach"]);
     let ready = dev.ready().unwrap();
@@ -163,10 +163,10 @@ fn in_the_foreground_a_lost_node_is_reported_and_sigterm_stops_all() {
         .stderr(Stdio::piped())
         .spawn()
         .unwrap();
-    until("the nodes are ready", || dev.ready().is_some());
+    wait_until("the nodes are ready", || dev.ready().is_some());
     let before = dev.pids();
     signal("-KILL", before[1]);
-    until("the node has exited", || !is_alive(before[1]));
+    wait_until("the node has exited", || !is_alive(before[1]));
 
     let started = dev.succeed(&["start-node", "2"]);
     let now = dev.pids();
@@ -199,7 +199,7 @@ fn stop_reaches_a_cluster_in_the_foreground() {
         .stderr(Stdio::piped())
         .spawn()
         .unwrap();
-    until("the node is ready", || dev.ready().is_some());
+    wait_until("the node is ready", || dev.ready().is_some());
     let second = dev.run(&["--detach"]);
     assert_eq!(second.status.code(), Some(1));
     assert!(String::from_utf8_lossy(&second.stderr).contains("is already running in"));
@@ -228,7 +228,7 @@ fn a_node_that_cannot_start_fails_the_command_and_leaves_nothing_running() {
 }
 
 #[test]
-fn a_missing_program_is_named() {
+fn missing_program_error_names_the_variable() {
     let dev = Dev::new();
     fs::remove_file(&dev.program).unwrap();
     let failed = dev.run(&["--detach"]);

@@ -12,14 +12,14 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::Streaming;
 
 use super::queue::{Entry, Queue};
-use crate::channels::Leased;
+use crate::channels::PooledConnection;
 use crate::client::chat;
 use crate::retry::{Attempts, Repeat};
 use crate::{Client, ClientError};
 
 /// Minimum interval between moves to the leader. A stream with conversations in many groups has no single
 /// best node.
-const MOVES_APART: Duration = Duration::from_secs(10);
+const MIN_MOVE_INTERVAL: Duration = Duration::from_secs(10);
 
 pub(super) struct Driver {
     client: Client,
@@ -29,19 +29,19 @@ pub(super) struct Driver {
     attempts: Option<Attempts>,
     avoid: Option<usize>,
     /// When the current connection last responded, or was sent its first message.
-    heard: Instant,
+    last_activity: Instant,
     /// When a leader hint last triggered a move.
-    moved: Option<Instant>,
+    last_move: Option<Instant>,
 }
 
 /// The open stream.
 struct Connection {
-    leased: Leased,
+    pooled: PooledConnection,
     outgoing: Option<mpsc::Sender<StreamAppendRequest>>,
     responses: Streaming<StreamAppendResponse>,
     /// A pending connection to the leader, if that is another node. Resolves to whether the leader is
     /// reachable.
-    reaching: Option<BoxFuture<'static, bool>>,
+    leader_probe: Option<BoxFuture<'static, bool>>,
 }
 
 impl Driver {
@@ -54,8 +54,8 @@ impl Driver {
             queue,
             attempts,
             avoid,
-            heard: Instant::now(),
-            moved: None,
+            last_activity: Instant::now(),
+            last_move: None,
         }
     }
 
@@ -72,10 +72,10 @@ impl Driver {
             };
             let limit = self.client.timeouts().call;
             let attempts = self.attempts.get_or_insert_with(|| Attempts::within(limit));
-            match attempts.pause_after(&error, Repeat::Safe) {
-                Some(pause) => tokio::time::sleep(pause).await,
+            match attempts.backoff_after(&error, Repeat::Safe) {
+                Some(backoff) => tokio::time::sleep(backoff).await,
                 None => {
-                    let error = attempts.conclude(error);
+                    let error = attempts.final_error(error);
                     return self.give_up(&error).await;
                 }
             }
@@ -86,17 +86,17 @@ impl Driver {
     async fn serve_connection(&mut self) -> Result<(), ClientError> {
         let opened = self.open().await.inspect_err(|error| {
             if error.outcome == Outcome::Unknown {
-                self.queue.lose();
+                self.queue.mark_in_flight_unknown();
             }
         });
         let Some(mut connection) = opened? else {
             return Ok(());
         };
-        self.heard = Instant::now();
+        self.last_activity = Instant::now();
         let served = self.serve(&mut connection).await;
         if served.is_err() {
-            self.avoid = Some(connection.leased.node);
-            self.queue.lose();
+            self.avoid = Some(connection.pooled.node);
+            self.queue.mark_in_flight_unknown();
         }
         served
     }
@@ -105,9 +105,9 @@ impl Driver {
     async fn open(&mut self) -> Result<Option<Connection>, ClientError> {
         let limit = self.client.timeouts().attempt;
         let attempts = Attempts::within(limit);
-        let leased = self
+        let pooled = self
             .client
-            .lease_at(&attempts, self.avoid, self.queue.place())
+            .checkout_at(&attempts, self.avoid, self.queue.hint_key())
             .await?;
         // The channel holds a whole window, so sending never waits.
         let (outgoing, requests) = mpsc::channel(self.window);
@@ -119,25 +119,25 @@ impl Driver {
         for request in resent {
             send(&outgoing, request)?;
         }
-        let mut stub = chat(leased.channel.clone());
+        let mut stub = chat(pooled.channel.clone());
         let requests = self.client.request(ReceiverStream::new(requests));
         match tokio::time::timeout(limit, stub.stream_append(requests)).await {
             Ok(Ok(response)) => {
                 let (outgoing, responses) = (Some(outgoing), response.into_inner());
                 Ok(Some(Connection {
-                    leased,
+                    pooled,
                     outgoing,
                     responses,
-                    reaching: None,
+                    leader_probe: None,
                 }))
             }
             Ok(Err(status)) => {
-                self.avoid = Some(leased.node);
-                Err(self.client.judge(&leased, status).await)
+                self.avoid = Some(pooled.node);
+                Err(self.client.handle_status(&pooled, status).await)
             }
             Err(_) => {
-                self.avoid = Some(leased.node);
-                self.client.channels().broken(&leased);
+                self.avoid = Some(pooled.node);
+                self.client.channels().discard_broken(&pooled);
                 Err(ClientError::attempt_timed_out())
             }
         }
@@ -148,20 +148,20 @@ impl Driver {
             if connection.outgoing.is_none() && self.queue.is_empty() {
                 return Ok(());
             }
-            let deadline = self.heard + self.client.timeouts().attempt;
+            let deadline = self.last_activity + self.client.timeouts().attempt;
             tokio::select! {
                 response = connection.responses.message() => match response {
                     Ok(Some(response)) => {
-                        if let Some(leader) = self.answer(response)? {
+                        if let Some(leader) = self.handle_response(response)? {
                             let client = self.client.clone();
-                            let reaching = async move { client.channels().reach(leader).await };
-                            connection.reaching = Some(reaching.boxed());
+                            let leader_probe = async move { client.channels().ensure_connected(leader).await };
+                            connection.leader_probe = Some(leader_probe.boxed());
                         }
                     }
                     Ok(None) if self.queue.is_empty() => return Ok(()),
                     Ok(None) => return Err(ClientError::interrupted("the node ended the stream")),
                     Err(status) => {
-                        let error = self.client.judge(&connection.leased, status).await;
+                        let error = self.client.handle_status(&connection.pooled, status).await;
                         // If no message is outstanding, ignore the error. The next message opens a new
                         // stream.
                         return if self.queue.is_empty() { Ok(()) } else { Err(error) };
@@ -171,8 +171,8 @@ impl Driver {
                     Some(entry) => self.forward(entry, connection)?,
                     None => connection.outgoing = None,
                 },
-                is_reached = reached(&mut connection.reaching), if connection.reaching.is_some() => {
-                    connection.reaching = None;
+                is_reached = probe_result(&mut connection.leader_probe), if connection.leader_probe.is_some() => {
+                    connection.leader_probe = None;
                     if is_reached {
                         // Messages already sent are acknowledged on this stream. The next one opens a stream
                         // to the leader.
@@ -180,7 +180,7 @@ impl Driver {
                     }
                 }
                 () = tokio::time::sleep_until(deadline), if !self.queue.is_empty() => {
-                    self.client.channels().broken(&connection.leased);
+                    self.client.channels().discard_broken(&connection.pooled);
                     return Err(ClientError::attempt_timed_out());
                 }
             }
@@ -188,25 +188,28 @@ impl Driver {
     }
 
     /// Handles one response. Returns the node to move to, if another node is the leader and a move is due.
-    fn answer(&mut self, response: StreamAppendResponse) -> Result<Option<usize>, ClientError> {
-        let place = self.queue.place();
+    fn handle_response(&mut self, response: StreamAppendResponse) -> Result<Option<usize>, ClientError> {
+        let hint_key = self.queue.hint_key();
         let result = response
             .result
             .ok_or_else(|| ClientError::interrupted("a response has no result"))?;
-        self.queue.settle(result)?;
-        self.heard = Instant::now();
+        self.queue.complete_oldest(result)?;
+        self.last_activity = Instant::now();
         (self.attempts, self.avoid) = (None, None);
-        let named = place.filter(|_| !response.leader.is_empty());
-        let leader = named.and_then(|place| self.client.channels().learn_leader(place, &response.leader));
-        let may_move = self.moved.is_none_or(|moved| moved.elapsed() >= MOVES_APART);
+        let hinted_key = hint_key.filter(|_| !response.leader.is_empty());
+        let leader =
+            hinted_key.and_then(|hint_key| self.client.channels().learn_leader(hint_key, &response.leader));
+        let may_move = self
+            .last_move
+            .is_none_or(|last_move| last_move.elapsed() >= MIN_MOVE_INTERVAL);
         Ok(leader
             .filter(|_| may_move)
-            .inspect(|_| self.moved = Some(self.heard)))
+            .inspect(|_| self.last_move = Some(self.last_activity)))
     }
 
     fn forward(&mut self, entry: Entry, connection: &Connection) -> Result<(), ClientError> {
         if self.queue.is_empty() {
-            self.heard = Instant::now();
+            self.last_activity = Instant::now();
         }
         if self.queue.admit(entry)
             && let (Some(request), Some(outgoing)) = (self.queue.newest(), &connection.outgoing)
@@ -226,9 +229,9 @@ impl Driver {
     }
 }
 
-async fn reached(reaching: &mut Option<BoxFuture<'static, bool>>) -> bool {
-    match reaching {
-        Some(reaching) => reaching.await,
+async fn probe_result(leader_probe: &mut Option<BoxFuture<'static, bool>>) -> bool {
+    match leader_probe {
+        Some(leader_probe) => leader_probe.await,
         None => false,
     }
 }

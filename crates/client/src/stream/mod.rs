@@ -56,7 +56,7 @@ pub struct PendingAck {
 }
 
 /// The share of the window that an unacknowledged message occupies.
-pub(crate) struct Room {
+pub(crate) struct WindowPermit {
     _message: OwnedSemaphorePermit,
     _bytes: OwnedSemaphorePermit,
 }
@@ -86,7 +86,7 @@ impl StreamAppender {
         request_id::ensure(&mut message.request_id);
         let size = u32::try_from(message.encoded_len().clamp(1, self.bytes_max)).unwrap_or(u32::MAX);
         let closed = "the window is never closed while the appender exists";
-        let room = Room {
+        let permit = WindowPermit {
             _message: Arc::clone(&self.window).acquire_owned().await.expect(closed),
             _bytes: Arc::clone(&self.bytes)
                 .acquire_many_owned(size)
@@ -94,7 +94,7 @@ impl StreamAppender {
                 .expect(closed),
         };
         let (answer, pending) = oneshot::channel();
-        let entry = Entry::new(message, answer, room);
+        let entry = Entry::new(message, answer, permit);
         let entries = self
             .entries
             .as_ref()

@@ -7,10 +7,10 @@ use eunoe_types::{Outcome, limits};
 use prost::Message as _;
 use tokio::sync::oneshot;
 
-use super::Room;
+use super::WindowPermit;
 use crate::ClientError;
 use crate::batch::acked;
-use crate::hints::Place;
+use crate::hints::HintKey;
 
 /// A message and the channel for its result.
 pub(crate) struct Entry {
@@ -20,29 +20,29 @@ pub(crate) struct Entry {
     sent: bool,
     /// Whether the message was sent on an earlier connection without a result. It may then be stored,
     /// whatever a later connection reports.
-    doubtful: bool,
-    _room: Room,
+    maybe_stored: bool,
+    _permit: WindowPermit,
 }
 
 impl Entry {
     pub(super) fn new(
         message: MessageInput,
         answer: oneshot::Sender<Result<Ack, ClientError>>,
-        room: Room,
+        permit: WindowPermit,
     ) -> Self {
         Self {
             message,
             answer,
             sent: false,
-            doubtful: false,
-            _room: room,
+            maybe_stored: false,
+            _permit: permit,
         }
     }
 
     fn answer(self, result: Result<Ack, ClientError>) {
         let result = match result {
-            Err(error) if self.doubtful => Err(error.with_outcome(Outcome::Unknown)),
-            known => known,
+            Err(error) if self.maybe_stored => Err(error.with_outcome(Outcome::Unknown)),
+            other => other,
         };
         // The caller may have dropped the receiver.
         let _ = self.answer.send(result);
@@ -64,7 +64,7 @@ pub(super) struct Queue {
     entries: VecDeque<Entry>,
     refused: HashSet<String>,
     /// Conversations that accept no new messages. Their earlier messages may still be stored.
-    ended: HashSet<String>,
+    blocked: HashSet<String>,
 }
 
 impl Queue {
@@ -73,21 +73,21 @@ impl Queue {
     }
 
     /// Returns the hint key of the oldest message.
-    pub(super) fn place(&self) -> Option<Place> {
+    pub(super) fn hint_key(&self) -> Option<HintKey> {
         let oldest = self.entries.front()?;
-        Some(Place::of(&oldest.message.conversation_id))
+        Some(HintKey::of(&oldest.message.conversation_id))
     }
 
     /// Queues a message and returns true, or rejects it. A message is rejected if an earlier one of its
     /// conversation was, or if it is so large that every node would end the stream.
     pub(super) fn admit(&mut self, entry: Entry) -> bool {
         let conversation = &entry.message.conversation_id;
-        if self.refused.contains(conversation) || self.ended.contains(conversation) {
+        if self.refused.contains(conversation) || self.blocked.contains(conversation) {
             entry.answer(Err(ClientError::earlier_refused(false)));
             return false;
         }
         if entry.message.encoded_len() > limits::BATCH_BYTES_MAX {
-            self.ended.insert(conversation.clone());
+            self.blocked.insert(conversation.clone());
             entry.answer(Err(ClientError::too_large()));
             return false;
         }
@@ -110,9 +110,9 @@ impl Queue {
     }
 
     /// Marks the outcome of all in-flight messages as unknown, after the connection was lost.
-    pub(super) fn lose(&mut self) {
+    pub(super) fn mark_in_flight_unknown(&mut self) {
         for entry in &mut self.entries {
-            entry.doubtful |= std::mem::take(&mut entry.sent);
+            entry.maybe_stored |= std::mem::take(&mut entry.sent);
         }
     }
 
@@ -123,7 +123,7 @@ impl Queue {
 
     /// Completes the oldest message with `result`. If the error is retryable, returns it and keeps the
     /// message queued.
-    pub(super) fn settle(&mut self, result: AppendResult) -> Result<(), ClientError> {
+    pub(super) fn complete_oldest(&mut self, result: AppendResult) -> Result<(), ClientError> {
         let Some(oldest) = self.entries.front_mut() else {
             return Err(ClientError::interrupted(
                 "the node sent a response without a request",

@@ -82,7 +82,7 @@ fn bearer(token: &str) -> Option<String> {
 }
 
 #[tokio::test]
-async fn a_token_goes_with_every_call_and_stream_and_needs_no_certificate() {
+async fn a_token_is_sent_with_every_call_and_needs_no_certificate() {
     let cluster = Cluster::start(1).await;
     let token = Token::Text("a.b.c".to_owned());
     let client = Client::connect(with_token(&cluster, token)).await.unwrap();
@@ -103,7 +103,7 @@ async fn a_token_goes_with_every_call_and_stream_and_needs_no_certificate() {
 }
 
 #[tokio::test]
-async fn a_token_that_was_renewed_is_sent_instead_of_the_one_refused() {
+async fn a_renewed_token_replaces_a_rejected_one() {
     let (cluster, files) = (Cluster::start(1).await, Files::new());
     files.write("token", "one\n");
     let client = files.client_with_token(&cluster).await;
@@ -123,7 +123,7 @@ async fn a_token_that_was_renewed_is_sent_instead_of_the_one_refused() {
 }
 
 #[tokio::test]
-async fn a_token_that_was_refused_and_not_renewed_is_not_sent_again() {
+async fn a_rejected_token_is_not_retried_unless_renewed() {
     let (cluster, files) = (Cluster::start(2).await, Files::new());
     files.write("token", "one");
     let client = files.client_with_token(&cluster).await;
@@ -156,17 +156,17 @@ async fn new_connections_use_the_renewed_certificate_and_never_a_broken_one() {
     // This call goes to the first node again, which was connected with the first certificate.
     call("03").await;
     let callers = cluster.state.callers.lock().unwrap();
-    let shown: Vec<_> = callers.iter().map(|caller| caller.certificate.clone()).collect();
-    assert_eq!(shown.len(), 4);
-    assert!(shown.iter().all(Option::is_some));
-    assert_ne!(shown[0], shown[1]);
-    assert_eq!(shown[1], shown[2]);
-    assert_eq!(shown[1], shown[3]);
+    let presented: Vec<_> = callers.iter().map(|caller| caller.certificate.clone()).collect();
+    assert_eq!(presented.len(), 4);
+    assert!(presented.iter().all(Option::is_some));
+    assert_ne!(presented[0], presented[1]);
+    assert_eq!(presented[1], presented[2]);
+    assert_eq!(presented[1], presented[3]);
 }
 
 /// The node only closes the connection, after the client has completed the handshake.
 #[tokio::test]
-async fn a_certificate_that_is_not_valid_now_is_named_with_its_date_until_it_is_renewed() {
+async fn an_out_of_date_certificate_is_reported_with_its_date_until_renewed() {
     let (cluster, files) = (Cluster::start(1).await, Files::new());
     for (years, reason, problem) in [
         (
@@ -194,7 +194,7 @@ async fn a_certificate_that_is_not_valid_now_is_named_with_its_date_until_it_is_
 }
 
 #[tokio::test]
-async fn a_cluster_that_is_not_there_does_not_hide_that_the_certificate_ended() {
+async fn an_unreachable_cluster_does_not_hide_an_expired_certificate() {
     let (authority, files) = (Authority::new(), Files::new());
     let mut context = authority.context(&["127.0.0.1:1".to_owned()]);
     context.certificate = Some(files.certificate_of(&authority, 1990..2001));
@@ -223,7 +223,7 @@ async fn nodes_are_no_longer_trusted_when_their_authority_was_replaced() {
 }
 
 #[tokio::test]
-async fn a_token_that_cannot_be_sent_is_refused_without_showing_it() {
+async fn a_malformed_token_is_rejected_without_revealing_it() {
     let cluster = Cluster::start(1).await;
     for text in [
         " \n",
@@ -238,8 +238,8 @@ async fn a_token_that_cannot_be_sent_is_refused_without_showing_it() {
         assert_eq!(error.reason, "BAD_CONTEXT");
         assert!(!error.to_string().contains("hidd"), "{error}");
     }
-    let mut nobody = cluster.context();
-    nobody.certificate = None;
-    let error = Client::connect(nobody).await.err().unwrap();
+    let mut anonymous = cluster.context();
+    anonymous.certificate = None;
+    let error = Client::connect(anonymous).await.err().unwrap();
     assert_eq!(error.reason, "BAD_CONTEXT");
 }

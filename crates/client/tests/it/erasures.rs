@@ -9,7 +9,7 @@ use eunoe_client::{Client, ErrorCode, Waited};
 use futures::TryStreamExt as _;
 use tonic::Code;
 
-use crate::support::erasure::{Step, at, cancelled, to};
+use crate::support::erasure::{Step, cancelled, erasure_in_state, to};
 use crate::support::{Cluster, status};
 
 fn request(target: Target, request_id: &str) -> RequestErasureRequest {
@@ -22,11 +22,11 @@ fn request(target: Target, request_id: &str) -> RequestErasureRequest {
 }
 
 fn subject(state: ErasureState) -> Erasure {
-    at("e", state, ErasureKind::Subject)
+    erasure_in_state("e", state, ErasureKind::Subject)
 }
 
 /// An erasure that is DESTROYED with grade THRESHOLD while node 3 is unresponsive.
-fn destroyed_but_for_node_3() -> Erasure {
+fn destroyed_except_node_3() -> Erasure {
     let mut erasure = subject(ErasureState::Destroyed);
     erasure.set_grade(ErasureGrade::Threshold);
     erasure.missing_nodes = vec![3];
@@ -40,7 +40,7 @@ fn state(erasure: &Erasure) -> &'static str {
 }
 
 /// Collects a watch's updates in order, as (state, grade, missing nodes).
-async fn told(client: &Client) -> Vec<(&'static str, &'static str, Vec<u64>)> {
+async fn watch_updates(client: &Client) -> Vec<(&'static str, &'static str, Vec<u64>)> {
     let steps = client.erasures().watch("e").into_stream();
     let steps = steps.map_ok(|erasure| {
         let grade = erasure.grade().as_str_name();
@@ -51,10 +51,15 @@ async fn told(client: &Client) -> Vec<(&'static str, &'static str, Vec<u64>)> {
 }
 
 #[tokio::test]
-async fn a_lost_answer_is_asked_for_again_with_the_same_request_id() {
+async fn a_lost_response_is_retried_with_the_same_request_id() {
     let cluster = Cluster::start(2).await;
     let lost = status(Code::DeadlineExceeded, "TIMEOUT", "unknown", None);
-    cluster.ladder.lost.lock().unwrap().push_back(lost);
+    cluster
+        .erasure_script
+        .lost_responses
+        .lock()
+        .unwrap()
+        .push_back(lost);
     let client = cluster.client().await;
     let target = Target::Subject("visitor/1".to_owned());
     let answer = client.erasures().request(request(target, "")).await.unwrap();
@@ -63,11 +68,14 @@ async fn a_lost_answer_is_asked_for_again_with_the_same_request_id() {
         "the previous attempt had already recorded the erasure"
     );
     assert_eq!(state(&answer.erasure), "FENCED");
-    let seen = cluster.ladder.requests.lock().unwrap();
-    let ids: Vec<_> = seen.iter().map(|request| request.request_id.as_str()).collect();
+    let received = cluster.erasure_script.requests.lock().unwrap();
+    let ids: Vec<_> = received
+        .iter()
+        .map(|request| request.request_id.as_str())
+        .collect();
     assert_eq!(ids, [&answer.request_id; 2]);
     assert!(!answer.request_id.is_empty());
-    assert!(seen.iter().all(|request| request.tenant == "acme"));
+    assert!(received.iter().all(|request| request.tenant == "acme"));
 }
 
 #[tokio::test]
@@ -89,9 +97,11 @@ async fn a_tenant_is_fenced_when_the_second_person_repeats_the_request_id() {
 async fn an_erasure_is_found_by_its_id_and_in_the_pages_newest_first() {
     let cluster = Cluster::start(1).await;
     for id in ["a", "b", "c"] {
-        cluster
-            .ladder
-            .put(at(id, ErasureState::Fenced, ErasureKind::Conversation));
+        cluster.erasure_script.put(erasure_in_state(
+            id,
+            ErasureState::Fenced,
+            ErasureKind::Conversation,
+        ));
     }
     let client = cluster.client().await;
     assert_eq!(client.erasures().get("b").await.unwrap().id, "b");
@@ -111,21 +121,21 @@ async fn an_erasure_is_found_by_its_id_and_in_the_pages_newest_first() {
 }
 
 #[tokio::test]
-async fn a_watch_tells_each_step_once_whatever_its_nodes_do() {
+async fn a_watch_reports_each_change_once_despite_node_failures() {
     let cluster = Cluster::start(2).await;
-    cluster.ladder.put(subject(ErasureState::Fenced));
-    cluster.ladder.climb([
+    cluster.erasure_script.put(subject(ErasureState::Fenced));
+    cluster.erasure_script.push_steps([
         Step::Break,
         to(subject(ErasureState::Rekeyed)),
         Step::End,
         // This node lags behind the previous one.
         to(subject(ErasureState::Fenced)),
-        to(destroyed_but_for_node_3()),
+        to(destroyed_except_node_3()),
         Step::Break,
         to(subject(ErasureState::Destroyed)),
     ]);
     assert_eq!(
-        told(&cluster.client().await).await,
+        watch_updates(&cluster.client().await).await,
         [
             ("FENCED", "UNSPECIFIED", vec![]),
             ("REKEYED", "UNSPECIFIED", vec![2, 3]),
@@ -133,30 +143,30 @@ async fn a_watch_tells_each_step_once_whatever_its_nodes_do() {
             ("DESTROYED", "FULL", vec![]),
         ]
     );
-    assert_eq!(*cluster.ladder.watches.lock().unwrap(), 4);
+    assert_eq!(*cluster.erasure_script.watches.lock().unwrap(), 4);
 }
 
 #[tokio::test]
-async fn a_watch_ends_when_no_node_is_missing_whoever_spoke_for_it() {
+async fn a_watch_ends_when_no_node_is_missing_at_any_grade() {
     for (grade, name) in [
         (ErasureGrade::Threshold, "THRESHOLD"),
         (ErasureGrade::Evidence, "EVIDENCE"),
     ] {
         let cluster = Cluster::start(1).await;
-        cluster.ladder.put(destroyed_but_for_node_3());
+        cluster.erasure_script.put(destroyed_except_node_3());
         let mut last = subject(ErasureState::Destroyed);
         last.set_grade(grade);
-        cluster.ladder.climb([to(last)]);
-        let steps = told(&cluster.client().await).await;
-        let wanted = [("DESTROYED", "THRESHOLD", vec![3]), ("DESTROYED", name, vec![])];
-        assert_eq!(steps, wanted);
+        cluster.erasure_script.push_steps([to(last)]);
+        let steps = watch_updates(&cluster.client().await).await;
+        let expected = [("DESTROYED", "THRESHOLD", vec![3]), ("DESTROYED", name, vec![])];
+        assert_eq!(steps, expected);
     }
 }
 
 #[tokio::test]
-async fn a_silent_watch_is_asked_for_again() {
+async fn an_idle_watch_is_reopened() {
     let cluster = Cluster::start(2).await;
-    cluster.ladder.put(subject(ErasureState::Fenced));
+    cluster.erasure_script.put(subject(ErasureState::Fenced));
     let mut context = cluster.context();
     context.timeouts.tail_silence = Duration::from_millis(50);
     let client = Client::connect(context).await.unwrap();
@@ -164,14 +174,14 @@ async fn a_silent_watch_is_asked_for_again() {
     let first = watch.next().await.unwrap().unwrap();
     assert_eq!(state(&first), "FENCED");
     // No open stream reports this change.
-    cluster.ladder.replace(subject(ErasureState::Destroyed));
+    cluster.erasure_script.replace(subject(ErasureState::Destroyed));
     let next = watch.next().await.unwrap().unwrap();
     assert_eq!(state(&next), "DESTROYED");
     assert!(watch.next().await.is_none());
 }
 
 #[tokio::test]
-async fn a_watch_of_nothing_ends_with_the_reason() {
+async fn watching_an_unknown_erasure_fails_with_not_found() {
     let cluster = Cluster::start(1).await;
     let client = cluster.client().await;
     let mut watch = client.erasures().watch("e");
@@ -183,20 +193,20 @@ async fn a_watch_of_nothing_ends_with_the_reason() {
 }
 
 #[tokio::test]
-async fn waiting_ends_at_the_state_that_was_asked_for_or_beyond_it() {
+async fn waiting_ends_at_or_after_the_requested_state() {
     let cluster = Cluster::start(1).await;
-    cluster.ladder.put(subject(ErasureState::Requested));
+    cluster.erasure_script.put(subject(ErasureState::Requested));
     cluster
-        .ladder
-        .climb([to(subject(ErasureState::Rekeyed)), to(destroyed_but_for_node_3())]);
+        .erasure_script
+        .push_steps([to(subject(ErasureState::Rekeyed)), to(destroyed_except_node_3())]);
     let client = cluster.client().await;
     let wait = async |state, within| client.erasures().wait_for("e", state, within).await.unwrap();
     let long = Duration::from_secs(3_600);
-    for (wanted, reached) in [
+    for (target_state, reached) in [
         (ErasureState::Fenced, "REKEYED"),
         (ErasureState::Destroyed, "DESTROYED"),
     ] {
-        let Waited::Reached(erasure) = wait(wanted, long).await else {
+        let Waited::Reached(erasure) = wait(target_state, long).await else {
             panic!("the wait must not time out")
         };
         assert_eq!(state(&erasure), reached);
@@ -204,9 +214,9 @@ async fn waiting_ends_at_the_state_that_was_asked_for_or_beyond_it() {
 }
 
 #[tokio::test]
-async fn when_the_time_is_over_the_last_known_step_is_told() {
+async fn a_timed_out_wait_returns_the_last_known_state() {
     let cluster = Cluster::start(1).await;
-    cluster.ladder.put(subject(ErasureState::Rekeyed));
+    cluster.erasure_script.put(subject(ErasureState::Rekeyed));
     let client = cluster.client().await;
     let erasures = client.erasures();
     // The watch sends nothing after its first update, however long the wait is.
@@ -224,19 +234,24 @@ async fn when_the_time_is_over_the_last_known_step_is_told() {
 }
 
 #[tokio::test]
-async fn taking_back_is_repeated_after_a_lost_answer_and_ends_watches_and_waits() {
+async fn cancel_is_retried_after_a_lost_response_and_ends_watches() {
     let cluster = Cluster::start(2).await;
-    cluster.ladder.put(subject(ErasureState::Fenced));
+    cluster.erasure_script.put(subject(ErasureState::Fenced));
     let lost = status(Code::Unavailable, "OUTCOME_UNKNOWN", "unknown", None);
-    cluster.ladder.lost.lock().unwrap().push_back(lost);
+    cluster
+        .erasure_script
+        .lost_responses
+        .lock()
+        .unwrap()
+        .push_back(lost);
     let client = cluster.client().await;
     let erasure = client.erasures().cancel("e").await.unwrap();
     assert_eq!((state(&erasure), erasure.keys_left), ("CANCELLED", 0));
     // A cancellation is the final update, and ends a wait for a later state.
-    cluster.ladder.replace(subject(ErasureState::Fenced));
+    cluster.erasure_script.replace(subject(ErasureState::Fenced));
     cluster
-        .ladder
-        .climb([to(cancelled(&subject(ErasureState::Fenced)))]);
+        .erasure_script
+        .push_steps([to(cancelled(&subject(ErasureState::Fenced)))]);
     let waited = client
         .erasures()
         .wait_for("e", ErasureState::Destroyed, Duration::from_secs(60))
@@ -245,10 +260,14 @@ async fn taking_back_is_repeated_after_a_lost_answer_and_ends_watches_and_waits(
         matches!(waited, Ok(Waited::Cancelled(_))),
         "a cancellation must not count as reaching the state"
     );
-    let steps: Vec<_> = told(&client).await.into_iter().map(|step| step.0).collect();
+    let steps: Vec<_> = watch_updates(&client)
+        .await
+        .into_iter()
+        .map(|step| step.0)
+        .collect();
     assert_eq!(steps, ["CANCELLED"]);
 
-    cluster.ladder.replace(subject(ErasureState::Rekeyed));
+    cluster.erasure_script.replace(subject(ErasureState::Rekeyed));
     let refused = client.erasures().cancel("e").await.err().unwrap();
     assert_eq!(refused.code, ErrorCode::FailedPrecondition);
 }

@@ -7,7 +7,7 @@ use eunoe_client::types::Ack;
 use eunoe_client::{ClientError, Outcome, StreamOptions, TailEvent, TailStart, input};
 use tonic::Code;
 
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Sends each (conversation, text) pair, and waits for all results.
 async fn send_all(cluster: &Cluster, window: usize, all: &[(&str, String)]) -> Vec<Result<Ack, ClientError>> {
@@ -25,7 +25,7 @@ async fn send_all(cluster: &Cluster, window: usize, all: &[(&str, String)]) -> V
 }
 
 #[tokio::test]
-async fn a_broken_stream_is_sent_again_in_order_and_nothing_twice() {
+async fn a_broken_stream_is_resent_in_order_without_duplicates() {
     let cluster = Cluster::start(3).await;
     for breaks_after in [3, 0, 17, 1] {
         (0..breaks_after).for_each(|_| cluster.state.fault(Fault::None));
@@ -49,36 +49,39 @@ async fn a_broken_stream_is_sent_again_in_order_and_nothing_twice() {
         .iter()
         .map(|m| m.request_id.clone())
         .collect();
-    let seen = cluster.state.seen.lock().unwrap().clone();
-    for streams in seen.chunk_by(|a, b| a.0 == b.0) {
-        let places: Vec<_> = streams
+    let received = cluster.state.received.lock().unwrap().clone();
+    for streams in received.chunk_by(|a, b| a.0 == b.0) {
+        let indexes: Vec<_> = streams
             .iter()
             .map(|(_, id)| stored.iter().position(|s| s == id).unwrap())
             .collect();
-        assert!(places.windows(2).all(|pair| pair[1] == pair[0] + 1), "{places:?}");
+        assert!(
+            indexes.windows(2).all(|pair| pair[1] == pair[0] + 1),
+            "{indexes:?}"
+        );
     }
-    assert_eq!(seen.chunk_by(|a, b| a.0 == b.0).count(), 5);
+    assert_eq!(received.chunk_by(|a, b| a.0 == b.0).count(), 5);
 }
 
 #[tokio::test]
-async fn a_stream_goes_once_to_the_node_that_leads() {
+async fn a_stream_moves_to_the_leader_once() {
     let cluster = Cluster::start(3).await;
-    let asked = || std::mem::take(&mut *cluster.state.asked.lock().unwrap());
+    let take_served_by = || std::mem::take(&mut *cluster.state.served_by.lock().unwrap());
     let lead = |node: usize| *cluster.state.leader.lock().unwrap() = Some(cluster.endpoints[node].clone());
-    let one_after_the_other = StreamOptions {
+    let one_at_a_time = StreamOptions {
         window: 1,
         ..Default::default()
     };
     lead(2);
     let leader = cluster.endpoints[2].clone();
     let client = cluster.client().await;
-    let mut appender = client.stream_append(one_after_the_other);
-    let found = async {
-        while !asked().contains(&leader) {
+    let mut appender = client.stream_append(one_at_a_time);
+    let reach_leader = async {
+        while !take_served_by().contains(&leader) {
             appender.send(message("c", "text")).await.unwrap().await.unwrap();
         }
     };
-    tokio::time::timeout(PATIENCE, found)
+    tokio::time::timeout(TIMEOUT, reach_leader)
         .await
         .expect("the stream moves to the leader");
     let mut next = client.stream_append(StreamOptions::default());
@@ -87,7 +90,7 @@ async fn a_stream_goes_once_to_the_node_that_leads() {
             appender.send(message("c", "text")).await.unwrap().await.unwrap();
         }
     }
-    assert_eq!(asked(), vec![leader; 40]);
+    assert_eq!(take_served_by(), vec![leader; 40]);
 
     // A stream does not chase a leader hint that changes with every response.
     let mut appender = client.stream_append(StreamOptions::default());
@@ -96,11 +99,11 @@ async fn a_stream_goes_once_to_the_node_that_leads() {
         appender.send(message("c", "text")).await.unwrap().await.unwrap();
     }
     appender.finish().await;
-    assert!(asked().chunk_by(|a, b| a == b).count() <= 2);
+    assert!(take_served_by().chunk_by(|a, b| a == b).count() <= 2);
 }
 
 #[tokio::test]
-async fn a_message_with_an_unknown_outcome_is_sent_again_before_those_behind_it() {
+async fn a_message_with_an_unknown_outcome_is_resent_before_later_ones() {
     let cluster = Cluster::start(1).await;
     cluster.state.fault(Fault::None);
     cluster.state.fault(Fault::Refuse(status(
@@ -127,7 +130,7 @@ async fn a_message_with_an_unknown_outcome_is_sent_again_before_those_behind_it(
 }
 
 #[tokio::test]
-async fn a_refusal_after_a_lost_answer_does_not_say_that_nothing_was_stored() {
+async fn a_rejection_after_a_lost_response_has_an_unknown_outcome() {
     for (fault, outcome, stored) in [
         (Fault::StoreThenBreak, Outcome::Unknown, 1),
         (Fault::None, Outcome::NoEffect, 1),
@@ -145,7 +148,7 @@ async fn a_refusal_after_a_lost_answer_does_not_say_that_nothing_was_stored() {
 }
 
 #[tokio::test]
-async fn a_refused_message_refuses_the_later_ones_of_its_conversation_only() {
+async fn a_rejected_message_blocks_only_its_own_conversation() {
     let cluster = Cluster::start(1).await;
     cluster.state.fault(Fault::None);
     cluster.state.fault(Fault::Refuse(status(
@@ -168,7 +171,7 @@ async fn a_refused_message_refuses_the_later_ones_of_its_conversation_only() {
 }
 
 #[tokio::test]
-async fn a_message_that_no_node_reads_ends_its_conversation_only() {
+async fn an_oversized_message_blocks_only_its_own_conversation() {
     let cluster = Cluster::start(1).await;
     // Messages before the oversized one are still resent.
     cluster.state.fault(Fault::StoreThenBreak);
@@ -186,7 +189,7 @@ async fn a_message_that_no_node_reads_ends_its_conversation_only() {
 }
 
 #[tokio::test]
-async fn a_stream_that_cannot_go_on_says_so_to_everybody() {
+async fn a_stream_that_gives_up_fails_all_pending_messages() {
     let cluster = Cluster::start(1).await;
     let mut context = cluster.context();
     context.timeouts.call = Duration::from_millis(200);
@@ -252,7 +255,7 @@ async fn a_tail_resumes_elsewhere_without_gap_or_repeat() {
 }
 
 #[tokio::test]
-async fn a_tail_tells_of_an_erasure_in_its_place_and_resumes_after_it() {
+async fn a_tail_reports_an_erasure_in_order_and_resumes_after_it() {
     let cluster = Cluster::start(2).await;
     *cluster.state.tails.lock().unwrap() = [vec![1, 0], vec![2]].into_iter().collect();
     assert_eq!(follow(&cluster, TailStart::AfterSeq(0)).await, [1, 0, 2]);
@@ -263,7 +266,7 @@ async fn a_tail_tells_of_an_erasure_in_its_place_and_resumes_after_it() {
 }
 
 #[tokio::test]
-async fn a_tail_from_now_stays_there_when_its_first_connection_breaks() {
+async fn a_tail_from_now_keeps_its_start_when_it_reconnects() {
     let cluster = Cluster::start(2).await;
     let client = cluster.client().await;
     client

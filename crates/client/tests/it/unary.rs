@@ -20,11 +20,11 @@ async fn unavailable_then_ok() {
     )));
     let ack = cluster.client().await.append(message("c", "one")).await.unwrap();
     assert_eq!((ack.seq, ack.replayed), (1, false));
-    assert_eq!(cluster.state.seen_ids().len(), 2);
+    assert_eq!(cluster.state.received_ids().len(), 2);
 }
 
 #[tokio::test]
-async fn an_unknown_outcome_is_repeated_with_the_same_request_id_and_a_deadline() {
+async fn an_unknown_outcome_is_retried_with_the_same_id_and_a_deadline() {
     let cluster = Cluster::start(2).await;
     cluster.state.fault(Fault::StoreThenFail(status(
         Code::DeadlineExceeded,
@@ -34,16 +34,16 @@ async fn an_unknown_outcome_is_repeated_with_the_same_request_id_and_a_deadline(
     )));
     let ack = cluster.client().await.append(message("c", "one")).await.unwrap();
     assert!(ack.replayed);
-    let seen = cluster.state.seen_ids();
-    assert_eq!(seen.len(), 2);
-    assert_eq!(seen[0], seen[1]);
-    assert!(!seen[0].is_empty());
+    let received = cluster.state.received_ids();
+    assert_eq!(received.len(), 2);
+    assert_eq!(received[0], received[1]);
+    assert!(!received[0].is_empty());
     assert_eq!(cluster.state.stored_texts(), ["one"]);
     assert_eq!(*cluster.state.deadlines.lock().unwrap(), [true, true]);
 }
 
 #[tokio::test]
-async fn a_call_that_runs_out_of_time_tells_the_last_reason_and_that_it_may_have_taken_effect() {
+async fn a_timed_out_call_reports_the_last_reason_and_an_unknown_outcome() {
     let cluster = Cluster::start(1).await;
     let refuse = |code, reason, outcome| {
         let refused = status(code, reason, outcome, None);
@@ -58,7 +58,7 @@ async fn a_call_that_runs_out_of_time_tells_the_last_reason_and_that_it_may_have
     context.timeouts.call = Duration::from_secs(1);
     let client = Client::connect(context).await.unwrap();
     let error = client.append(message("c", "one")).await.err().unwrap();
-    assert!(cluster.state.seen_ids().len() > 1);
+    assert!(cluster.state.received_ids().len() > 1);
     assert_eq!(
         (error.reason.as_ref(), error.retry, error.outcome),
         ("NO_LEADER", Retry::SameRequestId, Outcome::Unknown)
@@ -86,17 +86,17 @@ async fn a_refusal_is_final() {
         (error.reason.as_ref(), error.retry, error.outcome),
         ("CLOSED", Retry::Never, Outcome::NoEffect)
     );
-    assert_eq!(cluster.state.seen_ids().len(), 1);
+    assert_eq!(cluster.state.received_ids().len(), 1);
 }
 
 #[tokio::test]
-async fn the_pause_that_a_full_node_asks_for_is_kept_or_the_call_ends() {
+async fn a_server_retry_delay_is_honoured_or_the_call_fails() {
     let cluster = Cluster::start(1).await;
-    let full = |pause| Fault::Refuse(status(Code::ResourceExhausted, "QUOTA", "no_effect", Some(pause)));
+    let full = |delay| Fault::Refuse(status(Code::ResourceExhausted, "QUOTA", "no_effect", Some(delay)));
     let client = cluster.client().await;
     cluster.state.fault(full(Duration::from_millis(5)));
     client.append(message("c", "one")).await.unwrap();
-    assert_eq!(cluster.state.seen_ids().len(), 2);
+    assert_eq!(cluster.state.received_ids().len(), 2);
 
     // The requested delay exceeds the call's timeout, so the client does not retry.
     cluster.state.fault(full(Duration::from_secs(3_600)));
@@ -105,20 +105,20 @@ async fn the_pause_that_a_full_node_asks_for_is_kept_or_the_call_ends() {
         (error.code, error.retry),
         (ErrorCode::ResourceExhausted, Retry::AfterMs(3_600_000))
     );
-    assert_eq!(cluster.state.seen_ids().len(), 3);
+    assert_eq!(cluster.state.received_ids().len(), 3);
 }
 
 #[tokio::test]
-async fn a_node_that_is_gone_is_passed_over() {
+async fn an_unreachable_node_is_skipped() {
     let cluster = Cluster::start(1).await;
-    let gone = tokio::net::TcpListener::bind("127.0.0.1:0")
+    let closed_port = tokio::net::TcpListener::bind("127.0.0.1:0")
         .await
         .unwrap()
         .local_addr()
         .unwrap()
         .to_string();
     let mut context = cluster.context();
-    context.endpoints = vec![gone, format!("https://{}", cluster.endpoints[0])];
+    context.endpoints = vec![closed_port, format!("https://{}", cluster.endpoints[0])];
     let client = Client::connect(context).await.unwrap();
     for text in ["one", "two", "three"] {
         client.append(message("c", text)).await.unwrap();
@@ -139,7 +139,7 @@ async fn a_node_of_another_authority_is_not_trusted() {
 }
 
 #[tokio::test]
-async fn useless_certificates_are_named_before_anything_is_sent() {
+async fn an_unusable_context_is_reported_before_connecting() {
     let authority = Authority::new();
     let mut context = authority.context(&["127.0.0.1:1".to_owned()]);
     context.certificate.as_mut().unwrap().key = Pem::Bytes(b"not a key".to_vec());
@@ -151,7 +151,7 @@ async fn useless_certificates_are_named_before_anything_is_sent() {
 }
 
 #[tokio::test]
-async fn a_batch_repeats_only_what_may_be_repeated_and_keeps_the_order() {
+async fn a_batch_retries_only_retryable_messages_and_keeps_the_order() {
     let cluster = Cluster::start(1).await;
     cluster.state.fault(Fault::None);
     cluster.state.fault(Fault::StoreThenFail(status(
@@ -191,7 +191,7 @@ async fn a_batch_repeats_only_what_may_be_repeated_and_keeps_the_order() {
 }
 
 #[tokio::test]
-async fn what_a_lost_call_may_have_stored_is_not_called_refused() {
+async fn a_rejection_after_a_lost_batch_call_has_an_unknown_outcome() {
     let cluster = Cluster::start(1).await;
     cluster.state.fault(Fault::StoreThenBreak);
     let erased = status(Code::FailedPrecondition, "ERASED", "no_effect", None);
@@ -237,34 +237,34 @@ async fn all_pages_come_as_one_stream() {
 }
 
 #[tokio::test]
-async fn the_node_that_leads_is_asked_first_once_it_is_known() {
+async fn the_leader_is_tried_first_once_it_is_known() {
     let cluster = Cluster::start(3).await;
     let client = cluster.client().await;
     let (first, second) = ("0a".repeat(16), format!("0a{}", "ff".repeat(15)));
-    let asked = || std::mem::take(&mut *cluster.state.asked.lock().unwrap());
+    let take_served_by = || std::mem::take(&mut *cluster.state.served_by.lock().unwrap());
     let lead = |node: usize| *cluster.state.leader.lock().unwrap() = Some(cluster.endpoints[node].clone());
     for leader in [1, 2] {
         lead(leader);
         client.append(message(&first, "one")).await.unwrap();
-        asked();
+        take_served_by();
         // Both conversations are in the same shard.
         for conversation in [&first, &second, &first, &second] {
             client.append(message(conversation, "two")).await.unwrap();
         }
         let query = MessageQuery::all(input::by_id(&second), "support");
         client.list_messages(query).next_page().await.unwrap();
-        assert_eq!(asked(), vec![cluster.endpoints[leader].clone(); 5]);
+        assert_eq!(take_served_by(), vec![cluster.endpoints[leader].clone(); 5]);
     }
     // The client never contacts a hinted address that is not one of its endpoints.
     *cluster.state.leader.lock().unwrap() = Some("127.0.0.1:1".to_owned());
     for _ in 0..4 {
         client.append(message(&first, "three")).await.unwrap();
     }
-    assert!(asked().len() == 4);
+    assert!(take_served_by().len() == 4);
 }
 
 #[tokio::test]
-async fn a_node_that_cannot_be_reached_is_not_asked_first_whoever_names_it() {
+async fn a_hint_to_an_unreachable_node_is_ignored() {
     let cluster = Cluster::start(2).await;
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let cut_off = listener.local_addr().unwrap().to_string();

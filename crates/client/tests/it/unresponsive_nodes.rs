@@ -16,18 +16,18 @@ fn no_leader() -> Fault {
 
 /// Returns a client that is connected to the only node. Its next call goes to an endpoint that never
 /// completes a handshake while the returned listener exists.
-async fn beside_silence(cluster: &Cluster, connect: Duration) -> (Client, TcpListener) {
-    let silent = TcpListener::bind("127.0.0.1:0").unwrap();
+async fn client_with_stalled_endpoint(cluster: &Cluster, connect: Duration) -> (Client, TcpListener) {
+    let stalled = TcpListener::bind("127.0.0.1:0").unwrap();
     let mut context = cluster.context();
-    context.endpoints.push(silent.local_addr().unwrap().to_string());
+    context.endpoints.push(stalled.local_addr().unwrap().to_string());
     context.timeouts.connect = connect;
-    (Client::connect(context).await.unwrap(), silent)
+    (Client::connect(context).await.unwrap(), stalled)
 }
 
 #[tokio::test]
 async fn calls_go_elsewhere_while_one_waits_for_a_handshake() {
     let cluster = Cluster::start(1).await;
-    let (client, _silent) = beside_silence(&cluster, Duration::from_secs(10)).await;
+    let (client, _stalled) = client_with_stalled_endpoint(&cluster, Duration::from_secs(10)).await;
     let others = (0..100).map(|n| client.append(message("c", &format!("{n}"))));
     tokio::select! {
         biased;
@@ -37,9 +37,9 @@ async fn calls_go_elsewhere_while_one_waits_for_a_handshake() {
 }
 
 #[tokio::test]
-async fn whoever_waited_for_a_handshake_in_vain_does_not_wait_for_another() {
+async fn calls_queued_behind_a_failed_handshake_do_not_wait_again() {
     let cluster = Cluster::start(1).await;
-    let (client, _silent) = beside_silence(&cluster, Duration::from_secs(1)).await;
+    let (client, _stalled) = client_with_stalled_endpoint(&cluster, Duration::from_secs(1)).await;
     // The node rejects all calls but the first, so they queue behind the pending connection.
     (1..50).for_each(|_| cluster.state.fault(no_leader()));
     let calls = (0..50).map(|n| client.append(message("c", &format!("{n}"))));
@@ -48,13 +48,13 @@ async fn whoever_waited_for_a_handshake_in_vain_does_not_wait_for_another() {
 }
 
 #[tokio::test]
-async fn a_call_without_answer_ends_with_what_was_said_before_and_keeps_the_connection() {
+async fn an_unanswered_call_reports_the_last_reason_and_keeps_the_connection() {
     let cluster = Cluster::start(1).await;
     let mut context = cluster.context();
     context.timeouts.call = Duration::from_secs(1);
     let client = Client::connect(context).await.unwrap();
     cluster.state.fault(no_leader());
-    cluster.state.fault(Fault::StoreThenSilence);
+    cluster.state.fault(Fault::StoreThenHang);
     let error = client.append(message("c", "one")).await.err().unwrap();
     assert_eq!(
         (error.reason.as_ref(), error.outcome),
@@ -66,24 +66,27 @@ async fn a_call_without_answer_ends_with_what_was_said_before_and_keeps_the_conn
 }
 
 #[tokio::test]
-async fn a_node_without_answer_is_left_out_only_if_it_had_the_time_of_an_attempt() {
+async fn a_node_is_penalised_only_after_a_full_attempt_timeout() {
     let cluster = Cluster::start(2).await;
     let [other, leader] = &cluster.endpoints[..] else {
         panic!("there are two nodes");
     };
     *cluster.state.leader.lock().unwrap() = Some(leader.clone());
     let (short, long) = (Duration::from_secs(1), Duration::from_secs(20));
-    for (attempt, call, asked) in [(long, short, leader), (short, long, other)] {
+    for (attempt, call, expected_node) in [(long, short, leader), (short, long, other)] {
         let mut context = cluster.context();
         (context.timeouts.attempt, context.timeouts.call) = (attempt, call);
         let client = Client::connect(context).await.unwrap();
         // The response identifies the leader.
         client.append(message("c", "one")).await.unwrap();
-        cluster.state.fault(Fault::StoreThenSilence);
+        cluster.state.fault(Fault::StoreThenHang);
         let answer = client.append(message("c", "two")).await;
         assert_eq!(answer.is_ok(), attempt < call);
-        cluster.state.asked.lock().unwrap().clear();
+        cluster.state.served_by.lock().unwrap().clear();
         client.append(message("c", "three")).await.unwrap();
-        assert_eq!(*cluster.state.asked.lock().unwrap(), std::slice::from_ref(asked));
+        assert_eq!(
+            *cluster.state.served_by.lock().unwrap(),
+            std::slice::from_ref(expected_node)
+        );
     }
 }

@@ -9,9 +9,9 @@ use proptest::option;
 use proptest::prelude::*;
 use proptest::sample::select;
 
-use super::custody::row::{HolderRow, MadeRoot, RootRow, Sharing};
-use super::erasure::row::{EpochRow, ErasureRow, ErasureState, PendingEpoch, PendingRow, ReturnedRow};
-use super::row::{FormerLife, GenesisRow, KeyState, KeyStateRow, NodeRow, NodeState};
+use super::custody::row::{HolderRow, RootCommitments, RootRow, Sharing};
+use super::erasure::row::{EpochRow, ErasureRow, ErasureState, PendingEpoch, PendingRow, ReinstatedRow};
+use super::row::{GenesisRow, KeyState, KeyStateRow, NodeRow, NodeState, PastIncarnation};
 
 const GRADES: [Grade; 3] = [Grade::Evidence, Grade::Threshold, Grade::Full];
 
@@ -26,7 +26,7 @@ fn genesis_row() -> impl Strategy<Value = GenesisRow> {
             created: TimeMs(created),
             log_key: [levels; 32],
             former: vec![
-                FormerLife {
+                PastIncarnation {
                     last: created,
                     leaf: u64::from(data_groups),
                 };
@@ -134,7 +134,7 @@ fn erasure_row() -> impl Strategy<Value = ErasureRow> {
                 keys,
                 left,
                 expanding,
-                dead,
+                last_erased: dead,
                 purged: purged.map(TimeMs),
             }
         },
@@ -161,24 +161,24 @@ fn pending_row() -> impl Strategy<Value = PendingRow> {
     })
 }
 
-fn returned_row() -> impl Strategy<Value = ReturnedRow> {
-    (any::<u64>(), vec(any::<[u8; 16]>(), 0..4)).prop_map(|(number, kids)| ReturnedRow {
+fn reinstated_row() -> impl Strategy<Value = ReinstatedRow> {
+    (any::<u64>(), vec(any::<[u8; 16]>(), 0..4)).prop_map(|(number, kids)| ReinstatedRow {
         number,
         kids: kids.into_iter().map(Kid).collect(),
     })
 }
 
 fn holder_row() -> impl Strategy<Value = HolderRow> {
-    any::<([u64; 4], [u64; 3], [u8; 16], bool)>().prop_map(|(held, unsaid, boot, retired)| HolderRow {
+    any::<([u64; 4], [u64; 3], [u8; 16], bool)>().prop_map(|(held, unattested, boot, retired)| HolderRow {
         share: held[0],
         memory: held[1],
-        dark: held[2],
+        memory_by_lease: held[2],
         boot: BootId(boot),
         lease_ms: held[3],
         retired,
-        silent_before: unsaid[0],
-        evidence_before: unsaid[1],
-        evidence_leaf: unsaid[2],
+        unattested_before: unattested[0],
+        evidence_before: unattested[1],
+        evidence_leaf: unattested[2],
     })
 }
 
@@ -187,28 +187,34 @@ fn nodes() -> impl Strategy<Value = Vec<NodeId>> {
 }
 
 fn root_row() -> impl Strategy<Value = RootRow> {
-    let made = (any::<[u8; 32]>(), vec(any::<[u8; 32]>(), 0..4), nodes());
-    let made = made.prop_map(|(root_commit, sub_keys, kept)| MadeRoot {
+    let commitments = (any::<[u8; 32]>(), vec(any::<[u8; 32]>(), 0..4), nodes());
+    let commitments = commitments.prop_map(|(root_commit, sub_keys, stored_by)| RootCommitments {
         root_commit,
         sub_keys,
-        kept,
+        stored_by,
     });
-    (any::<u64>(), (nodes(), any::<u8>()), option::of(made), nodes()).prop_map(
-        |(leads_to, (holders, threshold), made, verified)| RootRow {
-            leads_to,
-            sharing: Sharing { holders, threshold },
-            made,
-            verified,
-        },
+    (
+        any::<u64>(),
+        (nodes(), any::<u8>()),
+        option::of(commitments),
+        nodes(),
     )
+        .prop_map(
+            |(unwraps_epoch, (holders, threshold), commitments, verified)| RootRow {
+                unwraps_epoch,
+                sharing: Sharing { holders, threshold },
+                commitments,
+                verified,
+            },
+        )
 }
 
 proptest! {
     #[test]
-    fn rows_decode_to_what_was_encoded(
+    fn rows_round_trip(
         (genesis, node, key) in (genesis_row(), node_row(), key_row()),
         (erasure, epoch, pending) in (erasure_row(), epoch_row(), pending_row()),
-        (holder, root, returned) in (holder_row(), root_row(), returned_row()),
+        (holder, root, returned) in (holder_row(), root_row(), reinstated_row()),
     ) {
         prop_assert_eq!(GenesisRow::decode(&genesis.encode()), Ok(genesis));
         prop_assert_eq!(NodeRow::decode(&node.encode()), Ok(node));
@@ -218,15 +224,15 @@ proptest! {
         prop_assert_eq!(PendingRow::decode(&pending.encode()), Ok(pending));
         prop_assert_eq!(HolderRow::decode(&holder.encode()), Ok(holder));
         prop_assert_eq!(RootRow::decode(&root.encode()), Ok(root));
-        prop_assert_eq!(ReturnedRow::decode(&returned.encode()), Ok(returned));
+        prop_assert_eq!(ReinstatedRow::decode(&returned.encode()), Ok(returned));
     }
 
     #[test]
-    fn whatever_decodes_is_in_its_only_form(
+    fn decodable_input_is_canonical(
         bytes in vec(any::<u8>(), 0..120),
         (genesis, node, key) in (genesis_row(), node_row(), key_row()),
         (erasure, epoch, pending) in (erasure_row(), epoch_row(), pending_row()),
-        (holder, root, returned) in (holder_row(), root_row(), returned_row()),
+        (holder, root, returned) in (holder_row(), root_row(), reinstated_row()),
         (at, to) in any::<(usize, u8)>(),
     ) {
         let rows = [
@@ -238,8 +244,8 @@ proptest! {
             row[at] = to;
             row
         });
-        let forms: Vec<Vec<u8>> = damaged.chain([bytes.clone(), [&[1][..], &bytes].concat()]).collect();
-        for bytes in &forms {
+        let encodings: Vec<Vec<u8>> = damaged.chain([bytes.clone(), [&[1][..], &bytes].concat()]).collect();
+        for bytes in &encodings {
             let again = [
                 GenesisRow::decode(bytes).map(|row| row.encode()),
                 NodeRow::decode(bytes).map(|row| row.encode()),
@@ -249,7 +255,7 @@ proptest! {
                 PendingRow::decode(bytes).map(|row| row.encode()),
                 HolderRow::decode(bytes).map(|row| row.encode()),
                 RootRow::decode(bytes).map(|row| row.encode()),
-                ReturnedRow::decode(bytes).map(|row| row.encode()),
+                ReinstatedRow::decode(bytes).map(|row| row.encode()),
             ];
             for row in again.into_iter().flatten() {
                 prop_assert_eq!(&row, bytes);
@@ -258,9 +264,9 @@ proptest! {
     }
 
     #[test]
-    fn a_cut_or_longer_row_is_refused(
+    fn truncated_or_extended_row_is_rejected(
         (genesis, key, erasure, epoch) in (genesis_row(), key_row(), erasure_row(), epoch_row()),
-        (pending, holder, root, returned) in (pending_row(), holder_row(), root_row(), returned_row()),
+        (pending, holder, root, returned) in (pending_row(), holder_row(), root_row(), reinstated_row()),
     ) {
         fn refuses<T>(row: &[u8], decode: impl Fn(&[u8]) -> Result<T, eunoe_types::DecodeError>) -> bool {
             (0..row.len()).all(|length| decode(&row[..length]).is_err()) && decode(&[row, &[0]].concat()).is_err()
@@ -272,6 +278,6 @@ proptest! {
         prop_assert!(refuses(&pending.encode(), PendingRow::decode));
         prop_assert!(refuses(&holder.encode(), HolderRow::decode));
         prop_assert!(refuses(&root.encode(), RootRow::decode));
-        prop_assert!(refuses(&returned.encode(), ReturnedRow::decode));
+        prop_assert!(refuses(&returned.encode(), ReinstatedRow::decode));
     }
 }

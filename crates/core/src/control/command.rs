@@ -2,17 +2,19 @@
 
 use eunoe_types::{DecodeError, Decoder, Encoder, ErasureId, NodeId, Realm, TimeMs, limits};
 
-use super::backup::sets::{BeginIncarnation, RecordBackup};
-use super::custody::attestation::{AttestDestroyed, LeaseOver, RegisterKeys, VaultRolledBack, VerifyEpoch};
-use super::custody::row::{MadeRoot, Process, Sharing};
-use super::erasure::command::{CANCEL, CANCEL_KNOWING, CancelErasure, RequestErasure};
-use super::erasure::epoch_command::{BeginEpoch, Decommission, EpochChunk, ShareEpoch, SwitchEpoch};
-use super::erasure::purge::CleanFiles;
+use super::backup::sets::{RecordBackup, StartIncarnation};
+use super::custody::attestation::{
+    AttestDestroyed, LeaseExpired, RegisterKeys, VaultRolledBack, VerifyEpoch,
+};
+use super::custody::row::{Process, RootCommitments, Sharing};
+use super::erasure::command::{CANCEL, CANCEL_WITH_NEWEST_TENANT, CancelErasure, RequestErasure};
+use super::erasure::epoch_command::{Decommission, EpochChunk, ShareEpoch, StartEpoch, SwitchEpoch};
+use super::erasure::purge::AttestPurged;
 use super::keys::command::{NewKey, Page};
-use super::membership::approval::Judged;
+use super::membership::approval::NodeApproval;
 use super::residency::distance_limit::LimitDistance;
-use super::residency::documents::Vouch;
-use super::residency::egress::Outside;
+use super::residency::documents::RecordDocument;
+use super::residency::egress::EgressCommand;
 use super::residency::entries::Declare;
 use super::residency::latency::{RecordSite, RoundTrips};
 use super::residency::suspension::{Readmit, Suspend};
@@ -59,7 +61,7 @@ pub enum Command<'a> {
         node: NodeRow,
     },
     /// Marks a node as leaving before its removal. It gets no share of new roots.
-    LetLeave(NodeId),
+    MarkLeaving(NodeId),
     /// Removes a node permanently.
     RemoveNode(NodeId),
     /// Records that a process is about to receive the root. Committed before the root is sent.
@@ -77,7 +79,7 @@ pub enum Command<'a> {
     /// erasure's keys.
     ExpandErasure(ErasureId),
     /// Starts a re-key attempt and aborts any earlier one.
-    BeginEpoch(BeginEpoch),
+    StartEpoch(StartEpoch),
     /// Stages part of the attempt's output.
     EpochChunk(EpochChunk<'a>),
     /// Makes the attempt's root the current one.
@@ -98,7 +100,7 @@ pub enum Command<'a> {
     /// A node attests that it verified the attempt.
     VerifyEpoch(VerifyEpoch),
     /// The leader attests that the lease of a process has expired.
-    LeaseOver(LeaseOver),
+    LeaseExpired(LeaseExpired),
     /// Treats a removed node's shares and memory as destroyed, based on evidence.
     Decommission(Decommission),
     /// A node attests that a destroyed share reappeared in its vault.
@@ -110,16 +112,16 @@ pub enum Command<'a> {
     /// Records that a backup set is complete and durable.
     RecordBackup(RecordBackup),
     /// Starts a new incarnation from restored data, before any Raft log exists.
-    BeginIncarnation(BeginIncarnation),
+    StartIncarnation(StartIncarnation),
     /// Sets the retention periods of a class.
     PutRetention(PutRetention<'a>),
     /// Fences expired keys.
     Expire(Expire),
     /// A node attests how many erased keys its files are purged of.
-    CleanFiles(CleanFiles),
+    AttestPurged(AttestPurged),
     /// Marks these erasures as unpurged again, because older data was restored. Applied before any Raft log
     /// exists.
-    PurgeAgain(Vec<ErasureId>),
+    ResetPurged(Vec<ErasureId>),
     /// Records an operator's request to rotate the root of this epoch.
     RotateRoot(u64),
     /// Makes the next re-key replace the transparency log's signing key.
@@ -130,21 +132,21 @@ pub enum Command<'a> {
     Readmit(Readmit),
     /// Appends a residency summary, which covers the locations of nodes and of copies of the data, to the
     /// transparency log.
-    SumUpPlaces(TimeMs),
+    SummariseResidency(TimeMs),
     /// Records the jurisdictions that a node is subject to, in addition to its site.
     Declare(Declare),
     /// Records the coordinates of a site.
     RecordSite(RecordSite),
     /// A node attests its round-trip times to other nodes.
-    Measured(RoundTrips),
+    AttestRoundTrips(RoundTrips),
     /// Records egress from the cluster and its legal basis.
-    Outside(Outside),
+    Egress(EgressCommand),
     /// Sets the limit on a node's distance from the majority of the other nodes.
     LimitDistance(LimitDistance),
     /// Records the hash of a document about a node's location.
-    Vouch(Vouch),
+    RecordDocument(RecordDocument),
     /// A node approves the certificate of a joining node.
-    JudgeNode(Judged),
+    ApproveNode(NodeApproval),
 }
 
 /// The command that bootstraps a realm.
@@ -161,9 +163,9 @@ pub struct Genesis {
     /// How the root is shared. Every holder has already stored its share.
     pub sharing: Sharing,
     /// Public commitments to the root.
-    pub made: MadeRoot,
+    pub commitments: RootCommitments,
     /// The process that generated the root and so had it in memory.
-    pub founder: Process,
+    pub bootstrap_process: Process,
     /// Number of data groups. Never changes.
     pub data_groups: u32,
     /// Time on the proposer's clock.
@@ -214,7 +216,7 @@ impl<'a> Command<'a> {
             Self::ExpandErasure(id) => {
                 e.u8(9).fixed(id.as_bytes());
             }
-            Self::BeginEpoch(begin) => begin.encode(e.u8(10)),
+            Self::StartEpoch(start) => start.encode(e.u8(10)),
             Self::EpochChunk(chunk) => chunk.encode(e.u8(11)),
             Self::SwitchEpoch(switch) => switch.encode(e.u8(12)),
             Self::AbortEpoch { attempt } => {
@@ -223,10 +225,10 @@ impl<'a> Command<'a> {
             Self::AttestDestroyed(attest) => attest.encode(e.u8(14)),
             Self::Sweep => drop(e.u8(15)),
             Self::CancelErasure(cancel) => cancel.encode(&mut e),
-            Self::LetLeave(node) => drop(e.u8(17).varint(node.0)),
+            Self::MarkLeaving(node) => drop(e.u8(17).varint(node.0)),
             Self::ShareEpoch(share) => share.encode(e.u8(20)),
             Self::VerifyEpoch(verify) => verify.encode(e.u8(21)),
-            Self::LeaseOver(over) => over.encode(e.u8(22)),
+            Self::LeaseExpired(expired) => expired.encode(e.u8(22)),
             Self::Decommission(decommission) => decommission.encode(e.u8(23)),
             Self::VaultRolledBack(rolled_back) => rolled_back.encode(e.u8(24)),
             Self::Seal(sealed) => {
@@ -234,25 +236,25 @@ impl<'a> Command<'a> {
             }
             Self::RegisterKeys(keys) => keys.encode(e.u8(26)),
             Self::RecordBackup(backup) => backup.encode(e.u8(40)),
-            Self::BeginIncarnation(begin) => begin.encode(e.u8(41)),
+            Self::StartIncarnation(start) => start.encode(e.u8(41)),
             Self::PutRetention(new) => new.encode(e.u8(30)),
-            Self::Expire(said) => said.encode(e.u8(31)),
-            Self::CleanFiles(said) => said.encode(e.u8(32)),
-            Self::PurgeAgain(erasures) => encode_ids(e.u8(42), erasures),
+            Self::Expire(payload) => payload.encode(e.u8(31)),
+            Self::AttestPurged(payload) => payload.encode(e.u8(32)),
+            Self::ResetPurged(erasures) => encode_ids(e.u8(42), erasures),
             Self::RotateRoot(epoch) => {
                 e.u8(60).varint(*epoch);
             }
             Self::ReplaceLogKey => drop(e.u8(50)),
-            Self::Suspend(said) => said.encode(e.u8(70)),
-            Self::Readmit(said) => said.encode(e.u8(71)),
-            Self::SumUpPlaces(time) => drop(e.u8(72).varint(time.0)),
-            Self::Declare(said) => said.encode(e.u8(73)),
+            Self::Suspend(payload) => payload.encode(e.u8(70)),
+            Self::Readmit(payload) => payload.encode(e.u8(71)),
+            Self::SummariseResidency(time) => drop(e.u8(72).varint(time.0)),
+            Self::Declare(payload) => payload.encode(e.u8(73)),
             Self::RecordSite(new) => new.encode(e.u8(74)),
-            Self::Measured(said) => said.encode(e.u8(75)),
-            Self::Outside(said) => said.encode(e.u8(76)),
+            Self::AttestRoundTrips(payload) => payload.encode(e.u8(75)),
+            Self::Egress(payload) => payload.encode(e.u8(76)),
             Self::LimitDistance(new) => new.encode(e.u8(77)),
-            Self::Vouch(said) => said.encode(e.u8(78)),
-            Self::JudgeNode(said) => said.encode(e.u8(79)),
+            Self::RecordDocument(payload) => payload.encode(e.u8(78)),
+            Self::ApproveNode(payload) => payload.encode(e.u8(79)),
         }
         e.finish()
     }
@@ -283,7 +285,7 @@ impl<'a> Command<'a> {
             7 => Self::RaiseVersion(d.varint_u32()?),
             8 => Self::RequestErasure(RequestErasure::decode(&mut d)?),
             9 => Self::ExpandErasure(ErasureId(d.array()?)),
-            10 => Self::BeginEpoch(BeginEpoch::decode(&mut d)?),
+            10 => Self::StartEpoch(StartEpoch::decode(&mut d)?),
             11 => Self::EpochChunk(EpochChunk::decode(&mut d)?),
             12 => Self::SwitchEpoch(SwitchEpoch::decode(&mut d)?),
             13 => Self::AbortEpoch {
@@ -291,21 +293,23 @@ impl<'a> Command<'a> {
             },
             14 => Self::AttestDestroyed(AttestDestroyed::decode(&mut d)?),
             15 => Self::Sweep,
-            tag @ (CANCEL | CANCEL_KNOWING) => Self::CancelErasure(CancelErasure::decode(&mut d, tag)?),
-            17 => Self::LetLeave(NodeId(d.varint()?)),
+            tag @ (CANCEL | CANCEL_WITH_NEWEST_TENANT) => {
+                Self::CancelErasure(CancelErasure::decode(&mut d, tag)?)
+            }
+            17 => Self::MarkLeaving(NodeId(d.varint()?)),
             20 => Self::ShareEpoch(ShareEpoch::decode(&mut d)?),
             21 => Self::VerifyEpoch(VerifyEpoch::decode(&mut d)?),
-            22 => Self::LeaseOver(LeaseOver::decode(&mut d)?),
+            22 => Self::LeaseExpired(LeaseExpired::decode(&mut d)?),
             23 => Self::Decommission(Decommission::decode(&mut d)?),
             24 => Self::VaultRolledBack(VaultRolledBack::decode(&mut d)?),
             25 => Self::Seal(d.flag()?),
             26 => Self::RegisterKeys(RegisterKeys::decode(&mut d)?),
             30 => Self::PutRetention(PutRetention::decode(&mut d)?),
             31 => Self::Expire(Expire::decode(&mut d)?),
-            32 => Self::CleanFiles(CleanFiles::decode(&mut d)?),
+            32 => Self::AttestPurged(AttestPurged::decode(&mut d)?),
             40 => Self::RecordBackup(RecordBackup::decode(&mut d)?),
-            41 => Self::BeginIncarnation(BeginIncarnation::decode(&mut d)?),
-            42 => Self::PurgeAgain(d.list(limits::EPOCH_ERASURES_MAX, |d| Ok(ErasureId(d.array()?)))?),
+            41 => Self::StartIncarnation(StartIncarnation::decode(&mut d)?),
+            42 => Self::ResetPurged(d.list(limits::EPOCH_ERASURES_MAX, |d| Ok(ErasureId(d.array()?)))?),
             43 => Self::AdmitRecovery {
                 time: TimeMs(d.varint()?),
                 node: NodeRow::decode_from(&mut d)?,
@@ -314,14 +318,14 @@ impl<'a> Command<'a> {
             60 => Self::RotateRoot(d.varint()?),
             70 => Self::Suspend(Suspend::decode(&mut d)?),
             71 => Self::Readmit(Readmit::decode(&mut d)?),
-            72 => Self::SumUpPlaces(TimeMs(d.varint()?)),
+            72 => Self::SummariseResidency(TimeMs(d.varint()?)),
             73 => Self::Declare(Declare::decode(&mut d)?),
             74 => Self::RecordSite(RecordSite::decode(&mut d)?),
-            75 => Self::Measured(RoundTrips::decode(&mut d)?),
-            76 => Self::Outside(Outside::decode(&mut d)?),
+            75 => Self::AttestRoundTrips(RoundTrips::decode(&mut d)?),
+            76 => Self::Egress(EgressCommand::decode(&mut d)?),
             77 => Self::LimitDistance(LimitDistance::decode(&mut d)?),
-            78 => Self::Vouch(Vouch::decode(&mut d)?),
-            79 => Self::JudgeNode(Judged::decode(&mut d)?),
+            78 => Self::RecordDocument(RecordDocument::decode(&mut d)?),
+            79 => Self::ApproveNode(NodeApproval::decode(&mut d)?),
             unknown => return Err(DecodeError::UnknownTag(unknown)),
         };
         d.finish()?;
@@ -336,8 +340,8 @@ impl Genesis {
             .varint(self.pages.len() as u64);
         self.pages.iter().for_each(|page| page.encode(e));
         self.sharing.encode(e.u8(self.levels));
-        self.made.encode(e);
-        self.founder.encode(e);
+        self.commitments.encode(e);
+        self.bootstrap_process.encode(e);
         e.varint(u64::from(self.data_groups)).varint(self.time.0);
         e.varint(self.nodes.len() as u64);
         self.nodes.iter().for_each(|node| node.encode_into(e));
@@ -353,8 +357,8 @@ impl Genesis {
             pages: d.list(usize::MAX, PageName::decode)?,
             levels: d.u8()?,
             sharing: Sharing::decode(d)?,
-            made: MadeRoot::decode(d)?,
-            founder: Process::decode(d)?,
+            commitments: RootCommitments::decode(d)?,
+            bootstrap_process: Process::decode(d)?,
             data_groups: d.varint_u32()?,
             time: TimeMs(d.varint()?),
             nodes: d.list(limits::VOTERS_MAX, NodeRow::decode_from)?,

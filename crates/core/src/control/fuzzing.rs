@@ -3,15 +3,15 @@
 use eunoe_types::fuzzing::Form;
 
 use super::custody::rotation::RotationRow;
-use super::erasure::full_rekey::ReplacingRow;
-use super::membership::approval::VerdictRow;
-use super::residency::entries::PlacesRow;
+use super::erasure::full_rekey::FullRekeyRow;
+use super::membership::approval::ApprovalRow;
+use super::residency::entries::ResidencyRow;
 use super::residency::placement;
 use super::row::GenesisRow;
 use super::transparency::log_key::LogKeyRow;
 use super::{
-    Command, EpochRow, ErasureRow, ExportRow, FilesRow, HolderRow, KeyStateRow, NodeRow, PendingRow, Reply,
-    RetentionRow, ReturnedRow, RootRow, SuspensionRow,
+    Command, EpochRow, ErasureRow, ExportRow, HolderRow, KeyStateRow, NodeRow, PendingRow, PurgeStatusRow,
+    ReinstatedRow, Reply, RetentionRow, RootRow, SuspensionRow,
 };
 
 /// Every type that has a canonical encoding.
@@ -39,12 +39,14 @@ pub(crate) const FORMS: &[Form] = &[
     }),
     ("root row", |bytes| Ok(RootRow::decode(bytes)?.encode().into())),
     ("returned row", |bytes| {
-        Ok(ReturnedRow::decode(bytes)?.encode().into())
+        Ok(ReinstatedRow::decode(bytes)?.encode().into())
     }),
     ("export row", |bytes| {
         Ok(ExportRow::decode(bytes)?.encode().into())
     }),
-    ("files row", |bytes| Ok(FilesRow::decode(bytes)?.encode().into())),
+    ("files row", |bytes| {
+        Ok(PurgeStatusRow::decode(bytes)?.encode().into())
+    }),
     ("retention row", |bytes| {
         Ok(RetentionRow::decode(bytes)?.encode().into())
     }),
@@ -52,7 +54,7 @@ pub(crate) const FORMS: &[Form] = &[
         Ok(RotationRow::decode(bytes)?.encode().into())
     }),
     ("replacing row", |bytes| {
-        Ok(ReplacingRow::decode(bytes)?.encode().into())
+        Ok(FullRekeyRow::decode(bytes)?.encode().into())
     }),
     ("log key row", |bytes| {
         Ok(LogKeyRow::decode(bytes)?.encode().into())
@@ -61,10 +63,10 @@ pub(crate) const FORMS: &[Form] = &[
         Ok(SuspensionRow::decode(bytes)?.encode().into())
     }),
     ("verdict row", |bytes| {
-        Ok(VerdictRow::decode(bytes)?.encode().into())
+        Ok(ApprovalRow::decode(bytes)?.encode().into())
     }),
     ("places row", |bytes| {
-        Ok(PlacesRow::decode(bytes)?.encode().into())
+        Ok(ResidencyRow::decode(bytes)?.encode().into())
     }),
     ("policy row", |bytes| {
         Ok(placement::encode(placement::decode(bytes)?).into())

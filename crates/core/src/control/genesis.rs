@@ -10,28 +10,28 @@ use super::membership::apply::lifecycle::admit;
 use super::query::genesis;
 use super::reply::{Answer, Rejection, Reply};
 use super::residency::apply::placement;
-use super::residency::placement::judge;
+use super::residency::placement::check_policy;
 use super::row::{GenesisRow, epoch_event_key, page_key, staged_page_key, version_key};
 use super::transparency::event::Event;
 use crate::Txn;
 
-pub(super) fn begin(txn: &mut Txn<'_>, new: &Genesis) -> Result<Answer, Fault> {
+pub(super) fn apply_genesis(txn: &mut Txn<'_>, new: &Genesis) -> Result<Answer, Fault> {
     if genesis(txn)?.is_some() {
         return Ok(Err(Rejection::GenesisDone));
     }
-    if let Some(rejection) = obstacle(new) {
+    if let Some(rejection) = violation(new) {
         return Ok(Err(rejection));
     }
-    let everybody_keeps = new.made.kept == new.sharing.holders;
-    if !new.sharing.is_sound() || new.made.sub_keys.len() != new.sharing.sub_keys() || !everybody_keeps {
+    let all_stored = new.commitments.stored_by == new.sharing.holders;
+    if !new.sharing.is_valid() || new.commitments.sub_keys.len() != new.sharing.sub_keys() || !all_stored {
         return Ok(Err(Rejection::BadSharing));
     }
     // A holder that is not a node would never attest that it destroyed its share.
     let is_node = |id: &NodeId| new.nodes.iter().any(|node| node.id == *id);
-    if !new.sharing.holders.iter().all(is_node) || !is_node(&new.founder.node) {
+    if !new.sharing.holders.iter().all(is_node) || !is_node(&new.bootstrap_process.node) {
         return Ok(Err(Rejection::NoSuchNode));
     }
-    if !new.founder.has_lease() {
+    if !new.bootstrap_process.has_valid_lease() {
         return Ok(Err(Rejection::BadLease));
     }
     let mut staged = Vec::with_capacity(new.pages.len());
@@ -58,30 +58,30 @@ pub(super) fn begin(txn: &mut Txn<'_>, new: &Genesis) -> Result<Answer, Fault> {
     let epoch = EpochRow {
         epoch: 0,
         attempt: new.attempt,
-        root_commit: new.made.root_commit,
+        root_commit: new.commitments.root_commit,
         last_attempt: 0,
         pending: None,
     };
     txn.put(EpochRow::key(), epoch.encode());
     let root = RootRow {
-        leads_to: epoch.epoch,
+        unwraps_epoch: epoch.epoch,
         sharing: new.sharing.clone(),
-        made: Some(new.made.clone()),
+        commitments: Some(new.commitments.clone()),
         verified: Vec::new(),
     };
     txn.put(RootRow::key(epoch.epoch, epoch.attempt), root.encode());
     txn.put(version_key(), 1u32.to_be_bytes().to_vec());
-    let began = record_genesis(txn, &row, &epoch, &root)?;
-    txn.put(epoch_event_key(epoch.epoch), began.to_be_bytes().to_vec());
-    placement::fix(txn, new.policy)?;
+    let genesis_leaf = record_genesis(txn, &row, &epoch, &root)?;
+    txn.put(epoch_event_key(epoch.epoch), genesis_leaf.to_be_bytes().to_vec());
+    placement::set_policy(txn, new.policy)?;
     for node in &new.nodes {
         // If the list contains an id twice, the first entry is admitted.
         let _admitted_or_known = admit(txn, node, new.time, None)?;
     }
     for node in &root.sharing.holders {
-        holder::note_share(txn, *node, epoch.epoch)?;
+        holder::record_share(txn, *node, epoch.epoch)?;
     }
-    holder::note_memory(txn, &epoch, epoch.epoch, &new.founder)?;
+    holder::record_root_grant(txn, &epoch, epoch.epoch, &new.bootstrap_process)?;
     Ok(Ok(Reply::Done))
 }
 
@@ -104,8 +104,8 @@ fn record_genesis(
 }
 
 /// Returns the rejection for the first genesis node that violates the policy, if any.
-pub(super) fn obstacle(new: &Genesis) -> Option<Rejection> {
+pub(super) fn violation(new: &Genesis) -> Option<Rejection> {
     new.nodes
         .iter()
-        .find_map(|node| judge(new.policy, &node.site, new.time).err())
+        .find_map(|node| check_policy(new.policy, &node.site, new.time).err())
 }

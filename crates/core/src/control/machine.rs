@@ -7,10 +7,10 @@ use super::command::Command;
 use super::custody::apply::grant::grant;
 use super::custody::apply::{holder, node_keys, rotation, seal};
 use super::erasure::apply::{cancel, epoch, fence, purge};
-use super::genesis::begin;
+use super::genesis::apply_genesis;
 use super::keys::apply::create::create_keys;
 use super::keys::apply::pages::stage_pages;
-use super::membership::apply::lifecycle::{let_leave, remove};
+use super::membership::apply::lifecycle::{mark_leaving, remove};
 use super::membership::apply::{approval, recovery};
 use super::reply::Reply;
 use super::residency::apply::{distance_limit, documents, egress, entries, latency, suspension};
@@ -28,53 +28,53 @@ impl Machine for ControlMachine {
         let decoded = Command::decode(command)?;
         let answer = match &decoded {
             Command::StagePages { attempt, pages } => stage_pages(txn, *attempt, pages)?,
-            Command::Genesis(genesis) => begin(txn, genesis)?,
+            Command::Genesis(genesis) => apply_genesis(txn, genesis)?,
             Command::CreateKeys { keys, .. } => create_keys(txn, keys)?,
             Command::AdmitNode { time, node } => recovery::admit(txn, node, false, *time)?,
             Command::AdmitRecovery { time, node } => recovery::admit(txn, node, true, *time)?,
-            Command::LetLeave(node) => let_leave(txn, *node)?,
+            Command::MarkLeaving(node) => mark_leaving(txn, *node)?,
             Command::RemoveNode(node) => remove(txn, *node)?,
             Command::GrantRoot { process, epoch } => grant(txn, process, *epoch)?,
             Command::RaiseVersion(version) => raise(txn, *version)?,
             Command::RequestErasure(request) => fence::request(txn, at, request)?,
             Command::ExpandErasure(id) => fence::expand(txn, at, id)?,
-            Command::BeginEpoch(begin) => epoch::begin(txn, begin)?,
+            Command::StartEpoch(start) => epoch::start(txn, start)?,
             Command::EpochChunk(chunk) => epoch::stage(txn, chunk, command)?,
             Command::SwitchEpoch(switch) => epoch::switch(txn, switch)?,
             Command::AbortEpoch { attempt } => epoch::abort(txn, *attempt)?,
-            Command::AttestDestroyed(said) => holder::attest(txn, said)?,
+            Command::AttestDestroyed(payload) => holder::attest(txn, payload)?,
             Command::Sweep => epoch::sweep(txn)?,
             Command::ShareEpoch(share) => epoch::share(txn, share)?,
-            Command::VerifyEpoch(said) => epoch::verify(txn, said)?,
-            Command::LeaseOver(said) => holder::lease_over(txn, said)?,
-            Command::Decommission(said) => holder::decommission(txn, said)?,
-            Command::VaultRolledBack(said) => holder::rolled_back(txn, said)?,
+            Command::VerifyEpoch(payload) => epoch::verify(txn, payload)?,
+            Command::LeaseExpired(payload) => holder::lease_expired(txn, payload)?,
+            Command::Decommission(payload) => holder::decommission(txn, payload)?,
+            Command::VaultRolledBack(payload) => holder::rolled_back(txn, payload)?,
             Command::Seal(sealed) => seal::set(txn, *sealed)?,
             Command::RegisterKeys(keys) => node_keys::register(txn, keys)?,
             Command::RotateRoot(epoch) => rotation::request(txn, *epoch)?,
             Command::ReplaceLogKey => log_key::replace(txn)?,
-            Command::CancelErasure(asked) => cancel::cancel(txn, at, asked)?,
+            Command::CancelErasure(cancellation) => cancel::cancel(txn, at, cancellation)?,
             Command::RecordBackup(new) => sets::record(txn, new)?,
-            Command::BeginIncarnation(new) => sets::begin_incarnation(txn, at, new)?,
+            Command::StartIncarnation(new) => sets::start_incarnation(txn, at, new)?,
             Command::PutRetention(new) => retention::apply::put(txn, new)?,
-            Command::Expire(said) => retention::apply::expire(txn, at, said)?,
-            Command::CleanFiles(said) => purge::clean(txn, said)?,
-            Command::PurgeAgain(erasures) => purge::begin_again(txn, erasures)?,
-            Command::Suspend(said) => suspension::suspend(txn, said)?,
-            Command::Readmit(said) => suspension::readmit(txn, said)?,
-            Command::SumUpPlaces(time) => entries::sum_up(txn, *time)?,
-            Command::Declare(said) => entries::declare(txn, said)?,
+            Command::Expire(payload) => retention::apply::expire(txn, at, payload)?,
+            Command::AttestPurged(payload) => purge::clean(txn, payload)?,
+            Command::ResetPurged(erasures) => purge::reset_purged(txn, erasures)?,
+            Command::Suspend(payload) => suspension::suspend(txn, payload)?,
+            Command::Readmit(payload) => suspension::readmit(txn, payload)?,
+            Command::SummariseResidency(time) => entries::summarise(txn, *time)?,
+            Command::Declare(payload) => entries::declare(txn, payload)?,
             Command::RecordSite(new) => latency::record_site(txn, new)?,
-            Command::Measured(said) => latency::measured(txn, said)?,
-            Command::Outside(said) => egress::apply(txn, said)?,
+            Command::AttestRoundTrips(payload) => latency::record_round_trips(txn, payload)?,
+            Command::Egress(payload) => egress::apply(txn, payload)?,
             Command::LimitDistance(new) => distance_limit::limit(txn, new)?,
-            Command::Vouch(said) => documents::vouch(txn, said)?,
-            Command::JudgeNode(said) => approval::judge(txn, said)?,
+            Command::RecordDocument(payload) => documents::record_document(txn, payload)?,
+            Command::ApproveNode(payload) => approval::record_approval(txn, payload)?,
         };
         // Creating keys changes no rule, fence, epoch or member. Without this exception, every new subject
         // would wake all tasks that watch those.
-        let is_news = answer.is_ok() && !matches!(decoded, Command::CreateKeys { .. });
-        let effects = if is_news {
+        let notifies = answer.is_ok() && !matches!(decoded, Command::CreateKeys { .. });
+        let effects = if notifies {
             vec![Effect::ControlChanged]
         } else {
             Vec::new()

@@ -25,36 +25,38 @@ mod scan;
 mod transparency;
 mod version;
 
-pub use backup::sets::{BeginIncarnation, ExportRow, RecordBackup, SetKind, awaits_export, last_export};
+pub use backup::sets::{
+    BackupSetKind, ExportRow, RecordBackup, StartIncarnation, awaits_export, last_export,
+};
 pub use command::{Command, Genesis};
 pub use custody::attestation::{
-    AttestDestroyed, LeaseOver, RegisterKeys, VaultRolledBack, VerifyEpoch, Word,
+    AttestDestroyed, LeaseExpired, NodeAttestation, RegisterKeys, VaultRolledBack, VerifyEpoch,
 };
-pub use custody::destruction::Standing;
+pub use custody::destruction::DestructionStatus;
 pub use custody::node_keys::{NodeKeys, keys_of, signers};
 pub use custody::rotation::rotation_is_due;
-pub use custody::row::{HOLDS_NONE, HolderRow, MadeRoot, Process, RootRow, Sharing, SummaryRow};
+pub use custody::row::{HOLDS_NONE, HolderRow, Process, RootCommitments, RootRow, Sharing, SummaryRow};
 pub use custody::seal::is_sealed;
 pub use erasure::command::{CancelErasure, RequestErasure, requester};
 pub use erasure::epoch_command::chunk_digest;
 pub use erasure::epoch_command::{
-    BeginEpoch, Decommission, EpochChunk, EpochRowOf, EvidenceKind, ShareEpoch, SwitchEpoch, is_plain,
+    Decommission, EpochChunk, EpochLeafRow, EvidenceKind, ShareEpoch, StartEpoch, SwitchEpoch, is_plain,
 };
 pub use erasure::full_rekey::{next_to_replace, pages_to_replace};
 pub use erasure::purge::{
-    CleanFiles, FilesRow, dead_count, dead_keys, files, files_of_all, is_purged, oldest_dead_ms,
-    purge_is_due, purged_erasures, unpurged_nodes,
+    AttestPurged, PurgeStatusRow, erased_count, erased_keys, files, is_purged, min_purge_status,
+    oldest_unpurged_ms, purge_is_due, purged_erasures, unpurged_nodes,
 };
 pub use erasure::query::{
-    FencedKey, LeafRow, current_root, destruction_is_due, erasure, erasures_of, expanding, fenced, holder,
-    holders, keys_of_erasure, leaf_rows, missing_holders, newest_tenant, pending_epoch, pending_root,
-    returned, root, roots, shares_root, sweep_is_due, under_way,
+    FencedKey, LeafRow, current_root, destruction_is_due, erasure, erasures_in_progress, erasures_of,
+    expanding, fenced, holder, holders, keys_of_erasure, leaf_rows, missing_holders, newest_tenant,
+    pending_epoch, pending_root, reinstated, root, roots, shares_root, sweep_is_due,
 };
-pub use erasure::row::{EpochRow, ErasureRow, ErasureState, PendingEpoch, PendingRow, ReturnedRow, Stage};
+pub use erasure::row::{EpochRow, ErasureRow, ErasureState, PendingEpoch, PendingRow, ReinstatedRow, Stage};
 pub(crate) use invariant::check_row;
 pub use keys::command::{NewKey, NewRow, Page};
 pub use machine::ControlMachine;
-pub use membership::approval::{Judged, judges};
+pub use membership::approval::{NodeApproval, approvers};
 pub use membership::recovery::recovery_holders;
 pub use query::{
     admitted, cluster_version, epoch, genesis, is_admitted, key_state, leaf_row, node, nodes, page,
@@ -62,23 +64,25 @@ pub use query::{
 };
 pub use reply::{KeyOutcome, Rejection, Reply};
 pub use residency::distance_limit::{LimitDistance, distance_limit};
-pub use residency::documents::{DocumentKind, Vouch};
+pub use residency::documents::{DocumentKind, RecordDocument};
 pub use residency::egress::{
-    CountReads, Instrument, NoteSink, Outside, RecordTransfer, SinkKind, knows_sink, transfers,
+    CountReads, EgressCommand, Instrument, RecordSink, RecordTransfer, SinkKind, is_sink_recorded, transfers,
 };
-pub use residency::entries::{Declare, PLACES_MAX, Places, place_count, summed_places};
-pub use residency::latency::{Answered, RecordSite, RoundTrips, coordinates};
+pub use residency::entries::{
+    Declare, RESIDENCY_REPORT_ENTRIES_MAX, ResidencyEntries, residency_entry_count, summarised_residency,
+};
+pub use residency::latency::{PeerLatency, RecordSite, RoundTrips, coordinates};
 pub use residency::placement::placement_policy;
 pub use residency::possession::{drawn_rows, held_rows};
 pub use residency::suspension::{Readmit, Suspend, SuspensionReason, SuspensionRow, suspended, suspension};
 pub use retention::apply::REASON_RETENTION;
 pub use retention::query::time_passed;
 pub use retention::{
-    BucketKey, DEFAULT_CLASS, Expire, Expired, PutRetention, RetentionRow, buckets, is_day_over, newest_time,
-    next_bucket_class, retention, retention_class, retention_periods, retentions,
+    BucketKey, DEFAULT_CLASS, Expire, KeyToExpire, PutRetention, RetentionRow, buckets, is_day_expired,
+    newest_time, next_bucket_class, retention, retention_class, retention_periods, retentions,
 };
 pub use row::PageName;
-pub use row::{FormerLife, GenesisRow, KeyState, KeyStateRow, NodeRow, NodeState};
+pub use row::{GenesisRow, KeyState, KeyStateRow, NodeRow, NodeState, PastIncarnation};
 pub use transparency::log_key::{LogKeyRow, NextLogKey, log_key, log_key_row};
 pub use transparency::query::{
     LogTree, cluster_events, epoch_event, event, event_count, fence_event, frontier, summary,

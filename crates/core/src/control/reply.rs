@@ -36,7 +36,7 @@ pub enum KeyOutcome {
     /// One of its ancestors is fenced or erased.
     ParentErased,
     /// The bucket's day has expired under its class's rule, so its contents would be erased immediately.
-    DayOver,
+    DayExpired,
 }
 
 /// Why a command had no effect. Deterministic, and the same on every replica.
@@ -87,15 +87,15 @@ pub enum Rejection {
     /// A key of the erasure, or an ancestor of its target, is erased or is going to be.
     TooLate,
     /// A later erasure of the same name is in effect.
-    AskedAgain,
+    Superseded,
     /// A tenant was created after the proposer checked whether the erased tenant's name had been reused.
-    TenantMade,
+    TenantCreated,
     /// A node's site is not well-formed.
     SiteMalformed,
     /// The placement policy does not allow a node's site.
-    SiteOutside,
+    SiteNotAllowed,
     /// The node has registered different signing keys, which can never change.
-    OtherKeys,
+    KeyMismatch,
     /// The named signer did not sign the attestation, or has no registered key.
     NotSigned,
     /// The attestation counts more keys than are erased.
@@ -103,19 +103,19 @@ pub enum Rejection {
     /// The command contains the clock readings of too few nodes.
     TooFewClocks,
     /// The class's rule is not at the expected version.
-    OtherVersion,
+    RuleVersionMismatch,
     /// The tenant has the maximum number of classes, or the class the maximum number of versions.
     TooManyRules,
     /// Another node is already marked as leaving.
-    AnotherLeaves,
+    AnotherLeaving,
     /// The lease length of a process is zero or exceeds the maximum.
     BadLease,
     /// The lease of the process may not have expired after the attested wait.
-    LeaseNotOver,
+    LeaseNotExpired,
     /// A majority of the nodes report that the node is beyond the distance limit.
-    NodeFar,
+    NodeTooFar,
     /// Too few nodes approved the new node's certificate within the last day.
-    NotJudged,
+    NotApproved,
 }
 
 impl Rejection {
@@ -138,25 +138,25 @@ impl Rejection {
         (16, Self::TooFewHolders),
         (17, Self::NoSuchErasure),
         (18, Self::TooLate),
-        (19, Self::TenantMade),
-        (20, Self::AskedAgain),
+        (19, Self::TenantCreated),
+        (20, Self::Superseded),
         (24, Self::BadSharing),
         (25, Self::NotVerified),
         (26, Self::NodeAdmitted),
         (27, Self::Sealed),
         (32, Self::SiteMalformed),
-        (33, Self::SiteOutside),
-        (34, Self::OtherKeys),
+        (33, Self::SiteNotAllowed),
+        (34, Self::KeyMismatch),
         (35, Self::NotSigned),
         (36, Self::BadLease),
-        (37, Self::LeaseNotOver),
-        (38, Self::NodeFar),
-        (39, Self::NotJudged),
+        (37, Self::LeaseNotExpired),
+        (38, Self::NodeTooFar),
+        (39, Self::NotApproved),
         (40, Self::TooFewClocks),
-        (41, Self::OtherVersion),
+        (41, Self::RuleVersionMismatch),
         (42, Self::TooManyRules),
         (43, Self::KeyNotErased),
-        (60, Self::AnotherLeaves),
+        (60, Self::AnotherLeaving),
     ];
 
     fn tag(self) -> u8 {
@@ -182,7 +182,7 @@ impl KeyOutcome {
             Self::Stale => 3,
             Self::Frozen => 4,
             Self::ParentErased => 5,
-            Self::DayOver => 6,
+            Self::DayExpired => 6,
         }
     }
 
@@ -193,7 +193,7 @@ impl KeyOutcome {
             3 => Ok(Self::Stale),
             4 => Ok(Self::Frozen),
             5 => Ok(Self::ParentErased),
-            6 => Ok(Self::DayOver),
+            6 => Ok(Self::DayExpired),
             unknown => Err(DecodeError::UnknownTag(unknown)),
         }
     }

@@ -7,7 +7,7 @@ use eunoe_types::{
 use crate::{FORMAT, known_format, table};
 
 /// Maximum length of an address or site, in bytes.
-const PLACE_BYTES_MAX: usize = 256;
+const ADDRESS_BYTES_MAX: usize = 256;
 
 /// The parameters fixed at genesis.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -25,12 +25,12 @@ pub struct GenesisRow {
     /// Ed25519 public key that verifies the transparency log's checkpoints.
     pub log_key: [u8; 32],
     /// The earlier incarnations.
-    pub former: Vec<FormerLife>,
+    pub former: Vec<PastIncarnation>,
 }
 
 /// An earlier incarnation, as far as its successor knows it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct FormerLife {
+pub struct PastIncarnation {
     /// The last known index of its control log. Later entries are unknown to this incarnation.
     pub last: u64,
     /// Index of the transparency log leaf that records the start of the next incarnation.
@@ -114,10 +114,10 @@ pub struct KeyStateRow {
 impl GenesisRow {
     /// Whether this incarnation's state includes the effect of the control log entry at `index` in
     /// `incarnation`. Always true for the current incarnation, regardless of how far it has applied.
-    pub fn knows(&self, incarnation: Incarnation, index: u64) -> bool {
-        let life = usize::try_from(incarnation.0).unwrap_or(usize::MAX);
-        let last = life.checked_sub(1).and_then(|life| self.former.get(life));
-        incarnation == self.incarnation || last.is_some_and(|life| index <= life.last)
+    pub fn includes_entry(&self, incarnation: Incarnation, index: u64) -> bool {
+        let past = usize::try_from(incarnation.0).unwrap_or(usize::MAX);
+        let last = past.checked_sub(1).and_then(|past| self.former.get(past));
+        incarnation == self.incarnation || last.is_some_and(|past| index <= past.last)
     }
 
     pub(crate) fn key() -> Vec<u8> {
@@ -132,8 +132,8 @@ impl GenesisRow {
             .u8(self.levels);
         e.varint(u64::from(self.data_groups)).varint(self.created.0);
         e.fixed(&self.log_key).varint(self.former.len() as u64);
-        self.former.iter().for_each(|life| {
-            e.varint(life.last).varint(life.leaf);
+        self.former.iter().for_each(|past| {
+            e.varint(past.last).varint(past.leaf);
         });
         e.finish()
     }
@@ -150,7 +150,7 @@ impl GenesisRow {
             log_key: d.array()?,
             // Each entry occupies at least one byte, so the input length bounds the list.
             former: d.list(usize::MAX, |d| {
-                Ok(FormerLife {
+                Ok(PastIncarnation {
                     last: d.varint()?,
                     leaf: d.varint()?,
                 })
@@ -163,7 +163,7 @@ impl GenesisRow {
 
 impl NodeRow {
     /// Whether both rows are equal apart from their state.
-    pub(crate) fn is_as(&self, other: &Self) -> bool {
+    pub(crate) fn eq_ignoring_state(&self, other: &Self) -> bool {
         let state = self.state;
         *self
             == Self {
@@ -203,16 +203,16 @@ impl NodeRow {
     }
 
     pub(crate) fn decode_from(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
-        let place = |d: &mut Decoder<'_>| match d.text()? {
-            text if text.len() <= PLACE_BYTES_MAX => Ok(text.to_owned()),
+        let bounded_text = |d: &mut Decoder<'_>| match d.text()? {
+            text if text.len() <= ADDRESS_BYTES_MAX => Ok(text.to_owned()),
             _ => Err(DecodeError::Range),
         };
         Ok(Self {
             id: NodeId(d.varint()?),
-            client_address: place(d)?,
-            peer_address: place(d)?,
+            client_address: bounded_text(d)?,
+            peer_address: bounded_text(d)?,
             spki_sha256: d.array()?,
-            site: place(d)?,
+            site: bounded_text(d)?,
             state: match d.u8()? {
                 1 => NodeState::Admitted,
                 2 => NodeState::Removed,

@@ -8,15 +8,15 @@ use super::transparency::event::Event;
 use crate::{CLUSTER_VERSION, Txn};
 
 pub(super) fn raise(txn: &mut Txn<'_>, version: u32) -> Result<Answer, Fault> {
-    let present = match txn.get(&version_key())?.as_deref().map(<[u8; 4]>::try_from) {
+    let current = match txn.get(&version_key())?.as_deref().map(<[u8; 4]>::try_from) {
         Some(Ok(bytes)) => u32::from_be_bytes(bytes),
         Some(Err(_)) => return Err(Fault::broken("the cluster version is malformed")),
         None => return Ok(Err(Rejection::NoGenesis)),
     };
-    if version == present {
+    if version == current {
         return Ok(Ok(Reply::Done));
     }
-    if version < present {
+    if version < current {
         return Ok(Err(Rejection::WrongVersion));
     }
     if version > CLUSTER_VERSION {

@@ -3,13 +3,13 @@
 
 use eunoe_types::{ConversationId, Fault, KeyKind, Seq};
 
-use super::apply::{Answer, note_owner, participant_number};
+use super::apply::{Answer, index_owner, participant_number};
 use super::attach;
 use super::command::{Append, KeySetRef, ParticipantRef, Section};
 use super::last_head::LastHead;
 use super::purge;
 use super::reply::{Appended, Rejection, Reply};
-use super::revision_state::Standing;
+use super::revision_state::RevisionState;
 use super::row::{ConversationState, HeadRow, KeySetRow, MessageIdRow, MessageRow};
 use crate::Txn;
 
@@ -30,7 +30,7 @@ pub(super) fn append(txn: &mut Txn<'_>, last: &mut LastHead, message: &Append<'_
         return Ok(Err(rejection));
     }
     let seq = Seq(head.last_seq.0 + 1);
-    if let Err(rejection) = attach::may_take(txn, &message.conversation, seq, &message.attachments)? {
+    if let Err(rejection) = attach::may_link(txn, &message.conversation, seq, &message.attachments)? {
         return Ok(Err(rejection));
     }
     let participant = match author_number(txn, message, &mut head)? {
@@ -55,11 +55,11 @@ pub(super) fn append(txn: &mut Txn<'_>, last: &mut LastHead, message: &Append<'_
         &message
             .attachments
             .iter()
-            .map(|taken| taken.id)
+            .map(|attachment| attachment.id)
             .collect::<Vec<_>>(),
-        &Standing::Original,
+        &RevisionState::Original,
     );
-    attach::take(txn, &message.conversation, seq, &message.attachments)?;
+    attach::link(txn, &message.conversation, seq, &message.attachments)?;
     txn.put(MessageRow::key(&message.conversation, head.last_seq), row);
     txn.put(id_key, MessageIdRow { seq: head.last_seq }.encode());
     let appended = Appended {
@@ -94,12 +94,12 @@ fn check(txn: &Txn<'_>, message: &Append<'_>, head: &HeadRow) -> Result<Result<(
     if !known_author || !message.sections.iter().all(known_set) {
         return Ok(Err(Rejection::UnknownNumber));
     }
-    let is_dead = match &message.author {
-        ParticipantRef::New(participant) => purge::is_dead(txn, &participant.kid)?,
+    let is_erased = match &message.author {
+        ParticipantRef::New(participant) => purge::is_erased(txn, &participant.kid)?,
         ParticipantRef::Number(_) => false,
     };
     Ok(
-        if is_dead || names_dead_key(txn, &message.conversation, head, &message.sections)? {
+        if is_erased || uses_erased_key(txn, &message.conversation, head, &message.sections)? {
             Err(Rejection::KeyErased)
         } else {
             Ok(())
@@ -109,25 +109,25 @@ fn check(txn: &Txn<'_>, message: &Append<'_>, head: &HeadRow) -> Result<Result<(
 
 /// Whether any section is encrypted under an erased key whose ciphertext is being purged. A lookup is needed
 /// only for key sets that are new to the conversation or predate a purge in it.
-pub(super) fn names_dead_key(
+pub(super) fn uses_erased_key(
     txn: &Txn<'_>,
     conversation: &ConversationId,
     head: &HeadRow,
     sections: &[Section<'_>],
 ) -> Result<bool, Fault> {
     for section in sections {
-        let is_dead = match &section.keys {
-            KeySetRef::Number(number) if *number >= head.usable.dead_before => false,
+        let is_erased = match &section.keys {
+            KeySetRef::Number(number) if *number >= head.usable.erased_before => false,
             KeySetRef::Number(number) => {
                 let key = KeySetRow::key(conversation, *number);
-                txn.decoded(&key, KeySetRow::decode)?.is_none_or(|set| set.dead)
+                txn.decoded(&key, KeySetRow::decode)?.is_none_or(|set| set.erased)
             }
             KeySetRef::Inline { refs, .. } => {
-                let dead = refs.as_slice().iter().map(|key| purge::is_dead(txn, &key.kid));
-                dead.collect::<Result<Vec<bool>, Fault>>()?.contains(&true)
+                let erased = refs.as_slice().iter().map(|key| purge::is_erased(txn, &key.kid));
+                erased.collect::<Result<Vec<bool>, Fault>>()?.contains(&true)
             }
         };
-        if is_dead {
+        if is_erased {
             return Ok(true);
         }
     }
@@ -186,13 +186,13 @@ fn key_set_number(
         refs: refs.clone(),
         first: Seq(head.last_seq.0 + 1),
         usable_from: head.usable.from,
-        dead: false,
+        erased: false,
     };
     txn.put(KeySetRow::key(conversation, number), row.encode());
     // Keys that can be erased while the conversation still exists need an index entry that points to it.
-    let leading = |kind| matches!(kind, KeyKind::Subject | KeyKind::Bucket);
-    for key in refs.as_slice().iter().filter(|key| leading(key.kind)) {
-        note_owner(txn, conversation, &key.kid)?;
+    let is_indexed = |kind| matches!(kind, KeyKind::Subject | KeyKind::Bucket);
+    for key in refs.as_slice().iter().filter(|key| is_indexed(key.kind)) {
+        index_owner(txn, conversation, &key.kid)?;
     }
     Ok(number)
 }

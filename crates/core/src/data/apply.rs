@@ -33,7 +33,7 @@ impl Machine for DataMachine {
                 Operation::Create(new) => create(txn, new)?,
                 Operation::Append(message) => append::append(txn, &mut last, message)?,
                 Operation::Close { conversation, time } => close(txn, conversation, *time)?,
-                Operation::Purge(dead) => purge::purge(txn, dead)?,
+                Operation::Purge(request) => purge::purge(txn, request)?,
                 Operation::Edit(edit) => revise::edit(txn, edit)?,
                 Operation::Redact(redact) => revise::redact(txn, redact)?,
                 Operation::StoreChunk(chunk) => attach::store(txn, chunk)?,
@@ -91,7 +91,7 @@ fn create(txn: &mut Txn<'_>, new: &CreateConversation<'_>) -> Result<Answer, Fau
     }
     let people = new.participants.iter().map(|participant| participant.kid);
     for kid in people.chain([new.id.kid()]) {
-        if purge::is_dead(txn, &kid)? {
+        if purge::is_erased(txn, &kid)? {
             return Ok(Err(Rejection::KeyErased));
         }
     }
@@ -152,7 +152,11 @@ pub(super) fn participant_number(
 }
 
 /// Indexes a conversation by an owner of some of its parts.
-pub(super) fn note_owner(txn: &mut Txn<'_>, conversation: &ConversationId, owner: &Kid) -> Result<(), Fault> {
+pub(super) fn index_owner(
+    txn: &mut Txn<'_>,
+    conversation: &ConversationId,
+    owner: &Kid,
+) -> Result<(), Fault> {
     let index = SubjectRow::key(owner, conversation);
     if !txn.contains(&index)? {
         txn.put(index, SubjectRow { participant: None }.encode());
@@ -181,7 +185,7 @@ fn close(txn: &mut Txn<'_>, id: &ConversationId, time: TimeMs) -> Result<Answer,
 fn list_closed(txn: &mut Txn<'_>, id: &ConversationId, time: TimeMs) -> Result<(), Fault> {
     let row = txn.decoded(&ConversationRow::key(id), ConversationRow::decode)?;
     let row = row.ok_or_else(|| Fault::broken("a head has no conversation"))?;
-    if !purge::is_dead(txn, &id.kid())? {
+    if !purge::is_erased(txn, &id.kid())? {
         let closed = ClosedConversation {
             tenant: row.tenant,
             retention: row.retention,

@@ -3,11 +3,11 @@
 
 use eunoe_types::{AttachmentId, ConversationId, DecodeError, Decoder, Encoder, Fault, Seq, TimeMs, limits};
 
-use super::append::{key_set_numbers, names_dead_key};
+use super::append::{key_set_numbers, uses_erased_key};
 use super::apply::Answer;
 use super::attachment::{AttachmentRow, ChunkRow, UploadRow};
 use super::command::{KeySetRef, Section};
-use super::key_set_use::LaterUse;
+use super::key_set_use::OutOfOrderUse;
 use super::query::{self, head};
 use super::reply::{Rejection, Reply, Stored};
 use super::row::{ConversationState, HeadRow};
@@ -43,18 +43,18 @@ pub struct DropUpload {
 
 /// A message's reference to an attachment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Taken {
+pub struct AttachmentLink {
     /// The attachment.
     pub id: AttachmentId,
     /// The expected number of chunks. The size stated in the message was read from the last one.
     pub chunks: u32,
 }
 
-impl Taken {
+impl AttachmentLink {
     pub(super) fn encode_all(all: &[Self], e: &mut Encoder) {
         e.varint(all.len() as u64);
-        all.iter().for_each(|taken| {
-            e.fixed(taken.id.as_bytes()).varint(u64::from(taken.chunks));
+        all.iter().for_each(|link| {
+            e.fixed(link.id.as_bytes()).varint(u64::from(link.chunks));
         });
     }
 
@@ -115,13 +115,13 @@ pub(super) fn store(txn: &mut Txn<'_>, chunk: &StoreChunk<'_>) -> Result<Answer,
     };
     let known = query::attachment(txn, id, attachment)?;
     if let Some(row) = known.filter(|row| chunk.number < row.chunks) {
-        return Ok(repeated(chunk, &row));
+        return Ok(replay(chunk, &row));
     }
     if let Err(rejection) = check(chunk, &head, known.as_ref()) {
         return Ok(Err(rejection));
     }
     let sections = std::slice::from_ref(&chunk.section);
-    if names_dead_key(txn, id, &head, sections)? {
+    if uses_erased_key(txn, id, &head, sections)? {
         return Ok(Err(Rejection::KeyErased));
     }
     let before = head.clone();
@@ -138,7 +138,10 @@ pub(super) fn store(txn: &mut Txn<'_>, chunk: &StoreChunk<'_>) -> Result<Answer,
     };
     txn.put(AttachmentRow::key(id, attachment), row.encode());
     if known.is_none() {
-        txn.put(LaterUse::Attachment(*attachment).key(id, key_set), Vec::new());
+        txn.put(
+            OutOfOrderUse::Attachment(*attachment).key(id, key_set),
+            Vec::new(),
+        );
     }
     txn.put(
         ChunkRow::key(id, attachment, chunk.number),
@@ -156,7 +159,7 @@ pub(super) fn store(txn: &mut Txn<'_>, chunk: &StoreChunk<'_>) -> Result<Answer,
 
 /// Returns the original reply for a chunk that is already stored, unless the retry ends the attachment at a
 /// different chunk. Comparing the content is left to callers that have the keys.
-fn repeated(chunk: &StoreChunk<'_>, row: &AttachmentRow) -> Answer {
+fn replay(chunk: &StoreChunk<'_>, row: &AttachmentRow) -> Answer {
     if chunk.last != row.is_last(chunk.number) {
         return Err(Rejection::RequestIdReused);
     }
@@ -196,16 +199,16 @@ pub(super) fn drop_upload(txn: &mut Txn<'_>, upload: &DropUpload) -> Result<Answ
 }
 
 /// Checks that a message may link these attachments: they are complete, and no other message has linked them.
-pub(super) fn may_take(
+pub(super) fn may_link(
     txn: &Txn<'_>,
     conversation: &ConversationId,
     seq: Seq,
-    taken: &[Taken],
+    links: &[AttachmentLink],
 ) -> Result<Result<(), Rejection>, Fault> {
-    for attachment in taken {
+    for attachment in links {
         match query::attachment(txn, conversation, &attachment.id)? {
             Some(row) if row.message.is_some_and(|by| by != seq) => {
-                return Ok(Err(Rejection::AttachmentTaken));
+                return Ok(Err(Rejection::AttachmentInUse));
             }
             Some(row) if row.complete && row.chunks == attachment.chunks => {}
             Some(_) | None => return Ok(Err(Rejection::NoSuchAttachment)),
@@ -215,13 +218,13 @@ pub(super) fn may_take(
 }
 
 /// Links attachments to a message. The caller has checked them with [`may_link`].
-pub(super) fn take(
+pub(super) fn link(
     txn: &mut Txn<'_>,
     conversation: &ConversationId,
     seq: Seq,
-    taken: &[Taken],
+    links: &[AttachmentLink],
 ) -> Result<(), Fault> {
-    for attachment in taken {
+    for attachment in links {
         let row = query::attachment(txn, conversation, &attachment.id)?;
         let row = row.ok_or_else(|| Fault::broken("an attachment is missing"))?;
         let row = AttachmentRow {
@@ -242,7 +245,7 @@ pub(super) fn remove(
 ) -> Result<(), Fault> {
     if let Some(row) = query::attachment(txn, conversation, id)? {
         (0..row.chunks).for_each(|number| txn.delete(ChunkRow::key(conversation, id, number)));
-        txn.delete(LaterUse::Attachment(*id).key(conversation, row.key_set));
+        txn.delete(OutOfOrderUse::Attachment(*id).key(conversation, row.key_set));
         txn.delete(AttachmentRow::key(conversation, id));
     }
     Ok(())

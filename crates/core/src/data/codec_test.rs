@@ -8,15 +8,15 @@ use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::sample::select;
 
-use super::attach::{DropUpload, StoreChunk, Taken};
+use super::attach::{AttachmentLink, DropUpload, StoreChunk};
 use super::attachment::{AttachmentRow, ChunkRow, UploadRow};
 use super::command::{
     Append, CreateConversation, KeySetRef, NewParticipant, Operation, ParticipantRef, Purge, Section,
     decode_command, encode_command, encode_operation,
 };
-use super::purge_row::{Place, PurgeRow};
+use super::purge_row::{PurgeCursor, PurgeRow};
 use super::revise::{Edit, Redact};
-use super::revision_state::{EditRow, RedactionReason, RevisionRow, Standing};
+use super::revision_state::{EditRow, RedactionReason, RevisionRow, RevisionState};
 use super::row::{
     ConversationRow, ConversationState, HeadRow, KeySetRow, MessageIdRow, MessageRow, ParticipantKind,
     ParticipantRow, Profile, StoredSection, SubjectRow, UsableKeySets,
@@ -71,21 +71,21 @@ fn refs() -> impl Strategy<Value = KeyRefs> {
 }
 
 fn key_set_row() -> impl Strategy<Value = KeySetRow> {
-    (refs(), any::<(u32, u64, u32, bool)>()).prop_map(|(refs, (day, first, usable_from, dead))| KeySetRow {
+    (refs(), any::<(u32, u64, u32, bool)>()).prop_map(|(refs, (day, first, usable_from, erased))| KeySetRow {
         day: Day(day),
         refs,
         first: Seq(first),
         usable_from,
-        dead,
+        erased,
     })
 }
 
 fn purge_row() -> impl Strategy<Value = PurgeRow> {
-    let place = any::<Option<([u8; 16], u32, u64, u64)>>();
-    (any::<(u64, bool)>(), place).prop_map(|((done, own_done), place)| PurgeRow {
+    let cursor = any::<Option<([u8; 16], u32, u64, u64)>>();
+    (any::<(u64, bool)>(), cursor).prop_map(|((done, own_done), cursor)| PurgeRow {
         done,
         own_done,
-        place: place.map(|(id, set, next, last)| Place {
+        cursor: cursor.map(|(id, set, next, last)| PurgeCursor {
             conversation: ConversationId(id),
             set,
             messages: (Seq(next), Seq(last)),
@@ -124,7 +124,7 @@ fn head_row() -> impl Strategy<Value = HeadRow> {
     ];
     let counts = any::<([u32; 6], u64)>();
     (any::<u64>(), time(), counts, state).prop_map(|(last_seq, last_time, (counts, revisions), state)| {
-        let [participants, key_sets, day, newest_from, from, dead_before] = counts;
+        let [participants, key_sets, day, newest_from, from, erased_before] = counts;
         HeadRow {
             last_seq: Seq(last_seq),
             last_time,
@@ -135,7 +135,7 @@ fn head_row() -> impl Strategy<Value = HeadRow> {
                 newest: Day(day),
                 newest_from,
                 from,
-                dead_before,
+                erased_before,
             },
             state,
         }
@@ -151,15 +151,15 @@ fn reason() -> impl Strategy<Value = RedactionReason> {
     ])
 }
 
-fn standing() -> impl Strategy<Value = Standing> {
+fn revision_state() -> impl Strategy<Value = RevisionState> {
     prop_oneof![
-        Just(Standing::Original),
-        (any::<u32>(), time(), any::<u64>()).prop_map(|(number, time, revision)| Standing::Edited {
+        Just(RevisionState::Original),
+        (any::<u32>(), time(), any::<u64>()).prop_map(|(number, time, revision)| RevisionState::Edited {
             number,
             time,
             revision
         }),
-        (reason(), time(), any::<u64>()).prop_map(|(reason, time, revision)| Standing::Redacted {
+        (reason(), time(), any::<u64>()).prop_map(|(reason, time, revision)| RevisionState::Redacted {
             reason,
             time,
             revision
@@ -172,15 +172,15 @@ fn message_row() -> impl Strategy<Value = MessageRow> {
         .prop_map(|(key_set, envelope)| StoredSection { key_set, envelope });
     let sections = vec(section, 0..=limits::PARTS_MAX);
     let facts = (any::<[u8; 16]>(), time(), any::<u32>(), any::<u8>());
-    (facts, sections, attachment_ids(), standing()).prop_map(
-        |((id, time, participant, purpose), sections, attachments, standing)| MessageRow {
+    (facts, sections, attachment_ids(), revision_state()).prop_map(
+        |((id, time, participant, purpose), sections, attachments, revision_state)| MessageRow {
             id: MessageId(id),
             time,
             participant,
             purpose,
             sections,
             attachments,
-            standing,
+            revision_state,
         },
     )
 }
@@ -189,9 +189,9 @@ fn attachment_ids() -> impl Strategy<Value = Vec<AttachmentId>> {
     vec(any::<[u8; 16]>().prop_map(AttachmentId), 0..=limits::PARTS_MAX)
 }
 
-fn taken() -> impl Strategy<Value = Vec<Taken>> {
+fn links() -> impl Strategy<Value = Vec<AttachmentLink>> {
     (attachment_ids(), any::<u32>())
-        .prop_map(|(ids, chunks)| ids.into_iter().map(|id| Taken { id, chunks }).collect())
+        .prop_map(|(ids, chunks)| ids.into_iter().map(|id| AttachmentLink { id, chunks }).collect())
 }
 
 fn participant() -> impl Strategy<Value = NewParticipant<'static>> {
@@ -250,7 +250,7 @@ fn append() -> impl Strategy<Value = Operation<'static>> {
         author,
         any::<u8>(),
         vec(section(), 0..=limits::PARTS_MAX),
-        taken(),
+        links(),
     )
         .prop_map(
             |((conversation, id, after), time, author, purpose, sections, attachments)| {
@@ -316,7 +316,7 @@ fn drop_upload() -> impl Strategy<Value = Operation<'static>> {
 fn edit() -> impl Strategy<Value = Operation<'static>> {
     let ids = (kid(), kid(), kid());
     let sections = vec(section(), 0..=limits::PARTS_MAX);
-    (ids, any::<u32>(), time(), sections, taken()).prop_map(
+    (ids, any::<u32>(), time(), sections, links()).prop_map(
         |((conversation, message, id), number, time, sections, attachments)| {
             Operation::Edit(Edit {
                 conversation: ConversationId(conversation.0),
@@ -344,7 +344,7 @@ fn redact() -> impl Strategy<Value = Operation<'static>> {
 
 proptest! {
     #[test]
-    fn rows_decode_to_what_was_encoded(
+    fn rows_round_trip(
         conversation in conversation_row(),
         head in head_row(),
         message in message_row(),
@@ -382,14 +382,14 @@ proptest! {
     }
 
     #[test]
-    fn commands_decode_to_what_was_encoded(operations in vec(operation(), 0..6)) {
+    fn commands_round_trip(operations in vec(operation(), 0..6)) {
         let encoded: Vec<Vec<u8>> = operations.iter().map(encode_operation).collect();
         let command = encode_command(encoded.iter().map(Vec::as_slice));
         prop_assert_eq!(decode_command(&command), Ok(operations));
     }
 
     #[test]
-    fn whatever_decodes_is_in_its_only_form(bytes in vec(any::<u8>(), 0..90), head in head_row(), at in 0usize..90) {
+    fn decodable_input_is_canonical(bytes in vec(any::<u8>(), 0..90), head in head_row(), at in 0usize..90) {
         // Random bytes rarely decode; a damaged row often does.
         let mut damaged = head.encode();
         let at = at % damaged.len();

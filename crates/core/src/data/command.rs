@@ -5,7 +5,7 @@ use eunoe_types::{
     limits,
 };
 
-use super::attach::{DropUpload, StoreChunk, Taken};
+use super::attach::{AttachmentLink, DropUpload, StoreChunk};
 use super::revise::{Edit, Redact};
 use super::row::{HeadRow, ParticipantKind, Profile};
 use crate::FORMAT;
@@ -95,7 +95,7 @@ pub struct Append<'a> {
     /// Encrypted content.
     pub sections: Vec<Section<'a>>,
     /// Attachments that its parts refer to.
-    pub attachments: Vec<Taken>,
+    pub attachments: Vec<AttachmentLink>,
     /// A message that must already be in the conversation: the preceding message of a stream, if that is not
     /// acknowledged yet. This keeps a stream in order across retries and leader changes.
     pub after: Option<MessageId>,
@@ -283,7 +283,7 @@ impl<'a> Append<'a> {
         }
         e.u8(self.purpose).varint(self.sections.len() as u64);
         self.sections.iter().for_each(|section| section.encode(e));
-        Taken::encode_all(&self.attachments, e);
+        AttachmentLink::encode_all(&self.attachments, e);
         match self.after {
             None => e.u8(0),
             Some(after) => e.u8(1).fixed(after.as_bytes()),
@@ -302,7 +302,7 @@ impl<'a> Append<'a> {
             },
             purpose: d.u8()?,
             sections: d.list(limits::PARTS_MAX, Section::decode)?,
-            attachments: Taken::decode_all(d)?,
+            attachments: AttachmentLink::decode_all(d)?,
             after: match d.u8()? {
                 0 => None,
                 1 => Some(MessageId(d.array()?)),

@@ -3,15 +3,15 @@
 use eunoe_types::{AttachmentId, ConversationId, Fault, Kid, MessageId, Seq};
 
 use super::attachment::{AttachmentRow, ChunkRow, UploadRow};
-use super::key_set_use::LaterUse;
-use super::purge_row::{ClosedConversation, PurgeRow, dead_key};
-use super::revision_state::{EditRow, RevisionRow, Standing};
+use super::key_set_use::OutOfOrderUse;
+use super::purge_row::{ClosedConversation, PurgeRow, erased_marker_key};
+use super::revision_state::{EditRow, RevisionRow, RevisionState};
 use super::row::{
     ConversationRow, ConversationState, HeadRow, KeySetRow, MessageIdRow, MessageRow, ParticipantRow,
     SubjectRow,
 };
 use crate::invariant::Invariant as Rule;
-use crate::invariant::checks::{Pass, Unchecked, beside, is_there, part};
+use crate::invariant::checks::{Pass, Unchecked, part, related_row, row_exists};
 use crate::{StateView, table};
 
 /// Checks one row and its consistency with related rows.
@@ -31,12 +31,12 @@ pub(crate) fn check_row(
         table::MESSAGE => message(pass, view, &id(0)?, MessageRow::seq_of(key)?, value),
         table::MESSAGE_ID => message_id(pass, view, &id(0)?, &MessageId(part(key, 16)?), value),
         table::SUBJECT => subject(pass, view, &Kid(part(key, 0)?), &id(16)?, value),
-        table::DEAD_KEY => Ok(()),
+        table::ERASED_KEY => Ok(()),
         table::PURGE => Ok(PurgeRow::decode(value).map(|_| ())?),
         table::CLOSED => closed(pass, view, &ClosedConversation::read(key)?),
-        table::LATER_USE => {
-            let (id, key_set, used) = LaterUse::read(key)?;
-            later_use(pass, view, &id, key_set, used)
+        table::OUT_OF_ORDER_USE => {
+            let (id, key_set, used) = OutOfOrderUse::read(key)?;
+            out_of_order_use(pass, view, &id, key_set, used)
         }
         table::ATTACHMENT => attachment(
             pass,
@@ -54,11 +54,11 @@ pub(crate) fn check_row(
 }
 
 fn head_of(view: &dyn StateView, id: &ConversationId) -> Result<Option<HeadRow>, Unchecked> {
-    Ok(beside(view, &HeadRow::key(id), HeadRow::decode)?)
+    Ok(related_row(view, &HeadRow::key(id), HeadRow::decode)?)
 }
 
 fn message_at(view: &dyn StateView, id: &ConversationId, seq: Seq) -> Result<Option<MessageRow>, Unchecked> {
-    Ok(beside(view, &MessageRow::key(id, seq), MessageRow::decode)?)
+    Ok(related_row(view, &MessageRow::key(id, seq), MessageRow::decode)?)
 }
 
 fn conversation(
@@ -79,7 +79,7 @@ fn conversation(
 fn head(pass: &mut Pass, view: &dyn StateView, id: &ConversationId, value: &[u8]) -> Result<(), Unchecked> {
     let head = HeadRow::decode(value)?;
     pass.expect(
-        is_there(view, &ConversationRow::key(id))?,
+        row_exists(view, &ConversationRow::key(id))?,
         Rule::ConversationHasHead,
     );
     if head.last_seq > Seq(0) {
@@ -88,20 +88,23 @@ fn head(pass: &mut Pass, view: &dyn StateView, id: &ConversationId, value: &[u8]
         pass.expect(last.is_none_or(|row| row.time == head.last_time), Rule::TimesRise);
     }
     if let Some(last) = head.participants.checked_sub(1) {
-        let there = is_there(view, &ParticipantRow::key(id, last))?;
-        pass.expect(there, Rule::ParticipantsNumbered);
+        let found_row = row_exists(view, &ParticipantRow::key(id, last))?;
+        pass.expect(found_row, Rule::ParticipantsNumbered);
     }
     if let Some(last) = head.key_sets.checked_sub(1) {
-        pass.expect(is_there(view, &KeySetRow::key(id, last))?, Rule::KeySetsNumbered);
+        pass.expect(
+            row_exists(view, &KeySetRow::key(id, last))?,
+            Rule::KeySetsNumbered,
+        );
     }
     let usable = &head.usable;
     let ordered = usable.from <= usable.newest_from && usable.newest_from <= head.key_sets;
     pass.expect(
-        ordered && usable.dead_before <= head.key_sets,
+        ordered && usable.erased_before <= head.key_sets,
         Rule::KeySetsNumbered,
     );
     if let ConversationState::Closed(time) = head.state
-        && let Some(row) = beside(view, &ConversationRow::key(id), ConversationRow::decode)?
+        && let Some(row) = related_row(view, &ConversationRow::key(id), ConversationRow::decode)?
     {
         let closed = ClosedConversation {
             tenant: row.tenant,
@@ -109,7 +112,7 @@ fn head(pass: &mut Pass, view: &dyn StateView, id: &ConversationId, value: &[u8]
             time,
             id: *id,
         };
-        let listed = is_there(view, &closed.key())? || is_there(view, &dead_key(&id.kid()))?;
+        let listed = row_exists(view, &closed.key())? || row_exists(view, &erased_marker_key(&id.kid()))?;
         pass.expect(listed, Rule::ClosedListed);
     }
     Ok(())
@@ -126,7 +129,7 @@ fn closed(pass: &mut Pass, view: &dyn StateView, closed: &ClosedConversation) ->
 /// Whether a numbered row is the first, or its predecessor exists.
 fn follows(view: &dyn StateView, number: u32, key: impl Fn(u32) -> Vec<u8>) -> Result<bool, Fault> {
     match number.checked_sub(1) {
-        Some(before) => is_there(view, &key(before)),
+        Some(before) => row_exists(view, &key(before)),
         None => Ok(true),
     }
 }
@@ -141,7 +144,7 @@ fn participant(
     let row = ParticipantRow::decode(value)?;
     let counted = head_of(view, id)?.is_some_and(|head| number < head.participants);
     let follows = follows(view, number, |before| ParticipantRow::key(id, before))?;
-    let found = beside(view, &SubjectRow::key(&row.kid, id), SubjectRow::decode)?;
+    let found = related_row(view, &SubjectRow::key(&row.kid, id), SubjectRow::decode)?;
     // An erased key loses its index entry once its ciphertext is purged.
     let found = found.map_or(row.sealed.is_empty(), |found| found.participant == Some(number));
     pass.expect(counted && follows && found, Rule::ParticipantsNumbered);
@@ -160,51 +163,56 @@ fn key_set(
     let counted = head.as_ref().is_some_and(|head| number < head.key_sets);
     let follows = follows(view, number, |before| KeySetRow::key(id, before))?;
     pass.expect(counted && follows, Rule::KeySetsNumbered);
-    if row.dead {
+    if row.erased {
         let mut is_known = false;
         for key in row.refs.as_slice() {
-            is_known |= is_there(view, &dead_key(&key.kid))?;
+            is_known |= row_exists(view, &erased_marker_key(&key.kid))?;
         }
-        let is_refused = head.is_some_and(|head| number < head.usable.dead_before);
-        pass.expect(is_known && is_refused, Rule::DeadIsRemoved);
+        let is_refused = head.is_some_and(|head| number < head.usable.erased_before);
+        pass.expect(is_known && is_refused, Rule::ErasedIsPurged);
     }
     Ok(())
 }
 
 /// Checks a piece of stored ciphertext: if its key set is erased, the conversation must be being purged right
 /// now.
-fn sealed(pass: &mut Pass, view: &dyn StateView, id: &ConversationId, key_set: u32) -> Result<(), Unchecked> {
-    let set = beside(view, &KeySetRow::key(id, key_set), KeySetRow::decode)?;
-    if set.is_some_and(|set| set.dead) {
-        let purge = beside(view, &PurgeRow::key(), PurgeRow::decode)?;
-        let place = purge.and_then(|purge| purge.place);
+fn ciphertext(
+    pass: &mut Pass,
+    view: &dyn StateView,
+    id: &ConversationId,
+    key_set: u32,
+) -> Result<(), Unchecked> {
+    let set = related_row(view, &KeySetRow::key(id, key_set), KeySetRow::decode)?;
+    if set.is_some_and(|set| set.erased) {
+        let purge = related_row(view, &PurgeRow::key(), PurgeRow::decode)?;
+        let cursor = purge.and_then(|purge| purge.cursor);
         pass.expect(
-            place.is_some_and(|place| place.conversation == *id),
-            Rule::DeadIsRemoved,
+            cursor.is_some_and(|cursor| cursor.conversation == *id),
+            Rule::ErasedIsPurged,
         );
     }
     Ok(())
 }
 
 /// Checks that the edit or attachment indexed under a key set is encrypted under that set.
-fn later_use(
+fn out_of_order_use(
     pass: &mut Pass,
     view: &dyn StateView,
     id: &ConversationId,
     key_set: u32,
-    used: LaterUse,
+    used: OutOfOrderUse,
 ) -> Result<(), Unchecked> {
-    let is_so = match used {
-        LaterUse::Edit(seq) => message_at(view, id, seq)?.is_some_and(|row| {
+    let is_valid = match used {
+        OutOfOrderUse::Edit(seq) => message_at(view, id, seq)?.is_some_and(|row| {
             let mut sections = row.sections.iter();
-            row.standing.edits() > 0 && sections.any(|section| section.key_set == key_set)
+            row.revision_state.edits() > 0 && sections.any(|section| section.key_set == key_set)
         }),
-        LaterUse::Attachment(attachment) => {
-            let row = beside(view, &AttachmentRow::key(id, &attachment), AttachmentRow::decode)?;
+        OutOfOrderUse::Attachment(attachment) => {
+            let row = related_row(view, &AttachmentRow::key(id, &attachment), AttachmentRow::decode)?;
             row.is_some_and(|row| row.key_set == key_set)
         }
     };
-    pass.expect(is_so, Rule::LaterUsesListed);
+    pass.expect(is_valid, Rule::OutOfOrderUsesListed);
     Ok(())
 }
 
@@ -223,7 +231,9 @@ fn message(
     let in_range = seq > Seq(0) && seq <= head.last_seq;
     let before = match seq {
         Seq(0) => None,
-        Seq(1) => beside(view, &ConversationRow::key(id), ConversationRow::decode)?.map(|row| row.created),
+        Seq(1) => {
+            related_row(view, &ConversationRow::key(id), ConversationRow::decode)?.map(|row| row.created)
+        }
         Seq(later) => message_at(view, id, Seq(later - 1))?.map(|row| row.time),
     };
     // A missing conversation is reported when the head is checked.
@@ -236,23 +246,26 @@ fn message(
         Rule::NumbersInRange,
     );
     for section in row.sections.iter().filter(|section| !section.envelope.is_empty()) {
-        sealed(pass, view, id, section.key_set)?;
-        if let Standing::Edited { .. } = row.standing {
-            let used = is_there(view, &LaterUse::Edit(seq).key(id, section.key_set))?;
-            pass.expect(used, Rule::LaterUsesListed);
+        ciphertext(pass, view, id, section.key_set)?;
+        if let RevisionState::Edited { .. } = row.revision_state {
+            let used = row_exists(view, &OutOfOrderUse::Edit(seq).key(id, section.key_set))?;
+            pass.expect(used, Rule::OutOfOrderUsesListed);
         }
     }
-    let index = beside(view, &MessageIdRow::key(id, &row.id), MessageIdRow::decode)?;
-    pass.expect(index.is_some_and(|index| index.seq == seq), Rule::MessageIdsLead);
+    let index = related_row(view, &MessageIdRow::key(id, &row.id), MessageIdRow::decode)?;
+    pass.expect(
+        index.is_some_and(|index| index.seq == seq),
+        Rule::MessageIdsIndexed,
+    );
     for attachment in &row.attachments {
-        let whole = beside(view, &AttachmentRow::key(id, attachment), AttachmentRow::decode)?;
+        let whole = related_row(view, &AttachmentRow::key(id, attachment), AttachmentRow::decode)?;
         pass.expect(
             whole.is_some_and(|whole| whole.message == Some(seq)),
             Rule::AttachmentsWhole,
         );
     }
-    if let Some(number) = row.standing.revision() {
-        let listed = beside(view, &RevisionRow::key(id, number), RevisionRow::decode)?;
+    if let Some(number) = row.revision_state.revision() {
+        let listed = related_row(view, &RevisionRow::key(id, number), RevisionRow::decode)?;
         let listed = listed.is_some_and(|listed| listed.seq == seq);
         pass.expect(listed && number <= head.revisions, Rule::RevisionsListed);
     }
@@ -272,22 +285,25 @@ fn attachment(
     if !number.is_empty() {
         let number = number.try_into().map_err(|_| Unchecked::Malformed)?;
         let chunk = ChunkRow::decode(value)?;
-        let whole = beside(view, &AttachmentRow::key(id, attachment), AttachmentRow::decode)?;
+        let whole = related_row(view, &AttachmentRow::key(id, attachment), AttachmentRow::decode)?;
         let counted =
             |row: AttachmentRow| u32::from_be_bytes(number) < row.chunks && row.key_set == chunk.key_set;
         pass.expect(whole.is_some_and(counted), Rule::AttachmentsWhole);
         if !chunk.envelope.is_empty() {
-            sealed(pass, view, id, chunk.key_set)?;
-            let used = is_there(view, &LaterUse::Attachment(*attachment).key(id, chunk.key_set))?;
-            pass.expect(used, Rule::LaterUsesListed);
+            ciphertext(pass, view, id, chunk.key_set)?;
+            let used = row_exists(
+                view,
+                &OutOfOrderUse::Attachment(*attachment).key(id, chunk.key_set),
+            )?;
+            pass.expect(used, Rule::OutOfOrderUsesListed);
         }
         return Ok(());
     }
     let row = AttachmentRow::decode(value)?;
     let last = row.chunks.checked_sub(1);
-    let last = last.map(|last| is_there(view, &ChunkRow::key(id, attachment, last)));
-    let waits = is_there(view, &UploadRow::key(id, attachment))?;
-    let taken = match row.message {
+    let last = last.map(|last| row_exists(view, &ChunkRow::key(id, attachment, last)));
+    let waits = row_exists(view, &UploadRow::key(id, attachment))?;
+    let is_linked = match row.message {
         Some(seq) => {
             let by = message_at(view, id, seq)?;
             row.complete && !waits && by.is_some_and(|by| by.attachments.contains(attachment))
@@ -296,7 +312,7 @@ fn attachment(
     };
     let known_set = head_of(view, id)?.is_some_and(|head| row.key_set < head.key_sets);
     pass.expect(
-        last.transpose()?.unwrap_or(false) && taken && known_set,
+        last.transpose()?.unwrap_or(false) && is_linked && known_set,
         Rule::AttachmentsWhole,
     );
     Ok(())
@@ -310,7 +326,7 @@ fn upload(
     value: &[u8],
 ) -> Result<(), Unchecked> {
     UploadRow::decode(value)?;
-    let row = beside(view, &AttachmentRow::key(id, attachment), AttachmentRow::decode)?;
+    let row = related_row(view, &AttachmentRow::key(id, attachment), AttachmentRow::decode)?;
     pass.expect(
         row.is_some_and(|row| row.message.is_none()),
         Rule::AttachmentsWhole,
@@ -326,7 +342,7 @@ fn revision(
     value: &[u8],
 ) -> Result<(), Unchecked> {
     let seq = RevisionRow::decode(value)?.seq;
-    let last = message_at(view, id, seq)?.and_then(|row| row.standing.revision());
+    let last = message_at(view, id, seq)?.and_then(|row| row.revision_state.revision());
     pass.expect(last == Some(number), Rule::RevisionsListed);
     Ok(())
 }
@@ -334,12 +350,12 @@ fn revision(
 fn edit(pass: &mut Pass, view: &dyn StateView, id: &ConversationId, value: &[u8]) -> Result<(), Unchecked> {
     let edit = EditRow::decode(value)?;
     // A redacted message has no edit count.
-    let made = message_at(view, id, edit.seq)?.is_some_and(|row| match row.standing {
-        Standing::Original => false,
-        Standing::Edited { number, .. } => (1..=number).contains(&edit.number),
-        Standing::Redacted { .. } => true,
+    let is_applied = message_at(view, id, edit.seq)?.is_some_and(|row| match row.revision_state {
+        RevisionState::Original => false,
+        RevisionState::Edited { number, .. } => (1..=number).contains(&edit.number),
+        RevisionState::Redacted { .. } => true,
     });
-    pass.expect(made, Rule::RevisionsListed);
+    pass.expect(is_applied, Rule::RevisionsListed);
     Ok(())
 }
 
@@ -351,8 +367,8 @@ fn message_id(
     value: &[u8],
 ) -> Result<(), Unchecked> {
     let index = MessageIdRow::decode(value)?;
-    let there = message_at(view, id, index.seq)?.is_some_and(|row| row.id == *message);
-    pass.expect(there, Rule::MessageIdsLead);
+    let found_row = message_at(view, id, index.seq)?.is_some_and(|row| row.id == *message);
+    pass.expect(found_row, Rule::MessageIdsIndexed);
     Ok(())
 }
 
@@ -364,13 +380,13 @@ fn subject(
     value: &[u8],
 ) -> Result<(), Unchecked> {
     let row = SubjectRow::decode(value)?;
-    let right = match row.participant {
+    let is_valid = match row.participant {
         Some(number) => {
-            let there = beside(view, &ParticipantRow::key(id, number), ParticipantRow::decode)?;
-            there.is_some_and(|row| row.kid == *kid)
+            let found_row = related_row(view, &ParticipantRow::key(id, number), ParticipantRow::decode)?;
+            found_row.is_some_and(|row| row.kid == *kid)
         }
-        None => is_there(view, &HeadRow::key(id))?,
+        None => row_exists(view, &HeadRow::key(id))?,
     };
-    pass.expect(right, Rule::ParticipantsNumbered);
+    pass.expect(is_valid, Rule::ParticipantsNumbered);
     Ok(())
 }

@@ -8,18 +8,18 @@ use crate::table;
 
 /// Something encrypted under a key set, other than a message as originally appended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum LaterUse {
+pub(super) enum OutOfOrderUse {
     /// The edited content of the message with this sequence number.
     Edit(Seq),
     /// The chunks of an attachment.
     Attachment(AttachmentId),
 }
 
-impl LaterUse {
+impl OutOfOrderUse {
     /// Row key prefix of all uses of a key set.
     pub(super) fn prefix(conversation: &ConversationId, key_set: u32) -> Vec<u8> {
         let key_set = key_set.to_be_bytes();
-        table::key(table::LATER_USE, &[conversation.as_bytes(), &key_set])
+        table::key(table::OUT_OF_ORDER_USE, &[conversation.as_bytes(), &key_set])
     }
 
     /// Returns the row key. The row's value is empty.

@@ -25,7 +25,7 @@ mod revision_state;
 mod row;
 
 pub use apply::DataMachine;
-pub use attach::{DropUpload, StoreChunk, Taken};
+pub use attach::{AttachmentLink, DropUpload, StoreChunk};
 pub use attachment::{AttachmentRow, ChunkRow};
 pub use command::{
     Append, CreateConversation, KeySetRef, NewParticipant, Operation, ParticipantRef, Purge, Section,
@@ -35,12 +35,12 @@ pub(crate) use invariant::check_row;
 pub use purge_row::ClosedConversation;
 pub use query::{
     AttachmentName, attachment, chunk, closed, conversation, conversation_heads, conversations_of, edit,
-    head, is_of, key_ranges, key_set, message, message_seq, messages, next_closed_class, participant,
+    head, involves, key_ranges, key_set, message, message_seq, messages, next_closed_class, participant,
     participant_number, participants, purged, revised, seq_at_time, uploads,
 };
 pub use reply::{Appended, Edited, Redacted, Rejection, Reply, Stored, decode_replies};
 pub use revise::{Edit, Redact};
-pub use revision_state::{EditRow, RedactionReason, Standing};
+pub use revision_state::{EditRow, RedactionReason, RevisionState};
 pub use row::{
     ConversationRow, ConversationState, HeadRow, KeySetRow, MessageRow, ParticipantKind, ParticipantRow,
     Profile, StoredSection, UsableKeySets,

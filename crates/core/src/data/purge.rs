@@ -14,8 +14,8 @@ use eunoe_types::{AttachmentId, ConversationId, Fault, Kid, Seq, limits};
 use super::apply::Answer;
 use super::attachment::{AttachmentRow, ChunkRow};
 use super::command::Purge;
-use super::key_set_use::LaterUse;
-use super::purge_row::{ClosedConversation, Place, PurgeRow, dead_key};
+use super::key_set_use::OutOfOrderUse;
+use super::purge_row::{ClosedConversation, PurgeCursor, PurgeRow, erased_marker_key};
 use super::query::head;
 use super::reply::{Rejection, Reply};
 use super::row::{
@@ -42,29 +42,29 @@ impl Budget {
 }
 
 /// Whether this group knows the key to be erased.
-pub(super) fn is_dead(txn: &Txn<'_>, kid: &Kid) -> Result<bool, Fault> {
-    txn.contains(&dead_key(kid))
+pub(super) fn is_erased(txn: &Txn<'_>, kid: &Kid) -> Result<bool, Fault> {
+    txn.contains(&erased_marker_key(kid))
 }
 
 /// Removes the ciphertext of these keys, skipping those that are already fully purged.
-pub(super) fn purge(txn: &mut Txn<'_>, dead: &Purge) -> Result<Answer, Fault> {
+pub(super) fn purge(txn: &mut Txn<'_>, request: &Purge) -> Result<Answer, Fault> {
     let before = txn
         .decoded(&PurgeRow::key(), PurgeRow::decode)?
         .unwrap_or_default();
     let mut row = before.clone();
-    let Some(known) = (row.done + 1).checked_sub(dead.first) else {
+    let Some(known) = (row.done + 1).checked_sub(request.first) else {
         return Ok(Err(Rejection::OutOfOrder));
     };
     let mut budget = Budget {
         rows: limits::PURGE_ROWS_MAX,
         bytes: limits::PURGE_BYTES_MAX,
     };
-    let left = dead
+    let left = request
         .keys
         .iter()
         .skip(usize::try_from(known).unwrap_or(usize::MAX));
     for kid in left {
-        txn.put(dead_key(kid), Vec::new());
+        txn.put(erased_marker_key(kid), Vec::new());
         budget.take(0);
         if !purge_key(txn, kid, &mut row, &mut budget)? {
             break;
@@ -84,12 +84,12 @@ pub(super) fn purge(txn: &mut Txn<'_>, dead: &Purge) -> Result<Answer, Fault> {
 fn purge_key(txn: &mut Txn<'_>, kid: &Kid, row: &mut PurgeRow, budget: &mut Budget) -> Result<bool, Fault> {
     loop {
         let own = ConversationId(kid.0);
-        let conversation = match (&row.place, row.own_done) {
-            (Some(place), _) => place.conversation,
+        let conversation = match (&row.cursor, row.own_done) {
+            (Some(cursor), _) => cursor.conversation,
             (None, false) if txn.contains(&ConversationRow::key(&own))? => own,
             (None, _) => {
                 row.own_done = true;
-                match next_of(txn, kid)? {
+                match next_conversation(txn, kid)? {
                     Some(conversation) => conversation,
                     None => return Ok(true),
                 }
@@ -98,18 +98,18 @@ fn purge_key(txn: &mut Txn<'_>, kid: &Kid, row: &mut PurgeRow, budget: &mut Budg
         if budget.is_spent() {
             return Ok(false);
         }
-        let place = row.place.get_or_insert_with(|| Place::begin(conversation));
-        if !purge_conversation(txn, kid, place, budget)? {
+        let cursor = row.cursor.get_or_insert_with(|| PurgeCursor::start(conversation));
+        if !purge_conversation(txn, kid, cursor, budget)? {
             return Ok(false);
         }
-        row.place = None;
+        row.cursor = None;
         row.own_done |= conversation == own;
         // The index entry from the key to the conversation marks that ciphertext remains.
         txn.delete(SubjectRow::key(kid, &conversation));
     }
 }
 
-fn next_of(txn: &Txn<'_>, kid: &Kid) -> Result<Option<ConversationId>, Fault> {
+fn next_conversation(txn: &Txn<'_>, kid: &Kid) -> Result<Option<ConversationId>, Fault> {
     let prefix = table::key(table::SUBJECT, &[kid.as_bytes()]);
     let next = txn.scan_prefix(&prefix, None, 1)?.pop();
     let id = next.map(|(key, _)| key.last_chunk::<16>().map(|tail| ConversationId(*tail)));
@@ -123,19 +123,19 @@ fn next_of(txn: &Txn<'_>, kid: &Kid) -> Result<Option<ConversationId>, Fault> {
 fn purge_conversation(
     txn: &mut Txn<'_>,
     kid: &Kid,
-    place: &mut Place,
+    cursor: &mut PurgeCursor,
     budget: &mut Budget,
 ) -> Result<bool, Fault> {
-    let Some(mut head) = head(txn, &place.conversation)? else {
+    let Some(mut head) = head(txn, &cursor.conversation)? else {
         return Err(Fault::broken("a key refers to a conversation without a head"));
     };
-    if place.set == 0 {
-        empty_names(txn, kid, &place.conversation, &head)?;
+    if cursor.set == 0 {
+        empty_names(txn, kid, &cursor.conversation, &head)?;
     }
-    if !mark_sets(txn, kid, place, &mut head, budget)? {
+    if !mark_sets(txn, kid, cursor, &mut head, budget)? {
         return Ok(false);
     }
-    empty_messages(txn, place, budget)
+    empty_messages(txn, cursor, budget)
 }
 
 /// Empties the title, external reference and participant references encrypted under the key. There are few of
@@ -181,30 +181,30 @@ fn empty_names(txn: &mut Txn<'_>, kid: &Kid, id: &ConversationId, head: &HeadRow
 fn mark_sets(
     txn: &mut Txn<'_>,
     kid: &Kid,
-    place: &mut Place,
+    cursor: &mut PurgeCursor,
     head: &mut HeadRow,
     budget: &mut Budget,
 ) -> Result<bool, Fault> {
-    let id = place.conversation;
-    while place.set < head.key_sets {
+    let id = cursor.conversation;
+    while cursor.set < head.key_sets {
         if budget.is_spent() {
             return Ok(false);
         }
         budget.take(0);
-        let mut set = key_set(txn, &id, place.set)?;
-        let is_of_key = set.refs.contains(*kid);
-        if is_of_key && !set.dead {
-            set.dead = true;
-            txn.put(KeySetRow::key(&id, place.set), set.encode());
-            head.usable.dead_before = head.usable.dead_before.max(place.set + 1);
+        let mut set = key_set(txn, &id, cursor.set)?;
+        let contains_key = set.refs.contains(*kid);
+        if contains_key && !set.erased {
+            set.erased = true;
+            txn.put(KeySetRow::key(&id, cursor.set), set.encode());
+            head.usable.erased_before = head.usable.erased_before.max(cursor.set + 1);
             txn.put(HeadRow::key(&id), head.encode());
-            let last = last_use(txn, &id, place.set, head)?;
-            place.messages = (place.messages.0.min(set.first), place.messages.1.max(last));
+            let last = last_use(txn, &id, cursor.set, head)?;
+            cursor.messages = (cursor.messages.0.min(set.first), cursor.messages.1.max(last));
         }
-        if is_of_key && !empty_later_uses(txn, &id, place.set, budget)? {
+        if contains_key && !empty_out_of_order_uses(txn, &id, cursor.set, budget)? {
             return Ok(false);
         }
-        place.set += 1;
+        cursor.set += 1;
     }
     Ok(true)
 }
@@ -234,21 +234,21 @@ fn last_use(txn: &Txn<'_>, id: &ConversationId, number: u32, head: &HeadRow) -> 
 }
 
 /// Empties the edits and attachments encrypted under an erased set. Returns whether all are done.
-fn empty_later_uses(
+fn empty_out_of_order_uses(
     txn: &mut Txn<'_>,
     id: &ConversationId,
     number: u32,
     budget: &mut Budget,
 ) -> Result<bool, Fault> {
-    let mut dead = DeadSets::of(*id);
-    let prefix = LaterUse::prefix(id, number);
+    let mut erased_sets = ErasedSets::of(*id);
+    let prefix = OutOfOrderUse::prefix(id, number);
     while let Some((key, _)) = txn.scan_prefix(&prefix, None, 1)?.pop() {
         if budget.is_spent() {
             return Ok(false);
         }
-        match LaterUse::read(&key)?.2 {
-            LaterUse::Edit(seq) => budget.take(empty_place(txn, seq, &mut dead)?),
-            LaterUse::Attachment(attachment) => {
+        match OutOfOrderUse::read(&key)?.2 {
+            OutOfOrderUse::Edit(seq) => budget.take(empty_message(txn, seq, &mut erased_sets)?),
+            OutOfOrderUse::Attachment(attachment) => {
                 if !empty_chunks(txn, id, &attachment, budget)? {
                     return Ok(false);
                 }
@@ -287,25 +287,25 @@ fn empty_chunks(
 }
 
 /// Empties the message sections encrypted under erased sets. Returns whether all are done.
-fn empty_messages(txn: &mut Txn<'_>, place: &mut Place, budget: &mut Budget) -> Result<bool, Fault> {
-    let mut dead = DeadSets::of(place.conversation);
-    while place.messages.0 <= place.messages.1 {
+fn empty_messages(txn: &mut Txn<'_>, cursor: &mut PurgeCursor, budget: &mut Budget) -> Result<bool, Fault> {
+    let mut erased_sets = ErasedSets::of(cursor.conversation);
+    while cursor.messages.0 <= cursor.messages.1 {
         if budget.is_spent() {
             return Ok(false);
         }
-        budget.take(empty_place(txn, place.messages.0, &mut dead)?);
-        place.messages.0 = Seq(place.messages.0.0 + 1);
+        budget.take(empty_message(txn, cursor.messages.0, &mut erased_sets)?);
+        cursor.messages.0 = Seq(cursor.messages.0.0 + 1);
     }
     Ok(true)
 }
 
 /// Cache of which key sets of a conversation are erased.
-struct DeadSets {
+struct ErasedSets {
     conversation: ConversationId,
     known: BTreeMap<u32, bool>,
 }
 
-impl DeadSets {
+impl ErasedSets {
     fn of(conversation: ConversationId) -> Self {
         Self {
             conversation,
@@ -313,25 +313,25 @@ impl DeadSets {
         }
     }
 
-    fn contain(&mut self, txn: &Txn<'_>, number: u32) -> Result<bool, Fault> {
-        if let Some(is_dead) = self.known.get(&number) {
-            return Ok(*is_dead);
+    fn contains(&mut self, txn: &Txn<'_>, number: u32) -> Result<bool, Fault> {
+        if let Some(is_erased) = self.known.get(&number) {
+            return Ok(*is_erased);
         }
-        let is_dead = key_set(txn, &self.conversation, number)?.dead;
-        self.known.insert(number, is_dead);
-        Ok(is_dead)
+        let is_erased = key_set(txn, &self.conversation, number)?.erased;
+        self.known.insert(number, is_erased);
+        Ok(is_erased)
     }
 }
 
 /// Empties the sections of a message that use erased sets, edited or not. Returns the number of bytes read.
-fn empty_place(txn: &mut Txn<'_>, seq: Seq, dead: &mut DeadSets) -> Result<usize, Fault> {
-    let key = MessageRow::key(&dead.conversation, seq);
+fn empty_message(txn: &mut Txn<'_>, seq: Seq, erased_sets: &mut ErasedSets) -> Result<usize, Fault> {
+    let key = MessageRow::key(&erased_sets.conversation, seq);
     let bytes = txn.get(&key)?;
     let bytes = bytes.ok_or_else(|| Fault::broken("a conversation has a gap in its messages"))?;
     let mut row = MessageRow::decode(&bytes)?;
     let mut changed = false;
     for section in &mut row.sections {
-        if !section.envelope.is_empty() && dead.contain(txn, section.key_set)? {
+        if !section.envelope.is_empty() && erased_sets.contains(txn, section.key_set)? {
             section.envelope = Vec::new();
             changed = true;
         }

@@ -12,12 +12,12 @@ pub(super) struct PurgeRow {
     /// If the next key is a conversation's key: whether that conversation is done.
     pub(super) own_done: bool,
     /// The position in the conversation that is being purged of the next key.
-    pub(super) place: Option<Place>,
+    pub(super) cursor: Option<PurgeCursor>,
 }
 
 /// Purge progress within one conversation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Place {
+pub(super) struct PurgeCursor {
     /// The conversation.
     pub(super) conversation: ConversationId,
     /// The next key set to check.
@@ -26,9 +26,9 @@ pub(super) struct Place {
     pub(super) messages: (Seq, Seq),
 }
 
-impl Place {
+impl PurgeCursor {
     /// Returns a cursor at the start of a conversation.
-    pub(super) fn begin(conversation: ConversationId) -> Self {
+    pub(super) fn start(conversation: ConversationId) -> Self {
         Self {
             conversation,
             set: 0,
@@ -45,14 +45,14 @@ impl PurgeRow {
     pub(super) fn encode(&self) -> Vec<u8> {
         let mut e = Encoder::with_capacity(48);
         e.u8(FORMAT).varint(self.done).u8(u8::from(self.own_done));
-        match &self.place {
+        match &self.cursor {
             None => drop(e.u8(0)),
-            Some(place) => {
+            Some(cursor) => {
                 e.u8(1)
-                    .fixed(place.conversation.as_bytes())
-                    .varint(u64::from(place.set))
-                    .varint(place.messages.0.0)
-                    .varint(place.messages.1.0);
+                    .fixed(cursor.conversation.as_bytes())
+                    .varint(u64::from(cursor.set))
+                    .varint(cursor.messages.0.0)
+                    .varint(cursor.messages.1.0);
             }
         }
         e.finish()
@@ -64,9 +64,9 @@ impl PurgeRow {
         let row = Self {
             done: d.varint()?,
             own_done: d.flag()?,
-            place: match d.flag()? {
+            cursor: match d.flag()? {
                 false => None,
-                true => Some(Place {
+                true => Some(PurgeCursor {
                     conversation: ConversationId(d.array()?),
                     set: d.varint_u32()?,
                     messages: (Seq(d.varint()?), Seq(d.varint()?)),
@@ -79,8 +79,8 @@ impl PurgeRow {
 }
 
 /// Row key that marks a key as erased.
-pub(super) fn dead_key(kid: &Kid) -> Vec<u8> {
-    table::key(table::DEAD_KEY, &[kid.as_bytes()])
+pub(super) fn erased_marker_key(kid: &Kid) -> Vec<u8> {
+    table::key(table::ERASED_KEY, &[kid.as_bytes()])
 }
 
 /// A closed conversation that is not erased.

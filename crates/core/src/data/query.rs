@@ -54,7 +54,7 @@ pub fn participant_number(
 }
 
 /// Whether a kid participates in a conversation or owns parts of it.
-pub fn is_of(view: &dyn StateView, id: &ConversationId, kid: &Kid) -> Result<bool, Fault> {
+pub fn involves(view: &dyn StateView, id: &ConversationId, kid: &Kid) -> Result<bool, Fault> {
     Ok(view.get(&SubjectRow::key(kid, id))?.is_some())
 }
 

@@ -113,11 +113,11 @@ pub enum Rejection {
     /// The message is redacted and cannot be edited.
     MessageRedacted,
     /// The message was edited after the edge read it.
-    EditOvertaken,
+    EditConflict,
     /// There is no such attachment, or it is incomplete.
     NoSuchAttachment,
     /// Another message has linked the attachment.
-    AttachmentTaken,
+    AttachmentInUse,
 }
 
 impl Rejection {
@@ -132,9 +132,9 @@ impl Rejection {
         (10, Self::KeyErased),
         (20, Self::NoSuchMessage),
         (21, Self::MessageRedacted),
-        (22, Self::EditOvertaken),
+        (22, Self::EditConflict),
         (23, Self::NoSuchAttachment),
-        (24, Self::AttachmentTaken),
+        (24, Self::AttachmentInUse),
     ];
 
     fn tag(self) -> u8 {

@@ -2,14 +2,14 @@
 
 use eunoe_types::{ConversationId, DecodeError, Decoder, Encoder, Fault, MessageId, Seq, TimeMs, limits};
 
-use super::append::{key_set_numbers, names_dead_key};
+use super::append::{key_set_numbers, uses_erased_key};
 use super::apply::Answer;
-use super::attach::{self, Taken};
+use super::attach::{self, AttachmentLink};
 use super::command::Section;
-use super::key_set_use::LaterUse;
+use super::key_set_use::OutOfOrderUse;
 use super::query::{head, message};
 use super::reply::{Edited, Redacted, Rejection, Reply};
-use super::revision_state::{EditRow, RedactionReason, RevisionRow, Standing};
+use super::revision_state::{EditRow, RedactionReason, RevisionRow, RevisionState};
 use super::row::{ConversationState, HeadRow, MessageIdRow, MessageRow, StoredSection};
 use crate::Txn;
 
@@ -29,7 +29,7 @@ pub struct Edit<'a> {
     /// Encrypted content.
     pub sections: Vec<Section<'a>>,
     /// Attachments that its parts refer to: existing ones that the message keeps, and new ones.
-    pub attachments: Vec<Taken>,
+    pub attachments: Vec<AttachmentLink>,
 }
 
 /// Removes a message's content.
@@ -54,7 +54,7 @@ impl<'a> Edit<'a> {
             .varint(u64::from(self.number))
             .varint(self.sections.len() as u64);
         self.sections.iter().for_each(|section| section.encode(e));
-        Taken::encode_all(&self.attachments, e);
+        AttachmentLink::encode_all(&self.attachments, e);
     }
 
     pub(super) fn decode(d: &mut Decoder<'a>) -> Result<Self, DecodeError> {
@@ -65,7 +65,7 @@ impl<'a> Edit<'a> {
             time: TimeMs(d.varint()?),
             number: d.varint_u32()?,
             sections: d.list(limits::PARTS_MAX, Section::decode)?,
-            attachments: Taken::decode_all(d)?,
+            attachments: AttachmentLink::decode_all(d)?,
         })
     }
 }
@@ -106,10 +106,10 @@ pub(super) fn edit(txn: &mut Txn<'_>, edit: &Edit<'_>) -> Result<Answer, Fault> 
     if let Err(rejection) = check(edit, &head, &row) {
         return Ok(Err(rejection));
     }
-    if names_dead_key(txn, id, &head, &edit.sections)? {
+    if uses_erased_key(txn, id, &head, &edit.sections)? {
         return Ok(Err(Rejection::KeyErased));
     }
-    if let Err(rejection) = attach::may_take(txn, id, seq, &edit.attachments)? {
+    if let Err(rejection) = attach::may_link(txn, id, seq, &edit.attachments)? {
         return Ok(Err(rejection));
     }
     let key_sets = key_set_numbers(txn, id, &mut head, &edit.sections)?;
@@ -120,18 +120,18 @@ pub(super) fn edit(txn: &mut Txn<'_>, edit: &Edit<'_>) -> Result<Answer, Fault> 
     });
     let time = edit.time.max(last_change(&row));
     let revision = next_revision(&mut head);
-    let standing = Standing::Edited {
+    let revision_state = RevisionState::Edited {
         number: edit.number,
         time,
         revision,
     };
     let after = MessageRow {
         sections: sections.collect(),
-        attachments: edit.attachments.iter().map(|taken| taken.id).collect(),
-        standing,
+        attachments: edit.attachments.iter().map(|link| link.id).collect(),
+        revision_state,
         ..row
     };
-    attach::take(txn, id, seq, &edit.attachments)?;
+    attach::link(txn, id, seq, &edit.attachments)?;
     replace(txn, id, seq, &row, &after)?;
     let known = EditRow {
         seq,
@@ -165,11 +165,11 @@ fn check(edit: &Edit<'_>, head: &HeadRow, row: &MessageRow) -> Result<(), Reject
     if head.state != ConversationState::Open {
         return Err(Rejection::ConversationClosed);
     }
-    if let Standing::Redacted { .. } = row.standing {
+    if let RevisionState::Redacted { .. } = row.revision_state {
         return Err(Rejection::MessageRedacted);
     }
-    if u64::from(edit.number) != u64::from(row.standing.edits()) + 1 {
-        return Err(Rejection::EditOvertaken);
+    if u64::from(edit.number) != u64::from(row.revision_state.edits()) + 1 {
+        return Err(Rejection::EditConflict);
     }
     match edit.sections.iter().all(|section| section.is_known(head)) {
         true => Ok(()),
@@ -185,7 +185,7 @@ pub(super) fn redact(txn: &mut Txn<'_>, redact: &Redact) -> Result<Answer, Fault
     let Some(row) = message(txn, id, redact.seq)? else {
         return Ok(Err(Rejection::NoSuchMessage));
     };
-    if let Standing::Redacted { reason, time, .. } = row.standing {
+    if let RevisionState::Redacted { reason, time, .. } = row.revision_state {
         return Ok(Ok(Reply::Redacted(Redacted {
             reason,
             time,
@@ -194,7 +194,7 @@ pub(super) fn redact(txn: &mut Txn<'_>, redact: &Redact) -> Result<Answer, Fault
     }
     let (reason, time) = (redact.reason, redact.time.max(last_change(&row)));
     let revision = next_revision(&mut head);
-    let standing = Standing::Redacted {
+    let revision_state = RevisionState::Redacted {
         reason,
         time,
         revision,
@@ -202,7 +202,7 @@ pub(super) fn redact(txn: &mut Txn<'_>, redact: &Redact) -> Result<Answer, Fault
     let after = MessageRow {
         sections: Vec::new(),
         attachments: Vec::new(),
-        standing,
+        revision_state,
         ..row
     };
     replace(txn, id, redact.seq, &row, &after)?;
@@ -215,9 +215,9 @@ pub(super) fn redact(txn: &mut Txn<'_>, redact: &Redact) -> Result<Answer, Fault
 }
 
 fn last_change(row: &MessageRow) -> TimeMs {
-    match row.standing {
-        Standing::Original => row.time,
-        Standing::Edited { time, .. } | Standing::Redacted { time, .. } => time,
+    match row.revision_state {
+        RevisionState::Original => row.time,
+        RevisionState::Edited { time, .. } | RevisionState::Redacted { time, .. } => time,
     }
 }
 
@@ -235,29 +235,29 @@ fn replace(
     before: &MessageRow,
     after: &MessageRow,
 ) -> Result<(), Fault> {
-    for gone in before
+    for dropped in before
         .attachments
         .iter()
         .filter(|had| !after.attachments.contains(had))
     {
-        attach::remove(txn, id, gone)?;
+        attach::remove(txn, id, dropped)?;
     }
-    if let Some(revision) = before.standing.revision() {
+    if let Some(revision) = before.revision_state.revision() {
         txn.delete(RevisionRow::key(id, revision));
     }
-    if let Some(revision) = after.standing.revision() {
+    if let Some(revision) = after.revision_state.revision() {
         txn.put(RevisionRow::key(id, revision), RevisionRow { seq }.encode());
     }
     // Originally appended sections are found by sequence number and need no index row.
-    let edited = |row: &MessageRow| match row.standing {
-        Standing::Edited { .. } => row.sections.iter().map(|section| section.key_set).collect(),
-        Standing::Original | Standing::Redacted { .. } => Vec::new(),
+    let edited = |row: &MessageRow| match row.revision_state {
+        RevisionState::Edited { .. } => row.sections.iter().map(|section| section.key_set).collect(),
+        RevisionState::Original | RevisionState::Redacted { .. } => Vec::new(),
     };
     for key_set in edited(before) {
-        txn.delete(LaterUse::Edit(seq).key(id, key_set));
+        txn.delete(OutOfOrderUse::Edit(seq).key(id, key_set));
     }
     for key_set in edited(after) {
-        txn.put(LaterUse::Edit(seq).key(id, key_set), Vec::new());
+        txn.put(OutOfOrderUse::Edit(seq).key(id, key_set), Vec::new());
     }
     txn.put(MessageRow::key(id, seq), after.to_bytes());
     Ok(())

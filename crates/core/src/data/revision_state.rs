@@ -35,7 +35,7 @@ impl RedactionReason {
 /// How a message has changed since it was appended. Revisions are numbered per conversation, so a tail that
 /// knows the last one it delivered can find the later ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Standing {
+pub enum RevisionState {
     /// Unchanged.
     Original,
     /// The content was replaced.
@@ -58,7 +58,7 @@ pub enum Standing {
     },
 }
 
-impl Standing {
+impl RevisionState {
     /// Returns the number of edits; 0 for a redacted message.
     pub fn edits(&self) -> u32 {
         match self {

@@ -5,7 +5,7 @@ use eunoe_types::{
     RetentionClass, Seq, TimeMs, limits,
 };
 
-use super::revision_state::Standing;
+use super::revision_state::RevisionState;
 use crate::{FORMAT, known_format, table};
 
 /// Determines whose keys encrypt the parts of a conversation (docs/design/erasure.md, rule R7).
@@ -113,7 +113,7 @@ pub struct UsableKeySets {
     /// The first usable set.
     pub from: u32,
     /// Sets before this one may be erased.
-    pub dead_before: u32,
+    pub erased_before: u32,
 }
 
 /// A participant.
@@ -140,7 +140,7 @@ pub struct KeySetRow {
     /// The first set that was usable at that time.
     pub usable_from: u32,
     /// Whether one of its keys is erased, and its ciphertext is being or has been purged.
-    pub dead: bool,
+    pub erased: bool,
 }
 
 /// A message.
@@ -159,7 +159,7 @@ pub struct MessageRow {
     /// Attachments that its parts refer to.
     pub attachments: Vec<AttachmentId>,
     /// Whether it is original, edited or redacted.
-    pub standing: Standing,
+    pub revision_state: RevisionState,
 }
 
 /// Parts that are encrypted together.
@@ -262,7 +262,7 @@ impl UsableKeySets {
         e.varint(u64::from(self.newest.0))
             .varint(u64::from(self.newest_from))
             .varint(u64::from(self.from))
-            .varint(u64::from(self.dead_before));
+            .varint(u64::from(self.erased_before));
     }
 
     fn decode(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
@@ -270,7 +270,7 @@ impl UsableKeySets {
             newest: Day(d.varint_u32()?),
             newest_from: d.varint_u32()?,
             from: d.varint_u32()?,
-            dead_before: d.varint_u32()?,
+            erased_before: d.varint_u32()?,
         })
     }
 }
@@ -309,7 +309,7 @@ impl KeySetRow {
         self.refs.encode(e.u8(FORMAT).varint(u64::from(self.day.0)));
         e.varint(self.first.0)
             .varint(u64::from(self.usable_from))
-            .u8(u8::from(self.dead));
+            .u8(u8::from(self.erased));
         e.finish()
     }
 
@@ -321,7 +321,7 @@ impl KeySetRow {
             refs: KeyRefs::decode(&mut d)?,
             first: Seq(d.varint()?),
             usable_from: d.varint_u32()?,
-            dead: d.flag()?,
+            erased: d.flag()?,
         };
         d.finish()?;
         Ok(row)
@@ -346,7 +346,7 @@ impl MessageRow {
         purpose: u8,
         sections: impl ExactSizeIterator<Item = (u32, &'a [u8])> + Clone,
         attachments: &[AttachmentId],
-        standing: &Standing,
+        revision_state: &RevisionState,
     ) -> Vec<u8> {
         // Envelopes make up nearly all of the row, and growing the buffer would copy them twice.
         let sealed: usize = sections.clone().map(|(_, envelope)| envelope.len() + 8).sum();
@@ -364,7 +364,7 @@ impl MessageRow {
         attachments.iter().for_each(|id| {
             e.fixed(id.as_bytes());
         });
-        standing.encode(&mut e);
+        revision_state.encode(&mut e);
         e.finish()
     }
 
@@ -379,7 +379,7 @@ impl MessageRow {
             self.purpose,
             sections,
             &self.attachments,
-            &self.standing,
+            &self.revision_state,
         )
     }
 
@@ -398,7 +398,7 @@ impl MessageRow {
                 })
             })?,
             attachments: d.list(limits::PARTS_MAX, |d| Ok(AttachmentId(d.array()?)))?,
-            standing: Standing::decode(&mut d)?,
+            revision_state: RevisionState::decode(&mut d)?,
         };
         d.finish()?;
         Ok(row)

@@ -38,7 +38,7 @@ impl From<Fault> for Unchecked {
 
 /// Reads a row related to the one being checked. A row that does not decode counts as missing; it is reported
 /// when the scan reaches it.
-pub(crate) fn beside<T>(
+pub(crate) fn related_row<T>(
     view: &dyn StateView,
     key: &[u8],
     decode: impl FnOnce(&[u8]) -> Result<T, DecodeError>,
@@ -47,7 +47,7 @@ pub(crate) fn beside<T>(
 }
 
 /// Whether a row exists under a key.
-pub(crate) fn is_there(view: &dyn StateView, key: &[u8]) -> Result<bool, Fault> {
+pub(crate) fn row_exists(view: &dyn StateView, key: &[u8]) -> Result<bool, Fault> {
     Ok(view.get(key)?.is_some())
 }
 

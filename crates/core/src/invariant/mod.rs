@@ -26,7 +26,7 @@ pub enum Invariant {
     /// Times never decrease from creation to the last message, whose time equals the head's.
     TimesRise,
     /// Every message is indexed by its id, and every indexed id points to its message.
-    MessageIdsLead,
+    MessageIdsIndexed,
     /// The authors and key sets of messages exist in the conversation.
     NumbersInRange,
     /// Participants are numbered from 0 to the head's count, and each is indexed by kid.
@@ -37,9 +37,9 @@ pub enum Invariant {
     ClosedListed,
     /// Ciphertext of a purged key remains only in the conversation that is being purged, and no more is
     /// added.
-    DeadIsRemoved,
+    ErasedIsPurged,
     /// Every edit and attachment that still has ciphertext is indexed by its key set.
-    LaterUsesListed,
+    OutOfOrderUsesListed,
     /// A changed message is listed once, under its latest revision number, and every edit row matches its
     /// message.
     RevisionsListed,
@@ -48,7 +48,7 @@ pub enum Invariant {
     /// Genesis created the epoch, cluster version and placement policy, and only staged pages precede it.
     GenesisWhole,
     /// A node is stored under its id, and only an admitted node can be suspended.
-    NodesFiled,
+    NodesStored,
     /// The epoch and attempt numbers are consistent.
     EpochNumbers,
     /// A pending epoch has a list of fenced keys, and exactly its pages are frozen or staged.
@@ -63,11 +63,11 @@ pub enum Invariant {
     /// Retention rules have versions without gaps, and a bucket's key is listed until it is erased.
     BucketsListed,
     /// Erased keys are numbered from 1, and erasures that wait to be purged are listed.
-    DeadListed,
+    ErasedListed,
     /// A tenant's erasures are numbered from 0, and each is listed once.
     ErasuresListed,
     /// An erasure's counts and times match its state.
-    ErasureLadder,
+    ErasureStates,
     /// Every root's sharing is valid, enough holders store the current root, and an attempt in progress has a
     /// root.
     RootsShared,
@@ -86,26 +86,26 @@ impl Invariant {
         Self::ConversationHasHead,
         Self::MessagesWithoutGap,
         Self::TimesRise,
-        Self::MessageIdsLead,
+        Self::MessageIdsIndexed,
         Self::NumbersInRange,
         Self::ParticipantsNumbered,
         Self::KeySetsNumbered,
         Self::ClosedListed,
-        Self::DeadIsRemoved,
-        Self::LaterUsesListed,
+        Self::ErasedIsPurged,
+        Self::OutOfOrderUsesListed,
         Self::RevisionsListed,
         Self::AttachmentsWhole,
         Self::GenesisWhole,
-        Self::NodesFiled,
+        Self::NodesStored,
         Self::EpochNumbers,
         Self::EpochUnderPreparation,
         Self::PageGenerations,
         Self::KeyParents,
         Self::KeyStates,
         Self::BucketsListed,
-        Self::DeadListed,
+        Self::ErasedListed,
         Self::ErasuresListed,
-        Self::ErasureLadder,
+        Self::ErasureStates,
         Self::RootsShared,
         Self::DestroyedByAll,
         Self::HoldersKnown,
@@ -119,26 +119,26 @@ impl Invariant {
             Self::ConversationHasHead => "conversation_has_head",
             Self::MessagesWithoutGap => "messages_without_gap",
             Self::TimesRise => "times_rise",
-            Self::MessageIdsLead => "message_ids_lead",
+            Self::MessageIdsIndexed => "message_ids_lead",
             Self::NumbersInRange => "numbers_in_range",
             Self::ParticipantsNumbered => "participants_numbered",
             Self::KeySetsNumbered => "key_sets_numbered",
             Self::ClosedListed => "closed_listed",
-            Self::DeadIsRemoved => "dead_is_removed",
-            Self::LaterUsesListed => "later_uses_listed",
+            Self::ErasedIsPurged => "dead_is_removed",
+            Self::OutOfOrderUsesListed => "later_uses_listed",
             Self::RevisionsListed => "revisions_listed",
             Self::AttachmentsWhole => "attachments_whole",
             Self::GenesisWhole => "genesis_whole",
-            Self::NodesFiled => "nodes_filed",
+            Self::NodesStored => "nodes_filed",
             Self::EpochNumbers => "epoch_numbers",
             Self::EpochUnderPreparation => "epoch_under_preparation",
             Self::PageGenerations => "page_generations",
             Self::KeyParents => "key_parents",
             Self::KeyStates => "key_states",
             Self::BucketsListed => "buckets_listed",
-            Self::DeadListed => "dead_listed",
+            Self::ErasedListed => "dead_listed",
             Self::ErasuresListed => "erasures_listed",
-            Self::ErasureLadder => "erasure_ladder",
+            Self::ErasureStates => "erasure_ladder",
             Self::RootsShared => "roots_shared",
             Self::DestroyedByAll => "destroyed_by_all",
             Self::HoldersKnown => "holders_known",

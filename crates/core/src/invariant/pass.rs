@@ -18,7 +18,7 @@ pub struct Progress {
     /// Violated invariants, once for each row at which a violation was found.
     pub broken: Vec<Invariant>,
     /// Whether the scan reached the end.
-    pub is_over: bool,
+    pub is_done: bool,
 }
 
 impl Pass {
@@ -51,7 +51,7 @@ impl Pass {
         Ok(Progress {
             rows: rows.len(),
             broken: std::mem::take(&mut self.found),
-            is_over: rows.is_empty(),
+            is_done: rows.is_empty(),
         })
     }
 
@@ -62,7 +62,7 @@ impl Pass {
         loop {
             let step = self.step(view, STEP)?;
             broken.extend(step.broken);
-            if step.is_over {
+            if step.is_done {
                 return Ok(broken);
             }
         }

@@ -103,7 +103,7 @@ impl Adequacy {
     }
 
     /// Whether the decision concerns this country.
-    pub fn is_of(self, country: Country) -> bool {
+    pub fn applies_to(self, country: Country) -> bool {
         self.0.country == country.code()
     }
 
@@ -118,7 +118,7 @@ impl Adequacy {
     }
 
     /// Whether it covers every recipient in the country.
-    pub fn is_whole(self) -> bool {
+    pub fn covers_all_recipients(self) -> bool {
         self.0.whole
     }
 }

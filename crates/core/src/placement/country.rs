@@ -107,7 +107,7 @@ const fn between(from: Date, until: Date) -> Span {
 }
 
 /// Members since before 1970.
-const FOUNDING: Span = Span {
+const ORIGINAL_MEMBER: Span = Span {
     area: Area::Union,
     from: None,
     until: None,
@@ -124,12 +124,12 @@ const EEA_1994: Span = since(Area::Efta, Date::new(1994, 1, 1));
 const EEA_1995: Span = since(Area::Efta, Date::new(1995, 5, 1));
 
 const SPANS: &[(&str, Span)] = &[
-    ("BE", FOUNDING),
-    ("DE", FOUNDING),
-    ("FR", FOUNDING),
-    ("IT", FOUNDING),
-    ("LU", FOUNDING),
-    ("NL", FOUNDING),
+    ("BE", ORIGINAL_MEMBER),
+    ("DE", ORIGINAL_MEMBER),
+    ("FR", ORIGINAL_MEMBER),
+    ("IT", ORIGINAL_MEMBER),
+    ("LU", ORIGINAL_MEMBER),
+    ("NL", ORIGINAL_MEMBER),
     ("DK", JOINED_1973),
     ("IE", JOINED_1973),
     ("GR", JOINED_1981),
@@ -153,10 +153,10 @@ const SPANS: &[(&str, Span)] = &[
     ("HR", JOINED_2013),
     // Outermost regions with codes of their own (TFEU Art. 349, 355(1)). The Azores, Madeira and the Canary
     // Islands have none: they are PT and ES.
-    ("GF", FOUNDING),
-    ("GP", FOUNDING),
-    ("MQ", FOUNDING),
-    ("RE", FOUNDING),
+    ("GF", ORIGINAL_MEMBER),
+    ("GP", ORIGINAL_MEMBER),
+    ("MQ", ORIGINAL_MEMBER),
+    ("RE", ORIGINAL_MEMBER),
     ("MF", since(Area::Union, LISBON)),
     ("YT", since(Area::Union, Date::new(2014, 1, 1))),
     // The Åland Islands: TFEU Art. 355(4), Protocol 2 of Finland's accession.

@@ -63,7 +63,7 @@ impl Policy {
     /// Returns the adequacy decision by which this policy allows a country.
     fn decision_on(self, country: Country) -> Option<Adequacy> {
         match self {
-            Self::EeaAdequate(decision) if decision.is_of(country) => Some(decision),
+            Self::EeaAdequate(decision) if decision.applies_to(country) => Some(decision),
             Self::EeaAdequate(_) | Self::Eu27 | Self::Eea => None,
         }
     }
@@ -105,7 +105,7 @@ pub enum Rule {
         from: Date,
     },
     /// The policy's adequacy decision expired or was annulled.
-    AdequacyOver {
+    AdequacyEnded {
         /// The first day on which it is invalid.
         since: Date,
     },
@@ -128,7 +128,7 @@ impl Rule {
             Self::NotYet { .. } => "NOT_YET",
             Self::NoLonger { .. } => "NO_LONGER",
             Self::AdequacyNotYet { .. } => "ADEQUACY_NOT_YET",
-            Self::AdequacyOver { .. } => "ADEQUACY_OVER",
+            Self::AdequacyEnded { .. } => "ADEQUACY_OVER",
             Self::AdequacyPartial => "ADEQUACY_PARTIAL",
             Self::RegionElsewhere { .. } => "REGION_ELSEWHERE",
         }
@@ -136,7 +136,7 @@ impl Rule {
 
     /// Whether the site was allowed until a date that has passed.
     pub fn is_end(self) -> bool {
-        matches!(self, Self::NoLonger { .. } | Self::AdequacyOver { .. })
+        matches!(self, Self::NoLonger { .. } | Self::AdequacyEnded { .. })
     }
 }
 
@@ -152,7 +152,7 @@ impl fmt::Display for Rule {
                 write!(f, "the country has been outside the permitted area since {since}")
             }
             Self::AdequacyNotYet { from } => write!(f, "the adequacy decision is valid only from {from}"),
-            Self::AdequacyOver { since } => {
+            Self::AdequacyEnded { since } => {
                 write!(f, "the adequacy decision has been invalid since {since}")
             }
             Self::AdequacyPartial => {
@@ -189,7 +189,7 @@ pub struct Refusal {
 /// The first violated rule. The country is checked before the region name.
 pub fn verdict(policy: Policy, site: &Site, day: Day) -> Result<(), Refusal> {
     let elsewhere = region::elsewhere(site);
-    judge(policy, site, day, elsewhere).map_err(|rule| Refusal {
+    check(policy, site, day, elsewhere).map_err(|rule| Refusal {
         policy,
         site: *site,
         rule,
@@ -198,13 +198,13 @@ pub fn verdict(policy: Policy, site: &Site, day: Day) -> Result<(), Refusal> {
 
 /// Like [`verdict`], but for `apply`, which knows fewer region names.
 pub(crate) fn allows_in_apply(policy: Policy, site: &Site, day: Day) -> bool {
-    judge(policy, site, day, region::elsewhere_in_apply(site)).is_ok()
+    check(policy, site, day, region::elsewhere_in_apply(site)).is_ok()
 }
 
 /// Returns the first rule that a site violates. `elsewhere` is the country of a foreign region in its name,
 /// if any.
-fn judge(policy: Policy, site: &Site, day: Day, elsewhere: Option<Country>) -> Result<(), Rule> {
-    of_country(policy, site.country(), day)?;
+fn check(policy: Policy, site: &Site, day: Day, elsewhere: Option<Country>) -> Result<(), Rule> {
+    check_country(policy, site.country(), day)?;
     elsewhere.map_or(Ok(()), |country| Err(Rule::RegionElsewhere { country }))
 }
 
@@ -222,19 +222,20 @@ pub fn end(policy: Policy, site: &Site, day: Day) -> Option<Day> {
 /// Whether personal data may be transferred to a country on `day` (UTC) without further safeguards: EEA law
 /// applies there, or an adequacy decision covers all recipients.
 pub fn is_covered(country: Country, day: Day) -> bool {
-    let mut decisions = Adequacy::all().filter(|decision| decision.is_of(country));
-    of_law(Policy::Eea, country, day).is_ok() || decisions.any(|decision| of_decision(decision, day).is_ok())
+    let mut decisions = Adequacy::all().filter(|decision| decision.applies_to(country));
+    check_law(Policy::Eea, country, day).is_ok()
+        || decisions.any(|decision| check_decision(decision, day).is_ok())
 }
 
-fn of_country(policy: Policy, country: Country, day: Day) -> Result<(), Rule> {
-    let by_law = of_law(policy, country, day);
+fn check_country(policy: Policy, country: Country, day: Day) -> Result<(), Rule> {
+    let by_law = check_law(policy, country, day);
     match policy.decision_on(country) {
-        Some(decision) if by_law.is_err() => of_decision(decision, day),
+        Some(decision) if by_law.is_err() => check_decision(decision, day),
         Some(_) | None => by_law,
     }
 }
 
-fn of_law(policy: Policy, country: Country, day: Day) -> Result<(), Rule> {
+fn check_law(policy: Policy, country: Country, day: Day) -> Result<(), Rule> {
     let Some(Span { from, until, .. }) = country.spans().find(|span| policy.includes(span.area)) else {
         return Err(match country.territory_of() {
             Some(of) => Rule::TerritoryOutside { of },
@@ -248,11 +249,11 @@ fn of_law(policy: Policy, country: Country, day: Day) -> Result<(), Rule> {
     }
 }
 
-fn of_decision(decision: Adequacy, day: Day) -> Result<(), Rule> {
+fn check_decision(decision: Adequacy, day: Day) -> Result<(), Rule> {
     match (decision.valid_from(), decision.valid_until()) {
         (from, _) if day < from.day() => Err(Rule::AdequacyNotYet { from }),
-        (_, Some(since)) if day >= since.day() => Err(Rule::AdequacyOver { since }),
-        _ if !decision.is_whole() => Err(Rule::AdequacyPartial),
+        (_, Some(since)) if day >= since.day() => Err(Rule::AdequacyEnded { since }),
+        _ if !decision.covers_all_recipients() => Err(Rule::AdequacyPartial),
         _ => Ok(()),
     }
 }

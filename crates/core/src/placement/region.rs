@@ -71,15 +71,15 @@ const MORE: &[(&str, &str)] = &[("eu-crissier-1", "ch"), ("eu-dcc-zurich-1", "ch
 
 /// Returns the country of a region in the site's name, if it differs from the site's country.
 pub(super) fn elsewhere(site: &Site) -> Option<Country> {
-    named(site, &[REGIONS, MORE], |rest| is_letter(rest) || is_number(rest))
+    foreign_region(site, &[REGIONS, MORE], |rest| is_letter(rest) || is_number(rest))
 }
 
 /// Like [`elsewhere`], with only the names that `apply` knows.
 pub(super) fn elsewhere_in_apply(site: &Site) -> Option<Country> {
-    named(site, &[REGIONS], is_letter)
+    foreign_region(site, &[REGIONS], is_letter)
 }
 
-fn named(site: &Site, tables: &[&[(&str, &str)]], is_zone: fn(&str) -> bool) -> Option<Country> {
+fn foreign_region(site: &Site, tables: &[&[(&str, &str)]], is_zone: fn(&str) -> bool) -> Option<Country> {
     let country_of = |segment: &str| {
         let (_, country) = tables.iter().copied().flatten().find(|(region, _)| {
             let rest = segment.strip_prefix(region);

@@ -19,7 +19,7 @@ const TODAY: Day = Day(20_780);
 
 /// A site, a day, and the rules that reject it under `EU27` and `EEA`. An empty rule means that it is
 /// allowed.
-const VERDICTS: &[(&str, Day, &str, &str)] = &[
+const CASES: &[(&str, Day, &str, &str)] = &[
     // The 27 member states.
     ("at/vie/a1", TODAY, "", ""),
     ("be/bru/a1", TODAY, "", ""),
@@ -242,8 +242,8 @@ const MALFORMED: &[(&str, SiteError)] = &[
 ];
 
 #[test]
-fn every_row_has_its_verdict() {
-    for (text, day, eu27, eea) in VERDICTS {
+fn every_site_gets_the_expected_result() {
+    for (text, day, eu27, eea) in CASES {
         let site = Site::parse(text).unwrap_or_else(|error| panic!("{text}: {error}"));
         for (policy, expected) in [(Policy::Eu27, eu27), (Policy::Eea, eea)] {
             let rule = verdict(policy, &site, *day).map_or_else(|refusal| refusal.rule.id(), |()| "");
@@ -253,7 +253,7 @@ fn every_row_has_its_verdict() {
 }
 
 #[test]
-fn an_adequacy_decision_opens_its_country_while_it_is_valid() {
+fn adequacy_decision_allows_its_country_while_valid() {
     for (text, number, day, expected) in BY_DECISION {
         let policy = Policy::from_name(&format!("EEA+ADEQUATE({number})")).expect("a valid policy");
         let site = Site::parse(text).unwrap_or_else(|error| panic!("{text}: {error}"));
@@ -263,21 +263,21 @@ fn an_adequacy_decision_opens_its_country_while_it_is_valid() {
 }
 
 #[test]
-fn the_end_of_a_site_is_known_before_it_comes() {
+fn end_of_a_sites_eligibility_is_known_in_advance() {
     let british = Policy::from_name("EEA+ADEQUATE(2021/1772)").expect("a valid policy");
-    let over = Day(22_641);
+    let expiry = Day(22_641);
     for (site, policy, day, expected) in [
         ("de/fra/fra1", Policy::Eu27, TODAY, None),
         ("gb/lon/a1", Policy::Eu27, D2020_12_31, Some(D2021)),
         ("gb/lon/a1", Policy::Eu27, TODAY, Some(TODAY)),
-        ("gb/lon/a1", british, TODAY, Some(over)),
-        ("gb/lon/a1", british, Day(over.0 - 1), Some(over)),
+        ("gb/lon/a1", british, TODAY, Some(expiry)),
+        ("gb/lon/a1", british, Day(expiry.0 - 1), Some(expiry)),
         ("de/fra/fra1", british, TODAY, None),
         ("us/iad/a1", british, TODAY, Some(TODAY)),
     ] {
-        let place = Site::parse(site).expect("a valid site");
-        assert_eq!(end(policy, &place, day), expected, "{site} on day {}", day.0);
-        let ended = expected.and_then(|end| verdict(policy, &place, end).err());
+        let parsed = Site::parse(site).expect("a valid site");
+        assert_eq!(end(policy, &parsed, day), expected, "{site} on day {}", day.0);
+        let ended = expected.and_then(|end| verdict(policy, &parsed, end).err());
         assert_eq!(
             ended.is_some_and(|refusal| refusal.rule.is_end()),
             site.starts_with("gb")
@@ -286,7 +286,7 @@ fn the_end_of_a_site_is_known_before_it_comes() {
 }
 
 #[test]
-fn data_may_go_where_the_law_or_a_whole_decision_covers_everybody() {
+fn transfers_need_the_eea_or_a_full_adequacy_decision() {
     for (code, day, expected) in [
         ("de", TODAY, true),
         ("no", TODAY, true),
@@ -304,14 +304,14 @@ fn data_may_go_where_the_law_or_a_whole_decision_covers_everybody() {
 }
 
 #[test]
-fn what_is_no_site_is_refused_with_its_reason() {
+fn malformed_site_is_rejected_with_a_reason() {
     for (text, expected) in MALFORMED {
         assert_eq!(Site::parse(text), Err(*expected), "{text:?}");
     }
 }
 
 #[test]
-fn of_all_codes_the_policies_allow_exactly_theirs() {
+fn policies_allow_exactly_their_country_codes() {
     let letters = || ('a'..='z').flat_map(|first| ('a'..='z').map(move |second| format!("{first}{second}")));
     let allowed = |policy| {
         let sites = letters().filter_map(|code| Some((Site::parse(&format!("{code}/a/a1")).ok()?, code)));
@@ -329,7 +329,7 @@ fn of_all_codes_the_policies_allow_exactly_theirs() {
 }
 
 #[test]
-fn a_site_has_one_spelling() {
+fn sites_have_a_canonical_spelling() {
     let alias = Site::parse("el/ath/ath1").expect("a valid site");
     assert_eq!(alias, Site::parse("gr/ath/ath1").expect("a valid site"));
     assert_eq!(alias.as_str(), "gr/ath/ath1");
@@ -349,11 +349,11 @@ fn a_refusal_names_site_country_policy_and_rule() {
         let site = Site::parse(site).expect("a valid site");
         verdict(policy, &site, TODAY).expect_err("the site is rejected")
     };
-    let gone = refusal(Policy::Eu27, "gb/lon/lon1");
-    assert!(matches!(gone.rule, Rule::NoLonger { since } if since.day() == D2021));
+    let former_member = refusal(Policy::Eu27, "gb/lon/lon1");
+    assert!(matches!(former_member.rule, Rule::NoLonger { since } if since.day() == D2021));
     for (refusal, expected) in [
         (
-            gone,
+            former_member,
             "site gb/lon/lon1 (country GB) is not allowed by placement policy EU27: \
              the country has been outside the permitted area since 2021-01-01 (rule NO_LONGER)",
         ),
@@ -381,7 +381,7 @@ fn a_refusal_names_site_country_policy_and_rule() {
 }
 
 #[test]
-fn policies_have_names() {
+fn policy_names_round_trip() {
     let by_decision = Adequacy::all().map(Policy::EeaAdequate);
     for policy in [Policy::Eu27, Policy::Eea].into_iter().chain(by_decision) {
         assert_eq!(Policy::from_name(&policy.to_string()), Some(policy));

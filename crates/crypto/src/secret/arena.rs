@@ -52,11 +52,11 @@ pub struct KeyArena(Arc<Account>);
 
 /// A group of keys that are counted together.
 struct Account {
-    memory: Arc<Shared>,
+    memory: Arc<ArenaMemory>,
     held: AtomicUsize,
 }
 
-struct Shared {
+struct ArenaMemory {
     locking: Locking,
     keys_max: usize,
     state: Mutex<State>,
@@ -84,21 +84,21 @@ impl KeyArena {
             all_locked: true,
         };
         state.grow(locking)?;
-        Ok(Self::over(Arc::new(Shared {
+        Ok(Self::with_memory(Arc::new(ArenaMemory {
             locking,
             keys_max,
             state: Mutex::new(state),
         })))
     }
 
-    fn over(memory: Arc<Shared>) -> Self {
+    fn with_memory(memory: Arc<ArenaMemory>) -> Self {
         let held = AtomicUsize::new(0);
         Self(Arc::new(Account { memory, held }))
     }
 
     /// Returns a handle to the same memory with its own key count, which its clones share.
-    pub fn apart(&self) -> Self {
-        Self::over(Arc::clone(&self.0.memory))
+    pub fn sub_account(&self) -> Self {
+        Self::with_memory(Arc::clone(&self.0.memory))
     }
 
     /// The number of keys stored through this handle or its clones that are not yet wiped, regardless of
@@ -141,7 +141,7 @@ impl KeyArena {
     }
 }
 
-impl Shared {
+impl ArenaMemory {
     fn lock(&self) -> MutexGuard<'_, State> {
         // A panic under this lock at worst leaks one cell.
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
@@ -294,25 +294,25 @@ mod tests {
     }
 
     #[test]
-    fn keys_are_counted_apart_until_the_last_is_wiped_and_share_the_limit() {
+    fn sub_accounts_count_keys_separately_and_share_the_limit() {
         let arena = KeyArena::new(Locking::BestEffort, 3).expect("memory");
-        let (one, other) = (arena.apart(), arena.apart());
+        let (one, other) = (arena.sub_account(), arena.sub_account());
         let held = [
             one.store(&key(1)).expect("the arena has capacity"),
             one.store(&key(2)).expect("the arena has capacity"),
         ];
-        let beside = other.store(&key(3)).expect("the arena has capacity");
+        let other_key = other.store(&key(3)).expect("the arena has capacity");
         assert_eq!((arena.held(), one.held(), other.held()), (0, 2, 1));
         assert_eq!(arena.used(), 3);
         assert!(matches!(one.store(&key(4)), Err(ArenaError::Full)));
         drop(held);
         assert_eq!((one.held(), other.held(), arena.used()), (0, 1, 1));
-        drop(beside);
+        drop(other_key);
         assert_eq!(other.held(), 0);
     }
 
     #[test]
-    fn a_full_arena_says_so() {
+    fn full_arena_returns_an_error() {
         let arena = KeyArena::new(Locking::BestEffort, 1).expect("memory");
         let held = arena.store(&key(1)).expect("the arena has capacity");
         assert!(matches!(arena.store(&key(2)), Err(ArenaError::Full)));

@@ -75,12 +75,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_whole_buffer_is_wiped_where_it_is() {
+    fn whole_buffer_is_wiped_in_place() {
         let mut secret = SecretBytes::new(vec![0xd7; 100]);
         secret.truncate(9);
-        let (place, room) = (secret.0.as_ptr(), secret.0.capacity());
+        let (address, capacity) = (secret.0.as_ptr(), secret.0.capacity());
         wipe(&mut secret.0);
-        assert_eq!((secret.0.as_ptr(), secret.0.len()), (place, room));
-        assert!(room >= 100 && secret.0.iter().all(|byte| *byte == 0));
+        assert_eq!((secret.0.as_ptr(), secret.0.len()), (address, capacity));
+        assert!(capacity >= 100 && secret.0.iter().all(|byte| *byte == 0));
     }
 }

@@ -10,7 +10,7 @@ const DEPTH_BYTES: usize = 16 * 1024;
 
 thread_local! {
     /// Whether a caller further up the stack will do the wiping.
-    static IS_LEFT_TO_CALLER: Cell<bool> = const { Cell::new(false) };
+    static CALLER_WIPES: Cell<bool> = const { Cell::new(false) };
 }
 
 /// Runs `work` and then wipes the stack that it used. The return value must store its keys off the stack.
@@ -18,11 +18,11 @@ thread_local! {
 /// Nested calls within `work` do not wipe. To open hundreds of small values in a row, wrap them all in one
 /// call.
 pub fn wiped_after<T>(work: impl FnOnce() -> T) -> T {
-    if IS_LEFT_TO_CALLER.get() {
+    if CALLER_WIPES.get() {
         return work();
     }
     let _wiper = Wiper::new();
-    apart(work)
+    in_own_frame(work)
 }
 
 /// Wipes the stack on drop, including during a panic.
@@ -30,30 +30,30 @@ struct Wiper;
 
 impl Wiper {
     fn new() -> Self {
-        IS_LEFT_TO_CALLER.set(true);
+        CALLER_WIPES.set(true);
         Self
     }
 }
 
 impl Drop for Wiper {
     fn drop(&mut self) {
-        IS_LEFT_TO_CALLER.set(false);
+        CALLER_WIPES.set(false);
         wipe();
     }
 }
 
 /// Runs `work` in its own frame below the caller's, which is where [`wipe`] will have its frame.
 #[inline(never)]
-fn apart<T>(work: impl FnOnce() -> T) -> T {
+fn in_own_frame<T>(work: impl FnOnce() -> T) -> T {
     work()
 }
 
 #[inline(never)]
 fn wipe() {
     // Use `u64` instead of bytes, because each element is a separate write that the compiler must not merge.
-    let mut room = [0u64; DEPTH_BYTES / size_of::<u64>()];
-    room.zeroize();
-    black_box(&room);
+    let mut scratch = [0u64; DEPTH_BYTES / size_of::<u64>()];
+    scratch.zeroize();
+    black_box(&scratch);
 }
 
 #[cfg(test)]
@@ -61,7 +61,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_work_is_done_once_and_its_result_is_given() {
+    fn work_runs_once_and_returns_its_result() {
         let mut times = 0;
         let done = wiped_after(|| {
             times += 1;
@@ -71,10 +71,10 @@ mod tests {
     }
 
     #[test]
-    fn the_outermost_wipes_also_after_a_panic() {
-        let left = wiped_after(|| wiped_after(|| IS_LEFT_TO_CALLER.get()));
-        assert!(left && !IS_LEFT_TO_CALLER.get());
-        let broken = std::panic::catch_unwind(|| wiped_after(|| panic!("deliberate panic")));
-        assert!(broken.is_err() && !IS_LEFT_TO_CALLER.get());
+    fn outermost_call_wipes_even_after_a_panic() {
+        let caller_wipes = wiped_after(|| wiped_after(|| CALLER_WIPES.get()));
+        assert!(caller_wipes && !CALLER_WIPES.get());
+        let panicked = std::panic::catch_unwind(|| wiped_after(|| panic!("deliberate panic")));
+        assert!(panicked.is_err() && !CALLER_WIPES.get());
     }
 }

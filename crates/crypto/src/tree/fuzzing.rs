@@ -9,9 +9,9 @@ use crate::{Entropy, EntropyError, SecretBytes, SecretKey};
 const REALM: Realm = Realm([7; 16]);
 
 /// Returns the same nonce every time, which is safe because nothing sealed here is stored.
-struct Fixed;
+struct FixedEntropy;
 
-impl Entropy for Fixed {
+impl Entropy for FixedEntropy {
     fn fill(&mut self, out: &mut [u8]) -> Result<(), EntropyError> {
         out.fill(5);
         Ok(())
@@ -23,7 +23,7 @@ fn keys() -> PageKeys {
 }
 
 fn sealed(page: PageId, content: &[u8]) -> Vec<u8> {
-    let sealed = keys().seal_content(REALM, page, 1, &SecretBytes::from(content), &mut Fixed);
+    let sealed = keys().seal_content(REALM, page, 1, &SecretBytes::from(content), &mut FixedEntropy);
     sealed.expect("sealing accepts any page content")
 }
 
@@ -41,7 +41,7 @@ pub(crate) fn page_content(bytes: &Bytes) -> bool {
     let Ok(opened) = keys().open_page(REALM, page, &sealed(page, bytes)) else {
         return false;
     };
-    let again = keys().seal_page(REALM, page, 1, &opened.children, &mut Fixed);
+    let again = keys().seal_page(REALM, page, 1, &opened.children, &mut FixedEntropy);
     assert_eq!(again, Ok(sealed(page, bytes)), "a page has two encodings");
     true
 }
@@ -51,7 +51,7 @@ pub(crate) fn meta_content(bytes: &Bytes) -> bool {
     let Ok((generation, opened)) = MetaPage::open(&keys(), REALM, &sealed(PageId::META, bytes)) else {
         return false;
     };
-    let again = opened.seal(&keys(), REALM, generation, &mut Fixed);
+    let again = opened.seal(&keys(), REALM, generation, &mut FixedEntropy);
     assert_eq!(
         again,
         Ok(sealed(PageId::META, bytes)),

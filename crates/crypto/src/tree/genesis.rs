@@ -20,8 +20,8 @@ pub struct Genesis<'a> {
     root: PageKeys,
     /// `None` once the `meta` page has been generated.
     meta: Option<MetaPage>,
-    due: Vec<(PageId, SecretKey)>,
-    tops_due: Vec<Tree>,
+    pending: Vec<(PageId, SecretKey)>,
+    pending_tops: Vec<Tree>,
     entropy: &'a mut dyn Entropy,
 }
 
@@ -34,14 +34,14 @@ impl<'a> Genesis<'a> {
         meta: MetaPage,
         entropy: &'a mut dyn Entropy,
     ) -> Self {
-        let tops_due = vec![Tree::Key, Tree::Index];
+        let pending_tops = vec![Tree::Key, Tree::Index];
         Self {
             realm,
             levels,
             root: root.page_keys(),
             meta: Some(meta),
-            due: Vec::new(),
-            tops_due,
+            pending: Vec::new(),
+            pending_tops,
             entropy,
         }
     }
@@ -59,15 +59,15 @@ impl<'a> Genesis<'a> {
                 meta.seal(&self.root, self.realm, GENERATION, self.entropy)?,
             )));
         }
-        if let Some((page, key)) = self.due.pop() {
+        if let Some((page, key)) = self.pending.pop() {
             let sealed = self.interior(page, &PageKeys::derive(&key))?;
             return Ok(Some((page, sealed)));
         }
-        let Some(tree) = self.tops_due.pop() else {
+        let Some(tree) = self.pending_tops.pop() else {
             return Ok(None);
         };
         let children = ChildKeys::generate(self.entropy)?;
-        self.remember(PageId::top(tree), &children);
+        self.queue_children(PageId::top(tree), &children);
         let sealed =
             self.root
                 .seal_page(self.realm, PageId::top(tree), GENERATION, &children, self.entropy)?;
@@ -76,15 +76,15 @@ impl<'a> Genesis<'a> {
 
     fn interior(&mut self, page: PageId, keys: &PageKeys) -> Result<Vec<u8>, SealError> {
         let children = ChildKeys::generate(self.entropy)?;
-        self.remember(page, &children);
+        self.queue_children(page, &children);
         keys.seal_page(self.realm, page, GENERATION, &children, self.entropy)
     }
 
     /// Queues the children if they are interior pages. Leaf pages have no content yet, so their keys exist
     /// only in the parent page.
-    fn remember(&mut self, page: PageId, children: &ChildKeys) {
+    fn queue_children(&mut self, page: PageId, children: &ChildKeys) {
         if self.levels.is_interior(page.child(0)) {
-            self.due
+            self.pending
                 .extend((0..ARITY).map(|slot| (page.child(slot), children.key(slot).duplicate())));
         }
     }

@@ -11,7 +11,7 @@ use eunoe_types::{AttachmentId, ConversationId, Day, MessageId, Realm};
 use proptest::prelude::*;
 
 fn sealed(content: &[u8]) -> Vec<u8> {
-    seal(&content_key(), &place(), content, &mut Seeded::new(1)).expect("seals")
+    seal(&content_key(), &message_aad(), content, &mut Seeded::new(1)).expect("seals")
 }
 
 fn row() -> ConversationRowAad {
@@ -25,7 +25,7 @@ fn row() -> ConversationRowAad {
 }
 
 #[test]
-fn the_overhead_is_what_it_is_said_to_be() {
+fn overhead_matches_the_constant() {
     // 300 + 1 bytes are padded to 304.
     assert_eq!(sealed(&[7; 300]).len(), ENVELOPE_OVERHEAD + 304);
 }
@@ -34,13 +34,22 @@ fn the_overhead_is_what_it_is_said_to_be() {
 fn sealing_appends_and_a_failure_leaves_nothing_behind() {
     let mut out = b"before".to_vec();
     assert_eq!(
-        seal_into(&content_key(), &place(), b"text", &mut Empty, &mut out),
+        seal_into(&content_key(), &message_aad(), b"text", &mut Empty, &mut out),
         Err(SealError::Entropy(eunoe_crypto::EntropyError))
     );
     assert_eq!(out, b"before");
-    seal_into(&content_key(), &place(), b"text", &mut Seeded::new(1), &mut out).expect("seals");
+    seal_into(
+        &content_key(),
+        &message_aad(),
+        b"text",
+        &mut Seeded::new(1),
+        &mut out,
+    )
+    .expect("seals");
     assert_eq!(
-        open(&content_key(), &place(), &out[6..]).expect("opens").expose(),
+        open(&content_key(), &message_aad(), &out[6..])
+            .expect("opens")
+            .expose(),
         b"text"
     );
 }
@@ -48,14 +57,14 @@ fn sealing_appends_and_a_failure_leaves_nothing_behind() {
 /// E16: even with a source of randomness that repeats itself, different contents or different AADs never
 /// share key and nonce.
 #[test]
-fn a_frozen_source_of_randomness_repeats_a_nonce_only_for_the_same_content_at_the_same_place() {
+fn frozen_rng_repeats_a_nonce_only_for_the_same_content_and_aad() {
     let key = content_key();
     let mut seen = HashMap::new();
     for content in 0..200u32 {
         for message in 0..50u8 {
             let at = MessageAad {
                 message: MessageId([message; 16]),
-                ..place()
+                ..message_aad()
             };
             let envelope = seal(&key, &at, &content.to_le_bytes(), &mut Frozen).expect("seals");
             assert_eq!(seen.insert(envelope[2..26].to_vec(), (content, message)), None);
@@ -67,7 +76,7 @@ fn a_frozen_source_of_randomness_repeats_a_nonce_only_for_the_same_content_at_th
 }
 
 fn sealed_frozen(content: &[u8]) -> Vec<u8> {
-    seal(&content_key(), &place(), content, &mut Frozen).expect("seals")
+    seal(&content_key(), &message_aad(), content, &mut Frozen).expect("seals")
 }
 
 #[test]
@@ -76,28 +85,28 @@ fn e17_a_moved_envelope_is_refused() {
     let moved = [
         MessageAad {
             realm: Realm([1; 16]),
-            ..place()
+            ..message_aad()
         },
         MessageAad {
             conversation: ConversationId([4; 16]),
-            ..place()
+            ..message_aad()
         },
         MessageAad {
             message: MessageId([8; 16]),
-            ..place()
+            ..message_aad()
         },
         MessageAad {
             envelope: 1,
-            ..place()
+            ..message_aad()
         },
         MessageAad {
             day: Day(20_001),
-            ..place()
+            ..message_aad()
         },
     ];
-    for place in moved {
+    for aad in moved {
         assert_eq!(
-            open(&content_key(), &place, &envelope).expect_err("moved"),
+            open(&content_key(), &aad, &envelope).expect_err("moved"),
             OpenError::WrongKey
         );
     }
@@ -108,9 +117,9 @@ fn e17_a_moved_envelope_is_refused() {
 }
 
 #[test]
-fn e17_neither_another_edit_nor_the_first_content_passes_for_an_edit() {
+fn e17_an_edit_is_bound_to_its_message_and_number() {
     let edit = |number| EditAad {
-        message: place(),
+        message: message_aad(),
         number,
     };
     let envelope = seal(&content_key(), &edit(2), b"new", &mut Seeded::new(1)).expect("seals");
@@ -119,7 +128,7 @@ fn e17_neither_another_edit_nor_the_first_content_passes_for_an_edit() {
     let elsewhere = EditAad {
         message: MessageAad {
             message: MessageId([8; 16]),
-            ..place()
+            ..message_aad()
         },
         number: 2,
     };
@@ -127,7 +136,7 @@ fn e17_neither_another_edit_nor_the_first_content_passes_for_an_edit() {
         open(&content_key(), &edit(1), &envelope),
         open(&content_key(), &edit(3), &envelope),
         open(&content_key(), &elsewhere, &envelope),
-        open(&content_key(), &place(), &envelope),
+        open(&content_key(), &message_aad(), &envelope),
         open(&content_key(), &edit(1), &sealed(b"first")),
     ];
     for opened in refused {
@@ -136,24 +145,24 @@ fn e17_neither_another_edit_nor_the_first_content_passes_for_an_edit() {
 }
 
 #[test]
-fn e17_a_chunk_that_is_moved_or_cut_off_is_refused() {
-    let place = |number, last| ChunkAad {
-        realm: place().realm,
-        conversation: place().conversation,
+fn e17_a_moved_chunk_or_truncated_attachment_is_refused() {
+    let aad = |number, last| ChunkAad {
+        realm: message_aad().realm,
+        conversation: message_aad().conversation,
         attachment: AttachmentId([9; 16]),
         number,
         last,
-        day: place().day,
+        day: message_aad().day,
     };
-    let envelope = seal(&content_key(), &place(3, false), b"piece", &mut Seeded::new(1)).expect("seals");
-    let opened = open(&content_key(), &place(3, false), &envelope).expect("opens");
+    let envelope = seal(&content_key(), &aad(3, false), b"piece", &mut Seeded::new(1)).expect("seals");
+    let opened = open(&content_key(), &aad(3, false), &envelope).expect("opens");
     assert_eq!(opened.expose(), b"piece");
     let elsewhere = ChunkAad {
         attachment: AttachmentId([8; 16]),
-        ..place(3, false)
+        ..aad(3, false)
     };
     // Another chunk number, a truncation after this chunk, and another attachment.
-    for moved in [place(2, false), place(3, true), elsewhere] {
+    for moved in [aad(2, false), aad(3, true), elsewhere] {
         let refused = open(&content_key(), &moved, &envelope).expect_err("moved");
         assert_eq!(refused, OpenError::WrongKey);
     }
@@ -206,29 +215,32 @@ fn e17_an_envelope_opens_under_no_other_keys() {
     // The same record keys in swapped roles, and one owner fewer.
     others.push(content_key_of(&refs(), [12, 11, 13, 14, 15]));
     others.push(content_key_of(&refs()[1..], [12, 13, 14, 15]));
-    let mut rekinded = refs();
-    rekinded[4].kind = KeyKind::Purpose;
-    others.push(content_key_of(&rekinded, [11, 12, 13, 14, 15]));
+    let mut other_kind = refs();
+    other_kind[4].kind = KeyKind::Purpose;
+    others.push(content_key_of(&other_kind, [11, 12, 13, 14, 15]));
     for other in &others {
         assert_eq!(
-            open(other, &place(), &envelope).expect_err("another key"),
+            open(other, &message_aad(), &envelope).expect_err("another key"),
             OpenError::WrongKey
         );
     }
-    assert!(open(&content_key(), &place(), &envelope).is_ok());
+    assert!(open(&content_key(), &message_aad(), &envelope).is_ok());
 }
 
 #[test]
-fn the_order_in_which_keys_are_named_does_not_matter() {
+fn key_order_does_not_matter() {
     let envelope = sealed(b"text");
     let mut reversed = refs();
     reversed.reverse();
     let key = content_key_of(&reversed, [15, 14, 13, 12, 11]);
-    assert_eq!(open(&key, &place(), &envelope).expect("opens").expose(), b"text");
+    assert_eq!(
+        open(&key, &message_aad(), &envelope).expect("opens").expose(),
+        b"text"
+    );
 }
 
 #[test]
-fn a_list_that_breaks_a_rule_makes_no_key() {
+fn invalid_key_list_derives_no_key() {
     let (secret, refs) = (key(1), refs());
     assert!(ContentKey::derive(&arena(), &[(refs[0], &secret)]).is_err());
     assert!(ContentKey::derive(&arena(), &[(refs[0], &secret), (refs[0], &secret)]).is_err());
@@ -241,59 +253,59 @@ fn e18_every_flipped_bit_cut_and_extension_of_an_envelope_is_refused() {
     for bit in 0..envelope.len() * 8 {
         let mut changed = envelope.clone();
         changed[bit / 8] ^= 1 << (bit % 8);
-        assert!(open(&key, &place(), &changed).is_err(), "bit {bit}");
+        assert!(open(&key, &message_aad(), &changed).is_err(), "bit {bit}");
     }
     for len in 0..envelope.len() {
         assert!(
-            open(&key, &place(), &envelope[..len]).is_err(),
+            open(&key, &message_aad(), &envelope[..len]).is_err(),
             "truncated to {len}"
         );
     }
     for more in [2, 16, 64] {
         let longer = [&envelope[..], &vec![0; more]].concat();
-        assert!(open(&key, &place(), &longer).is_err(), "extended by {more}");
+        assert!(open(&key, &message_aad(), &longer).is_err(), "extended by {more}");
     }
     let longer = [&envelope[..], &[0]].concat();
     assert_eq!(
-        open(&key, &place(), &longer).expect_err("longer"),
+        open(&key, &message_aad(), &longer).expect_err("longer"),
         OpenError::Forged
     );
 }
 
 #[test]
-fn unknown_versions_and_suites_are_named() {
+fn unknown_versions_and_suites_are_reported() {
     let mut envelope = sealed(b"text");
     envelope[1] = 2;
     assert_eq!(
-        open(&content_key(), &place(), &envelope).expect_err("suite"),
+        open(&content_key(), &message_aad(), &envelope).expect_err("suite"),
         OpenError::UnknownSuite(2)
     );
     envelope[0] = 2;
     assert_eq!(
-        open(&content_key(), &place(), &envelope).expect_err("version"),
+        open(&content_key(), &message_aad(), &envelope).expect_err("version"),
         OpenError::UnknownVersion(2)
     );
 }
 
 #[test]
-fn lengths_of_short_answers_do_not_show() {
+fn lengths_of_short_contents_are_hidden() {
     assert_eq!(sealed(b"no").len(), sealed(b"yes, tomorrow").len());
 }
 
 proptest! {
     #[test]
-    fn whatever_was_sealed_comes_back(content in prop::collection::vec(any::<u8>(), 0..3000), seed in any::<u64>()) {
+    fn sealing_round_trips(content in prop::collection::vec(any::<u8>(), 0..3000), seed in any::<u64>()) {
         let key = content_key();
-        let envelope = seal(&key, &place(), &content, &mut Seeded::new(seed)).expect("seals");
-        let opened = open(&key, &place(), &envelope).expect("opens");
+        let envelope = seal(&key, &message_aad(), &content, &mut Seeded::new(seed)).expect("seals");
+        let opened = open(&key, &message_aad(), &envelope).expect("opens");
         prop_assert_eq!(opened.expose(), &content[..]);
     }
 
     #[test]
-    fn nothing_but_an_envelope_opens(mut bytes in prop::collection::vec(any::<u8>(), 0..300), as_known in any::<bool>()) {
-        if as_known && bytes.len() >= 2 {
+    fn arbitrary_bytes_do_not_open(mut bytes in prop::collection::vec(any::<u8>(), 0..300), valid_header in any::<bool>()) {
+        if valid_header && bytes.len() >= 2 {
             bytes[..2].copy_from_slice(&[1, 1]);
         }
-        prop_assert!(open(&content_key(), &place(), &bytes).is_err());
+        prop_assert!(open(&content_key(), &message_aad(), &bytes).is_err());
     }
 }

@@ -12,7 +12,7 @@ const HEADER: RowHeader = RowHeader {
     version: 2,
 };
 /// Unencrypted header bytes of a page: suite and generation. A row's header also has its version.
-const OPEN_BYTES_PAGE: usize = 1 + 4;
+const PAGE_HEADER_BYTES: usize = 1 + 4;
 
 fn keys() -> PageKeys {
     PageKeys::derive(&key(9))
@@ -72,7 +72,7 @@ fn open_meta(sealed: &[u8]) -> Result<(), OpenError> {
 }
 
 #[test]
-fn e17_a_row_of_a_key_tree_opens_at_no_other_place_and_under_no_other_key() {
+fn e17_a_tree_row_opens_only_at_its_address_and_under_its_key() {
     let (sealed, tag) = (row(), keys().tag(&name()));
     assert!(open_row(&sealed).is_ok());
     let other_page = PageId {
@@ -113,7 +113,7 @@ fn e17_a_row_of_a_key_tree_opens_at_no_other_place_and_under_no_other_key() {
 }
 
 #[test]
-fn e17_a_page_opens_at_no_other_place_and_under_no_other_key() {
+fn e17_a_page_opens_only_at_its_address_and_under_its_key() {
     let (sealed, top) = (page(), PageId::top(Tree::Key));
     assert!(open_page(&sealed).is_ok() && open_meta(&meta()).is_ok());
     for page in [PageId::top(Tree::Index), top.child(0), top.child(1), PageId::META] {
@@ -127,7 +127,7 @@ fn e17_a_page_opens_at_no_other_place_and_under_no_other_key() {
     // One kind of page substituted for another.
     assert!(open_meta(&sealed).is_err() && open_page(&meta()).is_err());
     assert!(open_row(&sealed).is_err() && open_page(&row()).is_err());
-    for at in 1..OPEN_BYTES_PAGE {
+    for at in 1..PAGE_HEADER_BYTES {
         let mut relabelled = sealed.clone();
         relabelled[at] ^= 1;
         assert!(open_page(&relabelled).is_err(), "byte {at} of the generation");

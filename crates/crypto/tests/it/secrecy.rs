@@ -16,7 +16,7 @@ fn shows_no_secret(debug: &str) {
 }
 
 #[test]
-fn what_is_looked_for_would_be_found() {
+fn the_check_detects_a_printed_secret() {
     let shown = std::panic::catch_unwind(|| shows_no_secret(&format!("{:?}", [BYTE; 2])));
     assert!(shown.is_err());
 }
@@ -49,7 +49,7 @@ fn debug_hides_keys_records_and_names() {
     };
     let stored = arena.store(&secret_key).expect("the arena has capacity");
     let lookup = LookupKey::derive(&arena, &secret_key).expect("memory");
-    let mut source = Fixed;
+    let mut source = FixedEntropy;
     let sharing = Sharing::new(3, 2).expect("valid sharing parameters");
     let dealt = sharing.deal(&arena, &mut source).expect("deals");
     let share = dealt.share(0).expect("a holder");
@@ -82,17 +82,17 @@ fn debug_hides_keys_records_and_names() {
 
 #[test]
 fn errors_hide_contents() {
-    let mut envelope = seal(&content_key(), &place(), &[BYTE; 40], &mut Seeded::new(1)).expect("seals");
+    let mut envelope = seal(&content_key(), &message_aad(), &[BYTE; 40], &mut Seeded::new(1)).expect("seals");
     let last = envelope.len() - 1;
     envelope[last] ^= 1;
-    let error = open(&content_key(), &place(), &envelope).expect_err("changed");
+    let error = open(&content_key(), &message_aad(), &envelope).expect_err("changed");
     shows_no_secret(&format!("{error:?} {error}"));
 }
 
 /// Fills every key with the byte that the tests search for.
-struct Fixed;
+struct FixedEntropy;
 
-impl eunoe_crypto::Entropy for Fixed {
+impl eunoe_crypto::Entropy for FixedEntropy {
     fn fill(&mut self, out: &mut [u8]) -> Result<(), eunoe_crypto::EntropyError> {
         out.fill(BYTE);
         Ok(())

@@ -28,7 +28,7 @@ fn sets(holders: usize, size: u32) -> impl Iterator<Item = Vec<usize>> {
 }
 
 #[test]
-fn e28_any_t_holders_have_the_root_and_fewer_do_not() {
+fn e28_any_t_holders_reconstruct_the_root_and_fewer_cannot() {
     for (holders, threshold) in SIZES {
         let dealt = dealt(holders, threshold, 1);
         for enough in sets(holders, threshold as u32) {
@@ -45,11 +45,11 @@ fn e28_any_t_holders_have_the_root_and_fewer_do_not() {
 /// sub-key that they lack, which is uniform. The test checks the distribution of bits and bytes over many
 /// roots.
 #[test]
-fn e28_what_fewer_holders_miss_is_uniform_and_says_nothing_of_the_root() {
+fn e28_too_few_shares_are_uniform_and_independent_of_the_root() {
     const ROOTS: usize = 2_000;
     let sharing = Sharing::new(3, 2).expect("valid sharing parameters");
     let arena = arena();
-    let (mut of_key, mut beside_root) = ([0u32; 256], [0u32; 256]);
+    let (mut of_key, mut xor_root) = ([0u32; 256], [0u32; 256]);
     for _ in 0..ROOTS {
         let dealt = sharing.deal(&arena, &mut OsEntropy).expect("deals");
         let share = dealt.share(0).expect("a holder").encode();
@@ -57,10 +57,10 @@ fn e28_what_fewer_holders_miss_is_uniform_and_says_nothing_of_the_root() {
         let (share, root) = (&share.expose()[5..], &root.expose()[2..]);
         for (byte, of_root) in share[..32].iter().zip(root) {
             of_key[usize::from(*byte)] += 1;
-            beside_root[usize::from(byte ^ of_root)] += 1;
+            xor_root[usize::from(byte ^ of_root)] += 1;
         }
     }
-    for counts in [of_key, beside_root] {
+    for counts in [of_key, xor_root] {
         let expected = (ROOTS * 32) as f64 / 256.0;
         let chi: f64 = counts
             .iter()
@@ -72,7 +72,7 @@ fn e28_what_fewer_holders_miss_is_uniform_and_says_nothing_of_the_root() {
 }
 
 #[test]
-fn a_false_share_names_who_gave_it_and_changes_nothing() {
+fn false_share_is_attributed_and_changes_nothing() {
     let (dealt, other) = (dealt(3, 2, 1), dealt(3, 2, 2));
     let mut rebuilding = Rebuilding::new(dealt.sharing(), dealt.commitments()).expect("commitments");
     let share = |of: &DealtRoot, position: usize| of.share(position).expect("a holder");
@@ -92,7 +92,7 @@ fn a_false_share_names_who_gave_it_and_changes_nothing() {
 }
 
 #[test]
-fn shares_keep_their_form() {
+fn share_encoding_round_trips() {
     for (holders, threshold) in SIZES {
         let dealt = dealt(holders, threshold, 3);
         for position in 0..holders {
@@ -110,7 +110,7 @@ fn shares_keep_their_form() {
 }
 
 #[test]
-fn sizes_that_two_groups_could_have_at_once_are_refused() {
+fn invalid_or_minority_thresholds_are_refused() {
     for (holders, threshold) in [(0, 0), (1, 0), (1, 2), (2, 1), (4, 2), (3, 4), (9, 5)] {
         assert!(
             Sharing::new(holders, threshold).is_err(),

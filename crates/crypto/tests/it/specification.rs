@@ -28,18 +28,24 @@ fn content_key_by_hand() -> [u8; 32] {
 }
 
 /// What content is bound to: the label of its kind, and its associated data.
-type Place = (&'static [u8; 3], Vec<u8>);
+type LabelledAad = (&'static [u8; 3], Vec<u8>);
 
-fn message_by_hand() -> Place {
-    (b"msg", [&b"\x0c\0eunoe/msg/v1"[..], &place_by_hand()].concat())
+fn message_by_hand() -> LabelledAad {
+    (
+        b"msg",
+        [&b"\x0c\0eunoe/msg/v1"[..], &message_fields_by_hand()].concat(),
+    )
 }
 
-fn edit_by_hand(number: u32) -> Place {
+fn edit_by_hand(number: u32) -> LabelledAad {
     let domain = &b"\x0d\0eunoe/edit/v1"[..];
-    (b"edt", [domain, &number.to_le_bytes(), &place_by_hand()].concat())
+    (
+        b"edt",
+        [domain, &number.to_le_bytes(), &message_fields_by_hand()].concat(),
+    )
 }
 
-fn chunk_by_hand(chunk: &ChunkAad) -> Place {
+fn chunk_by_hand(chunk: &ChunkAad) -> LabelledAad {
     let mut aad = b"\x0e\0eunoe/chunk/v1".to_vec();
     aad.extend([chunk.realm.0, chunk.conversation.0, chunk.attachment.0].concat());
     aad.extend(chunk.number.to_le_bytes());
@@ -65,20 +71,20 @@ fn refs_by_hand() -> Vec<u8> {
     encoded
 }
 
-fn place_by_hand() -> Vec<u8> {
+fn message_fields_by_hand() -> Vec<u8> {
     let refs_encoded = refs_by_hand();
-    let place = place();
+    let message = message_aad();
     let mut aad = Vec::new();
-    aad.extend([place.realm.0, place.conversation.0, place.message.0].concat());
-    aad.push(place.envelope);
+    aad.extend([message.realm.0, message.conversation.0, message.message.0].concat());
+    aad.push(message.envelope);
     aad.extend((refs_encoded.len() as u16).to_le_bytes());
     aad.extend(refs_encoded);
-    aad.extend(place.day.0.to_le_bytes());
+    aad.extend(message.day.0.to_le_bytes());
     aad.push(1);
     aad
 }
 
-fn seal_by_hand((label, aad): Place, content: &[u8], padded_len: usize, seed: u64) -> Vec<u8> {
+fn seal_by_hand((label, aad): LabelledAad, content: &[u8], padded_len: usize, seed: u64) -> Vec<u8> {
     let content_key = content_key_by_hand();
     let aad_hash = blake3::hash(&aad);
     let mut padded = [content, &[0x80]].concat();
@@ -111,16 +117,16 @@ fn seal_by_hand((label, aad): Place, content: &[u8], padded_len: usize, seed: u6
 proptest! {
     #[test]
     fn both_implementations_seal_the_same_bytes(content in prop::collection::vec(any::<u8>(), 0..600), seed in any::<u64>()) {
-        let sealed = seal(&content_key(), &place(), &content, &mut Seeded::new(seed)).expect("seals");
+        let sealed = seal(&content_key(), &message_aad(), &content, &mut Seeded::new(seed)).expect("seals");
         let by_hand = seal_by_hand(message_by_hand(), &content, sealed.len() - 74, seed);
         prop_assert_eq!(&sealed, &by_hand);
-        let opened = open(&content_key(), &place(), &by_hand).expect("opens");
+        let opened = open(&content_key(), &message_aad(), &by_hand).expect("opens");
         prop_assert_eq!(opened.expose(), &content[..]);
     }
 
     #[test]
     fn both_implementations_seal_the_same_edits(content in prop::collection::vec(any::<u8>(), 0..300), number: u32) {
-        let edit = EditAad { message: place(), number };
+        let edit = EditAad { message: message_aad(), number };
         let sealed = seal(&content_key(), &edit, &content, &mut Seeded::new(9)).expect("seals");
         let by_hand = seal_by_hand(edit_by_hand(number), &content, sealed.len() - 74, 9);
         prop_assert_eq!(&sealed, &by_hand);
@@ -132,11 +138,11 @@ proptest! {
     fn both_implementations_seal_the_same_chunks(content in prop::collection::vec(any::<u8>(), 0..300), number: u32, last: bool) {
         let chunk = ChunkAad {
             realm: REALM,
-            conversation: place().conversation,
+            conversation: message_aad().conversation,
             attachment: AttachmentId([7; 16]),
             number,
             last,
-            day: place().day,
+            day: message_aad().day,
         };
         let sealed = seal(&content_key(), &chunk, &content, &mut Seeded::new(4)).expect("seals");
         let by_hand = seal_by_hand(chunk_by_hand(&chunk), &content, sealed.len() - 74, 4);
@@ -145,7 +151,7 @@ proptest! {
 }
 
 #[test]
-fn a_row_and_its_tag_are_what_the_specification_says() {
+fn row_and_tag_match_the_specification() {
     let mut derived = [0; 64];
     let mut hasher = blake3::Hasher::new_derive_key("eunoe v1 page");
     hasher.update(&[6; 32]);
@@ -195,7 +201,7 @@ fn a_row_and_its_tag_are_what_the_specification_says() {
 }
 
 #[test]
-fn locators_and_ids_are_what_the_specification_says() {
+fn locators_and_ids_match_the_specification() {
     let tenant = TenantId::new("acme").expect("valid");
     let locators = LocatorKey::tenant(&arena(), &key(1), &key(2)).expect("memory");
     let located = locators.locate(IndexKind::Subject, &tenant, b"user-1", 3);
@@ -208,9 +214,9 @@ fn locators_and_ids_are_what_the_specification_says() {
     hasher.update(&[6; 32]);
     hasher.finalize_xof().fill(&mut derived);
     let naming: [u8; 32] = derived[32..].try_into().expect("32 bytes");
-    let filed_under = keys.tag(&LeafName::Index(located));
+    let row_tag = keys.tag(&LeafName::Index(located));
     assert_eq!(
-        filed_under.0,
+        row_tag.0,
         blake3::keyed_hash(&naming, expected.as_bytes()).as_bytes()[..16]
     );
 
@@ -245,7 +251,7 @@ fn commitments_are_sha_256_as_published() {
 }
 
 #[test]
-fn requesters_and_their_own_requests_are_told_apart_under_the_blind_alone() {
+fn requester_macs_and_erasure_ids_are_keyed_by_the_blind() {
     let of = |blind| RequesterKey::derive(&key(blind));
     let (one, other) = (ErasureId([1; 16]), ErasureId([2; 16]));
     let mac = |blind, erasure, name: &[u8]| of(blind).requester(erasure, name).0;

@@ -13,7 +13,7 @@ fn hex(bytes: &[u8]) -> String {
 }
 
 #[test]
-fn a_key_record_keeps_its_form() {
+fn key_record_encoding_is_stable() {
     let generation = |generation, byte| KeyGeneration {
         generation,
         key: key(byte),
@@ -46,9 +46,9 @@ fn a_key_record_keeps_its_form() {
     let locator = locators.locate(IndexKind::ConvRef, &tenant, b"ticket-1", 0);
     record.locator = Some(locator);
     let encoded = record.encode();
-    let (before, filed) = encoded.expose().split_at(encoded.len() - 33);
+    let (before, locator_bytes) = encoded.expose().split_at(encoded.len() - 33);
     assert_eq!(hex(before), expected.concat());
-    assert_eq!(filed[0], 1, "the locator's own test pins its bytes");
+    assert_eq!(locator_bytes[0], 1, "the locator's own test pins its bytes");
     let decoded = KeyRecord::decode(&encoded).expect("its own encoding");
     assert_eq!(
         decoded.locator,
@@ -58,7 +58,7 @@ fn a_key_record_keeps_its_form() {
 }
 
 #[test]
-fn a_key_record_in_any_other_form_is_refused() {
+fn malformed_key_record_is_refused() {
     let record = KeyRecord {
         kind: KeyKind::Subject,
         kid: Kid([0x0b; 16]),
@@ -93,7 +93,7 @@ fn a_key_record_in_any_other_form_is_refused() {
 }
 
 #[test]
-fn an_index_record_keeps_its_form() {
+fn index_record_encoding_is_stable() {
     let locators = LocatorKey::root(&arena(), &key(1)).expect("memory");
     let tenant = TenantId::new("acme").expect("a name");
     let record = IndexRecord {
@@ -110,7 +110,7 @@ fn an_index_record_keeps_its_form() {
 }
 
 #[test]
-fn lists_of_keys_and_roots_keep_their_forms() {
+fn key_list_and_root_encodings_are_stable() {
     let refs = vec![key_ref(KeyKind::Tenant, 4, 1), key_ref(KeyKind::Subject, 1, 200)];
     let mut e = Encoder::new();
     KeyRefs::new(refs).expect("a list").encode(&mut e);
@@ -125,7 +125,7 @@ fn lists_of_keys_and_roots_keep_their_forms() {
 
 /// Sealed pages depend on their nonce, so a seeded source makes them deterministic.
 #[test]
-fn sealed_pages_keep_their_forms() {
+fn sealed_page_encodings_are_stable() {
     let keys = PageKeys::derive(&key(9));
     let children = ChildKeys::generate(&mut Seeded::new(1)).expect("randomness");
     let page = PageId::top(Tree::Key);

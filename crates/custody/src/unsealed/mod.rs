@@ -15,8 +15,8 @@ use eunoe_crypto::{
 use eunoe_types::{ConversationId, Fault, Kid, Realm, TenantId};
 use quick_cache::sync::Cache;
 
-use crate::error::unopened;
-use crate::fenced::{DeadKeys, Learned};
+use crate::error::undecryptable;
+use crate::fenced::{FenceChanges, FencedKeySet};
 use crate::held::HeldKeys;
 use crate::pages::{Pages, page_name};
 use crate::{HeldKey, KeyringError, KeyringLimits};
@@ -39,7 +39,7 @@ pub struct Unsealed {
     /// Counts the keys obtained from this root, regardless of their owner.
     arena: KeyArena,
     pages: Pages,
-    dead: DeadKeys,
+    fences: FencedKeySet,
     /// The latest day that is known to have started.
     today: AtomicU32,
     locator_root: LockedKey,
@@ -69,13 +69,13 @@ impl Unsealed {
         let sealed = control::page(view, page_name(PageId::META))?
             .ok_or_else(|| Fault::broken("the locator page is missing"))?;
         let (_, meta) = MetaPage::open(&root.page_keys(), genesis.realm, &sealed)
-            .map_err(unopened("the locator page"))?;
-        let arena = arena.apart();
+            .map_err(undecryptable("the locator page"))?;
+        let arena = arena.sub_account();
         Ok(Self {
             realm: genesis.realm,
             epoch: epoch.epoch,
             attempt: epoch.attempt,
-            dead: DeadKeys::read(view)?,
+            fences: FencedKeySet::read(view)?,
             today: AtomicU32::new(control::newest_time(view)?.day().0),
             pages: Pages::new(genesis.realm, levels, arena.clone(), root)?,
             root_locator: LocatorKey::root(&arena, &meta.locator_root)?,
@@ -123,38 +123,38 @@ impl Unsealed {
 
     /// Whether a key is fenced. Returns false for a key that is fully erased.
     pub fn is_fenced(&self, kid: &Kid) -> bool {
-        self.dead.contains(kid)
+        self.fences.contains(kid)
     }
 
-    fn is_dead(&self, refs: &KeyRefs) -> bool {
+    fn any_fenced(&self, refs: &KeyRefs) -> bool {
         refs.as_slice()
             .iter()
-            .any(|key_ref| self.dead.contains(&key_ref.kid))
+            .any(|key_ref| self.fences.contains(&key_ref.kid))
     }
 
     /// The number of reinstatements that this node has seen.
-    pub(crate) fn returns(&self) -> u64 {
-        self.dead.returns()
+    pub(crate) fn reinstatements(&self) -> u64 {
+        self.fences.reinstatements()
     }
 
     /// Reads new fences and reinstatements. Evicts cache entries of fenced keys, except content keys (see
     /// [`Self::sweep`]), and of names that may now resolve to another key.
-    pub(crate) fn learn_fences(&self, view: &dyn StateView) -> Result<Learned, KeyringError> {
-        let learned = self.dead.learn(view)?;
+    pub(crate) fn refresh_fences(&self, view: &dyn StateView) -> Result<FenceChanges, KeyringError> {
+        let changes = self.fences.refresh(view)?;
         self.today
             .store(control::newest_time(view)?.day().0, Ordering::Relaxed);
-        for kid in &learned.fenced {
+        for kid in &changes.fenced {
             self.records.remove(kid);
             self.conversations.remove(&ConversationId(kid.0));
         }
-        self.unswept().extend(&learned.fenced);
-        if learned.returned {
+        self.unswept().extend(&changes.fenced);
+        if changes.reinstated {
             // A name resolves to its first key in use, but the cache may hold a later one.
             self.index.clear();
             let mut tenants = self.tenants.write().unwrap_or_else(PoisonError::into_inner);
             tenants.clear();
         }
-        Ok(learned)
+        Ok(changes)
     }
 
     fn unswept(&self) -> MutexGuard<'_, Vec<Kid>> {
@@ -229,7 +229,7 @@ impl Unsealed {
 
     /// Looks up a record key by its kid. `None` if it does not exist, is fenced or is erased.
     pub fn key(&self, view: &dyn StateView, kid: Kid) -> Result<Option<Arc<HeldKey>>, KeyringError> {
-        if self.dead.contains(&kid) {
+        if self.fences.contains(&kid) {
             return Ok(None);
         }
         if let Some(held) = self.records.get(&kid) {
@@ -255,7 +255,7 @@ impl Unsealed {
         view: &dyn StateView,
         refs: &KeyRefs,
     ) -> Result<Option<Arc<ContentKey>>, KeyringError> {
-        if self.is_dead(refs) {
+        if self.any_fenced(refs) {
             return Ok(None);
         }
         if let Some(key) = self.content_keys.get(refs) {
@@ -291,8 +291,8 @@ impl Unsealed {
         view: &dyn StateView,
         id: &ConversationId,
     ) -> Result<Option<Arc<Conversation>>, KeyringError> {
-        if let Some(known) = self.held_conversation(id) {
-            return Ok(Some(known));
+        if let Some(cached) = self.held_conversation(id) {
+            return Ok(Some(cached));
         }
         let Some(key) = self.key(view, id.kid())? else {
             return Ok(None);
@@ -308,19 +308,19 @@ impl Unsealed {
 
     /// A record key, if it is in memory and in use.
     pub fn held_key(&self, kid: Kid) -> Option<Arc<HeldKey>> {
-        self.records.get(&kid).filter(|_| !self.dead.contains(&kid))
+        self.records.get(&kid).filter(|_| !self.fences.contains(&kid))
     }
 
     /// A content key, if it is in memory and in use.
     pub fn held_content_key(&self, refs: &KeyRefs) -> Option<Arc<ContentKey>> {
-        self.content_keys.get(refs).filter(|_| !self.is_dead(refs))
+        self.content_keys.get(refs).filter(|_| !self.any_fenced(refs))
     }
 
     /// A conversation's own keys, if they are in memory and in use.
     pub fn held_conversation(&self, id: &ConversationId) -> Option<Arc<Conversation>> {
         self.conversations
             .get(id)
-            .filter(|_| !self.dead.contains(&id.kid()))
+            .filter(|_| !self.fences.contains(&id.kid()))
     }
 
     /// Reads and decrypts a row of a key tree. The caller must have checked that `view` is at the root's
@@ -334,7 +334,7 @@ impl Unsealed {
         };
         let row = keys
             .open_row(self.realm, page, tag, &sealed)
-            .map_err(unopened("a row of a key tree"))?;
+            .map_err(undecryptable("a row of a key tree"))?;
         Ok(Some(row.content))
     }
 }

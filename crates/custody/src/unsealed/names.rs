@@ -35,14 +35,14 @@ impl Tenant {
         &self.lookup
     }
 
-    pub(crate) fn places(&self, kind: IndexKind, name: &[u8]) -> impl Iterator<Item = Locator> {
-        places(&self.locators, kind, &self.id, name)
+    pub(crate) fn name_slots(&self, kind: IndexKind, name: &[u8]) -> impl Iterator<Item = Locator> {
+        name_slots(&self.locators, kind, &self.id, name)
     }
 
     /// Fails if the day's retention period has expired, because data stored for it would be erased
     /// immediately.
     pub(crate) fn check_day(&self, view: &dyn StateView, bucket: Bucket) -> Result<(), KeyringError> {
-        match control::is_day_over(view, &self.key.kid(), bucket)? {
+        match control::is_day_expired(view, &self.key.kid(), bucket)? {
             true => Err(KeyringError::DayOver),
             false => Ok(()),
         }
@@ -51,26 +51,26 @@ impl Tenant {
 
 /// The locators of a name's slots (docs/design/erasure.md, rule R9). They hold the key in use and earlier
 /// keys that are fenced. A slot becomes free with the re-key that erases its key.
-fn places(
+fn name_slots(
     locators: &LocatorKey,
     kind: IndexKind,
     tenant: &TenantId,
     name: &[u8],
 ) -> impl Iterator<Item = Locator> {
-    (0..limits::INCARNATIONS_MAX).map(move |incarnation| locators.locate(kind, tenant, name, incarnation))
+    (0..limits::NAME_SLOTS_MAX).map(move |number| locators.locate(kind, tenant, name, number))
 }
 
 impl Unsealed {
-    pub(crate) fn tenant_places(&self, id: &TenantId) -> impl Iterator<Item = Locator> {
-        places(&self.root_locator, IndexKind::Tenant, id, b"")
+    pub(crate) fn tenant_slots(&self, id: &TenantId) -> impl Iterator<Item = Locator> {
+        name_slots(&self.root_locator, IndexKind::Tenant, id, b"")
     }
 
     /// Looks up a tenant by name.
     pub fn tenant(&self, view: &dyn StateView, id: &TenantId) -> Result<Option<Arc<Tenant>>, KeyringError> {
-        if let Some(known) = self.held_tenant(id) {
-            return Ok(Some(known));
+        if let Some(cached) = self.held_tenant(id) {
+            return Ok(Some(cached));
         }
-        let Some(kid) = self.find(view, self.tenant_places(id))? else {
+        let Some(kid) = self.find(view, self.tenant_slots(id))? else {
             return Ok(None);
         };
         // A fenced tenant still resolves, so that clients can query its erasure.
@@ -102,7 +102,7 @@ impl Unsealed {
         tenant: &Tenant,
         subject: &str,
     ) -> Result<Option<Kid>, KeyringError> {
-        self.find(view, tenant.places(IndexKind::Subject, subject.as_bytes()))
+        self.find(view, tenant.name_slots(IndexKind::Subject, subject.as_bytes()))
     }
 
     /// All keys in use under a data subject's name. There are several if an erasure was cancelled after the
@@ -113,7 +113,7 @@ impl Unsealed {
         tenant: &Tenant,
         subject: &str,
     ) -> Result<Vec<Kid>, KeyringError> {
-        self.in_use(view, tenant.places(IndexKind::Subject, subject.as_bytes()))
+        self.in_use(view, tenant.name_slots(IndexKind::Subject, subject.as_bytes()))
     }
 
     /// All keys under a data subject's name, including fenced ones, so that a subject who requested their own
@@ -125,9 +125,9 @@ impl Unsealed {
         subject: &str,
     ) -> Result<Vec<Kid>, KeyringError> {
         self.check_epoch(view)?;
-        let places = tenant.places(IndexKind::Subject, subject.as_bytes());
-        let filed = places.map(|place| self.filed(view, place));
-        Ok(filed
+        let name_slots = tenant.name_slots(IndexKind::Subject, subject.as_bytes());
+        let kids = name_slots.map(|slot| self.kid_in_slot(view, slot));
+        Ok(kids
             .collect::<Result<Vec<_>, _>>()?
             .into_iter()
             .flatten()
@@ -136,18 +136,18 @@ impl Unsealed {
 
     /// All keys in use under a tenant's name. As with a subject, there can be several.
     pub fn tenants_in_use(&self, view: &dyn StateView, id: &TenantId) -> Result<Vec<Kid>, KeyringError> {
-        self.in_use(view, self.tenant_places(id))
+        self.in_use(view, self.tenant_slots(id))
     }
 
     fn in_use(
         &self,
         view: &dyn StateView,
-        places: impl Iterator<Item = Locator>,
+        name_slots: impl Iterator<Item = Locator>,
     ) -> Result<Vec<Kid>, KeyringError> {
         self.check_epoch(view)?;
         let mut kids = Vec::new();
-        for place in places {
-            kids.extend(self.filed(view, place)?.filter(|kid| !self.is_fenced(kid)));
+        for slot in name_slots {
+            kids.extend(self.kid_in_slot(view, slot)?.filter(|kid| !self.is_fenced(kid)));
         }
         Ok(kids)
     }
@@ -160,7 +160,7 @@ impl Unsealed {
         reference: &[u8],
     ) -> Result<Option<ConversationId>, KeyringError> {
         Ok(self
-            .find(view, tenant.places(IndexKind::ConvRef, reference))?
+            .find(view, tenant.name_slots(IndexKind::ConvRef, reference))?
             .map(|kid| ConversationId(kid.0)))
     }
 
@@ -177,20 +177,20 @@ impl Unsealed {
         bucket: Bucket,
     ) -> Result<Option<Kid>, KeyringError> {
         tenant.check_day(view, bucket)?;
-        self.find(view, tenant.places(IndexKind::Bucket, &bucket.name()))
+        self.find(view, tenant.name_slots(IndexKind::Bucket, &bucket.name()))
     }
 
     /// A tenant, if its keys are in memory and in use.
     pub fn held_tenant(&self, id: &TenantId) -> Option<Arc<Tenant>> {
         let tenants = self.tenants.read().unwrap_or_else(PoisonError::into_inner);
-        let known = tenants.get(id).cloned();
-        known.filter(|tenant| !self.dead.contains(&tenant.key.kid()))
+        let cached = tenants.get(id).cloned();
+        cached.filter(|tenant| !self.fences.contains(&tenant.key.kid()))
     }
 
     /// A subject's kid, if it is in memory and in use. This is the result of [`Self::subject`] without
     /// reading any state.
     pub fn held_subject(&self, tenant: &Tenant, subject: &str) -> Option<Kid> {
-        self.held_index(tenant.places(IndexKind::Subject, subject.as_bytes()))
+        self.held_index(tenant.name_slots(IndexKind::Subject, subject.as_bytes()))
     }
 
     /// A retention bucket's kid, if it is in memory and in use. `None` for days before the current one, which
@@ -199,12 +199,12 @@ impl Unsealed {
         if bucket.day.0 < self.today.load(Ordering::Relaxed) {
             return None;
         }
-        self.held_index(tenant.places(IndexKind::Bucket, &bucket.name()))
+        self.held_index(tenant.name_slots(IndexKind::Bucket, &bucket.name()))
     }
 
-    fn held_index(&self, places: impl Iterator<Item = Locator>) -> Option<Kid> {
-        let mut held = places.filter_map(|place| self.index.get(&place));
-        held.find(|kid| !self.dead.contains(kid))
+    fn held_index(&self, name_slots: impl Iterator<Item = Locator>) -> Option<Kid> {
+        let mut held = name_slots.filter_map(|slot| self.index.get(&slot));
+        held.find(|kid| !self.fences.contains(kid))
     }
 
     /// The key of a name: the first one in use, or else the most recently fenced one, which can be queried
@@ -212,15 +212,15 @@ impl Unsealed {
     fn find(
         &self,
         view: &dyn StateView,
-        places: impl Iterator<Item = Locator>,
+        name_slots: impl Iterator<Item = Locator>,
     ) -> Result<Option<Kid>, KeyringError> {
         self.check_epoch(view)?;
         let mut last_fenced = None;
-        for place in places {
-            let Some(kid) = self.filed(view, place)? else {
+        for slot in name_slots {
+            let Some(kid) = self.kid_in_slot(view, slot)? else {
                 continue;
             };
-            match self.dead.fence_of(&kid) {
+            match self.fences.fence_of(&kid) {
                 None => return Ok(Some(kid)),
                 fence => last_fenced = last_fenced.max(fence.map(|index| (index, kid))),
             }
@@ -230,15 +230,19 @@ impl Unsealed {
 
     /// The kid in a name slot, even if it is fenced. It does not change while the root stays the same. `view`
     /// must be at the root's epoch.
-    pub(crate) fn filed(&self, view: &dyn StateView, place: Locator) -> Result<Option<Kid>, KeyringError> {
-        if let Some(kid) = self.index.get(&place) {
+    pub(crate) fn kid_in_slot(
+        &self,
+        view: &dyn StateView,
+        slot: Locator,
+    ) -> Result<Option<Kid>, KeyringError> {
+        if let Some(kid) = self.index.get(&slot) {
             return Ok(Some(kid));
         }
-        let Some(content) = self.row(view, &LeafName::Index(place))? else {
+        let Some(content) = self.row(view, &LeafName::Index(slot))? else {
             return Ok(None);
         };
         let record = IndexRecord::decode(&content).map_err(Fault::from)?;
-        self.index.insert(place, record.kid);
+        self.index.insert(slot, record.kid);
         Ok(Some(record.kid))
     }
 }

@@ -6,8 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::support::attacker::{Loot, loot};
 use crate::support::epoch::{Staged, copy, epoch, prepared};
 use crate::support::people::{new_bucket, new_conversation, new_subject, new_tenant};
-use crate::support::tamper::Old;
-use crate::support::{Cluster, Crowded, REALM, Seeded, keyring, levels, tenant_id};
+use crate::support::tamper::OldTrees;
+use crate::support::{Cluster, CollidingKids, REALM, Seeded, keyring, levels, tenant_id};
 use eunoe_core::control::{self, Command, KeyState, Reply};
 use eunoe_crypto::{Entropy as _, LeafName, MetaPage, PageId, PageKeys, RootKey, RowHeader, RowTag, Tree};
 use eunoe_custody::Keyring;
@@ -17,7 +17,7 @@ struct World {
     cluster: Cluster,
     keyring: Keyring,
     root: RootKey,
-    entropy: Crowded,
+    entropy: CollidingKids,
     /// Every key that was ever created, with the tenant that it belongs to.
     keys: BTreeMap<Kid, Kid>,
     /// The bytes of every key, as recorded by earlier checks.
@@ -26,14 +26,14 @@ struct World {
 }
 
 impl World {
-    fn begun(seed: u64) -> Self {
-        let (cluster, root) = Cluster::begun(seed);
+    fn new(seed: u64) -> Self {
+        let (cluster, root) = Cluster::bootstrap(seed);
         let keyring = keyring(&cluster, &root);
         Self {
             cluster,
             keyring,
             root,
-            entropy: Crowded(Seeded(seed + 1_000)),
+            entropy: CollidingKids(Seeded(seed + 1_000)),
             keys: BTreeMap::new(),
             bytes: BTreeMap::new(),
             names: 0,
@@ -80,14 +80,14 @@ impl World {
         };
         self.names += 1;
         let label = format!("{}", self.names);
-        let made = [
+        let created = [
             tenant,
             person,
             new_conversation(cluster, &keys, &id, Some(person), Some(&label), entropy),
             new_conversation(cluster, &keys, &id, None, None, entropy),
             new_bucket(cluster, &keys, &id, self.names, entropy),
         ];
-        self.keys.extend(made.map(|kid| (kid, tenant)));
+        self.keys.extend(created.map(|kid| (kid, tenant)));
     }
 
     /// Fences a random active key.
@@ -114,10 +114,10 @@ impl World {
         fenced.into_iter().filter(|_| self.below(4) > 0).collect()
     }
 
-    fn give_up_an_attempt(&mut self) {
+    fn abort_an_attempt(&mut self) {
         let erased = self.some_fenced();
-        let (attempt, made) = prepared(&mut self.cluster, &self.keyring, erased, &mut self.entropy);
-        for chunk in made.chunks.iter().take(1) {
+        let (attempt, next_epoch) = prepared(&mut self.cluster, &self.keyring, erased, &mut self.entropy);
+        for chunk in next_epoch.chunks.iter().take(1) {
             assert_eq!(self.cluster.propose(chunk), Reply::Done);
         }
         let abort = Command::AbortEpoch { attempt };
@@ -125,7 +125,7 @@ impl World {
     }
 
     fn epoch(&mut self) {
-        self.remember();
+        self.record_key_bytes();
         let erased = self.some_fenced();
         self.root = epoch(&mut self.cluster, &self.keyring, erased, &mut self.entropy);
     }
@@ -135,7 +135,7 @@ impl World {
     }
 
     /// Records the bytes of the keys while they can still be decrypted.
-    fn remember(&mut self) {
+    fn record_key_bytes(&mut self) {
         self.bytes.extend(self.loot().keys);
     }
 
@@ -162,16 +162,16 @@ impl World {
 }
 
 #[test]
-fn e25_no_history_leaves_an_erased_key_within_reach_of_the_newest_root() {
+fn e25_newest_root_never_reaches_an_erased_key() {
     let (mut erased, mut alive) = (0, 0);
     for seed in 0..24 {
-        let mut world = World::begun(seed);
+        let mut world = World::new(seed);
         world.join();
         for _ in 0..24 {
             match world.below(10) {
                 0..3 => world.join(),
                 3..6 => world.fence(),
-                6 => world.give_up_an_attempt(),
+                6 => world.abort_an_attempt(),
                 7 => world.cluster.sweep(),
                 _ => {
                     world.epoch();
@@ -181,12 +181,12 @@ fn e25_no_history_leaves_an_erased_key_within_reach_of_the_newest_root() {
         }
         world.epoch();
         assert_eq!(world.check(), Ok(()), "seed {seed}");
-        let ended = world
+        let erased_keys = world
             .keys
             .keys()
             .filter(|kid| matches!(world.state(kid), KeyState::Erased { .. }));
-        let ended = ended.count();
-        (erased, alive) = (erased + ended, alive + world.keys.len() - ended);
+        let erased_keys = erased_keys.count();
+        (erased, alive) = (erased + erased_keys, alive + world.keys.len() - erased_keys);
     }
     assert!(
         erased > 100 && alive > 100,
@@ -195,10 +195,10 @@ fn e25_no_history_leaves_an_erased_key_within_reach_of_the_newest_root() {
 }
 
 #[test]
-fn e25_an_old_root_leads_to_what_was_erased_so_that_its_destruction_is_what_counts() {
+fn e25_old_root_reaches_erased_keys_so_it_must_be_destroyed() {
     let (mut world, erased) = one_to_erase();
     let old = copy(&world.root);
-    world.epoch_of(vec![erased], |_, _| {});
+    world.tampered_epoch(vec![erased], |_, _| {});
     assert_eq!(world.check(), Ok(()));
     world.root = old;
     assert_eq!(world.check(), Err("an erased key is reachable".to_owned()));
@@ -206,7 +206,7 @@ fn e25_an_old_root_leads_to_what_was_erased_so_that_its_destruction_is_what_coun
 
 /// A tenant with subjects that share leaf pages. One of them is fenced.
 fn one_to_erase() -> (World, Kid) {
-    let mut world = World::begun(7);
+    let mut world = World::new(7);
     let keys = world.keyring.unsealed().expect("unsealed");
     let (cluster, entropy) = (&mut world.cluster, &mut world.entropy);
     let tenant = new_tenant(cluster, &keys, &tenant_id(), entropy);
@@ -233,23 +233,23 @@ fn one_to_erase() -> (World, Kid) {
 
 impl World {
     /// Runs a re-key that is tampered with before it is staged.
-    fn epoch_of(&mut self, erased: Vec<Kid>, tamper: impl FnOnce(&Old<'_>, &mut Staged)) {
-        self.remember();
-        let (attempt, made) = prepared(&mut self.cluster, &self.keyring, erased, &mut self.entropy);
-        let mut staged = Staged::of(attempt, made);
-        let old = Old {
+    fn tampered_epoch(&mut self, erased: Vec<Kid>, tamper: impl FnOnce(&OldTrees<'_>, &mut Staged)) {
+        self.record_key_bytes();
+        let (attempt, next_epoch) = prepared(&mut self.cluster, &self.keyring, erased, &mut self.entropy);
+        let mut staged = Staged::of(attempt, next_epoch);
+        let old = OldTrees {
             root: &self.root,
             rows: &self.cluster.rows,
         };
         tamper(&old, &mut staged);
-        self.root = staged.take(&mut self.cluster);
+        self.root = staged.commit(&mut self.cluster);
     }
 }
 
 /// Whether the check detects an epoch that was tampered with.
-fn is_caught(tamper: impl FnOnce(&Old<'_>, &mut Staged, Kid)) -> bool {
+fn is_caught(tamper: impl FnOnce(&OldTrees<'_>, &mut Staged, Kid)) -> bool {
     let (mut world, erased) = one_to_erase();
-    world.epoch_of(vec![erased], |old, staged| tamper(old, staged, erased));
+    world.tampered_epoch(vec![erased], |old, staged| tamper(old, staged, erased));
     world.check() == Err("an erased key is reachable".to_owned())
 }
 
@@ -258,7 +258,7 @@ fn leaf(kid: Kid) -> PageId {
 }
 
 #[test]
-fn e25_an_epoch_that_nobody_tampered_with_is_not_suspected() {
+fn e25_an_untampered_epoch_passes() {
     assert!(!is_caught(|_, _, _| {}));
 }
 
@@ -268,7 +268,7 @@ fn e25_a_leaf_page_that_keeps_its_key_is_caught() {
 }
 
 #[test]
-fn e25_a_page_on_the_way_that_keeps_its_key_is_caught() {
+fn e25_an_ancestor_page_that_keeps_its_key_is_caught() {
     assert!(is_caught(|old, staged, kid| {
         let (above, _) = leaf(kid).parent().expect("the page has a parent");
         staged.keep_key(old, above);
@@ -286,7 +286,7 @@ fn e25_a_top_page_that_is_only_sealed_again_is_caught() {
 }
 
 #[test]
-fn e25_a_root_that_stays_is_caught() {
+fn e25_an_unchanged_root_is_caught() {
     assert!(is_caught(|old, staged, _| {
         let tops =
             [Tree::Key, Tree::Index].map(|tree| (PageId::top(tree), staged.children(PageId::top(tree))));
@@ -324,9 +324,9 @@ fn e25_a_fenced_row_that_is_left_in_is_caught() {
 }
 
 #[test]
-fn e25_a_row_that_an_epoch_forgot_is_caught_as_lost() {
+fn e25_a_row_that_an_epoch_omits_is_caught_as_lost() {
     let (mut world, erased) = one_to_erase();
-    world.epoch_of(vec![erased], |_, staged| {
+    world.tampered_epoch(vec![erased], |_, staged| {
         let at = staged.rows.iter().position(|(tree, ..)| *tree == Tree::Key.tag());
         staged
             .rows
@@ -336,7 +336,7 @@ fn e25_a_row_that_an_epoch_forgot_is_caught_as_lost() {
 }
 
 #[test]
-fn erased_kids_are_distinct_from_all_that_live() {
+fn every_key_has_a_distinct_kid() {
     // The check is keyed by kid, so two keys with the same kid would hide each other.
     let (world, _) = one_to_erase();
     let loot = world.loot();

@@ -10,7 +10,7 @@ use eunoe_custody::{Keyring, Unsealed};
 use eunoe_types::{ConversationId, Kid};
 
 /// One key of every kind.
-struct Everyone {
+struct AllKinds {
     tenant: Kid,
     subject: Kid,
     bucket: Kid,
@@ -19,7 +19,7 @@ struct Everyone {
     messages: [Message; 2],
 }
 
-impl Everyone {
+impl AllKinds {
     fn created(cluster: &mut Cluster, keys: &Unsealed, entropy: &mut Seeded) -> Self {
         let tenant = new_tenant(cluster, keys, &tenant_id(), entropy);
         let subject = new_subject(cluster, keys, &tenant_id(), "visitor/1", entropy);
@@ -40,15 +40,15 @@ impl Everyone {
             support,
             peer,
             messages: [
-                Message::sealed_for(cluster, keys, &[tenant, subject, bucket, support]),
-                Message::sealed_for(cluster, keys, &[tenant, peer]),
+                Message::encrypted_for(cluster, keys, &[tenant, subject, bucket, support]),
+                Message::encrypted_for(cluster, keys, &[tenant, peer]),
             ],
         }
     }
 
     /// Asserts that all keys are found by reference and by kid, and are unchanged: earlier messages still
     /// decrypt.
-    fn are_found(&self, cluster: &Cluster, keyring: &Keyring) {
+    fn assert_found(&self, cluster: &Cluster, keyring: &Keyring) {
         let keys = keyring.unsealed().expect("unsealed");
         let of = tenant(cluster, &keys, &tenant_id());
         let rows = &cluster.rows;
@@ -71,7 +71,7 @@ impl Everyone {
             );
         }
         for message in &self.messages {
-            assert!(message.opens(cluster, &keys), "a record key changed");
+            assert!(message.decrypts(cluster, &keys), "a record key changed");
         }
     }
 }
@@ -93,7 +93,7 @@ fn erased_person(
     vec![person, chat, unnamed]
 }
 
-fn are_nowhere(cluster: &Cluster, keyring: &Keyring, name: &str, kids: &[Kid]) {
+fn assert_erased(cluster: &Cluster, keyring: &Keyring, name: &str, kids: &[Kid]) {
     let keys = keyring.unsealed().expect("unsealed");
     let of = tenant(cluster, &keys, &tenant_id());
     assert_eq!(keys.subject(&cluster.rows, &of, name).expect("reads"), None);
@@ -115,94 +115,100 @@ struct World {
     cluster: Cluster,
     keyring: Keyring,
     entropy: Seeded,
-    everyone: Everyone,
+    survivors: AllKinds,
 }
 
 fn world(seed: u64) -> World {
-    let (mut cluster, root) = Cluster::begun(seed);
+    let (mut cluster, root) = Cluster::bootstrap(seed);
     let keyring = keyring(&cluster, &root);
     let mut entropy = Seeded(seed + 100);
     let keys = keyring.unsealed().expect("unsealed");
-    let everyone = Everyone::created(&mut cluster, &keys, &mut entropy);
+    let survivors = AllKinds::created(&mut cluster, &keys, &mut entropy);
     World {
         cluster,
         keyring,
         entropy,
-        everyone,
+        survivors,
     }
 }
 
 #[test]
-fn after_an_epoch_survivors_of_every_kind_are_found_with_their_keys_and_the_erased_nowhere() {
+fn rekey_keeps_survivors_of_every_kind_and_drops_erased_keys() {
     let World {
         mut cluster,
         keyring,
         mut entropy,
-        everyone,
+        survivors,
     } = world(1);
-    let erased = erased_person(&mut cluster, &keyring, everyone.tenant, "visitor/2", &mut entropy);
-    everyone.are_found(&cluster, &keyring);
+    let erased = erased_person(
+        &mut cluster,
+        &keyring,
+        survivors.tenant,
+        "visitor/2",
+        &mut entropy,
+    );
+    survivors.assert_found(&cluster, &keyring);
     let fenced = cluster.fenced();
     assert_eq!(fenced.len(), erased.len());
     let root = epoch(&mut cluster, &keyring, fenced, &mut entropy);
-    everyone.are_found(&cluster, &keyring);
-    are_nowhere(&cluster, &keyring, "visitor/2", &erased);
+    survivors.assert_found(&cluster, &keyring);
+    assert_erased(&cluster, &keyring, "visitor/2", &erased);
     cluster.sweep();
-    everyone.are_found(&cluster, &keyring);
+    survivors.assert_found(&cluster, &keyring);
 
     let restarted = crate::support::keyring(&cluster, &copy(&root));
-    everyone.are_found(&cluster, &restarted);
-    are_nowhere(&cluster, &restarted, "visitor/2", &erased);
+    survivors.assert_found(&cluster, &restarted);
+    assert_erased(&cluster, &restarted, "visitor/2", &erased);
 }
 
 #[test]
-fn epochs_follow_each_other_over_pages_of_several_generations() {
+fn successive_rekeys_work_across_page_generations() {
     let World {
         mut cluster,
         keyring,
         mut entropy,
-        everyone,
+        survivors,
     } = world(2);
-    let mut gone = Vec::new();
+    let mut all_erased = Vec::new();
     for round in 0..4 {
         let name = format!("visitor/x{round}");
-        let erased = erased_person(&mut cluster, &keyring, everyone.tenant, &name, &mut entropy);
+        let erased = erased_person(&mut cluster, &keyring, survivors.tenant, &name, &mut entropy);
         // An aborted attempt also uses up an attempt number and a generation.
         if round % 2 == 1 {
             let fenced = cluster.fenced();
-            let (_, given_up) = prepared(&mut cluster, &keyring, fenced, &mut entropy);
-            assert_eq!(cluster.propose(&given_up.chunks[0]), Reply::Done);
+            let (_, aborted) = prepared(&mut cluster, &keyring, fenced, &mut entropy);
+            assert_eq!(cluster.propose(&aborted.chunks[0]), Reply::Done);
         }
         let fenced = cluster.fenced();
         epoch(&mut cluster, &keyring, fenced, &mut entropy);
-        gone.push((name, erased));
-        everyone.are_found(&cluster, &keyring);
+        all_erased.push((name, erased));
+        survivors.assert_found(&cluster, &keyring);
         if round > 1 {
             cluster.sweep();
         }
     }
-    for (name, erased) in &gone {
-        are_nowhere(&cluster, &keyring, name, erased);
+    for (name, erased) in &all_erased {
+        assert_erased(&cluster, &keyring, name, erased);
     }
-    everyone.are_found(&cluster, &keyring);
+    survivors.assert_found(&cluster, &keyring);
     assert_eq!(keyring.unsealed().expect("unsealed").epoch(), 4);
 }
 
 #[test]
-fn a_root_is_renewed_also_without_anything_to_erase() {
+fn root_rotates_even_with_nothing_to_erase() {
     let World {
         mut cluster,
         keyring,
         mut entropy,
-        everyone,
+        survivors,
     } = world(3);
     let before = keyring.unsealed().expect("unsealed");
     let root = epoch(&mut cluster, &keyring, Vec::new(), &mut entropy);
-    everyone.are_found(&cluster, &keyring);
-    everyone.are_found(&cluster, &crate::support::keyring(&cluster, &root));
+    survivors.assert_found(&cluster, &keyring);
+    survivors.assert_found(&cluster, &crate::support::keyring(&cluster, &root));
     assert!(
         before
-            .key(&cluster.rows, everyone.peer)
+            .key(&cluster.rows, survivors.peer)
             .is_ok_and(|key| key.is_some()),
         "a cached key stays available"
     );
@@ -217,42 +223,52 @@ fn a_root_is_renewed_also_without_anything_to_erase() {
 }
 
 #[test]
-fn what_was_fenced_while_an_epoch_was_prepared_waits_for_the_next() {
+fn key_fenced_during_a_rekey_waits_for_the_next() {
     let World {
         mut cluster,
         keyring,
         mut entropy,
-        everyone,
+        survivors,
     } = world(4);
-    let first = erased_person(&mut cluster, &keyring, everyone.tenant, "visitor/2", &mut entropy);
+    let first = erased_person(
+        &mut cluster,
+        &keyring,
+        survivors.tenant,
+        "visitor/2",
+        &mut entropy,
+    );
     let fenced = cluster.fenced();
-    let (attempt, made) = prepared(&mut cluster, &keyring, fenced, &mut entropy);
-    cluster.erase(everyone.tenant, everyone.support);
-    for chunk in &made.chunks {
+    let (attempt, next_epoch) = prepared(&mut cluster, &keyring, fenced, &mut entropy);
+    cluster.erase(survivors.tenant, survivors.support);
+    for chunk in &next_epoch.chunks {
         assert_eq!(cluster.propose(chunk), Reply::Done);
     }
-    keep_next(&cluster, &keyring, made.dealt.root());
-    cluster.switch(attempt, made.digest, crate::support::epoch::made(&made.dealt));
+    keep_next(&cluster, &keyring, next_epoch.dealt.root());
+    cluster.switch(
+        attempt,
+        next_epoch.digest,
+        crate::support::epoch::commitments(&next_epoch.dealt),
+    );
     keyring.reconcile(&cluster.rows).expect("reads");
-    are_nowhere(&cluster, &keyring, "visitor/2", &first);
+    assert_erased(&cluster, &keyring, "visitor/2", &first);
     let keys = keyring.unsealed().expect("unsealed");
-    assert!(keys.is_fenced(&everyone.support), "a new root lost a fence");
+    assert!(keys.is_fenced(&survivors.support), "a new root lost a fence");
     assert!(
-        keys.key(&cluster.rows, everyone.support)
+        keys.key(&cluster.rows, survivors.support)
             .expect("reads")
             .is_none()
     );
-    assert_eq!(cluster.fenced(), [everyone.support]);
-    epoch(&mut cluster, &keyring, vec![everyone.support], &mut entropy);
+    assert_eq!(cluster.fenced(), [survivors.support]);
+    epoch(&mut cluster, &keyring, vec![survivors.support], &mut entropy);
     let keys = keyring.unsealed().expect("unsealed");
-    assert!(!keys.is_fenced(&everyone.support));
+    assert!(!keys.is_fenced(&survivors.support));
     assert!(
-        keys.key(&cluster.rows, everyone.support)
+        keys.key(&cluster.rows, survivors.support)
             .expect("reads")
             .is_none()
     );
     assert!(
-        keys.key(&cluster.rows, everyone.subject)
+        keys.key(&cluster.rows, survivors.subject)
             .expect("reads")
             .is_some()
     );

@@ -4,15 +4,15 @@ use std::collections::HashSet;
 
 use crate::support::epoch::epoch;
 use crate::support::people::{Message, new_bucket, new_conversation, new_subject, new_tenant, tenant};
-use crate::support::small_realm::Small;
+use crate::support::small_realm::SmallRealm;
 use crate::support::{Cluster, NOW, keyring, tenant_id};
 use eunoe_core::control::{Command, KeyOutcome};
 use eunoe_custody::{KeyringError, Reconciled, Unsealed};
 use eunoe_types::{ConversationId, ErasureId, TenantId, limits};
 
 #[test]
-fn a_fenced_persons_keys_are_gone_at_once_from_caches_and_views_and_nobody_elses() {
-    let mut world = Small::begun();
+fn fence_immediately_hides_only_that_persons_keys() {
+    let mut world = SmallRealm::new();
     let messages = [world.message(0), world.message(1)];
     let keys = world.keys();
     // Everything is cached, and a task holds the keyring's keys across the fence.
@@ -58,11 +58,11 @@ fn a_fenced_persons_keys_are_gone_at_once_from_caches_and_views_and_nobody_elses
     );
     assert!(keys.held_subject(&held, "visitor/1").is_none());
     assert!(
-        !messages[0].opens(&world.cluster, &keys),
+        !messages[0].decrypts(&world.cluster, &keys),
         "a fenced person's message decrypts"
     );
     assert!(
-        messages[1].opens(&world.cluster, &keys),
+        messages[1].decrypts(&world.cluster, &keys),
         "another person's message is lost"
     );
     assert!(keys.held_content_key(&messages[1].refs).is_some());
@@ -82,12 +82,12 @@ fn a_fenced_persons_keys_are_gone_at_once_from_caches_and_views_and_nobody_elses
     let later = keyring(&world.cluster, &world.root);
     let keys = later.unsealed().expect("unsealed");
     assert!(keys.is_fenced(&world.people[0]));
-    assert!(!messages[0].opens(&world.cluster, &keys) && messages[1].opens(&world.cluster, &keys));
+    assert!(!messages[0].decrypts(&world.cluster, &keys) && messages[1].decrypts(&world.cluster, &keys));
 }
 
 #[test]
-fn a_name_is_free_again_after_the_fence_and_leads_to_the_new_key_before_and_after_the_epoch() {
-    let mut world = Small::begun();
+fn reused_name_resolves_to_the_new_key_before_and_after_rekey() {
+    let mut world = SmallRealm::new();
     let old = world.people[0];
     let message = world.message(0);
     let index_rows = |cluster: &Cluster| {
@@ -122,9 +122,9 @@ fn a_name_is_free_again_after_the_fence_and_leads_to_the_new_key_before_and_afte
         None,
         &mut world.entropy,
     );
-    let again = Message::sealed_for(&world.cluster, &keys, &[new, chat, world.tenant]);
+    let again = Message::encrypted_for(&world.cluster, &keys, &[new, chat, world.tenant]);
     assert_eq!(world.subject("visitor/1"), Some(new));
-    assert!(again.opens(&world.cluster, &keys) && !message.opens(&world.cluster, &keys));
+    assert!(again.decrypts(&world.cluster, &keys) && !message.decrypts(&world.cluster, &keys));
     let taken = tenant(&world.cluster, &keys, &tenant_id());
     let taken = keys.new_subject(&world.cluster.rows, &taken, "visitor/1", NOW, &mut world.entropy);
     let taken = taken.expect("the lookup succeeds").err();
@@ -135,7 +135,7 @@ fn a_name_is_free_again_after_the_fence_and_leads_to_the_new_key_before_and_afte
     epoch(&mut world.cluster, &world.keyring, fenced, &mut world.entropy);
     let keys = world.keys();
     assert_eq!(world.subject("visitor/1"), Some(new));
-    assert!(again.opens(&world.cluster, &keys) && !message.opens(&world.cluster, &keys));
+    assert!(again.decrypts(&world.cluster, &keys) && !message.decrypts(&world.cluster, &keys));
     assert!(
         keys.key(&world.cluster.rows, old)
             .expect("the lookup succeeds")
@@ -151,8 +151,8 @@ fn a_name_is_free_again_after_the_fence_and_leads_to_the_new_key_before_and_afte
 }
 
 #[test]
-fn nothing_that_is_proposed_for_a_name_that_came_again_says_which_key_it_had_before() {
-    let mut world = Small::begun();
+fn command_for_a_reused_name_is_unlinkable_to_its_old_key() {
+    let mut world = SmallRealm::new();
     let old = world.people[0];
     let before = world.cluster.written.clone();
     world.cluster.erase(world.tenant, old);
@@ -180,10 +180,10 @@ fn nothing_that_is_proposed_for_a_name_that_came_again_says_which_key_it_had_bef
 }
 
 #[test]
-fn a_name_that_is_erased_as_often_as_there_are_places_waits_for_the_epoch() {
-    let mut world = Small::begun();
+fn name_with_all_slots_fenced_waits_for_a_rekey() {
+    let mut world = SmallRealm::new();
     let mut kids = vec![world.people[0]];
-    for _ in 1..limits::INCARNATIONS_MAX {
+    for _ in 1..limits::NAME_SLOTS_MAX {
         world.cluster.erase(world.tenant, kids[kids.len() - 1]);
         world.keyring.reconcile(&world.cluster.rows).expect("reads");
         let (keys, of) = (world.keys(), tenant_id());
@@ -199,7 +199,7 @@ fn a_name_that_is_erased_as_often_as_there_are_places_waits_for_the_epoch() {
     let last = kids[kids.len() - 1];
     world.cluster.erase(world.tenant, last);
     world.keyring.reconcile(&world.cluster.rows).expect("reads");
-    let create = |world: &mut Small| {
+    let create = |world: &mut SmallRealm| {
         let keys = world.keys();
         let of = tenant(&world.cluster, &keys, &tenant_id());
         keys.new_subject(&world.cluster.rows, &of, "visitor/1", NOW, &mut world.entropy)
@@ -228,12 +228,12 @@ fn a_name_that_is_erased_as_often_as_there_are_places_waits_for_the_epoch() {
 }
 
 #[test]
-fn a_key_that_was_prepared_before_an_epoch_does_not_become_a_second_one_of_its_name() {
-    let mut world = Small::begun();
+fn key_prepared_before_a_rekey_cannot_duplicate_its_name() {
+    let mut world = SmallRealm::new();
     let old = world.people[0];
     world.cluster.erase(world.tenant, old);
     world.keyring.reconcile(&world.cluster.rows).expect("reads");
-    let create = |world: &mut Small| {
+    let create = |world: &mut SmallRealm| {
         let keys = world.keys();
         let of = tenant(&world.cluster, &keys, &tenant_id());
         let key = keys.new_subject(&world.cluster.rows, &of, "visitor/1", NOW, &mut world.entropy);
@@ -249,8 +249,8 @@ fn a_key_that_was_prepared_before_an_epoch_does_not_become_a_second_one_of_its_n
 }
 
 #[test]
-fn a_person_with_more_conversations_than_one_command_fences_loses_all_of_them() {
-    let mut world = Small::begun();
+fn erasure_fences_all_conversations_across_several_commands() {
+    let mut world = SmallRealm::new();
     let keys = world.keys();
     let (person, other) = (world.people[0], world.message(1));
     let mut chats = vec![world.chats[0]];
@@ -266,7 +266,7 @@ fn a_person_with_more_conversations_than_one_command_fences_loses_all_of_them() 
         chats.push(chat);
     }
     let last = chats.iter().max().copied().expect("is not empty");
-    let message = Message::sealed_for(&world.cluster, &keys, &[person, last, world.tenant]);
+    let message = Message::encrypted_for(&world.cluster, &keys, &[person, last, world.tenant]);
     world.cluster.request(world.tenant, person);
     world.keyring.reconcile(&world.cluster.rows).expect("reads");
     assert!(
@@ -274,7 +274,7 @@ fn a_person_with_more_conversations_than_one_command_fences_loses_all_of_them() 
         "children are fenced in batches, in kid order"
     );
     assert!(
-        !message.opens(&world.cluster, &keys),
+        !message.decrypts(&world.cluster, &keys),
         "the person's own key is fenced first"
     );
     let fenced = |keys: &Unsealed| chats.iter().filter(|chat| keys.is_fenced(chat)).count();
@@ -297,14 +297,14 @@ fn a_person_with_more_conversations_than_one_command_fences_loses_all_of_them() 
     }
     let keys = world.keys();
     assert!(
-        other.opens(&world.cluster, &keys),
+        other.decrypts(&world.cluster, &keys),
         "another person's message is lost"
     );
 }
 
 #[test]
-fn a_tenant_is_erased_with_all_its_people_and_its_name_begins_anew() {
-    let mut world = Small::begun();
+fn tenant_erasure_covers_its_people_and_frees_its_name() {
+    let mut world = SmallRealm::new();
     let keys = world.keys();
     let neighbour = TenantId::new("globex").expect("a name");
     let other = new_tenant(&mut world.cluster, &keys, &neighbour, &mut world.entropy);
@@ -315,7 +315,7 @@ fn a_tenant_is_erased_with_all_its_people_and_its_name_begins_anew() {
         "visitor/1",
         &mut world.entropy,
     );
-    let spared = Message::sealed_for(&world.cluster, &keys, &[person, other]);
+    let spared = Message::encrypted_for(&world.cluster, &keys, &[person, other]);
     let bucket = new_bucket(
         &mut world.cluster,
         &keys,
@@ -341,9 +341,9 @@ fn a_tenant_is_erased_with_all_its_people_and_its_name_begins_anew() {
     assert!(
         messages
             .iter()
-            .all(|message| !message.opens(&world.cluster, &keys))
+            .all(|message| !message.decrypts(&world.cluster, &keys))
     );
-    assert!(spared.opens(&world.cluster, &keys));
+    assert!(spared.decrypts(&world.cluster, &keys));
 
     let again = new_tenant(&mut world.cluster, &keys, &tenant_id(), &mut world.entropy);
     let visitor = new_subject(
@@ -362,5 +362,5 @@ fn a_tenant_is_erased_with_all_its_people_and_its_name_begins_anew() {
     );
     assert_eq!(world.subject("visitor/1"), Some(visitor));
     assert_eq!(world.subject("visitor/2"), None);
-    assert!(spared.opens(&world.cluster, &world.keys()));
+    assert!(spared.decrypts(&world.cluster, &world.keys()));
 }

@@ -75,7 +75,7 @@ fn refs_of(cluster: &Cluster, keys: &Unsealed, names: &Names) -> KeyRefs {
     KeyRefs::new(refs).expect("a list in order")
 }
 
-fn place(names: &Names) -> MessageAad {
+fn message_aad(names: &Names) -> MessageAad {
     MessageAad {
         realm: REALM,
         conversation: names.conversation,
@@ -86,8 +86,8 @@ fn place(names: &Names) -> MessageAad {
 }
 
 #[test]
-fn a_day_that_is_over_takes_nothing_though_its_key_is_there() {
-    let (mut cluster, root) = Cluster::begun(1);
+fn expired_day_accepts_no_data_although_its_key_exists() {
+    let (mut cluster, root) = Cluster::bootstrap(1);
     let ring = keyring(&cluster, &root);
     let keys = ring.unsealed().expect("unsealed");
     let names = create_all(&mut cluster, &keys, &mut Seeded(2));
@@ -100,11 +100,11 @@ fn a_day_that_is_over_takes_nothing_though_its_key_is_there() {
     assert_eq!(keys.held_bucket(&tenant, bucket(20_000)), Some(names.bucket));
     // Advance the time on a majority of clocks, without expiring a key.
     let end = Day(20_000).end().after_days(limits::RETENTION_DAYS_DEFAULT);
-    let said = Command::Expire(Expire {
+    let expire = Command::Expire(Expire {
         clocks: (1..=2).map(|node| (NodeId(node), end)).collect(),
         keys: Vec::new(),
     });
-    assert_eq!(cluster.propose(&said.encode()), Reply::Done);
+    assert_eq!(cluster.propose(&expire.encode()), Reply::Done);
     ring.reconcile(&cluster.rows).expect("follows");
     assert_eq!(keys.held_bucket(&tenant, bucket(20_000)), None);
     assert!(matches!(find(&cluster), Err(KeyringError::DayOver)));
@@ -119,8 +119,8 @@ fn a_day_that_is_over_takes_nothing_though_its_key_is_there() {
 }
 
 #[test]
-fn what_was_created_is_found_by_its_name_and_survives_a_restart() {
-    let (mut cluster, root) = Cluster::begun(1);
+fn created_keys_are_found_by_name_after_a_restart() {
+    let (mut cluster, root) = Cluster::bootstrap(1);
     let first = keyring(&cluster, &root);
     let names = create_all(&mut cluster, &first.unsealed().expect("unsealed"), &mut Seeded(2));
 
@@ -159,7 +159,7 @@ fn what_was_created_is_found_by_its_name_and_survives_a_restart() {
 
 #[test]
 fn an_unknown_name_has_no_key() {
-    let (mut cluster, root) = Cluster::begun(1);
+    let (mut cluster, root) = Cluster::bootstrap(1);
     let keyring = keyring(&cluster, &root);
     let keys = keyring.unsealed().expect("unsealed");
     assert!(
@@ -196,7 +196,7 @@ fn an_unknown_name_has_no_key() {
 
 #[test]
 fn two_creations_under_one_name_give_one_key() {
-    let (mut cluster, root) = Cluster::begun(1);
+    let (mut cluster, root) = Cluster::bootstrap(1);
     let keyring = keyring(&cluster, &root);
     let keys = keyring.unsealed().expect("unsealed");
     let names = create_all(&mut cluster, &keys, &mut Seeded(2));
@@ -239,8 +239,8 @@ fn two_creations_under_one_name_give_one_key() {
 }
 
 #[test]
-fn the_keyring_opens_what_it_sealed_also_after_a_restart() {
-    let (mut cluster, root) = Cluster::begun(1);
+fn keyring_decrypts_its_messages_after_a_restart() {
+    let (mut cluster, root) = Cluster::bootstrap(1);
     let first = keyring(&cluster, &root);
     let keys = first.unsealed().expect("unsealed");
     let names = create_all(&mut cluster, &keys, &mut Seeded(2));
@@ -249,7 +249,7 @@ fn the_keyring_opens_what_it_sealed_also_after_a_restart() {
         .content_key(&cluster.rows, &refs)
         .expect("derives")
         .expect("all exist");
-    let sealed = seal(&key, &place(&names), b"Guten Tag", &mut Seeded(4)).expect("seals");
+    let sealed = seal(&key, &message_aad(&names), b"Guten Tag", &mut Seeded(4)).expect("seals");
     assert!(!sealed.windows(9).any(|part| part == b"Guten Tag"));
 
     let second = keyring(&cluster, &root);
@@ -259,12 +259,12 @@ fn the_keyring_opens_what_it_sealed_also_after_a_restart() {
         .expect("derives")
         .expect("all exist");
     assert_eq!(
-        open(&key, &place(&names), &sealed).expect("opens").expose(),
+        open(&key, &message_aad(&names), &sealed).expect("opens").expose(),
         b"Guten Tag"
     );
     let elsewhere = MessageAad {
         message: MessageId([8; 16]),
-        ..place(&names)
+        ..message_aad(&names)
     };
     assert!(
         open(&key, &elsewhere, &sealed).is_err(),
@@ -273,8 +273,8 @@ fn the_keyring_opens_what_it_sealed_also_after_a_restart() {
 }
 
 #[test]
-fn a_ref_to_a_key_that_the_state_does_not_know_yet_is_none_to_an_erased_one() {
-    let (mut cluster, root) = Cluster::begun(1);
+fn key_unknown_to_the_state_is_not_treated_as_erased() {
+    let (mut cluster, root) = Cluster::bootstrap(1);
     let keyring = keyring(&cluster, &root);
     let keys = keyring.unsealed().expect("unsealed");
     let names = create_all(&mut cluster, &keys, &mut Seeded(2));
@@ -293,8 +293,8 @@ fn a_ref_to_a_key_that_the_state_does_not_know_yet_is_none_to_an_erased_one() {
 }
 
 #[test]
-fn a_sealed_keyring_gives_nothing_and_can_be_unsealed_again() {
-    let (mut cluster, root) = Cluster::begun(1);
+fn sealed_keyring_returns_no_keys_and_can_be_unsealed() {
+    let (mut cluster, root) = Cluster::bootstrap(1);
     let keyring = keyring(&cluster, &root);
     create_all(
         &mut cluster,
@@ -314,7 +314,7 @@ fn a_sealed_keyring_gives_nothing_and_can_be_unsealed_again() {
 
 #[test]
 fn another_root_is_refused_by_its_commitment() {
-    let (cluster, root) = Cluster::begun(1);
+    let (cluster, root) = Cluster::bootstrap(1);
     let keyring = keyring(&cluster, &root);
     keyring.seal();
     let other = other_root(99);
@@ -330,7 +330,7 @@ fn another_root_is_refused_by_its_commitment() {
 
 #[test]
 fn another_root_opens_nothing_even_under_a_forged_commitment() {
-    let (mut cluster, root) = Cluster::begun(1);
+    let (mut cluster, root) = Cluster::bootstrap(1);
     let names = {
         let keyring = keyring(&cluster, &root);
         create_all(
@@ -355,7 +355,7 @@ fn another_root_opens_nothing_even_under_a_forged_commitment() {
     ));
     assert!(sealed.unsealed().is_err());
     // A row of the real tree does not exist in another realm's tree.
-    let (foreign, foreign_root) = Cluster::begun(5);
+    let (foreign, foreign_root) = Cluster::bootstrap(5);
     let keyring = keyring(&foreign, &foreign_root);
     let keys = keyring.unsealed().expect("unsealed");
     assert!(
@@ -366,7 +366,7 @@ fn another_root_opens_nothing_even_under_a_forged_commitment() {
 }
 
 #[test]
-fn before_genesis_no_root_is_taken() {
+fn no_root_is_accepted_before_genesis() {
     let keyring = crate::support::sealed_keyring();
     let root = other_root(1);
     let empty = crate::support::Rows::default();

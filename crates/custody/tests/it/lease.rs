@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use crate::support::epoch::{copy, epoch, keep_next, prepared};
-use crate::support::small_realm::Small;
+use crate::support::small_realm::SmallRealm;
 use crate::support::{
     Clock, Cluster, NOW, Seeded, keyring, keyring_under, other_root, sealed_keyring, tenant_id,
 };
@@ -20,8 +20,8 @@ fn keep_root(keyring: &Keyring, root: RootKey) {
 }
 
 #[test]
-fn a_lease_begins_expired_and_without_one_no_key_is_given() {
-    let (cluster, root) = Cluster::begun(1);
+fn lease_starts_expired_and_keys_require_a_lease() {
+    let (cluster, root) = Cluster::bootstrap(1);
     let clock = Arc::new(Clock::default());
     clock.0.store(1_000, Ordering::Relaxed);
     let keyring = keyring_under(clock.clone());
@@ -46,28 +46,28 @@ fn a_lease_begins_expired_and_without_one_no_key_is_given() {
 }
 
 #[test]
-fn renewals_that_overtake_each_other_never_shorten_a_lease() {
+fn out_of_order_renewals_never_shorten_a_lease() {
     let keyring = keyring_under(Arc::default());
-    for (asked, ttl, left) in [
+    for (requested, ttl, left) in [
         (10, 100, 110),
         (5, 100, 110),
         (20, 0, 110),
         (11, 100, 111),
         (1, u64::MAX, u64::MAX),
     ] {
-        keyring.lease().renew(asked, ttl);
+        keyring.lease().renew(requested, ttl);
         assert_eq!(keyring.lease().left_ms(), left);
     }
 }
 
 #[test]
-fn a_next_root_that_comes_after_the_lease_is_not_kept_and_one_from_before_counts_as_a_key() {
+fn next_root_needs_a_lease_and_counts_as_a_held_key() {
     let clock = Arc::new(Clock::default());
     let keyring = keyring_under(clock.clone());
     keyring.lease().renew(0, 100);
-    let on_its_way = keyring.expect_root(0).expect("the root is accepted");
+    let in_flight = keyring.expect_root(0).expect("the root is accepted");
     clock.0.store(100, Ordering::Relaxed);
-    let late = keyring.keep_next(other_root(1), on_its_way);
+    let late = keyring.keep_next(other_root(1), in_flight);
     assert!(matches!(late, Err(KeyringError::LeaseOver)));
     assert!(keyring.is_empty());
     keyring.lease().renew(100, 100);
@@ -80,8 +80,8 @@ fn a_next_root_that_comes_after_the_lease_is_not_kept_and_one_from_before_counts
 }
 
 #[test]
-fn under_the_state_of_another_epoch_a_key_is_never_said_not_to_exist() {
-    let mut world = Small::begun();
+fn epoch_mismatch_is_never_reported_as_a_missing_key() {
+    let mut world = SmallRealm::new();
     let message = world.message(1);
     // This keyring misses the re-key, and its caches are empty.
     let late = keyring(&world.cluster, &world.root);
@@ -115,13 +115,13 @@ fn under_the_state_of_another_epoch_a_key_is_never_said_not_to_exist() {
     keep_root(&late, copy(&root));
     assert_eq!(late.reconcile(rows).expect("reads"), Reconciled::Switched);
     let keys = late.unsealed().expect("unsealed");
-    assert!(message.opens(&world.cluster, &keys));
+    assert!(message.decrypts(&world.cluster, &keys));
     assert_eq!(keys.epoch(), 1);
 }
 
 #[test]
-fn a_keyring_without_the_root_that_counts_seals_itself() {
-    let mut world = Small::begun();
+fn keyring_without_the_current_root_seals_itself() {
+    let mut world = SmallRealm::new();
     let [without, wrong] = [(); 2].map(|()| keyring(&world.cluster, &world.root));
     let other = other_root(77);
     keep_root(&wrong, other);
@@ -136,7 +136,7 @@ fn a_keyring_without_the_root_that_counts_seals_itself() {
         // Without keys, the keyring does not read new fences.
         assert_eq!(
             keyring.reconcile(&world.cluster.rows).expect("reads"),
-            Reconciled::Unlearned
+            Reconciled::NoKeys
         );
         assert!(matches!(
             keyring.unseal(&world.cluster.rows, &world.root),
@@ -150,13 +150,10 @@ fn a_keyring_without_the_root_that_counts_seals_itself() {
 }
 
 #[test]
-fn under_the_seal_a_keyring_forgets_also_what_is_only_a_root_to_come() {
-    let (mut cluster, root) = Cluster::begun(1);
+fn operator_seal_also_drops_the_next_root() {
+    let (mut cluster, root) = Cluster::bootstrap(1);
     let keyrings = [keyring(&cluster, &root), sealed_keyring()];
-    for (keyring, reconciled) in keyrings
-        .iter()
-        .zip([Reconciled::Unchanged, Reconciled::Unlearned])
-    {
+    for (keyring, reconciled) in keyrings.iter().zip([Reconciled::Unchanged, Reconciled::NoKeys]) {
         keep_root(keyring, other_root(77));
         assert!(keyring.holds_any_root() && !keyring.is_wiped());
         assert_eq!(keyring.reconcile(&cluster.rows).expect("reads"), reconciled);
@@ -164,7 +161,7 @@ fn under_the_seal_a_keyring_forgets_also_what_is_only_a_root_to_come() {
     }
     assert_eq!(cluster.propose(&Command::Seal(true).encode()), Reply::Done);
     for keyring in &keyrings {
-        for reconciled in [Reconciled::Sealed, Reconciled::Unlearned] {
+        for reconciled in [Reconciled::Sealed, Reconciled::NoKeys] {
             assert_eq!(keyring.reconcile(&cluster.rows).expect("reads"), reconciled);
             assert!(keyring.is_empty() && !keyring.holds_any_root());
         }
@@ -172,10 +169,10 @@ fn under_the_seal_a_keyring_forgets_also_what_is_only_a_root_to_come() {
 }
 
 #[test]
-fn a_root_of_an_attempt_that_was_given_up_is_not_taken() {
-    let mut world = Small::begun();
-    let (_, given_up) = prepared(&mut world.cluster, &world.keyring, Vec::new(), &mut world.entropy);
-    keep_root(&world.keyring, copy(given_up.dealt.root()));
+fn root_of_an_aborted_attempt_is_rejected() {
+    let mut world = SmallRealm::new();
+    let (_, aborted) = prepared(&mut world.cluster, &world.keyring, Vec::new(), &mut world.entropy);
+    keep_root(&world.keyring, copy(aborted.dealt.root()));
     assert_eq!(
         world.keyring.reconcile(&world.cluster.rows).expect("reads"),
         Reconciled::Unchanged
@@ -183,28 +180,28 @@ fn a_root_of_an_attempt_that_was_given_up_is_not_taken() {
     epoch(&mut world.cluster, &world.keyring, Vec::new(), &mut world.entropy);
     let keyring = sealed_keyring();
     assert!(matches!(
-        keyring.unseal(&world.cluster.rows, given_up.dealt.root()),
+        keyring.unseal(&world.cluster.rows, aborted.dealt.root()),
         Err(KeyringError::WrongRoot)
     ));
 }
 
 #[test]
 fn keys_of_a_former_root_count_as_held_until_the_last_user_is_done() {
-    let mut world = Small::begun();
-    let at = |world: &Small| {
+    let mut world = SmallRealm::new();
+    let at = |world: &SmallRealm| {
         control::epoch(&world.cluster.rows)
             .expect("reads")
             .expect("genesis is applied")
     };
     assert!(world.keyring.former_is_gone(&at(&world)));
-    let in_hand = world.keys();
+    let held_keys = world.keys();
     epoch(&mut world.cluster, &world.keyring, Vec::new(), &mut world.entropy);
     let first = at(&world);
     assert!(
         !world.keyring.former_is_gone(&first),
         "work in progress holds the previous keys"
     );
-    drop(in_hand);
+    drop(held_keys);
     assert!(world.keyring.former_is_gone(&first));
     epoch(&mut world.cluster, &world.keyring, Vec::new(), &mut world.entropy);
     // A caller that keeps waiting on the first epoch would wait indefinitely. It must read the state again.
@@ -213,9 +210,9 @@ fn keys_of_a_former_root_count_as_held_until_the_last_user_is_done() {
 }
 
 #[test]
-fn a_root_that_was_expected_before_an_epoch_keeps_its_node_from_speaking_and_none_follows() {
-    let mut world = Small::begun();
-    let asked = world.keyring.expect_root(0).expect("the root is accepted");
+fn old_root_in_flight_blocks_attestation_and_no_more_are_accepted() {
+    let mut world = SmallRealm::new();
+    let requested = world.keyring.expect_root(0).expect("the root is accepted");
     epoch(&mut world.cluster, &world.keyring, Vec::new(), &mut world.entropy);
     let present = control::epoch(&world.cluster.rows)
         .expect("decodes")
@@ -233,18 +230,18 @@ fn a_root_that_was_expected_before_an_epoch_keeps_its_node_from_speaking_and_non
         .keyring
         .expect_root(1)
         .expect("the current root is accepted");
-    drop(asked);
+    drop(requested);
     assert!(world.keyring.former_is_gone(&present));
     drop(current);
 }
 
 #[test]
-fn a_sealed_keyring_does_not_keep_the_root_of_an_attempt_that_is_over() {
-    let mut world = Small::begun();
+fn sealed_keyring_drops_the_root_of_a_superseded_attempt() {
+    let mut world = SmallRealm::new();
     let late = keyring(&world.cluster, &world.root);
     late.seal();
-    let (_, given_up) = prepared(&mut world.cluster, &world.keyring, Vec::new(), &mut world.entropy);
-    keep_next(&world.cluster, &late, given_up.dealt.root());
+    let (_, aborted) = prepared(&mut world.cluster, &world.keyring, Vec::new(), &mut world.entropy);
+    keep_next(&world.cluster, &late, aborted.dealt.root());
     epoch(&mut world.cluster, &world.keyring, Vec::new(), &mut world.entropy);
     let present = control::epoch(&world.cluster.rows)
         .expect("decodes")
@@ -256,9 +253,9 @@ fn a_sealed_keyring_does_not_keep_the_root_of_an_attempt_that_is_over() {
 }
 
 #[test]
-fn a_keyring_that_retired_takes_no_root_and_is_empty_when_all_work_is_done() {
-    let world = Small::begun();
-    let (in_hand, on_its_way) = (
+fn retired_keyring_rejects_roots_and_empties_when_work_ends() {
+    let world = SmallRealm::new();
+    let (held_keys, in_flight) = (
         world.keys(),
         world.keyring.expect_root(0).expect("the root is accepted"),
     );
@@ -268,8 +265,8 @@ fn a_keyring_that_retired_takes_no_root_and_is_empty_when_all_work_is_done() {
         Err(KeyringError::StaleRoot)
     ));
     assert!(!world.keyring.is_empty(), "work in progress holds keys");
-    drop(in_hand);
+    drop(held_keys);
     assert!(!world.keyring.is_empty(), "a root is in flight");
-    drop(on_its_way);
+    drop(in_flight);
     assert!(world.keyring.is_empty());
 }

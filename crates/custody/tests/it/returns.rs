@@ -3,31 +3,31 @@
 
 use crate::support::epoch::epoch;
 use crate::support::people::{Message, new_conversation, new_subject, tenant};
-use crate::support::small_realm::Small;
+use crate::support::small_realm::SmallRealm;
 use crate::support::{NOW, keyring, tenant_id};
 use eunoe_core::control::KeyOutcome;
 use eunoe_custody::Reconciled;
 use eunoe_types::{ConversationId, Kid};
 
-impl Small {
-    fn follow(&self) -> Reconciled {
+impl SmallRealm {
+    fn reconcile(&self) -> Reconciled {
         self.keyring.reconcile(&self.cluster.rows).expect("reads")
     }
 }
 
 #[test]
-fn what_is_taken_back_opens_again_and_is_found_in_caches_and_by_new_processes() {
-    let mut world = Small::begun();
+fn reinstated_keys_work_in_existing_and_new_keyrings() {
+    let mut world = SmallRealm::new();
     let message = world.message(0);
     let keys = world.keys();
-    assert!(message.opens(&world.cluster, &keys));
+    assert!(message.decrypts(&world.cluster, &keys));
     let erasure = world.cluster.erase(world.tenant, world.people[0]);
-    assert_eq!(world.follow(), Reconciled::Fenced);
-    assert!(!message.opens(&world.cluster, &keys));
+    assert_eq!(world.reconcile(), Reconciled::Fenced);
+    assert!(!message.decrypts(&world.cluster, &keys));
     world.cluster.cancel(erasure);
-    assert_eq!(world.follow(), Reconciled::Returned);
-    assert_eq!(world.follow(), Reconciled::Unchanged);
-    assert!(message.opens(&world.cluster, &keys));
+    assert_eq!(world.reconcile(), Reconciled::Reinstated);
+    assert_eq!(world.reconcile(), Reconciled::Unchanged);
+    assert!(message.decrypts(&world.cluster, &keys));
     assert!(!keys.is_fenced(&world.people[0]) && !keys.is_fenced(&world.chats[0]));
     let chat = ConversationId(world.chats[0].0);
     assert!(
@@ -42,51 +42,51 @@ fn what_is_taken_back_opens_again_and_is_found_in_caches_and_by_new_processes() 
     assert_eq!(taken, Some(world.people[0]), "the name has its key again");
 
     let later = keyring(&world.cluster, &world.root);
-    assert!(message.opens(&world.cluster, &later.unsealed().expect("unsealed")));
+    assert!(message.decrypts(&world.cluster, &later.unsealed().expect("unsealed")));
     // The key survives the next re-key.
     epoch(&mut world.cluster, &world.keyring, Vec::new(), &mut world.entropy);
-    assert!(message.opens(&world.cluster, &world.keys()));
+    assert!(message.decrypts(&world.cluster, &world.keys()));
     assert_eq!(world.subject("visitor/1"), Some(world.people[0]));
 }
 
 #[test]
-fn a_keyring_that_missed_some_returns_reads_what_is_fenced_anew() {
-    let mut world = Small::begun();
+fn keyring_that_missed_reinstatements_rereads_all_fences() {
+    let mut world = SmallRealm::new();
     let messages = [world.message(0), world.message(1)];
     let keys = world.keys();
     let first = world.cluster.erase(world.tenant, world.people[0]);
     let second = world.cluster.erase(world.tenant, world.people[1]);
-    assert_eq!(world.follow(), Reconciled::Fenced);
+    assert_eq!(world.reconcile(), Reconciled::Fenced);
     // Both are reinstated, and another erasure fences one again, before the keyring reconciles.
     world.cluster.cancel(first);
     world.cluster.cancel(second);
     world.cluster.erase(world.tenant, world.chats[1]);
-    assert_eq!(world.follow(), Reconciled::Fenced);
-    assert!(messages[0].opens(&world.cluster, &keys));
+    assert_eq!(world.reconcile(), Reconciled::Fenced);
+    assert!(messages[0].decrypts(&world.cluster, &keys));
     assert!(
-        !messages[1].opens(&world.cluster, &keys),
+        !messages[1].decrypts(&world.cluster, &keys),
         "its conversation is fenced"
     );
     assert!(!keys.is_fenced(&world.people[1]) && keys.is_fenced(&world.chats[1]));
-    assert_eq!(world.follow(), Reconciled::Unchanged);
+    assert_eq!(world.reconcile(), Reconciled::Unchanged);
 }
 
 #[test]
-fn a_key_that_came_back_and_was_fenced_again_unseen_stays_closed() {
-    let mut world = Small::begun();
+fn key_reinstated_and_refenced_between_reconciles_stays_fenced() {
+    let mut world = SmallRealm::new();
     let message = world.message(0);
     let erasure = world.cluster.erase(world.tenant, world.people[0]);
-    world.follow();
+    world.reconcile();
     world.cluster.cancel(erasure);
     world.cluster.erase_again(world.tenant, world.people[0]);
-    assert_eq!(world.follow(), Reconciled::Fenced);
-    assert!(!message.opens(&world.cluster, &world.keys()));
+    assert_eq!(world.reconcile(), Reconciled::Fenced);
+    assert!(!message.decrypts(&world.cluster, &world.keys()));
     assert!(world.keys().is_fenced(&world.people[0]));
 }
 
 #[test]
-fn a_large_tenant_comes_back_key_by_key() {
-    let mut world = Small::begun();
+fn large_tenant_is_reinstated_in_batches() {
+    let mut world = SmallRealm::new();
     let keys = world.keys();
     let mut chats = Vec::new();
     for _ in 0..600 {
@@ -102,9 +102,9 @@ fn a_large_tenant_comes_back_key_by_key() {
     }
     let messages = [world.message(0), world.message(1)];
     let erasure = world.cluster.erase(world.tenant, world.tenant);
-    world.follow();
+    world.reconcile();
     world.cluster.cancel(erasure);
-    world.follow();
+    world.reconcile();
     assert!(
         !keys.is_fenced(&world.tenant),
         "the parent key is reinstated first"
@@ -113,19 +113,19 @@ fn a_large_tenant_comes_back_key_by_key() {
     let left = fenced(&chats);
     assert!(0 < left && left < chats.len());
     world.cluster.expand(erasure);
-    world.follow();
+    world.reconcile();
     assert_eq!(fenced(&chats), 0);
     for message in &messages {
-        assert!(message.opens(&world.cluster, &world.keys()));
+        assert!(message.decrypts(&world.cluster, &world.keys()));
     }
 }
 
 #[test]
-fn a_name_that_came_again_leads_to_the_key_that_came_back_and_both_are_known() {
-    let mut world = Small::begun();
+fn reused_name_resolves_to_the_reinstated_key_and_lists_both() {
+    let mut world = SmallRealm::new();
     let old = world.people[0];
     let erasure = world.cluster.erase(world.tenant, old);
-    world.follow();
+    world.reconcile();
     let (keys, of) = (world.keys(), tenant_id());
     let new = new_subject(&mut world.cluster, &keys, &of, "visitor/1", &mut world.entropy);
     let held = tenant(&world.cluster, &keys, &of);
@@ -136,13 +136,13 @@ fn a_name_that_came_again_leads_to_the_key_that_came_back_and_both_are_known() {
     );
     assert_eq!(world.subject("visitor/1"), Some(new));
     assert_eq!(keys.held_subject(&held, "visitor/1"), Some(new));
-    let in_use = |world: &Small| {
+    let in_use = |world: &SmallRealm| {
         let found = keys.subjects_in_use(&world.cluster.rows, &held, "visitor/1");
         found.expect("the lookup succeeds")
     };
     assert_eq!(in_use(&world), [new]);
     world.cluster.cancel(erasure);
-    world.follow();
+    world.reconcile();
     assert_ne!(
         keys.held_subject(&held, "visitor/1"),
         Some(new),
@@ -159,18 +159,18 @@ fn a_name_that_came_again_leads_to_the_key_that_came_back_and_both_are_known() {
         None,
         &mut world.entropy,
     );
-    let message = Message::sealed_for(&world.cluster, &keys, &[new, chat, world.tenant]);
-    assert!(message.opens(&world.cluster, &keys) && world.message(0).opens(&world.cluster, &keys));
+    let message = Message::encrypted_for(&world.cluster, &keys, &[new, chat, world.tenant]);
+    assert!(message.decrypts(&world.cluster, &keys) && world.message(0).decrypts(&world.cluster, &keys));
 }
 
 #[test]
-fn a_key_that_was_prepared_before_a_return_does_not_become_a_second_one_of_its_name() {
-    let mut world = Small::begun();
+fn key_prepared_before_a_reinstatement_cannot_duplicate_its_name() {
+    let mut world = SmallRealm::new();
     let erasure = world.cluster.erase(world.tenant, world.people[0]);
-    world.follow();
+    world.reconcile();
     let keys = world.keys();
     let of = tenant(&world.cluster, &keys, &tenant_id());
-    let prepare = |world: &mut Small| {
+    let prepare = |world: &mut SmallRealm| {
         let key = keys.new_subject(&world.cluster.rows, &of, "visitor/1", NOW, &mut world.entropy);
         key.expect("prepares").expect("a slot is free")
     };
@@ -181,6 +181,6 @@ fn a_key_that_was_prepared_before_a_return_does_not_become_a_second_one_of_its_n
     for key in [early, late] {
         assert_eq!(world.cluster.create(&key), KeyOutcome::Stale);
     }
-    world.follow();
+    world.reconcile();
     assert_eq!(world.subject("visitor/1"), Some(world.people[0]));
 }

@@ -41,13 +41,13 @@ fn the_root_is_in_no_command_and_in_no_row() {
         "the search finds a value that is present"
     );
     assert!(!prepared.commands.iter().any(|command| holds(command)));
-    let (cluster, _) = Cluster::begun(1);
+    let (cluster, _) = Cluster::bootstrap(1);
     assert!(!cluster.rows.0.values().any(|value| holds(value)));
 }
 
 #[test]
 fn names_of_people_and_conversations_are_in_no_row() {
-    let (mut cluster, root) = Cluster::begun(1);
+    let (mut cluster, root) = Cluster::bootstrap(1);
     let keyring = keyring(&cluster, &root);
     let keys = keyring.unsealed().expect("unsealed");
     let mut entropy = Seeded(2);
@@ -77,11 +77,11 @@ fn names_of_people_and_conversations_are_in_no_row() {
         .expect("prepares")
         .expect("the name is free");
     cluster.create(&chat);
-    let found = |rows: &Rows, word: &[u8]| {
+    let found = |rows: &Rows, needle: &[u8]| {
         rows.0.iter().any(|(key, value)| {
             [key, value]
                 .iter()
-                .any(|bytes| bytes.windows(word.len()).any(|w| w == word))
+                .any(|bytes| bytes.windows(needle.len()).any(|w| w == needle))
         })
     };
     assert!(!found(&cluster.rows, b"canary"));
@@ -94,7 +94,7 @@ fn names_of_people_and_conversations_are_in_no_row() {
 
 #[test]
 fn debug_prints_no_key_bytes() {
-    let (mut cluster, root) = Cluster::begun(1);
+    let (mut cluster, root) = Cluster::bootstrap(1);
     let keyring = keyring(&cluster, &root);
     let keys = keyring.unsealed().expect("unsealed");
     let prepared = keys

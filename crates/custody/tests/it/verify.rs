@@ -1,15 +1,15 @@
 //! Verification accepts a correctly prepared epoch, and reports the defect in any other.
 
-use crate::support::epoch::{Staged, copy, made, prepared, sharing};
+use crate::support::epoch::{Staged, commitments, copy, prepared, sharing};
 use crate::support::people::{new_subject, new_tenant};
-use crate::support::tamper::Old;
-use crate::support::{Cluster, Crowded, REALM, Seeded, arena, keyring, levels, other_root, tenant_id};
+use crate::support::tamper::OldTrees;
+use crate::support::{Cluster, CollidingKids, REALM, Seeded, arena, keyring, levels, other_root, tenant_id};
 use eunoe_core::control::{self, Command, PageName, Reply};
 use eunoe_crypto::{
     IndexRecord, KeyRecord, LeafName, MetaPage, OpenedRow, PageId, PageKeys, RootKey, RowHeader, RowTag,
     SecretKey, Tree,
 };
-use eunoe_custody::{EpochPlan, Keyring, VerifyError, dealing};
+use eunoe_custody::{EpochPlan, Keyring, VerifyError, sharing_params};
 use eunoe_types::Kid;
 
 const ROWS_DIFFER: &str = "a leaf page would lose or change a row, or retain an erased one";
@@ -20,15 +20,15 @@ struct World {
     cluster: Cluster,
     keyring: Keyring,
     root: RootKey,
-    entropy: Crowded,
+    entropy: CollidingKids,
     erased: Kid,
 }
 
 impl World {
-    fn begun() -> Self {
-        let (mut cluster, root) = Cluster::begun(7);
+    fn new() -> Self {
+        let (mut cluster, root) = Cluster::bootstrap(7);
         let keyring = keyring(&cluster, &root);
-        let mut entropy = Crowded(Seeded(1_007));
+        let mut entropy = CollidingKids(Seeded(1_007));
         let keys = keyring.unsealed().expect("unsealed");
         let tenant = new_tenant(&mut cluster, &keys, &tenant_id(), &mut entropy);
         let mut person = |number| {
@@ -36,8 +36,8 @@ impl World {
             new_subject(&mut cluster, &keys, &tenant_id(), &name, &mut entropy)
         };
         let people: Vec<Kid> = (0..12).map(&mut person).collect();
-        let beside = |kid: &&Kid| people.iter().filter(|other| leaf(**other) == leaf(**kid)).count() > 2;
-        let erased = *people.iter().find(beside).expect("leaf pages are shared");
+        let shares_leaf = |kid: &&Kid| people.iter().filter(|other| leaf(**other) == leaf(**kid)).count() > 2;
+        let erased = *people.iter().find(shares_leaf).expect("leaf pages are shared");
         cluster.erase(tenant, erased);
         keyring.reconcile(&cluster.rows).expect("reads");
         Self {
@@ -51,19 +51,19 @@ impl World {
 
     fn prepared(&mut self) -> Staged {
         let erased = vec![self.erased];
-        let (attempt, made) = prepared(&mut self.cluster, &self.keyring, erased, &mut self.entropy);
-        Staged::of(attempt, made)
+        let (attempt, next_epoch) = prepared(&mut self.cluster, &self.keyring, erased, &mut self.entropy);
+        Staged::of(attempt, next_epoch)
     }
 
-    fn old(&self) -> Old<'_> {
-        Old {
+    fn old(&self) -> OldTrees<'_> {
+        OldTrees {
             root: &self.root,
             rows: &self.cluster.rows,
         }
     }
 
     /// Verifies the staged attempt with this root.
-    fn look(&self, root: &RootKey) -> Result<Option<SecretKey>, VerifyError> {
+    fn verify(&self, root: &RootKey) -> Result<Option<SecretKey>, VerifyError> {
         let keys = self.keyring.unsealed().expect("unsealed");
         let epoch = control::epoch(&self.cluster.rows)
             .expect("decodes")
@@ -92,15 +92,18 @@ fn leaf(kid: Kid) -> PageId {
 }
 
 /// Prepares an attempt that erases one subject, tampers with it, and returns the result of verification.
-fn found(tamper: impl FnOnce(&World, &mut Staged)) -> Result<(), &'static str> {
-    found_in(World::begun(), tamper)
+fn verify_tampered(tamper: impl FnOnce(&World, &mut Staged)) -> Result<(), &'static str> {
+    verify_tampered_in(World::new(), tamper)
 }
 
-fn found_in(mut world: World, tamper: impl FnOnce(&World, &mut Staged)) -> Result<(), &'static str> {
+fn verify_tampered_in(
+    mut world: World,
+    tamper: impl FnOnce(&World, &mut Staged),
+) -> Result<(), &'static str> {
     let mut staged = world.prepared();
     tamper(&world, &mut staged);
     staged.stage(&mut world.cluster);
-    match world.look(&staged.root) {
+    match world.verify(&staged.root) {
         Ok(_) => Ok(()),
         Err(VerifyError::Wrong(what)) => Err(what),
         Err(VerifyError::Keyring(error)) => panic!("cannot verify: {error}"),
@@ -108,7 +111,7 @@ fn found_in(mut world: World, tamper: impl FnOnce(&World, &mut Staged)) -> Resul
 }
 
 /// The indices of a leaf page's staged rows.
-fn places(staged: &Staged, page: PageId) -> Vec<usize> {
+fn row_indices(staged: &Staged, page: PageId) -> Vec<usize> {
     let is_of =
         |(tree, index, ..): &(u8, u32, [u8; 16], Vec<u8>)| (*tree, *index) == (page.tree.tag(), page.index);
     (0..staged.rows.len())
@@ -124,7 +127,7 @@ fn opened(staged: &mut Staged, page: PageId, at: usize) -> OpenedRow {
 }
 
 /// Replaces the staged row at index `at` with the content of `from` under `header`, keeping the row's tag.
-fn file(staged: &mut Staged, page: PageId, at: usize, from: &OpenedRow, header: RowHeader) {
+fn rewrite_row(staged: &mut Staged, page: PageId, at: usize, from: &OpenedRow, header: RowHeader) {
     let keys = staged.keys(page);
     let tag = RowTag(staged.rows[at].2);
     let sealed = keys.seal_row(REALM, page, tag, header, &from.content, &mut Seeded(8));
@@ -132,53 +135,53 @@ fn file(staged: &mut Staged, page: PageId, at: usize, from: &OpenedRow, header: 
 }
 
 /// Rewrites one row in place with a modified header.
-fn file_anew(world: &World, staged: &mut Staged, change: impl FnOnce(&mut RowHeader)) {
+fn rewrite_header(world: &World, staged: &mut Staged, change: impl FnOnce(&mut RowHeader)) {
     let page = leaf(world.erased);
-    let at = places(staged, page)[0];
+    let at = row_indices(staged, page)[0];
     let row = opened(staged, page, at);
     let mut header = row.header;
     change(&mut header);
-    file(staged, page, at, &row, header);
+    rewrite_row(staged, page, at, &row, header);
 }
 
 #[test]
-fn an_epoch_by_the_rules_is_found_right_and_its_root_is_that_of_any_two_holders() {
-    let mut world = World::begun();
+fn valid_epoch_verifies_with_the_root_from_any_two_holders() {
+    let mut world = World::new();
     for erased in [vec![], vec![world.erased]] {
         let (attempt, prepared) = prepared(&mut world.cluster, &world.keyring, erased, &mut world.entropy);
         for chunk in &prepared.chunks {
             world.cluster.propose(chunk);
         }
-        world.cluster.share(attempt, made(&prepared.dealt));
+        world.cluster.share(attempt, commitments(&prepared.dealt));
         for pair in [[0, 1], [0, 2], [1, 2]] {
             let root = world
                 .cluster
                 .rebuilt(&prepared.dealt, &pair)
                 .expect("two are enough");
-            world.look(&root).expect("the attempt is valid");
+            world.verify(&root).expect("the attempt is valid");
         }
         assert!(world.cluster.rebuilt(&prepared.dealt, &[2]).is_none());
     }
 }
 
 #[test]
-fn an_epoch_that_somebody_only_unpacked_is_right_still() {
-    assert_eq!(found(|_, _| {}), Ok(()));
+fn unpacked_but_unmodified_epoch_verifies() {
+    assert_eq!(verify_tampered(|_, _| {}), Ok(()));
 }
 
 #[test]
-fn a_row_that_is_lost_is_missed() {
-    let lost = found(|world, staged| {
-        let at = places(staged, leaf(world.erased))[0];
+fn lost_row_is_detected() {
+    let lost = verify_tampered(|world, staged| {
+        let at = row_indices(staged, leaf(world.erased))[0];
         staged.rows.remove(at);
     });
     assert_eq!(lost, Err(ROWS_DIFFER));
 }
 
 #[test]
-fn a_row_of_an_erased_key_that_is_left_in_is_found_in_both_trees() {
+fn retained_row_of_an_erased_key_is_detected_in_both_trees() {
     for tree in [Tree::Key, Tree::Index] {
-        let kept = found(|world, staged| {
+        let result = verify_tampered(|world, staged| {
             let (old, page) = (world.old(), world.replaced(tree));
             let keys = PageKeys::derive(&old.key(page));
             let rows = control::leaf_rows(old.rows, (tree.tag(), page.index, 0), None, 99).expect("reads");
@@ -204,33 +207,33 @@ fn a_row_of_an_erased_key_that_is_left_in_is_found_in_both_trees() {
                 generation: staged.attempt,
                 version: row.header.version,
             };
-            file(staged, page, staged.rows.len() - 1, &row, header);
+            rewrite_row(staged, page, staged.rows.len() - 1, &row, header);
         });
-        assert_eq!(kept, Err(ROWS_DIFFER));
+        assert_eq!(result, Err(ROWS_DIFFER));
     }
 }
 
 #[test]
-fn a_page_that_keeps_its_key_is_found_on_every_level() {
+fn page_that_keeps_its_key_is_detected_on_every_level() {
     for above in [false, true] {
-        let kept = found(|world, staged| {
+        let result = verify_tampered(|world, staged| {
             let page = leaf(world.erased);
             let (parent, _) = page.parent().expect("the page has a parent");
             staged.keep_key(&world.old(), if above { parent } else { page });
         });
-        assert_eq!(kept, Err(KEYS_DIFFER));
+        assert_eq!(result, Err(KEYS_DIFFER));
     }
 }
 
 #[test]
-fn a_page_that_lost_its_key_or_has_that_of_another_is_found() {
-    let beside = |world: &World| {
+fn lost_or_reused_page_key_is_detected() {
+    let sibling = |world: &World| {
         let (above, slot) = leaf(world.erased).parent().expect("the page has a parent");
         // `slot ^ 1` is a sibling that is unrelated to the replaced pages.
         (above, slot ^ 1, slot)
     };
-    let lost = found(|world, staged| {
-        let (above, other, _) = beside(world);
+    let lost = verify_tampered(|world, staged| {
+        let (above, other, _) = sibling(world);
         let mut children = staged.children(above);
         children.replace(other, &SecretKey::generate(&mut Seeded(9)).expect("generates"));
         staged.put(above, &children);
@@ -239,12 +242,12 @@ fn a_page_that_lost_its_key_or_has_that_of_another_is_found() {
 
     // Give a replaced page its sibling's key, which the old root can unwrap, and encrypt all its rows under
     // that key.
-    let foreign = found(|world, staged| {
-        let (above, other, slot) = beside(world);
+    let foreign = verify_tampered(|world, staged| {
+        let (above, other, slot) = sibling(world);
         let page = above.child(slot);
         let key = world.old().key(above.child(other));
         let keys = PageKeys::derive(&key);
-        for at in places(staged, page) {
+        for at in row_indices(staged, page) {
             let row = opened(staged, page, at);
             let record = KeyRecord::decode(&row.content).expect("decodes");
             let tag = keys.tag(&LeafName::Key(record.kid));
@@ -260,9 +263,9 @@ fn a_page_that_lost_its_key_or_has_that_of_another_is_found() {
 }
 
 #[test]
-fn a_shared_page_with_other_keys_or_of_another_attempt_is_found() {
+fn meta_page_with_wrong_keys_or_attempt_is_detected() {
     for (locator, later) in [(true, 0), (false, 1)] {
-        let other = found(|_, staged| {
+        let other = verify_tampered(|_, staged| {
             let root = staged.root.page_keys();
             let meta = MetaPage::open(&root, REALM, staged.staged_page(PageId::META));
             let (_, mut meta) = meta.expect("its own root opens it");
@@ -282,29 +285,29 @@ fn a_shared_page_with_other_keys_or_of_another_attempt_is_found() {
 /// The transparency log's signing key must change once it may have been exposed. Verification returns the new
 /// key.
 #[test]
-fn a_log_key_that_stays_though_it_is_known_is_found() {
-    let known = || {
-        let mut world = World::begun();
+fn exposed_log_key_that_is_not_replaced_is_detected() {
+    let exposed = || {
+        let mut world = World::new();
         assert_eq!(
             world.cluster.propose(&Command::ReplaceLogKey.encode()),
             Reply::Done
         );
         world
     };
-    let mut world = known();
+    let mut world = exposed();
     let before = world.keyring.unsealed().expect("unsealed").log_key().duplicate();
     let erased = vec![world.erased];
-    let (attempt, made) = prepared(&mut world.cluster, &world.keyring, erased, &mut world.entropy);
-    let brought = made.log_key.as_ref().expect("another key").duplicate();
-    let staged = Staged::of(attempt, made);
+    let (attempt, next_epoch) = prepared(&mut world.cluster, &world.keyring, erased, &mut world.entropy);
+    let new_key = next_epoch.log_key.as_ref().expect("another key").duplicate();
+    let staged = Staged::of(attempt, next_epoch);
     staged.stage(&mut world.cluster);
-    let found = world
-        .look(&staged.root)
+    let returned = world
+        .verify(&staged.root)
         .expect("the attempt is valid")
         .expect("another key");
-    assert!(found.matches(&brought) && !found.matches(&before));
+    assert!(returned.matches(&new_key) && !returned.matches(&before));
 
-    let stays = found_in(known(), |world, staged| {
+    let stays = verify_tampered_in(exposed(), |world, staged| {
         let root = staged.root.page_keys();
         let meta = MetaPage::open(&root, REALM, staged.staged_page(PageId::META));
         let (_, mut meta) = meta.expect("its own root opens it");
@@ -319,8 +322,8 @@ fn a_log_key_that_stays_though_it_is_known_is_found() {
 }
 
 #[test]
-fn pages_are_those_of_the_attempt_no_more_and_no_less() {
-    let extra = found(|world, staged| {
+fn extra_missing_or_damaged_pages_are_detected() {
+    let extra = verify_tampered(|world, staged| {
         let (above, _) = leaf(world.erased).parent().expect("the page has a parent");
         let name = |index| PageName {
             tree: above.tree.tag(),
@@ -333,7 +336,7 @@ fn pages_are_those_of_the_attempt_no_more_and_no_less() {
     });
     assert_eq!(extra, Err("it would replace pages that it does not list"));
 
-    let missing = found(|world, staged| {
+    let missing = verify_tampered(|world, staged| {
         let (above, _) = leaf(world.erased).parent().expect("the page has a parent");
         let is_it = |name: &PageName| {
             (name.tree, name.level, name.index) == (above.tree.tag(), above.level, above.index)
@@ -342,38 +345,38 @@ fn pages_are_those_of_the_attempt_no_more_and_no_less() {
     });
     assert_eq!(missing, Err("a page is missing"));
 
-    let damaged = found(|_, staged| staged.staged_page(PageId::top(Tree::Key))[40] ^= 1);
+    let damaged = verify_tampered(|_, staged| staged.staged_page(PageId::top(Tree::Key))[40] ^= 1);
     assert_eq!(damaged, Err("a page cannot be decrypted"));
 }
 
 #[test]
-fn contents_that_changed_places_or_versions_are_found() {
-    let swapped = found(|world, staged| {
+fn swapped_rows_and_changed_versions_are_detected() {
+    let swapped = verify_tampered(|world, staged| {
         let page = leaf(world.erased);
-        let [one, other] = places(staged, page)[..2] else {
+        let [one, other] = row_indices(staged, page)[..2] else {
             panic!("two survivors")
         };
         let rows = [one, other].map(|at| opened(staged, page, at));
-        file(staged, page, one, &rows[1], rows[1].header);
-        file(staged, page, other, &rows[0], rows[0].header);
+        rewrite_row(staged, page, one, &rows[1], rows[1].header);
+        rewrite_row(staged, page, other, &rows[0], rows[0].header);
     });
     assert_eq!(swapped, Err("a row is stored under the wrong tag"));
 
-    let newer = found(|world, staged| {
-        file_anew(world, staged, |header| header.version += 1);
+    let newer = verify_tampered(|world, staged| {
+        rewrite_header(world, staged, |header| header.version += 1);
     });
     assert_eq!(newer, Err(ROWS_DIFFER));
 
-    let damaged = found(|world, staged| {
-        let at = places(staged, leaf(world.erased))[0];
+    let damaged = verify_tampered(|world, staged| {
+        let at = row_indices(staged, leaf(world.erased))[0];
         staged.rows[at].3[40] ^= 1;
     });
     assert_eq!(damaged, Err("a row cannot be decrypted"));
 }
 
 #[test]
-fn what_another_attempt_made_is_found() {
-    let page = found(|_, staged| {
+fn output_of_another_attempt_is_detected() {
+    let page = verify_tampered(|_, staged| {
         let top = PageId::top(Tree::Key);
         let children = staged.children(top);
         let sealed =
@@ -385,19 +388,19 @@ fn what_another_attempt_made_is_found() {
     });
     assert_eq!(page, Err("a page belongs to another attempt"));
 
-    let row = found(|world, staged| {
-        file_anew(world, staged, |header| header.generation += 1);
+    let row = verify_tampered(|world, staged| {
+        rewrite_header(world, staged, |header| header.generation += 1);
     });
     assert_eq!(row, Err("a row belongs to another generation"));
 
     // Stage the whole output of the previous attempt, and verify it under that attempt's root.
-    let mut world = World::begun();
+    let mut world = World::new();
     let before = world.prepared();
     world.prepared();
     before.stage_as(&mut world.cluster, before.attempt + 1);
-    let looked = world.look(&before.root);
+    let verified = world.verify(&before.root);
     assert!(matches!(
-        looked,
+        verified,
         Err(VerifyError::Wrong(
             "the meta page has the wrong locator root or generation"
         ))
@@ -405,8 +408,8 @@ fn what_another_attempt_made_is_found() {
 }
 
 #[test]
-fn a_root_that_stays_or_is_another_one_is_found() {
-    let stays = found(|world, staged| {
+fn unchanged_or_wrong_root_is_detected() {
+    let stays = verify_tampered(|world, staged| {
         let tops =
             [Tree::Key, Tree::Index].map(|tree| (PageId::top(tree), staged.children(PageId::top(tree))));
         let meta = MetaPage::open(&staged.root.page_keys(), REALM, staged.staged_page(PageId::META));
@@ -420,42 +423,42 @@ fn a_root_that_stays_or_is_another_one_is_found() {
     });
     assert_eq!(stays, Err("its root is the current root"));
     assert_eq!(
-        found(|_, staged| staged.root = other_root(99)),
+        verify_tampered(|_, staged| staged.root = other_root(99)),
         Err("the meta page cannot be decrypted")
     );
 }
 
 #[test]
-fn a_key_that_is_erased_without_its_pages_is_found() {
-    let mut world = World::begun();
+fn erasing_a_key_without_its_pages_is_detected() {
+    let mut world = World::new();
     let plan = EpochPlan {
         keys: vec![world.erased],
         pages: Vec::new(),
     };
-    let attempt = world.cluster.begin(&plan);
+    let attempt = world.cluster.start_attempt(&plan);
     let keys = world.keyring.unsealed().expect("unsealed");
-    let dealing = dealing(&sharing()).expect("valid sharing parameters");
-    let made = keys.prepare_epoch(
+    let params = sharing_params(&sharing()).expect("valid sharing parameters");
+    let next_epoch = keys.prepare_epoch(
         &world.cluster.rows,
         &plan,
         attempt,
-        dealing,
+        params,
         &arena(),
         &mut world.entropy,
     );
-    let staged = Staged::of(attempt, made.expect("prepares"));
+    let staged = Staged::of(attempt, next_epoch.expect("prepares"));
     staged.stage(&mut world.cluster);
     assert!(matches!(
-        world.look(&staged.root),
+        world.verify(&staged.root),
         Err(VerifyError::Wrong("a key that it erases is in none of its pages"))
     ));
 }
 
 #[test]
-fn without_an_attempt_there_is_nothing_to_look_at() {
-    let world = World::begun();
+fn verification_fails_without_an_attempt() {
+    let world = World::new();
     assert!(matches!(
-        world.look(&other_root(1)),
+        world.verify(&other_root(1)),
         Err(VerifyError::Wrong("no attempt is in progress"))
     ));
 }

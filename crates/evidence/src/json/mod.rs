@@ -116,14 +116,14 @@ impl<'a> Object<'a> {
     }
 
     /// Creates an object from fields that are already sorted by name.
-    pub(crate) fn of_sorted(fields: Vec<(&'a str, Value<'a>)>) -> Self {
+    pub(crate) fn from_sorted(fields: Vec<(&'a str, Value<'a>)>) -> Self {
         Self { fields }
     }
 
     /// The field's value, if there is one.
     pub fn get(&self, name: &str) -> Option<&Value<'a>> {
-        let place = self.fields.binary_search_by(|(other, _)| (*other).cmp(name));
-        place.ok().map(|place| &self.fields[place].1)
+        let position = self.fields.binary_search_by(|(other, _)| (*other).cmp(name));
+        position.ok().map(|position| &self.fields[position].1)
     }
 
     /// Reads a boolean field.
@@ -251,8 +251,8 @@ impl fmt::Display for Value<'_> {
             Self::Object(object) => object.fmt(f),
             Self::List(values) => {
                 f.write_str("[")?;
-                for (place, value) in values.iter().enumerate() {
-                    write!(f, "{}{value}", if place == 0 { "" } else { "," })?;
+                for (position, value) in values.iter().enumerate() {
+                    write!(f, "{}{value}", if position == 0 { "" } else { "," })?;
                 }
                 f.write_str("]")
             }
@@ -263,8 +263,8 @@ impl fmt::Display for Value<'_> {
 impl fmt::Display for Object<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("{")?;
-        for (place, (name, value)) in self.fields.iter().enumerate() {
-            write!(f, "{}\"{name}\":{value}", if place == 0 { "" } else { "," })?;
+        for (position, (name, value)) in self.fields.iter().enumerate() {
+            write!(f, "{}\"{name}\":{value}", if position == 0 { "" } else { "," })?;
         }
         f.write_str("}")
     }

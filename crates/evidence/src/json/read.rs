@@ -28,8 +28,8 @@ impl<'a> Reader<'a> {
             Some(b'[') => Ok(Value::List(self.list(depth)?)),
             Some(b'"') => Ok(Value::Text(self.text()?)),
             Some(b'0'..=b'9') => Ok(Value::Number(self.number()?)),
-            Some(b't') => self.word(b"true").map(|()| Value::Flag(true)),
-            Some(b'f') => self.word(b"false").map(|()| Value::Flag(false)),
+            Some(b't') => self.literal(b"true").map(|()| Value::Flag(true)),
+            Some(b'f') => self.literal(b"false").map(|()| Value::Flag(false)),
             _ => Err(self.syntax()),
         }
     }
@@ -113,8 +113,8 @@ impl<'a> Reader<'a> {
         Ok(number)
     }
 
-    fn word(&mut self, word: &[u8]) -> Result<(), JsonError> {
-        word.iter().try_for_each(|byte| self.expect(*byte))
+    fn literal(&mut self, literal: &[u8]) -> Result<(), JsonError> {
+        literal.iter().try_for_each(|byte| self.expect(*byte))
     }
 
     fn expect(&mut self, byte: u8) -> Result<(), JsonError> {

@@ -9,7 +9,7 @@ pub const VERDICT_MS: u64 = 24 * 3_600_000;
 /// A node's attestation that a certificate with this key names the candidate at this site and chains to the
 /// node's trusted CAs.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Judged {
+pub(crate) struct Approval {
     pub(crate) node: u64,
     pub(crate) candidate: u64,
     pub(crate) site: String,
@@ -18,7 +18,7 @@ pub(crate) struct Judged {
     pub(crate) signed: Signed,
 }
 
-impl Judged {
+impl Approval {
     pub(crate) fn read(leaf: &Object<'_>) -> Result<Self, JsonError> {
         leaf.expect_only(&[
             "candidate",

@@ -1,6 +1,6 @@
 //! A share holder's attestation of destruction.
 
-use super::{Process, Signed, Statement, VaultClass, process, wrong};
+use super::{Process, Signed, Statement, VaultClass, process, type_error};
 use crate::json::{JsonError, Object};
 
 /// A holder's attestation that its vault and memory contain no share or root key older than an epoch, or
@@ -27,13 +27,13 @@ impl Attestation {
         Ok(Self {
             process: process(leaf)?,
             epoch,
-            vault: vault.ok_or_else(|| wrong("vault", "a class of vaults"))?,
+            vault: vault.ok_or_else(|| type_error("vault", "a class of vaults"))?,
             signed: Signed::read(statement, leaf)?,
         })
     }
 
     /// Whether the holder attests that it has nothing that can unwrap keys of `epoch` or earlier.
-    pub(crate) fn is_beyond(&self, epoch: u64) -> bool {
+    pub(crate) fn covers_epoch(&self, epoch: u64) -> bool {
         self.epoch.is_none_or(|before| before > epoch)
     }
 }

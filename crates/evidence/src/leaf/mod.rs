@@ -8,15 +8,15 @@ mod read;
 mod round_trips;
 mod signature;
 
-pub(crate) use approval::Judged;
+pub(crate) use approval::Approval;
 pub use approval::VERDICT_MS;
 pub(crate) use attestation::Attestation;
-pub(crate) use lease::Leased;
+pub(crate) use lease::LeasedProcess;
 pub use lease::dark_after_ms;
 pub(crate) use next_log_key::NextLogKey;
 pub(crate) use read::role_of;
-use read::{process, wrong};
-pub(crate) use round_trips::{Answered, RoundTrips};
+use read::{process, type_error};
+pub(crate) use round_trips::{PeerRoundTrip, RoundTrips};
 pub(crate) use signature::Signed;
 pub use signature::{AttestationError, Statement, attested_message};
 
@@ -127,17 +127,17 @@ pub(crate) enum Leaf {
     EpochSwitch {
         root: Root,
         dead: u64,
-        memory: Vec<Leased>,
+        memory: Vec<LeasedProcess>,
     },
     /// `memory` lists the processes that had the attempt's root key.
     EpochAborted {
         epoch: u64,
         sharing: Sharing,
-        memory: Vec<Leased>,
+        memory: Vec<LeasedProcess>,
     },
     RootGranted {
         epoch: u64,
-        given: Leased,
+        grantee: LeasedProcess,
     },
     /// An attestation for one epoch, or permanently for all.
     Attested(Attestation),
@@ -165,7 +165,7 @@ pub(crate) enum Leaf {
         full_before: u64,
         /// Keys created before this epoch may be wrapped by key material whose destruction a decommissioned
         /// node never attested.
-        silent_before: u64,
+        unattested_before: u64,
         /// Like `unattested_before`, where the other nodes' attestations are insufficient.
         on_evidence_before: u64,
     },
@@ -185,7 +185,7 @@ pub(crate) enum Leaf {
     },
     /// The data was restored, and later entries belong to this incarnation.
     Restored {
-        life: u64,
+        incarnation: u64,
     },
     NodeRemoved {
         node: u64,
@@ -207,7 +207,7 @@ pub(crate) enum Leaf {
     /// Round-trip times, which bound the distance from a node to its peers.
     RoundTrips(RoundTrips),
     /// A node approves the certificate of a joining node.
-    Judged(Judged),
+    Approval(Approval),
     /// An entry of an unrelated or unknown type.
     Other {
         is_known: bool,
@@ -258,12 +258,12 @@ impl VaultClass {
 
 impl Leaf {
     /// Returns the node that signed the entry and its signature, if a node signed it.
-    pub(crate) fn speaker(&self) -> Option<(u64, &Signed)> {
+    pub(crate) fn signer(&self) -> Option<(u64, &Signed)> {
         match self {
-            Self::Attested(said) => Some((said.process.node, &said.signed)),
+            Self::Attested(entry) => Some((entry.process.node, &entry.signed)),
             Self::LeaseExpired { by, signed, .. } => Some((*by, signed)),
-            Self::RoundTrips(said) => Some((said.node, &said.signed)),
-            Self::Judged(said) => Some((said.node, &said.signed)),
+            Self::RoundTrips(entry) => Some((entry.node, &entry.signed)),
+            Self::Approval(entry) => Some((entry.node, &entry.signed)),
             Self::NodeKeys { node, signed, .. }
             | Self::FilesClean { node, signed, .. }
             | Self::VaultRolledBack { node, signed, .. } => Some((*node, signed)),

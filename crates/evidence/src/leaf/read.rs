@@ -1,8 +1,8 @@
 //! Parses entries. Each must have exactly the fields of its type.
 
 use super::{
-    Attestation, Evidence, Judged, KeyLeaf, Kind, Leaf, Leased, NextLogKey, Process, Root, RoundTrips,
-    Sharing, Signed, Statement,
+    Approval, Attestation, Evidence, KeyLeaf, Kind, Leaf, LeasedProcess, NextLogKey, Process, Root,
+    RoundTrips, Sharing, Signed, Statement,
 };
 use crate::json::{JsonError, Object, Value};
 use crate::tile::ENTRY_BYTES_MAX;
@@ -14,10 +14,10 @@ const VERSION: &str = "@v1";
 pub(crate) fn role_of<'a>(object: &Object<'a>) -> Result<&'a str, JsonError> {
     let role = object.text("t")?.strip_prefix(PREFIX);
     let role = role.and_then(|role| role.strip_suffix(VERSION));
-    role.ok_or_else(|| wrong("t", "a type of this version"))
+    role.ok_or_else(|| type_error("t", "a type of this version"))
 }
 
-pub(super) fn wrong(name: &str, wanted: &'static str) -> JsonError {
+pub(super) fn type_error(name: &str, wanted: &'static str) -> JsonError {
     let name = name.to_owned();
     JsonError::Type { name, wanted }
 }
@@ -31,23 +31,23 @@ impl Leaf {
         let object = Object::parse(entry)?;
         object.text("t")?;
         match role_of(&object) {
-            Ok(role) => Self::of(role, &object),
+            Ok(role) => Self::parse_role(role, &object),
             Err(_) => Ok(Self::Other { is_known: false }),
         }
     }
 
-    fn of(role: &str, leaf: &Object<'_>) -> Result<Self, JsonError> {
+    fn parse_role(role: &str, leaf: &Object<'_>) -> Result<Self, JsonError> {
         match role {
-            "genesis" | "epoch-switch" | "epoch-aborted" | "epoch-destroyed" => of_epoch(role, leaf),
+            "genesis" | "epoch-switch" | "epoch-aborted" | "epoch-destroyed" => parse_epoch_leaf(role, leaf),
             "key-created" | "key-erased" | "erase-fenced" | "erase-cancelled" | "retention" => {
-                of_key(role, leaf)
+                parse_key_leaf(role, leaf)
             }
-            _ => of_node(role, leaf),
+            _ => parse_node_leaf(role, leaf),
         }
     }
 }
 
-fn of_epoch(role: &str, leaf: &Object<'_>) -> Result<Leaf, JsonError> {
+fn parse_epoch_leaf(role: &str, leaf: &Object<'_>) -> Result<Leaf, JsonError> {
     const ROOT: [&str; 6] = ["attempt", "epoch", "holders", "root_commit", "t", "threshold"];
     match role {
         "genesis" => {
@@ -78,20 +78,20 @@ fn of_epoch(role: &str, leaf: &Object<'_>) -> Result<Leaf, JsonError> {
             })
         }
         _ => {
-            const SILENT: [&str; 2] = ["on_evidence_before", "silent_before"];
-            expect(leaf, &["destroyed_before", "full_before", "t"], &SILENT)?;
-            let of_silent = |name| leaf.get(name).map_or(Ok(0), |_| leaf.number(name));
+            const OPTIONAL: [&str; 2] = ["on_evidence_before", "silent_before"];
+            expect(leaf, &["destroyed_before", "full_before", "t"], &OPTIONAL)?;
+            let number_or_zero = |name| leaf.get(name).map_or(Ok(0), |_| leaf.number(name));
             Ok(Leaf::EpochDestroyed {
                 destroyed_before: leaf.number("destroyed_before")?,
                 full_before: leaf.number("full_before")?,
-                silent_before: of_silent("silent_before")?,
-                on_evidence_before: of_silent("on_evidence_before")?,
+                unattested_before: number_or_zero("silent_before")?,
+                on_evidence_before: number_or_zero("on_evidence_before")?,
             })
         }
     }
 }
 
-fn of_key(role: &str, leaf: &Object<'_>) -> Result<Leaf, JsonError> {
+fn parse_key_leaf(role: &str, leaf: &Object<'_>) -> Result<Leaf, JsonError> {
     match role {
         "key-created" => {
             leaf.expect_only(&["c", "epoch", "kc", "kind", "t"])?;
@@ -113,7 +113,7 @@ fn of_key(role: &str, leaf: &Object<'_>) -> Result<Leaf, JsonError> {
             leaf.expect_only(&["c", "index", "kind", "nonce", "reason", "request", "rule", "t"])?;
             leaf.number("reason")?;
             leaf.get("rule").map(|_| leaf.number("rule")).transpose()?;
-            fenced(leaf)?;
+            check_fence_fields(leaf)?;
             Ok(Leaf::EraseFenced {
                 c: leaf.array("c")?,
                 request: leaf.array("request")?,
@@ -131,7 +131,7 @@ fn of_key(role: &str, leaf: &Object<'_>) -> Result<Leaf, JsonError> {
         }
         _ => {
             leaf.expect_only(&["c", "index", "kind", "request", "t"])?;
-            fenced(leaf)?;
+            check_fence_fields(leaf)?;
             Ok(Leaf::EraseCancelled {
                 c: leaf.array("c")?,
                 request: leaf.array("request")?,
@@ -140,13 +140,13 @@ fn of_key(role: &str, leaf: &Object<'_>) -> Result<Leaf, JsonError> {
     }
 }
 
-fn of_node(role: &str, leaf: &Object<'_>) -> Result<Leaf, JsonError> {
+fn parse_node_leaf(role: &str, leaf: &Object<'_>) -> Result<Leaf, JsonError> {
     Ok(match role {
         "root-granted" => {
             leaf.expect_only(&["boot", "epoch", "lease_ms", "node", "t"])?;
             Leaf::RootGranted {
                 epoch: leaf.number("epoch")?,
-                given: Leased::read(leaf)?,
+                grantee: LeasedProcess::read(leaf)?,
             }
         }
         "holder-attest" | "holder-retired" => Leaf::Attested(Attestation::read(role, leaf)?),
@@ -162,25 +162,25 @@ fn of_node(role: &str, leaf: &Object<'_>) -> Result<Leaf, JsonError> {
         }
         "log-key" => Leaf::LogKey(NextLogKey::read(leaf)?),
         "round-trips" => Leaf::RoundTrips(RoundTrips::read(leaf)?),
-        "node-judged" => Leaf::Judged(Judged::read(leaf)?),
+        "node-judged" => Leaf::Approval(Approval::read(leaf)?),
         "node-admitted" => Leaf::NodeAdmitted {
             node: leaf.number("node")?,
         },
         "restored" => {
             leaf.expect_only(&["data_sha256", "incarnation", "keys_sha256", "node", "t"])?;
             Leaf::Restored {
-                life: leaf.number("incarnation")?,
+                incarnation: leaf.number("incarnation")?,
             }
         }
         "node-removed" => Leaf::NodeRemoved {
             node: leaf.number("node")?,
         },
-        _ => return of_files(role, leaf),
+        _ => return parse_storage_leaf(role, leaf),
     })
 }
 
 /// Parses entries about a node's vault, keys and files.
-fn of_files(role: &str, leaf: &Object<'_>) -> Result<Leaf, JsonError> {
+fn parse_storage_leaf(role: &str, leaf: &Object<'_>) -> Result<Leaf, JsonError> {
     Ok(match role {
         "decommissioned" => {
             leaf.expect_only(&["evidence", "kind", "node", "recorded_by", "t"])?;
@@ -223,12 +223,12 @@ fn of_files(role: &str, leaf: &Object<'_>) -> Result<Leaf, JsonError> {
                 nodes: leaf.numbers("nodes")?,
             }
         }
-        _ => return of_rules(role, leaf),
+        _ => return parse_other_leaf(role, leaf),
     })
 }
 
 /// Parses entries about the cluster's rules, and entries unrelated to erasure.
-fn of_rules(role: &str, leaf: &Object<'_>) -> Result<Leaf, JsonError> {
+fn parse_other_leaf(role: &str, leaf: &Object<'_>) -> Result<Leaf, JsonError> {
     Ok(match role {
         "version-raised" => {
             leaf.expect_only(&["t", "version"])?;
@@ -267,10 +267,10 @@ fn expect(leaf: &Object<'_>, shared: &[&str], more: &[&str]) -> Result<(), JsonE
 }
 
 fn kind(leaf: &Object<'_>) -> Result<Kind, JsonError> {
-    Kind::from_tag(leaf.number("kind")?).ok_or_else(|| wrong("kind", "a kind of key"))
+    Kind::from_tag(leaf.number("kind")?).ok_or_else(|| type_error("kind", "a kind of key"))
 }
 
-fn fenced(leaf: &Object<'_>) -> Result<(), JsonError> {
+fn check_fence_fields(leaf: &Object<'_>) -> Result<(), JsonError> {
     leaf.number("index")?;
     kind(leaf).map(|_| ())
 }
@@ -297,12 +297,12 @@ fn root(leaf: &Object<'_>) -> Result<Root, JsonError> {
 fn sharing(leaf: &Object<'_>) -> Result<Sharing, JsonError> {
     let holders = leaf.numbers("holders")?;
     if holders.is_empty() || !holders.is_sorted_by(|before, node| before < node) {
-        return Err(wrong("holders", "a rising list of nodes"));
+        return Err(type_error("holders", "a rising list of nodes"));
     }
     let threshold = leaf.number("threshold")?;
     let count = holders.len() as u64;
     if threshold > count || 2 * threshold <= count {
-        return Err(wrong(
+        return Err(type_error(
             "threshold",
             "more than half of the holders, and not more than all",
         ));
@@ -310,10 +310,10 @@ fn sharing(leaf: &Object<'_>) -> Result<Sharing, JsonError> {
     Ok(Sharing { holders, threshold })
 }
 
-fn memory(leaf: &Object<'_>) -> Result<Vec<Leased>, JsonError> {
+fn memory(leaf: &Object<'_>) -> Result<Vec<LeasedProcess>, JsonError> {
     let member = |value: &&Object<'_>| {
         value.expect_only(&["boot", "lease_ms", "node"])?;
-        Leased::read(value)
+        LeasedProcess::read(value)
     };
     leaf.objects("memory")?.iter().map(member).collect()
 }
@@ -329,6 +329,6 @@ impl Object<'_> {
     /// Returns a copy of the object without a field.
     pub(super) fn without(&self, name: &str) -> Self {
         let fields = self.fields().filter(|(other, _)| *other != name);
-        Self::of_sorted(fields.map(|(name, value)| (name, Value::clone(value))).collect())
+        Self::from_sorted(fields.map(|(name, value)| (name, Value::clone(value))).collect())
     }
 }

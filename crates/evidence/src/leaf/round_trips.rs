@@ -1,11 +1,11 @@
 //! Round-trip times from a node to its peers, as attested by that node.
 
-use super::{Signed, Statement, wrong};
+use super::{Signed, Statement, type_error};
 use crate::json::{JsonError, Object};
 
 /// A peer's round-trip times, in microseconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Answered {
+pub(crate) struct PeerRoundTrip {
     pub(crate) peer: u64,
     /// Time for the response that only the holder of the peer's key can give.
     pub(crate) micros: u64,
@@ -17,7 +17,7 @@ pub(crate) struct Answered {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct RoundTrips {
     pub(crate) node: u64,
-    pub(crate) answers: Vec<Answered>,
+    pub(crate) answers: Vec<PeerRoundTrip>,
     pub(crate) time_ms: u64,
     pub(crate) signed: Signed,
 }
@@ -32,17 +32,17 @@ impl RoundTrips {
         );
         for (name, numbers) in [("micros", &micros), ("data", &data)] {
             if peers.len() != numbers.len() {
-                return Err(wrong(name, "a number for each of the peers"));
+                return Err(type_error(name, "a number for each of the peers"));
             }
         }
-        let answered = |((peer, micros), data): ((u64, u64), u64)| Answered {
+        let round_trip = |((peer, micros), data): ((u64, u64), u64)| PeerRoundTrip {
             peer,
             micros,
             data_micros: (data > 0).then_some(data),
         };
         Ok(Self {
             node: leaf.number("node")?,
-            answers: peers.into_iter().zip(micros).zip(data).map(answered).collect(),
+            answers: peers.into_iter().zip(micros).zip(data).map(round_trip).collect(),
             time_ms: leaf.number("time")?,
             signed: Signed::read(Statement::RoundTrips, leaf)?,
         })

@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::commitments::Commitments;
 use super::{MonitorError, Problem};
 use crate::json::JSON_NUMBER_MAX;
-use crate::leaf::{Leased, Process, Root, Sharing, dark_after_ms};
+use crate::leaf::{LeasedProcess, Process, Root, Sharing, dark_after_ms};
 
 /// Maximum number of nodes, including removed ones.
 pub const MONITOR_NODES_MAX: usize = 100_000;
@@ -35,7 +35,7 @@ pub(super) struct Node {
     /// The oldest epoch whose keys a root key in its memory may unwrap, according to its attestations.
     memory: u64,
     /// Like `memory`, according to lease expiry.
-    dark: u64,
+    lease_expiry: u64,
     /// The boot id of its last process to attest or be granted a root key.
     boot: [u8; 16],
     /// The maximum lease duration of its last process to be granted a root key.
@@ -43,10 +43,10 @@ pub(super) struct Node {
     is_retired: bool,
     /// Keys created before these epochs may be wrapped by key material whose destruction it never attested.
     /// The first applies in general, the second where the other nodes' attestations are insufficient.
-    unsaid_before: (u64, u64),
+    unattested_before: (u64, u64),
     /// The epoch from which no key is wrapped by that material, because all pages of the key trees have been
     /// re-keyed.
-    free_of: Option<u64>,
+    rekeyed_from: Option<u64>,
     /// The number of erased keys of which it attested that its files are purged.
     clean: u64,
 }
@@ -56,28 +56,31 @@ impl Node {
         is_admitted: false,
         share: NONE,
         memory: NONE,
-        dark: NONE,
+        lease_expiry: NONE,
         boot: [0; 16],
         lease_ms: 0,
         is_retired: false,
-        unsaid_before: (0, 0),
-        free_of: None,
+        unattested_before: (0, 0),
+        rekeyed_from: None,
         clean: 0,
     };
 
     /// Returns the epochs before which created keys depend on material whose destruction the node never
     /// attested. Version 1 of the rules treats later keys as unaffected, although they are stored in older
     /// pages.
-    fn silent_before(&self, version: u64) -> (u64, u64) {
+    fn effective_unattested_before(&self, version: u64) -> (u64, u64) {
         if version < 2 {
-            return self.unsaid_before;
+            return self.unattested_before;
         }
-        let before = self.free_of.unwrap_or(JSON_NUMBER_MAX);
+        let before = self.rekeyed_from.unwrap_or(JSON_NUMBER_MAX);
         let since_then = |epoch| if epoch > 0 { before } else { 0 };
-        (since_then(self.unsaid_before.0), since_then(self.unsaid_before.1))
+        (
+            since_then(self.unattested_before.0),
+            since_then(self.unattested_before.1),
+        )
     }
 
-    fn may_be_given(&self, node: u64) -> Option<Problem> {
+    fn check_eligible(&self, node: u64) -> Option<Problem> {
         if self.is_retired {
             Some(Problem::Retired { node })
         } else if !self.is_admitted {
@@ -91,24 +94,24 @@ impl Node {
 /// A root key of which a share may still exist.
 struct SharedRoot {
     /// The newest epoch whose keys it can unwrap.
-    leads_to: u64,
+    unwraps_epoch: u64,
     sharing: Sharing,
 }
 
 /// The destruction status of all root keys and nodes.
 #[derive(Default)]
-pub(super) struct Standing {
+pub(super) struct DestructionStatus {
     nodes: BTreeMap<u64, Node>,
     roots: Vec<SharedRoot>,
     /// The commitments to the root keys of all epochs that have started.
-    begun: Commitments,
+    root_commitments: Commitments,
     /// Pairs of an epoch and a process granted its root key, according to individual grant entries.
     granted: BTreeSet<(u64, Process)>,
     /// The current version of the rules; 0 for the first.
     version: u64,
 }
 
-impl Standing {
+impl DestructionStatus {
     pub(super) fn node(&mut self, node: u64) -> Result<&mut Node, MonitorError> {
         if self.nodes.len() >= MONITOR_NODES_MAX && !self.nodes.contains_key(&node) {
             return Err(MonitorError::TooMany("nodes"));
@@ -118,50 +121,61 @@ impl Standing {
 
     /// Starts an epoch. Its root key must be new, or a holder that destroyed its old share would still have
     /// one.
-    pub(super) fn begin(&mut self, root: &Root) -> Result<Option<Problem>, MonitorError> {
-        if self.begun.count() >= MONITOR_EPOCHS_MAX {
+    pub(super) fn start_epoch(&mut self, root: &Root) -> Result<Option<Problem>, MonitorError> {
+        if self.root_commitments.count() >= MONITOR_EPOCHS_MAX {
             return Err(MonitorError::TooMany("epochs"));
         }
-        let is_new = self.begun.add(&root.root_commit);
+        let is_new = self.root_commitments.add(&root.root_commit);
         let epoch = root.epoch;
         Ok((!is_new).then_some(Problem::SameRoot { epoch }))
     }
 
     /// Raises the rules version. It must increase, because earlier versions require less proof.
-    pub(super) fn raise(&mut self, said: u64) -> Option<Problem> {
+    pub(super) fn raise_version(&mut self, stated: u64) -> Option<Problem> {
         let version = self.version;
-        self.version = version.max(said);
-        (said <= version).then_some(Problem::NotRaised { said, version })
+        self.version = version.max(stated);
+        (stated <= version).then_some(Problem::NotRaised {
+            said: stated,
+            version,
+        })
     }
 
     /// Records that holders received shares of a root key. `since` is the oldest epoch whose keys the shares
     /// could unwrap at that time.
-    pub(super) fn share(&mut self, leads_to: u64, since: u64, sharing: Sharing) -> Result<(), MonitorError> {
+    pub(super) fn share(
+        &mut self,
+        unwraps_epoch: u64,
+        since: u64,
+        sharing: Sharing,
+    ) -> Result<(), MonitorError> {
         for holder in &sharing.holders {
             let node = self.node(*holder)?;
             if !node.is_retired {
                 node.share = node.share.min(since);
             }
         }
-        self.drop_forgotten();
+        self.drop_destroyed();
         if self.roots.len() >= MONITOR_ROOTS_MAX {
             return Err(MonitorError::TooMany("roots"));
         }
-        self.roots.push(SharedRoot { leads_to, sharing });
+        self.roots.push(SharedRoot {
+            unwraps_epoch,
+            sharing,
+        });
         Ok(())
     }
 
     /// Reports holders of an epoch's root key that are not eligible. Holders with an individual grant entry
     /// were checked at that entry, and may have retired since.
-    pub(super) fn unfit(&self, epoch: u64, sharing: &Sharing) -> Vec<Problem> {
-        let was_given = |node: u64| {
+    pub(super) fn ineligible_holders(&self, epoch: u64, sharing: &Sharing) -> Vec<Problem> {
+        let was_granted = |node: u64| {
             self.granted
                 .iter()
                 .any(|(of, to)| (*of, to.node) == (epoch, node))
         };
-        let judge = |node: &u64| self.nodes.get(node).unwrap_or(&Node::NEW).may_be_given(*node);
-        let unasked = sharing.holders.iter().filter(|node| !was_given(**node));
-        unasked.filter_map(judge).collect()
+        let check = |node: &u64| self.nodes.get(node).unwrap_or(&Node::NEW).check_eligible(*node);
+        let unchecked = sharing.holders.iter().filter(|node| !was_granted(**node));
+        unchecked.filter_map(check).collect()
     }
 
     /// Records that a process was granted the root key of `epoch`, which can unwrap the keys of
@@ -169,28 +183,28 @@ impl Standing {
     pub(super) fn grant(
         &mut self,
         epoch: u64,
-        leads_to: u64,
-        Leased { process, lease_ms }: Leased,
+        unwraps_epoch: u64,
+        LeasedProcess { process, lease_ms }: LeasedProcess,
     ) -> Result<Option<Problem>, MonitorError> {
         if self.granted.len() >= MONITOR_PROCESSES_MAX {
             return Err(MonitorError::TooMany("processes"));
         }
         self.granted.insert((epoch, process));
         let node = self.node(process.node)?;
-        node.memory = node.memory.min(leads_to);
-        node.dark = node.dark.min(leads_to);
+        node.memory = node.memory.min(unwraps_epoch);
+        node.lease_expiry = node.lease_expiry.min(unwraps_epoch);
         // As in `apply`: a process has one lease duration, and a shorter one that it reports later does not
         // reduce it.
         let is_same = node.boot == process.boot;
         let known_ms = if is_same { node.lease_ms } else { 0 };
         (node.boot, node.lease_ms) = (process.boot, known_ms.max(lease_ms));
-        Ok(node.may_be_given(process.node))
+        Ok(node.check_eligible(process.node))
     }
 
     /// Reports nodes that were granted an epoch's root key but are missing from `listed`. The list has each
     /// node's last process to be granted a root key, because an earlier process's memory was lost when it
     /// exited.
-    pub(super) fn unnamed(&self, epoch: u64, listed: &[Leased]) -> Vec<Problem> {
+    pub(super) fn unlisted_nodes(&self, epoch: u64, listed: &[LeasedProcess]) -> Vec<Problem> {
         let listed: BTreeSet<u64> = listed.iter().map(|given| given.process.node).collect();
         let given = self.granted.iter().filter(|(of, _)| *of == epoch);
         let given: BTreeSet<u64> = given.map(|(_, process)| process.node).collect();
@@ -202,12 +216,12 @@ impl Standing {
 
     /// Records that these processes had a root key that can unwrap the keys of `epoch`, with or without a
     /// grant entry.
-    pub(super) fn remember(&mut self, epoch: u64, listed: &[Leased]) -> Result<(), MonitorError> {
+    pub(super) fn record_memory(&mut self, epoch: u64, listed: &[LeasedProcess]) -> Result<(), MonitorError> {
         for given in listed {
             let node = self.node(given.process.node)?;
             if !node.is_retired {
                 node.memory = node.memory.min(epoch);
-                node.dark = node.dark.min(epoch);
+                node.lease_expiry = node.lease_expiry.min(epoch);
             }
         }
         Ok(())
@@ -223,7 +237,7 @@ impl Standing {
         if let Some(node) = self.nodes.get_mut(&process.node) {
             node.share = node.share.max(epoch);
             node.memory = node.memory.max(epoch);
-            node.dark = node.dark.max(epoch);
+            node.lease_expiry = node.lease_expiry.max(epoch);
             node.boot = process.boot;
         }
     }
@@ -231,7 +245,7 @@ impl Standing {
     /// Records that a node permanently holds no key material.
     pub(super) fn retire(&mut self, node: u64) {
         if let Some(node) = self.nodes.get_mut(&node) {
-            (node.share, node.memory, node.dark) = (NONE, NONE, NONE);
+            (node.share, node.memory, node.lease_expiry) = (NONE, NONE, NONE);
             node.is_retired = true;
         }
     }
@@ -239,22 +253,27 @@ impl Standing {
     /// Records an operator's evidence for a node that may have had root keys until epoch `now`.
     pub(super) fn decommission(&mut self, id: u64, now: u64) {
         let given = self.granted.iter().filter(|(_, process)| process.node == id);
-        let silent = given.map(|(epoch, _)| epoch + 1).max().unwrap_or(now.max(1));
-        let is_silent =
-            |node: &&u64| **node == id || self.nodes.get(node).is_some_and(|node| node.unsaid_before.0 > 0);
-        let takes_evidence = |node: &Node, root: &SharedRoot| {
-            let holders = &root.sharing.holders;
-            let silent = holders.iter().filter(is_silent).count() as u64;
-            holders.contains(&id) && node.share <= root.leads_to && silent >= root.sharing.threshold
+        let unattested = given.map(|(epoch, _)| epoch + 1).max().unwrap_or(now.max(1));
+        let is_unattested = |node: &&u64| {
+            **node == id
+                || self
+                    .nodes
+                    .get(node)
+                    .is_some_and(|node| node.unattested_before.0 > 0)
         };
-        let unsaid = self.nodes.get(&id).filter(|node| !node.is_retired).map(|node| {
-            let is_needed = node.memory.max(node.dark) < silent
-                || self.roots.iter().any(|root| takes_evidence(node, root));
-            (silent, if is_needed { silent } else { 0 })
+        let needs_evidence = |node: &Node, root: &SharedRoot| {
+            let holders = &root.sharing.holders;
+            let unattested = holders.iter().filter(is_unattested).count() as u64;
+            holders.contains(&id) && node.share <= root.unwraps_epoch && unattested >= root.sharing.threshold
+        };
+        let bounds = self.nodes.get(&id).filter(|node| !node.is_retired).map(|node| {
+            let is_needed = node.memory.max(node.lease_expiry) < unattested
+                || self.roots.iter().any(|root| needs_evidence(node, root));
+            (unattested, if is_needed { unattested } else { 0 })
         });
         self.retire(id);
-        if let Some((node, unsaid)) = self.nodes.get_mut(&id).zip(unsaid) {
-            node.unsaid_before = unsaid;
+        if let Some((node, bounds)) = self.nodes.get_mut(&id).zip(bounds) {
+            node.unattested_before = bounds;
         }
     }
 
@@ -262,8 +281,8 @@ impl Standing {
     /// the new page keys.
     pub(super) fn replace_pages(&mut self, epoch: u64, since: u64) {
         for node in self.nodes.values_mut() {
-            if (1..=since + 1).contains(&node.unsaid_before.0) {
-                node.free_of.get_or_insert(epoch);
+            if (1..=since + 1).contains(&node.unattested_before.0) {
+                node.rekeyed_from.get_or_insert(epoch);
             }
         }
     }
@@ -274,7 +293,7 @@ impl Standing {
     pub(super) fn expire(&mut self, epoch: u64, process: Process, waited_ms: u64) -> bool {
         match self.nodes.get_mut(&process.node) {
             Some(node) if node.boot == process.boot && waited_ms >= dark_after_ms(node.lease_ms) => {
-                node.dark = node.dark.max(epoch);
+                node.lease_expiry = node.lease_expiry.max(epoch);
                 true
             }
             Some(_) | None => false,
@@ -282,19 +301,19 @@ impl Standing {
     }
 
     /// Counts the holders that may still have their share of a root key.
-    fn keeping(&self, root: &SharedRoot) -> u64 {
+    fn remaining_shares(&self, root: &SharedRoot) -> u64 {
         let may_have = |node: &&u64| {
             self.nodes
                 .get(node)
-                .is_some_and(|node| node.share <= root.leads_to)
+                .is_some_and(|node| node.share <= root.unwraps_epoch)
         };
         root.sharing.holders.iter().filter(may_have).count() as u64
     }
 
     /// Drops root keys of which no share remains.
-    fn drop_forgotten(&mut self) {
+    fn drop_destroyed(&mut self) {
         let mut roots = std::mem::take(&mut self.roots);
-        roots.retain(|root| self.keeping(root) > 0);
+        roots.retain(|root| self.remaining_shares(root) > 0);
         self.roots = roots;
     }
 
@@ -304,16 +323,16 @@ impl Standing {
         let open = self
             .roots
             .iter()
-            .filter(|root| self.keeping(root) >= root.sharing.threshold);
-        let memories = self.nodes.values().map(|node| node.memory.max(node.dark));
-        let all = open.map(|root| root.leads_to).chain(memories);
+            .filter(|root| self.remaining_shares(root) >= root.sharing.threshold);
+        let memories = self.nodes.values().map(|node| node.memory.max(node.lease_expiry));
+        let all = open.map(|root| root.unwraps_epoch).chain(memories);
         all.min().unwrap_or_default()
     }
 
     /// Keys whose last epoch is before this one are destroyed, with attestations from all nodes.
     pub(super) fn full_before(&self) -> u64 {
-        let words = self.nodes.values().map(|node| node.share.min(node.memory));
-        words.min().unwrap_or_default()
+        let attested = self.nodes.values().map(|node| node.share.min(node.memory));
+        attested.min().unwrap_or_default()
     }
 
     /// Records a node's attestation that its files are purged of this many erased keys.
@@ -334,24 +353,27 @@ impl Standing {
     }
 
     /// Reports a summary that understates its reliance on an operator's evidence.
-    pub(super) fn hidden(&self, said: (u64, u64)) -> Option<Problem> {
-        let unsaid = self.nodes.values().map(|node| node.silent_before(self.version));
-        let shown = unsaid.fold((0, 0), |most, of| (most.0.max(of.0), most.1.max(of.1)));
-        let mut pairs = [(said.0, shown.0), (said.1, shown.1)].into_iter();
-        let (said, shown) = pairs.find(|(said, shown)| said < shown)?;
-        Some(Problem::HiddenEvidence { said, shown })
+    pub(super) fn check_evidence_disclosed(&self, stated: (u64, u64)) -> Option<Problem> {
+        let bounds = self
+            .nodes
+            .values()
+            .map(|node| node.effective_unattested_before(self.version));
+        let shown = bounds.fold((0, 0), |most, of| (most.0.max(of.0), most.1.max(of.1)));
+        let mut pairs = [(stated.0, shown.0), (stated.1, shown.1)].into_iter();
+        let (stated, shown) = pairs.find(|(stated, shown)| stated < shown)?;
+        Some(Problem::HiddenEvidence { said: stated, shown })
     }
 
     /// Reports a summary that claims more destruction than the entries support.
-    pub(super) fn early(&self, destroyed_before: u64, full_before: u64) -> Vec<Problem> {
+    pub(super) fn check_summary(&self, destroyed_before: u64, full_before: u64) -> Vec<Problem> {
         let mut problems = Vec::new();
-        let (said, shown) = (destroyed_before, self.destroyed_before());
-        if said > shown {
-            problems.push(Problem::EarlyDestroyed { said, shown });
+        let (stated, shown) = (destroyed_before, self.destroyed_before());
+        if stated > shown {
+            problems.push(Problem::EarlyDestroyed { said: stated, shown });
         }
-        let (said, shown) = (full_before, self.full_before());
-        if said > shown {
-            problems.push(Problem::EarlyFull { said, shown });
+        let (stated, shown) = (full_before, self.full_before());
+        if stated > shown {
+            problems.push(Problem::EarlyFull { said: stated, shown });
         }
         problems
     }

@@ -33,9 +33,9 @@ impl Keys {
     }
 
     /// Checks the stated number of erased keys.
-    pub(super) fn miscounted(&self, said: u64) -> Option<Problem> {
+    pub(super) fn check_erased_count(&self, stated: u64) -> Option<Problem> {
         let shown = self.erased_count;
-        (said != shown).then_some(Problem::WrongCount { said, shown })
+        (stated != shown).then_some(Problem::WrongCount { said: stated, shown })
     }
 
     /// Records the creation of a key.
@@ -74,7 +74,7 @@ impl Keys {
     }
 
     /// Checks that a key which an entry refers to is live.
-    pub(super) fn name(&self, c: &[u8; 32]) -> Option<Problem> {
+    pub(super) fn check_live(&self, c: &[u8; 32]) -> Option<Problem> {
         if self.live.contains_key(c) {
             None
         } else if self.erased.has(c) {

@@ -16,8 +16,8 @@ use std::collections::BTreeSet;
 use eunoe_merkle::{Frontier, Hash, leaf_hash};
 
 use crate::checkpoint::Checkpoint;
-use crate::encoding::decode_life;
-use crate::leaf::{Attestation, AttestationError, KeyLeaf, Leaf, Leased, Process, Root, Sharing};
+use crate::encoding::decode_origin;
+use crate::leaf::{Attestation, AttestationError, KeyLeaf, Leaf, LeasedProcess, Process, Root, Sharing};
 use crate::log_keys::LogKeys;
 use crate::node_keys::NodeKeys;
 
@@ -26,9 +26,9 @@ pub use destruction::{MONITOR_EPOCHS_MAX, MONITOR_NODES_MAX, MONITOR_PROCESSES_M
 pub use keys::{MONITOR_ERASED_MAX, MONITOR_KEYS_MAX};
 pub use known_trees::MONITOR_TREES_MAX;
 
-use destruction::Standing;
+use destruction::DestructionStatus;
 use keys::Keys;
-use known_trees::Seen;
+use known_trees::KnownTrees;
 
 /// Why monitoring cannot continue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -91,13 +91,13 @@ pub struct Monitor {
     realm: [u8; 16],
     tree: Frontier,
     /// The current incarnation, according to the entries.
-    life: u64,
-    seen: Seen,
+    incarnation: u64,
+    seen: KnownTrees,
     epoch: Option<u64>,
     keys: Keys,
     /// Erasures that were requested and not cancelled.
     requests: BTreeSet<[u8; 16]>,
-    standing: Standing,
+    destruction: DestructionStatus,
     log_keys: LogKeys,
     node_keys: NodeKeys,
     unknown: u64,
@@ -108,14 +108,14 @@ impl Monitor {
     pub fn new(origin: &str) -> Result<Self, MonitorError> {
         Ok(Self {
             origin: origin.to_owned(),
-            realm: decode_life(origin).ok_or(MonitorError::Origin)?.0,
+            realm: decode_origin(origin).ok_or(MonitorError::Origin)?.0,
             tree: Frontier::new(),
-            life: 1,
-            seen: Seen::default(),
+            incarnation: 1,
+            seen: KnownTrees::default(),
             epoch: None,
             keys: Keys::default(),
             requests: BTreeSet::new(),
-            standing: Standing::default(),
+            destruction: DestructionStatus::default(),
             log_keys: LogKeys::default(),
             node_keys: NodeKeys::default(),
             unknown: 0,
@@ -126,26 +126,26 @@ impl Monitor {
     /// incarnation's. Every checkpoint seen can be added, so an incarnation restored from before the latest
     /// one is still checked against the others.
     pub fn remember(&mut self, seen: &Checkpoint) -> Result<(), MonitorError> {
-        let (realm, life) = decode_life(seen.origin()).ok_or(MonitorError::Origin)?;
+        let (realm, incarnation) = decode_origin(seen.origin()).ok_or(MonitorError::Origin)?;
         if realm != self.realm {
             return Err(MonitorError::Origin);
         }
-        self.seen.add(life, seen.size(), *seen.root())
+        self.seen.add(incarnation, seen.size(), *seen.root())
     }
 
     /// Checks that the entries so far match a checkpoint and are no fewer than seen earlier. Verifying its
     /// signatures is left to a policy.
     pub fn reach(&self, checkpoint: &Checkpoint) -> Result<(), MonitorError> {
-        let (_, named) = decode_life(checkpoint.origin())
+        let (_, named) = decode_origin(checkpoint.origin())
             .filter(|_| checkpoint.origin() == self.origin)
             .ok_or(MonitorError::Origin)?;
         if (checkpoint.size(), *checkpoint.root()) != (self.tree.size(), self.tree.root()) {
             return Err(MonitorError::OtherEntries);
         }
-        if named != self.life {
+        if named != self.incarnation {
             return Err(MonitorError::OtherLife {
                 named,
-                shown: self.life,
+                shown: self.incarnation,
             });
         }
         let seen = self.seen.largest();
@@ -164,14 +164,14 @@ impl Monitor {
         let mut problems = Vec::new();
         match Leaf::parse(entry) {
             Ok(leaf) => {
-                let named = self.log_keys.take(index, &leaf);
+                let named = self.log_keys.apply(index, &leaf);
                 problems.extend(named.err().map(Problem::LogKey));
-                self.take(leaf, &mut problems)?;
+                self.apply(leaf, &mut problems)?;
             }
             Err(error) => problems.push(Problem::Malformed(error)),
         }
         self.tree.append(leaf_hash(entry));
-        problems.extend(self.seen.contradicts(self.tree.size(), || self.tree.root()));
+        problems.extend(self.seen.check_fork(self.tree.size(), || self.tree.root()));
         let alarm = |problem| Alarm { index, problem };
         Ok(problems.into_iter().map(alarm).collect())
     }
@@ -188,23 +188,23 @@ impl Monitor {
             epoch: self.epoch,
             keys: self.keys.live(),
             erased: self.keys.erased(),
-            destroyed_before: self.standing.destroyed_before(),
-            full_before: self.standing.full_before(),
+            destroyed_before: self.destruction.destroyed_before(),
+            full_before: self.destruction.full_before(),
             unknown: self.unknown,
         }
     }
 
-    fn take(&mut self, leaf: Leaf, problems: &mut Vec<Problem>) -> Result<(), MonitorError> {
+    fn apply(&mut self, leaf: Leaf, problems: &mut Vec<Problem>) -> Result<(), MonitorError> {
         if self.epoch.is_none() && !matches!(leaf, Leaf::Genesis { .. }) {
             problems.push(Problem::NoGenesis);
         }
-        if let Some(problem) = self.foreign_word(&leaf) {
+        if let Some(problem) = self.check_signature(&leaf) {
             // An entry that its node did not sign has no effect.
             problems.push(problem);
             return Ok(());
         }
         match leaf {
-            Leaf::Genesis { root, realm, .. } => self.begin(root, realm, problems)?,
+            Leaf::Genesis { root, realm, .. } => self.genesis(root, realm, problems)?,
             Leaf::KeyCreated { key, .. } => {
                 self.expect_epoch(key.epoch, 0, problems);
                 problems.extend(self.keys.create(&key)?);
@@ -213,11 +213,11 @@ impl Monitor {
             Leaf::EraseFenced { c, request, .. } => self.fence(&c, request, problems)?,
             Leaf::EraseCancelled { c, request } => {
                 self.requests.remove(&request);
-                problems.extend(self.keys.name(&c));
+                problems.extend(self.keys.check_live(&c));
             }
-            Leaf::Retention { c } => problems.extend(self.keys.name(&c)),
+            Leaf::Retention { c } => problems.extend(self.keys.check_live(&c)),
             Leaf::EpochSwitch { root, dead, memory } => {
-                problems.extend(self.keys.miscounted(dead));
+                problems.extend(self.keys.check_erased_count(dead));
                 self.switch(root, &memory, problems)?;
             }
             Leaf::EpochAborted {
@@ -225,8 +225,8 @@ impl Monitor {
                 sharing,
                 memory,
             } => self.abort(epoch, sharing, &memory, problems)?,
-            Leaf::RootGranted { epoch, given } => self.grant(epoch, given, problems)?,
-            Leaf::Attested(said) => self.attest(&said, problems),
+            Leaf::RootGranted { epoch, grantee } => self.grant(epoch, grantee, problems)?,
+            Leaf::Attested(attestation) => self.attest(&attestation, problems),
             Leaf::LeaseExpired {
                 epoch,
                 process,
@@ -234,28 +234,32 @@ impl Monitor {
                 ..
             } => self.expire(epoch, process, waited_ms, problems),
             Leaf::Decommissioned { node, .. } => {
-                self.standing.decommission(node, self.epoch.unwrap_or_default());
+                self.destruction
+                    .decommission(node, self.epoch.unwrap_or_default());
             }
-            Leaf::NodeKeys { .. } | Leaf::LogKey(_) | Leaf::RoundTrips(_) | Leaf::Judged(_) => {}
+            Leaf::NodeKeys { .. } | Leaf::LogKey(_) | Leaf::RoundTrips(_) | Leaf::Approval(_) => {}
             Leaf::EpochDestroyed {
                 destroyed_before,
                 full_before,
-                silent_before,
+                unattested_before: silent_before,
                 on_evidence_before,
             } => {
-                problems.extend(self.standing.early(destroyed_before, full_before));
-                problems.extend(self.standing.hidden((silent_before, on_evidence_before)));
+                problems.extend(self.destruction.check_summary(destroyed_before, full_before));
+                problems.extend(
+                    self.destruction
+                        .check_evidence_disclosed((silent_before, on_evidence_before)),
+                );
             }
-            Leaf::VersionRaised { version } => problems.extend(self.standing.raise(version)),
+            Leaf::VersionRaised { version } => problems.extend(self.destruction.raise_version(version)),
             Leaf::PagesReplaced { epoch, since } => {
                 self.expect_epoch(epoch, 0, problems);
-                self.standing.replace_pages(epoch, since);
+                self.destruction.replace_pages(epoch, since);
             }
-            Leaf::FilesClean { node, settled, .. } => self.standing.clean(node, settled)?,
-            Leaf::FilesPurged { dead, nodes } => problems.extend(self.standing.unpurged(dead, &nodes)),
-            Leaf::Restored { life } => self.restore(life, problems),
-            Leaf::NodeAdmitted { node } => self.standing.node(node)?.is_admitted = true,
-            Leaf::NodeRemoved { node } => self.standing.node(node)?.is_admitted = false,
+            Leaf::FilesClean { node, settled, .. } => self.destruction.clean(node, settled)?,
+            Leaf::FilesPurged { dead, nodes } => problems.extend(self.destruction.unpurged(dead, &nodes)),
+            Leaf::Restored { incarnation } => self.restore(incarnation, problems),
+            Leaf::NodeAdmitted { node } => self.destruction.node(node)?.is_admitted = true,
+            Leaf::NodeRemoved { node } => self.destruction.node(node)?.is_admitted = false,
             Leaf::VaultRolledBack { node, epoch, .. } => {
                 problems.push(Problem::VaultRolledBack { node, epoch });
             }
@@ -282,7 +286,7 @@ impl Monitor {
     /// Handles an attestation that a process's lease has expired.
     fn expire(&mut self, epoch: u64, process: Process, waited_ms: u64, problems: &mut Vec<Problem>) {
         let is_ahead = self.epoch.is_none_or(|now| epoch > now);
-        if is_ahead || !self.standing.expire(epoch, process, waited_ms) {
+        if is_ahead || !self.destruction.expire(epoch, process, waited_ms) {
             problems.push(Problem::NoSuchLease { node: process.node });
         }
     }
@@ -298,13 +302,13 @@ impl Monitor {
             return Err(MonitorError::TooMany("erasures"));
         }
         self.requests.insert(request);
-        problems.extend(self.keys.name(c));
+        problems.extend(self.keys.check_live(c));
         Ok(())
     }
 
     /// Verifies the signature of an entry that a node must sign, and returns the problem, if any.
-    fn foreign_word(&mut self, leaf: &Leaf) -> Option<Problem> {
-        let (node, signed) = leaf.speaker()?;
+    fn check_signature(&mut self, leaf: &Leaf) -> Option<Problem> {
+        let (node, signed) = leaf.signer()?;
         let checked = self.node_keys.check(&self.realm, node, leaf, signed);
         Some(match checked.err()? {
             AttestationError::NoKey => Problem::AttestedWithoutKey { node },
@@ -317,27 +321,30 @@ impl Monitor {
     }
 
     /// Starts a new incarnation.
-    fn restore(&mut self, life: u64, problems: &mut Vec<Problem>) {
-        let wanted = self.life + 1;
-        if life != wanted {
-            problems.push(Problem::WrongLife { said: life, wanted });
+    fn restore(&mut self, incarnation: u64, problems: &mut Vec<Problem>) {
+        let wanted = self.incarnation + 1;
+        if incarnation != wanted {
+            problems.push(Problem::WrongLife {
+                said: incarnation,
+                wanted,
+            });
         }
-        self.life = life;
-        self.node_keys.begin_life();
-        problems.extend(self.seen.begin(life, self.tree.size()));
+        self.incarnation = incarnation;
+        self.node_keys.start_incarnation();
+        problems.extend(self.seen.start_incarnation(incarnation, self.tree.size()));
     }
 
     /// Checks the epoch in an entry, which must be the current or the next one.
-    fn expect_epoch(&self, said: u64, ahead: u64, problems: &mut Vec<Problem>) {
+    fn expect_epoch(&self, stated: u64, ahead: u64, problems: &mut Vec<Problem>) {
         if let Some(now) = self.epoch
-            && said != now + ahead
+            && stated != now + ahead
         {
             let wanted = now + ahead;
-            problems.push(Problem::WrongEpoch { said, wanted });
+            problems.push(Problem::WrongEpoch { said: stated, wanted });
         }
     }
 
-    fn begin(
+    fn genesis(
         &mut self,
         root: Root,
         realm: [u8; 16],
@@ -351,26 +358,26 @@ impl Monitor {
             return Ok(());
         }
         self.epoch = Some(root.epoch);
-        problems.extend(self.standing.begin(&root)?);
+        problems.extend(self.destruction.start_epoch(&root)?);
         // The first holders are admitted by the entries that follow.
-        self.standing.share(root.epoch, root.epoch, root.sharing)
+        self.destruction.share(root.epoch, root.epoch, root.sharing)
     }
 
     fn switch(
         &mut self,
         root: Root,
-        memory: &[Leased],
+        memory: &[LeasedProcess],
         problems: &mut Vec<Problem>,
     ) -> Result<(), MonitorError> {
         self.expect_epoch(root.epoch, 1, problems);
         let before = root.epoch.saturating_sub(1);
-        problems.extend(self.standing.begin(&root)?);
-        problems.extend(self.standing.unnamed(before, memory));
-        problems.extend(self.standing.unfit(root.epoch, &root.sharing));
-        self.standing.remember(before, memory)?;
-        self.standing.forget_grants(before);
+        problems.extend(self.destruction.start_epoch(&root)?);
+        problems.extend(self.destruction.unlisted_nodes(before, memory));
+        problems.extend(self.destruction.ineligible_holders(root.epoch, &root.sharing));
+        self.destruction.record_memory(before, memory)?;
+        self.destruction.forget_grants(before);
         self.epoch = Some(root.epoch);
-        self.standing.share(root.epoch, before, root.sharing)
+        self.destruction.share(root.epoch, before, root.sharing)
     }
 
     /// Handles an aborted attempt, whose root key can unwrap every key that was live before it.
@@ -378,18 +385,23 @@ impl Monitor {
         &mut self,
         epoch: u64,
         sharing: Sharing,
-        memory: &[Leased],
+        memory: &[LeasedProcess],
         problems: &mut Vec<Problem>,
     ) -> Result<(), MonitorError> {
         self.expect_epoch(epoch, 1, problems);
         let before = epoch.saturating_sub(1);
-        problems.extend(self.standing.unfit(epoch, &sharing));
-        self.standing.remember(before, memory)?;
-        self.standing.share(before, before, sharing)
+        problems.extend(self.destruction.ineligible_holders(epoch, &sharing));
+        self.destruction.record_memory(before, memory)?;
+        self.destruction.share(before, before, sharing)
     }
 
     /// Handles a root key grant, for the current epoch or for an attempt at the next one.
-    fn grant(&mut self, epoch: u64, given: Leased, problems: &mut Vec<Problem>) -> Result<(), MonitorError> {
+    fn grant(
+        &mut self,
+        epoch: u64,
+        grantee: LeasedProcess,
+        problems: &mut Vec<Problem>,
+    ) -> Result<(), MonitorError> {
         let now = self.epoch.unwrap_or(epoch);
         if epoch < now || epoch > now + 1 {
             problems.push(Problem::WrongEpoch {
@@ -397,19 +409,19 @@ impl Monitor {
                 wanted: now,
             });
         }
-        problems.extend(self.standing.grant(epoch, epoch.min(now), given)?);
+        problems.extend(self.destruction.grant(epoch, epoch.min(now), grantee)?);
         Ok(())
     }
 
     /// Handles a holder's attestation. One for an epoch that has not started has no effect.
-    fn attest(&mut self, said: &Attestation, problems: &mut Vec<Problem>) {
-        let node = said.process.node;
-        match said.epoch {
+    fn attest(&mut self, attestation: &Attestation, problems: &mut Vec<Problem>) {
+        let node = attestation.process.node;
+        match attestation.epoch {
             Some(epoch) if self.epoch.is_none_or(|now| epoch > now) => {
                 problems.push(Problem::AttestedAhead { node });
             }
-            Some(epoch) => self.standing.attest(epoch, said.process),
-            None => self.standing.retire(node),
+            Some(epoch) => self.destruction.attest(epoch, attestation.process),
+            None => self.destruction.retire(node),
         }
     }
 }

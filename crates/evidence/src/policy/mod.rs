@@ -139,10 +139,10 @@ pub struct Policy {
     logs: Vec<Log>,
     witnesses: Vec<WitnessKey>,
     /// Witnesses and groups in line order. Groups refer to earlier definitions by index.
-    defined: Vec<Defined>,
+    definitions: Vec<Definition>,
     /// The index of the quorum in `definitions`, or `None` if no cosignature is required.
     quorum: Option<usize>,
-    own_words_only: bool,
+    attestations_only: bool,
     sha256: [u8; 32],
 }
 
@@ -160,13 +160,13 @@ struct WitnessKey {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-struct Defined {
+struct Definition {
     name: String,
-    kind: DefinedKind,
+    kind: DefinitionKind,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-enum DefinedKind {
+enum DefinitionKind {
     /// An index into `witnesses`.
     Witness(usize),
     Group {
@@ -189,7 +189,7 @@ impl Policy {
 
     /// Whether the policy contains [`OWN_WORDS_LINE`].
     pub fn takes_own_words_only(&self) -> bool {
-        self.own_words_only
+        self.attestations_only
     }
 
     /// The keys and URLs of the logs.
@@ -208,8 +208,8 @@ impl Policy {
     /// and that the quorum cosigned.
     pub fn verify(&self, checkpoint: &SignedCheckpoint) -> Result<Agreement, Refused> {
         let origin = checkpoint.checkpoint().origin();
-        let of_origin = |key: &&VerifierKey| key.name().as_str() == origin;
-        let logs: Vec<VerifierKey> = self.keys_of_logs().filter(of_origin).cloned().collect();
+        let has_origin = |key: &&VerifierKey| key.name().as_str() == origin;
+        let logs: Vec<VerifierKey> = self.log_keys().filter(has_origin).cloned().collect();
         if logs.is_empty() {
             return Err(Refused::UnknownLog);
         }
@@ -220,11 +220,11 @@ impl Policy {
     /// the log keys that they list. If the policy's key has been replaced, only its current successor is
     /// accepted.
     pub fn verify_log(&self, checkpoint: &SignedCheckpoint, keys: &LogKeys) -> Result<Agreement, Refused> {
-        let said = checkpoint.checkpoint();
-        let Some(key) = keys.of(said) else {
+        let unsigned = checkpoint.checkpoint();
+        let Some(key) = keys.of(unsigned) else {
             return self.verify(checkpoint);
         };
-        if self.keys_of_logs().any(|known| keys.lead_from(known, said)) {
+        if self.log_keys().any(|known| keys.chains_from(known, unsigned)) {
             self.verify_by(checkpoint, vec![key])
         } else {
             Err(Refused::OtherKey)
@@ -237,12 +237,16 @@ impl Policy {
     pub fn verify_exactly(&self, checkpoint: &SignedCheckpoint) -> Result<Agreement, Refused> {
         let agreement = self.verify(checkpoint)?;
         let is_known = |line: &SignatureLine| {
-            let mut logs = self.keys_of_logs().filter(|key| key.name() == agreement.origin());
-            logs.any(|key| line.is_of(key)) || self.witnesses.iter().any(|witness| line.is_of(&witness.key))
+            let mut logs = self.log_keys().filter(|key| key.name() == agreement.origin());
+            logs.any(|key| line.matches_key(key))
+                || self
+                    .witnesses
+                    .iter()
+                    .any(|witness| line.matches_key(&witness.key))
         };
         let mut lines = checkpoint.note().signatures().iter();
         match lines.find(|line| !is_known(line)) {
-            Some(stranger) => Err(Refused::Stranger(stranger.name().clone())),
+            Some(unknown) => Err(Refused::Stranger(unknown.name().clone())),
             None => Ok(agreement),
         }
     }
@@ -264,14 +268,14 @@ impl Policy {
             && !self.reached(quorum, &times)
         {
             return Err(Refused::Quorum {
-                quorum: self.defined[quorum].name.clone(),
+                quorum: self.definitions[quorum].name.clone(),
                 cosigners: cosigners.into_iter().map(|cosigned| cosigned.name).collect(),
             });
         }
         Ok(Agreement { log, cosigners })
     }
 
-    fn keys_of_logs(&self) -> impl Iterator<Item = &VerifierKey> {
+    fn log_keys(&self) -> impl Iterator<Item = &VerifierKey> {
         self.logs.iter().map(|log| &log.key)
     }
 
@@ -287,17 +291,17 @@ impl Policy {
 
     /// Whether the witness or group at `index` cosigned. Groups refer only to earlier indexes, so one pass is
     /// enough.
-    fn reached(&self, place: usize, times: &[Option<u64>]) -> bool {
-        let mut reached: Vec<bool> = Vec::with_capacity(self.defined.len());
-        for defined in &self.defined {
-            reached.push(match &defined.kind {
-                DefinedKind::Witness(witness) => times[*witness].is_some(),
-                DefinedKind::Group { threshold, members } => {
+    fn reached(&self, index: usize, times: &[Option<u64>]) -> bool {
+        let mut reached: Vec<bool> = Vec::with_capacity(self.definitions.len());
+        for definition in &self.definitions {
+            reached.push(match &definition.kind {
+                DefinitionKind::Witness(witness) => times[*witness].is_some(),
+                DefinitionKind::Group { threshold, members } => {
                     members.iter().filter(|member| reached[**member]).count() >= *threshold
                 }
             });
         }
-        reached[place]
+        reached[index]
     }
 }
 

@@ -1,8 +1,8 @@
 //! Parses a policy file line by line (tlog-policy, *Policy file syntax and structure*).
 
 use super::{
-    Defined, DefinedKind, GROUPS_MAX, LOGS_MAX, Log, OWN_WORDS_LINE, POLICY_BYTES_MAX, Policy, PolicyError,
-    PolicyLineError, WITNESSES_MAX, WitnessKey,
+    Definition, DefinitionKind, GROUPS_MAX, LOGS_MAX, Log, OWN_WORDS_LINE, POLICY_BYTES_MAX, Policy,
+    PolicyError, PolicyLineError, WITNESSES_MAX, WitnessKey,
 };
 use crate::encoding::decimal;
 use crate::key::{SignatureType, VerifierKey};
@@ -19,42 +19,43 @@ pub(super) fn policy(bytes: &[u8], sha256: [u8; 32]) -> Result<Policy, PolicyErr
     let text = std::str::from_utf8(bytes).map_err(|_| PolicyError::NotText)?;
     let allowed = |byte: u8| byte == b'\t' || byte == b'\n' || (byte >= b' ' && byte != 0x7f);
     let lines = text.strip_suffix('\n').filter(|_| text.bytes().all(allowed));
-    let mut file = File::default();
+    let mut parser = PolicyParser::default();
     for (line, text) in (1..).zip(lines.ok_or(PolicyError::NotText)?.split('\n')) {
-        file.line(text)
+        parser
+            .line(text)
             .map_err(|error| PolicyError::Line { line, error })?;
     }
     Ok(Policy {
-        quorum: file.quorum.ok_or(PolicyError::NoQuorum)?,
-        logs: file.logs,
-        witnesses: file.witnesses,
-        defined: file.defined,
-        own_words_only: file.own_words_only,
+        quorum: parser.quorum.ok_or(PolicyError::NoQuorum)?,
+        logs: parser.logs,
+        witnesses: parser.witnesses,
+        definitions: parser.definitions,
+        attestations_only: parser.attestations_only,
         sha256,
     })
 }
 
 /// The parser state after the lines so far.
 #[derive(Default)]
-struct File {
+struct PolicyParser {
     logs: Vec<Log>,
     witnesses: Vec<WitnessKey>,
-    defined: Vec<Defined>,
+    definitions: Vec<Definition>,
     /// The indexes in `definitions` that are members of a group.
     members: Vec<usize>,
     quorum: Option<Option<usize>>,
-    own_words_only: bool,
+    attestations_only: bool,
 }
 
-impl File {
+impl PolicyParser {
     fn line(&mut self, line: &str) -> LineResult {
-        self.own_words_only |= line == OWN_WORDS_LINE;
-        let mut words = line.split([' ', '\t']).filter(|word| !word.is_empty());
-        let Some(keyword) = words.next().filter(|word| !word.starts_with('#')) else {
+        self.attestations_only |= line == OWN_WORDS_LINE;
+        let mut tokens = line.split([' ', '\t']).filter(|token| !token.is_empty());
+        let Some(keyword) = tokens.next().filter(|token| !token.starts_with('#')) else {
             return Ok(());
         };
-        let words: Vec<&str> = words.collect();
-        match (keyword, &words[..]) {
+        let tokens: Vec<&str> = tokens.collect();
+        match (keyword, &tokens[..]) {
             ("log", [key]) => self.log(key, None),
             ("log", [key, url]) => self.log(key, Some(url)),
             ("witness", [name, key]) => self.witness(name, key, None),
@@ -74,7 +75,7 @@ impl File {
 
     fn witness(&mut self, name: &str, key: &str, url: Option<&str>) -> LineResult {
         let key = self.new_key(key, SignatureType::Cosignature)?;
-        self.define(name, DefinedKind::Witness(self.witnesses.len()))?;
+        self.define(name, DefinitionKind::Witness(self.witnesses.len()))?;
         let witness = WitnessKey {
             name: name.to_owned(),
             key,
@@ -84,7 +85,7 @@ impl File {
     }
 
     fn group(&mut self, name: &str, threshold: &str, members: &[&str]) -> LineResult {
-        let groups = self.defined.len() - self.witnesses.len();
+        let groups = self.definitions.len() - self.witnesses.len();
         if groups == GROUPS_MAX {
             return Err(PolicyLineError::TooMany);
         }
@@ -95,24 +96,24 @@ impl File {
         };
         let threshold = threshold.filter(|threshold| (1..=members.len()).contains(threshold));
         let threshold = threshold.ok_or(PolicyLineError::Threshold)?;
-        let mut places = Vec::with_capacity(members.len());
+        let mut indexes = Vec::with_capacity(members.len());
         for member in members {
-            let place = self.place_of(member)?;
-            if self.members.contains(&place) {
+            let index = self.index_of(member)?;
+            if self.members.contains(&index) {
                 return Err(PolicyLineError::MemberTwice);
             }
-            self.members.push(place);
-            places.push(place);
+            self.members.push(index);
+            indexes.push(index);
         }
-        let members = places;
-        self.define(name, DefinedKind::Group { threshold, members })
+        let members = indexes;
+        self.define(name, DefinitionKind::Group { threshold, members })
     }
 
     fn quorum(&mut self, name: &str) -> LineResult {
         let quorum = if name == NONE {
             None
         } else {
-            Some(self.place_of(name)?)
+            Some(self.index_of(name)?)
         };
         match self.quorum.replace(quorum) {
             None => Ok(()),
@@ -134,18 +135,21 @@ impl File {
         Ok(key)
     }
 
-    fn define(&mut self, name: &str, kind: DefinedKind) -> LineResult {
-        if name == NONE || self.place_of(name).is_ok() {
+    fn define(&mut self, name: &str, kind: DefinitionKind) -> LineResult {
+        if name == NONE || self.index_of(name).is_ok() {
             return Err(PolicyLineError::NameTaken);
         }
         let name = name.to_owned();
-        self.defined.push(Defined { name, kind });
+        self.definitions.push(Definition { name, kind });
         Ok(())
     }
 
-    fn place_of(&self, name: &str) -> LineResult<usize> {
-        let place = self.defined.iter().position(|defined| defined.name == name);
-        place.ok_or(PolicyLineError::NameUnknown)
+    fn index_of(&self, name: &str) -> LineResult<usize> {
+        let index = self
+            .definitions
+            .iter()
+            .position(|definition| definition.name == name);
+        index.ok_or(PolicyLineError::NameUnknown)
     }
 }
 

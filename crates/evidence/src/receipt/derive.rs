@@ -7,12 +7,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Failed, Grade, ReceiptEntry, ReceiptFacts};
-use crate::encoding::decode_life;
-use crate::leaf::{Evidence, KeyLeaf, Kind, Leaf, Leased, Root, VaultClass};
+use crate::encoding::decode_origin;
+use crate::leaf::{Evidence, KeyLeaf, Kind, Leaf, LeasedProcess, Root, VaultClass};
 use crate::node_keys::NodeKeys;
 
 /// The facts derived from the entries.
-pub(super) struct Derived {
+pub(super) struct DerivedFacts {
     pub(super) facts: ReceiptFacts,
     /// Nodes with an applicable attestation.
     pub(super) attested: BTreeSet<u64>,
@@ -21,7 +21,7 @@ pub(super) struct Derived {
     /// Nodes that had the root key in memory, and for which only lease expiry shows that it is gone.
     pub(super) by_lease: BTreeSet<u64>,
     /// Holders that did not attest and may still have their shares.
-    pub(super) silent: BTreeSet<u64>,
+    pub(super) unattested: BTreeSet<u64>,
     /// Nodes that attested that their files are purged of the key's ciphertext: either all nodes at the time,
     /// or none.
     pub(super) purged: BTreeSet<u64>,
@@ -31,26 +31,33 @@ pub(super) struct Derived {
 
 /// Checks P1 to P3 and derives the facts that any receipt with these entries must state. The entries belong
 /// to the log `origin`.
-pub(super) fn derive(origin: &str, request: &[u8; 16], entries: &[ReceiptEntry]) -> Result<Derived, Failed> {
-    let (realm, life) = decode_life(origin).ok_or(Failed::Origin)?;
+pub(super) fn derive(
+    origin: &str,
+    request: &[u8; 16],
+    entries: &[ReceiptEntry],
+) -> Result<DerivedFacts, Failed> {
+    let (realm, incarnation) = decode_origin(origin).ok_or(Failed::Origin)?;
     let entries = Entries::read(&realm, entries)?;
-    entries.check_lives(life)?;
+    entries.check_incarnations(incarnation)?;
     let erased = entries.erased(request)?;
-    let made = entries.root(erased.epoch)?;
+    let root = entries.root(erased.epoch)?;
     entries.check_roots()?;
     let destroyed = entries.destroyed(erased.epoch, erased.switched)?;
-    let is_said_by_enough = entries.check_holders(made, &destroyed)?;
+    let has_enough_attestations = entries.check_holders(root, &destroyed)?;
     let older = entries.check_older(&erased)?;
     let memory = entries.check_memory(&erased, &destroyed)?;
 
-    let own_word = |node: &u64| destroyed.attested.contains_key(node);
+    let has_attested = |node: &u64| destroyed.attested.contains_key(node);
     let purged = entries.purged(&erased);
-    let holders = &made.sharing.holders;
-    let everybody =
-        holders.iter().all(own_word) && erased.memory.iter().all(|given| own_word(&given.process.node));
-    let last = if everybody {
+    let holders = &root.sharing.holders;
+    let all_attested = holders.iter().all(has_attested)
+        && erased
+            .memory
+            .iter()
+            .all(|leased| has_attested(&leased.process.node));
+    let last = if all_attested {
         Grade::Full
-    } else if is_said_by_enough && memory.on_evidence.is_empty() {
+    } else if has_enough_attestations && memory.on_evidence.is_empty() {
         Grade::Threshold
     } else {
         Grade::Evidence
@@ -67,20 +74,20 @@ pub(super) fn derive(origin: &str, request: &[u8; 16], entries: &[ReceiptEntry])
         strength: classes.min().copied().unwrap_or(VaultClass::Test),
         is_purged: !purged.is_empty(),
     };
-    let silent = holders
+    let unattested = holders
         .iter()
         .copied()
-        .filter(|node| !destroyed.is_said_of(*node));
-    let silent = silent.collect();
+        .filter(|node| !destroyed.is_accounted_for(*node));
+    let unattested = unattested.collect();
     let mut decommissioned = destroyed.decommissioned;
     // A node that attested for the last root key may not have attested for an older one.
     decommissioned.retain(|node, _| older == Grade::Evidence || !destroyed.attested.contains_key(node));
     if facts.grade == Grade::Evidence && decommissioned.is_empty() {
         return Err(Failed::Unnamed);
     }
-    Ok(Derived {
+    Ok(DerivedFacts {
         facts,
-        silent,
+        unattested,
         purged,
         by_lease: memory.by_lease,
         attested: destroyed.attested.into_keys().collect(),
@@ -93,7 +100,7 @@ pub(super) fn derive(origin: &str, request: &[u8; 16], entries: &[ReceiptEntry])
 struct Entries(Vec<(u64, Leaf)>);
 
 /// The facts established by P1.
-struct Erased<'a> {
+struct ErasedKey<'a> {
     key: &'a KeyLeaf,
     kind: Kind,
     epoch: u64,
@@ -104,12 +111,12 @@ struct Erased<'a> {
     /// The number of keys erased up to that point, including this one.
     dead: u64,
     /// All processes that had the root key of the key's last epoch.
-    memory: &'a [Leased],
+    memory: &'a [LeasedProcess],
     nonce: Option<[u8; 32]>,
 }
 
 /// The nodes that destroyed the material that could unwrap an epoch's keys.
-struct Destroyed {
+struct DestroyedShares {
     /// Nodes that attested, with the weakest vault class that each reported.
     attested: BTreeMap<u64, VaultClass>,
     /// Nodes covered by an operator's evidence.
@@ -118,13 +125,13 @@ struct Destroyed {
 
 /// Nodes that had the root key in memory and did not attest that it is gone.
 #[derive(Default)]
-struct Memory {
+struct UnattestedMemory {
     by_lease: BTreeSet<u64>,
     on_evidence: BTreeSet<u64>,
 }
 
-impl Destroyed {
-    fn is_said_of(&self, node: u64) -> bool {
+impl DestroyedShares {
+    fn is_accounted_for(&self, node: u64) -> bool {
         self.attested.contains_key(&node) || self.decommissioned.contains_key(&node)
     }
 }
@@ -142,11 +149,11 @@ impl Entries {
                 return Err(Failed::Origin);
             }
             if matches!(leaf, Leaf::Restored { .. }) {
-                keys.begin_life();
+                keys.start_incarnation();
             }
-            if let Some((node, signed)) = leaf.speaker() {
-                let said = keys.check(realm, node, &leaf, signed);
-                said.map_err(|error| Failed::Attestation { index, node, error })?;
+            if let Some((node, signed)) = leaf.signer() {
+                let result = keys.check(realm, node, &leaf, signed);
+                result.map_err(|error| Failed::Attestation { index, node, error })?;
             }
             read.push((index, leaf));
         }
@@ -155,24 +162,24 @@ impl Entries {
 
     /// Checks that the entries include every restore. The origin gives the incarnation, and each after the
     /// first starts with an entry, so a receipt cannot omit one to make earlier attestations count.
-    fn check_lives(&self, last: u64) -> Result<(), Failed> {
-        let begun = self.0.iter().filter_map(|(_, leaf)| match leaf {
-            Leaf::Restored { life } => Some(*life),
+    fn check_incarnations(&self, last: u64) -> Result<(), Failed> {
+        let restores = self.0.iter().filter_map(|(_, leaf)| match leaf {
+            Leaf::Restored { incarnation } => Some(*incarnation),
             _ => None,
         });
-        match begun.eq(2..=last) {
+        match restores.eq(2..=last) {
             true => Ok(()),
             false => Err(Failed::Lives(last)),
         }
     }
 
     /// Returns the result of `select` if exactly one entry matches.
-    fn only<'a, T>(&'a self, said: impl Fn(u64, &'a Leaf) -> Option<T>) -> Option<T> {
-        let mut found = self.0.iter().filter_map(|(index, leaf)| said(*index, leaf));
+    fn only<'a, T>(&'a self, select: impl Fn(u64, &'a Leaf) -> Option<T>) -> Option<T> {
+        let mut found = self.0.iter().filter_map(|(index, leaf)| select(*index, leaf));
         found.next().filter(|_| found.next().is_none())
     }
 
-    fn erased(&self, request: &[u8; 16]) -> Result<Erased<'_>, Failed> {
+    fn erased(&self, request: &[u8; 16]) -> Result<ErasedKey<'_>, Failed> {
         let erased = self.only(|at, leaf| match leaf {
             Leaf::KeyErased { key, request } => Some((at, key, request)),
             _ => None,
@@ -211,7 +218,7 @@ impl Entries {
                 "the epoch without the key started before the key was erased",
             ));
         }
-        Ok(Erased {
+        Ok(ErasedKey {
             key,
             kind,
             epoch: key.epoch,
@@ -266,14 +273,18 @@ impl Entries {
     /// Collects the nodes that attested, after the epoch without the key started, that they have nothing
     /// older. A permanent retirement counts at any time, because it covers every epoch and the node receives
     /// nothing afterwards.
-    fn destroyed(&self, epoch: u64, switched: u64) -> Result<Destroyed, Failed> {
+    fn destroyed(&self, epoch: u64, switched: u64) -> Result<DestroyedShares, Failed> {
         let mut attested = BTreeMap::new();
         let mut decommissioned = BTreeMap::new();
         for (at, leaf) in &self.0 {
             match leaf {
-                Leaf::Attested(said) if said.epoch.is_none() || (*at > switched && said.is_beyond(epoch)) => {
-                    let weakest = attested.entry(said.process.node).or_insert(said.vault);
-                    *weakest = said.vault.min(*weakest);
+                Leaf::Attested(attestation)
+                    if attestation.epoch.is_none() || (*at > switched && attestation.covers_epoch(epoch)) =>
+                {
+                    let weakest = attested
+                        .entry(attestation.process.node)
+                        .or_insert(attestation.vault);
+                    *weakest = attestation.vault.min(*weakest);
                 }
                 Leaf::Decommissioned { node, evidence } => {
                     decommissioned.insert(*node, evidence.clone());
@@ -281,7 +292,7 @@ impl Entries {
                 _ => {}
             }
         }
-        Ok(Destroyed {
+        Ok(DestroyedShares {
             attested,
             decommissioned,
         })
@@ -289,34 +300,37 @@ impl Entries {
 
     /// Checks P2 for the root key of the key's last epoch. Returns whether the holders' attestations alone
     /// are sufficient.
-    fn check_holders(&self, root: &Root, destroyed: &Destroyed) -> Result<bool, Failed> {
+    fn check_holders(&self, root: &Root, destroyed: &DestroyedShares) -> Result<bool, Failed> {
         let holders = &root.sharing.holders;
         let count = holders.len() as u64;
-        let said = holders.iter().filter(|node| destroyed.is_said_of(**node)).count() as u64;
+        let accounted = holders
+            .iter()
+            .filter(|node| destroyed.is_accounted_for(**node))
+            .count() as u64;
         // The threshold is at most the number of holders.
-        let wanted = count - root.sharing.threshold + 1;
-        if said < wanted {
+        let required = count - root.sharing.threshold + 1;
+        if accounted < required {
             return Err(Failed::TooFewHolders {
                 epoch: root.epoch,
                 holders: count,
-                destroyed: said,
-                wanted,
+                destroyed: accounted,
+                wanted: required,
             });
         }
-        let own = |node: &&u64| destroyed.attested.contains_key(node);
-        Ok(holders.iter().filter(own).count() as u64 >= wanted)
+        let has_attested = |node: &&u64| destroyed.attested.contains_key(node);
+        Ok(holders.iter().filter(has_attested).count() as u64 >= required)
     }
 
     /// Checks P2 for older root keys and attempts, using the log's own summary, which a monitor recomputes.
     /// Returns the best possible grade: a decommissioned node that never attested lowers it by one level, or
     /// by two if its evidence was needed.
-    fn check_older(&self, erased: &Erased<'_>) -> Result<Grade, Failed> {
+    fn check_older(&self, erased: &ErasedKey<'_>) -> Result<Grade, Failed> {
         let later = self.0.iter().filter(|(at, _)| *at > erased.switched);
         let summaries = later.filter_map(|(_, leaf)| match leaf {
             Leaf::EpochDestroyed {
                 destroyed_before,
                 full_before,
-                silent_before,
+                unattested_before: silent_before,
                 on_evidence_before,
             } if *destroyed_before > erased.epoch => {
                 let is_full = *full_before > erased.epoch;
@@ -334,20 +348,20 @@ impl Entries {
 
     /// P6: returns the nodes of a purge summary that covers the key, if each of them attested its purge
     /// beforehand. A restore resets this, because it may bring back purged ciphertext.
-    fn purged(&self, erased: &Erased<'_>) -> BTreeSet<u64> {
-        let (mut said, mut purged) = (BTreeSet::new(), BTreeSet::new());
+    fn purged(&self, erased: &ErasedKey<'_>) -> BTreeSet<u64> {
+        let (mut clean_nodes, mut purged) = (BTreeSet::new(), BTreeSet::new());
         for (_, leaf) in self.0.iter().filter(|(at, _)| *at > erased.switched) {
             match leaf {
                 Leaf::FilesClean { node, settled, .. } if *settled >= erased.dead => {
-                    said.insert(*node);
+                    clean_nodes.insert(*node);
                 }
                 Leaf::FilesPurged { dead, nodes }
-                    if *dead >= erased.dead && nodes.iter().all(|node| said.contains(node)) =>
+                    if *dead >= erased.dead && nodes.iter().all(|node| clean_nodes.contains(node)) =>
                 {
                     purged = nodes.iter().copied().collect();
                 }
                 Leaf::Restored { .. } => {
-                    said.clear();
+                    clean_nodes.clear();
                     purged.clear();
                 }
                 _ => {}
@@ -358,17 +372,21 @@ impl Entries {
 
     /// Checks P3. Lease expiry takes precedence over evidence, because an elapsed wait is stronger than a
     /// document.
-    fn check_memory(&self, erased: &Erased<'_>, destroyed: &Destroyed) -> Result<Memory, Failed> {
-        let mut memory = Memory::default();
-        for given in erased.memory {
-            let node = given.process.node;
-            let is_over = self.0.iter().any(|(at, leaf)| {
+    fn check_memory(
+        &self,
+        erased: &ErasedKey<'_>,
+        destroyed: &DestroyedShares,
+    ) -> Result<UnattestedMemory, Failed> {
+        let mut memory = UnattestedMemory::default();
+        for leased in erased.memory {
+            let node = leased.process.node;
+            let is_expired = self.0.iter().any(|(at, leaf)| {
                 matches!(leaf, Leaf::LeaseExpired { epoch, process: of, waited_ms, .. }
-                    if *at > erased.switched && *epoch > erased.epoch && given.is_dark(*of, *waited_ms))
+                    if *at > erased.switched && *epoch > erased.epoch && leased.is_lease_expired(*of, *waited_ms))
             });
             if destroyed.attested.contains_key(&node) {
                 continue;
-            } else if is_over {
+            } else if is_expired {
                 memory.by_lease.insert(node);
             } else if destroyed.decommissioned.contains_key(&node) {
                 memory.on_evidence.insert(node);

@@ -46,10 +46,13 @@ impl ReceiptEntry {
         Ok(Self { leaf, role, proof })
     }
 
-    fn read(place: usize, entry: &Object<'_>) -> Result<Self, ReceiptError> {
+    fn read(position: usize, entry: &Object<'_>) -> Result<Self, ReceiptError> {
         entry.expect_only(&["entry", "proof", "role"])?;
         let proof = Proof::parse(&entry.bytes("proof")?);
-        let proof = proof.map_err(|error| ReceiptError::Proof { place, error })?;
+        let proof = proof.map_err(|error| ReceiptError::Proof {
+            place: position,
+            error,
+        })?;
         let read = Self::new(entry.bytes("entry")?, proof)?;
         if read.role == entry.text("role")? {
             Ok(read)
@@ -85,7 +88,7 @@ impl Receipt {
         }
         let entries = entries.into_iter().enumerate();
         let entries = entries
-            .map(|(place, entry)| ReceiptEntry::read(place, entry))
+            .map(|(position, entry)| ReceiptEntry::read(position, entry))
             .collect::<Result<Vec<_>, _>>()?;
         check_order(&entries)?;
         Ok(Self {
@@ -143,11 +146,11 @@ impl fmt::Display for Receipt {
             ",\"commit\":\"{}\",\"entries\":[",
             encode_base64(&facts.commit)
         )?;
-        for (place, entry) in self.entries.iter().enumerate() {
+        for (position, entry) in self.entries.iter().enumerate() {
             write!(
                 f,
                 "{}{{\"entry\":\"{}\",\"proof\":\"{}\",\"role\":\"{}\"}}",
-                if place == 0 { "" } else { "," },
+                if position == 0 { "" } else { "," },
                 encode_base64(&entry.leaf),
                 encode_base64(entry.proof.to_string().as_bytes()),
                 entry.role

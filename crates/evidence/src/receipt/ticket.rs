@@ -50,7 +50,7 @@ pub fn subject_commitment(
     tenant: &str,
     reference: &[u8],
 ) -> [u8; 32] {
-    let named = Sha256::new()
+    let name_hash = Sha256::new()
         .chain_update(tenant)
         .chain_update([0])
         .chain_update(reference);
@@ -59,7 +59,7 @@ pub fn subject_commitment(
         .chain_update(realm)
         .chain_update(kid)
         .chain_update(blind)
-        .chain_update(named.finalize())
+        .chain_update(name_hash.finalize())
         .finalize()
         .into()
 }

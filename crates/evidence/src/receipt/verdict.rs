@@ -66,7 +66,7 @@ pub fn nonce_commitment(request: &[u8; 16], nonce: &[u8; 32]) -> [u8; 32] {
 }
 
 /// Verifies a receipt. The policy must come through a different channel from the receipt.
-pub fn verify(receipt: &Receipt, policy: &Policy, kept: Kept<'_>) -> Result<Verdict, Failed> {
+pub fn verify(receipt: &Receipt, policy: &Policy, requester_proof: Kept<'_>) -> Result<Verdict, Failed> {
     if receipt.policy_sha256 != *policy.sha256() {
         return Err(Failed::OtherPolicy);
     }
@@ -84,11 +84,11 @@ pub fn verify(receipt: &Receipt, policy: &Policy, kept: Kept<'_>) -> Result<Verd
             recorded_by: evidence.recorded_by.clone(),
         });
     }
-    if let Some(ticket) = kept.ticket {
+    if let Some(ticket) = requester_proof.ticket {
         check_ticket(receipt, ticket)?;
     }
     let request = &derived.facts.request;
-    if let Some(nonce) = kept.nonce
+    if let Some(nonce) = requester_proof.nonce
         && derived.nonce != Some(nonce_commitment(request, nonce))
     {
         return Err(Failed::Nonce);
@@ -99,10 +99,10 @@ pub fn verify(receipt: &Receipt, policy: &Policy, kept: Kept<'_>) -> Result<Verd
         attested: derived.attested,
         decommissioned: derived.decommissioned,
         by_lease: derived.by_lease,
-        silent: derived.silent,
+        silent: derived.unattested,
         purged: derived.purged,
-        is_opened: kept.ticket.is_some(),
-        is_claimed: kept.nonce.is_some(),
+        is_opened: requester_proof.ticket.is_some(),
+        is_claimed: requester_proof.nonce.is_some(),
         assumptions: &ASSUMPTIONS,
     })
 }
@@ -133,7 +133,7 @@ pub(super) fn check_proofs<'a>(
 }
 
 fn check_stated(stated: &ReceiptFacts, derived: &ReceiptFacts) -> Result<(), Failed> {
-    let said = [
+    let comparisons = [
         ("kind", stated.kind == derived.kind),
         ("commit", stated.commit == derived.commit),
         ("key_commit", stated.key_commit == derived.key_commit),
@@ -142,7 +142,7 @@ fn check_stated(stated: &ReceiptFacts, derived: &ReceiptFacts) -> Result<(), Fai
         ("strength", stated.strength == derived.strength),
         ("status", stated.is_purged == derived.is_purged),
     ];
-    match said.into_iter().find(|(_, is_same)| !is_same) {
+    match comparisons.into_iter().find(|(_, is_same)| !is_same) {
         Some((field, _)) => Err(Failed::Overstated(field)),
         None => Ok(()),
     }

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use super::{Distance, ResidencyError, Verdicts};
 use crate::distance::Coordinates;
 use crate::json::{JsonError, Object};
-use crate::leaf::{Judged, role_of};
+use crate::leaf::{Approval, role_of};
 
 /// The past and present locations of a cluster's nodes and data copies, according to its log.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -35,7 +35,7 @@ pub struct Residency {
     /// not to identify a person.
     pub reads: BTreeMap<String, u64>,
     /// Whether admission requires approvals at this point in the log.
-    pub(super) takes_verdicts: bool,
+    pub(super) requires_approvals: bool,
 }
 
 /// The legal instrument under which clients in a country may read.
@@ -72,7 +72,7 @@ pub struct NodeHistory {
     /// Its suspensions.
     pub suspensions: Vec<Suspended>,
     /// Its approvals of nodes that are not yet admitted.
-    pub(super) said: BTreeMap<u64, Judged>,
+    pub(super) approvals: BTreeMap<u64, Approval>,
 }
 
 /// A record that an operator has a third-party document about a node's location.
@@ -156,25 +156,25 @@ pub enum Contradiction {
 }
 
 /// Why an entry is not valid in a report.
-pub(super) enum Wrong {
-    Form(JsonError),
-    Untrue(Contradiction),
+pub(super) enum EntryError {
+    Malformed(JsonError),
+    Contradictory(Contradiction),
 }
 
-impl From<JsonError> for Wrong {
+impl From<JsonError> for EntryError {
     fn from(error: JsonError) -> Self {
-        Self::Form(error)
+        Self::Malformed(error)
     }
 }
 
-impl From<Contradiction> for Wrong {
+impl From<Contradiction> for EntryError {
     fn from(error: Contradiction) -> Self {
-        Self::Untrue(error)
+        Self::Contradictory(error)
     }
 }
 
 impl Residency {
-    pub(super) fn of(entries: &[Vec<u8>], until_ms: u64) -> Result<Self, ResidencyError> {
+    pub(super) fn from_entries(entries: &[Vec<u8>], until_ms: u64) -> Result<Self, ResidencyError> {
         let mut residency = Self {
             placement: String::new(),
             until_ms,
@@ -186,15 +186,15 @@ impl Residency {
             restored: 0,
             transfers: Vec::new(),
             reads: BTreeMap::new(),
-            takes_verdicts: false,
+            requires_approvals: false,
         };
         for (place, entry) in entries.iter().enumerate() {
-            let taken = Object::parse(entry)
-                .map_err(Wrong::from)
-                .and_then(|entry| residency.take(&entry));
-            taken.map_err(|wrong| match wrong {
-                Wrong::Form(error) => ResidencyError::Entry { place, error },
-                Wrong::Untrue(error) => ResidencyError::Contradiction { place, error },
+            let result = Object::parse(entry)
+                .map_err(EntryError::from)
+                .and_then(|entry| residency.apply(&entry));
+            result.map_err(|entry_error| match entry_error {
+                EntryError::Malformed(error) => ResidencyError::Entry { place, error },
+                EntryError::Contradictory(error) => ResidencyError::Contradiction { place, error },
             })?;
         }
         if residency.placement.is_empty() {
@@ -204,7 +204,7 @@ impl Residency {
         Ok(residency)
     }
 
-    fn take(&mut self, entry: &Object<'_>) -> Result<(), Wrong> {
+    fn apply(&mut self, entry: &Object<'_>) -> Result<(), EntryError> {
         match role_of(entry)? {
             "policy" => {
                 entry.expect_only(&["policy", "t"])?;
@@ -222,13 +222,13 @@ impl Residency {
             "node-keys" => {
                 self.admitted(entry)?;
             }
-            "node-judged" => self.judge(entry)?,
+            "node-judged" => self.record_approval(entry)?,
             "site" => self.record_site(entry)?,
             "node-removed" => {
                 entry.expect_only(&["node", "t"])?;
                 let node = self.admitted(entry)?;
                 node.is_removed = true;
-                node.said.clear();
+                node.approvals.clear();
             }
             "node-claims" => {
                 entry.expect_only(&["evidence", "node", "operator", "provider", "t", "time"])?;
@@ -251,13 +251,13 @@ impl Residency {
             }
             "node-suspended" => self.suspend(entry)?,
             "node-readmitted" => self.readmit(entry)?,
-            role => self.take_other(role, entry)?,
+            role => self.apply_other(role, entry)?,
         }
         Ok(())
     }
 
     /// Applies an entry that is not about a node.
-    fn take_other(&mut self, role: &str, entry: &Object<'_>) -> Result<(), Wrong> {
+    fn apply_other(&mut self, role: &str, entry: &Object<'_>) -> Result<(), EntryError> {
         match role {
             "distance-limit" => {
                 entry.expect_only(&["km", "t", "time"])?;
@@ -294,13 +294,13 @@ impl Residency {
     }
 
     /// Returns the node that an entry refers to, which must be admitted.
-    pub(super) fn admitted(&mut self, entry: &Object<'_>) -> Result<&mut NodeHistory, Wrong> {
+    pub(super) fn admitted(&mut self, entry: &Object<'_>) -> Result<&mut NodeHistory, EntryError> {
         let id = entry.number("node")?;
         let node = self.nodes.get_mut(&id).filter(|node| !node.is_removed);
         node.ok_or_else(|| Contradiction::NotAdmitted(id).into())
     }
 
-    fn admit(&mut self, entry: &Object<'_>) -> Result<(), Wrong> {
+    fn admit(&mut self, entry: &Object<'_>) -> Result<(), EntryError> {
         entry.expect_only(&["judges", "node", "site", "spki_sha256", "t", "time"])?;
         let id = entry.number("node")?;
         let mut node = NodeHistory {
@@ -312,11 +312,11 @@ impl Residency {
             claims: Vec::new(),
             documents: Vec::new(),
             suspensions: Vec::new(),
-            said: BTreeMap::new(),
+            approvals: BTreeMap::new(),
         };
         let Some(known) = self.nodes.get(&id) else {
-            let judges = entry.get("judges").map(|_| entry.number("judges"));
-            node.verdicts = self.approve((id, &node), judges.transpose()?)?;
+            let approvers = entry.get("judges").map(|_| entry.number("judges"));
+            node.verdicts = self.consume_approvals((id, &node), approvers.transpose()?)?;
             self.nodes.insert(id, node);
             return Ok(());
         };
@@ -329,14 +329,14 @@ impl Residency {
         }
     }
 
-    fn record_site(&mut self, entry: &Object<'_>) -> Result<(), Wrong> {
+    fn record_site(&mut self, entry: &Object<'_>) -> Result<(), EntryError> {
         entry.expect_only(&["coordinates", "evidence", "site", "t", "time"])?;
-        let wrong = |_| JsonError::Type {
+        let type_error = |_| JsonError::Type {
             name: "coordinates".to_owned(),
             wanted: "latitude and longitude",
         };
         let record = SiteRecord {
-            coordinates: Coordinates::parse(entry.text("coordinates")?).map_err(wrong)?,
+            coordinates: Coordinates::parse(entry.text("coordinates")?).map_err(type_error)?,
             evidence: entry.array("evidence")?,
             time_ms: entry.number("time")?,
         };
@@ -344,7 +344,7 @@ impl Residency {
         Ok(())
     }
 
-    fn suspend(&mut self, entry: &Object<'_>) -> Result<(), Wrong> {
+    fn suspend(&mut self, entry: &Object<'_>) -> Result<(), EntryError> {
         entry.expect_only(&["evidence", "node", "reason", "t", "time"])?;
         let suspended = Suspended {
             reason: entry.text("reason")?.to_owned(),
@@ -357,11 +357,11 @@ impl Residency {
             return Err(Contradiction::Suspension(id).into());
         }
         node.suspensions.push(suspended);
-        node.said.clear();
+        node.approvals.clear();
         Ok(())
     }
 
-    fn readmit(&mut self, entry: &Object<'_>) -> Result<(), Wrong> {
+    fn readmit(&mut self, entry: &Object<'_>) -> Result<(), EntryError> {
         entry.expect_only(&["evidence", "node", "t", "time"])?;
         let until = (entry.number("time")?, entry.array("evidence")?);
         let (id, node) = (entry.number("node")?, self.admitted(entry)?);

@@ -4,12 +4,12 @@ use std::collections::BTreeSet;
 
 use super::{Residency, ResidencyError};
 use crate::distance::reach_km;
-use crate::leaf::{Answered, Leaf, RoundTrips};
+use crate::leaf::{Leaf, PeerRoundTrip, RoundTrips};
 use crate::node_keys::NodeKeys;
 
 /// The age in milliseconds after which a measurement is stale. A node attests its measurements daily, even if
 /// they are unchanged.
-const NEW_MS: u64 = 2 * 24 * 3_600_000;
+const MAX_AGE_MS: u64 = 2 * 24 * 3_600_000;
 
 /// One node's measurement of a peer, which bounds the distance to the holder of the peer's key and to its
 /// data.
@@ -101,36 +101,36 @@ impl Residency {
     /// Checks that each member that is not suspended has its key and its data within `km` kilometres of
     /// another, that such pairs connect all of them, and that none is closer than its site allows.
     pub fn require_within(&self, km: u64) -> Result<(), NotShown> {
-        let is_good = |id: &u64| {
+        let is_active = |id: &u64| {
             let node = self.nodes.get(id);
             node.is_some_and(|node| !node.is_removed && !node.is_suspended())
         };
         let known = self.distances.iter();
         let mut known: Vec<&Distance> = known
-            .filter(|one| is_good(&one.by) && is_good(&one.peer))
+            .filter(|one| is_active(&one.by) && is_active(&one.peer))
             .collect();
         if let Some(Distance { by, peer, .. }) = known.iter().find(|one| one.is_too_near()) {
             return Err(NotShown::TooNear { by: *by, peer: *peer });
         }
         // Ignore a node's measurements of itself, and stale ones, which may predate a relocation.
-        known.retain(|one| one.by != one.peer && self.until_ms.abs_diff(one.time_ms) <= NEW_MS);
+        known.retain(|one| one.by != one.peer && self.until_ms.abs_diff(one.time_ms) <= MAX_AGE_MS);
         let is_shown = |node: &u64| known.iter().any(|one| one.peer == *node && one.within_km <= km);
-        if let Some(node) = self.nodes.keys().find(|node| is_good(node) && !is_shown(node)) {
+        if let Some(node) = self.nodes.keys().find(|node| is_active(node) && !is_shown(node)) {
             return Err(NotShown::TooFar { node: *node, km });
         }
         known.retain(|one| one.data.is_some_and(|data| data.within_km <= km));
         let has_data = |node: &u64| known.iter().any(|one| one.peer == *node);
-        if let Some(node) = self.nodes.keys().find(|node| is_good(node) && !has_data(node)) {
+        if let Some(node) = self.nodes.keys().find(|node| is_active(node) && !has_data(node)) {
             return Err(NotShown::DataTooFar { node: *node, km });
         }
-        let Some(one) = self.nodes.keys().copied().find(|node| is_good(node)) else {
+        let Some(one) = self.nodes.keys().copied().find(|node| is_active(node)) else {
             return Ok(());
         };
-        let together = together_with(one, &known);
+        let connected = connected_nodes(one, &known);
         let other = self
             .nodes
             .keys()
-            .find(|node| is_good(node) && !together.contains(node));
+            .find(|node| is_active(node) && !connected.contains(node));
         other.map_or(Ok(()), |other| {
             Err(NotShown::Apart {
                 one,
@@ -140,8 +140,8 @@ impl Residency {
         })
     }
 
-    fn distances_by(&self, said: &RoundTrips) -> Vec<Distance> {
-        let place = |node: u64| {
+    fn distances_by(&self, round_trips: &RoundTrips) -> Vec<Distance> {
+        let location = |node: u64| {
             let site = &self.nodes.get(&node)?.site;
             Some(self.sites.get(site)?.coordinates)
         };
@@ -149,33 +149,33 @@ impl Residency {
             round_trip_us,
             within_km: reach_km(round_trip_us),
         };
-        let distance = |answer: &Answered| Distance {
-            by: said.node,
+        let distance = |answer: &PeerRoundTrip| Distance {
+            by: round_trips.node,
             peer: answer.peer,
             round_trip_us: answer.micros,
-            time_ms: said.time_ms,
+            time_ms: round_trips.time_ms,
             within_km: reach_km(answer.micros),
             data: answer.data_micros.map(data),
-            apart_km: place(said.node)
-                .zip(place(answer.peer))
+            apart_km: location(round_trips.node)
+                .zip(location(answer.peer))
                 .map(|(one, other)| one.apart_km(other)),
         };
-        said.answers.iter().map(distance).collect()
+        round_trips.answers.iter().map(distance).collect()
     }
 }
 
 /// Returns the nodes that these pairs connect to `node`, including itself.
-fn together_with(node: u64, pairs: &[&Distance]) -> BTreeSet<u64> {
-    let mut together = BTreeSet::from([node]);
+fn connected_nodes(node: u64, pairs: &[&Distance]) -> BTreeSet<u64> {
+    let mut connected = BTreeSet::from([node]);
     loop {
-        let before = together.len();
+        let before = connected.len();
         for Distance { by, peer, .. } in pairs {
-            if together.contains(by) || together.contains(peer) {
-                together.extend([*by, *peer]);
+            if connected.contains(by) || connected.contains(peer) {
+                connected.extend([*by, *peer]);
             }
         }
-        if together.len() == before {
-            return together;
+        if connected.len() == before {
+            return connected;
         }
     }
 }
@@ -185,18 +185,18 @@ pub(super) fn distances(
     realm: &[u8; 16],
     residency: &Residency,
     entries: &[Vec<u8>],
-    words: &[Vec<u8>],
+    measurements: &[Vec<u8>],
 ) -> Result<Vec<Distance>, ResidencyError> {
     let mut keys = NodeKeys::default();
     let mut distances = Vec::new();
-    for (place, entry) in entries.iter().chain(words).enumerate() {
+    for (place, entry) in entries.iter().chain(measurements).enumerate() {
         let leaf = Leaf::parse(entry).map_err(|error| ResidencyError::Entry { place, error })?;
-        if let Some((node, signed)) = leaf.speaker() {
+        if let Some((node, signed)) = leaf.signer() {
             let checked = keys.check(realm, node, &leaf, signed);
             checked.map_err(|error| ResidencyError::Word { node, error })?;
         }
-        if let Leaf::RoundTrips(said) = &leaf {
-            distances.extend(residency.distances_by(said));
+        if let Leaf::RoundTrips(round_trips) = &leaf {
+            distances.extend(residency.distances_by(round_trips));
         } else if place >= entries.len() {
             return Err(ResidencyError::Field("measured"));
         }

@@ -222,8 +222,8 @@ impl ResidencyReport {
             summary,
             proof,
         };
-        let most = report.entries.len().max(report.measured.len());
-        if most > RESIDENCY_ENTRIES_MAX || report.to_string().len() > RESIDENCY_BYTES_MAX {
+        let count = report.entries.len().max(report.measured.len());
+        if count > RESIDENCY_ENTRIES_MAX || report.to_string().len() > RESIDENCY_BYTES_MAX {
             return Err(ResidencyError::TooLong);
         }
         report.history()?;
@@ -288,12 +288,13 @@ impl ResidencyReport {
         let root = |entries: &[Vec<u8>]| root_of(entries.iter().map(|entry| leaf_hash(entry)));
         // The summary omits this field if there are no measurements.
         let measured = summary.get("measured").map(|_| summary.array("measured"));
-        let wanted = (!self.measured.is_empty()).then(|| root(&self.measured));
-        let is_whole = summary.number("count")? == self.entries.len() as u64;
-        if !is_whole || summary.array("root")? != root(&self.entries) || measured.transpose()? != wanted {
+        let expected = (!self.measured.is_empty()).then(|| root(&self.measured));
+        let is_complete = summary.number("count")? == self.entries.len() as u64;
+        if !is_complete || summary.array("root")? != root(&self.entries) || measured.transpose()? != expected
+        {
             return Err(ResidencyError::OtherEntries);
         }
-        let mut residency = Residency::of(&self.entries, summary.number("time")?)?;
+        let mut residency = Residency::from_entries(&self.entries, summary.number("time")?)?;
         residency.reads = read_reads(&summary)?;
         let realm = decode_realm(&self.origin).ok_or(ResidencyError::Field("origin"))?;
         residency.distances = measurements::distances(&realm, &residency, &self.entries, &self.measured)?;

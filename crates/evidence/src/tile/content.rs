@@ -49,11 +49,11 @@ pub fn decode_entries<'a>(tile: &TileId, bytes: &'a [u8]) -> Result<Vec<&'a [u8]
     let mut rest = bytes;
     let mut entries = Vec::with_capacity(tile.width().into());
     for _ in 0..tile.width() {
-        let (length, behind) = rest.split_first_chunk().ok_or(TileContentError::Width)?;
+        let (length, tail) = rest.split_first_chunk().ok_or(TileContentError::Width)?;
         let length = usize::from(u16::from_be_bytes(*length));
-        let (entry, behind) = behind.split_at_checked(length).ok_or(TileContentError::Width)?;
+        let (entry, tail) = tail.split_at_checked(length).ok_or(TileContentError::Width)?;
         entries.push(entry);
-        rest = behind;
+        rest = tail;
     }
     if rest.is_empty() {
         Ok(entries)
@@ -84,6 +84,6 @@ pub fn tile_hashes<S: HashSource + ?Sized>(
         TileKind::Entries => 0,
     };
     (0..u64::from(tile.width()))
-        .map(|place| subtree_at(source, shift(level), tile.first() + place))
+        .map(|offset| subtree_at(source, shift(level), tile.first() + offset))
         .collect()
 }

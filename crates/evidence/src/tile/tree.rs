@@ -64,16 +64,16 @@ impl<'a, S: TileSource + ?Sized> TiledTree<'a, S> {
             TileId::holding(TileKind::Hashes { level }, last, self.size).ok_or(TileTreeError::Range)?;
         let hashes = self.tile(level, tile)?;
         // The tile does not start after the requested hashes.
-        let place = usize::try_from(first - tile.first()).map_err(|_| TileTreeError::Range)?;
-        let found = hashes.get(place..place + count);
+        let offset = usize::try_from(first - tile.first()).map_err(|_| TileTreeError::Range)?;
+        let found = hashes.get(offset..offset + count);
         found.map(<[Hash]>::to_vec).ok_or(TileTreeError::Width(tile))
     }
 
     fn tile(&self, level: u8, tile: TileId) -> Result<Rc<[Hash]>, TileTreeError<S::Error>> {
         let slot = usize::from(level);
-        let known = self.last.borrow()[slot].clone();
-        if let Some((known, hashes)) = known
-            && known == tile
+        let cached = self.last.borrow()[slot].clone();
+        if let Some((cached, hashes)) = cached
+            && cached == tile
         {
             return Ok(hashes);
         }

@@ -3,8 +3,8 @@
 
 use eunoe_evidence::{AttestationError, Contradiction, Problem, ResidencyError, VERDICT_MS, Verdicts};
 
-use crate::log_fixture::{Story, attest_key, base64, node_keys, restored, signed};
-use crate::monitors::watched;
+use crate::log_fixture::{LogFixture, attest_key, base64, node_keys, restored, signed};
+use crate::monitors::run_monitor;
 use crate::residency::{admitted, report, shown, suspended};
 
 const SITE: &str = "fr/par/par1";
@@ -12,21 +12,21 @@ const SITE: &str = "fr/par/par1";
 const ADMITTED: u64 = 4;
 
 /// Builds an approval of node 4's certificate in the name of `approver`, signed with the key of `signer`.
-fn judged_by(signer: u64, judge: u64, (key, site, time): (u8, &str, u64)) -> String {
+fn approval_signed_by(signer: u64, approver: u64, (key, site, time): (u8, &str, u64)) -> String {
     let (certificate, spki) = (base64(&[0xce; 32]), base64(&[key; 32]));
-    let head = format!(r#"{{"candidate":4,"certificate":"{certificate}","node":{judge},"#);
+    let head = format!(r#"{{"candidate":4,"certificate":"{certificate}","node":{approver},"#);
     let tail =
         format!(r#""site":"{site}","spki_sha256":"{spki}","t":"eunoe/node-judged@v1","time":{time}}}"#);
     signed(&attest_key(signer), "node-judged", &head, &tail)
 }
 
-fn judged(judge: u64) -> String {
-    judged_by(judge, judge, (4, SITE, ADMITTED))
+fn approval(approver: u64) -> String {
+    approval_signed_by(approver, approver, (4, SITE, ADMITTED))
 }
 
 /// Builds the admission of a node that needs approval from more than half of `approvers` nodes.
-fn admitted_of(judges: u64, node: u64) -> String {
-    admitted(node, SITE).replace(r#"{"node""#, &format!(r#"{{"judges":{judges},"node""#))
+fn admitted_of(approvers: u64, node: u64) -> String {
+    admitted(node, SITE).replace(r#"{"node""#, &format!(r#"{{"judges":{approvers},"node""#))
 }
 
 fn removed(node: u64) -> String {
@@ -34,22 +34,22 @@ fn removed(node: u64) -> String {
 }
 
 /// Three nodes with their keys, followed by `later_entries`.
-fn after(said: Vec<String>) -> Vec<String> {
+fn after(later_entries: Vec<String>) -> Vec<String> {
     let mut entries = vec![r#"{"policy":"EU27","t":"eunoe/policy@v1"}"#.to_owned()];
     entries.extend((1..=3).map(|node| admitted(node, "de/fra/fra1")));
     entries.extend((1..=3).map(|node| node_keys(node, &attest_key(node))));
-    entries.extend(said);
+    entries.extend(later_entries);
     entries
 }
 
-fn refusal(said: Vec<String>) -> ResidencyError {
-    report(&after(said)).unwrap_err()
+fn refusal(later_entries: Vec<String>) -> ResidencyError {
+    report(&after(later_entries)).unwrap_err()
 }
 
 #[test]
-fn a_report_names_those_who_spoke_for_a_node() {
-    let said = vec![judged(1), judged(3), admitted_of(3, 4)];
-    let residency = shown(&report(&after(said)).unwrap());
+fn report_lists_the_approvers_of_a_node() {
+    let later_entries = vec![approval(1), approval(3), admitted_of(3, 4)];
+    let residency = shown(&report(&after(later_entries)).unwrap());
     let verdicts = Verdicts {
         by: vec![1, 3],
         of: 3,
@@ -62,35 +62,35 @@ fn a_report_names_those_who_spoke_for_a_node() {
 }
 
 #[test]
-fn a_node_for_which_too_few_spoke_fails_the_report() {
+fn too_few_approvals_fail_the_report() {
     let admission = || admitted_of(3, 4);
-    let other = |what| vec![judged(1), judged_by(2, 2, what), admission()];
+    let other = |what| vec![approval(1), approval_signed_by(2, 2, what), admission()];
     let late = ADMITTED + VERDICT_MS;
     assert!(report(&after(other((4, SITE, late)))).is_ok());
-    for (name, said) in [
-        ("one of three", vec![judged(1), admission()]),
-        ("one of them twice", vec![judged(1), judged(1), admission()]),
+    for (name, later_entries) in [
+        ("one of three", vec![approval(1), admission()]),
+        ("one of them twice", vec![approval(1), approval(1), admission()]),
         ("another key", other((5, SITE, ADMITTED))),
         ("another site", other((4, "fr/par/par2", ADMITTED))),
         ("another day", other((4, SITE, late + 1))),
         (
             "one is suspended",
-            vec![judged(1), judged(2), suspended(2, 4), admission()],
+            vec![approval(1), approval(2), suspended(2, 4), admission()],
         ),
         (
             "one was suspended already",
-            vec![suspended(2, 4), judged(1), judged(2), admission()],
+            vec![suspended(2, 4), approval(1), approval(2), admission()],
         ),
         (
             "one is removed",
-            vec![judged(1), judged(2), removed(2), admission()],
+            vec![approval(1), approval(2), removed(2), admission()],
         ),
         (
             "admitted without requiring approvals",
-            vec![judged(1), judged(2), admitted(4, SITE)],
+            vec![approval(1), approval(2), admitted(4, SITE)],
         ),
     ] {
-        let error = refusal(said);
+        let error = refusal(later_entries);
         assert_eq!(error.clause(), "verdicts", "{name}");
         let expected = Contradiction::NotJudged(4);
         assert!(
@@ -101,9 +101,9 @@ fn a_node_for_which_too_few_spoke_fails_the_report() {
 }
 
 #[test]
-fn a_verdict_is_the_word_of_its_node() {
-    let forged = judged_by(1, 2, (4, SITE, ADMITTED));
-    let error = refusal(vec![judged(1), forged.clone(), admitted_of(3, 4)]);
+fn approval_must_be_signed_by_its_node() {
+    let forged = approval_signed_by(1, 2, (4, SITE, ADMITTED));
+    let error = refusal(vec![approval(1), forged.clone(), admitted_of(3, 4)]);
     let (node, signature) = (2, AttestationError::Signature);
     assert_eq!(
         error,
@@ -113,9 +113,9 @@ fn a_verdict_is_the_word_of_its_node() {
         }
     );
     // A monitor also detects the forgery, and raises no alarm for a genuine approval.
-    let (monitor, problems) = watched(&Story::in_full().and(judged(1)));
+    let (monitor, problems) = run_monitor(&LogFixture::in_full().and(approval(1)));
     assert_eq!((problems, monitor.summary().unknown), (Vec::new(), 0));
-    let (_, problems) = watched(&Story::in_full().and(forged));
+    let (_, problems) = run_monitor(&LogFixture::in_full().and(forged));
     assert_eq!(
         problems,
         [Problem::Forged {
@@ -126,13 +126,13 @@ fn a_verdict_is_the_word_of_its_node() {
 }
 
 #[test]
-fn who_begins_a_new_life_of_the_data_finds_nobody_who_could_speak_for_him() {
-    let mut said = vec![judged(1), restored(2)];
-    said.extend((1..=3).map(removed));
-    said.push(admitted(5, SITE));
-    let residency = shown(&report(&after(said.clone())).unwrap());
+fn first_node_of_a_new_incarnation_needs_no_approval() {
+    let mut later_entries = vec![approval(1), restored(2)];
+    later_entries.extend((1..=3).map(removed));
+    later_entries.push(admitted(5, SITE));
+    let residency = shown(&report(&after(later_entries.clone())).unwrap());
     assert_eq!(residency.nodes[&5].verdicts, None);
-    said.push(admitted(6, SITE));
-    let error = refusal(said);
+    later_entries.push(admitted(6, SITE));
+    let error = refusal(later_entries);
     assert_eq!(error.clause(), "verdicts");
 }

@@ -23,7 +23,7 @@ fn flips(bytes: &[u8]) -> impl Iterator<Item = (usize, Vec<u8>)> {
 
 /// Returns the range of the name, space and key id in the signature line for `name`. A flip there makes the
 /// key unknown. The id is five and a third base64 characters; the sixth also contains signature bits.
-fn named_by(text: &str, name: &str) -> Range<usize> {
+fn key_name_range(text: &str, name: &str) -> Range<usize> {
     let start = text.find(&format!("\u{2014} {name} ")).unwrap() + "\u{2014} ".len();
     start..start + name.len() + 1 + 6
 }
@@ -44,16 +44,16 @@ fn every_bit_of_a_checkpoint_counts() {
 }
 
 #[test]
-fn bits_that_count_for_nothing_make_a_line_unknown() {
+fn tolerated_bit_flips_only_affect_lines_of_unknown_keys() {
     // One redundant node, and a witness that is not in the policy.
-    let mut spare = signed_by(&checkpoint(SIZE), &["n1", "n2", "n3", "w"]);
+    let mut redundant = signed_by(&checkpoint(SIZE), &["n1", "n2", "n3", "w"]);
     let unknown =
         eunoe_evidence::Cosigner::from_seed(crate::world::name("unknown.example"), &[9; 32]).unwrap();
-    spare
+    redundant
         .add(unknown.cosign(&checkpoint(SIZE), TIME_S).unwrap())
         .unwrap();
-    let (policy, text) = (policy(), spare.to_string());
-    let whole = policy.verify(&spare).unwrap();
+    let (policy, text) = (policy(), redundant.to_string());
+    let whole = policy.verify(&redundant).unwrap();
     let unknown_line = text.find("\u{2014} unknown").unwrap();
     let nodes = ["n1", "n2", "n3"];
     let mut without_effect = [0; 4];
@@ -65,7 +65,7 @@ fn bits_that_count_for_nothing_make_a_line_unknown() {
         let at = bit / 8;
         let node = nodes
             .iter()
-            .position(|node| named_by(&text, &format!("{node}.eunoe.example")).contains(&at));
+            .position(|node| key_name_range(&text, &format!("{node}.eunoe.example")).contains(&at));
         if let Some(node) = node {
             let others: Vec<&str> = nodes
                 .iter()

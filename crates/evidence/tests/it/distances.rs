@@ -37,20 +37,21 @@ fn near_and_far(dublin_us: u64) -> Vec<String> {
 /// Builds a report whose summary has the root hash of `summarised`.
 fn report(
     entries: &[String],
-    summed: &[String],
+    summarised: &[String],
     measured: &[String],
 ) -> Result<ResidencyReport, ResidencyError> {
-    let (count, places) = (entries.len(), base64(&root(entries)));
-    let known = match summed {
+    let (count, entries_root) = (entries.len(), base64(&root(entries)));
+    let measured_field = match summarised {
         [] => String::new(),
-        _ => format!(r#""measured":"{}","#, base64(&root(summed))),
+        _ => format!(r#""measured":"{}","#, base64(&root(summarised))),
     };
-    let summary =
-        format!(r#"{{"count":{count},{known}"root":"{places}","t":"eunoe/residency@v1","time":60}}"#);
+    let summary = format!(
+        r#"{{"count":{count},{measured_field}"root":"{entries_root}","t":"eunoe/residency@v1","time":60}}"#
+    );
     assembled_with(&log_with(entries, summary), entries, measured)
 }
 
-fn shown(entries: &[String], measured: &[String]) -> Residency {
+fn verified(entries: &[String], measured: &[String]) -> Residency {
     let report = report(entries, measured, measured).unwrap();
     let read = ResidencyReport::parse(report.to_string().as_bytes()).unwrap();
     assert_eq!(read, report);
@@ -58,8 +59,8 @@ fn shown(entries: &[String], measured: &[String]) -> Residency {
 }
 
 #[test]
-fn r1_an_answer_that_is_there_before_light_could_be_convicts_a_claim() {
-    let residency = shown(&entries(), &near_and_far(3_000));
+fn r1_faster_than_light_response_disproves_a_location() {
+    let residency = verified(&entries(), &near_and_far(3_000));
     let far = residency.distances[1];
     assert_eq!(
         (far.by, far.peer, far.round_trip_us, far.time_ms),
@@ -67,11 +68,11 @@ fn r1_an_answer_that_is_there_before_light_could_be_convicts_a_claim() {
     );
     assert_eq!((far.within_km, far.apart_km), (450, Some(1_076)));
     assert!(far.is_too_near());
-    let convicted = NotShown::TooNear { by: 1, peer: 3 };
-    assert_eq!(residency.require_within(100_000), Err(convicted));
+    let too_close = NotShown::TooNear { by: 1, peer: 3 };
+    assert_eq!(residency.require_within(100_000), Err(too_close));
 
     // A slow response disproves no claim and gives only a weak bound.
-    let residency = shown(&entries(), &near_and_far(20_000));
+    let residency = verified(&entries(), &near_and_far(20_000));
     assert!(!residency.distances.iter().any(|one| one.is_too_near()));
     assert_eq!(residency.require_within(3_000), Ok(()));
     let far = NotShown::TooFar { node: 3, km: 2_000 };
@@ -79,14 +80,14 @@ fn r1_an_answer_that_is_there_before_light_could_be_convicts_a_claim() {
 }
 
 #[test]
-fn r4_a_relay_with_a_nodes_key_and_without_its_data_shows_the_key_alone() {
+fn r4_relay_with_the_key_but_no_data_proves_only_the_key() {
     let by = |node, answers: &[(u64, u64, u64)]| measured_by(&attest_key(node), node, answers);
     for (data_us, within_km) in [(60_000, Some(8_994)), (0, None)] {
-        let words = [
+        let measurements = [
             by(1, &[(2, 400, 400), (3, 9_000, data_us)]),
             by(2, &[(1, 400, 400)]),
         ];
-        let residency = shown(&entries(), &words);
+        let residency = verified(&entries(), &measurements);
         let relayed = residency.distances[1];
         assert_eq!(relayed.within_km, 1_350);
         assert_eq!(relayed.data.map(|data| data.within_km), within_km);
@@ -99,15 +100,15 @@ fn r4_a_relay_with_a_nodes_key_and_without_its_data_shows_the_key_alone() {
 }
 
 #[test]
-fn pairs_that_are_far_from_each_other_are_no_cluster_in_one_place() {
+fn distant_pairs_do_not_satisfy_the_distance_limit() {
     let mut entries = entries();
     entries.extend([admitted(4, "ie/dub/dub2"), node_keys(4, &attest_key(4))]);
     let within = |km: u64, first: &[(u64, u64)]| {
         let pair = [answered(2, &[(1, 400)]), answered(3, &[(4, 400)])];
-        let mut words = vec![answered(1, first)];
-        words.extend(pair);
-        words.push(answered(4, &[(3, 400)]));
-        shown(&entries, &words).require_within(km)
+        let mut measurements = vec![answered(1, first)];
+        measurements.extend(pair);
+        measurements.push(answered(4, &[(3, 400)]));
+        verified(&entries, &measurements).require_within(km)
     };
     let (one, other, km) = (1, 3, 60);
     assert_eq!(within(km, &[(2, 400)]), Err(NotShown::Apart { one, other, km }));
@@ -117,80 +118,85 @@ fn pairs_that_are_far_from_each_other_are_no_cluster_in_one_place() {
 }
 
 #[test]
-fn where_nothing_was_measured_nothing_is_shown() {
-    let residency = shown(&entries(), &[]);
+fn no_distance_is_proved_without_measurements() {
+    let residency = verified(&entries(), &[]);
     assert!(residency.distances.is_empty());
-    let nobody = NotShown::TooFar { node: 1, km: 20_000 };
-    assert_eq!(residency.require_within(20_000), Err(nobody));
+    let too_far = NotShown::TooFar { node: 1, km: 20_000 };
+    assert_eq!(residency.require_within(20_000), Err(too_far));
 
     // Without a site record there is a bound, but nothing to compare it with.
     let without: Vec<String> = entries().into_iter().take(7).collect();
-    let residency = shown(&without, &near_and_far(3_000));
+    let residency = verified(&without, &near_and_far(3_000));
     assert_eq!(residency.distances[1].apart_km, None);
     assert_eq!(residency.require_within(450), Ok(()));
 }
 
 #[test]
-fn neither_a_nodes_own_word_nor_an_old_one_shows_that_it_is_near() {
-    let words = [answered(1, &[(1, 1), (2, 400)]), answered(2, &[(1, 400), (2, 1)])];
-    let alone = shown(&entries()[..7], &[words[0].clone()]);
-    let nobody = NotShown::TooFar { node: 1, km: 60 };
-    assert_eq!(alone.require_within(60), Err(nobody));
+fn self_measurements_and_stale_measurements_are_ignored() {
+    let measurements = [answered(1, &[(1, 1), (2, 400)]), answered(2, &[(1, 400), (2, 1)])];
+    let alone = verified(&entries()[..7], &[measurements[0].clone()]);
+    let too_far = NotShown::TooFar { node: 1, km: 60 };
+    assert_eq!(alone.require_within(60), Err(too_far));
 
     let mut entries = entries();
     entries.push(suspended(3, 50));
-    let mut residency = shown(&entries, &words);
+    let mut residency = verified(&entries, &measurements);
     assert_eq!(residency.require_within(60), Ok(()));
     // Nodes attest daily. If they have stopped, they may have been moved since.
     residency.until_ms += 3 * 24 * 3_600_000;
-    assert_eq!(residency.require_within(60), Err(nobody));
+    assert_eq!(residency.require_within(60), Err(too_far));
 }
 
 #[test]
-fn a_node_in_doubt_shows_nothing_of_others_and_needs_not_be_shown() {
+fn suspended_node_is_excluded_from_the_distance_check() {
     let mut entries = entries();
     entries.push(suspended(3, 50));
-    let residency = shown(&entries, &near_and_far(3_000));
+    let residency = verified(&entries, &near_and_far(3_000));
     assert_eq!(residency.require_within(60), Ok(()));
     entries.push(suspended(2, 50));
-    let residency = shown(&entries, &near_and_far(3_000));
+    let residency = verified(&entries, &near_and_far(3_000));
     let alone = NotShown::TooFar { node: 1, km: 60 };
     assert_eq!(residency.require_within(60), Err(alone));
 }
 
 #[test]
-fn a_measurement_is_the_word_of_its_node_and_none_is_missing() {
+fn measurements_must_be_signed_and_complete() {
     let (entries, all) = (entries(), near_and_far(3_000));
-    let mut turned = all.clone();
-    turned.reverse();
-    for other in [&all[..1], &all[1..], &turned[..], &all[..0]] {
+    let mut reversed = all.clone();
+    reversed.reverse();
+    for other in [&all[..1], &all[1..], &reversed[..], &all[..0]] {
         assert_eq!(report(&entries, &all, other), Err(ResidencyError::OtherEntries));
         assert_eq!(report(&entries, other, &all), Err(ResidencyError::OtherEntries));
     }
-    let wrong = |word: String| {
-        let words = [word];
-        report(&entries, &words, &words).unwrap_err()
+    let error_for = |entry: String| {
+        let measurements = [entry];
+        report(&entries, &measurements, &measurements).unwrap_err()
     };
-    let forged = wrong(answered_by(&attest_key(2), 1, &[(3, 1)]));
+    let forged = error_for(answered_by(&attest_key(2), 1, &[(3, 1)]));
     let (node, error) = (1, AttestationError::Signature);
     assert_eq!(forged, ResidencyError::Word { node, error });
     let (node, error) = (4, AttestationError::NoKey);
     assert_eq!(
-        wrong(answered(4, &[(3, 1)])),
+        error_for(answered(4, &[(3, 1)])),
         ResidencyError::Word { node, error }
     );
     // An attestation of another type is not a measurement, regardless of its signer.
-    let keys = wrong(node_keys(1, &attest_key(1)));
+    let keys = error_for(node_keys(1, &attest_key(1)));
     assert_eq!(keys, ResidencyError::Field("measured"));
 }
 
 #[test]
 fn every_bit_of_a_measurement_counts() {
-    let (entries, words) = (entries(), near_and_far(3_000));
-    let (policy, text) = (policy(), report(&entries, &words, &words).unwrap().to_string());
-    let begin = text.find(r#""measured""#).unwrap();
+    let (entries, measurements) = (entries(), near_and_far(3_000));
+    let (policy, text) = (
+        policy(),
+        report(&entries, &measurements, &measurements)
+            .unwrap()
+            .to_string(),
+    );
+    let start = text.find(r#""measured""#).unwrap();
     let end = text.find(r#""origin""#).unwrap();
-    for bit in begin * 8..end * 8 {
+    for bit in start * 8..end * 8 {
         let mut flipped = text.clone().into_bytes();
         flipped[bit / 8] ^= 1 << (bit % 8);
         let verdict = ResidencyReport::parse(&flipped).map(|report| report.verify(&policy));

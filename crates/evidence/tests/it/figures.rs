@@ -5,12 +5,12 @@ use std::time::{Duration, Instant};
 
 use eunoe_evidence::{Attester, Kept, Receipt, Statement, verify};
 
-use crate::log_fixture::{REALM, Story, policy};
+use crate::log_fixture::{LogFixture, REALM, policy};
 
 const GUIDE: &str = include_str!("../../../../docs/audit/receipts.md");
 
 /// Formats a number with a thousands separator: 20,135.
-fn written(number: usize) -> String {
+fn format_number(number: usize) -> String {
     match number / 1_000 {
         0 => number.to_string(),
         thousands => format!("{thousands},{:03}", number % 1_000),
@@ -19,9 +19,9 @@ fn written(number: usize) -> String {
 
 #[test]
 fn the_guide_has_the_sizes_of_the_test_vectors() {
-    let story = Story::at_threshold();
+    let fixture = LogFixture::at_threshold();
     let of = |names: &[&str]| -> usize {
-        let entries = story.0.iter().filter(|(name, _)| names.contains(&&**name));
+        let entries = fixture.0.iter().filter(|(name, _)| names.contains(&&**name));
         entries.map(|(_, leaf)| leaf.len()).sum()
     };
     let key = ["fenced", "erased"];
@@ -29,18 +29,18 @@ fn the_guide_has_the_sizes_of_the_test_vectors() {
         "new1", "new2", "new3", "new4", "switch", "attest1", "attest2", "lease3", "lease4", "summary",
     ];
     for (what, bytes) in [
-        ("a receipt", story.receipt("threshold").len()),
+        ("a receipt", fixture.receipt("threshold").len()),
         ("the log's entries of one erased key", of(&key)),
         ("those of its epoch", of(&epoch)),
     ] {
-        println!("{what}: {} bytes", written(bytes));
+        println!("{what}: {} bytes", format_number(bytes));
         let line = GUIDE.lines().find(|line| line.starts_with(&format!("| {what}")));
         let line = line.unwrap_or_else(|| panic!("the guide does not mention {what}"));
-        let ends = format!("| {} |", written(bytes));
+        let ends = format!("| {} |", format_number(bytes));
         assert!(
             line.ends_with(&ends),
             "{line} does not give the size {}",
-            written(bytes)
+            format_number(bytes)
         );
     }
 }
@@ -49,9 +49,9 @@ fn the_guide_has_the_sizes_of_the_test_vectors() {
 fn time(mut work: impl FnMut()) -> Duration {
     let mut times: Vec<Duration> = (0..99)
         .map(|_| {
-            let begun = Instant::now();
+            let started_at = Instant::now();
             work();
-            begun.elapsed()
+            started_at.elapsed()
         })
         .collect();
     times.sort_unstable();
@@ -59,12 +59,12 @@ fn time(mut work: impl FnMut()) -> Duration {
 }
 
 #[test]
-fn how_long_a_check_takes_is_printed() {
+fn print_verification_time() {
     let key = Attester::from_seed(&[1; 32]);
     let signature = key.sign(Statement::Destroyed, &REALM, b"{}");
     let signed = || Statement::Destroyed.verify((&REALM, b"{}"), &key.public_key(), &signature);
     let one = time(|| assert!(signed().is_ok()));
-    let text = Story::at_threshold().receipt("threshold");
+    let text = LogFixture::at_threshold().receipt("threshold");
     let policy = policy();
     let receipt = time(|| {
         let receipt = Receipt::parse(text.as_bytes()).unwrap();

@@ -3,13 +3,13 @@
 
 use eunoe_evidence::{AddCheckpoint, Kept, Object, Policy, Proof, Receipt, SignedCheckpoint, Ticket, verify};
 
-use crate::log_fixture::{self, Story};
+use crate::log_fixture::{self, LogFixture};
 use crate::world::{
     INDEX, checkpoint, leaf, log_key, policy, policy_text, proof, request, signed, signed_by,
 };
 
 #[test]
-fn formats_are_written_as_ever() {
+fn encodings_match_the_golden_files() {
     for (written, golden) in [
         (
             log_key().verifier().to_string() + "\n",
@@ -24,7 +24,7 @@ fn formats_are_written_as_ever() {
         (request().to_string(), include_str!("golden/add-checkpoint")),
         (policy_text(), include_str!("golden/policy")),
         (
-            Story::at_threshold().receipt("threshold"),
+            LogFixture::at_threshold().receipt("threshold"),
             include_str!("golden/threshold.eunoe-receipt"),
         ),
         (log_fixture::policy_text(), include_str!("golden/receipt-policy")),
@@ -39,7 +39,7 @@ fn formats_are_written_as_ever() {
 }
 
 #[test]
-fn what_is_written_is_read() {
+fn golden_files_parse() {
     assert_eq!(
         SignedCheckpoint::parse(include_bytes!("golden/checkpoint")).unwrap(),
         signed()
@@ -67,14 +67,14 @@ fn the_golden_proof_proves_its_leaf_to_the_golden_policy() {
 }
 
 #[test]
-fn the_golden_receipt_holds() {
+fn golden_receipt_verifies() {
     let receipt = Receipt::parse(include_bytes!("golden/threshold.eunoe-receipt")).unwrap();
     let policy = Policy::parse(include_bytes!("golden/receipt-policy")).unwrap();
     let ticket = Ticket::parse(include_bytes!("golden/erasure-ticket")).unwrap();
-    let kept = Kept {
+    let requester_proof = Kept {
         ticket: Some(&ticket),
         nonce: Some(&log_fixture::NONCE),
     };
-    let verdict = verify(&receipt, &policy, kept).unwrap();
+    let verdict = verify(&receipt, &policy, requester_proof).unwrap();
     assert!(verdict.is_opened && verdict.is_claimed);
 }

@@ -73,7 +73,7 @@ fn canonical_documents_are_read() {
 }
 
 #[test]
-fn every_other_spelling_is_refused() {
+fn non_canonical_documents_are_rejected() {
     for text in [
         "",
         " ",
@@ -142,7 +142,7 @@ fn every_other_spelling_is_refused() {
 
 proptest! {
     #[test]
-    fn what_is_read_is_written_the_same(text in "\\{(\"[ab]{0,2}\":([0-9]{1,17}|\"[a-z ]{0,3}\"|\\[[0-9],[0-9]\\]|true|\\{\\}),?){0,3}\\}") {
+    fn parsed_documents_reencode_identically(text in "\\{(\"[ab]{0,2}\":([0-9]{1,17}|\"[a-z ]{0,3}\"|\\[[0-9],[0-9]\\]|true|\\{\\}),?){0,3}\\}") {
         if let Ok(object) = Object::parse(text.as_bytes()) {
             prop_assert_eq!(object.to_string(), text);
         }

@@ -32,8 +32,8 @@ pub(crate) fn sha256(parts: &[&[u8]]) -> [u8; 32] {
 }
 
 pub(crate) fn commit() -> [u8; 32] {
-    let named = sha256(&[TENANT.as_bytes(), &[0], REFERENCE]);
-    sha256(&[b"eunoe/subject-commit/v1\0", &REALM, &KID, &BLIND, &named])
+    let name_hash = sha256(&[TENANT.as_bytes(), &[0], REFERENCE]);
+    sha256(&[b"eunoe/subject-commit/v1\0", &REALM, &KID, &BLIND, &name_hash])
 }
 
 pub(crate) fn boot(node: u64) -> [u8; 16] {
@@ -202,10 +202,10 @@ pub(crate) fn purged(dead: u64, nodes: &str) -> String {
 }
 
 /// Builds the entry that starts a new incarnation.
-pub(crate) fn restored(life: u64) -> String {
+pub(crate) fn restored(incarnation: u64) -> String {
     let sha256 = base64(&[1; 32]);
     format!(
-        r#"{{"data_sha256":"{sha256}","incarnation":{life},"keys_sha256":"{sha256}","node":5,"t":"eunoe/restored@v1"}}"#
+        r#"{{"data_sha256":"{sha256}","incarnation":{incarnation},"keys_sha256":"{sha256}","node":5,"t":"eunoe/restored@v1"}}"#
     )
 }
 
@@ -215,9 +215,9 @@ pub(crate) fn destroyed(before: u64, full: u64) -> String {
 
 /// Adds to a summary the epochs before which created keys are affected by nodes that never attested, and
 /// before which they rely on evidence.
-pub(crate) fn unsaid(summary: &str, silent: u64, evidence: u64) -> String {
-    let said = format!(r#","on_evidence_before":{evidence},"silent_before":{silent},"t""#);
-    summary.replace(r#","t""#, &said)
+pub(crate) fn with_unattested(summary: &str, unattested: u64, evidence: u64) -> String {
+    let fields = format!(r#","on_evidence_before":{evidence},"silent_before":{unattested},"t""#);
+    summary.replace(r#","t""#, &fields)
 }
 
 pub(crate) fn decommissioned(node: u64) -> String {
@@ -240,19 +240,19 @@ pub(crate) fn node_keys_by(signer: &SigningKey, node: u64, attest: &SigningKey) 
 
 /// The log's entries in order, each with a short name.
 #[derive(Clone)]
-pub(crate) struct Story(pub(crate) Vec<(String, String)>);
+pub(crate) struct LogFixture(pub(crate) Vec<(String, String)>);
 
-impl Story {
+impl LogFixture {
     /// A key of epoch 0 is erased. Nodes 1 to 3 hold shares of the root key with a threshold of two; node 4
     /// only serves.
     pub(crate) fn until_switch() -> Self {
-        let mut story = Self(Vec::new());
+        let mut fixture = Self(Vec::new());
         let (log, realm) = (base64(log_key().verifier().public_key()), base64(&REALM));
         let root = root_commit(0);
-        story.add("genesis", format!(r#"{{"attempt":1,"epoch":0,"holders":[1,2,3],"log_key":"{log}","realm":"{realm}","root_commit":"{root}","t":"eunoe/genesis@v1","threshold":2}}"#));
+        fixture.add("genesis", format!(r#"{{"attempt":1,"epoch":0,"holders":[1,2,3],"log_key":"{log}","realm":"{realm}","root_commit":"{root}","t":"eunoe/genesis@v1","threshold":2}}"#));
         for node in 1..=4 {
             let spki = base64(&[1; 32]);
-            story.add(
+            fixture.add(
                 &format!("admit{node}"),
                 format!(
                     r#"{{"node":{node},"site":"a","spki_sha256":"{spki}","t":"eunoe/node-admitted@v1"}}"#
@@ -260,73 +260,73 @@ impl Story {
             );
         }
         for node in 1..=4 {
-            story.add(&format!("keys{node}"), node_keys(node, &attest_key(node)));
+            fixture.add(&format!("keys{node}"), node_keys(node, &attest_key(node)));
         }
         for node in 1..=4 {
-            story.add(&format!("old{node}"), granted(0, node));
+            fixture.add(&format!("old{node}"), granted(0, node));
         }
         let (c, request) = (commit(), base64(&REQUEST));
         let nonce = base64(&sha256(&[b"eunoe/requester-nonce/v1\0", &REQUEST, &NONCE]));
-        story.add("created", created(&c, 0));
-        story.add("fenced", format!(r#"{{"c":"{}","index":14,"kind":1,"nonce":"{nonce}","reason":2,"request":"{request}","t":"eunoe/erase-fenced@v1"}}"#, base64(&c)));
+        fixture.add("created", created(&c, 0));
+        fixture.add("fenced", format!(r#"{{"c":"{}","index":14,"kind":1,"nonce":"{nonce}","reason":2,"request":"{request}","t":"eunoe/erase-fenced@v1"}}"#, base64(&c)));
         for node in 1..=4 {
-            story.add(&format!("new{node}"), granted(1, node));
+            fixture.add(&format!("new{node}"), granted(1, node));
         }
-        story.add("erased", erased(&c, 0));
-        story.add("switch", switched(1, "[1,2,3]", &[1, 2, 3, 4]));
-        story
+        fixture.add("erased", erased(&c, 0));
+        fixture.add("switch", switched(1, "[1,2,3]", &[1, 2, 3, 4]));
+        fixture
     }
 
     /// Two holders destroyed their shares, and the other nodes' leases expired.
     pub(crate) fn at_threshold() -> Self {
-        let mut story = Self::until_switch();
-        story.add("attest1", attested(1, 1));
-        story.add("attest2", attested(2, 1));
-        story.add("lease3", expired(3, 1));
-        story.add("lease4", expired(4, 1));
-        story.add("summary", destroyed(1, 0));
-        story
+        let mut fixture = Self::until_switch();
+        fixture.add("attest1", attested(1, 1));
+        fixture.add("attest2", attested(2, 1));
+        fixture.add("lease3", expired(3, 1));
+        fixture.add("lease4", expired(4, 1));
+        fixture.add("summary", destroyed(1, 0));
+        fixture
     }
 
     /// All nodes attested destruction.
     pub(crate) fn in_full() -> Self {
-        let mut story = Self::until_switch();
-        (1..=4).for_each(|node| story.add(&format!("attest{node}"), attested(node, 1)));
-        story.add("summary", destroyed(1, 1));
-        story
+        let mut fixture = Self::until_switch();
+        (1..=4).for_each(|node| fixture.add(&format!("attest{node}"), attested(node, 1)));
+        fixture.add("summary", destroyed(1, 1));
+        fixture
     }
 
     /// All nodes attested destruction and purged their files.
     pub(crate) fn until_purged() -> Self {
-        let mut story = Self::in_full();
-        (1..=4).for_each(|node| story.add(&format!("clean{node}"), clean(node, 1)));
-        story.add("purged", purged(1, "[1,2,3,4]"));
-        story
+        let mut fixture = Self::in_full();
+        (1..=4).for_each(|node| fixture.add(&format!("clean{node}"), clean(node, 1)));
+        fixture.add("purged", purged(1, "[1,2,3,4]"));
+        fixture
     }
 
     pub(crate) fn add(&mut self, name: &str, leaf: String) {
         self.0.push((name.to_owned(), leaf));
     }
 
-    fn place(&self, name: &str) -> usize {
+    fn position(&self, name: &str) -> usize {
         self.0.iter().position(|(other, _)| other == name).unwrap()
     }
 
     pub(crate) fn put(mut self, name: &str, leaf: String) -> Self {
-        let place = self.place(name);
-        self.0[place].1 = leaf;
+        let position = self.position(name);
+        self.0[position].1 = leaf;
         self
     }
 
     pub(crate) fn without(mut self, name: &str) -> Self {
-        let place = self.place(name);
-        self.0.remove(place);
+        let position = self.position(name);
+        self.0.remove(position);
         self
     }
 
     pub(crate) fn before(mut self, name: &str, leaf: String) -> Self {
-        let place = self.place(name);
-        self.0.insert(place, (format!("before {name}"), leaf));
+        let position = self.position(name);
+        self.0.insert(position, (format!("before {name}"), leaf));
         self
     }
 
@@ -361,7 +361,7 @@ impl Story {
     pub(crate) fn entries(&self, signed: &SignedCheckpoint) -> Vec<(Vec<u8>, Proof)> {
         let leaves = self.leaves();
         let hashes: Vec<Hash> = leaves.iter().map(|leaf| leaf_hash(leaf)).collect();
-        let is_of_receipt = |leaf: &str| {
+        let belongs_in_receipt = |leaf: &str| {
             !["root-granted", "node-admitted", "epoch-aborted", "log-key@v1"]
                 .iter()
                 .any(|t| leaf.contains(t))
@@ -370,7 +370,7 @@ impl Story {
             .0
             .iter()
             .zip(0..)
-            .filter(|((_, leaf), _)| is_of_receipt(leaf));
+            .filter(|((_, leaf), _)| belongs_in_receipt(leaf));
         proved
             .map(|((_, leaf), index)| {
                 let path = inclusion_proof(&hashes[..], index, leaves.len() as u64).unwrap();

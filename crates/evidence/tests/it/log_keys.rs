@@ -4,36 +4,36 @@ use eunoe_evidence::{
     AuditedLog, LogAudit, LogError, LogKeyError, Monitor, Problem, Refused, SignedCheckpoint, encode_entries,
 };
 
-use crate::log_fixture::{ORIGIN, Story, log_key, log_key_of, next_log_key, policy};
+use crate::log_fixture::{LogFixture, ORIGIN, log_key, log_key_of, next_log_key, policy};
 
 const COSIGNERS: [&str; 3] = ["n1", "n3", "w"];
 
 /// The key changes twice: at the epoch switch, and once more afterwards.
-fn changed_twice() -> Story {
-    let story = Story::until_switch();
-    story.and(next_log_key(1, 1, 21)).and(next_log_key(2, 21, 22))
+fn changed_twice() -> LogFixture {
+    let fixture = LogFixture::until_switch();
+    fixture.and(next_log_key(1, 1, 21)).and(next_log_key(2, 21, 22))
 }
 
-fn audited(story: &Story, signed: &SignedCheckpoint) -> Result<AuditedLog, LogError> {
+fn audited(fixture: &LogFixture, signed: &SignedCheckpoint) -> Result<AuditedLog, LogError> {
     let mut audit = LogAudit::new(signed.checkpoint());
-    audit.add(&encode_entries(&story.leaves()).unwrap())?;
+    audit.add(&encode_entries(&fixture.leaves()).unwrap())?;
     audit.finish()
 }
 
 /// Whether the policy, which lists the first key, trusts the log when it is signed by the key from this seed.
-fn trusts(story: &Story, seed: u8) -> Result<(), Refused> {
-    let signed = story.signed_by(&log_key_of(seed), &COSIGNERS);
-    let log = audited(story, &signed).unwrap();
+fn trusts(fixture: &LogFixture, seed: u8) -> Result<(), Refused> {
+    let signed = fixture.signed_by(&log_key_of(seed), &COSIGNERS);
+    let log = audited(fixture, &signed).unwrap();
     policy().verify_log(&signed, log.keys()).map(drop)
 }
 
 #[test]
-fn who_trusts_a_key_trusts_those_that_it_leads_to_once_they_sign() {
-    let (first, last) = (Story::until_switch(), changed_twice());
+fn only_the_current_successor_of_a_trusted_key_is_accepted() {
+    let (first, last) = (LogFixture::until_switch(), changed_twice());
     let second = first.clone().and(next_log_key(1, 1, 21));
-    for (story, signing) in [(first, 1), (second, 21), (last, 22)] {
+    for (fixture, signing) in [(first, 1), (second, 21), (last, 22)] {
         for seed in [1, 21, 22, 23] {
-            let verdict = trusts(&story, seed);
+            let verdict = trusts(&fixture, seed);
             if seed == signing {
                 assert_eq!(verdict, Ok(()));
             } else {
@@ -45,17 +45,17 @@ fn who_trusts_a_key_trusts_those_that_it_leads_to_once_they_sign() {
 }
 
 #[test]
-fn the_keys_lead_in_one_direction_and_the_quorum_counts_as_ever() {
-    let story = changed_twice();
-    let signed = story.signed_by(&log_key_of(22), &COSIGNERS);
-    let log = audited(&story, &signed).unwrap();
+fn key_chain_is_one_way_and_the_quorum_still_applies() {
+    let fixture = changed_twice();
+    let signed = fixture.signed_by(&log_key_of(22), &COSIGNERS);
+    let log = audited(&fixture, &signed).unwrap();
     assert_eq!(
         log.keys().of(signed.checkpoint()).as_ref(),
         Some(log_key_of(22).verifier())
     );
     // The policy alone does not list the key.
     assert_eq!(policy().verify(&signed), Err(Refused::NoLogSignature));
-    let few = story.signed_by(&log_key_of(22), &["n1", "w"]);
+    let few = fixture.signed_by(&log_key_of(22), &["n1", "w"]);
     assert!(matches!(
         policy().verify_log(&few, log.keys()),
         Err(Refused::Quorum { .. })
@@ -67,7 +67,7 @@ fn the_keys_lead_in_one_direction_and_the_quorum_counts_as_ever() {
     );
     let later = eunoe_evidence::Policy::parse(later.as_bytes()).unwrap();
     assert!(later.verify_log(&signed, log.keys()).is_ok());
-    let before = Story::until_switch();
+    let before = LogFixture::until_switch();
     let signed = before.signed(&COSIGNERS);
     let log = audited(&before, &signed).unwrap();
     assert_eq!(later.verify_log(&signed, log.keys()), Err(Refused::OtherKey));
@@ -76,11 +76,11 @@ fn the_keys_lead_in_one_direction_and_the_quorum_counts_as_ever() {
 }
 
 #[test]
-fn who_signed_a_second_history_is_known_by_any_key_of_the_log() {
-    let story = changed_twice();
-    let signed = story.signed_by(&log_key_of(22), &COSIGNERS);
-    let log = audited(&story, &signed).unwrap();
-    let other = Story::until_switch().and(next_log_key(1, 1, 24));
+fn fork_signed_by_any_log_key_is_recognised() {
+    let fixture = changed_twice();
+    let signed = fixture.signed_by(&log_key_of(22), &COSIGNERS);
+    let log = audited(&fixture, &signed).unwrap();
+    let other = LogFixture::until_switch().and(next_log_key(1, 1, 24));
     for (seed, is_of_log) in [(1, true), (21, true), (22, true), (24, false)] {
         // The fork has no cosignatures.
         let shown = other.signed_by(&log_key_of(seed), &[]);
@@ -90,8 +90,8 @@ fn who_signed_a_second_history_is_known_by_any_key_of_the_log() {
 }
 
 #[test]
-fn a_key_that_the_one_before_did_not_name_is_found() {
-    let forged = Story::until_switch().and(next_log_key(1, 23, 21));
+fn key_not_signed_by_its_predecessor_is_detected() {
+    let forged = LogFixture::until_switch().and(next_log_key(1, 23, 21));
     let index = forged.leaves().len() as u64 - 1;
     let signed = forged.signed(&COSIGNERS);
     let refused = audited(&forged, &signed).err();

@@ -12,14 +12,14 @@ use crate::world::{
 /// A checkpoint of arche2025h1, a staging log of the static CT API, cosigned by public witnesses on
 /// 2026-05-23.
 const PUBLIC: &str = include_str!("golden/public-log-checkpoint");
-const PUBLIC_LOG: &str =
+const CT_LOG_VKEY: &str =
     "arche2025h1.staging.ct.transparency.dev+ba2f06c0+AU0vHmlGCS/PdN8b2OaGmKprLI8HKM+dJ472xgFYh15f";
 const PUBLIC_WITNESS: &str = "remora.n621.de+da77ade7+BOvN63jn/bLvkieywe8R6UYAtVtNbZpXh34x7onlmtw2";
 
 #[test]
 fn a_public_logs_checkpoint_verifies() {
-    let keys = [PUBLIC_LOG, PUBLIC_WITNESS].map(|vkey| VerifierKey::parse(vkey).unwrap());
-    for (vkey, key) in [PUBLIC_LOG, PUBLIC_WITNESS].iter().zip(&keys) {
+    let keys = [CT_LOG_VKEY, PUBLIC_WITNESS].map(|vkey| VerifierKey::parse(vkey).unwrap());
+    for (vkey, key) in [CT_LOG_VKEY, PUBLIC_WITNESS].iter().zip(&keys) {
         assert_eq!(&key.to_string(), vkey);
     }
     let signed = SignedCheckpoint::parse(PUBLIC.as_bytes()).unwrap();
@@ -60,7 +60,7 @@ fn examples_of_the_specs_are_read() {
 }
 
 #[test]
-fn names_and_keys_have_one_form() {
+fn only_canonical_names_and_keys_parse() {
     for bad in [
         "",
         "a b",
@@ -107,7 +107,7 @@ fn names_and_keys_have_one_form() {
 }
 
 #[test]
-fn notes_of_another_form_are_refused() {
+fn malformed_notes_are_rejected() {
     let good = signed().to_string();
     let line = log_key().sign(&checkpoint(SIZE)).unwrap().to_string();
     for (bad, error) in [
@@ -150,7 +150,7 @@ fn notes_of_another_form_are_refused() {
 }
 
 #[test]
-fn only_known_keys_say_something() {
+fn only_signatures_of_known_keys_count() {
     let signed = signed();
     let (log, node) = (log_key().verifier().clone(), cosigner("n1").verifier().clone());
     assert_eq!(signed.verify(&[]), Err(UntrustedNote::Unsigned));
@@ -171,7 +171,7 @@ fn only_known_keys_say_something() {
 }
 
 #[test]
-fn a_known_key_signs_once_and_right() {
+fn known_key_must_have_exactly_one_valid_signature() {
     let node = cosigner("n1");
     let mut twice = signed().to_string();
     twice += &format!("{}\n", node.cosign(&checkpoint(SIZE), TIME_S + 1).unwrap());
@@ -212,7 +212,7 @@ fn a_known_key_signs_once_and_right() {
 }
 
 #[test]
-fn signers_sign_what_is_theirs() {
+fn signers_reject_a_wrong_origin_or_time() {
     let other = Checkpoint::new("other.example", SIZE, *checkpoint(SIZE).root(), Vec::new()).unwrap();
     assert_eq!(log_key().sign(&other), Err(SignError::Origin));
     assert_eq!(cosigner("w").cosign(&other, SIZE_MAX + 1), Err(SignError::Time));
@@ -220,7 +220,7 @@ fn signers_sign_what_is_theirs() {
 }
 
 #[test]
-fn checkpoints_of_another_form_are_refused() {
+fn malformed_checkpoints_are_rejected() {
     let good = checkpoint(SIZE).to_string();
     let root = good.lines().nth(2).unwrap();
     for (bad, error) in [
@@ -257,7 +257,7 @@ fn checkpoints_of_another_form_are_refused() {
 }
 
 #[test]
-fn a_newer_checkpoint_continues_an_older_one() {
+fn consistency_between_checkpoints_is_verified() {
     let (old, new) = (checkpoint(OLD_SIZE), checkpoint(SIZE));
     verify_consistency(&old, &new, &consistency()).unwrap();
     verify_consistency(&checkpoint(0), &new, &[]).unwrap();

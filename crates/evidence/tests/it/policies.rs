@@ -13,10 +13,10 @@ use crate::world::{
 fn a_quorum_is_two_nodes_and_the_witness() {
     let policy = policy();
     for cosigners in 0..1_u32 << COSIGNERS.len() {
-        let chosen = |place: &usize| cosigners >> place & 1 == 1;
+        let chosen = |index: &usize| cosigners >> index & 1 == 1;
         let names: Vec<&str> = (0..COSIGNERS.len())
             .filter(chosen)
-            .map(|place| COSIGNERS[place])
+            .map(|index| COSIGNERS[index])
             .collect();
         let nodes = names.iter().filter(|name| name.starts_with('n')).count();
         let verdict = policy.verify(&signed_by(&checkpoint(SIZE), &names));
@@ -40,7 +40,7 @@ fn a_quorum_is_two_nodes_and_the_witness() {
 
 /// Appends the witness lines from the auditor's guide to the policy of a cluster that has no witness.
 #[test]
-fn a_witness_counts_beside_the_nodes_and_not_in_their_place() {
+fn witness_is_required_in_addition_to_the_nodes() {
     let guide = include_str!("../../../../docs/audit/witnesses.md").lines();
     let advice = guide.skip_while(|line| !line.starts_with("witness w1 ")).take(3);
     let key = cosigner("w").verifier().to_string();
@@ -58,12 +58,12 @@ fn a_witness_counts_beside_the_nodes_and_not_in_their_place() {
 }
 
 #[test]
-fn where_each_line_counts_no_stranger_signs() {
+fn verify_exactly_rejects_unknown_signers() {
     let (policy, name) = (policy(), name("unknown.example"));
     let mut signed = signed_by(&checkpoint(SIZE), &COSIGNERS);
     assert_eq!(policy.verify_exactly(&signed), policy.verify(&signed));
-    let stranger = Cosigner::from_seed(name.clone(), &[9; 32]).unwrap();
-    let line = stranger.cosign(&checkpoint(SIZE), TIME_S).unwrap();
+    let unknown = Cosigner::from_seed(name.clone(), &[9; 32]).unwrap();
+    let line = unknown.cosign(&checkpoint(SIZE), TIME_S).unwrap();
     signed.add(line).unwrap();
     assert!(policy.verify(&signed).is_ok());
     assert_eq!(policy.verify_exactly(&signed), Err(Refused::Stranger(name)));
@@ -83,7 +83,7 @@ fn the_log_itself_must_sign() {
 }
 
 #[test]
-fn a_node_that_signs_twice_counts_for_nothing() {
+fn duplicate_cosignature_is_rejected() {
     let checkpoint = checkpoint(SIZE);
     let mut lines = vec![log_key().sign(&checkpoint).unwrap()];
     for (short, time_s) in [("n1", TIME_S), ("n1", TIME_S + 1), ("w", TIME_S)] {
@@ -98,7 +98,7 @@ fn a_node_that_signs_twice_counts_for_nothing() {
 }
 
 #[test]
-fn a_policy_says_where_to_ask() {
+fn policy_lists_witness_urls() {
     let text = policy_text().replace("\nwitness w", "\n\t witness\tw").replace(
         "\ngroup nodes",
         " https://w.example/ \n\n  # blank lines\ngroup nodes",
@@ -126,7 +126,7 @@ fn added(lines: &str, line: usize, error: PolicyLineError) {
 }
 
 #[test]
-fn lines_have_the_words_that_they_need() {
+fn keywords_and_arguments_are_validated() {
     replaced("quorum", "Quorum", 10, PolicyLineError::Keyword);
     replaced("quorum both", "quorum both all", 10, PolicyLineError::Words);
     replaced("quorum both", "quorum", 10, PolicyLineError::Words);
@@ -194,7 +194,7 @@ fn keys_have_one_role() {
 }
 
 #[test]
-fn there_is_an_end_to_lines() {
+fn number_of_lines_is_limited() {
     let logs: String = (100..133)
         .map(|seed| LogKey::from_seed(name("many.example"), &[seed; 32]).unwrap())
         .map(|key| format!("log {}\n", key.verifier()))
@@ -213,7 +213,7 @@ fn there_is_an_end_to_lines() {
 }
 
 #[test]
-fn files_that_are_no_policies_are_refused() {
+fn malformed_policy_files_are_rejected() {
     let good = policy_text();
     for (bad, error) in [
         (good.replace("quorum both\n", ""), PolicyError::NoQuorum),

@@ -41,7 +41,7 @@ fn another_leaf_or_tree_is_not_proved() {
 }
 
 #[test]
-fn a_checkpoint_that_nobody_trusts_proves_nothing() {
+fn untrusted_checkpoint_proves_nothing() {
     let trusting_others = policy_text().replace(
         &log_key().verifier().to_string(),
         "PeterNeumann+c74f20a3+ARpc2QcUPDhMQegwxbzhKqiBfsVkmqq/LDE4izWy10TW",
@@ -61,7 +61,7 @@ fn a_checkpoint_that_nobody_trusts_proves_nothing() {
 }
 
 #[test]
-fn proofs_of_another_form_are_refused() {
+fn malformed_proofs_are_rejected() {
     let good = proof().to_string();
     let hash = good.lines().nth(2).unwrap();
     for (bad, error) in [
@@ -84,7 +84,7 @@ fn proofs_of_another_form_are_refused() {
 }
 
 #[test]
-fn proofs_end() {
+fn proof_size_is_limited() {
     assert_eq!(Proof::parse(&vec![b'a'; 400_000]), Err(ProofError::TooLong));
     assert_eq!(Proof::new(SIZE, Vec::new(), signed()), Err(ProofError::Index));
     assert_eq!(Proof::new(0, vec![[0; 32]; 64], signed()), Err(ProofError::Hash));

@@ -5,7 +5,7 @@ use eunoe_evidence::{
     Contradiction, Proof, RESIDENCY_ENTRIES_MAX, Residency, ResidencyError, ResidencyReport,
 };
 
-use crate::log_fixture::{Story, base64, policy};
+use crate::log_fixture::{LogFixture, base64, policy};
 use crate::world::TIME_S;
 
 const REMOVED: &str = r#"{"node":2,"t":"eunoe/node-removed@v1"}"#;
@@ -48,13 +48,13 @@ fn entries() -> Vec<String> {
 }
 
 /// Builds a log with these entries among others, and a summary of `summarised`.
-fn log(entries: &[String], summed: &[String]) -> Story {
-    log_until(entries, summed, 60)
+fn log(entries: &[String], summarised: &[String]) -> LogFixture {
+    log_until(entries, summarised, 60)
 }
 
 /// Like `log`, with the given summary time.
-fn log_until(entries: &[String], summed: &[String], time: u64) -> Story {
-    let (count, root) = (summed.len(), base64(&root(summed)));
+fn log_until(entries: &[String], summarised: &[String], time: u64) -> LogFixture {
+    let (count, root) = (summarised.len(), base64(&root(summarised)));
     let summary = format!(r#"{{"count":{count},"root":"{root}","t":"eunoe/residency@v1","time":{time}}}"#);
     log_with(entries, summary)
 }
@@ -64,31 +64,31 @@ pub(crate) fn root(entries: &[String]) -> [u8; 32] {
 }
 
 /// Builds a log with these entries and with the summary as its second-to-last entry.
-pub(crate) fn log_with(entries: &[String], summary: String) -> Story {
-    let mut story = Story::until_switch();
+pub(crate) fn log_with(entries: &[String], summary: String) -> LogFixture {
+    let mut fixture = LogFixture::until_switch();
     for entry in entries {
-        story.add("place", entry.clone());
+        fixture.add("place", entry.clone());
     }
-    story.add("summary", summary);
-    story.and(r#"{"t":"eunoe/sealed@v1"}"#.to_owned())
+    fixture.add("summary", summary);
+    fixture.and(r#"{"t":"eunoe/sealed@v1"}"#.to_owned())
 }
 
-fn assembled(story: &Story, shown: &[String]) -> Result<ResidencyReport, ResidencyError> {
-    assembled_with(story, shown, &[])
+fn assembled(fixture: &LogFixture, shown: &[String]) -> Result<ResidencyReport, ResidencyError> {
+    assembled_with(fixture, shown, &[])
 }
 
 /// Like `assembled`, with the nodes' measurements.
 pub(crate) fn assembled_with(
-    story: &Story,
+    fixture: &LogFixture,
     shown: &[String],
     measured: &[String],
 ) -> Result<ResidencyReport, ResidencyError> {
-    let leaves = story.leaves();
+    let leaves = fixture.leaves();
     let hashes: Vec<_> = leaves.iter().map(|leaf| leaf_hash(leaf)).collect();
     let index = leaves.len() - 2;
     let path = inclusion_proof(&hashes[..], index as u64, leaves.len() as u64).unwrap();
     // One more cosigner than the policy requires.
-    let signed = story.signed(&["n1", "n2", "n3", "w"]);
+    let signed = fixture.signed(&["n1", "n2", "n3", "w"]);
     let proof = Proof::new(index as u64, path, signed).unwrap();
     let [shown, measured] = [shown, measured].map(|entries| {
         let entries = entries.iter().map(|entry| entry.clone().into_bytes());
@@ -107,7 +107,7 @@ pub(crate) fn shown(report: &ResidencyReport) -> Residency {
 }
 
 #[test]
-fn a_report_says_who_stood_where_and_when_it_was_in_doubt() {
+fn report_lists_node_locations_and_suspensions() {
     let report = report(&entries()).unwrap();
     let residency = shown(&report);
     assert_eq!((&*residency.placement, residency.until_ms), ("EU27", 60));
@@ -131,7 +131,7 @@ fn a_report_says_who_stood_where_and_when_it_was_in_doubt() {
 }
 
 #[test]
-fn a_report_says_who_may_read_from_outside_and_how_often_clients_did() {
+fn report_lists_transfer_instruments_and_read_counts() {
     let mut entries = entries();
     let evidence = base64(&[9; 32]);
     entries.push(format!(
@@ -162,29 +162,29 @@ fn a_report_says_who_may_read_from_outside_and_how_often_clients_did() {
 }
 
 #[test]
-fn nothing_can_be_left_out_added_or_put_in_another_order() {
+fn omitted_added_or_reordered_entries_are_rejected() {
     let all = entries();
     let log = log(&all, &all);
-    for place in 0..all.len() {
+    for index in 0..all.len() {
         let mut fewer = all.clone();
-        fewer.remove(place);
+        fewer.remove(index);
         assert_eq!(
             assembled(&log, &fewer),
             Err(ResidencyError::OtherEntries),
-            "{place}"
+            "{index}"
         );
     }
     let mut more = all.clone();
     more.push(admitted(3, "de/fra/fra1"));
-    let mut turned = all;
-    turned.swap(1, 2);
-    for other in [more, turned] {
+    let mut reordered = all;
+    reordered.swap(1, 2);
+    for other in [more, reordered] {
         assert_eq!(assembled(&log, &other), Err(ResidencyError::OtherEntries));
     }
 }
 
 #[test]
-fn a_report_has_as_many_entries_as_it_may() {
+fn report_accepts_entries_up_to_the_limit() {
     let evidence = base64(&[8; 32]);
     let with = |count: usize| {
         let mut entries = entries();
@@ -202,7 +202,7 @@ fn a_report_has_as_many_entries_as_it_may() {
 }
 
 #[test]
-fn nobody_knows_what_comes_after_the_log_was_signed() {
+fn summary_time_after_the_cosignatures_is_rejected() {
     let all = entries();
     let until = |time_s: u64| {
         let report = assembled(&log_until(&all, &all, time_s * 1_000), &all).unwrap();
@@ -226,7 +226,7 @@ fn every_bit_of_a_report_counts() {
 }
 
 #[test]
-fn entries_that_contradict_each_other_make_no_report() {
+fn contradictory_entries_are_rejected() {
     let contradiction = |change: &dyn Fn(&mut Vec<String>)| {
         let mut entries = entries();
         change(&mut entries);
@@ -252,8 +252,8 @@ fn entries_that_contradict_each_other_make_no_report() {
         contradiction(&again(admitted(2, "fr/par/par1"))),
         Contradiction::IdUsedAgain(2)
     );
-    let other_place = admitted(1, "de/ber/ber1");
-    assert_eq!(contradiction(&again(other_place)), Contradiction::IdUsedAgain(1));
+    let other_site = admitted(1, "de/ber/ber1");
+    assert_eq!(contradiction(&again(other_site)), Contradiction::IdUsedAgain(1));
     assert_eq!(
         contradiction(&|entries| drop(entries.remove(0))),
         Contradiction::Policy

@@ -241,9 +241,9 @@ fn tiles_give_the_proofs_that_leaves_give() {
 }
 
 /// Returns a fixed number of hashes for every tile.
-struct Always(usize);
+struct FixedWidthSource(usize);
 
-impl TileSource for Always {
+impl TileSource for FixedWidthSource {
     type Error = String;
 
     fn hashes(&self, _: &TileId) -> Result<Vec<Hash>, String> {
@@ -252,18 +252,18 @@ impl TileSource for Always {
 }
 
 #[test]
-fn tiles_that_are_missing_or_narrow_are_named() {
+fn missing_or_short_tiles_are_reported() {
     use eunoe_evidence::merkle::HashSource as _;
     let missing = Files::default();
     let error = TiledTree::new(&missing, 300).leaf(257).unwrap_err();
     assert_eq!(error, TileTreeError::Source("tile/0/001.p/44".to_owned()));
     let tile = TileId::holding(hashes(0), 257, 300).unwrap();
     assert_eq!(
-        TiledTree::new(&Always(43), 300).leaf(257),
+        TiledTree::new(&FixedWidthSource(43), 300).leaf(257),
         Err(TileTreeError::Width(tile))
     );
     // A full tile is accepted in place of the partial one.
-    assert_eq!(TiledTree::new(&Always(256), 300).leaf(257), Ok([0; 32]));
+    assert_eq!(TiledTree::new(&FixedWidthSource(256), 300).leaf(257), Ok([0; 32]));
     let tree = TiledTree::new(&missing, 300);
     assert_eq!(tree.leaf(300), Err(TileTreeError::Range));
     for (level, index) in [
@@ -293,19 +293,19 @@ fn any_tile() -> impl Strategy<Value = TileId> {
 
 proptest! {
     #[test]
-    fn a_path_is_a_tile(tile in any_tile()) {
+    fn tile_paths_round_trip(tile in any_tile()) {
         prop_assert_eq!(TileId::parse(&tile.to_string()), Ok(tile));
     }
 
     #[test]
-    fn what_is_read_as_a_path_is_written_the_same(path in "tile/([0-9]{1,2}|entries)(/x?[0-9]{3}){1,4}(\\.p/[0-9]{1,3})?") {
+    fn parsed_paths_reencode_identically(path in "tile/([0-9]{1,2}|entries)(/x?[0-9]{3}){1,4}(\\.p/[0-9]{1,3})?") {
         if let Ok(tile) = TileId::parse(&path) {
             prop_assert_eq!(tile.to_string(), path);
         }
     }
 
     #[test]
-    fn growth_in_steps_publishes_what_growth_at_once_needs(steps in proptest::collection::vec(0..200_000_u64, 1..6)) {
+    fn incremental_growth_publishes_all_tiles_of_the_final_tree(steps in proptest::collection::vec(0..200_000_u64, 1..6)) {
         let mut steps = steps;
         steps.sort_unstable();
         let last = steps[steps.len() - 1];

@@ -23,7 +23,7 @@ fn head(size: u64) -> TreeHead {
     }
 }
 
-fn ask(old_size: u64, new: &Checkpoint) -> AddCheckpoint {
+fn request_from(old_size: u64, new: &Checkpoint) -> AddCheckpoint {
     let proof = prove_consistency(&leaf_hashes(new.size())[..], old_size, new.size()).unwrap();
     AddCheckpoint::new(old_size, proof, signed_by(new, &[])).unwrap()
 }
@@ -32,7 +32,7 @@ fn ask(old_size: u64, new: &Checkpoint) -> AddCheckpoint {
 fn growth_is_cosigned() {
     let mut last = TreeHead::empty();
     for size in [0, 1, 1, OLD_SIZE, SIZE] {
-        let request = ask(last.size, &checkpoint(size));
+        let request = request_from(last.size, &checkpoint(size));
         let witnessed = witness().decide(&request, &last, TIME_S).unwrap();
         assert_eq!(witnessed.head, head(size));
         let mut cosigned = signed_by(&checkpoint(size), &[]);
@@ -48,7 +48,7 @@ fn forked(size: u64) -> Checkpoint {
 }
 
 #[test]
-fn all_else_is_refused_with_its_status() {
+fn invalid_requests_are_rejected_with_the_right_status() {
     let old = head(OLD_SIZE);
     let other_log = LogKey::from_seed(name("other.example"), &[1; 32]).unwrap();
     let other = Checkpoint::new("other.example", SIZE, [0; 32], Vec::new()).unwrap();
@@ -71,9 +71,9 @@ fn all_else_is_refused_with_its_status() {
             WitnessAnswer::BadRequest,
         ),
         // The log starts from 0 to learn the witness's size, the log is behind, or the witness is behind.
-        (ask(0, &new), old, conflict(OLD_SIZE)),
-        (ask(OLD_SIZE, &new), head(SIZE), conflict(SIZE)),
-        (ask(OLD_SIZE, &new), TreeHead::empty(), conflict(0)),
+        (request_from(0, &new), old, conflict(OLD_SIZE)),
+        (request_from(OLD_SIZE, &new), head(SIZE), conflict(SIZE)),
+        (request_from(OLD_SIZE, &new), TreeHead::empty(), conflict(0)),
         // Two trees of the same size.
         (
             with(OLD_SIZE, Vec::new(), signed_by(&forked(OLD_SIZE), &[])),
@@ -108,14 +108,16 @@ fn all_else_is_refused_with_its_status() {
     // A state that no honest witness has.
     let root = [7; 32];
     let broken = TreeHead { size: 0, root };
-    let refusal = witness().decide(&ask(0, &new), &broken, TIME_S).unwrap_err();
+    let refusal = witness()
+        .decide(&request_from(0, &new), &broken, TIME_S)
+        .unwrap_err();
     assert_eq!(refusal, Refusal::Inconsistent(VerifyError::Root));
     let late = witness().decide(&request(), &old, u64::MAX).unwrap_err();
     assert!(matches!(late, Refusal::Sign(_)) && late.answer().is_none());
 }
 
 #[test]
-fn answers_are_read_as_they_are_written() {
+fn responses_round_trip() {
     let lines = vec![
         cosigner("w").cosign(&checkpoint(SIZE), TIME_S).unwrap(),
         cosigner("n1").cosign(&checkpoint(SIZE), TIME_S).unwrap(),
@@ -159,7 +161,7 @@ fn answers_are_read_as_they_are_written() {
 }
 
 #[test]
-fn requests_of_another_form_are_refused() {
+fn malformed_requests_are_rejected() {
     let good = request().to_string();
     let hash = good.lines().nth(1).unwrap();
     let size = AddCheckpointError::Checkpoint(CheckpointError::Size);
@@ -181,7 +183,7 @@ fn requests_of_another_form_are_refused() {
 }
 
 #[test]
-fn of_two_keys_of_a_log_the_last_one_counts() {
+fn last_of_two_keys_for_a_log_is_used() {
     let next = LogKey::from_seed(name(ORIGIN), &[50; 32]).unwrap();
     let other = LogKey::from_seed(name("other.example"), &[52; 32]).unwrap();
     let logs = [&log_key(), &next, &other].map(|key| key.verifier().clone());
@@ -200,7 +202,7 @@ fn of_two_keys_of_a_log_the_last_one_counts() {
 }
 
 #[test]
-fn a_cosigner_is_no_log() {
+fn cosigner_key_is_rejected_as_a_log_key() {
     let node = cosigner("n1").verifier().clone();
     let refused = Witness::new(vec![node], cosigner("w")).map(|_| ());
     assert_eq!(refused, Err(KeyError::Role));
@@ -211,7 +213,7 @@ fn a_cosigner_is_no_log() {
 }
 
 #[test]
-fn of_an_answer_what_is_right_is_taken() {
+fn only_the_valid_line_of_a_response_is_added() {
     let new = checkpoint(SIZE);
     let (right, other) = (cosigner("w"), cosigner("n1"));
     let right_line = right.cosign(&new, TIME_S).unwrap();

@@ -28,9 +28,9 @@ pub(crate) fn log_key() -> LogKey {
 
 /// The cosigner with this name in the policy.
 pub(crate) fn cosigner(short: &str) -> Cosigner {
-    let place = COSIGNERS.iter().position(|other| *other == short).unwrap();
+    let index = COSIGNERS.iter().position(|other| *other == short).unwrap();
     let full = format!("{short}.eunoe.example");
-    Cosigner::from_seed(name(&full), &[u8::try_from(place).unwrap() + 2; 32]).unwrap()
+    Cosigner::from_seed(name(&full), &[u8::try_from(index).unwrap() + 2; 32]).unwrap()
 }
 
 pub(crate) fn leaf(index: u64) -> Vec<u8> {

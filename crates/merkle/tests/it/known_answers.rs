@@ -153,7 +153,7 @@ fn consistency() {
 }
 
 #[test]
-fn the_stored_frontier_is_frozen() {
+fn frontier_encoding_is_stable() {
     let mut frontier = Frontier::new();
     leaves()
         .into_iter()

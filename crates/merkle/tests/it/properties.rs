@@ -40,7 +40,7 @@ impl HashSource for Subtrees {
 }
 
 #[test]
-fn every_leaf_of_every_small_tree_is_proven_and_at_no_other_place() {
+fn inclusion_proofs_verify_only_at_their_own_index() {
     let leaves = leaves(40);
     for size in 1..=40 {
         let root = by_definition(&leaves[..size as usize]);
@@ -58,7 +58,7 @@ fn every_leaf_of_every_small_tree_is_proven_and_at_no_other_place() {
 }
 
 #[test]
-fn every_small_tree_is_consistent_with_its_past_and_with_no_other() {
+fn consistency_proofs_verify_only_for_the_true_roots() {
     let leaves = leaves(40);
     let roots: Vec<Hash> = (1..=40).map(|size| by_definition(&leaves[..size])).collect();
     for new in 1..=40u64 {
@@ -91,7 +91,7 @@ proptest! {
     }
 
     #[test]
-    fn kept_subtrees_give_the_same_proofs(new in 1u64..300, part in 0.0f64..1.0) {
+    fn stored_subtrees_give_the_same_proofs(new in 1u64..300, part in 0.0f64..1.0) {
         let leaves = leaves(new);
         let at = (new as f64 * part) as u64;
         let source = Subtrees(leaves.clone());
@@ -138,7 +138,7 @@ proptest! {
     }
 
     #[test]
-    fn other_bytes_are_no_frontier(count in 1u64..100, cut in 1usize..40) {
+    fn truncated_or_extended_frontier_is_rejected(count in 1u64..100, cut in 1usize..40) {
         let mut frontier = Frontier::new();
         leaves(count).into_iter().for_each(|leaf| frontier.append(leaf));
         let encoded = frontier.encode();

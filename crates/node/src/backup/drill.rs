@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use eunoe_backup::SetManifest;
-use eunoe_core::control::{self, SetKind};
+use eunoe_core::control::{self, BackupSetKind};
 use eunoe_core::invariant::Pass;
 use eunoe_core::{StateView, data};
 use eunoe_custody::{Keyring, KeyringError};
@@ -18,20 +18,20 @@ use tokio::sync::OwnedMutexGuard;
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
-use super::{Backups, api_error, opens};
+use super::{Backups, api_error, can_decrypt};
 use crate::api_error::{ApiError, ApiResult};
 
 /// Number of rows checked per step.
 const ROWS: usize = 1_024;
 /// Free space that a drill leaves for the node's Raft log, and for a snapshot and compactions during the
 /// drill.
-const ROOM_BYTES: u64 = 1 << 30;
+const RESERVE_BYTES: u64 = 1 << 30;
 /// How often free space is checked while backup sets are fetched.
-const ROOM_INTERVAL: Duration = Duration::from_millis(500);
+const SPACE_CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
 /// The results of a drill.
 #[derive(Clone, Debug, Default)]
-pub struct Drilled {
+pub struct DrillReport {
     /// The backup sets that a restore would use, each with the SHA-256 of its manifest.
     pub sets: Vec<(SetManifest, [u8; 32])>,
     /// Rows whose checksums and invariants were checked.
@@ -58,9 +58,9 @@ impl Backups {
     /// FAILED_PRECONDITION with the reason why a restore would be refused, `NO_SPACE` if the backup sets do
     /// not fit in addition to the node's own files, or `DRILL_BROKE`; DATA_LOSS if they are damaged; ABORTED
     /// `DRILL_UNDER_WAY` if this node is already running a drill.
-    pub async fn drill(&self, read: &AtomicU64) -> ApiResult<Drilled> {
-        let begun = Instant::now();
-        let Ok(turn) = Arc::clone(&self.drilling).try_lock_owned() else {
+    pub async fn drill(&self, read: &AtomicU64) -> ApiResult<DrillReport> {
+        let started = Instant::now();
+        let Ok(guard) = Arc::clone(&self.drilling).try_lock_owned() else {
             let message = "this node is already running a restore drill; retry when it has finished";
             return Err(ApiError {
                 retry: Retry::AfterMs(5_000),
@@ -72,13 +72,13 @@ impl Backups {
         let scratch = Scratch {
             dir: self.parts.scratch.clone(),
             free_bytes: self.parts.free_bytes,
-            _turn: turn,
+            _guard: guard,
         };
-        let seen = self.rehearse(&sets, scratch, read).await;
-        Ok(Drilled {
+        let report = self.rehearse(&sets, scratch, read).await;
+        Ok(DrillReport {
             sets,
-            took_ms: u64::try_from(begun.elapsed().as_millis()).unwrap_or(u64::MAX),
-            ..seen.map_err(only_an_error)?
+            took_ms: u64::try_from(started.elapsed().as_millis()).unwrap_or(u64::MAX),
+            ..report.map_err(fault_to_error)?
         })
     }
 
@@ -87,31 +87,31 @@ impl Backups {
         sets: &[(SetManifest, [u8; 32])],
         scratch: Scratch,
         read: &AtomicU64,
-    ) -> ApiResult<Drilled> {
+    ) -> ApiResult<DrillReport> {
         // First remove the leftovers of an aborted drill.
         let scratch = blocking(move || remove_fetched(&scratch.dir).map(|()| scratch)).await??;
         let bytes = sets.iter().map(|(set, _)| set.bytes()).sum();
-        let fetched = match scratch.has_room(bytes) {
+        let fetched = match scratch.check_space(bytes) {
             Ok(()) => tokio::select! {
                 fetched = self.fetch(sets, &scratch.dir, read) => fetched,
-                error = scratch.is_short() => Err(error),
+                error = scratch.wait_low_space() => Err(error),
             },
             Err(error) => Err(error),
         };
         let keyring = Arc::clone(&self.parts.keyring);
         // Cancel the drill if its caller goes away.
-        let asked = CancellationToken::new();
-        let (is_over, _asks) = (asked.clone(), asked.drop_guard());
-        let look = move || {
-            let go_on = || match is_over.is_cancelled() {
+        let cancellation = CancellationToken::new();
+        let (cancelled, _cancel_guard) = (cancellation.clone(), cancellation.drop_guard());
+        let verify = move || {
+            let check_continue = || match cancelled.is_cancelled() {
                 true => Err(ApiError::stopping()),
-                false => scratch.has_room(0),
+                false => scratch.check_space(0),
             };
             // The closure owns `scratch`, so the fetched files are removed when it returns, even if the fetch
             // failed.
-            look(&scratch.dir.join("state"), fetched?, &keyring, &go_on)
+            verify_states(&scratch.dir.join("state"), fetched?, &keyring, &check_continue)
         };
-        blocking(look).await?
+        blocking(verify).await?
     }
 
     async fn fetch(
@@ -134,13 +134,13 @@ impl Backups {
     /// Returns the backup sets of data and key trees that a restore would use, if there are any.
     async fn newest(&self) -> ApiResult<Vec<(SetManifest, [u8; 32])>> {
         let found = self.list().await?;
-        let complete = |wanted: SetKind| {
-            let of_kind = found.iter().filter(move |(kind, _)| *kind == wanted);
+        let complete = |expected_kind: BackupSetKind| {
+            let of_kind = found.iter().filter(move |(kind, _)| *kind == expected_kind);
             of_kind.filter_map(|(_, set)| set.manifest.as_ref())
         };
         let no_backup =
             || ApiError::precondition("NO_BACKUP", "there is no complete backup of data and key trees");
-        let keys = complete(SetKind::Keys).max_by_key(|(set, _)| set.reach());
+        let keys = complete(BackupSetKind::Keys).max_by_key(|(set, _)| set.recency());
         let keys = keys.ok_or_else(no_backup)?;
         if keys.0.header.epoch != self.epoch()? {
             return Err(ApiError::precondition(
@@ -150,12 +150,12 @@ impl Backups {
             ));
         }
         let genesis = self.control().with_view(control::genesis)??;
-        let is_opened = |data: &&(SetManifest, [u8; 32])| {
+        let is_decryptable = |data: &&(SetManifest, [u8; 32])| {
             let genesis = genesis.as_ref();
-            genesis.is_some_and(|genesis| opens(&keys.0.header, &data.0.header, genesis))
+            genesis.is_some_and(|genesis| can_decrypt(&keys.0.header, &data.0.header, genesis))
         };
-        let data = complete(SetKind::Data).filter(is_opened);
-        let data = data.max_by_key(|(set, _)| set.reach()).ok_or_else(no_backup)?;
+        let data = complete(BackupSetKind::Data).filter(is_decryptable);
+        let data = data.max_by_key(|(set, _)| set.recency()).ok_or_else(no_backup)?;
         Ok(vec![data.clone(), keys.clone()])
     }
 }
@@ -164,15 +164,15 @@ impl Backups {
 struct Scratch {
     dir: PathBuf,
     free_bytes: fn(&Path) -> Option<u64>,
-    _turn: OwnedMutexGuard<()>,
+    _guard: OwnedMutexGuard<()>,
 }
 
 impl Scratch {
     /// Checks that writing `bytes` more leaves the node the space that it may need. Passes if the file system
     /// does not report its free space.
-    fn has_room(&self, bytes: u64) -> ApiResult<()> {
+    fn check_space(&self, bytes: u64) -> ApiResult<()> {
         // Allow twice the size, because tables may be rewritten during the check.
-        let needed = bytes.saturating_mul(2).saturating_add(ROOM_BYTES);
+        let needed = bytes.saturating_mul(2).saturating_add(RESERVE_BYTES);
         let parent = self.dir.parent().unwrap_or(&self.dir);
         match (self.free_bytes)(parent) {
             Some(free) if free < needed => Err(ApiError::precondition(
@@ -185,10 +185,10 @@ impl Scratch {
     }
 
     /// Completes when free space falls below the node's reserve.
-    async fn is_short(&self) -> ApiError {
+    async fn wait_low_space(&self) -> ApiError {
         loop {
-            sleep(ROOM_INTERVAL).await;
-            if let Err(error) = self.has_room(0) {
+            sleep(SPACE_CHECK_INTERVAL).await;
+            if let Err(error) = self.check_space(0) {
                 return error;
             }
         }
@@ -230,7 +230,7 @@ async fn blocking<T: Send + 'static>(run: impl FnOnce() -> T + Send + 'static) -
 
 /// Converts a fault into an error. A drill works on copies, so a problem with them or their directory does
 /// not mean that this node is faulty.
-fn only_an_error(error: ApiError) -> ApiError {
+fn fault_to_error(error: ApiError) -> ApiError {
     let Some(fault) = &error.fault else { return error };
     tracing::error!(%fault, "a drill failed; nothing else is affected");
     ApiError::precondition(
@@ -253,28 +253,28 @@ fn options() -> RocksOptions {
 }
 
 /// Opens all states as a node would, and verifies them.
-fn look(
+fn verify_states(
     root: &Path,
     snapshots: Vec<(GroupId, Snapshot)>,
     keyring: &Keyring,
-    go_on: &dyn Fn() -> ApiResult<()>,
-) -> ApiResult<Drilled> {
+    check_continue: &dyn Fn() -> ApiResult<()>,
+) -> ApiResult<DrillReport> {
     let states = RocksStates::new(root, &options())?;
     let mut engines = Vec::new();
     for (group, snapshot) in snapshots {
-        let laid = states.replace(group, states.open(group)?, &snapshot.state_dir());
-        engines.push((group, laid.map_err(damaged)?));
+        let installed = states.replace(group, states.open(group)?, &snapshot.state_dir());
+        engines.push((group, installed.map_err(damaged)?));
     }
     let control = engines.iter().find(|(group, _)| group.is_control());
     let control = control.ok_or_else(|| ApiError::internal("a backup has no control group"))?;
-    let mut seen = Drilled::default();
+    let mut report = DrillReport::default();
     for (group, engine) in &engines {
-        check_rows(*group, engine, &mut seen, go_on)?;
+        check_rows(*group, engine, &mut report, check_continue)?;
         if !group.is_control() {
-            open_keys(engine, &control.1, keyring, &mut seen, go_on)?;
+            open_keys(engine, &control.1, keyring, &mut report, check_continue)?;
         }
     }
-    Ok(seen)
+    Ok(report)
 }
 
 /// Reports a backup that cannot be opened. That is not a fault of this node.
@@ -290,22 +290,22 @@ fn damaged(fault: Fault) -> ApiError {
 fn check_rows(
     group: GroupId,
     engine: &RocksState,
-    seen: &mut Drilled,
-    go_on: &dyn Fn() -> ApiResult<()>,
+    report: &mut DrillReport,
+    check_continue: &dyn Fn() -> ApiResult<()>,
 ) -> ApiResult<()> {
     let (view, mut pass) = (engine.view(), Pass::new(group));
     loop {
-        go_on()?;
+        check_continue()?;
         let step = pass.step(&view, ROWS).map_err(damaged)?;
         if let Some(rule) = step.broken.first() {
             return Err(damaged(Fault::broken(format!(
                 "group {group}: rows break the rule {rule}"
             ))));
         }
-        if step.is_over {
+        if step.is_done {
             return Ok(());
         }
-        seen.rows += step.rows as u64;
+        report.rows += step.rows as u64;
     }
 }
 
@@ -314,13 +314,13 @@ fn open_keys(
     engine: &RocksState,
     control: &RocksState,
     keyring: &Keyring,
-    seen: &mut Drilled,
-    go_on: &dyn Fn() -> ApiResult<()>,
+    report: &mut DrillReport,
+    check_continue: &dyn Fn() -> ApiResult<()>,
 ) -> ApiResult<()> {
     let (view, control) = (engine.view(), control.view());
     let mut after = None;
     loop {
-        go_on()?;
+        check_continue()?;
         // Hold the keys for only one page, so that the node can drop them when its lease expires.
         let keys = keyring.unsealed()?;
         let page = data::conversation_heads(&view, after.as_ref(), ROWS).map_err(damaged)?;
@@ -329,11 +329,11 @@ fn open_keys(
         };
         after = Some(*last);
         for (id, last_seq) in &page {
-            seen.conversations += 1;
-            seen.messages += last_seq.0;
+            report.conversations += 1;
+            report.messages += last_seq.0;
             match keys.key(&control, id.kid()) {
-                Ok(Some(_)) => seen.keys_opened += 1,
-                Ok(None) if is_known(&control, id)? => seen.erased += 1,
+                Ok(Some(_)) => report.keys_opened += 1,
+                Ok(None) if is_known(&control, id)? => report.erased += 1,
                 Ok(None) => {
                     let message = "the data contains conversations that are missing from the key trees";
                     return Err(ApiError::new(ErrorCode::DataLoss, "BACKUP_KEYS_MISSING", message));
@@ -359,9 +359,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_a_drill_left_behind_is_seen_until_it_is_removed() {
-        let place = tempfile::tempdir().expect("a directory");
-        let dir = place.path().join("drill");
+    fn drill_leftovers_are_detected_until_removed() {
+        let temp_dir = tempfile::tempdir().expect("a directory");
+        let dir = temp_dir.path().join("drill");
         assert!(!has_fetched(&dir));
         fs::create_dir_all(dir.join("group-1")).expect("made");
         assert!(has_fetched(&dir));

@@ -15,11 +15,13 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use eunoe_backup::{BackupError, Destination, Found, Header, Place, Source, Written};
-use eunoe_core::control::{self, Command, GenesisRow, RecordBackup, Rejection, Reply, SetKind};
+use eunoe_backup::{
+    BackupError, Destination, DestinationLocation, Header, ListedBackupSet, Source, WrittenBackupSet,
+};
+use eunoe_core::control::{self, BackupSetKind, Command, GenesisRow, RecordBackup, Rejection, Reply};
 use eunoe_core::placement::Site;
 use eunoe_custody::Keyring;
-use eunoe_raft::{GroupHandle, KeptSnapshot, RaftNode, ReadError};
+use eunoe_raft::{GroupHandle, PinnedSnapshot, RaftNode, ReadError};
 use eunoe_types::{ErrorCode, Fault, GroupId, NodeId, Realm, Retry, TimeMs};
 use tokio::sync::Mutex;
 
@@ -28,7 +30,7 @@ use crate::env;
 use crate::groups::Groups;
 use crate::residency::policy::allowed;
 
-pub use drill::Drilled;
+pub use drill::DrillReport;
 pub(crate) use drill::{has_fetched, remove_fetched};
 
 /// A majority either responds promptly or does not exist.
@@ -55,7 +57,7 @@ pub struct BackupParts {
     /// Where the destination is located.
     pub site: Site,
     /// The destination.
-    pub place: Place,
+    pub location: DestinationLocation,
     /// The directory into which drills fetch.
     pub scratch: PathBuf,
     /// Returns the free space at a path, in bytes.
@@ -68,7 +70,7 @@ pub struct Backups {
     destination: Destination,
     /// Allows one operator backup at a time. The export of an epoch's key trees does not take this lock,
     /// because erasures wait for that export.
-    turn: Mutex<()>,
+    create_lock: Mutex<()>,
     /// Allows one backup set of key trees at a time, so that their names are unique.
     saving_keys: Mutex<()>,
     /// Allows one drill at a time.
@@ -76,20 +78,20 @@ pub struct Backups {
 }
 
 /// A backup set that was created.
-pub struct MadeSet {
+pub struct CreatedBackup {
     /// Its header.
     pub header: Header,
     /// Its name and hash.
-    pub written: Written,
+    pub written: WrittenBackupSet,
 }
 
 impl Backups {
     /// Opens the destination.
     pub fn new(parts: BackupParts) -> Result<Self, BackupError> {
         Ok(Self {
-            destination: Destination::open(&parts.place)?,
+            destination: Destination::open(&parts.location)?,
             parts,
-            turn: Mutex::new(()),
+            create_lock: Mutex::new(()),
             saving_keys: Mutex::new(()),
             drilling: Arc::default(),
         })
@@ -106,8 +108,8 @@ impl Backups {
     /// FAILED_PRECONDITION `PLACEMENT` if the policy does not allow the destination's site; ABORTED
     /// `BACKUP_UNDER_WAY` if this node is already creating a backup; UNAVAILABLE `BACKUP_DESTINATION` if a
     /// request to the destination fails.
-    pub async fn create(&self, written: &AtomicU64) -> ApiResult<Vec<MadeSet>> {
-        let Ok(_turn) = self.turn.try_lock() else {
+    pub async fn create(&self, written: &AtomicU64) -> ApiResult<Vec<CreatedBackup>> {
+        let Ok(_guard) = self.create_lock.try_lock() else {
             return Err(ApiError {
                 retry: Retry::AfterMs(5_000),
                 ..ApiError::new(
@@ -120,20 +122,20 @@ impl Backups {
         self.check_site()?;
         let data = self.save_data(written).await?;
         let keys = self.save_keys(written).await;
-        let keys = keys.map_err(|error| error.halfway("the data was saved but the key trees were not"))?;
+        let keys = keys.map_err(|error| error.partial("the data was saved but the key trees were not"))?;
         Ok(vec![data, keys])
     }
 
     /// Saves the key trees.
-    pub(crate) async fn export(&self) -> ApiResult<MadeSet> {
+    pub(crate) async fn export(&self) -> ApiResult<CreatedBackup> {
         self.check_site()?;
         self.save_keys(&AtomicU64::new(0)).await
     }
 
     /// Lists all backup sets, data before keys, newest first.
-    pub async fn list(&self) -> ApiResult<Vec<(SetKind, Found)>> {
+    pub async fn list(&self) -> ApiResult<Vec<(BackupSetKind, ListedBackupSet)>> {
         let mut all = Vec::new();
-        for kind in SetKind::ALL {
+        for kind in BackupSetKind::ALL {
             let found = self.destination.list(kind).await.map_err(api_error)?;
             all.extend(found.into_iter().map(|set| (kind, set)));
         }
@@ -156,28 +158,31 @@ impl Backups {
         })
     }
 
-    async fn save_data(&self, written: &AtomicU64) -> ApiResult<MadeSet> {
-        let mut kept = Vec::new();
+    async fn save_data(&self, written: &AtomicU64) -> ApiResult<CreatedBackup> {
+        let mut pinned = Vec::new();
         for group in self.parts.groups.data() {
-            kept.push((group.id(), self.snapshot(group).await?));
+            pinned.push((group.id(), self.snapshot(group).await?));
         }
         // Everything that the snapshots refer to was committed in the control group before they were built.
         self.control().read_barrier(BARRIER_TIMEOUT).await?;
         let index = self.control().applied().unwrap_or_default().index;
         let epoch = self.epoch()?;
-        self.write(SetKind::Data, (epoch, index), &kept, written).await
+        self.write(BackupSetKind::Data, (epoch, index), &pinned, written)
+            .await
     }
 
-    async fn save_keys(&self, written: &AtomicU64) -> ApiResult<MadeSet> {
-        let _turn = self.saving_keys.lock().await;
+    async fn save_keys(&self, written: &AtomicU64) -> ApiResult<CreatedBackup> {
+        let _guard = self.saving_keys.lock().await;
         for _ in 0..ATTEMPTS {
             let before = self.epoch()?;
-            let kept = self.snapshot(self.control()).await?;
+            let pinned = self.snapshot(self.control()).await?;
             // Epochs only increase, so if the epoch is the same before and after, the snapshot belongs to it.
             if self.epoch()? == before {
-                let index = kept.index();
-                let kept = [(GroupId::CONTROL, kept)];
-                return self.write(SetKind::Keys, (before, index), &kept, written).await;
+                let index = pinned.index();
+                let pinned = [(GroupId::CONTROL, pinned)];
+                return self
+                    .write(BackupSetKind::Keys, (before, index), &pinned, written)
+                    .await;
             }
         }
         let message = "epochs are starting too quickly for their key trees to be saved; retry";
@@ -190,10 +195,10 @@ impl Backups {
     }
 
     /// Returns a snapshot with everything acknowledged before this call, and possibly more.
-    async fn snapshot(&self, group: &GroupHandle) -> ApiResult<KeptSnapshot> {
+    async fn snapshot(&self, group: &GroupHandle) -> ApiResult<PinnedSnapshot> {
         group.read_barrier(BARRIER_TIMEOUT).await?;
-        let made = self.parts.raft.snapshot(group.id(), SNAPSHOT_TIMEOUT).await;
-        made.map_err(|error| match error {
+        let result = self.parts.raft.snapshot(group.id(), SNAPSHOT_TIMEOUT).await;
+        result.map_err(|error| match error {
             ReadError::Timeout => {
                 ApiError::unavailable("SNAPSHOT_LATE", "a snapshot was not built in time; retry")
             }
@@ -203,11 +208,11 @@ impl Backups {
 
     async fn write(
         &self,
-        kind: SetKind,
+        kind: BackupSetKind,
         (epoch, index): (u64, u64),
-        kept: &[(GroupId, KeptSnapshot)],
+        pinned: &[(GroupId, PinnedSnapshot)],
         written: &AtomicU64,
-    ) -> ApiResult<MadeSet> {
+    ) -> ApiResult<CreatedBackup> {
         let genesis = self.control().with_view(control::genesis)??;
         let genesis = genesis.ok_or_else(|| Fault::broken("a realm with an epoch has no genesis"))?;
         let header = Header {
@@ -220,17 +225,17 @@ impl Backups {
             created: self.time_of(kind).await?,
             node: self.parts.node,
         };
-        let sources = kept.iter().map(|(group, kept)| Source {
+        let sources = pinned.iter().map(|(group, pinned)| Source {
             group: *group,
-            index: kept.index(),
-            snapshot: kept.files(),
+            index: pinned.index(),
+            snapshot: pinned.files(),
         });
         let sources: Vec<_> = sources.collect();
         let count = |bytes| {
             written.fetch_add(bytes, Ordering::Relaxed);
         };
-        let made = self.destination.write(header, &sources, &count).await;
-        let written = made.map_err(api_error)?;
+        let result = self.destination.write(header, &sources, &count).await;
+        let written = result.map_err(api_error)?;
         tracing::info!(
             set = kind.name(),
             name = written.name,
@@ -239,15 +244,15 @@ impl Backups {
         );
         let recorded = self.record(header, &written).await;
         recorded
-            .map_err(|error| error.halfway("a backup set is complete but was not recorded in the log"))?;
-        Ok(MadeSet { header, written })
+            .map_err(|error| error.partial("a backup set is complete but was not recorded in the log"))?;
+        Ok(CreatedBackup { header, written })
     }
 
     /// Returns the timestamp for a new backup set. It is later than that of every set this node started, even
     /// after a small backward clock step, because an unfinished set followed by a later one counts as
     /// abandoned. It is never more than that step in the future, because a restore repeats the erasures
     /// requested since the timestamp.
-    async fn time_of(&self, kind: SetKind) -> ApiResult<TimeMs> {
+    async fn time_of(&self, kind: BackupSetKind) -> ApiResult<TimeMs> {
         let now = env::now();
         let latest = self.destination.latest_by(self.parts.node, kind).await;
         let after = latest.map_err(api_error)?.map(|latest| latest.0 + 1);
@@ -256,7 +261,7 @@ impl Backups {
     }
 
     /// Records a complete backup set in the control group's log.
-    async fn record(&self, header: Header, written: &Written) -> ApiResult<()> {
+    async fn record(&self, header: Header, written: &WrittenBackupSet) -> ApiResult<()> {
         let command = Command::RecordBackup(RecordBackup {
             kind: header.kind,
             manifest: written.sha256,
@@ -268,7 +273,7 @@ impl Backups {
         let reply = self.parts.groups.propose_control(command.encode().into()).await?;
         match Reply::decode(&reply).map_err(Fault::from)? {
             Reply::Done => Ok(()),
-            Reply::Rejected(Rejection::SiteOutside | Rejection::SiteMalformed) => {
+            Reply::Rejected(Rejection::SiteNotAllowed | Rejection::SiteMalformed) => {
                 Err(ApiError::precondition(
                     "PLACEMENT",
                     "the placement policy does not allow the backup destination",
@@ -283,16 +288,16 @@ impl Backups {
 
 /// Whether these key trees contain every key that the data is encrypted under. An incarnation restored from
 /// older key trees has no record of what its predecessor did after them.
-pub fn opens(keys: &Header, data: &Header, genesis: &GenesisRow) -> bool {
-    let knows = |set: &Header| (set.incarnation, set.control_index);
-    knows(data) <= knows(keys) && genesis.knows(data.incarnation, data.control_index)
+pub fn can_decrypt(keys: &Header, data: &Header, genesis: &GenesisRow) -> bool {
+    let position = |set: &Header| (set.incarnation, set.control_index);
+    position(data) <= position(keys) && genesis.includes_entry(data.incarnation, data.control_index)
 }
 
 /// Converts a backup error for the caller. The destination's own message goes only to the node's log.
 fn api_error(error: BackupError) -> ApiError {
     match error {
         BackupError::Fault(fault) => fault.into(),
-        BackupError::Refused(why) => ApiError::new(ErrorCode::DataLoss, "BACKUP_DAMAGED", why),
+        BackupError::Refused(reason) => ApiError::new(ErrorCode::DataLoss, "BACKUP_DAMAGED", reason),
         BackupError::Destination(error) => {
             tracing::warn!(%error, "a request to the backup destination failed");
             let message = "a request to the backup destination failed; see the node's log for the cause";

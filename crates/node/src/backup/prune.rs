@@ -5,11 +5,11 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use eunoe_backup::{Found, Header, SetManifest};
-use eunoe_core::control::{self, GenesisRow, SetKind};
+use eunoe_backup::{Header, ListedBackupSet, SetManifest};
+use eunoe_core::control::{self, BackupSetKind, GenesisRow};
 use eunoe_types::{Fault, TimeMs};
 
-use super::{Backups, api_error, opens};
+use super::{Backups, api_error, can_decrypt};
 use crate::api_error::{ApiError, ApiResult};
 use crate::env;
 
@@ -27,20 +27,20 @@ impl Backups {
             };
             let (genesis, exported) = self.control().with_view(read)??;
             let found = self.list().await?;
-            let useless = genesis
+            let prunable = genesis
                 .zip(exported)
-                .and_then(|(genesis, exported)| useless(&found, &genesis, exported.epoch, keep, env::now()));
-            let useless = useless.ok_or_else(|| {
+                .and_then(|(genesis, exported)| prunable(&found, &genesis, exported.epoch, keep, env::now()));
+            let prunable = prunable.ok_or_else(|| {
                 ApiError::precondition(
                     "NO_BACKUP",
                     "the destination has no restorable data with key trees; nothing is removed until it \
                      does",
                 )
             })?;
-            if useless.is_empty() {
+            if prunable.is_empty() {
                 return Ok(());
             }
-            for (kind, name) in useless {
+            for (kind, name) in prunable {
                 self.destination.remove(kind, name).await.map_err(api_error)?;
                 tracing::info!(set = kind.name(), name, "removed a backup set");
                 removed.fetch_add(1, Ordering::Relaxed);
@@ -52,53 +52,58 @@ impl Backups {
 /// Returns the backup sets that can be removed, or `None` if there is nothing to restore from. `exported` is
 /// the epoch whose key trees the control group has recorded as saved. Vaults hold its root or a later one,
 /// but no earlier one.
-fn useless<'a>(
-    found: &'a [(SetKind, Found)],
+fn prunable<'a>(
+    found: &'a [(BackupSetKind, ListedBackupSet)],
     genesis: &GenesisRow,
     exported: u64,
     keep: usize,
     now: TimeMs,
-) -> Option<Vec<(SetKind, &'a str)>> {
-    let complete = |wanted: SetKind| {
-        let of_kind = found.iter().filter(move |(kind, _)| *kind == wanted);
+) -> Option<Vec<(BackupSetKind, &'a str)>> {
+    let complete = |expected_kind: BackupSetKind| {
+        let of_kind = found.iter().filter(move |(kind, _)| *kind == expected_kind);
         of_kind.filter_map(|(_, set)| set.manifest.as_ref().map(|(manifest, _)| manifest))
     };
     let epoch = |keys: &SetManifest| (keys.header.incarnation, keys.header.epoch);
     let current = (genesis.incarnation, exported);
-    let opened = complete(SetKind::Keys)
+    let current_keys = complete(BackupSetKind::Keys)
         .filter(|keys| epoch(keys) == current)
-        .max_by_key(|keys| keys.reach())?;
-    let restorable = complete(SetKind::Data)
-        .filter(|data| opens(&opened.header, &data.header, genesis))
-        .max_by_key(|data| data.reach())?;
+        .max_by_key(|keys| keys.recency())?;
+    let restorable = complete(BackupSetKind::Data)
+        .filter(|data| can_decrypt(&current_keys.header, &data.header, genesis))
+        .max_by_key(|data| data.recency())?;
 
-    let mut kept: BTreeSet<(SetKind, String)> = [opened, restorable]
+    let mut kept: BTreeSet<(BackupSetKind, String)> = [current_keys, restorable]
         .map(|set| (set.header.kind, set.header.name()))
         .into_iter()
         .collect();
-    for kind in SetKind::ALL {
+    for kind in BackupSetKind::ALL {
         let mut sets: Vec<&SetManifest> = complete(kind)
-            .filter(|set| kind == SetKind::Data || epoch(set) >= current)
+            .filter(|set| kind == BackupSetKind::Data || epoch(set) >= current)
             .collect();
-        sets.sort_by_key(|set| Reverse(set.reach()));
+        sets.sort_by_key(|set| Reverse(set.recency()));
         kept.extend(sets.iter().take(keep).map(|set| (kind, set.header.name())));
     }
-    let may_go = |(kind, set): &&(SetKind, Found)| match set.manifest {
+    let is_prunable = |(kind, set): &&(BackupSetKind, ListedBackupSet)| match set.manifest {
         Some(_) => !kept.contains(&(*kind, set.name.clone())),
         None => set.is_removed || is_abandoned(found, *kind, &set.name, now),
     };
-    let useless = found.iter().filter(may_go);
-    Some(useless.map(|(kind, set)| (*kind, set.name.as_str())).collect())
+    let prunable = found.iter().filter(is_prunable);
+    Some(prunable.map(|(kind, set)| (*kind, set.name.as_str())).collect())
 }
 
 /// Whether an unfinished backup set is abandoned: its node, which writes one at a time, started a later one
 /// of the same kind. A set dated in the future is no evidence, because the node's clock has since been set
 /// back. An entry without a valid set name is never abandoned.
-fn is_abandoned(found: &[(SetKind, Found)], kind: SetKind, name: &str, now: TimeMs) -> bool {
+fn is_abandoned(
+    found: &[(BackupSetKind, ListedBackupSet)],
+    kind: BackupSetKind,
+    name: &str,
+    now: TimeMs,
+) -> bool {
     let of_kind = found.iter().filter(|(other, _)| *other == kind);
-    let mut begun = of_kind.filter_map(|(_, set)| Header::of_name(&set.name));
-    let set = Header::of_name(name);
-    set.is_some_and(|(at, node)| begun.any(|(later, by)| by == node && later > at && later <= now))
+    let mut started = of_kind.filter_map(|(_, set)| Header::parse_name(&set.name));
+    let set = Header::parse_name(name);
+    set.is_some_and(|(at, node)| started.any(|(later, by)| by == node && later > at && later <= now))
 }
 
 #[cfg(test)]

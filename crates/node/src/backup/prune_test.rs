@@ -9,10 +9,10 @@ const LOST: u64 = 51;
 const NOW: u64 = 100;
 
 fn set(
-    kind: SetKind,
+    kind: BackupSetKind,
     created: u64,
     (incarnation, epoch, control_index): (u32, u64, u64),
-) -> (SetKind, Found) {
+) -> (BackupSetKind, ListedBackupSet) {
     let header = Header {
         kind,
         realm: Realm::default(),
@@ -27,7 +27,7 @@ fn set(
         header,
         parts: Vec::new(),
     };
-    let found = Found {
+    let found = ListedBackupSet {
         name: header.name(),
         manifest: Some((manifest, [0; 32])),
         is_removed: false,
@@ -35,8 +35,8 @@ fn set(
     (kind, found)
 }
 
-fn unfinished(created: u64, node: u64, is_removed: bool) -> (SetKind, Found) {
-    let found = Found {
+fn unfinished(created: u64, node: u64, is_removed: bool) -> (BackupSetKind, ListedBackupSet) {
+    let found = ListedBackupSet {
         name: format!("{created:015}-{node}"),
         manifest: None,
         is_removed,
@@ -52,7 +52,7 @@ fn genesis() -> GenesisRow {
         data_groups: 4,
         created: TimeMs(0),
         log_key: [0; 32],
-        former: vec![control::FormerLife {
+        former: vec![control::PastIncarnation {
             last: LOST - 1,
             leaf: 7,
         }],
@@ -60,21 +60,26 @@ fn genesis() -> GenesisRow {
 }
 
 /// Returns the kind and creation time of each prunable backup set.
-fn gone(found: &[(SetKind, Found)], exported: u64, keep: usize) -> Option<Vec<(SetKind, u64)>> {
-    let gone = useless(found, &genesis(), exported, keep, TimeMs(NOW))?;
+fn pruned(
+    found: &[(BackupSetKind, ListedBackupSet)],
+    exported: u64,
+    keep: usize,
+) -> Option<Vec<(BackupSetKind, u64)>> {
+    let pruned = prunable(found, &genesis(), exported, keep, TimeMs(NOW))?;
     let created = |name: &str| name.split('-').next().and_then(|time| time.parse().ok());
     let created = |name| created(name).expect("a time");
     Some(
-        gone.into_iter()
+        pruned
+            .into_iter()
             .map(|(kind, name)| (kind, created(name)))
             .collect(),
     )
 }
 
-use SetKind::{Data, Keys};
+use BackupSetKind::{Data, Keys};
 
 #[test]
-fn the_newest_stay_and_keys_whose_root_is_destroyed_go() {
+fn the_newest_sets_are_kept_and_destroyed_key_trees_pruned() {
     let found = [
         set(Data, 50, (2, 7, 90)),
         set(Data, 40, (2, 7, 80)),
@@ -85,14 +90,17 @@ fn the_newest_stay_and_keys_whose_root_is_destroyed_go() {
         set(Keys, 11, (1, 9, 40)),
     ];
     let old = [(Data, 30), (Keys, 31), (Keys, 11)];
-    assert_eq!(gone(&found, 7, 2).expect("some"), old);
-    assert_eq!(gone(&found, 7, 9).expect("some"), [(Keys, 31), (Keys, 11)]);
-    let gone = gone(&found, 7, 1).expect("some");
-    assert_eq!(gone, [(Data, 40), (Data, 30), (Keys, 41), (Keys, 31), (Keys, 11)]);
+    assert_eq!(pruned(&found, 7, 2).expect("some"), old);
+    assert_eq!(pruned(&found, 7, 9).expect("some"), [(Keys, 31), (Keys, 11)]);
+    let pruned = pruned(&found, 7, 1).expect("some");
+    assert_eq!(
+        pruned,
+        [(Data, 40), (Data, 30), (Keys, 41), (Keys, 31), (Keys, 11)]
+    );
 }
 
 #[test]
-fn the_only_sets_that_could_be_restored_stay_whatever_is_newer() {
+fn the_only_restorable_sets_are_kept_despite_newer_ones() {
     // The key trees of epoch 8 were written but not recorded, and the newest data needs keys that were never
     // saved.
     let found = [
@@ -102,34 +110,34 @@ fn the_only_sets_that_could_be_restored_stay_whatever_is_newer() {
         set(Keys, 55, (2, 8, 93)),
         set(Keys, 41, (2, 7, 81)),
     ];
-    assert_eq!(gone(&found, 7, 1).expect("some"), [(Data, 20)]);
+    assert_eq!(pruned(&found, 7, 1).expect("some"), [(Data, 20)]);
     // Data from an earlier incarnation is restorable only as far as the current one inherited it.
-    let of_before = [set(Data, 20, (1, 5, LOST)), set(Keys, 41, (2, 7, 81))];
-    assert_eq!(gone(&of_before, 7, 1), None);
-    let of_before = [set(Data, 20, (1, 5, LOST - 1)), set(Keys, 41, (2, 7, 81))];
-    assert_eq!(gone(&of_before, 7, 1).expect("some"), []);
+    let earlier = [set(Data, 20, (1, 5, LOST)), set(Keys, 41, (2, 7, 81))];
+    assert_eq!(pruned(&earlier, 7, 1), None);
+    let earlier = [set(Data, 20, (1, 5, LOST - 1)), set(Keys, 41, (2, 7, 81))];
+    assert_eq!(pruned(&earlier, 7, 1).expect("some"), []);
 }
 
 #[test]
-fn a_clock_that_is_ahead_makes_no_set_the_newest() {
+fn a_fast_clock_does_not_make_a_set_the_newest() {
     let found = [
         set(Data, 70, (2, 7, 80)),
         set(Data, 60, (2, 7, 90)),
         set(Keys, 61, (2, 7, 91)),
     ];
-    assert_eq!(gone(&found, 7, 1).expect("some"), [(Data, 70)]);
+    assert_eq!(pruned(&found, 7, 1).expect("some"), [(Data, 70)]);
 }
 
 #[test]
-fn nothing_goes_where_there_is_nothing_to_restore() {
+fn nothing_is_pruned_without_a_restorable_backup() {
     let (data, keys) = (set(Data, 40, (2, 7, 80)), set(Keys, 41, (2, 6, 81)));
-    assert_eq!(gone(&[data.clone(), keys], 7, 1), None);
-    assert_eq!(gone(&[data], 7, 1), None);
-    assert_eq!(gone(&[set(Keys, 41, (2, 7, 81))], 7, 1), None);
+    assert_eq!(pruned(&[data.clone(), keys], 7, 1), None);
+    assert_eq!(pruned(&[data], 7, 1), None);
+    assert_eq!(pruned(&[set(Keys, 41, (2, 7, 81))], 7, 1), None);
 }
 
 #[test]
-fn a_set_that_may_still_be_written_is_left_alone() {
+fn a_set_that_may_still_be_in_progress_is_kept() {
     let mut found = vec![set(Data, 40, (2, 7, 80)), set(Keys, 41, (2, 7, 81))];
     found.extend([
         unfinished(30, 1, false),
@@ -141,12 +149,12 @@ fn a_set_that_may_still_be_written_is_left_alone() {
         unfinished(NOW + 1, 4, false),
     ]);
     found.extend(["archive", "old"].map(|name| {
-        let folder = Found {
+        let directory = ListedBackupSet {
             name: name.to_owned(),
             manifest: None,
             is_removed: false,
         };
-        (Data, folder)
+        (Data, directory)
     }));
-    assert_eq!(gone(&found, 7, 1).expect("some"), [(Data, 30), (Data, 46)]);
+    assert_eq!(pruned(&found, 7, 1).expect("some"), [(Data, 30), (Data, 46)]);
 }

@@ -5,10 +5,10 @@ use std::sync::Arc;
 use super::key_export::DRILL_DIR;
 use crate::backup::{BackupParts, Backups, has_fetched, remove_fetched};
 use crate::error::NodeError;
-use crate::node::Core;
+use crate::node::Node;
 
 /// Opens the backup destination, if one is configured.
-pub fn open(core: &Core) -> Result<Option<Arc<Backups>>, NodeError> {
+pub fn open(core: &Node) -> Result<Option<Arc<Backups>>, NodeError> {
     let shared = &core.shared;
     let scratch = shared.config.data_dir.join(DRILL_DIR);
     // The node stopped during a drill, possibly with a destination that has since been removed from its
@@ -26,7 +26,7 @@ pub fn open(core: &Core) -> Result<Option<Arc<Backups>>, NodeError> {
         raft: core.raft.clone(),
         keyring: Arc::clone(&shared.keyring),
         site: config.site,
-        place: config.place()?,
+        location: config.location()?,
         scratch,
         free_bytes: super::space::free_bytes,
     });

@@ -13,20 +13,18 @@ const NEEDED_BYTES: u64 = 32 << 20;
 /// Returns the advice to append to `why`, the reason that the node stopped, if a disk is full.
 pub fn full_disk(data_dir: &Path, why: &str) -> Option<String> {
     // The Raft log and the states may be on separate disks.
-    let places = [
+    let dirs = [
         data_dir.to_owned(),
         data_dir.join(LOG_DIR),
         data_dir.join(STATE_DIR),
     ];
-    let fullest = places
-        .into_iter()
-        .filter_map(|place| Some((free_bytes(&place)?, place)));
-    let (free, place): (u64, PathBuf) = fullest.min()?;
+    let fullest = dirs.into_iter().filter_map(|dir| Some((free_bytes(&dir)?, dir)));
+    let (free, dir): (u64, PathBuf) = fullest.min()?;
     (free < NEEDED_BYTES || why.contains(NO_SPACE)).then(|| {
         format!(
             "the disk of {} is full ({free} bytes are free): free up space or enlarge it, and restart the \
              node; no acknowledged data is lost",
-            place.display()
+            dir.display()
         )
     })
 }
@@ -42,14 +40,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_reason_is_the_systems_or_the_disks() {
-        let place = tempfile::tempdir().unwrap();
-        let said = full_disk(
-            place.path(),
-            "cannot write: No space left on device (os error 28)",
-        )
-        .unwrap();
-        assert!(said.contains(&place.path().display().to_string()), "{said}");
+    fn full_disk_is_detected_from_the_error_or_the_free_space() {
+        let dir = tempfile::tempdir().unwrap();
+        let advice = full_disk(dir.path(), "cannot write: No space left on device (os error 28)").unwrap();
+        assert!(advice.contains(&dir.path().display().to_string()), "{advice}");
         assert!(free_bytes(Path::new("/proc/self/no-such-directory")).is_none());
     }
 }

@@ -3,18 +3,19 @@
 use std::sync::Arc;
 
 use eunoe_core::data::{
-    self, Append, Appended, NewParticipant, Operation, ParticipantKind, ParticipantRef, Profile, Taken,
+    self, Append, Appended, AttachmentLink, NewParticipant, Operation, ParticipantKind, ParticipantRef,
+    Profile,
 };
 use eunoe_crypto::MessageAad;
 use eunoe_custody::{Conversation, Tenant};
 use eunoe_types::{Bucket, ConversationId, Kid, MessageId, Seq, TenantId, TimeMs};
 
-use super::cache::Known;
+use super::cache::CachedConversation;
 use super::content::PartInput;
-use super::conversations::refusal;
-use super::encrypt::SealedSection;
+use super::conversations::reply_error;
+use super::encrypt::EncryptedSection;
 use super::idempotency::request_id;
-use super::rejection::refused;
+use super::rejection::rejection_error;
 use super::{Edge, Person, Position};
 use crate::api_error::ApiResult;
 use crate::env;
@@ -58,21 +59,21 @@ pub struct Ack {
 }
 
 /// An encrypted message that is not in the Raft log yet.
-pub(crate) struct Sealed {
-    pub(crate) known: Arc<Known>,
+pub(crate) struct EncryptedMessage {
+    pub(crate) cached: Arc<CachedConversation>,
     pub(crate) id: MessageId,
     time: TimeMs,
     author: Author,
     purpose: u8,
-    sections: Vec<SealedSection>,
-    attachments: Vec<Taken>,
+    sections: Vec<EncryptedSection>,
+    attachments: Vec<AttachmentLink>,
 }
 
 struct Author {
     kid: Kid,
     kind: ParticipantKind,
     /// The encrypted reference, unless the author already has a participant number.
-    sealed: Option<Vec<u8>>,
+    encrypted: Option<Vec<u8>>,
 }
 
 impl Edge {
@@ -80,57 +81,57 @@ impl Edge {
     pub async fn append(&self, tenant: &TenantId, mut message: MessageInput) -> ApiResult<Ack> {
         self.inner.quota.take(tenant, 1)?;
         let tenant = self.known_tenant(tenant).await?;
-        let sealed = match self.seal_message(&tenant, &mut message).await {
-            Ok(sealed) => sealed,
-            Err(error) => return self.stored_before(&message, error).await,
+        let encrypted = match self.encrypt_message(&tenant, &mut message).await {
+            Ok(encrypted) => encrypted,
+            Err(error) => return self.ack_if_already_stored(&message, error).await,
         };
         // Release the tenant first: waiting for a majority may take a long time.
         drop(tenant);
         let submitted = self
             .inner
             .groups
-            .try_submit(&sealed.known.id, sealed.operation(None))?;
-        self.acknowledge(&message, &sealed, submitted)
+            .try_submit(&encrypted.cached.id, encrypted.operation(None))?;
+        self.acknowledge(&message, &encrypted, submitted)
             .await?
-            .map_err(|rejection| refused(&rejection))
+            .map_err(|rejection| rejection_error(&rejection))
     }
 
     /// Encrypts a message, bound to its AAD, and creates any keys that it needs.
-    pub(crate) async fn seal_message(
+    pub(crate) async fn encrypt_message(
         &self,
         tenant: &Tenant,
         message: &mut MessageInput,
-    ) -> ApiResult<Sealed> {
-        let known = self
+    ) -> ApiResult<EncryptedMessage> {
+        let cached = self
             .conversation(tenant, &message.conversation, "conversation_id")
             .await?;
-        let purpose = known.purpose(&message.purpose)?;
-        let keys = self.keys_of_conversation(&known.id).await?;
-        if let Profile::Support = known.profile {
+        let purpose = cached.purpose(&message.purpose)?;
+        let keys = self.keys_of_conversation(&cached.id).await?;
+        if let Profile::Support = cached.profile {
             // Check this before creating any key: once its principal is erased, the conversation permanently
             // rejects messages (docs/design/erasure.md, rule R6).
-            self.newest_of_principal(known.principal).await?;
+            self.newest_of_principal(cached.principal).await?;
         }
         let author_kid = self.inner.keys.subject(tenant, &message.author.subject).await?;
         let time = env::now();
         let bucket = Bucket {
-            class: known.retention,
+            class: cached.retention,
             day: time.day(),
         };
         let bucket = self.inner.keys.bucket(tenant, bucket).await?;
         let id = request_id(&keys, message.request_id.as_deref())?;
-        let owner = match known.profile {
-            Profile::Support => known.principal,
+        let owner = match cached.profile {
+            Profile::Support => cached.principal,
             Profile::Peer => author_kid,
         };
         let attachments = self
-            .taken(tenant, &known, owner, None, &mut message.parts)
+            .claim_attachments(tenant, &cached, owner, None, &mut message.parts)
             .await?;
         let sections = self.sections(tenant, owner, &message.parts).await?;
         let realm = self.inner.keys.unsealed()?.realm();
-        let place = |envelope| MessageAad {
+        let aad = |envelope| MessageAad {
             realm,
-            conversation: known.id,
+            conversation: cached.id,
             message: id,
             envelope,
             day: time.day(),
@@ -138,12 +139,12 @@ impl Edge {
         let common = [keys.key.newest(), self.newest(bucket)?, tenant.key().newest()];
         let sections = (0u8..)
             .zip(sections)
-            .map(|(number, section)| self.seal_section(&common, &section, time.day(), &place(number)))
+            .map(|(number, section)| self.encrypt_section(&common, &section, time.day(), &aad(number)))
             .collect::<ApiResult<_>>()?;
-        let author = self.author(tenant, &known, &keys, author_kid, &message.author)?;
-        failpoint::reached(Failpoint::AppendSealed);
-        Ok(Sealed {
-            known,
+        let author = self.author(tenant, &cached, &keys, author_kid, &message.author)?;
+        failpoint::reached(Failpoint::AppendEncrypted);
+        Ok(EncryptedMessage {
+            cached,
             id,
             time,
             author,
@@ -157,43 +158,50 @@ impl Edge {
     pub(crate) async fn acknowledge(
         &self,
         message: &MessageInput,
-        sealed: &Sealed,
+        encrypted: &EncryptedMessage,
         submitted: Submitted,
     ) -> ApiResult<Result<Ack, data::Rejection>> {
         // Run the fence barrier concurrently, so that an ack that needs one waits for one round instead of
         // two.
-        let reply = self.inner.keys.beside_fences(submitted).await;
+        let reply = self.inner.keys.with_fence_barrier(submitted).await;
         let reply = reply.unwrap_or(Err(SubmitError::Unknown))?;
         if let data::Reply::Rejected(rejection) = reply {
             if rejection == data::Rejection::UnknownNumber {
-                self.inner.cache.forget(&sealed.known.id);
+                self.inner.cache.evict(&encrypted.cached.id);
             }
             return Ok(Err(rejection));
         }
         if let data::Reply::AppendedBefore { .. } = reply {
-            return Ok(Ok(self.repeated(message, &sealed.id).await?));
+            return Ok(Ok(self.replayed_ack(message, &encrypted.id).await?));
         }
         let data::Reply::Appended(appended) = reply else {
-            return Err(refusal(&reply));
+            return Err(reply_error(&reply));
         };
-        Ok(Ok(self.ack(sealed, &appended).await?))
+        Ok(Ok(self.ack(encrypted, &appended).await?))
     }
 
     /// Submits an encrypted message, waiting for capacity.
-    pub(crate) async fn submit(&self, sealed: &Sealed, after: Option<MessageId>) -> ApiResult<Submitted> {
-        self.hand_in(&sealed.known.id, sealed.operation(after)).await
+    pub(crate) async fn submit(
+        &self,
+        encrypted: &EncryptedMessage,
+        after: Option<MessageId>,
+    ) -> ApiResult<Submitted> {
+        self.submit_operation(&encrypted.cached.id, encrypted.operation(after))
+            .await
     }
 
-    async fn ack(&self, sealed: &Sealed, appended: &Appended) -> ApiResult<Ack> {
-        let sets = sealed.sections.iter().map(|section| &section.refs);
+    async fn ack(&self, encrypted: &EncryptedMessage, appended: &Appended) -> ApiResult<Ack> {
+        let sets = encrypted.sections.iter().map(|section| &section.refs);
         metrics::count(&metrics::APPENDED, 1, &[]);
-        metrics::count(&metrics::APPENDED_BYTES, sealed.bytes(), &[]);
-        sealed.known.learn(sealed.author.kid, sets, appended);
+        metrics::count(&metrics::APPENDED_BYTES, encrypted.bytes(), &[]);
+        encrypted
+            .cached
+            .cache_numbers(encrypted.author.kid, sets, appended);
         Ok(Ack {
-            conversation: sealed.known.id,
-            erased: self.is_erased_meanwhile(&sealed.sections).await?,
+            conversation: encrypted.cached.id,
+            erased: self.is_erased_meanwhile(&encrypted.sections).await?,
             redacted: false,
-            id: sealed.id,
+            id: encrypted.id,
             seq: appended.seq,
             time: appended.time,
             position: self.position(appended.seq, appended.revisions)?,
@@ -204,24 +212,24 @@ impl Edge {
     fn author(
         &self,
         tenant: &Tenant,
-        known: &Known,
+        cached: &CachedConversation,
         keys: &Conversation,
         kid: Kid,
         person: &Person,
     ) -> ApiResult<Author> {
-        let sealed = match known.numbers().participant(&kid) {
+        let encrypted = match cached.numbers().participant(&kid) {
             Some(_) => None,
-            None => Some(self.seal_participant(tenant, &known.id, keys.key.newest(), kid, person)?),
+            None => Some(self.encrypt_participant(tenant, &cached.id, keys.key.newest(), kid, person)?),
         };
         Ok(Author {
             kid,
             kind: person.kind,
-            sealed,
+            encrypted,
         })
     }
 }
 
-impl Sealed {
+impl EncryptedMessage {
     /// Size of the encrypted content in bytes.
     fn bytes(&self) -> u64 {
         let sizes = self.sections.iter().map(|section| section.envelope.len() as u64);
@@ -230,18 +238,18 @@ impl Sealed {
 
     /// Encodes the operation, using numbers for the references that this node has cached.
     pub(crate) fn operation(&self, after: Option<MessageId>) -> Vec<u8> {
-        let numbers = self.known.numbers();
-        let author = match (&self.author.sealed, numbers.participant(&self.author.kid)) {
+        let numbers = self.cached.numbers();
+        let author = match (&self.author.encrypted, numbers.participant(&self.author.kid)) {
             (_, Some(number)) => ParticipantRef::Number(number),
-            (sealed, None) => ParticipantRef::New(NewParticipant {
+            (encrypted, None) => ParticipantRef::New(NewParticipant {
                 kid: self.author.kid,
                 kind: self.author.kind,
-                sealed: sealed.as_deref().unwrap_or_default(),
+                sealed: encrypted.as_deref().unwrap_or_default(),
             }),
         };
-        let sections = self.sections.iter().map(|section| section.proposed(&numbers));
+        let sections = self.sections.iter().map(|section| section.to_section(&numbers));
         data::encode_operation(&Operation::Append(Append {
-            conversation: self.known.id,
+            conversation: self.cached.id,
             id: self.id,
             time: self.time,
             author,

@@ -18,7 +18,7 @@ use crate::api_error::{ApiError, ApiResult};
 const KEY_SETS: usize = 8;
 
 /// A cached conversation.
-pub(crate) struct Known {
+pub(crate) struct CachedConversation {
     pub(crate) id: ConversationId,
     pub(crate) profile: Profile,
     pub(crate) principal: Kid,
@@ -45,11 +45,11 @@ impl Numbers {
     pub(crate) fn key_set(&self, refs: &KeyRefs) -> Option<u32> {
         self.key_sets
             .iter()
-            .find(|(known, _)| known == refs)
+            .find(|(cached, _)| cached == refs)
             .map(|(_, number)| *number)
     }
 
-    fn learn_key_set(&mut self, refs: &KeyRefs, number: u32) {
+    fn cache_key_set(&mut self, refs: &KeyRefs, number: u32) {
         if self.key_set(refs).is_none() {
             if self.key_sets.len() == KEY_SETS {
                 self.key_sets.pop_front();
@@ -59,7 +59,7 @@ impl Numbers {
     }
 }
 
-impl Known {
+impl CachedConversation {
     /// Returns the kid of the tenant's key.
     pub(crate) fn tenant(&self) -> Kid {
         self.tenant
@@ -67,8 +67,8 @@ impl Known {
 
     /// Returns the index of a purpose in the conversation's list.
     pub(crate) fn purpose(&self, name: &str) -> ApiResult<u8> {
-        let place = self.purposes.iter().position(|known| known == name);
-        place.and_then(|place| u8::try_from(place).ok()).ok_or_else(|| {
+        let index = self.purposes.iter().position(|purpose| purpose == name);
+        index.and_then(|index| u8::try_from(index).ok()).ok_or_else(|| {
             let reason = "must be one of the conversation's purposes";
             ApiError {
                 reason: "PURPOSE_NOT_ALLOWED",
@@ -83,7 +83,7 @@ impl Known {
     }
 
     /// Caches the numbers in an append reply.
-    pub(crate) fn learn<'a>(
+    pub(crate) fn cache_numbers<'a>(
         &self,
         author: Kid,
         sets: impl Iterator<Item = &'a KeyRefs>,
@@ -92,31 +92,31 @@ impl Known {
         let mut numbers = self.numbers();
         numbers.participants.insert(author, appended.participant);
         sets.zip(&appended.key_sets)
-            .for_each(|(refs, number)| numbers.learn_key_set(refs, *number));
+            .for_each(|(refs, number)| numbers.cache_key_set(refs, *number));
     }
 }
 
 /// The conversation cache.
 pub(super) struct Cache {
-    known: quick_cache::sync::Cache<ConversationId, Arc<Known>>,
+    entries: quick_cache::sync::Cache<ConversationId, Arc<CachedConversation>>,
 }
 
 impl Cache {
     pub(crate) fn new(conversations: usize) -> Self {
         Self {
-            known: quick_cache::sync::Cache::new(conversations),
+            entries: quick_cache::sync::Cache::new(conversations),
         }
     }
 
     /// Evicts a conversation whose cached numbers proved wrong.
-    pub(crate) fn forget(&self, id: &ConversationId) {
-        self.known.remove(id);
+    pub(crate) fn evict(&self, id: &ConversationId) {
+        self.entries.remove(id);
     }
 }
 
 /// The error for a conversation that does not exist or that the caller may not access. The two cases must be
 /// indistinguishable.
-pub(super) fn absent(field: &'static str) -> ApiError {
+pub(super) fn conversation_not_found(field: &'static str) -> ApiError {
     ApiError::not_found(field, "no such conversation")
 }
 
@@ -127,33 +127,33 @@ impl Edge {
         tenant: &Tenant,
         id: &ConversationId,
         field: &'static str,
-    ) -> ApiResult<Arc<Known>> {
-        let known = match self.inner.cache.known.get(id) {
-            Some(known) => Some(known),
+    ) -> ApiResult<Arc<CachedConversation>> {
+        let cached = match self.inner.cache.entries.get(id) {
+            Some(cached) => Some(cached),
             None => self.load(id).await?,
         };
         // Report another tenant's conversation as not found, so that its existence is not revealed.
-        known
-            .filter(|known| known.tenant == tenant.key().kid())
-            .ok_or_else(|| absent(field))
+        cached
+            .filter(|cached| cached.tenant == tenant.key().kid())
+            .ok_or_else(|| conversation_not_found(field))
     }
 
-    async fn load(&self, id: &ConversationId) -> ApiResult<Option<Arc<Known>>> {
+    async fn load(&self, id: &ConversationId) -> ApiResult<Option<Arc<CachedConversation>>> {
         let group = self.inner.groups.of(id);
         let mut row = group.with_view(|view| load(view, id))??;
         if row.is_none() {
             self.barrier_of(group).await?;
             row = group.with_view(|view| load(view, id))??;
         }
-        let known = row.map(Arc::new);
-        if let Some(known) = &known {
-            self.inner.cache.known.insert(*id, Arc::clone(known));
+        let cached = row.map(Arc::new);
+        if let Some(cached) = &cached {
+            self.inner.cache.entries.insert(*id, Arc::clone(cached));
         }
-        Ok(known)
+        Ok(cached)
     }
 }
 
-fn load(view: &dyn StateView, id: &ConversationId) -> Result<Option<Known>, Fault> {
+fn load(view: &dyn StateView, id: &ConversationId) -> Result<Option<CachedConversation>, Fault> {
     let Some(row) = data::conversation(view, id)? else {
         return Ok(None);
     };
@@ -173,11 +173,11 @@ fn load(view: &dyn StateView, id: &ConversationId) -> Result<Option<Known>, Faul
         let newest = head.key_sets.saturating_sub(KEY_SETS as u32);
         for number in newest.max(head.usable.from)..head.key_sets {
             if let Some(set) = data::key_set(view, id, number)? {
-                numbers.learn_key_set(&set.refs, number);
+                numbers.cache_key_set(&set.refs, number);
             }
         }
     }
-    Ok(Some(Known {
+    Ok(Some(CachedConversation {
         id: *id,
         profile,
         principal,

@@ -76,7 +76,7 @@ pub struct PartInput {
 
 impl PartInput {
     /// Upper bound on the encoded size in bytes, including the index prefix.
-    fn room(&self) -> usize {
+    fn max_encoded_len(&self) -> usize {
         let content = match &self.content {
             PartContent::Text(text) => text.len(),
             PartContent::Data { content_type, value } => content_type.len() + value.len(),
@@ -137,16 +137,16 @@ impl PartInput {
 /// Encodes a section: its parts, each with its index in the message.
 pub(super) fn encode_section(parts: &[(u8, &PartInput)]) -> SecretBytes {
     // Preallocate: a buffer that grows leaves plaintext in memory that is never zeroised.
-    let room: usize = parts.iter().map(|(_, part)| part.room()).sum();
-    let mut e = Encoder::with_capacity(8 + room);
+    let capacity: usize = parts.iter().map(|(_, part)| part.max_encoded_len()).sum();
+    let mut e = Encoder::with_capacity(8 + capacity);
     e.u8(FORMAT).varint(parts.len() as u64);
-    parts.iter().for_each(|(place, part)| part.encode(e.u8(*place)));
+    parts.iter().for_each(|(index, part)| part.encode(e.u8(*index)));
     SecretBytes::new(e.finish())
 }
 
 /// Decodes a section.
 pub(super) fn decode_section(content: &SecretBytes) -> Result<Vec<(u8, PartInput)>, DecodeError> {
-    let mut d = opened(content)?;
+    let mut d = versioned_decoder(content)?;
     let parts = d.list(limits::PARTS_MAX, |d| Ok((d.u8()?, PartInput::decode(d)?)))?;
     d.finish()?;
     Ok(parts)
@@ -171,7 +171,7 @@ impl Naming {
 
     /// Decodes decrypted content.
     pub fn decode(content: &SecretBytes) -> Result<Self, DecodeError> {
-        let mut d = opened(content)?;
+        let mut d = versioned_decoder(content)?;
         let naming = Self {
             title: d.text()?.to_owned(),
             external_ref: d.text()?.to_owned(),
@@ -190,13 +190,13 @@ pub(super) fn encode_reference(subject: &str) -> Zeroizing<Vec<u8>> {
 
 /// Decodes a participant's reference.
 pub(super) fn decode_reference(content: &SecretBytes) -> Result<String, DecodeError> {
-    let mut d = opened(content)?;
+    let mut d = versioned_decoder(content)?;
     let subject = d.text()?.to_owned();
     d.finish()?;
     Ok(subject)
 }
 
-fn opened(content: &SecretBytes) -> Result<Decoder<'_>, DecodeError> {
+fn versioned_decoder(content: &SecretBytes) -> Result<Decoder<'_>, DecodeError> {
     let mut d = Decoder::new(content.expose());
     match d.u8()? {
         FORMAT => Ok(d),
@@ -205,21 +205,21 @@ fn opened(content: &SecretBytes) -> Result<Decoder<'_>, DecodeError> {
 }
 
 /// Encrypts a row and prefixes it with its key references.
-pub(super) fn seal_row(
+pub(super) fn encrypt_row(
     key: &ContentKey,
-    place: &impl Context,
+    aad: &impl Context,
     content: &[u8],
     entropy: &mut dyn Entropy,
 ) -> Result<Vec<u8>, SealError> {
     let mut e = Encoder::with_capacity(256);
     key.refs().encode(&mut e);
-    e.bytes(&seal(key, place, content, entropy)?);
+    e.bytes(&seal(key, aad, content, entropy)?);
     Ok(e.finish())
 }
 
 /// Splits an encrypted row into its key references and its envelope.
-pub(super) fn split_row(sealed: &[u8]) -> Result<(KeyRefs, &[u8]), DecodeError> {
-    let mut d = Decoder::new(sealed);
+pub(super) fn split_row(encrypted: &[u8]) -> Result<(KeyRefs, &[u8]), DecodeError> {
+    let mut d = Decoder::new(encrypted);
     let refs = KeyRefs::decode(&mut d)?;
     let envelope = d.bytes()?;
     d.finish()?;
@@ -236,7 +236,7 @@ mod tests {
 
     /// Golden bytes: content encrypted today must remain readable for as long as its keys exist.
     #[test]
-    fn sealed_contents_keep_their_forms() {
+    fn content_encodings_match_golden_bytes() {
         let text = PartInput {
             content: PartContent::Text("hé".into()),
             about: vec!["bob".into()],
@@ -282,7 +282,7 @@ mod tests {
     }
 
     #[test]
-    fn the_longest_parts_fit_into_their_room() {
+    fn largest_parts_fit_max_encoded_len() {
         let long = "x".repeat(limits::MESSAGE_BYTES_MAX);
         let contents = [
             PartContent::Text(long.clone()),
@@ -303,7 +303,7 @@ mod tests {
             let part = PartInput { content, about };
             let mut e = Encoder::new();
             part.encode(e.u8(0));
-            assert!(e.as_slice().len() <= part.room());
+            assert!(e.as_slice().len() <= part.max_encoded_len());
         }
     }
 }

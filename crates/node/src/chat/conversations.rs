@@ -9,15 +9,15 @@ use eunoe_custody::Tenant;
 use eunoe_types::{ConversationId, Fault, Kid, RetentionClass, Seq, TenantId, TimeMs, limits};
 
 use super::content::{Naming, ROW_CONVERSATION};
-use super::rejection::refused;
+use super::rejection::rejection_error;
 use super::tokens::{decode_conversation, encode_conversation};
-use super::{ConversationName, Edge, Opened, ParticipantView, Person, Reader};
+use super::{ConversationName, Edge, MaybeErased, ParticipantView, Person, Reader};
 use crate::api_error::{ApiError, ApiResult};
 use crate::env;
 use crate::groups::SubmitError;
 
 /// Maximum conversations scanned for one page, including those filtered out.
-const LOOKED_AT_MAX: usize = 4_000;
+const SCAN_MAX: usize = 4_000;
 
 /// A conversation to create, already validated against the limits.
 pub struct NewConversation {
@@ -44,7 +44,7 @@ pub struct ConversationView {
     /// Ownership rule.
     pub profile: Profile,
     /// Title and external reference.
-    pub naming: Opened<Naming>,
+    pub naming: MaybeErased<Naming>,
     /// In order of first appearance.
     pub participants: Vec<ParticipantView>,
     /// Open, or closed with the time of closing.
@@ -69,7 +69,7 @@ fn by_request_id(request_id: &str) -> Vec<u8> {
 }
 
 /// The creation time and encrypted fields of a new conversation, as stored in the state.
-struct SealedNew {
+struct EncryptedConversation {
     time: TimeMs,
     /// Title and external reference.
     naming: Vec<u8>,
@@ -81,7 +81,7 @@ struct SealedNew {
 type Rows = (ConversationRow, HeadRow, Vec<ParticipantRow>);
 
 /// Returns the encrypted size of the caller-supplied fields, an upper bound on their size in a response.
-fn bytes_of((row, _, participants): &Rows) -> usize {
+fn variable_bytes((row, _, participants): &Rows) -> usize {
     let purposes: usize = row.purposes.iter().map(String::len).sum();
     let people: usize = participants.iter().map(|person| person.sealed.len()).sum();
     row.sealed.len() + purposes + people
@@ -115,31 +115,33 @@ impl Edge {
         if let Profile::Support = new.profile
             && principal.map(|kid| kid.shard()) != Some(id.shard())
         {
-            return Err(refused(&data::Rejection::ConversationDiffers));
+            return Err(rejection_error(&data::Rejection::ConversationDiffers));
         }
-        let (operation, sealed) = self.creation(&tenant, &id, (&new, retention), &kids).await?;
+        let (operation, encrypted) = self
+            .encode_creation(&tenant, &id, (&new, retention), &kids)
+            .await?;
         // Release the keys first: waiting for a quorum may take a long time.
         drop(tenant);
-        let carried_out = self.carry_out(&id, operation);
+        let execution = self.execute(&id, operation);
         // Run the fence barrier in parallel, as for a message's ack.
-        let reply = self.inner.keys.beside_fences(carried_out).await?;
+        let reply = self.inner.keys.with_fence_barrier(execution).await?;
         let Reply::Created { new: is_new } = reply else {
-            return Err(refusal(&reply));
+            return Err(reply_error(&reply));
         };
         let view = match is_new {
-            true => self.view_of_new(id, new, &sealed).await,
+            true => self.view_of_new(id, new, &encrypted).await,
             false => self.view(&id).await,
         };
         Ok((view.map_err(ApiError::after_the_effect)?, is_new))
     }
 
-    async fn creation(
+    async fn encode_creation(
         &self,
         tenant: &Tenant,
         id: &ConversationId,
         (new, retention): (&NewConversation, RetentionClass),
         kids: &[Kid],
-    ) -> ApiResult<(Vec<u8>, SealedNew)> {
+    ) -> ApiResult<(Vec<u8>, EncryptedConversation)> {
         let key = self.keys_of_conversation(id).await?.key.newest();
         let mut refs = vec![key, tenant.key().newest()];
         let principal = match (new.profile, kids.first()) {
@@ -154,18 +156,18 @@ impl Edge {
             external_ref: new.external_ref.clone(),
         };
         let people = new.participants.iter().zip(kids);
-        let references = people.map(|(person, kid)| self.seal_participant(tenant, id, key, *kid, person));
-        let sealed = SealedNew {
+        let references = people.map(|(person, kid)| self.encrypt_participant(tenant, id, key, *kid, person));
+        let encrypted = EncryptedConversation {
             time: env::now(),
-            naming: self.seal_row(refs, id, ROW_CONVERSATION, &naming.encode())?,
+            naming: self.encrypt_row(refs, id, ROW_CONVERSATION, &naming.encode())?,
             references: references.collect::<ApiResult<_>>()?,
         };
-        let people = new.participants.iter().zip(kids).zip(&sealed.references);
+        let people = new.participants.iter().zip(kids).zip(&encrypted.references);
         let participants = people
-            .map(|((person, kid), sealed)| NewParticipant {
+            .map(|((person, kid), encrypted)| NewParticipant {
                 kid: *kid,
                 kind: person.kind,
-                sealed,
+                sealed: encrypted,
             })
             .collect();
         let operation = data::encode_operation(&Operation::Create(CreateConversation {
@@ -173,13 +175,13 @@ impl Edge {
             profile: new.profile,
             principal,
             tenant: tenant.key().kid(),
-            time: sealed.time,
+            time: encrypted.time,
             retention,
             purposes: new.purposes.iter().map(String::as_str).collect(),
-            sealed: &sealed.naming,
+            sealed: &encrypted.naming,
             participants,
         }));
-        Ok((operation, sealed))
+        Ok((operation, encrypted))
     }
 
     /// Builds the view of a newly created conversation from the request, as [`Self::view`] would return it.
@@ -188,14 +190,14 @@ impl Edge {
         &self,
         id: ConversationId,
         new: NewConversation,
-        sealed: &SealedNew,
+        encrypted: &EncryptedConversation,
     ) -> ApiResult<ConversationView> {
-        self.inner.keys.know_answered_fences().await?;
+        self.inner.keys.sync_acknowledged_fences().await?;
         let naming = Naming {
             title: new.title,
             external_ref: new.external_ref,
         };
-        let people = new.participants.into_iter().zip(&sealed.references);
+        let people = new.participants.into_iter().zip(&encrypted.references);
         let participants = people.map(|(person, reference)| {
             Ok(ParticipantView {
                 subject: self.unless_erased(reference, person.subject)?,
@@ -205,19 +207,19 @@ impl Edge {
         Ok(ConversationView {
             id,
             profile: new.profile,
-            naming: self.unless_erased(&sealed.naming, naming)?,
+            naming: self.unless_erased(&encrypted.naming, naming)?,
             participants: participants.collect::<ApiResult<_>>()?,
             state: ConversationState::Open,
             purposes: new.purposes,
             retention_class: new.retention_class,
-            created: sealed.time,
+            created: encrypted.time,
             head: Seq(0),
         })
     }
 
     /// Submits an operation and waits for its reply.
-    pub(crate) async fn carry_out(&self, id: &ConversationId, operation: Vec<u8>) -> ApiResult<Reply> {
-        let submitted = self.hand_in(id, operation).await?;
+    pub(crate) async fn execute(&self, id: &ConversationId, operation: Vec<u8>) -> ApiResult<Reply> {
+        let submitted = self.submit_operation(id, operation).await?;
         Ok(submitted.await.unwrap_or(Err(SubmitError::Unknown))?)
     }
 
@@ -229,8 +231,8 @@ impl Edge {
         name: &ConversationName,
         purpose: &str,
     ) -> ApiResult<ConversationView> {
-        let known = self.readable(tenant, reader, name, purpose).await?;
-        self.open_conversation(&known.id, self.rows(&known.id)?)
+        let cached = self.readable(tenant, reader, name, purpose).await?;
+        self.decrypt_conversation(&cached.id, self.rows(&cached.id)?)
     }
 
     /// Closes a conversation.
@@ -241,23 +243,23 @@ impl Edge {
         purpose: &str,
     ) -> ApiResult<ConversationView> {
         self.inner.quota.take(tenant, 1)?;
-        let known = self.readable(tenant, &Reader::Tenant, name, purpose).await?;
+        let cached = self.readable(tenant, &Reader::Tenant, name, purpose).await?;
         let now = env::now();
-        let passed = self.inner.groups.control().with_view(control::newest_time)??;
-        if now.after_days(1) < passed {
+        let newest_time = self.inner.groups.control().with_view(control::newest_time)??;
+        if now.after_days(1) < newest_time {
             // Retention periods counted from this time would expire days too early.
             return Err(ApiError::clock_behind());
         }
         let operation = Operation::Close {
-            conversation: known.id,
+            conversation: cached.id,
             time: now,
         };
         let operation = data::encode_operation(&operation);
-        let reply = self.carry_out(&known.id, operation).await?;
+        let reply = self.execute(&cached.id, operation).await?;
         let Reply::Closed { .. } = reply else {
-            return Err(refusal(&reply));
+            return Err(reply_error(&reply));
         };
-        self.view(&known.id).await.map_err(ApiError::after_the_effect)
+        self.view(&cached.id).await.map_err(ApiError::after_the_effect)
     }
 
     /// Lists the conversations that a subject participates in or that have parts about the subject, starting
@@ -280,7 +282,7 @@ impl Edge {
         };
         let (mut page, mut bytes) = (Vec::new(), 0);
         let mut cursor = after;
-        for _ in 0..LOOKED_AT_MAX {
+        for _ in 0..SCAN_MAX {
             let Some(id) = self.next_conversation(&kid, cursor.as_ref())? else {
                 return Ok((page, None));
             };
@@ -288,13 +290,15 @@ impl Edge {
                 return Ok((page, cursor.map(encode_conversation)));
             }
             let rows = self.rows(&id)?;
-            if rows.0.purposes.iter().any(|known| known == purpose) && self.may_read(&tenant, reader, &id)? {
-                bytes += bytes_of(&rows);
+            if rows.0.purposes.iter().any(|allowed| allowed == purpose)
+                && self.may_read(&tenant, reader, &id)?
+            {
+                bytes += variable_bytes(&rows);
                 // The next page starts with this conversation: the cursor is still at the previous one.
                 if bytes > limits::PAGE_BYTES_MAX && !page.is_empty() {
                     return Ok((page, cursor.map(encode_conversation)));
                 }
-                page.push(self.open_conversation(&id, rows)?);
+                page.push(self.decrypt_conversation(&id, rows)?);
             }
             cursor = Some(id);
         }
@@ -324,7 +328,7 @@ impl Edge {
     /// Returns a conversation's current state, for the response to the caller that changed it.
     async fn view(&self, id: &ConversationId) -> ApiResult<ConversationView> {
         self.barriers(id).await?;
-        self.open_conversation(id, self.rows(id)?)
+        self.decrypt_conversation(id, self.rows(id)?)
     }
 
     fn rows(&self, id: &ConversationId) -> ApiResult<Rows> {
@@ -338,15 +342,15 @@ impl Edge {
         }
     }
 
-    fn open_conversation(&self, id: &ConversationId, rows: Rows) -> ApiResult<ConversationView> {
+    fn decrypt_conversation(&self, id: &ConversationId, rows: Rows) -> ApiResult<ConversationView> {
         let (row, head, participants) = rows;
-        let naming = match self.open_row(id, ROW_CONVERSATION, &row.sealed)? {
-            Opened::Ok(content) => Opened::Ok(Naming::decode(&content).map_err(Fault::from)?),
-            Opened::Erased => Opened::Erased,
+        let naming = match self.decrypt_row(id, ROW_CONVERSATION, &row.sealed)? {
+            MaybeErased::Ok(content) => MaybeErased::Ok(Naming::decode(&content).map_err(Fault::from)?),
+            MaybeErased::Erased => MaybeErased::Erased,
         };
         let participants = participants
             .iter()
-            .map(|row| self.open_participant(id, row))
+            .map(|row| self.decrypt_participant(id, row))
             .collect::<ApiResult<_>>()?;
         Ok(ConversationView {
             id: *id,
@@ -363,9 +367,9 @@ impl Edge {
 }
 
 /// Converts an unexpected reply into an error: the operation was rejected, or the reply has the wrong type.
-pub(super) fn refusal(reply: &Reply) -> ApiError {
+pub(super) fn reply_error(reply: &Reply) -> ApiError {
     if let Reply::Rejected(rejection) = reply {
-        return refused(rejection);
+        return rejection_error(rejection);
     }
     ApiError::internal("unexpected reply to an operation")
 }

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use eunoe_core::data::{KeySetRow, MessageRow, ParticipantKind, ParticipantRow, Standing};
+use eunoe_core::data::{KeySetRow, MessageRow, ParticipantKind, ParticipantRow, RevisionState};
 use eunoe_crypto::{ContentKey, EditAad, MessageAad, SecretBytes, open};
 use eunoe_types::{ConversationId, Day, Fault, MessageId, Realm, Seq, TimeMs};
 
@@ -14,14 +14,14 @@ use crate::api_error::ApiResult;
 
 /// A value that may have been erased.
 #[derive(Clone, PartialEq, Eq)]
-pub enum Opened<T> {
+pub enum MaybeErased<T> {
     /// Readable.
     Ok(T),
     /// A required key is erased.
     Erased,
 }
 
-impl<T> Opened<T> {
+impl<T> MaybeErased<T> {
     /// Returns the content if it is readable.
     pub fn ok(self) -> Option<T> {
         match self {
@@ -30,10 +30,10 @@ impl<T> Opened<T> {
         }
     }
 
-    fn map<U>(self, map: impl FnOnce(T) -> ApiResult<U>) -> ApiResult<Opened<U>> {
+    fn map<U>(self, map: impl FnOnce(T) -> ApiResult<U>) -> ApiResult<MaybeErased<U>> {
         Ok(match self {
-            Self::Ok(content) => Opened::Ok(map(content)?),
-            Self::Erased => Opened::Erased,
+            Self::Ok(content) => MaybeErased::Ok(map(content)?),
+            Self::Erased => MaybeErased::Erased,
         })
     }
 }
@@ -42,7 +42,7 @@ impl<T> Opened<T> {
 #[derive(Clone)]
 pub struct ParticipantView {
     /// The reference.
-    pub subject: Opened<String>,
+    pub subject: MaybeErased<String>,
     /// The role.
     pub kind: ParticipantKind,
 }
@@ -50,7 +50,7 @@ pub struct ParticipantView {
 /// A part of a message.
 pub struct PartView {
     /// The content.
-    pub content: Opened<PartContent>,
+    pub content: MaybeErased<PartContent>,
     /// Additional subjects that the part is about.
     pub about: Vec<String>,
 }
@@ -68,20 +68,20 @@ pub struct MessageView {
     /// Its parts. Empty if none is readable.
     pub parts: Vec<PartView>,
     /// Its revision state: original, edited or redacted.
-    pub standing: Standing,
+    pub revision_state: RevisionState,
 }
 
 /// Rows read from a group's state, still encrypted. A page has few authors and key sets and looks them up for
 /// each message, so B-tree maps are faster than hash maps.
 #[derive(Default)]
-pub(crate) struct SealedPage {
+pub(crate) struct EncryptedPage {
     pub(crate) messages: Vec<(Seq, MessageRow)>,
     pub(crate) participants: BTreeMap<u32, ParticipantRow>,
     pub(crate) key_sets: BTreeMap<u32, KeySetRow>,
 }
 
 /// Decrypts the sections of one key set. A page looks it up once per key set.
-struct Opener {
+struct SectionDecryptor {
     day: Day,
     /// `None` if one of the keys is erased.
     key: Option<Arc<ContentKey>>,
@@ -89,46 +89,51 @@ struct Opener {
 
 impl Edge {
     /// Decrypts a page.
-    pub(crate) fn open_page(&self, id: &ConversationId, page: SealedPage) -> ApiResult<Vec<MessageView>> {
+    pub(crate) fn decrypt_page(
+        &self,
+        id: &ConversationId,
+        page: EncryptedPage,
+    ) -> ApiResult<Vec<MessageView>> {
         let mut authors = BTreeMap::new();
         for (number, row) in &page.participants {
-            authors.insert(*number, self.open_participant(id, row)?);
+            authors.insert(*number, self.decrypt_participant(id, row)?);
         }
         let realm = self.inner.keys.unsealed()?.realm();
-        let opener = |(number, set): (&u32, &KeySetRow)| {
+        let decryptor = |(number, set): (&u32, &KeySetRow)| {
             let key = self.inner.keys.content_key(&set.refs)?;
-            Ok((*number, Opener { day: set.day, key }))
+            Ok((*number, SectionDecryptor { day: set.day, key }))
         };
-        let openers = page.key_sets.iter().map(opener);
-        let openers: BTreeMap<u32, Opener> = openers.collect::<ApiResult<_>>()?;
-        let open = |(seq, row): &(Seq, MessageRow)| -> ApiResult<MessageView> {
+        let decryptors = page.key_sets.iter().map(decryptor);
+        let decryptors: BTreeMap<u32, SectionDecryptor> = decryptors.collect::<ApiResult<_>>()?;
+        let decrypt_message = |(seq, row): &(Seq, MessageRow)| -> ApiResult<MessageView> {
             let author = authors.get(&row.participant).cloned();
             let author = author.ok_or_else(|| Fault::broken("a message's author is missing"))?;
-            let parts = open_parts(realm, id, row, &openers)?;
+            let parts = decrypt_parts(realm, id, row, &decryptors)?;
             Ok(MessageView {
                 id: row.id,
                 seq: *seq,
                 time: row.time,
                 author,
                 parts,
-                standing: row.standing,
+                revision_state: row.revision_state,
             })
         };
         let mut messages = Vec::with_capacity(page.messages.len());
         for message in &page.messages {
-            messages.push(open(message)?);
+            messages.push(decrypt_message(message)?);
         }
         Ok(messages)
     }
 
     /// Decrypts a participant's reference.
-    pub(crate) fn open_participant(
+    pub(crate) fn decrypt_participant(
         &self,
         id: &ConversationId,
         row: &ParticipantRow,
     ) -> ApiResult<ParticipantView> {
-        let opened = self.open_row(id, ROW_PARTICIPANT, &row.sealed)?;
-        let subject = opened.map(|content| Ok(content::decode_reference(&content).map_err(Fault::from)?))?;
+        let decrypted = self.decrypt_row(id, ROW_PARTICIPANT, &row.sealed)?;
+        let subject =
+            decrypted.map(|content| Ok(content::decode_reference(&content).map_err(Fault::from)?))?;
         Ok(ParticipantView {
             subject,
             kind: row.kind,
@@ -136,32 +141,32 @@ impl Edge {
     }
 
     /// Decrypts a conversation row.
-    pub(crate) fn open_row(
+    pub(crate) fn decrypt_row(
         &self,
         id: &ConversationId,
         row: u8,
-        sealed: &[u8],
-    ) -> ApiResult<Opened<SecretBytes>> {
-        if sealed.is_empty() {
+        encrypted: &[u8],
+    ) -> ApiResult<MaybeErased<SecretBytes>> {
+        if encrypted.is_empty() {
             // The row was purged, as a message's envelope can be.
-            return Ok(Opened::Erased);
+            return Ok(MaybeErased::Erased);
         }
-        let (refs, envelope) = content::split_row(sealed).map_err(Fault::from)?;
+        let (refs, envelope) = content::split_row(encrypted).map_err(Fault::from)?;
         let Some(key) = self.inner.keys.content_key(&refs)? else {
-            return Ok(Opened::Erased);
+            return Ok(MaybeErased::Erased);
         };
-        Ok(Opened::Ok(
-            open(&key, &self.row_place(id, row)?, envelope).map_err(unopened)?,
+        Ok(MaybeErased::Ok(
+            open(&key, &self.row_aad(id, row)?, envelope).map_err(decryption_fault)?,
         ))
     }
 }
 
 /// Decrypts the parts of a message, with placeholders for erased parts.
-fn open_parts(
+fn decrypt_parts(
     realm: Realm,
     id: &ConversationId,
     row: &MessageRow,
-    openers: &BTreeMap<u32, Opener>,
+    decryptors: &BTreeMap<u32, SectionDecryptor>,
 ) -> ApiResult<Vec<PartView>> {
     let mut parts: Vec<Option<PartView>> = Vec::with_capacity(row.sections.len());
     let mut some_erased = false;
@@ -172,53 +177,46 @@ fn open_parts(
             some_erased = true;
             continue;
         }
-        let opener = openers
+        let decryptor = decryptors
             .get(&section.key_set)
             .ok_or_else(|| Fault::broken("a message's key set is missing"))?;
-        let place = MessageAad {
+        let aad = MessageAad {
             realm,
             conversation: *id,
             message: row.id,
             envelope: number,
-            day: opener.day,
+            day: decryptor.day,
         };
-        let Some(key) = &opener.key else {
+        let Some(key) = &decryptor.key else {
             some_erased = true;
             continue;
         };
-        let content = match row.standing.edits() {
-            0 => open(key, &place, &section.envelope),
-            number => open(
-                key,
-                &EditAad {
-                    message: place,
-                    number,
-                },
-                &section.envelope,
-            ),
+        let content = match row.revision_state.edits() {
+            0 => open(key, &aad, &section.envelope),
+            number => open(key, &EditAad { message: aad, number }, &section.envelope),
         };
-        let content = content.map_err(unopened)?;
+        let content = content.map_err(decryption_fault)?;
         for (at, part) in content::decode_section(&content).map_err(Fault::from)? {
             let at = usize::from(at);
             if parts.len() <= at {
                 parts.resize_with(at + 1, || None);
             }
             parts[at] = Some(PartView {
-                content: Opened::Ok(part.content),
+                content: MaybeErased::Ok(part.content),
                 about: part.about,
             });
         }
     }
     let erased = || PartView {
-        content: Opened::Erased,
+        content: MaybeErased::Erased,
         about: Vec::new(),
     };
-    let all_opened = parts.iter().all(Option::is_some);
+    let all_decrypted = parts.iter().all(Option::is_some);
     let mut parts: Vec<PartView> = parts
         .into_iter()
         .map(|part| part.unwrap_or_else(erased))
         .collect();
-    if some_erased && all_opened && !parts.is_empty() {
+    if some_erased && all_decrypted && !parts.is_empty() {
         // The message's last parts are erased, and so is their count.
         parts.push(erased());
     }
@@ -227,6 +225,6 @@ fn open_parts(
 
 /// The fault for ciphertext that fails to decrypt although its key is present. The stored bytes are corrupt,
 /// which must never be hidden by returning less content.
-pub(super) fn unopened(error: eunoe_crypto::OpenError) -> Fault {
+pub(super) fn decryption_fault(error: eunoe_crypto::OpenError) -> Fault {
     Fault::broken(format!("failed to decrypt stored content: {error}"))
 }

@@ -2,19 +2,20 @@
 //! needs no key.
 
 use eunoe_core::data::{
-    self, Edit, KeySetRow, MessageRow, Operation, Profile, Redact, RedactionReason, Reply, Standing, Taken,
+    self, AttachmentLink, Edit, KeySetRow, MessageRow, Operation, Profile, Redact, RedactionReason, Reply,
+    RevisionState,
 };
 use eunoe_crypto::{EditAad, KeyKind, KeyRefs, MessageAad};
 use eunoe_custody::{Conversation, Tenant};
 use eunoe_types::{ConversationId, Day, ErrorCode, Fault, Kid, MessageId, Seq, TenantId, TimeMs, limits};
 
-use super::cache::Known;
+use super::cache::CachedConversation;
 use super::content::PartInput;
-use super::conversations::refusal;
-use super::encrypt::SealedSection;
+use super::conversations::reply_error;
+use super::encrypt::EncryptedSection;
 use super::idempotency::request_id;
 use super::read::page_of;
-use super::rejection::{no_such_message, refused};
+use super::rejection::{no_such_message, rejection_error};
 use super::{ConversationName, Edge, MessageRef, Person, Reader};
 use crate::api_error::{ApiError, ApiResult};
 use crate::env;
@@ -34,7 +35,7 @@ pub struct EditInput {
 
 /// Acknowledges that an edit is durable and in effect.
 #[derive(Clone, Copy, Debug)]
-pub struct Edited {
+pub struct EditAck {
     /// The message's id.
     pub id: MessageId,
     /// Its sequence number.
@@ -51,7 +52,7 @@ pub struct Edited {
 
 /// Acknowledges that a message's content was removed.
 #[derive(Clone, Copy, Debug)]
-pub struct Redacted {
+pub struct RedactionAck {
     /// The message's id.
     pub id: MessageId,
     /// Its sequence number.
@@ -65,7 +66,7 @@ pub struct Redacted {
 }
 
 /// A message's state before an edit.
-pub(crate) struct Former {
+pub(crate) struct EditTarget {
     seq: Seq,
     row: MessageRow,
     author: Kid,
@@ -73,7 +74,7 @@ pub(crate) struct Former {
     keys: Vec<(Day, KeyRefs)>,
 }
 
-impl Former {
+impl EditTarget {
     /// Returns the day and the retention bucket of its content.
     pub(crate) fn bucket(&self) -> Option<(Day, Kid)> {
         self.keys.iter().find_map(|(day, refs)| {
@@ -85,9 +86,9 @@ impl Former {
 
     /// Returns the error that explains why it has no bucket.
     pub(crate) fn without_bucket(&self) -> ApiError {
-        match self.row.standing {
-            Standing::Redacted { .. } => refused(&data::Rejection::MessageRedacted),
-            Standing::Original | Standing::Edited { .. } => ApiError::erased(),
+        match self.row.revision_state {
+            RevisionState::Redacted { .. } => rejection_error(&data::Rejection::MessageRedacted),
+            RevisionState::Original | RevisionState::Edited { .. } => ApiError::erased(),
         }
     }
 }
@@ -101,63 +102,65 @@ impl Edge {
         message: &MessageRef,
         purpose: &str,
         input: &EditInput,
-    ) -> ApiResult<Edited> {
+    ) -> ApiResult<EditAck> {
         self.inner.quota.take(tenant, 1)?;
         for _ in 0..ATTEMPTS {
-            let known = self.readable(tenant, &Reader::Tenant, name, purpose).await?;
-            let former = self.former(&known.id, message)?;
+            let cached = self.readable(tenant, &Reader::Tenant, name, purpose).await?;
+            let edit_target = self.edit_target(&cached.id, message)?;
             let tenant = self.known_tenant(tenant).await?;
-            let keys = self.keys_of_conversation(&known.id).await?;
+            let keys = self.keys_of_conversation(&cached.id).await?;
             let id = request_id(&keys, input.request_id.as_deref())?;
-            if let Some(made) = self.made(&known.id, &former, &id, input)? {
-                return Ok(made);
+            if let Some(applied_edit) = self.applied_edit(&cached.id, &edit_target, &id, input)? {
+                return Ok(applied_edit);
             }
-            self.may_edit(&tenant, &former, &input.author)?;
+            self.may_edit(&tenant, &edit_target, &input.author)?;
             let (sections, attachments) = self
-                .seal_edit(&tenant, &known, &keys, &former, &input.parts)
+                .encrypt_edit(&tenant, &cached, &keys, &edit_target, &input.parts)
                 .await?;
             // Release the keys first: waiting for a quorum may take a long time.
             drop((tenant, keys));
-            let number = former.row.standing.edits() + 1;
+            let number = edit_target.row.revision_state.edits() + 1;
             let operation = {
-                let numbers = known.numbers();
+                let numbers = cached.numbers();
                 data::encode_operation(&Operation::Edit(Edit {
-                    conversation: known.id,
-                    message: former.row.id,
+                    conversation: cached.id,
+                    message: edit_target.row.id,
                     id,
                     time: env::now(),
                     number,
                     sections: sections
                         .iter()
-                        .map(|section| section.proposed(&numbers))
+                        .map(|section| section.to_section(&numbers))
                         .collect(),
                     attachments,
                 }))
             };
-            let reply = self.carry_out(&known.id, operation).await?;
-            if reply == Reply::Rejected(data::Rejection::EditOvertaken) {
+            let reply = self.execute(&cached.id, operation).await?;
+            if reply == Reply::Rejected(data::Rejection::EditConflict) {
                 continue;
             }
             let Reply::Edited(edited) = reply else {
                 if reply == Reply::Rejected(data::Rejection::UnknownNumber) {
-                    self.inner.cache.forget(&known.id);
+                    self.inner.cache.evict(&cached.id);
                 }
-                return Err(refusal(&reply));
+                return Err(reply_error(&reply));
             };
             if edited.replayed {
-                let made = self.made_meanwhile(&known.id, message, &id, input).await;
-                return made.map_err(ApiError::after_the_effect);
+                let applied_edit = self
+                    .concurrently_applied_edit(&cached.id, message, &id, input)
+                    .await;
+                return applied_edit.map_err(ApiError::after_the_effect);
             }
-            return Ok(Edited {
-                id: former.row.id,
-                seq: former.seq,
+            return Ok(EditAck {
+                id: edit_target.row.id,
+                seq: edit_target.seq,
                 number: edited.number,
                 time: edited.time,
                 replayed: false,
                 erased: self.is_erased_meanwhile(&sections).await?,
             });
         }
-        Err(refused(&data::Rejection::EditOvertaken))
+        Err(rejection_error(&data::Rejection::EditConflict))
     }
 
     /// Removes a message's content.
@@ -168,21 +171,21 @@ impl Edge {
         message: &MessageRef,
         purpose: &str,
         reason: RedactionReason,
-    ) -> ApiResult<Redacted> {
+    ) -> ApiResult<RedactionAck> {
         self.inner.quota.take(tenant, 1)?;
-        let known = self.readable(tenant, &Reader::Tenant, name, purpose).await?;
-        let (seq, row) = self.found(&known.id, message)?;
+        let cached = self.readable(tenant, &Reader::Tenant, name, purpose).await?;
+        let (seq, row) = self.find_message(&cached.id, message)?;
         let operation = data::encode_operation(&Operation::Redact(Redact {
-            conversation: known.id,
+            conversation: cached.id,
             seq,
             time: env::now(),
             reason,
         }));
-        let reply = self.carry_out(&known.id, operation).await?;
+        let reply = self.execute(&cached.id, operation).await?;
         let Reply::Redacted(redacted) = reply else {
-            return Err(refusal(&reply));
+            return Err(reply_error(&reply));
         };
-        Ok(Redacted {
+        Ok(RedactionAck {
             id: row.id,
             seq,
             reason: redacted.reason,
@@ -192,8 +195,8 @@ impl Edge {
     }
 
     /// Reads a message from this node's state. Pass the barriers first.
-    fn found(&self, id: &ConversationId, message: &MessageRef) -> ApiResult<(Seq, MessageRow)> {
-        let found = self.inner.groups.of(id).with_view(|view| {
+    fn find_message(&self, id: &ConversationId, message: &MessageRef) -> ApiResult<(Seq, MessageRow)> {
+        let entry = self.inner.groups.of(id).with_view(|view| {
             let seq = match message {
                 MessageRef::Seq(seq) => Some(*seq),
                 MessageRef::Id(message) => data::message_seq(view, id, message)?,
@@ -201,11 +204,11 @@ impl Edge {
             let Some(seq) = seq else { return Ok(None) };
             Ok::<_, Fault>(data::message(view, id, seq)?.map(|row| (seq, row)))
         })??;
-        found.ok_or_else(no_such_message)
+        entry.ok_or_else(no_such_message)
     }
 
-    pub(crate) fn former(&self, id: &ConversationId, message: &MessageRef) -> ApiResult<Former> {
-        let (seq, row) = self.found(id, message)?;
+    pub(crate) fn edit_target(&self, id: &ConversationId, message: &MessageRef) -> ApiResult<EditTarget> {
+        let (seq, row) = self.find_message(id, message)?;
         let (author, sets) = self.inner.groups.of(id).with_view(|view| {
             let author = data::participant(view, id, row.participant)?;
             let sets = row.sections.iter();
@@ -215,7 +218,7 @@ impl Edge {
         let (Some(author), Some(sets)) = (author, sets) else {
             return Err(Fault::broken("a message's author or key set is missing").into());
         };
-        Ok(Former {
+        Ok(EditTarget {
             seq,
             row,
             author: author.kid,
@@ -225,37 +228,42 @@ impl Edge {
 
     /// Returns the result of an edit that has already taken effect, regardless of later changes to the
     /// message.
-    fn made(
+    fn applied_edit(
         &self,
         conversation: &ConversationId,
-        former: &Former,
+        edit_target: &EditTarget,
         id: &MessageId,
         input: &EditInput,
-    ) -> ApiResult<Option<Edited>> {
+    ) -> ApiResult<Option<EditAck>> {
         let group = self.inner.groups.of(conversation);
-        let found = group.with_view(|view| {
-            let Some(made) = data::edit(view, conversation, id)? else {
+        let entry = group.with_view(|view| {
+            let Some(applied_edit) = data::edit(view, conversation, id)? else {
                 return Ok(None);
             };
-            let row = data::message(view, conversation, former.seq)?.into_iter();
-            let page = page_of(view, conversation, row.map(|row| (former.seq, row)).collect())?;
-            Ok::<_, Fault>(Some((made, page)))
+            let row = data::message(view, conversation, edit_target.seq)?.into_iter();
+            let page = page_of(
+                view,
+                conversation,
+                row.map(|row| (edit_target.seq, row)).collect(),
+            )?;
+            Ok::<_, Fault>(Some((applied_edit, page)))
         })??;
-        let Some((made, page)) = found else {
+        let Some((applied_edit, page)) = entry else {
             return Ok(None);
         };
-        let now = self.left(conversation, page)?;
-        let is_last = now.view.standing.edits() == made.number;
-        let is_same =
-            made.seq == former.seq && now.is_by(&input.author) && (!is_last || now.says(&input.parts));
+        let now = self.original_result(conversation, page)?;
+        let is_last = now.view.revision_state.edits() == applied_edit.number;
+        let is_same = applied_edit.seq == edit_target.seq
+            && now.is_by(&input.author)
+            && (!is_last || now.has_parts(&input.parts));
         if !is_same {
-            return Err(refused(&data::Rejection::RequestIdReused));
+            return Err(rejection_error(&data::Rejection::RequestIdReused));
         }
-        Ok(Some(Edited {
-            id: former.row.id,
-            seq: made.seq,
-            number: made.number,
-            time: made.time,
+        Ok(Some(EditAck {
+            id: edit_target.row.id,
+            seq: applied_edit.seq,
+            number: applied_edit.number,
+            time: applied_edit.time,
             replayed: true,
             erased: now.erased,
         }))
@@ -263,22 +271,22 @@ impl Edge {
 
     /// Like `applied_edit`, for an edit that another call with the same request id applied while this call
     /// was in progress.
-    async fn made_meanwhile(
+    async fn concurrently_applied_edit(
         &self,
         conversation: &ConversationId,
         message: &MessageRef,
         id: &MessageId,
         input: &EditInput,
-    ) -> ApiResult<Edited> {
+    ) -> ApiResult<EditAck> {
         self.barriers(conversation).await?;
-        let former = self.former(conversation, message)?;
-        let made = self.made(conversation, &former, id, input)?;
-        made.ok_or_else(|| Fault::broken("an edit is missing from the state").into())
+        let edit_target = self.edit_target(conversation, message)?;
+        let applied_edit = self.applied_edit(conversation, &edit_target, id, input)?;
+        applied_edit.ok_or_else(|| Fault::broken("an edit is missing from the state").into())
     }
 
     /// Returns whether all keys of a message's content are still usable.
-    fn is_whole(&self, former: &Former) -> ApiResult<bool> {
-        for (_, refs) in &former.keys {
+    fn is_fully_readable(&self, edit_target: &EditTarget) -> ApiResult<bool> {
+        for (_, refs) in &edit_target.keys {
             if self.inner.keys.content_key(refs)?.is_none() {
                 return Ok(false);
             }
@@ -286,16 +294,16 @@ impl Edge {
         Ok(true)
     }
 
-    fn may_edit(&self, tenant: &Tenant, former: &Former, author: &Person) -> ApiResult<()> {
-        if let Standing::Redacted { .. } = former.row.standing {
-            return Err(refused(&data::Rejection::MessageRedacted));
+    fn may_edit(&self, tenant: &Tenant, edit_target: &EditTarget, author: &Person) -> ApiResult<()> {
+        if let RevisionState::Redacted { .. } = edit_target.row.revision_state {
+            return Err(rejection_error(&data::Rejection::MessageRedacted));
         }
-        if !self.is_whole(former)? {
+        if !self.is_fully_readable(edit_target)? {
             return Err(ApiError::erased());
         }
         // There are several if an erasure was cancelled after the name was reused.
         let authors = self.inner.keys.subjects_in_use(tenant, &author.subject)?;
-        if !authors.contains(&former.author) {
+        if !authors.contains(&edit_target.author) {
             return Err(ApiError {
                 field: Some("author.subject".into()),
                 ..ApiError::new(
@@ -305,7 +313,7 @@ impl Edge {
                 )
             });
         }
-        if former.row.standing.edits() >= limits::EDITS_MAX {
+        if edit_target.row.revision_state.edits() >= limits::EDITS_MAX {
             return Err(ApiError {
                 field: Some("message".into()),
                 ..ApiError::precondition(
@@ -319,38 +327,40 @@ impl Edge {
 
     /// Encrypts new content for the message's next edit. It stays in the original content's retention bucket,
     /// so an edit never extends retention.
-    async fn seal_edit(
+    async fn encrypt_edit(
         &self,
         tenant: &Tenant,
-        known: &Known,
+        cached: &CachedConversation,
         keys: &Conversation,
-        former: &Former,
+        edit_target: &EditTarget,
         parts: &[PartInput],
-    ) -> ApiResult<(Vec<SealedSection>, Vec<Taken>)> {
-        let (day, bucket) = former.bucket().ok_or_else(|| former.without_bucket())?;
-        let owner = match known.profile {
-            Profile::Support => known.principal,
-            Profile::Peer => former.author,
+    ) -> ApiResult<(Vec<EncryptedSection>, Vec<AttachmentLink>)> {
+        let (day, bucket) = edit_target.bucket().ok_or_else(|| edit_target.without_bucket())?;
+        let owner = match cached.profile {
+            Profile::Support => cached.principal,
+            Profile::Peer => edit_target.author,
         };
         let mut parts = parts.to_vec();
-        let edited = Some((former.seq, bucket));
-        let attachments = self.taken(tenant, known, owner, edited, &mut parts).await?;
+        let edited = Some((edit_target.seq, bucket));
+        let attachments = self
+            .claim_attachments(tenant, cached, owner, edited, &mut parts)
+            .await?;
         let sections = self.sections(tenant, owner, &parts).await?;
         let realm = self.inner.keys.unsealed()?.realm();
         let common = [keys.key.newest(), self.newest(bucket)?, tenant.key().newest()];
-        let place = |envelope| EditAad {
+        let aad = |envelope| EditAad {
             message: MessageAad {
                 realm,
-                conversation: known.id,
-                message: former.row.id,
+                conversation: cached.id,
+                message: edit_target.row.id,
                 envelope,
                 day,
             },
-            number: former.row.standing.edits() + 1,
+            number: edit_target.row.revision_state.edits() + 1,
         };
         let sections = (0u8..)
             .zip(sections)
-            .map(|(number, section)| self.seal_section(&common, &section, day, &place(number)))
+            .map(|(number, section)| self.encrypt_section(&common, &section, day, &aad(number)))
             .collect::<ApiResult<_>>()?;
         Ok((sections, attachments))
     }

@@ -10,18 +10,18 @@ use eunoe_types::{ConversationId, Day, Fault, Kid};
 
 use super::cache::Numbers;
 use super::content::{self, PartInput, ROW_PARTICIPANT};
-use super::{Edge, Opened, Person, with_nonces};
+use super::{Edge, MaybeErased, Person, with_nonces};
 use crate::api_error::{ApiError, ApiResult};
 
 /// Parts that are encrypted together.
-pub(crate) struct SealedSection {
+pub(crate) struct EncryptedSection {
     pub(crate) refs: KeyRefs,
     day: Day,
     pub(crate) envelope: Vec<u8>,
 }
 
 /// Parts that have the same owners.
-pub(crate) struct OpenSection<'a> {
+pub(crate) struct PlaintextSection<'a> {
     owners: Vec<Kid>,
     parts: Vec<(u8, &'a PartInput)>,
 }
@@ -30,10 +30,10 @@ impl Edge {
     /// Returns whether a fence has made stored sections unreadable. If not, no such fence was acknowledged
     /// before this call. An error means that the sections are stored and this node cannot determine the
     /// answer (ADR 0007).
-    pub(crate) async fn is_erased_meanwhile(&self, sections: &[SealedSection]) -> ApiResult<bool> {
+    pub(crate) async fn is_erased_meanwhile(&self, sections: &[EncryptedSection]) -> ApiResult<bool> {
         self.inner
             .keys
-            .know_answered_fences()
+            .sync_acknowledged_fences()
             .await
             .map_err(ApiError::after_the_effect)?;
         for section in sections {
@@ -47,11 +47,11 @@ impl Edge {
 
     /// Returns the plaintext of a row that this node encrypted, unless a known fence has made the row
     /// unreadable.
-    pub(crate) fn unless_erased<T>(&self, sealed: &[u8], plain: T) -> ApiResult<Opened<T>> {
-        let (refs, _envelope) = content::split_row(sealed).map_err(Fault::from)?;
+    pub(crate) fn unless_erased<T>(&self, encrypted: &[u8], plain: T) -> ApiResult<MaybeErased<T>> {
+        let (refs, _envelope) = content::split_row(encrypted).map_err(Fault::from)?;
         Ok(match self.inner.keys.content_key(&refs)? {
-            Some(_) => Opened::Ok(plain),
-            None => Opened::Erased,
+            Some(_) => MaybeErased::Ok(plain),
+            None => MaybeErased::Erased,
         })
     }
 
@@ -108,38 +108,38 @@ impl Edge {
         tenant: &Tenant,
         owner: Kid,
         parts: &'a [PartInput],
-    ) -> ApiResult<Vec<OpenSection<'a>>> {
-        let mut sections: Vec<OpenSection<'a>> = Vec::with_capacity(1);
-        for (place, part) in (0u8..).zip(parts) {
+    ) -> ApiResult<Vec<PlaintextSection<'a>>> {
+        let mut sections: Vec<PlaintextSection<'a>> = Vec::with_capacity(1);
+        for (index, part) in (0u8..).zip(parts) {
             let owners = self.owners(tenant, owner, &part.about).await?;
             match sections.iter_mut().find(|section| section.owners == owners) {
-                Some(section) => section.parts.push((place, part)),
-                None => sections.push(OpenSection {
+                Some(section) => section.parts.push((index, part)),
+                None => sections.push(PlaintextSection {
                     owners,
-                    parts: vec![(place, part)],
+                    parts: vec![(index, part)],
                 }),
             }
         }
         Ok(sections)
     }
 
-    pub(crate) fn seal_section(
+    pub(crate) fn encrypt_section(
         &self,
         common: &[KeyRef],
-        section: &OpenSection<'_>,
+        section: &PlaintextSection<'_>,
         day: Day,
-        place: &impl Context,
-    ) -> ApiResult<SealedSection> {
+        aad: &impl Context,
+    ) -> ApiResult<EncryptedSection> {
         let refs = self.refs(common, &section.owners)?;
         let key = self.inner.keys.content_key(&refs)?.ok_or_else(ApiError::erased)?;
         let content = content::encode_section(&section.parts);
-        let envelope =
-            with_nonces(|nonces| seal(&key, place, content.expose(), nonces)).map_err(|_| not_sealed())?;
-        Ok(SealedSection { refs, day, envelope })
+        let envelope = with_nonces(|nonces| seal(&key, aad, content.expose(), nonces))
+            .map_err(|_| encryption_error())?;
+        Ok(EncryptedSection { refs, day, envelope })
     }
 
     /// Encrypts a participant's reference under the participant's own key.
-    pub(crate) fn seal_participant(
+    pub(crate) fn encrypt_participant(
         &self,
         tenant: &Tenant,
         conversation: &ConversationId,
@@ -148,7 +148,7 @@ impl Edge {
         person: &Person,
     ) -> ApiResult<Vec<u8>> {
         let refs = vec![self.newest(kid)?, conversation_key, tenant.key().newest()];
-        self.seal_row(
+        self.encrypt_row(
             refs,
             conversation,
             ROW_PARTICIPANT,
@@ -157,7 +157,7 @@ impl Edge {
     }
 
     /// Encrypts a conversation row.
-    pub(crate) fn seal_row(
+    pub(crate) fn encrypt_row(
         &self,
         refs: Vec<KeyRef>,
         conversation: &ConversationId,
@@ -166,12 +166,12 @@ impl Edge {
     ) -> ApiResult<Vec<u8>> {
         let refs = KeyRefs::new(refs).map_err(|_| ApiError::internal("invalid list of key references"))?;
         let key = self.inner.keys.content_key(&refs)?.ok_or_else(ApiError::erased)?;
-        let place = self.row_place(conversation, row)?;
-        with_nonces(|nonces| content::seal_row(&key, &place, plain, nonces)).map_err(|_| not_sealed())
+        let aad = self.row_aad(conversation, row)?;
+        with_nonces(|nonces| content::encrypt_row(&key, &aad, plain, nonces)).map_err(|_| encryption_error())
     }
 
     /// Returns a row's AAD. Participant rows share it and differ only in the keys that encrypt them.
-    pub(crate) fn row_place(&self, conversation: &ConversationId, row: u8) -> ApiResult<ConversationRowAad> {
+    pub(crate) fn row_aad(&self, conversation: &ConversationId, row: u8) -> ApiResult<ConversationRowAad> {
         let realm = self.inner.keys.unsealed()?.realm();
         Ok(ConversationRowAad {
             realm,
@@ -183,10 +183,10 @@ impl Edge {
     }
 }
 
-impl SealedSection {
+impl EncryptedSection {
     /// Converts the section for an operation, referring to its key set by number if this node knows the
     /// number.
-    pub(crate) fn proposed(&self, numbers: &Numbers) -> Section<'_> {
+    pub(crate) fn to_section(&self, numbers: &Numbers) -> Section<'_> {
         Section {
             keys: match numbers.key_set(&self.refs) {
                 Some(number) => KeySetRef::Number(number),
@@ -200,6 +200,6 @@ impl SealedSection {
     }
 }
 
-fn not_sealed() -> ApiError {
+fn encryption_error() -> ApiError {
     ApiError::internal("failed to encrypt the content")
 }

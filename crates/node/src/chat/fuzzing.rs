@@ -13,16 +13,18 @@ use crate::api_error::{ApiError, ApiResult};
 /// Tokens that callers hold.
 pub const TOKENS: &[Form] = &[
     ("position", |token| {
-        Ok(taken(Position::decode(text(token)?, "position"))?.encode().into())
+        Ok(accepted(Position::decode(text(token)?, "position"))?
+            .encode()
+            .into())
     }),
     ("messages page", |token| {
-        Ok(taken(MessagesPage::decode(text(token)?))?.encode().into())
+        Ok(accepted(MessagesPage::decode(text(token)?))?.encode().into())
     }),
     ("conversation page", |token| {
-        Ok(encode_conversation(taken(decode_conversation(text(token)?))?).into())
+        Ok(encode_conversation(accepted(decode_conversation(text(token)?))?).into())
     }),
     ("numbered page", |token| {
-        Ok(encode_number(taken(decode_number(text(token)?))?).into())
+        Ok(encode_number(accepted(decode_number(text(token)?))?).into())
     }),
 ];
 
@@ -30,7 +32,7 @@ pub const TOKENS: &[Form] = &[
 pub const CONTENTS: &[Form] = &[
     ("section", |bytes| {
         let parts = decode_section(&SecretBytes::from(&bytes[..]))?;
-        let parts: Vec<_> = parts.iter().map(|(place, part)| (*place, part)).collect();
+        let parts: Vec<_> = parts.iter().map(|(index, part)| (*index, part)).collect();
         Ok(encode_section(&parts).expose().to_vec().into())
     }),
     ("naming", |bytes| {
@@ -51,8 +53,8 @@ pub const CONTENTS: &[Form] = &[
 ];
 
 /// Converts an API error, asserting that it names a field.
-fn taken<T>(answer: ApiResult<T>) -> Result<T, DecodeError> {
-    answer.map_err(|ApiError { field, .. }| {
+fn accepted<T>(result: ApiResult<T>) -> Result<T, DecodeError> {
+    result.map_err(|ApiError { field, .. }| {
         assert!(field.is_some(), "the error names no field");
         DecodeError::Range
     })

@@ -3,16 +3,16 @@
 //! what the original stored. Content that has since been erased, edited or redacted is not compared, and the
 //! retry is answered from the current state.
 
-use eunoe_core::data::{self, Standing};
+use eunoe_core::data::{self, RevisionState};
 use eunoe_crypto::Entropy;
 use eunoe_custody::Conversation;
 use eunoe_types::{ConversationId, Fault, MessageId};
 
 use super::content::PartInput;
-use super::decrypt::{MessageView, PartView, SealedPage};
+use super::decrypt::{EncryptedPage, MessageView, PartView};
 use super::read::page_of;
-use super::rejection::refused;
-use super::{Ack, Edge, MessageInput, Opened, Person};
+use super::rejection::rejection_error;
+use super::{Ack, Edge, MaybeErased, MessageInput, Person};
 use crate::api_error::{ApiError, ApiResult};
 use crate::env::SystemEntropy;
 
@@ -37,7 +37,11 @@ impl Edge {
     /// Handles a message that cannot be encrypted because one of its keys is erased. Returns its ack if an
     /// earlier call with the same request id stored it. Otherwise returns `error`, because only then did the
     /// request have no effect.
-    pub(crate) async fn stored_before(&self, message: &MessageInput, error: ApiError) -> ApiResult<Ack> {
+    pub(crate) async fn ack_if_already_stored(
+        &self,
+        message: &MessageInput,
+        error: ApiError,
+    ) -> ApiResult<Ack> {
         let (Some(given), "ERASED") = (&message.request_id, error.reason) else {
             return Err(error);
         };
@@ -47,18 +51,18 @@ impl Edge {
         };
         let id = request_id(&keys, Some(given))?;
         drop(keys);
-        let found = self.find_repeated(message, &id).await;
+        let found = self.find_replayed_ack(message, &id).await;
         found.map_err(ApiError::after_the_effect)?.ok_or(error)
     }
 
     /// Returns the ack of a message that an earlier call with the same request id stored.
-    pub(crate) async fn repeated(&self, message: &MessageInput, id: &MessageId) -> ApiResult<Ack> {
-        let found = self.find_repeated(message, id).await;
+    pub(crate) async fn replayed_ack(&self, message: &MessageInput, id: &MessageId) -> ApiResult<Ack> {
+        let found = self.find_replayed_ack(message, id).await;
         let found = found.map_err(ApiError::after_the_effect)?;
         found.ok_or_else(|| missing().into())
     }
 
-    async fn find_repeated(&self, message: &MessageInput, id: &MessageId) -> ApiResult<Option<Ack>> {
+    async fn find_replayed_ack(&self, message: &MessageInput, id: &MessageId) -> ApiResult<Option<Ack>> {
         let conversation = message.conversation;
         self.barriers(&conversation).await?;
         let found = self.inner.groups.of(&conversation).with_view(|view| {
@@ -73,12 +77,12 @@ impl Edge {
         let Some((page, purpose)) = found else {
             return Ok(None);
         };
-        let first = self.left(&conversation, page)?;
+        let first = self.original_result(&conversation, page)?;
         let is_same = purpose.as_ref() == Some(&message.purpose)
             && first.is_by(&message.author)
-            && (first.view.standing != Standing::Original || first.says(&message.parts));
+            && (first.view.revision_state != RevisionState::Original || first.has_parts(&message.parts));
         if !is_same {
-            return Err(refused(&data::Rejection::RequestIdReused));
+            return Err(rejection_error(&data::Rejection::RequestIdReused));
         }
         Ok(Some(Ack {
             conversation,
@@ -90,46 +94,50 @@ impl Edge {
             position: self.position(first.view.seq, 0)?,
             replayed: true,
             erased: first.erased,
-            redacted: matches!(first.view.standing, Standing::Redacted { .. }),
+            redacted: matches!(first.view.revision_state, RevisionState::Redacted { .. }),
         }))
     }
 
     /// Decrypts what is still readable of the page's message.
-    pub(crate) fn left(&self, conversation: &ConversationId, page: SealedPage) -> ApiResult<Left> {
+    pub(crate) fn original_result(
+        &self,
+        conversation: &ConversationId,
+        page: EncryptedPage,
+    ) -> ApiResult<OriginalResult> {
         let is_empty = page.messages.iter().all(|(_, row)| row.sections.is_empty());
-        let view = self.open_page(conversation, page)?.pop().ok_or_else(missing)?;
-        let is_gone = |part: &PartView| matches!(part.content, Opened::Erased);
-        let erased = !is_empty && (view.parts.is_empty() || view.parts.iter().any(is_gone));
-        Ok(Left { view, erased })
+        let view = self.decrypt_page(conversation, page)?.pop().ok_or_else(missing)?;
+        let is_erased = |part: &PartView| matches!(part.content, MaybeErased::Erased);
+        let erased = !is_empty && (view.parts.is_empty() || view.parts.iter().any(is_erased));
+        Ok(OriginalResult { view, erased })
     }
 }
 
 /// What remains of a message that an earlier request stored.
-pub(crate) struct Left {
+pub(crate) struct OriginalResult {
     pub(crate) view: MessageView,
     /// Whether one of its keys is erased.
     pub(crate) erased: bool,
 }
 
-impl Left {
+impl OriginalResult {
     /// Returns whether `author` wrote the message. True if the author is erased.
     pub(crate) fn is_by(&self, author: &Person) -> bool {
         match &self.view.author.subject {
-            Opened::Ok(subject) => *subject == author.subject,
-            Opened::Erased => true,
+            MaybeErased::Ok(subject) => *subject == author.subject,
+            MaybeErased::Erased => true,
         }
     }
 
     /// Returns whether the message's readable parts match `parts`.
-    pub(crate) fn says(&self, parts: &[PartInput]) -> bool {
-        let said = &self.view.parts;
-        let is_same = |(at, said): (usize, &PartView)| match &said.content {
-            Opened::Ok(content) => parts
+    pub(crate) fn has_parts(&self, parts: &[PartInput]) -> bool {
+        let stored = &self.view.parts;
+        let is_same = |(at, stored): (usize, &PartView)| match &stored.content {
+            MaybeErased::Ok(content) => parts
                 .get(at)
-                .is_some_and(|part| part.content.is_same(content) && part.about == said.about),
-            Opened::Erased => true,
+                .is_some_and(|part| part.content.is_same(content) && part.about == stored.about),
+            MaybeErased::Erased => true,
         };
-        (self.erased || said.len() == parts.len()) && said.iter().enumerate().all(is_same)
+        (self.erased || stored.len() == parts.len()) && stored.iter().enumerate().all(is_same)
     }
 }
 

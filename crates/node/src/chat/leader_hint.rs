@@ -9,9 +9,9 @@ use super::Edge;
 impl Edge {
     /// Returns the client address of the leader of a conversation's group. `None` if this node is the leader
     /// or no leader is known.
-    pub fn leader_elsewhere(&self, conversation: &ConversationId) -> Option<String> {
+    pub fn leader_hint(&self, conversation: &ConversationId) -> Option<String> {
         let groups = &self.inner.groups;
-        let leader = groups.of(conversation).leader_elsewhere()?;
+        let leader = groups.of(conversation).remote_leader()?;
         let row = groups.control().with_view(|view| control::node(view, leader));
         Some(row.ok()?.ok()??.client_address)
     }

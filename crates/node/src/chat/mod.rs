@@ -38,22 +38,22 @@ use tokio_util::sync::CancellationToken;
 
 use crate::api_error::{ApiError, ApiResult};
 use crate::config::Limits;
-use crate::config::permits::PlaceLimits;
+use crate::config::permits::CallLimits;
 use crate::custody::keys::{self, Keys};
 use crate::env::SystemEntropy;
 use crate::groups::{Groups, Submitted};
 use crate::peer::calls::Peers;
 use crate::telemetry::metrics;
 use crate::telemetry::trace::{self, Stage};
-use permits::{Kind, Places};
+use permits::{CallLimiter, Kind};
 
 pub use append::{Ack, MessageInput};
 pub use attachment::download::Piece;
 pub use attachment::upload::{Upload, UploadInput};
 pub use content::{PartContent, PartInput};
 pub use conversations::{ConversationView, NewConversation};
-pub use decrypt::{MessageView, Opened, PartView, ParticipantView};
-pub use edit::{EditInput, Edited, Redacted};
+pub use decrypt::{MaybeErased, MessageView, PartView, ParticipantView};
+pub use edit::{EditAck, EditInput, RedactionAck};
 pub use quota::Quota;
 pub use read::{MessagePage, MessageRef, PageRequest, PageStart};
 pub use sequence::Sequencer;
@@ -64,11 +64,11 @@ pub use tokens::Position;
 /// How long a call waits for a group's read index.
 const BARRIER_TIMEOUT: Duration = keys::BARRIER_TIMEOUT;
 /// How long an operation waits for queue capacity before its call is rejected.
-const ROOM_TIMEOUT: Duration = Duration::from_secs(5);
+const CAPACITY_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Limits on concurrent attachment uploads and downloads. Each uses about 1 MiB of memory: a chunk as
 /// received, its ciphertext, and the connection's buffer.
-const TRANSFERS: PlaceLimits = PlaceLimits {
+const TRANSFERS: CallLimits = CallLimits {
     all: 128,
     per_tenant: 64,
     per_person: 4,
@@ -118,12 +118,12 @@ pub(crate) struct Inner {
     pub(crate) peers: Peers,
     hub: Arc<Hub>,
     pub(crate) quota: Quota,
-    tails: Arc<Places>,
-    transfers: Arc<Places>,
+    tails: Arc<CallLimiter>,
+    transfers: Arc<CallLimiter>,
     cache: cache::Cache,
     incarnation: OnceLock<Incarnation>,
     /// Whether every node can decode page tokens that include the control index.
-    tells_control: AtomicBool,
+    tokens_have_control_index: AtomicBool,
     /// Permits for typing notices in flight to other nodes.
     relays: Arc<Semaphore>,
     pub(crate) stopping: CancellationToken,
@@ -146,11 +146,11 @@ impl Edge {
             peers,
             hub,
             quota,
-            tails: Arc::new(Places::new(Kind::Tails, limits.tails)),
-            transfers: Arc::new(Places::new(Kind::Transfers, TRANSFERS)),
+            tails: Arc::new(CallLimiter::new(Kind::Tails, limits.tails)),
+            transfers: Arc::new(CallLimiter::new(Kind::Transfers, TRANSFERS)),
             cache: cache::Cache::new(limits.cached_conversations),
             incarnation: OnceLock::new(),
-            tells_control: AtomicBool::new(false),
+            tokens_have_control_index: AtomicBool::new(false),
             relays: Arc::new(Semaphore::new(RELAYS_MAX)),
             stopping,
         };
@@ -171,8 +171,12 @@ impl Edge {
     }
 
     /// Submits an operation, waiting for queue capacity.
-    async fn hand_in(&self, conversation: &ConversationId, operation: Vec<u8>) -> ApiResult<Submitted> {
-        let deadline = Instant::now() + ROOM_TIMEOUT;
+    async fn submit_operation(
+        &self,
+        conversation: &ConversationId,
+        operation: Vec<u8>,
+    ) -> ApiResult<Submitted> {
+        let deadline = Instant::now() + CAPACITY_TIMEOUT;
         Ok(self
             .inner
             .groups
@@ -184,10 +188,10 @@ impl Edge {
     /// decrypted until both have passed (docs/design/erasure.md, rule R2).
     async fn barriers(&self, conversation: &ConversationId) -> ApiResult<()> {
         let data = self.barrier_of(self.inner.groups.of(conversation));
-        let begun = Instant::now();
+        let started = Instant::now();
         let both = async { tokio::join!(self.inner.keys.barrier(), data) };
         let (control, data) = trace::within(Stage::Barrier, &[], both).await;
-        metrics::took(&metrics::BARRIER, begun.elapsed(), &[]);
+        metrics::record_duration(&metrics::BARRIER, started.elapsed(), &[]);
         control?;
         data?;
         Ok(())
@@ -195,15 +199,15 @@ impl Edge {
 
     /// Passes the barrier of one group.
     async fn barrier_of(&self, group: &GroupHandle) -> ApiResult<()> {
-        let passed = group.read_barrier(BARRIER_TIMEOUT);
+        let barrier = group.read_barrier(BARRIER_TIMEOUT);
         // Boxed, like the control group's barrier.
-        Box::pin(self.inner.keys.while_held(passed)).await??;
+        Box::pin(self.inner.keys.while_held(barrier)).await??;
         Ok(())
     }
 
     fn incarnation(&self) -> ApiResult<Incarnation> {
-        if let Some(known) = self.inner.incarnation.get() {
-            return Ok(*known);
+        if let Some(cached) = self.inner.incarnation.get() {
+            return Ok(*cached);
         }
         let genesis = self.inner.groups.control().with_view(control::genesis)??;
         let genesis = genesis
@@ -237,9 +241,9 @@ impl Edge {
 }
 
 /// Provides randomness for encryption nonces (never for keys).
-fn with_nonces<T>(use_them: impl FnOnce(&mut dyn Entropy) -> T) -> T {
+fn with_nonces<T>(f: impl FnOnce(&mut dyn Entropy) -> T) -> T {
     thread_local! {
         static POOL: RefCell<PooledEntropy<SystemEntropy>> = RefCell::new(PooledEntropy::new(SystemEntropy));
     }
-    POOL.with_borrow_mut(|pool| use_them(pool))
+    POOL.with_borrow_mut(|pool| f(pool))
 }

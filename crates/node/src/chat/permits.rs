@@ -8,7 +8,7 @@ use eunoe_types::TenantId;
 
 use super::Reader;
 use crate::api_error::{ApiError, ApiResult};
-use crate::config::permits::PlaceLimits;
+use crate::config::permits::CallLimits;
 
 /// Suggested retry delay. There is no way to predict when such a call ends.
 const RETRY_AFTER_MS: u64 = 5_000;
@@ -48,35 +48,35 @@ impl Kind {
 }
 
 /// Tracks a node's calls of one kind.
-pub(super) struct Places {
+pub(super) struct CallLimiter {
     kind: Kind,
-    limits: PlaceLimits,
-    taken: Mutex<Taken>,
+    limits: CallLimits,
+    counts: Mutex<CallCounts>,
 }
 
 #[derive(Default)]
-struct Taken {
+struct CallCounts {
     all: usize,
     by_caller: HashMap<Caller, usize>,
 }
 
 /// A call's permit, released on drop.
-pub(super) struct Place {
-    places: Arc<Places>,
+pub(super) struct CallPermit {
+    limiter: Arc<CallLimiter>,
     caller: Caller,
 }
 
-impl Places {
-    pub(crate) fn new(kind: Kind, limits: PlaceLimits) -> Self {
+impl CallLimiter {
+    pub(crate) fn new(kind: Kind, limits: CallLimits) -> Self {
         Self {
             kind,
             limits,
-            taken: Mutex::default(),
+            counts: Mutex::default(),
         }
     }
 
     /// Acquires a permit for a call, or returns which limit was reached.
-    pub(crate) fn take(self: &Arc<Self>, tenant: &TenantId, reader: &Reader) -> ApiResult<Place> {
+    pub(crate) fn acquire(self: &Arc<Self>, tenant: &TenantId, reader: &Reader) -> ApiResult<CallPermit> {
         let (person, own_max) = match reader {
             Reader::Tenant => (None, self.limits.per_tenant),
             Reader::Participant(person) | Reader::Visitor(person) => {
@@ -84,34 +84,34 @@ impl Places {
             }
         };
         let caller = (tenant.clone(), person);
-        let mut taken = self.lock();
-        if taken.by_caller.get(&caller).is_some_and(|own| *own >= own_max) {
+        let mut counts = self.lock();
+        if counts.by_caller.get(&caller).is_some_and(|own| *own >= own_max) {
             return Err(self.kind.too_many_of_caller());
         }
-        if taken.all >= self.limits.all {
+        if counts.all >= self.limits.all {
             return Err(self.kind.too_many());
         }
-        taken.all += 1;
-        *taken.by_caller.entry(caller.clone()).or_default() += 1;
-        Ok(Place {
-            places: Arc::clone(self),
+        counts.all += 1;
+        *counts.by_caller.entry(caller.clone()).or_default() += 1;
+        Ok(CallPermit {
+            limiter: Arc::clone(self),
             caller,
         })
     }
 
-    fn lock(&self) -> MutexGuard<'_, Taken> {
-        self.taken.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock(&self) -> MutexGuard<'_, CallCounts> {
+        self.counts.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl Drop for Place {
+impl Drop for CallPermit {
     fn drop(&mut self) {
-        let mut taken = self.places.lock();
-        taken.all -= 1;
-        if let Some(own) = taken.by_caller.get_mut(&self.caller) {
+        let mut counts = self.limiter.lock();
+        counts.all -= 1;
+        if let Some(own) = counts.by_caller.get_mut(&self.caller) {
             *own -= 1;
             if *own == 0 {
-                taken.by_caller.remove(&self.caller);
+                counts.by_caller.remove(&self.caller);
             }
         }
     }
@@ -123,7 +123,7 @@ mod tests {
 
     use super::*;
 
-    fn reason(result: ApiResult<Place>) -> Option<&'static str> {
+    fn reason(result: ApiResult<CallPermit>) -> Option<&'static str> {
         let error = result.err()?;
         assert_eq!(error.code, ErrorCode::ResourceExhausted);
         assert_eq!(error.retry, Retry::AfterMs(RETRY_AFTER_MS));
@@ -131,10 +131,10 @@ mod tests {
     }
 
     #[test]
-    fn a_person_a_tenant_and_a_node_have_their_limits() {
-        let places = Arc::new(Places::new(
+    fn limits_apply_per_person_per_tenant_and_per_node() {
+        let limiter = Arc::new(CallLimiter::new(
             Kind::Tails,
-            PlaceLimits {
+            CallLimits {
                 all: 5,
                 per_tenant: 3,
                 per_person: 2,
@@ -142,23 +142,31 @@ mod tests {
         ));
         let (acme, other) = (TenantId::new("acme").unwrap(), TenantId::new("other").unwrap());
         let anna = Reader::Visitor("anna".into());
-        let mut kept = vec![
-            places.take(&acme, &anna).unwrap(),
+        let mut permits = vec![
+            limiter.acquire(&acme, &anna).unwrap(),
             // The same person in another role shares the limit.
-            places.take(&acme, &Reader::Participant("anna".into())).unwrap(),
+            limiter
+                .acquire(&acme, &Reader::Participant("anna".into()))
+                .unwrap(),
         ];
-        assert_eq!(reason(places.take(&acme, &anna)), Some("CALLER_TAILS"));
+        assert_eq!(reason(limiter.acquire(&acme, &anna)), Some("CALLER_TAILS"));
         // The same name in another tenant is a different person.
-        kept.push(places.take(&other, &anna).unwrap());
-        kept.push(places.take(&acme, &Reader::Tenant).unwrap());
-        kept.push(places.take(&acme, &Reader::Tenant).unwrap());
-        assert_eq!(reason(places.take(&other, &Reader::Tenant)), Some("NODE_TAILS"));
-        kept.remove(0);
-        kept.push(places.take(&acme, &Reader::Tenant).unwrap());
-        kept.remove(1);
-        assert_eq!(reason(places.take(&acme, &Reader::Tenant)), Some("CALLER_TAILS"));
-        kept.clear();
-        assert_eq!(places.lock().all, 0);
-        assert!(places.lock().by_caller.is_empty());
+        permits.push(limiter.acquire(&other, &anna).unwrap());
+        permits.push(limiter.acquire(&acme, &Reader::Tenant).unwrap());
+        permits.push(limiter.acquire(&acme, &Reader::Tenant).unwrap());
+        assert_eq!(
+            reason(limiter.acquire(&other, &Reader::Tenant)),
+            Some("NODE_TAILS")
+        );
+        permits.remove(0);
+        permits.push(limiter.acquire(&acme, &Reader::Tenant).unwrap());
+        permits.remove(1);
+        assert_eq!(
+            reason(limiter.acquire(&acme, &Reader::Tenant)),
+            Some("CALLER_TAILS")
+        );
+        permits.clear();
+        assert_eq!(limiter.lock().all, 0);
+        assert!(limiter.lock().by_caller.is_empty());
     }
 }

@@ -34,10 +34,10 @@ impl Quota {
                 Ok(()) => return Ok(()),
                 Err(error) => error,
             };
-            let Retry::AfterMs(pause) = error.retry else {
+            let Retry::AfterMs(delay_ms) = error.retry else {
                 return Err(error);
             };
-            let next = Instant::now() + Duration::from_millis(pause);
+            let next = Instant::now() + Duration::from_millis(delay_ms);
             if next > deadline {
                 return Err(error);
             }

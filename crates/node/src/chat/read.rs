@@ -9,8 +9,8 @@ use eunoe_core::{StateView, VERSION_6, control};
 use eunoe_custody::Tenant;
 use eunoe_types::{ConversationId, Fault, MessageId, Seq, TenantId, TimeMs, limits};
 
-use super::cache::{Known, absent};
-use super::decrypt::SealedPage;
+use super::cache::{CachedConversation, conversation_not_found};
+use super::decrypt::EncryptedPage;
 use super::rejection::no_such_message;
 use super::tokens::MessagesPage;
 use super::{ConversationName, Edge, MessageView, Position, Reader};
@@ -68,18 +68,18 @@ impl Edge {
         message: &MessageRef,
         purpose: &str,
     ) -> ApiResult<MessageView> {
-        let known = self.readable(tenant, reader, name, purpose).await?;
-        let id = known.id;
+        let cached = self.readable(tenant, reader, name, purpose).await?;
+        let id = cached.id;
         let page = self.inner.groups.of(&id).with_view(|view| {
             let seq = match message {
                 MessageRef::Seq(seq) => Some(*seq),
                 MessageRef::Id(message) => data::message_seq(view, &id, message)?,
             };
-            seq.map_or(Ok(SealedPage::default()), |seq| {
-                read_page(view, &id, (seq, seq), false, Size::page(1))
+            seq.map_or(Ok(EncryptedPage::default()), |seq| {
+                read_page(view, &id, (seq, seq), false, ReadLimit::page(1))
             })
         })??;
-        let message = self.open_page(&id, page)?.pop();
+        let message = self.decrypt_page(&id, page)?.pop();
         message.ok_or_else(no_such_message)
     }
 
@@ -96,8 +96,8 @@ impl Edge {
             PageStart::Token(token) => Some(MessagesPage::decode(token)?),
             PageStart::End | PageStart::Seq(_) | PageStart::Time(_) => None,
         };
-        let known = self.readable(tenant, reader, name, purpose).await?;
-        let id = known.id;
+        let cached = self.readable(tenant, reader, name, purpose).await?;
+        let id = cached.id;
         if let Some(token) = token {
             self.check_incarnation(token.incarnation)?;
         }
@@ -109,7 +109,7 @@ impl Edge {
         }
         let control_index = token.and_then(|token| token.control_index);
         let control_index = control_index.unwrap_or_else(|| self.control_index());
-        let (end, sealed) = self.inner.groups.of(&id).with_view(|view| {
+        let (end, encrypted) = self.inner.groups.of(&id).with_view(|view| {
             let head = data::head(view, &id)?;
             let revisions = head.as_ref().map_or(0, |head| head.revisions);
             let head = head.map_or(Seq(0), |head| head.last_seq);
@@ -126,9 +126,9 @@ impl Edge {
                 (start.max(Seq(1)), head)
             };
             let page = if range.0 > range.1 {
-                SealedPage::default()
+                EncryptedPage::default()
             } else {
-                read_page(view, &id, range, request.backward, Size::page(request.size))?
+                read_page(view, &id, range, request.backward, ReadLimit::page(request.size))?
             };
             let end = End {
                 head,
@@ -137,14 +137,14 @@ impl Edge {
             };
             Ok::<_, Fault>((end, page))
         })??;
-        self.page(&id, end, sealed, request.backward)
+        self.page(&id, end, encrypted, request.backward)
     }
 
     fn page(
         &self,
         id: &ConversationId,
         end: End,
-        sealed: SealedPage,
+        encrypted: EncryptedPage,
         backward: bool,
     ) -> ApiResult<MessagePage> {
         let End {
@@ -152,7 +152,7 @@ impl Edge {
             revision,
             control_index,
         } = end;
-        let seqs = || sealed.messages.iter().map(|(seq, _)| *seq);
+        let seqs = || encrypted.messages.iter().map(|(seq, _)| *seq);
         // An empty forward page means that the caller has read everything up to the head.
         let newest = seqs().max().unwrap_or(if backward { Seq(0) } else { head });
         let next = match seqs().next_back() {
@@ -168,7 +168,7 @@ impl Edge {
                 backward,
                 from,
                 revision,
-                control_index: self.tells_control()?.then_some(control_index),
+                control_index: self.tokens_have_control_index()?.then_some(control_index),
             }),
             None => None,
         };
@@ -179,7 +179,7 @@ impl Edge {
             revision,
         };
         Ok(MessagePage {
-            messages: self.open_page(id, sealed)?,
+            messages: self.decrypt_page(id, encrypted)?,
             next: next.map(MessagesPage::encode),
             head,
             position,
@@ -188,17 +188,17 @@ impl Edge {
 
     /// Returns whether page tokens may include the control index. The cluster version only increases, so a
     /// true result is cached.
-    fn tells_control(&self) -> ApiResult<bool> {
-        let known = &self.inner.tells_control;
-        if !known.load(Ordering::Relaxed) {
+    fn tokens_have_control_index(&self) -> ApiResult<bool> {
+        let cached = &self.inner.tokens_have_control_index;
+        if !cached.load(Ordering::Relaxed) {
             let version = self
                 .inner
                 .groups
                 .control()
                 .with_view(control::cluster_version)??;
-            known.store(version >= Some(VERSION_6), Ordering::Relaxed);
+            cached.store(version >= Some(VERSION_6), Ordering::Relaxed);
         }
-        Ok(known.load(Ordering::Relaxed))
+        Ok(cached.load(Ordering::Relaxed))
     }
 
     /// Returns a conversation that may be read for `purpose`, after passing both barriers. The read then sees
@@ -209,7 +209,7 @@ impl Edge {
         reader: &Reader,
         name: &ConversationName,
         purpose: &str,
-    ) -> ApiResult<Arc<Known>> {
+    ) -> ApiResult<Arc<CachedConversation>> {
         let tenant = self.known_tenant(tenant).await?;
         let id = self.resolve(&tenant, name).await.map_err(|error| match reader {
             Reader::Tenant => error,
@@ -221,12 +221,12 @@ impl Edge {
             },
         })?;
         self.barriers(&id).await?;
-        let known = self.conversation(&tenant, &id, "conversation").await?;
+        let cached = self.conversation(&tenant, &id, "conversation").await?;
         if !self.may_read(&tenant, reader, &id)? {
-            return Err(absent("conversation"));
+            return Err(conversation_not_found("conversation"));
         }
-        known.purpose(purpose)?;
-        Ok(known)
+        cached.purpose(purpose)?;
+        Ok(cached)
     }
 
     /// Returns whether `reader` may read a conversation of its tenant, according to this node's state. Pass
@@ -262,7 +262,7 @@ impl Edge {
         }
         self.inner.keys.barrier().await?;
         let id = self.inner.keys.known_conversation(tenant, &reference)?;
-        id.ok_or_else(|| absent("conversation.external_ref"))
+        id.ok_or_else(|| conversation_not_found("conversation.external_ref"))
     }
 }
 
@@ -293,14 +293,14 @@ fn start_at(
 
 /// Limits of one read. At least one message is read, whatever its size.
 #[derive(Clone, Copy)]
-pub(super) struct Size {
+pub(super) struct ReadLimit {
     /// Maximum number of messages.
     pub(crate) rows: usize,
     /// Maximum total size of their rows in bytes.
     pub(crate) bytes: usize,
 }
 
-impl Size {
+impl ReadLimit {
     fn page(rows: usize) -> Self {
         Self {
             rows,
@@ -315,8 +315,8 @@ pub(super) fn read_page(
     id: &ConversationId,
     range: (Seq, Seq),
     backward: bool,
-    size: Size,
-) -> Result<SealedPage, Fault> {
+    size: ReadLimit,
+) -> Result<EncryptedPage, Fault> {
     let messages = data::messages(view, id, range, backward, size.rows, size.bytes)?;
     page_of(view, id, messages)
 }
@@ -326,10 +326,10 @@ pub(super) fn page_of(
     view: &dyn StateView,
     id: &ConversationId,
     messages: Vec<(Seq, MessageRow)>,
-) -> Result<SealedPage, Fault> {
-    let mut page = SealedPage {
+) -> Result<EncryptedPage, Fault> {
+    let mut page = EncryptedPage {
         messages,
-        ..SealedPage::default()
+        ..EncryptedPage::default()
     };
     let authors: BTreeSet<u32> = page.messages.iter().map(|(_, row)| row.participant).collect();
     for number in authors {

@@ -6,7 +6,7 @@ use eunoe_types::{ErrorCode, Outcome, Retry};
 use crate::api_error::ApiError;
 
 /// Converts a rejection into an API error.
-pub(super) fn refused(rejection: &data::Rejection) -> ApiError {
+pub(super) fn rejection_error(rejection: &data::Rejection) -> ApiError {
     match rejection {
         data::Rejection::NoSuchConversation => ApiError::not_found("conversation_id", "no such conversation"),
         data::Rejection::ConversationDiffers => ApiError {
@@ -29,7 +29,7 @@ pub(super) fn refused(rejection: &data::Rejection) -> ApiError {
                 "the message was redacted and cannot be given new content",
             )
         },
-        data::Rejection::EditOvertaken => ApiError {
+        data::Rejection::EditConflict => ApiError {
             retry: Retry::SameRequestId,
             ..ApiError::new(
                 ErrorCode::Aborted,
@@ -41,7 +41,7 @@ pub(super) fn refused(rejection: &data::Rejection) -> ApiError {
             "parts",
             "a part refers to an attachment that is incomplete or not in this conversation",
         ),
-        data::Rejection::AttachmentTaken => ApiError {
+        data::Rejection::AttachmentInUse => ApiError {
             field: Some("parts".into()),
             ..ApiError::precondition(
                 "ATTACHMENT_TAKEN",

@@ -9,8 +9,8 @@ use eunoe_types::{ConversationId, MessageId, TenantId};
 use futures::future::{BoxFuture, FutureExt};
 use tokio::sync::SetOnce;
 
-use super::append::Sealed;
-use super::rejection::{predecessor_refused, refused};
+use super::append::EncryptedMessage;
+use super::rejection::{predecessor_refused, rejection_error};
 use super::{Ack, Edge, MessageInput};
 use crate::api_error::{ApiError, ApiResult};
 use crate::groups::Submitted;
@@ -22,20 +22,20 @@ const ATTEMPTS: usize = 16;
 const CHAINS: usize = 4_096;
 
 /// The outcome of the preceding message: pending, stored or not stored.
-type Settled = Arc<SetOnce<bool>>;
+type SharedOutcome = Arc<SetOnce<bool>>;
 
 /// Publishes a message's outcome. If its task ends without publishing one, the message counts as not stored.
-struct Settle(Settled);
+struct OutcomeSender(SharedOutcome);
 
-impl Settle {
-    fn say(&self, is_stored: bool) {
-        let _first_word_counts = self.0.set(is_stored);
+impl OutcomeSender {
+    fn set(&self, is_stored: bool) {
+        let _first_value_wins = self.0.set(is_stored);
     }
 }
 
-impl Drop for Settle {
+impl Drop for OutcomeSender {
     fn drop(&mut self) {
-        self.say(false);
+        self.set(false);
     }
 }
 
@@ -43,12 +43,12 @@ impl Drop for Settle {
 #[derive(Clone)]
 struct Predecessor {
     id: Option<MessageId>,
-    settled: Settled,
+    outcome: SharedOutcome,
 }
 
 impl Predecessor {
     fn state(&self) -> Option<bool> {
-        self.settled.get().copied()
+        self.outcome.get().copied()
     }
 }
 
@@ -57,9 +57,9 @@ impl Predecessor {
     clippy::large_enum_variant,
     reason = "nearly all values are the large variant, which is moved once"
 )]
-enum HandedIn {
-    Now(MessageInput, Sealed, Submitted, Option<Predecessor>),
-    Before(Ack),
+enum Submission {
+    InFlight(MessageInput, EncryptedMessage, Submitted, Option<Predecessor>),
+    AlreadyStored(Ack),
 }
 
 /// Orders the messages of one call. It exists for the whole call and therefore holds no keys: an erased
@@ -87,38 +87,38 @@ impl Sequencer {
     pub async fn append(&mut self, message: MessageInput) -> BoxFuture<'static, ApiResult<Ack>> {
         let conversation = message.conversation;
         let before = self.last.get(&conversation).cloned();
-        let handed_in = self.hand_in(message, before).await;
+        let submission = self.submit(message, before).await;
         // Set a known outcome immediately: a caller that submits many messages polls the results later.
-        let (id, stored) = match &handed_in {
-            Ok(HandedIn::Now(_, sealed, ..)) => (Some(sealed.id), None),
-            Ok(HandedIn::Before(ack)) => (Some(ack.id), Some(true)),
+        let (id, stored) = match &submission {
+            Ok(Submission::InFlight(_, encrypted, ..)) => (Some(encrypted.id), None),
+            Ok(Submission::AlreadyStored(ack)) => (Some(ack.id), Some(true)),
             Err(_) => (None, Some(false)),
         };
-        let settled = Arc::new(SetOnce::new_with(stored));
-        let settle = Settle(Arc::clone(&settled));
-        self.remember(conversation, Predecessor { id, settled });
+        let outcome = Arc::new(SetOnce::new_with(stored));
+        let sender = OutcomeSender(Arc::clone(&outcome));
+        self.remember(conversation, Predecessor { id, outcome });
         let edge = self.edge.clone();
         async move {
-            let result = match handed_in {
-                Ok(HandedIn::Now(message, sealed, submitted, before)) => {
-                    edge.store(&message, &sealed, submitted, before).await
+            let result = match submission {
+                Ok(Submission::InFlight(message, encrypted, submitted, before)) => {
+                    edge.store(&message, &encrypted, submitted, before).await
                 }
-                Ok(HandedIn::Before(ack)) => Ok(ack),
+                Ok(Submission::AlreadyStored(ack)) => Ok(ack),
                 Err(error) => Err(error),
             };
-            settle.say(result.is_ok());
+            sender.set(result.is_ok());
             result
         }
         .boxed()
     }
 
     /// Rejects a malformed message, and with it all later messages of its conversation.
-    pub fn refuse(&mut self, conversation: ConversationId) {
-        let settled = Arc::new(SetOnce::new_with(Some(false)));
-        self.remember(conversation, Predecessor { id: None, settled });
+    pub fn reject(&mut self, conversation: ConversationId) {
+        let outcome = Arc::new(SetOnce::new_with(Some(false)));
+        self.remember(conversation, Predecessor { id: None, outcome });
     }
 
-    async fn hand_in(&self, mut message: MessageInput, before: Option<Predecessor>) -> ApiResult<HandedIn> {
+    async fn submit(&self, mut message: MessageInput, before: Option<Predecessor>) -> ApiResult<Submission> {
         if before
             .as_ref()
             .is_some_and(|before| before.state() == Some(false))
@@ -127,11 +127,11 @@ impl Sequencer {
         }
         self.edge.inner.quota.take(&self.tenant, 1)?;
         let tenant = self.edge.known_tenant(&self.tenant).await?;
-        let sealed = match self.edge.seal_message(&tenant, &mut message).await {
-            Ok(sealed) => sealed,
+        let encrypted = match self.edge.encrypt_message(&tenant, &mut message).await {
+            Ok(encrypted) => encrypted,
             Err(error) => {
-                let stored = self.edge.stored_before(&message, error).await?;
-                return Ok(HandedIn::Before(stored));
+                let stored = self.edge.ack_if_already_stored(&message, error).await?;
+                return Ok(Submission::AlreadyStored(stored));
             }
         };
         // Release the keys first: waiting for queue capacity may take a long time.
@@ -139,8 +139,8 @@ impl Sequencer {
         // A predecessor that is already stored imposes no ordering constraint.
         let before = before.filter(|before| before.state() != Some(true));
         let after = before.as_ref().and_then(|before| before.id);
-        let submitted = self.edge.submit(&sealed, after).await?;
-        Ok(HandedIn::Now(message, sealed, submitted, before))
+        let submitted = self.edge.submit(&encrypted, after).await?;
+        Ok(Submission::InFlight(message, encrypted, submitted, before))
     }
 
     fn remember(&mut self, conversation: ConversationId, predecessor: Predecessor) {
@@ -162,26 +162,26 @@ impl Edge {
     async fn store(
         &self,
         message: &MessageInput,
-        sealed: &Sealed,
+        encrypted: &EncryptedMessage,
         submitted: Submitted,
         before: Option<Predecessor>,
     ) -> ApiResult<Ack> {
         let mut submitted = submitted;
         for _ in 0..ATTEMPTS {
-            match self.acknowledge(message, sealed, submitted).await? {
+            match self.acknowledge(message, encrypted, submitted).await? {
                 Ok(ack) => return Ok(ack),
                 Err(Rejection::OutOfOrder) => {
                     let Some(before) = &before else {
                         return Err(predecessor_refused());
                     };
-                    if !*before.settled.wait().await {
+                    if !*before.outcome.wait().await {
                         return Err(predecessor_refused());
                     }
                     let after = before.id;
                     // Boxed because this path is rare and would otherwise enlarge every message's future.
-                    submitted = Box::pin(self.submit(sealed, after)).await?;
+                    submitted = Box::pin(self.submit(encrypted, after)).await?;
                 }
-                Err(rejection) => return Err(refused(&rejection)),
+                Err(rejection) => return Err(rejection_error(&rejection)),
             }
         }
         Err(ApiError::unavailable(

@@ -163,7 +163,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn tokens_come_back_and_nothing_else_does() {
+    fn tokens_round_trip_and_malformed_ones_are_rejected() {
         let position = Position {
             incarnation: Incarnation(1),
             control_index: 300,
@@ -182,11 +182,11 @@ mod tests {
             revision: 1,
             control_index: Some(400),
         };
-        let former = MessagesPage {
+        let old_format = MessagesPage {
             control_index: None,
             ..page
         };
-        for page in [page, former] {
+        for page in [page, old_format] {
             assert_eq!(MessagesPage::decode(&page.encode()).ok(), Some(page));
         }
         for bad in ["", "!", "AA", "AQ", &"A".repeat(500), &page.encode()[..10]] {

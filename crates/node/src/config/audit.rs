@@ -69,9 +69,9 @@ impl AuditFile {
         let witnesses = witnesses
             .map(|(index, witness)| witness.read(index))
             .collect::<Result<Vec<_>, _>>()?;
-        let most = witnesses.len();
-        let quorum = self.quorum.unwrap_or(most.min(1));
-        if quorum > most {
+        let count = witnesses.len();
+        let quorum = self.quorum.unwrap_or(count.min(1));
+        if quorum > count {
             return Err(ConfigError::field(
                 "audit.quorum",
                 "must be at most the number of witnesses",

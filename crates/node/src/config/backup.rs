@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use eunoe_backup::{Place, S3Place};
+use eunoe_backup::{DestinationLocation, S3Location};
 use eunoe_core::placement::Site;
 use serde::Deserialize;
 
@@ -135,9 +135,11 @@ impl BackupConfig {
     /// # Errors
     ///
     /// An error names the file but never includes its contents.
-    pub fn place(&self) -> Result<Place, ConfigError> {
+    pub fn location(&self) -> Result<DestinationLocation, ConfigError> {
         let s3 = match &self.target {
-            BackupTarget::Directory(directory) => return Ok(Place::Directory(directory.clone())),
+            BackupTarget::Directory(directory) => {
+                return Ok(DestinationLocation::Directory(directory.clone()));
+            }
             BackupTarget::S3(s3) => s3,
         };
         let credentials = s3.access_key.as_ref().map(|(id, path)| {
@@ -146,16 +148,16 @@ impl BackupConfig {
                 source,
             })?;
             let secret = text.trim();
-            let is_one =
+            let is_valid =
                 (1..=SECRET_BYTES_MAX).contains(&secret.len()) && !secret.contains(char::is_whitespace);
             require(
-                is_one,
+                is_valid,
                 "backup.s3.secret_key_file",
                 "must name a file with one secret",
             )?;
             Ok::<_, ConfigError>((id.clone(), secret.to_owned()))
         });
-        Ok(Place::S3(S3Place {
+        Ok(DestinationLocation::S3(S3Location {
             bucket: s3.bucket.clone(),
             prefix: s3.prefix.clone(),
             region: s3.region.clone(),

@@ -11,7 +11,7 @@ use tracing::level_filters::LevelFilter;
 use super::audit::AuditFile;
 use super::backup::BackupFile;
 use super::oidc::IdentityFile;
-use super::permits::PlaceLimits;
+use super::permits::CallLimits;
 use super::telemetry::TelemetryFile;
 use super::tls::TlsFile;
 use super::vault::VaultFile;
@@ -316,7 +316,7 @@ impl LimitsFile {
             streams_per_connection: self
                 .streams_per_connection
                 .unwrap_or(default.streams_per_connection),
-            tails: PlaceLimits {
+            tails: CallLimits {
                 all: self.tails.unwrap_or(default.tails.all),
                 per_tenant: self.tails_per_tenant.unwrap_or(default.tails.per_tenant),
                 per_person: self.tails_per_person.unwrap_or(default.tails.per_person),

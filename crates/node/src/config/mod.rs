@@ -22,7 +22,7 @@ use eunoe_types::limits::{DATA_GROUPS_MAX, VOTERS_MAX};
 use eunoe_types::{NodeId, Realm};
 
 use crate::identity::peer::{PeerEntry, SpkiHash};
-use permits::PlaceLimits;
+use permits::CallLimits;
 
 pub use audit::{AuditConfig, WitnessConfig};
 pub use backup::{BackupConfig, BackupTarget, S3Config};
@@ -176,7 +176,7 @@ pub struct Limits {
     /// Concurrent requests and streams per client connection.
     pub streams_per_connection: u32,
     /// Concurrent tails. One that is not being read buffers about 768 KiB.
-    pub tails: PlaceLimits,
+    pub tails: CallLimits,
     /// Seconds after its last chunk until an attachment that no message references is removed.
     pub uploads_kept_s: u32,
 }
@@ -195,7 +195,7 @@ impl Default for Limits {
             client_connections: 4_096,
             client_connections_per_address: 1_024,
             streams_per_connection: 1_024,
-            tails: PlaceLimits {
+            tails: CallLimits {
                 all: 4_096,
                 per_tenant: 2_048,
                 per_person: 32,
@@ -370,7 +370,7 @@ impl Limits {
             (1..=1 << 16).contains(&self.streams_per_connection),
             "limits.streams_per_connection",
         )?;
-        let PlaceLimits {
+        let CallLimits {
             all,
             per_tenant,
             per_person,

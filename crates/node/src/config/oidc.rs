@@ -70,7 +70,7 @@ struct OidcFile {
 impl IdentityFile {
     pub(super) fn read(self) -> Option<Oidc> {
         let file = self.oidc?;
-        let claim = |given: Option<String>, default: &str| given.unwrap_or_else(|| default.to_owned());
+        let claim = |value: Option<String>, default: &str| value.unwrap_or_else(|| default.to_owned());
         Some(Oidc {
             issuer: file.issuer,
             audience: file.audience,

@@ -2,7 +2,7 @@
 
 /// Limits on concurrent calls.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct PlaceLimits {
+pub struct CallLimits {
     /// For this node in total.
     pub all: usize,
     /// For callers that may read the whole tenant.

@@ -48,15 +48,15 @@ impl Collector {
         }
     }
 
-    fn is_here(&self) -> bool {
+    fn is_local(&self) -> bool {
         self.host == "localhost" || self.host.parse().is_ok_and(|ip: IpAddr| ip.is_loopback())
     }
 
     /// Adds the site, which is required for a remote collector.
-    fn at(self, site: Option<&str>) -> Result<Self, ConfigError> {
+    fn with_site(self, site: Option<&str>) -> Result<Self, ConfigError> {
         let site = site.map(|site| super::file::site(site, FIELD_SITE)).transpose()?;
         require(
-            site.is_some() || self.is_here(),
+            site.is_some() || self.is_local(),
             FIELD_SITE,
             "is needed for a collector that is not on this machine",
         )?;
@@ -97,7 +97,7 @@ impl Collector {
             site: None,
         };
         require(
-            tls || collector.is_here(),
+            tls || collector.is_local(),
             FIELD_ENDPOINT,
             "must be https unless it is on this machine",
         )?;
@@ -140,7 +140,7 @@ impl TelemetryFile {
             FIELD_SITE,
             "requires otlp_endpoint",
         )?;
-        let collector = collector.map(|collector| collector.at(self.otlp_site.as_deref()));
+        let collector = collector.map(|collector| collector.with_site(self.otlp_site.as_deref()));
         Ok(TelemetryConfig {
             otlp: collector.transpose()?,
             trace_sample_millionths: (ratio * 1e6).round() as u32,
@@ -190,21 +190,21 @@ mod tests {
     }
 
     #[test]
-    fn a_collector_elsewhere_has_a_site() {
+    fn a_remote_collector_requires_a_site() {
         let read = |text: &str| {
             let file: TelemetryFile = toml::from_str(text).expect("a table");
             let collector = file.read().map_err(|error| error.to_string())?.otlp;
             Ok::<_, String>(collector.and_then(|collector| collector.site))
         };
-        let [here, there] = ["http://localhost:4317", "https://otel.example.eu"]
+        let [local, remote] = ["http://localhost:4317", "https://otel.example.eu"]
             .map(|endpoint| format!("otlp_endpoint = \"{endpoint}\"\n"));
         let site = "otlp_site = \"fr/par/par1\"";
         let paris = Site::parse("fr/par/par1").ok();
-        assert_eq!(read(&here), Ok(None));
-        assert_eq!(read(&format!("{there}{site}")), Ok(paris));
+        assert_eq!(read(&local), Ok(None));
+        assert_eq!(read(&format!("{remote}{site}")), Ok(paris));
         let needed = "telemetry.otlp_site is needed for a collector that is not on this machine";
-        assert_eq!(read(&there), Err(needed.to_owned()));
-        let alone = "telemetry.otlp_site requires otlp_endpoint";
-        assert_eq!(read(site), Err(alone.to_owned()));
+        assert_eq!(read(&remote), Err(needed.to_owned()));
+        let no_endpoint = "telemetry.otlp_site requires otlp_endpoint";
+        assert_eq!(read(site), Err(no_endpoint.to_owned()));
     }
 }

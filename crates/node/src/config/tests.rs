@@ -41,7 +41,7 @@ fn error(from: &str, to: &str) -> String {
 }
 
 #[test]
-fn a_good_file_is_read_whole() {
+fn a_valid_file_is_parsed() {
     let config = Config::parse(GOOD).unwrap();
     assert_eq!((config.node_id, config.data_groups), (NodeId(2), 4));
     assert_eq!(config.realm.to_string(), "000102030405060708090a0b0c0d0e0f");
@@ -89,7 +89,7 @@ fn settings_that_are_given_replace_the_defaults() {
             memtable_bytes: 1 << 29,
             cached_conversations: 300,
             client_connections_per_address: 5,
-            tails: PlaceLimits {
+            tails: CallLimits {
                 per_person: 3,
                 ..Limits::default().tails
             },
@@ -234,7 +234,7 @@ fn more_members_than_voters_are_for_joining_only() {
 }
 
 #[test]
-fn a_file_that_is_not_there_is_named() {
+fn the_error_for_a_missing_file_names_it() {
     let error = Config::load(Path::new("/nowhere/eunoe.toml")).unwrap_err();
     assert_eq!(error.to_string(), "/nowhere/eunoe.toml cannot be read");
 }
@@ -283,8 +283,8 @@ fn a_backup_goes_to_a_directory_or_to_a_bucket() {
 
 #[test]
 fn the_secret_of_a_bucket_is_read_from_its_file_and_never_shown() {
-    let place = tempfile::tempdir().unwrap();
-    let file = place.path().join("secret");
+    let temp_dir = tempfile::tempdir().unwrap();
+    let file = temp_dir.path().join("secret");
     let config = BackupConfig {
         site: Site::parse("fr/par/par9").unwrap(),
         target: BackupTarget::S3(S3Config {
@@ -297,24 +297,24 @@ fn the_secret_of_a_bucket_is_read_from_its_file_and_never_shown() {
     };
     assert!(
         config
-            .place()
+            .location()
             .unwrap_err()
             .to_string()
             .ends_with("secret cannot be read")
     );
     std::fs::write(&file, "two words").unwrap();
-    let refused = config.place().unwrap_err().to_string();
+    let refused = config.location().unwrap_err().to_string();
     assert_eq!(
         refused,
         "backup.s3.secret_key_file must name a file with one secret"
     );
     std::fs::write(&file, "hidden\n").unwrap();
-    let shown = format!("{:?}", config.place().unwrap());
+    let shown = format!("{:?}", config.location().unwrap());
     assert!(shown.contains("eunoe") && !shown.contains("hidden"), "{shown}");
 }
 
 #[test]
-fn nothing_is_sent_to_where_the_policy_allows_no_node() {
+fn external_sinks_must_satisfy_the_placement_policy() {
     let vault = "kind = \"transit\"\naddress = \"https://bao\"\nca_file = \"/ca\"\ntoken_file = \"/t\"";
     for (table, field) in [
         ("[backup]\ndirectory = \"/backups\"".to_owned(), "backup.site"),
@@ -325,14 +325,14 @@ fn nothing_is_sent_to_where_the_policy_allows_no_node() {
         ),
     ] {
         let (_, name) = field.split_once('.').unwrap();
-        let judged = |site: &str| {
+        let check = |site: &str| {
             let config = Config::parse(&format!("{GOOD}\n{table}\n{name} = \"{site}\"\n")).unwrap();
-            crate::residency::policy::of_config(&config).map_err(|refusal| refusal.to_string())
+            crate::residency::policy::check_config(&config).map_err(|refusal| refusal.to_string())
         };
-        assert_eq!(judged("fr/par/par1"), Ok(()));
-        let refused = judged("us/iad/iad1").unwrap_err();
-        let begin = format!("{field}: site us/iad/iad1");
-        let is_named = refused.starts_with(&begin) && refused.contains("COUNTRY_OUTSIDE");
+        assert_eq!(check("fr/par/par1"), Ok(()));
+        let refused = check("us/iad/iad1").unwrap_err();
+        let prefix = format!("{field}: site us/iad/iad1");
+        let is_named = refused.starts_with(&prefix) && refused.contains("COUNTRY_OUTSIDE");
         assert!(is_named, "{refused}");
     }
 }
@@ -340,9 +340,9 @@ fn nothing_is_sent_to_where_the_policy_allows_no_node() {
 /// EU law applied in the United Kingdom until a date that has passed. The same can happen to any site that is
 /// in use.
 #[test]
-fn a_date_ends_what_is_sent_somewhere_and_not_the_node() {
+fn an_expired_site_disables_optional_sinks_but_not_the_node() {
     let vault = "kind = \"transit\"\naddress = \"https://bao\"\nca_file = \"/ca\"\ntoken_file = \"/t\"";
-    for (table, field, goes_on) in [
+    for (table, field, starts) in [
         (
             "[backup]\ndirectory = \"/backups\"".to_owned(),
             "backup.site",
@@ -359,13 +359,13 @@ fn a_date_ends_what_is_sent_somewhere_and_not_the_node() {
         let config = Config::parse(&format!("{GOOD}\n{table}\n{name} = \"gb/lon/lon1\"\n")).unwrap();
         let policy = config.placement;
         assert_eq!(
-            crate::residency::policy::of_config(&config).is_ok(),
-            goes_on,
+            crate::residency::policy::check_config(&config).is_ok(),
+            starts,
             "{field}"
         );
         assert_eq!(
-            crate::residency::policy::given_up(policy, &config).count(),
-            usize::from(goes_on)
+            crate::residency::policy::expired_sinks(policy, &config).count(),
+            usize::from(starts)
         );
         let left: Vec<_> = crate::residency::policy::seconds_left(policy, &config).collect();
         assert_eq!(left, [(field, 0)]);
@@ -373,7 +373,7 @@ fn a_date_ends_what_is_sent_somewhere_and_not_the_node() {
 }
 
 #[test]
-fn pages_are_named_by_their_origins_as_browsers_write_them() {
+fn web_origins_must_be_in_browser_form() {
     let parse = |origin: &str| {
         let issuer = "[identity.oidc]\nissuer = \"i\"\naudience = \"a\"\njwks_file = \"/k\"\n";
         Config::parse(&GOOD.replace(

@@ -75,7 +75,7 @@ impl VaultFile {
             }
         };
         // A field of another kind suggests that the operator meant that kind.
-        self.nothing_is_left()?;
+        self.reject_unused_fields()?;
         Ok(config)
     }
 
@@ -129,8 +129,8 @@ impl VaultFile {
         }
     }
 
-    fn nothing_is_left(&self) -> Result<(), ConfigError> {
-        let left = [
+    fn reject_unused_fields(&self) -> Result<(), ConfigError> {
+        let unused = [
             ("vault.module", self.module.is_some()),
             ("vault.token_label", self.token_label.is_some()),
             ("vault.pin_file", self.pin_file.is_some()),
@@ -141,7 +141,8 @@ impl VaultFile {
             ("vault.retention_days", self.retention_days.is_some()),
             ("vault.site", self.site.is_some()),
         ];
-        left.into_iter()
+        unused
+            .into_iter()
             .try_for_each(|(field, is_set)| require(!is_set, field, "belongs to another kind of vault"))
     }
 }
@@ -180,7 +181,7 @@ site = "fr/par/par1"
     }
 
     #[test]
-    fn each_kind_is_read_whole() {
+    fn each_kind_is_parsed() {
         assert_eq!(read(""), Ok(VaultConfig::File));
         assert_eq!(read("kind = \"file\""), Ok(VaultConfig::File));
         assert_eq!(

@@ -72,6 +72,6 @@ fn origin(text: &str) -> Option<HeaderValue> {
         _ => return None,
     };
     let is_plain = !authority.as_str().contains('@') && uri.port_u16() != Some(default_port);
-    let written = format!("{scheme}://{}", authority.as_str().to_lowercase());
-    (is_plain && written == text).then(|| HeaderValue::from_str(text).ok())?
+    let canonical = format!("{scheme}://{}", authority.as_str().to_lowercase());
+    (is_plain && canonical == text).then(|| HeaderValue::from_str(text).ok())?
 }

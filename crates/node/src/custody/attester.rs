@@ -4,7 +4,7 @@
 use std::sync::{Mutex, PoisonError};
 
 use eunoe_core::StateView;
-use eunoe_core::control::{self, AttestDestroyed, GenesisRow, RegisterKeys, Word};
+use eunoe_core::control::{self, AttestDestroyed, GenesisRow, NodeAttestation, RegisterKeys};
 use eunoe_crypto::SecretKey;
 use eunoe_evidence::{Attester, Checkpoint, Cosigner, KeyName, SignatureLine, SignatureType, VerifierKey};
 use eunoe_raft::GroupHandle;
@@ -14,7 +14,7 @@ use eunoe_vault::ErasableVault;
 use super::vaults;
 use crate::config::Config;
 use crate::env;
-use crate::transparency::cosigned::{LastCosigned, Memory};
+use crate::transparency::cosigned::{CosignState, LastCosigned};
 
 /// The seeds of a node's signing keys, which never change during its lifetime, and its last cosigned
 /// checkpoint.
@@ -40,7 +40,7 @@ pub const UNSIGNED: [u8; 64] = [0; 64];
 
 /// Which signing keys are registered for this node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Registered {
+pub(crate) enum KeyRegistration {
     /// None.
     NotYet,
     /// Its own keys.
@@ -56,7 +56,7 @@ pub struct Signer {
     vault: VaultClass,
     pub(crate) attester: Attester,
     cosigner: Cosigner,
-    cosigned: Mutex<Memory>,
+    cosigned: Mutex<CosignState>,
 }
 
 impl Signer {
@@ -69,7 +69,7 @@ impl Signer {
         );
         let cosigner = Cosigner::from_seed(cosigner_name(realm, node)?, parts.cosign.expose());
         let cosigner = cosigner.map_err(|_| Fault::broken("the cosigning key is invalid"))?;
-        let cosigned = Memory::read(parts.cosigned, cosigner.verifier())?;
+        let cosigned = CosignState::read(parts.cosigned, cosigner.verifier())?;
         Ok(Self {
             node,
             realm,
@@ -81,16 +81,16 @@ impl Signer {
     }
 
     /// Signs an attestation of this node.
-    pub fn sign<W: Word>(&self, word: W) -> W {
+    pub fn sign<W: NodeAttestation>(&self, attestation: W) -> W {
         let signature = self
             .attester
-            .sign(word.statement(), &self.realm.0, &word.leaf(None));
-        word.signed(signature)
+            .sign(attestation.statement(), &self.realm.0, &attestation.leaf(None));
+        attestation.signed(signature)
     }
 
     /// Returns this node's signed attestation that it holds nothing older than an epoch, or permanently holds
     /// nothing.
-    pub fn word(&self, boot: BootId, epoch: u64) -> AttestDestroyed {
+    pub fn attest_destroyed(&self, boot: BootId, epoch: u64) -> AttestDestroyed {
         self.sign(AttestDestroyed {
             node: self.node,
             boot,
@@ -112,12 +112,12 @@ impl Signer {
     }
 
     /// Returns whether this node's keys are registered.
-    pub(crate) fn standing(&self, view: &dyn StateView) -> Result<Registered, Fault> {
+    pub(crate) fn registration_status(&self, view: &dyn StateView) -> Result<KeyRegistration, Fault> {
         let own = (self.attester.public_key(), *self.cosigner.verifier().public_key());
         Ok(match control::keys_of(view, self.node)? {
-            None => Registered::NotYet,
-            Some(keys) if (keys.attest, keys.cosign) == own => Registered::Own,
-            Some(_) => Registered::Others,
+            None => KeyRegistration::NotYet,
+            Some(keys) if (keys.attest, keys.cosign) == own => KeyRegistration::Own,
+            Some(_) => KeyRegistration::Others,
         })
     }
 
@@ -134,20 +134,20 @@ impl Signer {
             return Ok(None);
         }
         let mut cosigned = self.cosigned.lock().unwrap_or_else(PoisonError::into_inner);
-        if !control.with_view(|view| cosigned.is_continued(view, checkpoint))?? {
+        if !control.with_view(|view| cosigned.is_consistent(view, checkpoint))?? {
             return Ok(None);
         }
         let seconds = env::now().0 / 1_000;
         let Ok(line) = self.cosigner.cosign(checkpoint, seconds) else {
             return Ok(None);
         };
-        cosigned.keep(checkpoint, &line)?;
+        cosigned.persist(checkpoint, &line)?;
         Ok(Some(line))
     }
 }
 
 /// Returns the signed bytes. They include the sender's id, or it could replay the request to other nodes.
-pub(super) fn taken_from(giver: NodeId, keys: &[u8]) -> Vec<u8> {
+pub(super) fn signed_bytes(giver: NodeId, keys: &[u8]) -> Vec<u8> {
     [&giver.0.to_be_bytes()[..], keys].concat()
 }
 
@@ -156,7 +156,7 @@ pub(super) fn taken_from(giver: NodeId, keys: &[u8]) -> Vec<u8> {
 pub fn origin(genesis: &GenesisRow) -> Result<KeyName, Fault> {
     let name = match genesis.incarnation.0 {
         1 => format!("eunoe/{}", genesis.realm),
-        life => format!("eunoe/{}/{life}", genesis.realm),
+        incarnation => format!("eunoe/{}/{incarnation}", genesis.realm),
     };
     KeyName::new(&name).map_err(|_| Fault::broken("the transparency log's origin is invalid"))
 }

@@ -12,14 +12,14 @@ use tokio::time::Instant;
 
 use super::{attester, key_registration, share_cleanup};
 use crate::backup::key_export;
-use crate::context::Shared;
+use crate::context::NodeContext;
 use crate::error::NodeError;
 use crate::failpoint::{self, Failpoint};
-use crate::groups::news;
+use crate::groups::wait_changed;
 use crate::telemetry::metrics;
 
 /// Interval between checks while work in progress still holds keys of a former root.
-const DRAIN_PAUSE: Duration = Duration::from_millis(20);
+const DRAIN_POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// How often the vault is scanned without a change notification, so that shares from a rolled-back vault are
 /// destroyed.
 const INTERVAL: Duration = Duration::from_secs(2);
@@ -52,7 +52,7 @@ fn is_needed(slot: Slot, epoch: &EpochRow, current: Slot) -> bool {
 }
 
 /// Periodically removes what remains of fenced keys from the keyring. Runs until the node shuts down.
-pub(crate) async fn sweep_keyring(shared: Arc<Shared>) -> Result<(), NodeError> {
+pub(crate) async fn sweep_keyring(shared: Arc<NodeContext>) -> Result<(), NodeError> {
     loop {
         tokio::time::sleep(SWEEP_INTERVAL).await;
         let keyring = Arc::clone(&shared.keyring);
@@ -61,46 +61,48 @@ pub(crate) async fn sweep_keyring(shared: Arc<Shared>) -> Result<(), NodeError> 
 }
 
 /// Destroys obsolete roots and records an attestation of that. Runs until the node shuts down.
-pub(crate) async fn destroy_old_roots(shared: Arc<Shared>) -> Result<(), NodeError> {
+pub(crate) async fn destroy_old_roots(shared: Arc<NodeContext>) -> Result<(), NodeError> {
     let mut changed = shared.custodian.watch();
-    let (mut done, mut look_again) = (None, Instant::now());
-    let mut reading = Reading::default();
+    let (mut done, mut next_scan) = (None, Instant::now());
+    let mut share_read = ShareReadState::default();
     loop {
         changed.mark_unchanged();
         let epoch = shared.groups()?.control().with_view(control::epoch)??;
         // Keys are created often and epochs change rarely, so scan the vault only when the set of needed
         // roots may have changed.
         if let Some(epoch) = epoch
-            && (done.as_ref() != Some(&needs(&epoch)) || Instant::now() >= look_again)
+            && (done.as_ref() != Some(&needed_roots_key(&epoch)) || Instant::now() >= next_scan)
         {
-            let (left, oldest) = forget(&shared, &epoch, &mut reading).await?;
+            let (remaining, oldest) = destroy_obsolete_shares(&shared, &epoch, &mut share_read).await?;
             // Attest even while shares remain: epochs may change faster than a vault deletes.
-            let is_said = match oldest {
+            let is_attested = match oldest {
                 Some(oldest) => attest(&shared, oldest).await?,
                 None => false,
             };
-            done = (is_said && left == Left::Nothing).then(|| needs(&epoch));
+            done = (is_attested && remaining == RemainingRoots::Nothing).then(|| needed_roots_key(&epoch));
             if done.is_none() {
-                match left {
+                match remaining {
                     // The export is recorded in the control group.
-                    Left::Unexported => news(&mut changed, INTERVAL).await,
-                    Left::InVault => tokio::time::sleep(INTERVAL).await,
-                    Left::InMemory | Left::Nothing => tokio::time::sleep(DRAIN_PAUSE).await,
+                    RemainingRoots::Unexported => wait_changed(&mut changed, INTERVAL).await,
+                    RemainingRoots::InVault => tokio::time::sleep(INTERVAL).await,
+                    RemainingRoots::InMemory | RemainingRoots::Nothing => {
+                        tokio::time::sleep(DRAIN_POLL_INTERVAL).await
+                    }
                 }
                 continue;
             }
         }
         let now = Instant::now();
         // Advance this before bootstrap too: waiting for a time in the past would be a busy loop.
-        if now >= look_again {
-            look_again = now + INTERVAL;
+        if now >= next_scan {
+            next_scan = now + INTERVAL;
         }
-        news(&mut changed, look_again - now).await;
+        wait_changed(&mut changed, next_scan - now).await;
     }
 }
 
 /// Returns the fields that determine which roots are needed.
-fn needs(epoch: &EpochRow) -> (u64, u64, u32, bool) {
+fn needed_roots_key(epoch: &EpochRow) -> (u64, u64, u32, bool) {
     (
         epoch.epoch,
         epoch.attempt,
@@ -111,18 +113,18 @@ fn needs(epoch: &EpochRow) -> (u64, u64, u32, bool) {
 
 /// The result of the last read of the current root's share.
 #[derive(Default)]
-struct Reading {
+struct ShareReadState {
     last: Option<(Slot, Instant)>,
     is_readable: bool,
 }
 
-impl Reading {
+impl ShareReadState {
     fn is_due(&self, current: Slot) -> bool {
         let was_read = |(slot, at): (Slot, Instant)| slot == current && Instant::now() < at + READ_INTERVAL;
         !self.last.is_some_and(was_read)
     }
 
-    fn note(&mut self, current: Slot, read: Result<(), VaultError>) {
+    fn record(&mut self, current: Slot, read: Result<(), VaultError>) {
         self.last = Some((current, Instant::now()));
         self.is_readable = read.is_ok();
         if let Err(error) = read {
@@ -136,7 +138,7 @@ impl Reading {
 
 /// What this node may still hold of roots before the current one.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Left {
+enum RemainingRoots {
     /// Nothing, and no more can arrive.
     Nothing,
     /// Work in progress holds keys.
@@ -150,105 +152,107 @@ enum Left {
 
 /// Destroys obsolete shares and returns what remains. Once no old root is in memory or in flight, only the
 /// shares that the vault lists remain, and this also returns the oldest epoch whose keys they can unwrap.
-async fn forget(
-    shared: &Arc<Shared>,
+async fn destroy_obsolete_shares(
+    shared: &Arc<NodeContext>,
     epoch: &EpochRow,
-    reading: &mut Reading,
-) -> Result<(Left, Option<u64>), NodeError> {
-    if sabotage::is(Sabotage::WordBeforeDeed) && attest(shared, epoch.epoch).await? {
+    share_read: &mut ShareReadState,
+) -> Result<(RemainingRoots, Option<u64>), NodeError> {
+    if sabotage::is(Sabotage::AttestBeforeDestroy) && attest(shared, epoch.epoch).await? {
         tokio::time::sleep(INTERVAL).await;
     }
-    let is_new = || owes_word(shared, epoch.epoch).unwrap_or_default();
+    let is_new = || owes_attestation(shared, epoch.epoch).unwrap_or_default();
     failpoint::reached_if(Failpoint::SwitchApplied, is_new);
     shared.keyring.refuse_before(epoch);
     // Another epoch may start while this one's keys drain. The caller checks the state again.
     let is_drained = shared.keyring.former_is_gone(epoch);
     failpoint::reached_if(Failpoint::RootWiped, || is_drained && is_new());
     let (current, now, vault) = (slot_of(epoch)?, epoch.clone(), Arc::clone(&shared.vault));
-    let read_due = reading.is_due(current);
-    let keeps_from = key_export::keeps_from(shared)?;
-    let passed = shared.groups()?.control().with_view(control::newest_time)??;
-    let looked = shared.blocking(move || {
-        vault.time_passed(passed);
-        let tidied = share_cleanup::tidy(&*vault, keeps_from, |slot| is_needed(slot, &now, current))?;
-        let is_listed = tidied.needed.contains(&current);
+    let read_due = share_read.is_due(current);
+    let keeps_from = key_export::oldest_retained_epoch(shared)?;
+    let newest_time = shared.groups()?.control().with_view(control::newest_time)??;
+    let scanned = shared.blocking(move || {
+        vault.time_passed(newest_time);
+        let slots = share_cleanup::destroy_obsolete_shares(&*vault, keeps_from, |slot| {
+            is_needed(slot, &now, current)
+        })?;
+        let is_listed = slots.needed.contains(&current);
         let read = match (is_listed && read_due).then(|| vault.get(current).map(drop)) {
-            Some(Err(error)) if error.is_passing() => return Err(error),
+            Some(Err(error)) if error.is_transient() => return Err(error),
             read => read,
         };
-        Ok((tidied, is_listed, read))
+        Ok((slots, is_listed, read))
     });
-    let looked = looked.await?;
-    let is_silent = looked.as_ref().is_err_and(VaultError::is_passing);
-    shared.set_vault_is_silent(is_silent);
-    let (tidied, is_listed, read) = match looked {
-        Ok(looked) => looked,
+    let scanned = scanned.await?;
+    let is_unresponsive = scanned.as_ref().is_err_and(VaultError::is_transient);
+    shared.set_vault_is_unresponsive(is_unresponsive);
+    let (slots, is_listed, read) = match scanned {
+        Ok(scanned) => scanned,
         Err(error @ VaultError::Gone(_)) => {
             tracing::error!(%error, "this node's root share counts as lost; do not restart it before the \
                  other nodes have reshared the root");
             shared.set_keeps_share(false);
-            return Ok((Left::InVault, None));
+            return Ok((RemainingRoots::InVault, None));
         }
-        Err(error) if error.is_passing() => {
+        Err(error) if error.is_transient() => {
             tracing::warn!(%error, "the vault is unresponsive; retrying");
-            return Ok((Left::InVault, None));
+            return Ok((RemainingRoots::InVault, None));
         }
         Err(error) => return Err(error.into()),
     };
     if let Some(read) = read {
-        reading.note(current, read);
+        share_read.record(current, read);
     }
-    shared.set_keeps_share(is_listed && reading.is_readable);
-    if !tidied.destroyed.is_empty() {
+    shared.set_keeps_share(is_listed && share_read.is_readable);
+    if !slots.destroyed.is_empty() {
         tracing::info!(
-            shares = tidied.destroyed.len(),
+            shares = slots.destroyed.len(),
             "shares of old roots were destroyed in the vault"
         );
     }
-    for slot in tidied.destroyed {
-        report_return(shared, slot).await?;
+    for slot in slots.destroyed {
+        report_rollback(shared, slot).await?;
     }
-    let oldest = is_drained.then(|| oldest_left(shared, epoch, &tidied.old));
-    let is_clean = tidied.old.iter().all(|slot| tidied.kept == Some(*slot));
-    let left = match (is_clean, is_drained) {
-        (true, true) if tidied.kept.is_some() => Left::Unexported,
-        (true, true) => Left::Nothing,
-        (true, false) => Left::InMemory,
-        (false, _) => Left::InVault,
+    let oldest = is_drained.then(|| oldest_remaining_epoch(shared, epoch, &slots.old));
+    let is_clean = slots.old.iter().all(|slot| slots.retained == Some(*slot));
+    let remaining = match (is_clean, is_drained) {
+        (true, true) if slots.retained.is_some() => RemainingRoots::Unexported,
+        (true, true) => RemainingRoots::Nothing,
+        (true, false) => RemainingRoots::InMemory,
+        (false, _) => RemainingRoots::InVault,
     };
-    Ok((left, oldest.transpose()?))
+    Ok((remaining, oldest.transpose()?))
 }
 
 /// Returns the oldest epoch whose keys can be unwrapped from what this node holds: the `old` shares in its
 /// vault, or the current root.
-fn oldest_left(shared: &Shared, epoch: &EpochRow, old: &[Slot]) -> Result<u64, NodeError> {
+fn oldest_remaining_epoch(shared: &NodeContext, epoch: &EpochRow, old: &[Slot]) -> Result<u64, NodeError> {
     if old.is_empty() {
         return Ok(epoch.epoch);
     }
     let roots = shared.groups()?.control().with_view(control::roots)??;
-    Ok(oldest_led_to(old, epoch.epoch, &roots))
+    Ok(oldest_unwrappable_epoch(old, epoch.epoch, &roots))
 }
 
-fn oldest_led_to(old: &[Slot], current: u64, roots: &[(u64, u64, RootRow)]) -> u64 {
-    let leads_to = |slot: &Slot| {
+fn oldest_unwrappable_epoch(old: &[Slot], current: u64, roots: &[(u64, u64, RootRow)]) -> u64 {
+    let unwraps = |slot: &Slot| {
         let name = (slot.epoch, u64::from(slot.attempt));
         let root = roots
             .iter()
             .find(|(epoch, attempt, _)| (*epoch, *attempt) == name);
         // An unknown share may be from an aborted attempt, whose root can unwrap the previous epoch's keys.
-        root.map_or(slot.epoch.saturating_sub(1), |(_, _, root)| root.leads_to)
+        root.map_or(slot.epoch.saturating_sub(1), |(_, _, root)| root.unwraps_epoch)
     };
     // Shares of later epochs cannot unwrap anything older.
     let first = old.iter().take_while(|slot| slot.epoch == old[0].epoch);
-    first.map(leads_to).fold(current, u64::min)
+    first.map(unwraps).fold(current, u64::min)
 }
 
 /// Records that the vault contained a share that this node had attested as destroyed, which means that the
 /// vault was rolled back to a copy.
-async fn report_return(shared: &Arc<Shared>, slot: Slot) -> Result<(), NodeError> {
+async fn report_rollback(shared: &Arc<NodeContext>, slot: Slot) -> Result<(), NodeError> {
     let (groups, own) = (shared.groups()?, shared.config.node_id);
-    let said = groups.control().with_view(|view| control::holder(view, own))??;
-    if said.is_none_or(|said| slot.epoch >= said.share) {
+    let holder = groups.control().with_view(|view| control::holder(view, own))??;
+    if holder.is_none_or(|holder| slot.epoch >= holder.share) {
         return Ok(());
     }
     metrics::count(&metrics::VAULT_ROLLBACKS, 1, &[]);
@@ -273,30 +277,30 @@ async fn report_return(shared: &Arc<Shared>, slot: Slot) -> Result<(), NodeError
 
 /// Attests that nothing on this node can unwrap keys from before epoch `oldest`, unless that is already
 /// recorded. Call this only when it is true. Returns false if the attestation was not committed.
-async fn attest(shared: &Arc<Shared>, oldest: u64) -> Result<bool, NodeError> {
-    if !owes_word(shared, oldest)? {
+async fn attest(shared: &Arc<NodeContext>, oldest: u64) -> Result<bool, NodeError> {
+    if !owes_attestation(shared, oldest)? {
         return Ok(true);
     }
     failpoint::reached(Failpoint::ShareDestroyed);
     // An attestation counts only if the node's key is registered.
     match key_registration::ensure_registered(shared).await? {
-        attester::Registered::Own => {}
-        attester::Registered::NotYet => return Ok(false),
+        attester::KeyRegistration::Own => {}
+        attester::KeyRegistration::NotYet => return Ok(false),
         // The node cannot attest anything, so erasures list it as missing.
-        attester::Registered::Others => return Ok(true),
+        attester::KeyRegistration::Others => return Ok(true),
     }
-    let command = Command::AttestDestroyed(shared.signer.word(shared.boot, oldest));
-    let said = shared.groups()?.propose_control(command.encode().into()).await;
-    if let Err(error) = &said {
+    let command = Command::AttestDestroyed(shared.signer.attest_destroyed(shared.boot, oldest));
+    let proposed = shared.groups()?.propose_control(command.encode().into()).await;
+    if let Err(error) = &proposed {
         tracing::warn!(%error, "the destruction of old roots is not recorded yet");
     } else {
         failpoint::reached(Failpoint::Attested);
     }
-    Ok(said.is_ok())
+    Ok(proposed.is_ok())
 }
 
 /// Returns whether this node has yet to attest that nothing on it can unwrap keys from before epoch `oldest`.
-fn owes_word(shared: &Shared, oldest: u64) -> Result<bool, NodeError> {
+fn owes_attestation(shared: &NodeContext, oldest: u64) -> Result<bool, NodeError> {
     let (groups, own) = (shared.groups()?, shared.config.node_id);
     let held = groups.control().with_view(|view| control::holder(view, own))??;
     Ok(held.is_some_and(|holder| holder.oldest() < oldest))
@@ -309,16 +313,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_share_that_is_left_lets_a_node_speak_of_what_it_does_not_lead_to() {
+    fn remaining_shares_determine_the_oldest_attestable_epoch() {
         let root = |epoch, attempt, leads_to| {
             let sharing = Sharing {
                 holders: Vec::new(),
                 threshold: 1,
             };
             let row = RootRow {
-                leads_to,
+                unwraps_epoch: leads_to,
                 sharing,
-                made: None,
+                commitments: None,
                 verified: Vec::new(),
             };
             (epoch, attempt, row)
@@ -335,7 +339,7 @@ mod tests {
             // An attempt at the epoch after the current one.
             (vec![slot(10, 12)], 9),
         ] {
-            assert_eq!(oldest_led_to(&old, 9, &roots), oldest, "{old:?}");
+            assert_eq!(oldest_unwrappable_epoch(&old, 9, &roots), oldest, "{old:?}");
         }
     }
 }

@@ -7,7 +7,7 @@ use eunoe_types::NodeId;
 
 /// The leases that this node granted while it led the control group.
 #[derive(Default)]
-pub(crate) struct Granted(Mutex<State>);
+pub(crate) struct GrantedLeases(Mutex<State>);
 
 #[derive(Default)]
 struct State {
@@ -17,19 +17,19 @@ struct State {
     last: BTreeMap<NodeId, u64>,
 }
 
-impl Granted {
+impl GrantedLeases {
     /// Records a lease. Call this before granting it.
-    pub(crate) fn note(&self, node: NodeId, now_ms: u64) {
+    pub(crate) fn record(&self, node: NodeId, now_ms: u64) {
         let mut state = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         state.last.insert(node, now_ms);
     }
 
     /// Returns how long `node` has certainly had no lease granted, in a term that this node leads. Earlier
     /// leaders may have granted one until this term started.
-    pub(crate) fn silent_ms(&self, node: NodeId, term: u64, now_ms: u64) -> u64 {
+    pub(crate) fn unleased_ms(&self, node: NodeId, term: u64, now_ms: u64) -> u64 {
         let mut state = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let since = match state.leads {
-            Some((known, since)) if known == term => since,
+            Some((led_term, since)) if led_term == term => since,
             Some(_) | None => {
                 state.leads = Some((term, now_ms));
                 now_ms

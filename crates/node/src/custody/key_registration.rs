@@ -9,21 +9,21 @@ use eunoe_evidence::Statement;
 use eunoe_types::{Fault, GroupId, NodeId};
 use tokio::time::sleep;
 
-use super::attester::{Registered, taken_from};
-use crate::context::Shared;
+use super::attester::{KeyRegistration, signed_bytes};
+use crate::context::NodeContext;
 use crate::error::NodeError;
-use crate::peer::handler::HandOverKeys;
+use crate::peer::handler::TransferSigner;
 
 /// Delay between attempts to register the keys.
-const PAUSE: std::time::Duration = std::time::Duration::from_millis(500);
+const RETRY_DELAY: std::time::Duration = std::time::Duration::from_millis(500);
 
-impl HandOverKeys for Shared {
+impl TransferSigner for NodeContext {
     fn sign_keys(&self, giver: NodeId, keys: &[u8]) -> [u8; 64] {
         let attester = &self.signer.attester;
         attester.sign(
             Statement::HandOver,
             &self.config.realm.0,
-            &taken_from(giver, keys),
+            &signed_bytes(giver, keys),
         )
     }
 
@@ -31,18 +31,20 @@ impl HandOverKeys for Shared {
         let Some(control) = self.group(GroupId::CONTROL) else {
             return false;
         };
-        let known = control.with_view(|view| {
+        let registered = control.with_view(|view| {
             // Earlier releases do not sign. A realm starts at the first version, because no node has keys in
             // an empty log.
-            let is_asked_for = control::cluster_version(view)? >= Some(VERSION_3);
-            Ok::<_, Fault>((is_asked_for, control::keys_of(view, taker)?))
+            let is_required = control::cluster_version(view)? >= Some(VERSION_3);
+            Ok::<_, Fault>((is_required, control::keys_of(view, taker)?))
         });
-        match (known, <&[u8; 64]>::try_from(signature)) {
+        match (registered, <&[u8; 64]>::try_from(signature)) {
             (Ok(Ok((false, _))), _) => true,
-            (Ok(Ok((true, Some(known)))), Ok(signature)) => {
-                let said = taken_from(self.config.node_id, keys);
-                let said = (&self.config.realm.0, &said[..]);
-                Statement::HandOver.verify(said, &known.attest, signature).is_ok()
+            (Ok(Ok((true, Some(registered)))), Ok(signature)) => {
+                let message = signed_bytes(self.config.node_id, keys);
+                let message = (&self.config.realm.0, &message[..]);
+                Statement::HandOver
+                    .verify(message, &registered.attest, signature)
+                    .is_ok()
             }
             (Ok(Ok((true, _)) | Err(_)) | Err(_), _) => false,
         }
@@ -50,11 +52,11 @@ impl HandOverKeys for Shared {
 }
 
 /// Retries registering this node's keys until some keys are registered for it.
-pub(crate) async fn register(shared: Arc<Shared>) -> Result<(), NodeError> {
+pub(crate) async fn register(shared: Arc<NodeContext>) -> Result<(), NodeError> {
     loop {
         match ensure_registered(&shared).await? {
-            Registered::Own => return Ok(()),
-            Registered::Others => {
+            KeyRegistration::Own => return Ok(()),
+            KeyRegistration::Others => {
                 tracing::error!(
                     "other signing keys are permanently registered for this node: it was rolled back \
                      without its keys, or another party registered theirs. Its attestations about its \
@@ -63,25 +65,25 @@ pub(crate) async fn register(shared: Arc<Shared>) -> Result<(), NodeError> {
                 );
                 return Ok(());
             }
-            Registered::NotYet => sleep(PAUSE).await,
+            KeyRegistration::NotYet => sleep(RETRY_DELAY).await,
         }
     }
 }
 
 /// Returns whether this node's keys are registered, proposing them if none are.
-pub(crate) async fn ensure_registered(shared: &Arc<Shared>) -> Result<Registered, NodeError> {
+pub(crate) async fn ensure_registered(shared: &Arc<NodeContext>) -> Result<KeyRegistration, NodeError> {
     let Some(control) = shared.group(GroupId::CONTROL) else {
-        return Ok(Registered::NotYet);
+        return Ok(KeyRegistration::NotYet);
     };
-    let known = control.with_view(|view| shared.signer.standing(view))??;
-    if known != Registered::NotYet {
-        return Ok(known);
+    let registered = control.with_view(|view| shared.signer.registration_status(view))??;
+    if registered != KeyRegistration::NotYet {
+        return Ok(registered);
     }
     let command = Bytes::from(Command::RegisterKeys(shared.signer.registration()).encode());
-    let said = shared.groups()?.propose_control(command).await;
-    let is_done = said.is_ok_and(|reply| Reply::decode(&reply) == Ok(Reply::Done));
+    let proposed = shared.groups()?.propose_control(command).await;
+    let is_done = proposed.is_ok_and(|reply| Reply::decode(&reply) == Ok(Reply::Done));
     Ok(match is_done {
-        true => Registered::Own,
-        false => Registered::NotYet,
+        true => KeyRegistration::Own,
+        false => KeyRegistration::NotYet,
     })
 }

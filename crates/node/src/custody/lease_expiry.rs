@@ -3,15 +3,18 @@
 //! (docs/design/erasure.md#leases-and-unsealing, rule R3).
 
 use eunoe_core::StateView;
-use eunoe_core::control::{self, HolderRow, LeaseOver, Standing};
+use eunoe_core::control::{self, DestructionStatus, HolderRow, LeaseExpired};
 use eunoe_types::{Fault, NodeId};
 
-use super::attester::{Registered, UNSIGNED};
-use crate::context::Shared;
+use super::attester::{KeyRegistration, UNSIGNED};
+use crate::context::NodeContext;
 use crate::env;
 
 /// Returns a signed expiry attestation for a node whose memory blocks an erasure and whose lease has expired.
-pub(crate) fn to_say(view: &dyn StateView, shared: &Shared) -> Result<Option<LeaseOver>, Fault> {
+pub(crate) fn next_lease_expiry(
+    view: &dyn StateView,
+    shared: &NodeContext,
+) -> Result<Option<LeaseExpired>, Fault> {
     let Some(epoch) = control::epoch(view)? else {
         return Ok(None);
     };
@@ -20,23 +23,23 @@ pub(crate) fn to_say(view: &dyn StateView, shared: &Shared) -> Result<Option<Lea
     };
     let (term, now_ms) = (group.leadership().term, shared.keyring.lease().now_ms());
     // Evaluate this for every node, so that the term is recorded from its start.
-    let silent = |node: NodeId| shared.granted.silent_ms(node, term, now_ms);
+    let unleased = |node: NodeId| shared.granted_leases.unleased_ms(node, term, now_ms);
     let held = control::holders(view)?.into_iter();
     let others = held.filter(|(node, _)| *node != shared.config.node_id);
-    let silent = others.map(|(node, holder)| (node, holder, silent(node)));
+    let unleased = others.map(|(node, holder)| (node, holder, unleased(node)));
     // Use the lease duration that the holder recorded in the log: this node's configuration may differ.
-    let is_over = |holder: &HolderRow, waited_ms: u64| waited_ms >= holder.dark_after_ms();
-    let over: Vec<_> = silent
-        .filter(|(_, holder, waited_ms)| is_over(holder, *waited_ms) && holder.in_memory() < epoch.epoch)
+    let has_expired = |holder: &HolderRow, waited_ms: u64| waited_ms >= holder.lease_expiry_ms();
+    let expired: Vec<_> = unleased
+        .filter(|(_, holder, waited_ms)| has_expired(holder, *waited_ms) && holder.in_memory() < epoch.epoch)
         .collect();
-    if over.is_empty() || !is_waited_for(view, epoch.epoch)? {
+    if expired.is_empty() || !is_destruction_pending(view, epoch.epoch)? {
         return Ok(None);
     }
-    if shared.signer.standing(view)? != Registered::Own {
+    if shared.signer.registration_status(view)? != KeyRegistration::Own {
         return Ok(None);
     }
-    Ok(over.first().map(|(node, holder, waited_ms)| {
-        shared.signer.sign(LeaseOver {
+    Ok(expired.first().map(|(node, holder, waited_ms)| {
+        shared.signer.sign(LeaseExpired {
             node: *node,
             boot: holder.boot,
             epoch: epoch.epoch,
@@ -49,6 +52,6 @@ pub(crate) fn to_say(view: &dyn StateView, shared: &Shared) -> Result<Option<Lea
 }
 
 /// Returns whether an erasure is waiting for old roots to be destroyed.
-fn is_waited_for(view: &dyn StateView, epoch: u64) -> Result<bool, Fault> {
-    Ok(Standing::read(view)?.destroyed_before() < epoch)
+fn is_destruction_pending(view: &dyn StateView, epoch: u64) -> Result<bool, Fault> {
+    Ok(DestructionStatus::read(view)?.destroyed_before() < epoch)
 }

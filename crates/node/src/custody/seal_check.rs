@@ -10,7 +10,7 @@ use eunoe_vault::Slot;
 use super::custodian::slot_of;
 use super::unseal;
 use crate::api_error::{ApiError, ApiResult};
-use crate::context::Shared;
+use crate::context::NodeContext;
 use crate::error::NodeError;
 
 /// Reconstructs the root from the vaults, as an unseal would have to.
@@ -19,11 +19,11 @@ use crate::error::NodeError;
 ///
 /// FAILED_PRECONDITION `TOO_FEW_SHARES`, listing the nodes whose vaults do not release their shares.
 /// UNAVAILABLE `NODE_SEALED` if this node receives no shares because it has no root itself.
-pub async fn try_vaults(shared: &Arc<Shared>) -> ApiResult<()> {
+pub async fn check_vaults(shared: &Arc<NodeContext>) -> ApiResult<()> {
     match missing_shares(shared).await {
-        Ok(Tried::Whole) => Ok(()),
-        Ok(Tried::Missing(nodes, threshold)) => Err(too_few(&nodes, threshold)),
-        Ok(Tried::NotNamed) => Err(ApiError::unavailable(
+        Ok(ReconstructionResult::Complete) => Ok(()),
+        Ok(ReconstructionResult::Missing(nodes, threshold)) => Err(too_few(&nodes, threshold)),
+        Ok(ReconstructionResult::NotGranted) => Err(ApiError::unavailable(
             "NODE_SEALED",
             "this node has no root key, so other nodes do not release their shares to it; try another node",
         )),
@@ -34,40 +34,40 @@ pub async fn try_vaults(shared: &Arc<Shared>) -> ApiResult<()> {
     }
 }
 
-enum Tried {
+enum ReconstructionResult {
     /// The vaults' shares reconstruct the root.
-    Whole,
+    Complete,
     /// The holders that released no share, and the threshold.
     Missing(Vec<NodeId>, u8),
     /// The log has no grant of the current root to this process.
-    NotNamed,
+    NotGranted,
 }
 
-async fn missing_shares(shared: &Arc<Shared>) -> Result<Tried, NodeError> {
+async fn missing_shares(shared: &Arc<NodeContext>) -> Result<ReconstructionResult, NodeError> {
     while let Some((slot, root)) = own_root(shared)? {
         // It counts like any other root in memory until it is dropped.
         let Ok(_held) = shared.keyring.expect_root(slot.epoch) else {
             continue;
         };
-        match unseal::ask_holders(shared, slot, &root).await? {
-            Ok(_whole) => return Ok(Tried::Whole),
+        match unseal::request_shares(shared, slot, &root).await? {
+            Ok(_whole) => return Ok(ReconstructionResult::Complete),
             // No holder releases a share of a root that has been replaced in the meantime.
             Err(_) if own_root(shared)?.is_some_and(|(now, _)| now != slot) => {}
-            Err(missing) => return Ok(Tried::Missing(missing, root.sharing.threshold)),
+            Err(missing) => return Ok(ReconstructionResult::Missing(missing, root.sharing.threshold)),
         }
     }
-    Ok(Tried::NotNamed)
+    Ok(ReconstructionResult::NotGranted)
 }
 
 /// Returns the current root's slot and row, if the root is granted to this process.
-fn own_root(shared: &Shared) -> Result<Option<(Slot, RootRow)>, NodeError> {
+fn own_root(shared: &NodeContext) -> Result<Option<(Slot, RootRow)>, NodeError> {
     let process = (shared.config.node_id, &shared.boot);
     let current = shared.groups()?.control().with_view(|view| {
         let Some(epoch) = control::epoch(view)? else {
             return Ok(None);
         };
-        let is_named = control::was_granted(view, epoch.epoch, process)?;
-        let root = control::current_root(view, &epoch)?.filter(|_| is_named);
+        let is_granted = control::was_granted(view, epoch.epoch, process)?;
+        let root = control::current_root(view, &epoch)?.filter(|_| is_granted);
         Ok::<_, Fault>(root.zip(Some(slot_of(&epoch)?)))
     })??;
     Ok(current.map(|(root, slot)| (slot, root)))

@@ -11,7 +11,7 @@ use crate::config::Config;
 use crate::error::NodeError;
 
 /// The slots that a vault lists after its obsolete shares were destroyed.
-pub(super) struct Tidied {
+pub(super) struct RemainingSlots {
     /// Slots that were occupied and are now empty.
     pub(crate) destroyed: Vec<Slot>,
     /// Slots that are still needed.
@@ -19,15 +19,15 @@ pub(super) struct Tidied {
     /// Obsolete slots that remain, in order.
     pub(crate) old: Vec<Slot>,
     /// The obsolete slot that was deliberately retained, if any.
-    pub(crate) kept: Option<Slot>,
+    pub(crate) retained: Option<Slot>,
 }
 
 /// Destroys obsolete shares, except the oldest share of epoch `retain_from` or later.
-pub(super) fn tidy(
+pub(super) fn destroy_obsolete_shares(
     vault: &dyn ErasableVault,
-    keeps_from: Option<u64>,
+    retain_from: Option<u64>,
     is_needed: impl Fn(Slot) -> bool,
-) -> Result<Tidied, VaultError> {
+) -> Result<RemainingSlots, VaultError> {
     let mut listed = vault.list()?;
     let is_old = |slot: &Slot| !is_needed(*slot);
     // A share that survives only in copies of the vault can be neither destroyed here nor restored.
@@ -35,12 +35,12 @@ pub(super) fn tidy(
         true => vault.pending()?,
         false => Vec::new(),
     };
-    let is_there = |slot: &Slot| pending.binary_search(slot).is_err();
+    let is_present = |slot: &Slot| pending.binary_search(slot).is_err();
     // Earlier shares were destroyed only after an export, so the oldest remaining share belongs to the latest
     // export.
-    let is_kept = |slot: &Slot| keeps_from.is_some_and(|from| slot.epoch >= from) && is_there(slot);
-    let kept = listed.iter().copied().find(is_kept).filter(is_old);
-    let is_due = |slot: &Slot| is_old(slot) && is_there(slot) && kept != Some(*slot);
+    let is_retainable = |slot: &Slot| retain_from.is_some_and(|from| slot.epoch >= from) && is_present(slot);
+    let retained = listed.iter().copied().find(is_retainable).filter(is_old);
+    let is_due = |slot: &Slot| is_old(slot) && is_present(slot) && retained != Some(*slot);
     let mut destroyed = Vec::new();
     if listed.iter().any(is_due) {
         for slot in listed.into_iter().filter(is_due) {
@@ -60,11 +60,11 @@ pub(super) fn tidy(
         listed = vault.list()?;
     }
     let (old, needed) = listed.into_iter().partition(is_old);
-    Ok(Tidied {
+    Ok(RemainingSlots {
         destroyed,
         needed,
         old,
-        kept,
+        retained,
     })
 }
 
@@ -102,13 +102,13 @@ mod tests {
     use super::*;
 
     /// A vault with one slot that survives only in copies, and no capacity to record a second such slot.
-    struct Crowded {
+    struct VaultFull {
         listed: Mutex<Vec<Slot>>,
         pending: Slot,
         refused: Slot,
     }
 
-    impl ErasableVault for Crowded {
+    impl ErasableVault for VaultFull {
         fn descriptor(&self) -> VaultDescriptor {
             panic!("never called")
         }
@@ -146,25 +146,25 @@ mod tests {
     }
 
     #[test]
-    fn what_a_vault_cannot_destroy_yet_is_left_and_the_rest_goes() {
+    fn undestroyable_shares_remain_and_the_others_are_destroyed() {
         let slot = |epoch| Slot { epoch, attempt: 1 };
         let needed = slot(5);
         // A restore cannot use a share that survives only in copies.
-        for (keeps_from, kept, destroyed) in [
+        for (retain_from, retained, destroyed) in [
             (None, None, vec![slot(2), slot(4)]),
             (Some(1), Some(slot(2)), vec![slot(4)]),
         ] {
-            let vault = Crowded {
+            let vault = VaultFull {
                 listed: Mutex::new((1..=5).map(slot).collect()),
                 pending: slot(1),
                 refused: slot(3),
             };
-            let tidied =
-                tidy(&vault, keeps_from, |slot| slot == needed).expect("a full vault is not an error");
-            assert_eq!((tidied.destroyed, tidied.kept), (destroyed, kept));
-            assert_eq!(tidied.needed, [needed]);
-            let old = [Some(slot(1)), kept, Some(slot(3))];
-            assert_eq!(tidied.old, old.into_iter().flatten().collect::<Vec<_>>());
+            let remaining = destroy_obsolete_shares(&vault, retain_from, |slot| slot == needed)
+                .expect("a full vault is not an error");
+            assert_eq!((remaining.destroyed, remaining.retained), (destroyed, retained));
+            assert_eq!(remaining.needed, [needed]);
+            let old = [Some(slot(1)), retained, Some(slot(3))];
+            assert_eq!(remaining.old, old.into_iter().flatten().collect::<Vec<_>>());
         }
     }
 }

@@ -7,37 +7,37 @@ use std::time::Duration;
 
 use eunoe_core::control::{self, Command, EpochRow, Rejection, Reply, RootRow};
 use eunoe_crypto::{RootKey, SecretBytes};
-use eunoe_custody::{Gathering, KeyringError, RootInFlight};
+use eunoe_custody::{KeyringError, RootInFlight, ShareCombiner};
 use eunoe_types::sabotage::{self, Sabotage};
 use eunoe_types::{BootId, Fault, NodeId};
 use eunoe_vault::{Slot, VaultError};
 use futures::stream::{FuturesUnordered, StreamExt as _};
 
-use super::attester::Registered;
+use super::attester::KeyRegistration;
 use super::custodian::{pending_slot, slot_of};
 use super::key_registration::ensure_registered;
-use crate::context::Shared;
-use crate::erasure::rekey::may_be_given;
+use crate::context::NodeContext;
+use crate::erasure::rekey::root_recipients;
 use crate::error::NodeError;
 use crate::failpoint::{self, Failpoint};
-use crate::groups::news;
-use crate::peer::outcome::{GivenRoot, RefusedGrant, RootPart};
+use crate::groups::wait_changed;
+use crate::peer::outcome::{RefusedGrant, RootMaterial, RootPart};
 
-const PAUSE: Duration = Duration::from_millis(200);
+const BACKOFF_MIN: Duration = Duration::from_millis(200);
 /// Maximum backoff. It doubles after each failed attempt, because each attempt adds a command to the Raft
 /// log.
-const PAUSE_MAX: Duration = Duration::from_secs(2);
+const BACKOFF_MAX: Duration = Duration::from_secs(2);
 /// How long the next epoch's root waits for the start of its attempt to be applied on this node.
 const PENDING_TIMEOUT: Duration = Duration::from_secs(3);
 /// How long holders may take to release their shares, if the lease lasts that long.
-const GATHER_TIMEOUT: Duration = Duration::from_secs(5);
+const SHARES_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long a holder may take to catch up with the control group before it releases a share.
 const BARRIER_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Keeps the keyring unsealed with the current root, as long as the lease lasts.
-pub(crate) async fn keep_unsealed(shared: Arc<Shared>) -> Result<(), NodeError> {
+pub(crate) async fn keep_unsealed(shared: Arc<NodeContext>) -> Result<(), NodeError> {
     let control = shared.groups()?.control().clone();
-    let (mut changed, mut pause) = (shared.custodian.watch(), PAUSE);
+    let (mut changed, mut backoff) = (shared.custodian.watch(), BACKOFF_MIN);
     loop {
         changed.mark_unchanged();
         if !shared.keyring.holds_root()
@@ -47,23 +47,23 @@ pub(crate) async fn keep_unsealed(shared: Arc<Shared>) -> Result<(), NodeError> 
             && !shared.is_suspended()
             && !unseal(&shared, &epoch).await?
         {
-            tokio::time::sleep(pause).await;
-            pause = PAUSE_MAX.min(pause * 2);
+            tokio::time::sleep(backoff).await;
+            backoff = BACKOFF_MAX.min(backoff * 2);
             continue;
         }
-        pause = PAUSE;
-        news(&mut changed, PAUSE * 5).await;
+        backoff = BACKOFF_MIN;
+        wait_changed(&mut changed, BACKOFF_MIN * 5).await;
     }
 }
 
 /// Waits until the keyring is first unsealed.
-pub(crate) async fn first_time(shared: &Shared) {
+pub(crate) async fn wait_first_unseal(shared: &NodeContext) {
     let mut keys = shared.hub.watch_keys();
     while shared.keyring.unsealed().is_err() && keys.changed().await.is_ok() {}
 }
 
 /// Tries to unseal the keyring and returns whether it succeeded.
-async fn unseal(shared: &Arc<Shared>, epoch: &EpochRow) -> Result<bool, NodeError> {
+async fn unseal(shared: &Arc<NodeContext>, epoch: &EpochRow) -> Result<bool, NodeError> {
     let control = shared.groups()?.control().clone();
     let root = control.with_view(|view| control::current_root(view, epoch))??;
     let root = root.ok_or_else(|| Fault::broken("the current root has no row"))?;
@@ -74,18 +74,19 @@ async fn unseal(shared: &Arc<Shared>, epoch: &EpochRow) -> Result<bool, NodeErro
         return Ok(false);
     };
     // Other nodes release nothing to a node whose signature they cannot verify.
-    if ensure_registered(shared).await? == Registered::NotYet || !record_grant(shared, slot.epoch).await {
+    if ensure_registered(shared).await? == KeyRegistration::NotYet || !record_grant(shared, slot.epoch).await
+    {
         return Ok(false);
     }
-    let gathered = match gather(shared, slot, &root).await? {
+    let reconstructed = match reconstruct_root(shared, slot, &root).await? {
         None => from_memory(shared, slot, &root).await?,
-        gathered => gathered,
+        reconstructed => reconstructed,
     };
-    let Some(root) = gathered else {
+    let Some(root) = reconstructed else {
         return Ok(false);
     };
     let unsealed = {
-        let _turn = shared.keyring.turn();
+        let _guard = shared.keyring.update_lock();
         if shared.keyring.lease().left_ms() == 0 || shared.is_suspended() {
             return Ok(false);
         }
@@ -104,48 +105,54 @@ async fn unseal(shared: &Arc<Shared>, epoch: &EpochRow) -> Result<bool, NodeErro
 
 /// Reconstructs a root from its holders' shares, including this node's own. `None` if too few respond while
 /// the lease lasts. The caller must have called `expect_root` and have a recorded grant.
-pub(crate) async fn gather(
-    shared: &Arc<Shared>,
+pub(crate) async fn reconstruct_root(
+    shared: &Arc<NodeContext>,
     slot: Slot,
     root: &RootRow,
 ) -> Result<Option<RootKey>, NodeError> {
-    Ok(ask_holders(shared, slot, root).await?.ok())
+    Ok(request_shares(shared, slot, root).await?.ok())
 }
 
 /// Like [`reconstruct_root`], but on failure returns the holders whose shares are missing.
-pub(super) async fn ask_holders(
-    shared: &Arc<Shared>,
+pub(super) async fn request_shares(
+    shared: &Arc<NodeContext>,
     slot: Slot,
     root: &RootRow,
 ) -> Result<Result<RootKey, Vec<NodeId>>, NodeError> {
     let mut missing = root.sharing.holders.clone();
-    let Some(mut gathering) = Gathering::new(root)? else {
+    let Some(mut combiner) = ShareCombiner::new(root)? else {
         return Ok(Err(missing));
     };
     let own = shared.config.node_id;
     if let Some(share) = own_share(shared, slot).await?
-        && take(&mut gathering, own, &share)
+        && add_share(&mut combiner, own, &share)
     {
         missing.retain(|holder| *holder != own);
     }
-    let patience = patience(shared);
+    let request_timeout = request_timeout(shared);
     let others = root.sharing.holders.iter().filter(|holder| **holder != own);
-    let mut asked: FuturesUnordered<_> = others
+    let mut requests: FuturesUnordered<_> = others
         .map(async |holder| {
             let released = shared
                 .peers
-                .release_root(*holder, (RootPart::Share, slot), shared.boot, &**shared, patience)
+                .release_root(
+                    *holder,
+                    (RootPart::Share, slot),
+                    shared.boot,
+                    &**shared,
+                    request_timeout,
+                )
                 .await;
             (*holder, released)
         })
         .collect();
     loop {
-        if let Some(root) = gathering.root(shared.keyring.arena())? {
+        if let Some(root) = combiner.root(shared.keyring.arena())? {
             return Ok(Ok(root));
         }
-        match asked.next().await {
+        match requests.next().await {
             Some((node, Ok(share))) => {
-                if take(&mut gathering, node, &share) {
+                if add_share(&mut combiner, node, &share) {
                     missing.retain(|holder| *holder != node);
                 }
             }
@@ -157,27 +164,33 @@ pub(super) async fn ask_holders(
 
 /// Returns the timeout for requests to peers. A response after the lease expires would put a key in the
 /// memory of a node that must have none.
-fn patience(shared: &Shared) -> Duration {
-    GATHER_TIMEOUT.min(Duration::from_millis(shared.keyring.lease().left_ms()))
+fn request_timeout(shared: &NodeContext) -> Duration {
+    SHARES_TIMEOUT.min(Duration::from_millis(shared.keyring.lease().left_ms()))
 }
 
 /// Fetches the current root from another node's memory when too few vaults release their shares, because they
 /// are lost or their nodes are unreachable. While one node is unsealed the root can be reshared, but that
 /// requires a second unsealed node.
-async fn from_memory(shared: &Arc<Shared>, slot: Slot, root: &RootRow) -> Result<Option<RootKey>, NodeError> {
-    let Some(made) = &root.made else { return Ok(None) };
-    let others = shared.groups()?.control().with_view(may_be_given)??;
+async fn from_memory(
+    shared: &Arc<NodeContext>,
+    slot: Slot,
+    root: &RootRow,
+) -> Result<Option<RootKey>, NodeError> {
+    let Some(commitments) = &root.commitments else {
+        return Ok(None);
+    };
+    let others = shared.groups()?.control().with_view(root_recipients)??;
     for node in others.into_iter().filter(|node| *node != shared.config.node_id) {
-        let asked = shared.peers.release_root(
+        let request = shared.peers.release_root(
             node,
             (RootPart::Whole, slot),
             shared.boot,
             &**shared,
-            patience(shared),
+            request_timeout(shared),
         );
-        let Ok(whole) = asked.await else { continue };
+        let Ok(whole) = request.await else { continue };
         match RootKey::decode(shared.keyring.arena(), &whole) {
-            Ok(whole) if whole.commitment() == made.root_commit => {
+            Ok(whole) if whole.commitment() == commitments.root_commit => {
                 tracing::warn!(%node, "too few vaults release their shares of the root; obtained it from a node's memory");
                 return Ok(Some(whole));
             }
@@ -189,22 +202,22 @@ async fn from_memory(shared: &Arc<Shared>, slot: Slot, root: &RootRow) -> Result
 
 /// Adds a share and returns whether it is valid. A forged share, or one of another root, is ignored and its
 /// sender is logged.
-fn take(gathering: &mut Gathering, node: NodeId, share: &SecretBytes) -> bool {
-    let added = gathering.add(node, share);
+fn add_share(combiner: &mut ShareCombiner, node: NodeId, share: &SecretBytes) -> bool {
+    let added = combiner.add(node, share);
     if let Err(error) = &added {
         tracing::error!(%node, %error, "a holder released a share that does not belong to the root");
     }
     added.is_ok()
 }
 
-async fn own_share(shared: &Arc<Shared>, slot: Slot) -> Result<Option<SecretBytes>, NodeError> {
+async fn own_share(shared: &Arc<NodeContext>, slot: Slot) -> Result<Option<SecretBytes>, NodeError> {
     let vault = Arc::clone(&shared.vault);
     match shared.blocking(move || vault.get(slot)).await? {
         Ok(share) => Ok(Some(share)),
         // Treat an unrecoverable share as missing. The other shares may suffice, and this node then gets a
         // new one.
         Err(VaultError::NotFound(_) | VaultError::Dead(_)) => Ok(None),
-        Err(error) if error.is_passing() => {
+        Err(error) if error.is_transient() => {
             tracing::warn!(%error, "the vault is unresponsive");
             Ok(None)
         }
@@ -213,7 +226,7 @@ async fn own_share(shared: &Arc<Shared>, slot: Slot) -> Result<Option<SecretByte
 }
 
 /// Returns the root of `slot` from memory, if it is the current one and this node holds it.
-fn own_root(shared: &Shared, slot: Slot) -> Result<Option<SecretBytes>, NodeError> {
+fn own_root(shared: &NodeContext, slot: Slot) -> Result<Option<SecretBytes>, NodeError> {
     let Ok(keys) = shared.keyring.unsealed() else {
         return Ok(None);
     };
@@ -225,7 +238,7 @@ fn own_root(shared: &Shared, slot: Slot) -> Result<Option<SecretBytes>, NodeErro
 
 /// Records in the control group that this process is about to receive the current epoch's root. Returns false
 /// if that is not possible now.
-async fn record_grant(shared: &Arc<Shared>, epoch: u64) -> bool {
+async fn record_grant(shared: &Arc<NodeContext>, epoch: u64) -> bool {
     let Ok(groups) = shared.groups() else { return false };
     let command = Command::GrantRoot {
         process: shared.process(),
@@ -248,7 +261,7 @@ async fn record_grant(shared: &Arc<Shared>, epoch: u64) -> bool {
 /// Releases this node's part of a root to a process that has a grant in the up-to-date log. A partitioned
 /// holder releases nothing.
 pub(crate) async fn release(
-    shared: &Arc<Shared>,
+    shared: &Arc<NodeContext>,
     node: NodeId,
     part: RootPart,
     (slot, boot): (Slot, BootId),
@@ -256,21 +269,21 @@ pub(crate) async fn release(
     let groups = shared.groups().map_err(|_| RefusedGrant::NotRecorded)?;
     let confirmed = groups.control().read_barrier(BARRIER_TIMEOUT).await;
     confirmed.map_err(|_| RefusedGrant::NotRecorded)?;
-    let leads_to = groups.control().with_view(|view| {
+    let oldest_epoch = groups.control().with_view(|view| {
         let Some(epoch) = control::epoch(view)? else {
             return Ok(None);
         };
         // If an attempt fails, its root can unwrap every key that is live now.
-        let is_of_now = pending_slot(&epoch) == Some(slot) || slot == slot_of(&epoch)?;
-        let is_named = control::was_granted(view, slot.epoch, (node, &boot))?;
-        let may_have = is_of_now
-            && is_named
+        let is_current_or_pending = pending_slot(&epoch) == Some(slot) || slot == slot_of(&epoch)?;
+        let is_granted = control::was_granted(view, slot.epoch, (node, &boot))?;
+        let may_have = is_current_or_pending
+            && is_granted
             && control::is_admitted(view, node)?
             && control::suspension(view, node)?.is_none()
             && !control::is_sealed(view)?;
         Ok::<_, Fault>(may_have.then_some(epoch.epoch))
     });
-    let leads_to = match leads_to {
+    let oldest_epoch = match oldest_epoch {
         Ok(Ok(Some(epoch))) => epoch,
         Ok(Ok(None)) => return Err(RefusedGrant::NotAdmitted),
         Ok(Err(_)) | Err(_) => return Err(RefusedGrant::NotRecorded),
@@ -291,7 +304,7 @@ pub(crate) async fn release(
     // The part counts as held until it is passed to the transport, which wipes its copy after sending.
     // Nothing is released if another epoch has started and this node is about to attest that it holds nothing
     // older; the requester then retries.
-    let held = shared.keyring.expect_root(leads_to);
+    let held = shared.keyring.expect_root(oldest_epoch);
     let _held = held.map_err(|_| RefusedGrant::NotRecorded)?;
     let own = match part {
         RootPart::Share => own_share(shared, slot).await,
@@ -314,9 +327,9 @@ pub(crate) async fn release(
 /// in memory. The root is retained even if the vault is unavailable; the response then reports that the share
 /// was not stored.
 pub(crate) async fn install(
-    shared: &Arc<Shared>,
+    shared: &Arc<NodeContext>,
     from: NodeId,
-    given: GivenRoot,
+    given: RootMaterial,
 ) -> Result<(), RefusedGrant> {
     let groups = shared.groups().map_err(|_| RefusedGrant::NotRecorded)?;
     let control = groups.control();
@@ -344,15 +357,15 @@ pub(crate) async fn install(
         .root
         .map(|root| RootKey::decode(shared.keyring.arena(), &root));
     let root = root.transpose().map_err(|_| RefusedGrant::NotRecorded)?;
-    let (held, is_kept) = match given.share {
+    let (held, is_stored) = match given.share {
         None => (held, true),
-        Some(_) if sabotage::is(Sabotage::UnkeptShareCounts) => (held, true),
-        Some(share) => keep_share(shared, given.slot, share, held).await?,
+        Some(_) if sabotage::is(Sabotage::UnstoredShareCounts) => (held, true),
+        Some(share) => store_share(shared, given.slot, share, held).await?,
     };
     if let Some(root) = root {
         // Serialise with state changes: a node that was suspended or sealed in the meantime has dropped all
         // keys and must accept no new one.
-        let _turn = shared.keyring.turn();
+        let _guard = shared.keyring.update_lock();
         if shared.is_suspended() {
             return Err(RefusedGrant::NotAdmitted);
         }
@@ -362,7 +375,7 @@ pub(crate) async fn install(
         let in_memory = shared.keyring.keep_next(root, held);
         in_memory.map_err(|_| RefusedGrant::Sealed)?;
     }
-    if is_kept {
+    if is_stored {
         Ok(())
     } else {
         Err(RefusedGrant::NotRecorded)
@@ -370,8 +383,8 @@ pub(crate) async fn install(
 }
 
 /// Stores a share in the vault. Returns false on a transient vault failure.
-async fn keep_share(
-    shared: &Arc<Shared>,
+async fn store_share(
+    shared: &Arc<NodeContext>,
     slot: Slot,
     share: SecretBytes,
     held: RootInFlight,
@@ -382,11 +395,11 @@ async fn keep_share(
     let put = shared.blocking(move || (held, vault.put(slot, &share))).await;
     let (held, put) = put.map_err(|_| RefusedGrant::NotRecorded)?;
     let Err(error) = put else {
-        failpoint::reached(Failpoint::ShareKept);
+        failpoint::reached(Failpoint::ShareStored);
         return Ok((held, true));
     };
     tracing::error!(%error, "the vault failed to store its share of a root");
-    if error.is_passing() {
+    if error.is_transient() {
         Ok((held, false))
     } else {
         Err(RefusedGrant::NotRecorded)
@@ -394,7 +407,7 @@ async fn keep_share(
 }
 
 /// Waits until the attempt of `slot` is the pending one on this node.
-async fn wait_pending(shared: &Arc<Shared>, slot: Slot) -> Result<(), RefusedGrant> {
+async fn wait_pending(shared: &Arc<NodeContext>, slot: Slot) -> Result<(), RefusedGrant> {
     let mut changed = shared.custodian.watch();
     let is_pending = || {
         let groups = shared.groups().ok()?;

@@ -97,31 +97,31 @@ mod tests {
     use crate::config::fixture::config;
 
     #[test]
-    fn a_lost_vault_is_not_made_anew() {
-        let place = tempfile::tempdir().expect("a directory");
-        let config = config(place.path(), "");
+    fn a_lost_vault_is_not_recreated() {
+        let dir = tempfile::tempdir().expect("a directory");
+        let config = config(dir.path(), "");
         assert!(matches!(open(&config, false), Err(NodeError::Vault(_))));
-        let made = open(&config, true).expect("made").descriptor();
-        assert_eq!(made.kind, "file");
+        let created = open(&config, true).expect("made").descriptor();
+        assert_eq!(created.kind, "file");
         // A node that never completed its first start.
-        assert_eq!(open(&config, true).expect("opened").descriptor().id, made.id);
-        assert_eq!(open(&config, false).expect("opened").descriptor().id, made.id);
+        assert_eq!(open(&config, true).expect("opened").descriptor().id, created.id);
+        assert_eq!(open(&config, false).expect("opened").descriptor().id, created.id);
     }
 
     #[test]
-    fn the_vault_of_another_kind_is_not_left_behind() {
-        let place = tempfile::tempdir().expect("a directory");
-        let file = config(place.path(), "");
+    fn open_fails_if_a_vault_of_another_kind_exists() {
+        let dir = tempfile::tempdir().expect("a directory");
+        let file = config(dir.path(), "");
         drop(open(&file, true).expect("made"));
         let transit = "kind = \"transit\"\naddress = \"http://127.0.0.1:1\"\ntoken_file = \"/token\"";
         let pkcs11 = "kind = \"pkcs11\"\nmodule = \"/m.so\"\ntoken_label = \"t\"\npin_file = \"/pin\"";
         for vault in [transit, pkcs11] {
             for is_new in [true, false] {
-                let opened = open(&config(place.path(), vault), is_new);
+                let opened = open(&config(dir.path(), vault), is_new);
                 assert!(matches!(opened, Err(NodeError::OtherVault(path)) if path.ends_with("vault")));
             }
         }
-        fs::rename(place.path().join("vault"), place.path().join("vault-transit")).expect("renames");
+        fs::rename(dir.path().join("vault"), dir.path().join("vault-transit")).expect("renames");
         assert!(matches!(open(&file, true), Err(NodeError::OtherVault(_))));
     }
 }

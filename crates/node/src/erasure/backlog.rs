@@ -8,24 +8,24 @@ use tokio::time::Instant;
 
 /// Timers for fences and holds. An erasure's timestamp comes from another node's wall clock, which may be
 /// wrong by days, so a fence waits at most `period` from when this node first saw it.
-pub(super) struct Waiting {
+pub(super) struct FenceTimers {
     period: Duration,
     /// When each fence was first seen, by log index.
-    seen: BTreeMap<u64, Instant>,
+    first_seen: BTreeMap<u64, Instant>,
     /// Erasures on hold, with the log indexes of their fences, ordered by when the hold ends.
-    holds: BTreeSet<(Instant, Held)>,
-    last_hold: Option<Held>,
+    holds: BTreeSet<(Instant, HeldErasure)>,
+    last_hold: Option<HeldErasure>,
 }
 
 /// The log index of a fence, and its erasure.
-type Held = (u64, ErasureId);
+type HeldErasure = (u64, ErasureId);
 
-impl Waiting {
+impl FenceTimers {
     /// Creates timers under which a fence waits for `period`.
     pub(crate) fn new(period: Duration) -> Self {
         Self {
             period,
-            seen: BTreeMap::new(),
+            first_seen: BTreeMap::new(),
             holds: BTreeSet::new(),
             last_hold: None,
         }
@@ -34,7 +34,13 @@ impl Waiting {
     /// Records an erasure that is on hold for `hold_s` seconds after its fence. Like the period, a hold
     /// expires either by the wall clocks of the fence's proposer and this node, or by the time elapsed since
     /// this node first saw it, whichever comes first.
-    pub(crate) fn hold(&mut self, held: Held, fenced: TimeMs, hold_s: u32, (time, now): (TimeMs, Instant)) {
+    pub(crate) fn hold(
+        &mut self,
+        held: HeldErasure,
+        fenced: TimeMs,
+        hold_s: u32,
+        (time, now): (TimeMs, Instant),
+    ) {
         let by_clocks = Duration::from_millis(time.0.saturating_sub(fenced.0));
         let left = Duration::from_secs(hold_s.into()).saturating_sub(by_clocks);
         self.holds.insert((now + left, held));
@@ -42,36 +48,38 @@ impl Waiting {
     }
 
     /// The most recently recorded hold. Holds are recorded in fence order.
-    pub(crate) fn last_hold(&self) -> Option<&Held> {
+    pub(crate) fn last_hold(&self) -> Option<&HeldErasure> {
         self.last_hold.as_ref()
     }
 
     /// Up to `max` erasures whose holds have expired, earliest expiry first.
-    pub(crate) fn let_go(&self, now: Instant, max: usize) -> Vec<Held> {
-        let over = self.holds.iter().take_while(|(end, _)| *end <= now);
-        over.take(max).map(|(_, held)| *held).collect()
+    pub(crate) fn expired_holds(&self, now: Instant, max: usize) -> Vec<HeldErasure> {
+        let expired = self.holds.iter().take_while(|(end, _)| *end <= now);
+        expired.take(max).map(|(_, held)| *held).collect()
     }
 
     /// Removes erasures that are no longer on hold.
-    pub(crate) fn forget_holds(&mut self, gone: &BTreeSet<Held>) {
-        if !gone.is_empty() {
-            self.holds.retain(|(_, known)| !gone.contains(known));
+    pub(crate) fn remove_holds(&mut self, released: &BTreeSet<HeldErasure>) {
+        if !released.is_empty() {
+            self.holds.retain(|(_, known)| !released.contains(known));
         }
     }
 
     /// Records that these fences are present at `now`, and drops all others.
-    pub(crate) fn look(&mut self, now: Instant, fences: impl Iterator<Item = u64>) {
-        self.seen = fences
-            .map(|index| (index, self.seen.get(&index).copied().unwrap_or(now)))
+    pub(crate) fn observe(&mut self, now: Instant, fences: impl Iterator<Item = u64>) {
+        self.first_seen = fences
+            .map(|index| (index, self.first_seen.get(&index).copied().unwrap_or(now)))
             .collect();
     }
 
     /// Whether the fence at `index`, with timestamp `fenced` from its proposer's clock, has waited for the
     /// period: either by this node's wall clock `time`, or by the time from its first sighting to `now`.
-    pub(crate) fn is_over(&self, index: u64, fenced: TimeMs, (time, now): (TimeMs, Instant)) -> bool {
+    pub(crate) fn has_waited(&self, index: u64, fenced: TimeMs, (time, now): (TimeMs, Instant)) -> bool {
         let by_clocks = Duration::from_millis(time.0.saturating_sub(fenced.0));
-        let seen = self.seen.get(&index);
-        let since_seen = seen.map_or(Duration::ZERO, |seen| now.saturating_duration_since(*seen));
+        let first_seen = self.first_seen.get(&index);
+        let since_seen = first_seen.map_or(Duration::ZERO, |first_seen| {
+            now.saturating_duration_since(*first_seen)
+        });
         by_clocks.max(since_seen) >= self.period
     }
 }
@@ -84,58 +92,58 @@ mod tests {
     const PERIOD: Duration = Duration::from_secs(60);
 
     #[test]
-    fn a_fence_of_tomorrow_waits_for_the_period_and_not_for_a_day() {
+    fn a_fence_dated_tomorrow_waits_only_for_the_period() {
         let (today, tomorrow) = (TimeMs(DAY_MS), TimeMs(2 * DAY_MS));
-        let begin = Instant::now();
-        let (half, over) = (begin + PERIOD / 2, begin + PERIOD);
-        let mut waiting = Waiting::new(PERIOD);
-        waiting.look(begin, [7].into_iter());
-        waiting.look(half, [7, 9].into_iter());
-        assert!(!waiting.is_over(7, tomorrow, (today, half)));
-        waiting.look(over, [7, 9].into_iter());
-        assert!(waiting.is_over(7, tomorrow, (today, over)));
+        let start = Instant::now();
+        let (half, expired) = (start + PERIOD / 2, start + PERIOD);
+        let mut timers = FenceTimers::new(PERIOD);
+        timers.observe(start, [7].into_iter());
+        timers.observe(half, [7, 9].into_iter());
+        assert!(!timers.has_waited(7, tomorrow, (today, half)));
+        timers.observe(expired, [7, 9].into_iter());
+        assert!(timers.has_waited(7, tomorrow, (today, expired)));
         assert!(
-            !waiting.is_over(9, tomorrow, (today, over)),
+            !timers.has_waited(9, tomorrow, (today, expired)),
             "it was first seen later"
         );
-        waiting.look(over, [9].into_iter());
+        timers.observe(expired, [9].into_iter());
         assert!(
-            !waiting.is_over(7, tomorrow, (today, over)),
+            !timers.has_waited(7, tomorrow, (today, expired)),
             "a fence that is absent is dropped"
         );
     }
 
     #[test]
     fn a_fence_that_waited_under_another_leader_does_not_wait_again() {
-        let begin = Instant::now();
-        let mut waiting = Waiting::new(PERIOD);
-        waiting.look(begin, [7].into_iter());
-        let (fenced, now) = (TimeMs(DAY_MS), (TimeMs(DAY_MS + 60_000), begin));
-        assert!(waiting.is_over(7, fenced, now));
-        assert!(!waiting.is_over(7, TimeMs(fenced.0 + 1), now));
+        let start = Instant::now();
+        let mut timers = FenceTimers::new(PERIOD);
+        timers.observe(start, [7].into_iter());
+        let (fenced, now) = (TimeMs(DAY_MS), (TimeMs(DAY_MS + 60_000), start));
+        assert!(timers.has_waited(7, fenced, now));
+        assert!(!timers.has_waited(7, TimeMs(fenced.0 + 1), now));
     }
 
     #[test]
-    fn a_hold_is_over_when_it_lasted_by_one_of_two_clocks_and_in_the_order_of_the_ends() {
+    fn holds_expire_by_either_clock_in_order_of_expiry() {
         let (today, tomorrow) = (TimeMs(DAY_MS), TimeMs(2 * DAY_MS));
-        let begin = Instant::now();
+        let start = Instant::now();
         let (long, short, late) = (
             (7, ErasureId([1; 16])),
             (8, ErasureId([2; 16])),
             (9, ErasureId([3; 16])),
         );
-        let mut waiting = Waiting::new(PERIOD);
+        let mut timers = FenceTimers::new(PERIOD);
         // Fenced half a minute ago, now, and tomorrow according to a wrong clock.
-        waiting.hold(long, TimeMs(DAY_MS - 30_000), 120, (today, begin));
-        waiting.hold(short, today, 60, (today, begin));
-        waiting.hold(late, tomorrow, 60, (today, begin));
-        assert_eq!(waiting.last_hold(), Some(&late));
-        let after = |seconds| begin + Duration::from_secs(seconds);
-        assert!(waiting.let_go(after(59), 9).is_empty());
-        assert_eq!(waiting.let_go(after(60), 9), [short, late]);
-        assert_eq!(waiting.let_go(after(90), 9), [short, late, long]);
-        assert_eq!(waiting.let_go(after(90), 1), [short]);
-        waiting.forget_holds(&BTreeSet::from([short]));
-        assert_eq!(waiting.let_go(after(90), 9), [late, long]);
+        timers.hold(long, TimeMs(DAY_MS - 30_000), 120, (today, start));
+        timers.hold(short, today, 60, (today, start));
+        timers.hold(late, tomorrow, 60, (today, start));
+        assert_eq!(timers.last_hold(), Some(&late));
+        let after = |seconds| start + Duration::from_secs(seconds);
+        assert!(timers.expired_holds(after(59), 9).is_empty());
+        assert_eq!(timers.expired_holds(after(60), 9), [short, late]);
+        assert_eq!(timers.expired_holds(after(90), 9), [short, late, long]);
+        assert_eq!(timers.expired_holds(after(90), 1), [short]);
+        timers.remove_holds(&BTreeSet::from([short]));
+        assert_eq!(timers.expired_holds(after(90), 9), [late, long]);
     }
 }

@@ -5,11 +5,11 @@ use eunoe_core::{StateView, VERSION_2};
 use eunoe_crypto::KeyKind;
 use eunoe_types::{ErasureId, ErrorCode, Fault, TenantId};
 
-use super::request::{ErasureView, absent, refused};
+use super::request::{ErasureView, erasure_not_found, erasure_rejection};
 use crate::api_error::{ApiError, ApiResult};
 use crate::chat::Edge;
 use crate::env;
-use crate::identity::requester::Asker;
+use crate::identity::requester::RequesterIdentity;
 
 /// Maximum attempts of a cancellation that races with the creation of tenants.
 const ATTEMPTS: usize = 8;
@@ -20,13 +20,13 @@ pub struct ErasureCanceller {
     /// only their own requests, and never the erasure of a tenant.
     pub is_dpo: bool,
     /// The caller's identity.
-    pub person: Asker,
+    pub person: RequesterIdentity,
 }
 
 /// Returns the newest tenant if a command may include it. Version 1 replicas cannot decode such commands.
-fn known_newest(view: &dyn StateView) -> Result<Option<u64>, Fault> {
-    let may_be_named = control::cluster_version(view)? >= Some(VERSION_2);
-    may_be_named.then(|| control::newest_tenant(view)).transpose()
+fn newest_tenant_if_supported(view: &dyn StateView) -> Result<Option<u64>, Fault> {
+    let is_supported = control::cluster_version(view)? >= Some(VERSION_2);
+    is_supported.then(|| control::newest_tenant(view)).transpose()
 }
 
 impl Edge {
@@ -45,16 +45,18 @@ impl Edge {
     ) -> ApiResult<ErasureView> {
         self.inner.quota.take(tenant, 1)?;
         for _ in 0..ATTEMPTS {
-            match self.take_back(tenant, id, by).await? {
+            match self.propose_cancellation(tenant, id, by).await? {
                 Reply::Done => {
-                    self.spread().await.map_err(ApiError::after_the_effect)?;
+                    self.propagate_fences()
+                        .await
+                        .map_err(ApiError::after_the_effect)?;
                     return self
                         .erasure_view(id)?
                         .ok_or_else(|| ApiError::internal("an erasure is missing from the state"));
                 }
                 // The new tenant may have this tenant's name, so look it up again.
-                Reply::Rejected(Rejection::TenantMade) => {}
-                Reply::Rejected(rejection) => return Err(refused(rejection)),
+                Reply::Rejected(Rejection::TenantCreated) => {}
+                Reply::Rejected(rejection) => return Err(erasure_rejection(rejection)),
                 Reply::Erasure { .. } | Reply::Keys(_) => {
                     return Err(ApiError::internal("unexpected reply to an erasure command"));
                 }
@@ -67,22 +69,31 @@ impl Edge {
     }
 
     /// Proposes the cancellation, unless the tenant's name has been reused.
-    async fn take_back(&self, tenant: &TenantId, id: &ErasureId, by: &ErasureCanceller) -> ApiResult<Reply> {
+    async fn propose_cancellation(
+        &self,
+        tenant: &TenantId,
+        id: &ErasureId,
+        by: &ErasureCanceller,
+    ) -> ApiResult<Reply> {
         self.inner.keys.barrier().await?;
-        let newest_tenant = self.inner.groups.control().with_view(known_newest)??;
+        let newest_tenant = self
+            .inner
+            .groups
+            .control()
+            .with_view(newest_tenant_if_supported)??;
         // Resolve the name after reading the newest tenant: the command is rejected if a tenant is created
         // later.
         let tenant = self.known_tenant(tenant).await?;
-        let known = self.erasure_row(id)?.ok_or_else(absent)?;
-        if known.tenant != tenant.key().kid() {
-            return Err(absent());
+        let erasure = self.erasure_row(id)?.ok_or_else(erasure_not_found)?;
+        if erasure.tenant != tenant.key().kid() {
+            return Err(erasure_not_found());
         }
-        if let ErasureState::Rekeyed { .. } | ErasureState::Destroyed { .. } = known.state {
+        if let ErasureState::Rekeyed { .. } | ErasureState::Destroyed { .. } = erasure.state {
             // This applies to the requester too, whose identity can no longer be verified.
-            return Err(refused(Rejection::TooLate));
+            return Err(erasure_rejection(Rejection::TooLate));
         }
-        let requester = self.requester(known.target, id, &by.person)?;
-        let own = requester == Some(known.requester) && known.kind != KeyKind::Tenant.tag();
+        let requester = self.requester(erasure.target, id, &by.person)?;
+        let own = requester == Some(erasure.requester) && erasure.kind != KeyKind::Tenant.tag();
         if !by.is_dpo && !own {
             let message = "only a dpo may cancel another person's request or the erasure of a tenant";
             return Err(ApiError::new(ErrorCode::PermissionDenied, "ROLE", message));

@@ -9,53 +9,53 @@ use std::time::Duration;
 use bytes::Bytes;
 use eunoe_core::StateView;
 use eunoe_core::control::{
-    self, AttestDestroyed, BeginEpoch, Command, EpochRow, MadeRoot, NodeRow, NodeState, Process, Rejection,
-    Reply, ShareEpoch, SwitchEpoch,
+    self, AttestDestroyed, Command, EpochRow, NodeRow, NodeState, Process, Rejection, Reply, RootCommitments,
+    ShareEpoch, StartEpoch, SwitchEpoch,
 };
 use eunoe_crypto::DealtRoot;
-use eunoe_custody::{EpochPlan, KeyringError, PreparedEpoch, dealing, made_root, share_among};
+use eunoe_custody::{EpochPlan, KeyringError, PreparedEpoch, root_commitments, share_among, sharing_params};
 use eunoe_raft::Members;
 use eunoe_types::{Fault, Kid, NodeId, limits};
 use eunoe_vault::Slot;
 use futures::future::{join, join_all};
 use tokio::time::{Instant, timeout};
 
-use super::backlog::Waiting;
+use super::backlog::FenceTimers;
 use super::reshare;
-use super::retry::Retries;
+use super::retry::RekeyRetries;
 use super::schedule::due;
-use crate::backup::key_export::Exports;
-use crate::context::Shared;
-use crate::custody::attester::Registered;
+use crate::backup::key_export::ExportWait;
+use crate::context::NodeContext;
+use crate::custody::attester::KeyRegistration;
 use crate::custody::lease_expiry;
 use crate::env::{self, SystemEntropy};
 use crate::error::NodeError;
 use crate::failpoint::{self, Failpoint};
-use crate::groups::{COMMAND_TIMEOUT, news};
-use crate::peer::outcome::GivenRoot;
+use crate::groups::{COMMAND_TIMEOUT, wait_changed};
+use crate::peer::outcome::RootMaterial;
 use crate::transparency::log_key;
 
 /// How often the leader polls for work without a change notification.
 const INTERVAL: Duration = Duration::from_millis(500);
 /// Minimum delay between polls. Keys are created often and erased rarely, so not every entry needs one.
-const LOOK_PAUSE: Duration = Duration::from_millis(50);
+const POLL_DELAY: Duration = Duration::from_millis(50);
 /// Maximum staging commands in flight. Other writes queue behind them.
-const CHUNKS_AT_ONCE: usize = 4;
+const CHUNKS_IN_FLIGHT: usize = 4;
 /// Maximum commands that delete replaced rows before the next re-key. Enough for what the largest re-key
 /// leaves.
-const SWEEPS_AT_ONCE: u32 = 64;
+const SWEEPS_MAX: u32 = 64;
 /// How long holders may take to verify an attempt.
 const VERIFY_TIMEOUT: Duration = Duration::from_secs(30);
 /// Delay after a failed attempt.
-const RETRY_PAUSE: Duration = Duration::from_secs(1);
+const RETRY_DELAY: Duration = Duration::from_secs(1);
 
 /// Why a re-key attempt failed. Nothing is lost: the next attempt starts from scratch.
 #[derive(Debug, thiserror::Error)]
-enum Failed {
+enum RekeyError {
     #[error("this node holds no keys")]
     Sealed,
     #[error("the control group did not commit a re-key step in time")]
-    NotTaken,
+    NotCommitted,
     #[error("the control group rejected a re-key step: {0:?}")]
     Refused(Rejection),
     #[error("too few nodes can store shares of a new root: {0}")]
@@ -65,16 +65,16 @@ enum Failed {
     #[error("too few nodes verified the attempt in time")]
     NotVerified,
     #[error(transparent)]
-    Unfit(#[from] NodeError),
+    Fatal(#[from] NodeError),
 }
 
-impl From<Fault> for Failed {
+impl From<Fault> for RekeyError {
     fn from(fault: Fault) -> Self {
-        Self::Unfit(fault.into())
+        Self::Fatal(fault.into())
     }
 }
 
-impl From<KeyringError> for Failed {
+impl From<KeyringError> for RekeyError {
     fn from(error: KeyringError) -> Self {
         match error {
             KeyringError::Sealed
@@ -86,44 +86,44 @@ impl From<KeyringError> for Failed {
             | KeyringError::DayOver
             | KeyringError::Key(_)
             | KeyringError::Seal(_)
-            | KeyringError::Fault(_) => Self::Unfit(error.into()),
+            | KeyringError::Fault(_) => Self::Fatal(error.into()),
         }
     }
 }
 
 /// Runs due re-key steps whenever this node leads the control group. Runs until the node shuts down.
-pub(crate) async fn drive(shared: Arc<Shared>) -> Result<(), NodeError> {
+pub(crate) async fn drive(shared: Arc<NodeContext>) -> Result<(), NodeError> {
     let control = shared.groups()?.control().clone();
     let mut changed = shared.custodian.watch();
     let period = Duration::from_secs(shared.config.erasure.epoch_period_s.into());
-    let (mut waiting, mut retries) = (Waiting::new(period), Retries::new(period));
-    let (mut refresh, mut exports) = (reshare::Refresh::default(), Exports::default());
+    let (mut waiting, mut retries) = (FenceTimers::new(period), RekeyRetries::new(period));
+    let (mut refresh, mut exports) = (reshare::ReshareState::default(), ExportWait::default());
     loop {
         changed.mark_unchanged();
         if control.leadership().is_leader && control.with_view(control::epoch)??.is_some() {
             match step(&shared, &mut waiting, &mut refresh, &mut exports, &mut retries).await {
                 Ok(true) => continue,
                 Ok(false) => {}
-                Err(Failed::Unfit(error)) => return Err(error),
+                Err(RekeyError::Fatal(error)) => return Err(error),
                 Err(failed) => {
                     tracing::warn!(%failed, "re-key failed; retrying");
-                    tokio::time::sleep(RETRY_PAUSE).await;
+                    tokio::time::sleep(RETRY_DELAY).await;
                 }
             }
         }
-        news(&mut changed, INTERVAL).await;
-        tokio::time::sleep(LOOK_PAUSE).await;
+        wait_changed(&mut changed, INTERVAL).await;
+        tokio::time::sleep(POLL_DELAY).await;
     }
 }
 
 /// Runs one due step and returns whether there was one.
 async fn step(
-    shared: &Arc<Shared>,
-    waiting: &mut Waiting,
-    refresh: &mut reshare::Refresh,
-    exports: &mut Exports,
-    retries: &mut Retries,
-) -> Result<bool, Failed> {
+    shared: &Arc<NodeContext>,
+    waiting: &mut FenceTimers,
+    refresh: &mut reshare::ReshareState,
+    exports: &mut ExportWait,
+    retries: &mut RekeyRetries,
+) -> Result<bool, RekeyError> {
     let control = shared.groups()?.control().clone();
     if let Some(id) = control.with_view(control::expanding)?? {
         propose(shared, Command::ExpandErasure(id).encode()).await?;
@@ -131,70 +131,75 @@ async fn step(
     }
     // Steps that complete earlier erasures come first, because re-keys may run back to back or fail
     // repeatedly.
-    if let Some(said) = control.with_view(|view| lease_expiry::to_say(view, shared))?? {
-        propose(shared, Command::LeaseOver(said).encode()).await?;
+    if let Some(attestation) = control.with_view(|view| lease_expiry::next_lease_expiry(view, shared))?? {
+        propose(shared, Command::LeaseExpired(attestation).encode()).await?;
         return Ok(true);
     }
-    if let Some(said) = control.with_view(|view| to_repeat(view, shared))?? {
-        propose(shared, Command::AttestDestroyed(said).encode()).await?;
+    if let Some(attestation) = control.with_view(|view| attestation_to_repeat(view, shared))?? {
+        propose(shared, Command::AttestDestroyed(attestation).encode()).await?;
         return Ok(true);
     }
     let mut sweeps = 0;
-    while sweeps < SWEEPS_AT_ONCE && control.with_view(control::sweep_is_due)?? {
+    while sweeps < SWEEPS_MAX && control.with_view(control::sweep_is_due)?? {
         propose(shared, Command::Sweep.encode()).await?;
         sweeps += 1;
     }
     let keys = control.with_view(|view| due(view, waiting, (env::now(), Instant::now())))??;
-    let waits = keys.is_some() && exports.are_awaited(shared)?;
+    let waits = keys.is_some() && exports.should_wait(shared)?;
     if let Some(keys) = keys
         && !waits
-        && retries.are_due(shared).await?
+        && retries.is_due(shared).await?
     {
-        return make_or_give_up(shared, keys, retries).await.map(|()| true);
+        return rekey_or_abort(shared, keys, retries).await.map(|()| true);
     }
     let epoch = control.with_view(control::epoch)??;
     if epoch.is_some_and(|epoch| epoch.pending.is_some()) {
         // A previous leader started this attempt, and no due re-key would replace it.
-        give_up(shared).await;
+        abort_attempt(shared).await;
         return Ok(true);
     }
     // Any re-key would invalidate an export in progress.
     if waits {
         return Ok(sweeps > 0);
     }
-    let is_wanted = control.with_view(control::rotation_is_due)?? && shared.keyring.unsealed().is_ok();
-    if (is_wanted || reshare::is_due(shared, refresh).await?) && retries.are_due(shared).await? {
-        return make_or_give_up(shared, Vec::new(), retries).await.map(|()| true);
+    let is_rotation_due = control.with_view(control::rotation_is_due)?? && shared.keyring.unsealed().is_ok();
+    if (is_rotation_due || reshare::is_due(shared, refresh).await?) && retries.is_due(shared).await? {
+        return rekey_or_abort(shared, Vec::new(), retries).await.map(|()| true);
     }
     Ok(sweeps > 0)
 }
 
 /// Returns this node's last attestation if it must be repeated. One attestation advances a limited number of
 /// erasures, and no other node may have a new one.
-fn to_repeat(view: &dyn StateView, shared: &Shared) -> Result<Option<AttestDestroyed>, Fault> {
-    if !control::destruction_is_due(view)? || shared.signer.standing(view)? != Registered::Own {
+fn attestation_to_repeat(
+    view: &dyn StateView,
+    shared: &NodeContext,
+) -> Result<Option<AttestDestroyed>, Fault> {
+    if !control::destruction_is_due(view)? || shared.signer.registration_status(view)? != KeyRegistration::Own
+    {
         return Ok(None);
     }
     let node = shared.config.node_id;
-    Ok(control::holder(view, node)?.map(|holder| shared.signer.word(holder.boot, holder.oldest())))
+    Ok(control::holder(view, node)?
+        .map(|holder| shared.signer.attest_destroyed(holder.boot, holder.oldest())))
 }
 
-async fn propose(shared: &Arc<Shared>, command: impl Into<Bytes>) -> Result<(), Failed> {
+async fn propose(shared: &Arc<NodeContext>, command: impl Into<Bytes>) -> Result<(), RekeyError> {
     let reply = shared.groups()?.propose_control(command.into()).await;
-    done(&reply.map_err(|_| Failed::NotTaken)?)
+    check_reply(&reply.map_err(|_| RekeyError::NotCommitted)?)
 }
 
 /// Stages the prepared chunks. They are ordered and only this node proposes them, so they can be pipelined.
-async fn stage(shared: &Arc<Shared>, chunks: Vec<Vec<u8>>) -> Result<(), Failed> {
+async fn stage(shared: &Arc<NodeContext>, chunks: Vec<Vec<u8>>) -> Result<(), RekeyError> {
     let control = shared.groups()?.control().clone();
     let chunks: Vec<Bytes> = chunks.into_iter().map(Bytes::from).collect();
-    for some in chunks.chunks(CHUNKS_AT_ONCE) {
-        let replies = timeout(COMMAND_TIMEOUT, control.propose_many(some.to_vec())).await;
-        let replies = replies.map_err(|_| Failed::NotTaken)?;
+    for batch in chunks.chunks(CHUNKS_IN_FLIGHT) {
+        let replies = timeout(COMMAND_TIMEOUT, control.propose_many(batch.to_vec())).await;
+        let replies = replies.map_err(|_| RekeyError::NotCommitted)?;
         // An overloaded node may reject one, and the following ones then arrive out of order.
-        let taken: Vec<Bytes> = replies.into_iter().map_while(Result::ok).collect();
-        taken.iter().try_for_each(|reply| done(reply))?;
-        for chunk in &some[taken.len()..] {
+        let committed: Vec<Bytes> = replies.into_iter().map_while(Result::ok).collect();
+        committed.iter().try_for_each(|reply| check_reply(reply))?;
+        for chunk in &batch[committed.len()..] {
             propose(shared, chunk.clone()).await?;
         }
         failpoint::reached(Failpoint::ChunkProposed);
@@ -202,16 +207,16 @@ async fn stage(shared: &Arc<Shared>, chunks: Vec<Vec<u8>>) -> Result<(), Failed>
     Ok(())
 }
 
-fn done(reply: &[u8]) -> Result<(), Failed> {
+fn check_reply(reply: &[u8]) -> Result<(), RekeyError> {
     match Reply::decode(reply).map_err(Fault::from)? {
         Reply::Done => Ok(()),
-        Reply::Rejected(rejection) => Err(Failed::Refused(rejection)),
-        Reply::Keys(_) | Reply::Erasure { .. } => Err(Failed::NotTaken),
+        Reply::Rejected(rejection) => Err(RekeyError::Refused(rejection)),
+        Reply::Keys(_) | Reply::Erasure { .. } => Err(RekeyError::NotCommitted),
     }
 }
 
 /// Aborts an attempt that will not be finished, which unfreezes its pages.
-async fn give_up(shared: &Arc<Shared>) {
+async fn abort_attempt(shared: &Arc<NodeContext>) {
     let Ok(groups) = shared.groups() else { return };
     let epoch = groups.control().with_view(control::epoch);
     if let Ok(Ok(Some(epoch))) = epoch
@@ -238,25 +243,25 @@ struct Recipients {
 ///
 /// A selected node counts as a holder and may not start on an empty disk. A node that has not started yet may
 /// still need to.
-async fn recipients(shared: &Arc<Shared>) -> Result<Recipients, Failed> {
+async fn recipients(shared: &Arc<NodeContext>) -> Result<Recipients, RekeyError> {
     let control = shared.groups()?.control().clone();
     let (own, members) = (shared.config.node_id, control.leadership().members);
-    let wanted = control.with_view(|view| wanted_holders(view, &members))??;
+    let eligible = control.with_view(|view| eligible_holders(view, &members))??;
     // A node outside the group would not learn of the attempt.
-    let given = control.with_view(may_be_given)??.into_iter();
+    let given = control.with_view(root_recipients)??.into_iter();
     let given: Vec<NodeId> = given.filter(|id| members.nodes.contains_key(id)).collect();
-    let others: BTreeSet<NodeId> = given.iter().chain(&wanted.recovery).copied().collect();
+    let others: BTreeSet<NodeId> = given.iter().chain(&eligible.recovery).copied().collect();
     let others = others.into_iter().filter(|id| *id != own);
     let states = join_all(others.map(|id| shared.peers.ping(id))).await;
     let mut started = vec![shared.process()];
-    let answers = states.into_iter().flatten().filter(|state| state.started);
-    started.extend(answers.map(|state| state.process()));
+    let responses = states.into_iter().flatten().filter(|state| state.started);
+    started.extend(responses.map(|state| state.process()));
     let holders = started.iter().map(|process| process.node);
-    let holders = holders.filter(|id| wanted.voters.contains(id) || wanted.recovery.contains(id));
-    let sharing = share_among(holders, wanted.voters.len() + wanted.suspended);
+    let holders = holders.filter(|id| eligible.voters.contains(id) || eligible.recovery.contains(id));
+    let sharing = share_among(holders, eligible.voters.len() + eligible.suspended);
     started.retain(|process| given.contains(&process.node));
     if sharing.holders.len() < usize::from(sharing.threshold) {
-        return Err(Failed::TooFewHolders(sharing.holders.len()));
+        return Err(RekeyError::TooFewHolders(sharing.holders.len()));
     }
     Ok(Recipients {
         processes: started,
@@ -265,7 +270,7 @@ async fn recipients(shared: &Arc<Shared>) -> Result<Recipients, Failed> {
 }
 
 /// The nodes that should store shares of the root.
-pub(super) struct WantedHolders {
+pub(super) struct EligibleHolders {
     pub(crate) voters: Vec<NodeId>,
     /// Number of suspended voters. They store no share, but must not lower the threshold.
     pub(crate) suspended: usize,
@@ -274,15 +279,15 @@ pub(super) struct WantedHolders {
 
 /// Returns all eligible holders: the voters, and the recovery holders that are members, provided that there
 /// are two voters to verify the re-key.
-pub(super) fn wanted_holders(view: &dyn StateView, members: &Members) -> Result<WantedHolders, Fault> {
-    let (sharers, recovery) = (may_keep_share(view)?, control::recovery_holders(view)?);
+pub(super) fn eligible_holders(view: &dyn StateView, members: &Members) -> Result<EligibleHolders, Fault> {
+    let (sharers, recovery) = (share_recipients(view)?, control::recovery_holders(view)?);
     let barred = control::suspended(view)?;
     let suspended = members.voters.iter().filter(|id| barred.contains(id)).count();
     let voters = members.voters.iter().copied();
     let voters: Vec<NodeId> = voters.filter(|id| sharers.contains(id)).collect();
     let may_join = |id: &NodeId| voters.len() > 1 && sharers.contains(id) && members.nodes.contains_key(id);
     let recovery = recovery.into_iter().filter(may_join);
-    Ok(WantedHolders {
+    Ok(EligibleHolders {
         recovery: recovery
             .take(limits::ROOT_HOLDERS_MAX.saturating_sub(voters.len()))
             .collect(),
@@ -292,14 +297,14 @@ pub(super) fn wanted_holders(view: &dyn StateView, members: &Members) -> Result<
 }
 
 /// Returns the nodes that may receive a root.
-pub(crate) fn may_be_given(view: &dyn StateView) -> Result<Vec<NodeId>, Fault> {
+pub(crate) fn root_recipients(view: &dyn StateView) -> Result<Vec<NodeId>, Fault> {
     let recovery = control::recovery_holders(view)?;
     let given = recipients_in(view)?.map(|node| node.id);
     Ok(given.filter(|id| !recovery.contains(id)).collect())
 }
 
 /// Returns the nodes that may receive a share of a newly generated root.
-fn may_keep_share(view: &dyn StateView) -> Result<Vec<NodeId>, Fault> {
+fn share_recipients(view: &dyn StateView) -> Result<Vec<NodeId>, Fault> {
     let staying = recipients_in(view)?.filter(|node| node.state != NodeState::Leaving);
     Ok(staying.map(|node| node.id).collect())
 }
@@ -312,23 +317,27 @@ fn recipients_in(view: &dyn StateView) -> Result<impl Iterator<Item = NodeRow>, 
     Ok(nodes.filter(move |node| node.state.is_admitted() && !is_barred(node.id)))
 }
 
-async fn make_or_give_up(shared: &Arc<Shared>, keys: Vec<Kid>, retries: &mut Retries) -> Result<(), Failed> {
-    let made = make_epoch(shared, keys).await;
-    match &made {
+async fn rekey_or_abort(
+    shared: &Arc<NodeContext>,
+    keys: Vec<Kid>,
+    retries: &mut RekeyRetries,
+) -> Result<(), RekeyError> {
+    let result = rekey(shared, keys).await;
+    match &result {
         Ok(()) => retries.succeeded(),
-        Err(Failed::TooFewShares(_)) => retries.failed(Instant::now()),
+        Err(RekeyError::TooFewShares(_)) => retries.failed(Instant::now()),
         // Other failures are transient.
         Err(_) => {}
     }
-    if made.is_err() {
-        give_up(shared).await;
+    if result.is_err() {
+        abort_attempt(shared).await;
     }
-    made
+    result
 }
 
 /// Re-keys to the next epoch, leaving out these keys. With no keys, only the root and its holders change,
 /// plus some page keys during a full re-key.
-async fn make_epoch(shared: &Arc<Shared>, keys: Vec<Kid>) -> Result<(), Failed> {
+async fn rekey(shared: &Arc<NodeContext>, keys: Vec<Kid>) -> Result<(), RekeyError> {
     let control = shared.groups()?.control().clone();
     let count = keys.len();
     let before: EpochRow = control
@@ -337,7 +346,7 @@ async fn make_epoch(shared: &Arc<Shared>, keys: Vec<Kid>) -> Result<(), Failed> 
     let (epoch, attempt) = (before.epoch + 1, before.last_attempt + 1);
     let plan = plan(shared, keys).await?;
     let recipients = recipients(shared).await?;
-    let begin = BeginEpoch {
+    let start = StartEpoch {
         epoch,
         attempt,
         keys: plan.keys.clone(),
@@ -345,11 +354,11 @@ async fn make_epoch(shared: &Arc<Shared>, keys: Vec<Kid>) -> Result<(), Failed> 
         recipients: recipients.processes.clone(),
         sharing: recipients.sharing.clone(),
     };
-    propose(shared, Command::BeginEpoch(begin).encode()).await?;
-    failpoint::reached(Failpoint::EpochBegun);
+    propose(shared, Command::StartEpoch(start).encode()).await?;
+    failpoint::reached(Failpoint::EpochStarted);
     // If the attempt fails, its root can unwrap every key that is live now.
     let held = shared.keyring.expect_root(before.epoch)?;
-    let sharing = dealing(&recipients.sharing)?;
+    let sharing = sharing_params(&recipients.sharing)?;
     let PreparedEpoch {
         dealt,
         chunks,
@@ -358,17 +367,17 @@ async fn make_epoch(shared: &Arc<Shared>, keys: Vec<Kid>) -> Result<(), Failed> 
     } = prepare(shared, plan, attempt, sharing).await?;
     let log_key = match log_key {
         Some(next) => {
-            let keys = shared.keyring.unsealed().map_err(|_| Failed::Sealed)?;
-            Some(log_key::named(keys.realm(), (keys.log_key(), &next), epoch))
+            let keys = shared.keyring.unsealed().map_err(|_| RekeyError::Sealed)?;
+            Some(log_key::announce(keys.realm(), (keys.log_key(), &next), epoch))
         }
         None => None,
     };
     stage(shared, chunks).await?;
-    let made = install(shared, Slot { epoch, attempt }, dealt, &recipients).await?;
+    let commitments = install(shared, Slot { epoch, attempt }, dealt, &recipients).await?;
     drop(held);
     let share = ShareEpoch {
         attempt,
-        made,
+        commitments,
         log_key,
     };
     propose(shared, Command::ShareEpoch(share).encode()).await?;
@@ -379,63 +388,63 @@ async fn make_epoch(shared: &Arc<Shared>, keys: Vec<Kid>) -> Result<(), Failed> 
         digest,
         time: env::now(),
     };
-    let handed_in = async { failpoint::reached(Failpoint::SwitchProposed) };
+    let submitted = async { failpoint::reached(Failpoint::SwitchProposed) };
     // Order matters: the proposal starts before the failpoint is reached.
-    let (switched, ()) = join(propose(shared, Command::SwitchEpoch(switch).encode()), handed_in).await;
+    let (switched, ()) = join(propose(shared, Command::SwitchEpoch(switch).encode()), submitted).await;
     switched?;
     tracing::info!(epoch, attempt, keys = count, "starting a re-key");
     Ok(())
 }
 
-async fn plan(shared: &Arc<Shared>, keys: Vec<Kid>) -> Result<EpochPlan, Failed> {
-    let unsealed = shared.keyring.unsealed().map_err(|_| Failed::Sealed)?;
+async fn plan(shared: &Arc<NodeContext>, keys: Vec<Kid>) -> Result<EpochPlan, RekeyError> {
+    let unsealed = shared.keyring.unsealed().map_err(|_| RekeyError::Sealed)?;
     let control = shared.groups()?.control().clone();
     let planned = shared
         .blocking(move || control.with_view(|view| unsealed.plan_epoch(view, keys)))
         .await??;
-    planned.map_err(Failed::from)
+    planned.map_err(RekeyError::from)
 }
 
 async fn prepare(
-    shared: &Arc<Shared>,
+    shared: &Arc<NodeContext>,
     plan: EpochPlan,
     attempt: u32,
     sharing: eunoe_crypto::Sharing,
-) -> Result<PreparedEpoch, Failed> {
-    let unsealed = shared.keyring.unsealed().map_err(|_| Failed::Sealed)?;
+) -> Result<PreparedEpoch, RekeyError> {
+    let unsealed = shared.keyring.unsealed().map_err(|_| RekeyError::Sealed)?;
     let (control, arena) = (shared.groups()?.control().clone(), shared.keyring.arena().clone());
     let make = move || {
         control.with_view(|view| {
             unsealed.prepare_epoch(view, &plan, attempt, sharing, &arena, &mut SystemEntropy)
         })
     };
-    let prepared = shared.behind(make).await??;
-    prepared.map_err(Failed::from)
+    let prepared = shared.low_priority(make).await??;
+    prepared.map_err(RekeyError::from)
 }
 
 /// Sends the new root to the memory of all recipients and its shares to the holders' vaults. Returns the
 /// root's public commitments, with the holders whose vaults stored their shares.
 async fn install(
-    shared: &Arc<Shared>,
+    shared: &Arc<NodeContext>,
     slot: Slot,
     dealt: DealtRoot,
     recipients: &Recipients,
-) -> Result<MadeRoot, Failed> {
+) -> Result<RootCommitments, RekeyError> {
     let (own, sharing) = (shared.config.node_id, &recipients.sharing);
     let share_of = |node: NodeId| {
         let position = sharing.holders.binary_search(&node).ok()?;
         dealt.share(position).map(|share| share.encode())
     };
-    let mut kept = Vec::new();
+    let mut stored = Vec::new();
     if let Some(share) = share_of(own) {
         let vault = Arc::clone(&shared.vault);
         failpoint::reached(Failpoint::ShareArrived);
         match shared.blocking(move || vault.put(slot, &share)).await? {
             Ok(()) => {
-                failpoint::reached(Failpoint::ShareKept);
-                kept.push(own);
+                failpoint::reached(Failpoint::ShareStored);
+                stored.push(own);
             }
-            Err(error) if error.is_passing() => {
+            Err(error) if error.is_transient() => {
                 tracing::warn!(%error, "the vault failed to store its share of a new root");
             }
             Err(error) => return Err(NodeError::from(error).into()),
@@ -447,7 +456,7 @@ async fn install(
     let others: BTreeSet<NodeId> = given.chain(sharing.holders.iter().copied()).collect();
     let others = others.into_iter().filter(|id| *id != own);
     let installs = others.map(async |id| {
-        let given = GivenRoot {
+        let given = RootMaterial {
             slot,
             root: is_given(&id).then(|| dealt.root().encode()),
             share: share_of(id),
@@ -456,18 +465,18 @@ async fn install(
         let installed = shared.peers.install_root(id, given, &**shared).await;
         (installed.is_ok() && is_holder).then_some(id)
     });
-    kept.extend(join_all(installs).await.into_iter().flatten());
-    if kept.len() < usize::from(sharing.threshold) {
-        return Err(Failed::TooFewShares(kept.len()));
+    stored.extend(join_all(installs).await.into_iter().flatten());
+    if stored.len() < usize::from(sharing.threshold) {
+        return Err(RekeyError::TooFewShares(stored.len()));
     }
-    let made = made_root(&dealt, kept);
+    let commitments = root_commitments(&dealt, stored);
     let held = shared.keyring.expect_root(slot.epoch.saturating_sub(1))?;
     shared.keyring.keep_next(dealt.into_root(), held)?;
-    Ok(made)
+    Ok(commitments)
 }
 
 /// Waits until enough nodes have verified the attempt.
-async fn await_verified(shared: &Arc<Shared>, attempt: u32) -> Result<(), Failed> {
+async fn await_verified(shared: &Arc<NodeContext>, attempt: u32) -> Result<(), RekeyError> {
     let control = shared.groups()?.control().clone();
     let mut changed = shared.custodian.watch();
     let deadline = Instant::now() + VERIFY_TIMEOUT;
@@ -482,14 +491,14 @@ async fn await_verified(shared: &Arc<Shared>, attempt: u32) -> Result<(), Failed
         })??;
         match verified {
             // A verifier aborted the attempt.
-            None => return Err(Failed::NotVerified),
+            None => return Err(RekeyError::NotVerified),
             Some(true) => return Ok(()),
             Some(false) => {}
         }
-        let left = deadline.saturating_duration_since(Instant::now());
-        if left.is_zero() {
-            return Err(Failed::NotVerified);
+        let remaining = deadline.saturating_duration_since(Instant::now());
+        if remaining.is_zero() {
+            return Err(RekeyError::NotVerified);
         }
-        news(&mut changed, left).await;
+        wait_changed(&mut changed, remaining).await;
     }
 }

@@ -20,8 +20,8 @@ use crate::chat::tokens::{decode_number, encode_number};
 use crate::chat::{ConversationName, Edge};
 use crate::custody::keys::FENCE_SPREAD;
 use crate::env;
-use crate::groups::news;
-use crate::identity::requester::Asker;
+use crate::groups::wait_changed;
+use crate::identity::requester::RequesterIdentity;
 use crate::telemetry::metrics;
 
 /// Number of updates buffered for a slow watcher.
@@ -54,12 +54,12 @@ pub struct ErasureRequest {
     /// A secret that only the requester has. The transparency log commits to it.
     pub nonce: Option<[u8; 32]>,
     /// Whether the caller may start the erasure. For a tenant, this requires a DPO.
-    pub may_begin: bool,
+    pub may_start: bool,
     /// Whether the request id is scoped to this person instead of the tenant. A person who requests their own
     /// erasure must neither use up an id that another caller needs nor learn that an id is in use.
     pub own_ids: bool,
     /// The requester's identity, which distinguishes the two people.
-    pub person: Asker,
+    pub person: RequesterIdentity,
 }
 
 /// Which erasures a caller may see.
@@ -71,7 +71,7 @@ pub enum ErasureViewer {
     Any,
     /// Those that this person requested. The ticket proves this once the cluster can no longer identify the
     /// requester.
-    Requester(Asker, Option<Ticket>),
+    Requester(RequesterIdentity, Option<Ticket>),
 }
 
 /// An erasure and its progress.
@@ -89,7 +89,7 @@ pub struct ErasureView {
 }
 
 /// The result of an erasure request.
-pub struct Requested {
+pub struct ErasureResponse {
     /// The erasure.
     pub view: ErasureView,
     /// Whether this request started it.
@@ -102,19 +102,19 @@ pub struct Requested {
 impl Edge {
     /// Requests an erasure and reports whether this call started it. `FENCED` is in effect on every node when
     /// this returns.
-    pub async fn erase(&self, tenant: &TenantId, request: ErasureRequest) -> ApiResult<Requested> {
-        let begun = Instant::now();
+    pub async fn erase(&self, tenant: &TenantId, request: ErasureRequest) -> ApiResult<ErasureResponse> {
+        let started = Instant::now();
         self.inner.quota.take(tenant, 1)?;
         let tenant = self.known_tenant(tenant).await?;
         // Resolve the name against current state: another node may have assigned it a new key.
         self.inner.keys.barrier().await?;
         let id = self.erasure_id(&tenant, &request)?;
         let target = match self.erasure_row(&id)? {
-            Some(known) if !self.is_of(&tenant, &known, &request.target)? => {
-                return Err(refused(Rejection::RequestIdReused));
+            Some(existing) if !self.has_target(&tenant, &existing, &request.target)? => {
+                return Err(erasure_rejection(Rejection::RequestIdReused));
             }
-            Some(known) => known.target,
-            None if !request.may_begin => {
+            Some(existing) => existing.target,
+            None if !request.may_start => {
                 let message =
                     "a tenant's erasure must be started by the role dpo and confirmed by a second person";
                 return Err(ApiError::new(ErrorCode::PermissionDenied, "ROLE", message));
@@ -123,14 +123,14 @@ impl Edge {
         };
         // Once the key is erased, there is nothing left for a second person to confirm.
         let requester = self.requester(target, &id, &request.person)?.unwrap_or_default();
-        let mut namesakes = match &request.target {
+        let mut same_name_keys = match &request.target {
             // Include fenced keys, so that the erasure that fenced one cannot be cancelled while this one is
             // in effect.
             ErasureTarget::Subject(subject) => self.inner.keys.subjects(&tenant, subject)?,
             ErasureTarget::Tenant => self.inner.keys.tenants_in_use(tenant.id())?,
             ErasureTarget::Conversation(_) => Vec::new(),
         };
-        namesakes.retain(|kid| *kid != target);
+        same_name_keys.retain(|kid| *kid != target);
         let command = Command::RequestErasure(RequestErasure {
             id,
             target,
@@ -140,18 +140,20 @@ impl Edge {
             reason: request.reason,
             urgent: request.urgent,
             hold_s: request.hold_s,
-            namesakes,
+            same_name_keys,
             nonce: request.nonce.map(|nonce| nonce_commitment(&id.0, &nonce)),
             time: env::now(),
         });
-        let opening = self.opening(&tenant, &request.target, target)?;
+        let opening = self.commitment_opening(&tenant, &request.target, target)?;
         // Release the keys first: waiting for a quorum may take a long time.
         drop(tenant);
         let reply = self.inner.groups.propose_control(command.encode().into()).await?;
         match Reply::decode(&reply).map_err(Fault::from)? {
             Reply::Erasure { id, created } => {
-                self.spread().await.map_err(ApiError::after_the_effect)?;
-                metrics::took(&metrics::FENCE, begun.elapsed(), &[]);
+                self.propagate_fences()
+                    .await
+                    .map_err(ApiError::after_the_effect)?;
+                metrics::record_duration(&metrics::FENCE, started.elapsed(), &[]);
                 let view = self.erasure_view(&id)?;
                 let view = view.ok_or_else(|| ApiError::internal("an erasure is missing from the state"))?;
                 if view.row.state.cancelled().is_some() {
@@ -160,13 +162,13 @@ impl Edge {
                     return Err(ApiError::precondition("CANCELLED", message));
                 }
                 let ticket = opening.and_then(|opening| opening.ticket(&id));
-                Ok(Requested {
+                Ok(ErasureResponse {
                     view,
                     created,
                     ticket,
                 })
             }
-            Reply::Rejected(rejection) => Err(refused(rejection)),
+            Reply::Rejected(rejection) => Err(erasure_rejection(rejection)),
             Reply::Done | Reply::Keys(_) => Err(ApiError::internal("unexpected reply to an erasure command")),
         }
     }
@@ -188,11 +190,11 @@ impl Edge {
                     self.conversation(tenant, &id, field).await
                 };
                 // An erasure request uses other field names for the conversation than a read does.
-                let known = found.await.map_err(|error| ApiError {
+                let cached = found.await.map_err(|error| ApiError {
                     field: error.field.as_ref().map(|_| field.to_owned()),
                     ..error
                 })?;
-                Ok(known.id.kid())
+                Ok(cached.id.kid())
             }
             ErasureTarget::Tenant => Ok(tenant.key().kid()),
         }
@@ -202,30 +204,30 @@ impl Edge {
     /// they reject appends and end streams before the response is sent. A node that does not confirm is
     /// waited for only until the deadline: it applies the fence before it decrypts anything again, and before
     /// it reports a message as readable.
-    pub(crate) async fn spread(&self) -> ApiResult<()> {
+    pub(crate) async fn propagate_fences(&self) -> ApiResult<()> {
         let control_index = self.inner.keys.barrier().await?;
         let control = self.inner.groups.control();
         // Recovery holders accept no messages.
-        let (nodes, silent) = control.with_view(|view| {
+        let (nodes, recovery_holders) = control.with_view(|view| {
             Ok::<_, Fault>((control::admitted(view)?, control::recovery_holders(view)?))
         })??;
         let here = control.node_id();
         let others = nodes
             .into_iter()
-            .filter(|node| *node != here && !silent.contains(node));
+            .filter(|node| *node != here && !recovery_holders.contains(node));
         let deadline = Instant::now() + FENCE_SPREAD;
-        let told = others.map(async |node| {
-            let told = self
+        let confirmed = others.map(async |node| {
+            let confirmed = self
                 .inner
                 .peers
                 .await_applied(node, control_index, FENCE_SPREAD)
                 .await;
-            if let Err(error) = told {
+            if let Err(error) = confirmed {
                 tracing::debug!(%node, %error, "a node did not confirm that it applied a fence");
                 tokio::time::sleep_until(deadline).await;
             }
         });
-        join_all(told).await;
+        join_all(confirmed).await;
         Ok(())
     }
 
@@ -249,7 +251,7 @@ impl Edge {
         id: &ErasureId,
         viewer: &ErasureViewer,
     ) -> ApiResult<ErasureView> {
-        let view = self.known_erasure(id)?;
+        let view = self.existing_erasure(id)?;
         if let (None, ErasureViewer::AnyTenant) = (tenant, viewer) {
             return Ok(view);
         }
@@ -261,21 +263,25 @@ impl Edge {
         let own = named
             .as_ref()
             .filter(|tenant| tenant.key().kid() == view.row.tenant);
-        let seen = match (viewer, own) {
+        let is_visible = match (viewer, own) {
             (ErasureViewer::Requester(person, ticket), _) => {
                 let is_own =
                     own.is_some() && self.requester(view.row.target, id, person)? == Some(view.row.requester);
-                is_own || self.is_shown_by(ticket.as_ref(), name, id, &view.row)?
+                is_own || self.is_proven_by(ticket.as_ref(), name, id, &view.row)?
             }
             (ErasureViewer::Any | ErasureViewer::AnyTenant, Some(_)) => true,
             (ErasureViewer::AnyTenant, None) => self.is_erased(&view.row.tenant)?,
             (ErasureViewer::Any, None) => named.is_none() && self.is_erased(&view.row.tenant)?,
         };
-        if seen { Ok(view) } else { Err(absent()) }
+        if is_visible {
+            Ok(view)
+        } else {
+            Err(erasure_not_found())
+        }
     }
 
-    fn known_erasure(&self, id: &ErasureId) -> ApiResult<ErasureView> {
-        self.erasure_view(id)?.ok_or_else(absent)
+    fn existing_erasure(&self, id: &ErasureId) -> ApiResult<ErasureView> {
+        self.erasure_view(id)?.ok_or_else(erasure_not_found)
     }
 
     fn is_erased(&self, kid: &Kid) -> ApiResult<bool> {
@@ -299,7 +305,7 @@ impl Edge {
         let page = control.with_view(|view| {
             let rows = control::erasures_of(view, &kid, before, size + 1)?;
             rows.into_iter()
-                .map(|(id, row)| shown(view, id, row))
+                .map(|(id, row)| load_erasure_view(view, id, row))
                 .collect::<Result<Vec<_>, Fault>>()
         })??;
         let is_last = page.len() <= size;
@@ -334,7 +340,7 @@ impl Edge {
                     Ok(view) => {
                         let now = Some((view.row.clone(), view.missing.clone(), view.unexported));
                         let ends = is_final(&view);
-                        let is_step = now != last && !is_settling(view.row.state, &view.missing);
+                        let is_step = now != last && !is_grade_pending(view.row.state, &view.missing);
                         if is_step && out.send(Ok(view)).await.is_err() || ends {
                             return;
                         }
@@ -353,11 +359,11 @@ impl Edge {
                         continue;
                     }
                     () = out.closed() => return,
-                    () = news(&mut applied, WATCH_INTERVAL) => {}
+                    () = wait_changed(&mut applied, WATCH_INTERVAL) => {}
                 }
                 // Access was checked at the start, so the watcher sees the end even once the requester can no
                 // longer be identified.
-                next = edge.known_erasure(&id);
+                next = edge.existing_erasure(&id);
             }
         });
         Ok(ReceiverStream::new(steps))
@@ -374,7 +380,7 @@ impl Edge {
     pub(crate) fn erasure_view(&self, id: &ErasureId) -> ApiResult<Option<ErasureView>> {
         let control = self.inner.groups.control();
         Ok(control.with_view(|view| match control::erasure(view, id)? {
-            Some(row) => shown(view, *id, row).map(Some),
+            Some(row) => load_erasure_view(view, *id, row).map(Some),
             None => Ok(None),
         })??)
     }
@@ -383,16 +389,16 @@ impl Edge {
 /// Returns whether no holder is missing but the erasure's final grade is not yet recorded. One attestation
 /// advances a limited number of erasures, and the next advances the rest. A watcher that saw this state would
 /// mistake its grade for the final one.
-fn is_settling(state: ErasureState, missing: &[NodeId]) -> bool {
+fn is_grade_pending(state: ErasureState, missing: &[NodeId]) -> bool {
     matches!(state, ErasureState::Destroyed { full: None, .. }) && missing.is_empty()
 }
 
 /// The error for an erasure that does not exist or that the caller may not see.
-pub(super) fn absent() -> ApiError {
+pub(super) fn erasure_not_found() -> ApiError {
     ApiError::not_found("erasure_id", "no such erasure")
 }
 
-fn shown(view: &dyn StateView, id: ErasureId, row: ErasureRow) -> Result<ErasureView, Fault> {
+fn load_erasure_view(view: &dyn StateView, id: ErasureId, row: ErasureRow) -> Result<ErasureView, Fault> {
     let missing = control::missing_holders(view, &row)?;
     let (epoch, last) = (control::epoch(view)?, control::last_export(view)?);
     let unexported = last.map(|last| last.epoch) < epoch.map(|epoch| epoch.epoch);
@@ -406,7 +412,7 @@ fn shown(view: &dyn StateView, id: ErasureId, row: ErasureRow) -> Result<Erasure
     })
 }
 
-pub(super) fn refused(rejection: Rejection) -> ApiError {
+pub(super) fn erasure_rejection(rejection: Rejection) -> ApiError {
     match rejection {
         Rejection::RequestIdReused => ApiError {
             field: Some("request_id".into()),
@@ -425,7 +431,7 @@ pub(super) fn refused(rejection: Rejection) -> ApiError {
             "TOO_LATE",
             "keys of the erasure are already destroyed, or the target's owner is being erased",
         ),
-        Rejection::AskedAgain => ApiError::precondition(
+        Rejection::Superseded => ApiError::precondition(
             "ASKED_AGAIN",
             "a later erasure of the same name supersedes this one, and its requester was notified that the \
              data is unreadable",
@@ -433,7 +439,7 @@ pub(super) fn refused(rejection: Rejection) -> ApiError {
         Rejection::GenesisDone
         | Rejection::KeyNotErased
         | Rejection::TooFewClocks
-        | Rejection::OtherVersion
+        | Rejection::RuleVersionMismatch
         | Rejection::TooManyRules
         | Rejection::NoGenesis
         | Rejection::PagesMissing
@@ -452,15 +458,15 @@ pub(super) fn refused(rejection: Rejection) -> ApiError {
         | Rejection::NodeAdmitted
         | Rejection::Sealed
         | Rejection::SiteMalformed
-        | Rejection::SiteOutside
-        | Rejection::OtherKeys
+        | Rejection::SiteNotAllowed
+        | Rejection::KeyMismatch
         | Rejection::NotSigned
         | Rejection::BadLease
-        | Rejection::LeaseNotOver
-        | Rejection::NodeFar
-        | Rejection::NotJudged
-        | Rejection::TenantMade
-        | Rejection::AnotherLeaves => ApiError::internal("the control group rejected an erasure command"),
+        | Rejection::LeaseNotExpired
+        | Rejection::NodeTooFar
+        | Rejection::NotApproved
+        | Rejection::TenantCreated
+        | Rejection::AnotherLeaving => ApiError::internal("the control group rejected an erasure command"),
     }
 }
 
@@ -472,7 +478,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_erasure_that_the_last_word_did_not_reach_yet_is_no_step() {
+    fn erasure_awaiting_its_final_grade_is_not_reported() {
         let state = |full, grade| ErasureState::Destroyed {
             epoch: 1,
             rekeyed: TimeMs(1),
@@ -481,10 +487,10 @@ mod tests {
             grade,
         };
         let open = state(None, Grade::Threshold);
-        assert!(is_settling(open, &[]));
-        assert!(!is_settling(open, &[NodeId(3)]));
-        assert!(!is_settling(state(Some(TimeMs(3)), Grade::Full), &[]));
+        assert!(is_grade_pending(open, &[]));
+        assert!(!is_grade_pending(open, &[NodeId(3)]));
+        assert!(!is_grade_pending(state(Some(TimeMs(3)), Grade::Full), &[]));
         let (epoch, time) = (1, TimeMs(1));
-        assert!(!is_settling(ErasureState::Rekeyed { epoch, time }, &[]));
+        assert!(!is_grade_pending(ErasureState::Rekeyed { epoch, time }, &[]));
     }
 }

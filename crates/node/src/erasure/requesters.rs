@@ -12,7 +12,7 @@ use super::request::{ErasureRequest, ErasureTarget};
 use crate::api_error::{ApiError, ApiResult};
 use crate::chat::idempotency::random_id;
 use crate::chat::{ConversationName, Edge};
-use crate::identity::requester::Asker;
+use crate::identity::requester::RequesterIdentity;
 
 impl Edge {
     /// Returns the id of the requested erasure. The same request id yields the same erasure id.
@@ -29,19 +29,19 @@ impl Edge {
     /// Returns the id for a person who requests their own erasure, derived from the key to be erased. An
     /// erasure that has started is found while its key exists, even if the name has since been reused.
     fn own_erasure(&self, tenant: &Tenant, subject: &str, request_id: &str) -> ApiResult<ErasureId> {
-        let of = |kid| {
+        let id_for = |kid| {
             let key = self.requester_key(kid)?;
             Ok::<_, ApiError>(key.map(|key| key.own_erasure(request_id.as_bytes())))
         };
         for kid in self.inner.keys.subjects(tenant, subject)? {
-            if let Some(id) = of(kid)?
+            if let Some(id) = id_for(kid)?
                 && self.erasure_row(&id)?.is_some()
             {
                 return Ok(id);
             }
         }
         let kid = self.inner.keys.known_subject(tenant, subject)?;
-        let id = kid.map(of).transpose()?.flatten();
+        let id = kid.map(id_for).transpose()?.flatten();
         id.ok_or_else(|| ApiError::not_found("subject", "no such subject"))
     }
 
@@ -55,7 +55,7 @@ impl Edge {
         &self,
         target: Kid,
         id: &ErasureId,
-        person: &Asker,
+        person: &RequesterIdentity,
     ) -> ApiResult<Option<RequesterMac>> {
         let key = self.requester_key(target)?;
         let mac = key.map(|key| key.requester(id, person.name.as_bytes()));
@@ -64,24 +64,24 @@ impl Edge {
 
     /// Returns whether an erasure is for the named target, as far as can be determined. Once its key is
     /// erased, nothing records its target.
-    pub(crate) fn is_of(
+    pub(crate) fn has_target(
         &self,
         tenant: &Tenant,
-        known: &ErasureRow,
+        erasure: &ErasureRow,
         target: &ErasureTarget,
     ) -> ApiResult<bool> {
         let kind = match target {
-            ErasureTarget::Tenant => return Ok(known.target == tenant.key().kid()),
-            ErasureTarget::Conversation(ConversationName::Id(id)) => return Ok(known.target == id.kid()),
+            ErasureTarget::Tenant => return Ok(erasure.target == tenant.key().kid()),
+            ErasureTarget::Conversation(ConversationName::Id(id)) => return Ok(erasure.target == id.kid()),
             ErasureTarget::Conversation(ConversationName::ExternalRef(_)) => KeyKind::Conv,
             ErasureTarget::Subject(_) => KeyKind::Subject,
         };
-        let opening = self.opening(tenant, target, known.target)?;
-        Ok(known.kind == kind.tag() && opening.is_none_or(|opening| opening.opens()))
+        let opening = self.commitment_opening(tenant, target, erasure.target)?;
+        Ok(erasure.kind == kind.tag() && opening.is_none_or(|opening| opening.opens()))
     }
 
     /// Returns whether a ticket proves that its bearer requested the erasure.
-    pub(crate) fn is_shown_by(
+    pub(crate) fn is_proven_by(
         &self,
         ticket: Option<&Ticket>,
         tenant: Option<&TenantId>,

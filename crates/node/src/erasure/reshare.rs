@@ -11,9 +11,9 @@ use eunoe_types::{BootId, NodeId};
 use futures::future::join_all;
 use tokio::time::Instant;
 
-use super::rekey::wanted_holders;
-use crate::backoff::Pauses;
-use crate::context::Shared;
+use super::rekey::eligible_holders;
+use crate::backoff::Backoff;
+use crate::context::NodeContext;
 use crate::error::NodeError;
 use crate::peer::outcome::PeerState;
 
@@ -25,126 +25,139 @@ type Process = (NodeId, BootId);
 
 /// When holders were last compared, and which processes needed a reshare.
 #[derive(Default)]
-pub(super) struct Refresh {
-    looked: Option<Instant>,
+pub(super) struct ReshareState {
+    last_check: Option<Instant>,
     /// The processes that had no share then and have had none since.
     lacking: Vec<Process>,
     /// The last root that they had no share of.
     root: [u8; 32],
     /// Backoff before the next reshare for them.
-    pauses: Pauses,
+    backoff: Backoff,
 }
 
-impl Refresh {
+impl ReshareState {
     /// Returns whether a reshare is useful `now`, given which processes store a share of this root. An
     /// unavailable vault would not store the next share either, so if a reshare left the same processes out,
     /// the delay grows, up to `max_delay`.
-    fn is_of_use(&mut self, kept: &[(Process, bool)], root: [u8; 32], now: Instant, most: Duration) -> bool {
-        self.lacking.retain(|process| !kept.contains(&(*process, true)));
-        let lacking = kept.iter().filter(|(_, keeps)| !keeps);
+    fn is_useful(
+        &mut self,
+        has_share: &[(Process, bool)],
+        root: [u8; 32],
+        now: Instant,
+        max_delay: Duration,
+    ) -> bool {
+        self.lacking
+            .retain(|process| !has_share.contains(&(*process, true)));
+        let lacking = has_share.iter().filter(|(_, keeps)| !keeps);
         let lacking: Vec<Process> = lacking.map(|(process, _)| *process).collect();
         if lacking.is_empty() {
             return false;
         }
         if lacking.iter().any(|process| !self.lacking.contains(process)) {
             (self.lacking, self.root) = (lacking, root);
-            self.pauses = Pauses::default();
+            self.backoff = Backoff::default();
         } else if self.root != root {
             self.root = root;
-            self.pauses.lengthen(now, INTERVAL, most);
+            self.backoff.record_failure(now, INTERVAL, max_delay);
         }
-        self.pauses.are_over(now)
+        self.backoff.is_due(now)
     }
 }
 
 /// Returns whether the root should and can be reshared: a responsive voter has no valid share, or a node that
 /// is no longer a voter has one. An unresponsive holder is waited for.
-pub(super) async fn is_due(shared: &Arc<Shared>, refresh: &mut Refresh) -> Result<bool, NodeError> {
+pub(super) async fn is_due(shared: &Arc<NodeContext>, reshare: &mut ReshareState) -> Result<bool, NodeError> {
     let now = Instant::now();
-    if refresh.looked.is_some_and(|looked| now < looked + INTERVAL) || shared.keyring.unsealed().is_err() {
+    if reshare
+        .last_check
+        .is_some_and(|last_check| now < last_check + INTERVAL)
+        || shared.keyring.unsealed().is_err()
+    {
         return Ok(false);
     }
-    refresh.looked = Some(now);
+    reshare.last_check = Some(now);
     let control = shared.groups()?.control().clone();
     let root = control.with_view(control::root)??;
-    let Some(made) = root.and_then(|root| root.made) else {
+    let Some(commitments) = root.and_then(|root| root.commitments) else {
         return Ok(false);
     };
-    if control.with_view(control::log_key_row)??.known_since.is_some() {
+    if control.with_view(control::log_key_row)??.exposed_since.is_some() {
         return Ok(true);
     }
     let members = control.leadership().members;
-    let wanted = control.with_view(|view| wanted_holders(view, &members))??;
+    let eligible = control.with_view(|view| eligible_holders(view, &members))??;
     // With most voters suspended, too few vaults remain for a new root, so keep the old one.
-    if wanted.voters.len() <= wanted.suspended {
+    if eligible.voters.len() <= eligible.suspended {
         return Ok(false);
     }
-    let wanted = [wanted.voters, wanted.recovery].concat();
-    if made.kept.iter().any(|id| !wanted.contains(id)) {
+    let eligible = [eligible.voters, eligible.recovery].concat();
+    if commitments.stored_by.iter().any(|id| !eligible.contains(id)) {
         return Ok(true);
     }
     // A node that stopped before it acknowledged its share does not count as a holder, whatever its vault
     // contains.
-    let keeps = |id: NodeId, kept: Option<bool>| made.kept.contains(&id) && kept == Some(true);
-    let others = others_at_work(shared, &wanted).await.into_iter();
-    let others = others.map(|state| ((state.node, state.boot), keeps(state.node, state.share_kept)));
+    let keeps =
+        |id: NodeId, has_share: Option<bool>| commitments.stored_by.contains(&id) && has_share == Some(true);
+    let others = active_peers(shared, &eligible).await.into_iter();
+    let others = others.map(|state| ((state.node, state.boot), keeps(state.node, state.holds_share)));
     let own = shared.config.node_id;
-    let this = wanted
+    let this = eligible
         .contains(&own)
         .then(|| ((own, shared.boot), keeps(own, shared.keeps_share())));
-    let kept: Vec<_> = others.chain(this).collect();
-    let most = Duration::from_secs(shared.config.erasure.epoch_period_s.into());
-    Ok(refresh.is_of_use(&kept, made.root_commit, now, most))
+    let has_share: Vec<_> = others.chain(this).collect();
+    let max_delay = Duration::from_secs(shared.config.erasure.epoch_period_s.into());
+    Ok(reshare.is_useful(&has_share, commitments.root_commit, now, max_delay))
 }
 
 /// Pings the other nodes in `nodes` and returns the states of those that have started and hold a lease.
-pub(super) async fn others_at_work(shared: &Shared, nodes: &[NodeId]) -> Vec<PeerState> {
+pub(super) async fn active_peers(shared: &NodeContext, nodes: &[NodeId]) -> Vec<PeerState> {
     let others = nodes.iter().filter(|id| **id != shared.config.node_id);
     let states = join_all(others.map(|id| shared.peers.ping(*id))).await;
-    let is_at_work = |state: &PeerState| state.started && state.lease_left_ms > 0;
-    states.into_iter().flatten().filter(is_at_work).collect()
+    let is_active = |state: &PeerState| state.started && state.lease_left_ms > 0;
+    states.into_iter().flatten().filter(is_active).collect()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    const MOST: Duration = Duration::from_secs(10);
+    const MAX_DELAY: Duration = Duration::from_secs(10);
 
     fn process(node: u64) -> Process {
         (NodeId(node), BootId::default())
     }
 
     #[test]
-    fn a_vault_that_stays_away_costs_a_new_root_more_and_more_rarely() {
-        let (mut refresh, begun) = (Refresh::default(), Instant::now());
-        let kept = [(process(2), true), (process(3), false)];
-        let (mut root, mut made) = ([0; 32], Vec::new());
+    fn reshares_back_off_while_a_vault_stays_unavailable() {
+        let (mut reshare, started) = (ReshareState::default(), Instant::now());
+        let has_share = [(process(2), true), (process(3), false)];
+        let (mut root, mut reshares) = ([0; 32], Vec::new());
         for second in 0..60 {
-            if refresh.is_of_use(&kept, root, begun + Duration::from_secs(second), MOST) {
-                made.push(second);
+            if reshare.is_useful(&has_share, root, started + Duration::from_secs(second), MAX_DELAY) {
+                reshares.push(second);
                 root[0] += 1;
             }
         }
-        assert_eq!(made, [0, 3, 8, 17, 28, 39, 50]);
+        assert_eq!(reshares, [0, 3, 8, 17, 28, 39, 50]);
     }
 
     #[test]
-    fn only_those_wait_whom_a_new_root_left_out() {
-        let (mut refresh, now) = (Refresh::default(), Instant::now());
-        let mut is_of_use = |kept: &[(Process, bool)], root| refresh.is_of_use(kept, [root; 32], now, MOST);
+    fn backoff_applies_only_to_processes_that_a_reshare_left_out() {
+        let (mut reshare, now) = (ReshareState::default(), Instant::now());
+        let mut is_useful =
+            |has_share: &[(Process, bool)], root| reshare.is_useful(has_share, [root; 32], now, MAX_DELAY);
         let (two, three) = (process(2), process(3));
-        assert!(is_of_use(&[(three, false)], 1));
-        assert!(is_of_use(&[(three, false)], 1), "the attempt failed");
-        assert!(!is_of_use(&[(three, false)], 2));
+        assert!(is_useful(&[(three, false)], 1));
+        assert!(is_useful(&[(three, false)], 1), "the attempt failed");
+        assert!(!is_useful(&[(three, false)], 2));
         assert!(
-            is_of_use(&[(two, false), (three, false)], 2),
+            is_useful(&[(two, false), (three, false)], 2),
             "another node lacks a share"
         );
-        assert!(!is_of_use(&[(two, true), (three, false)], 3));
+        assert!(!is_useful(&[(two, true), (three, false)], 3));
         let three = (three.0, BootId([1; 16]));
-        assert!(is_of_use(&[(three, false)], 3), "its process restarted");
-        assert!(!is_of_use(&[(three, true)], 4));
-        assert!(is_of_use(&[(three, false)], 4), "it lost its share");
+        assert!(is_useful(&[(three, false)], 3), "its process restarted");
+        assert!(!is_useful(&[(three, true)], 4));
+        assert!(is_useful(&[(three, false)], 4), "it lost its share");
     }
 }

@@ -13,7 +13,7 @@ use crate::chat::conversations::by_external_ref;
 use crate::chat::{ConversationName, Edge};
 
 /// The data for a ticket, before the erasure has an id.
-pub(crate) struct Opening {
+pub(crate) struct CommitmentOpening {
     realm: Realm,
     commit: [u8; 32],
     tenant: String,
@@ -24,12 +24,12 @@ pub(crate) struct Opening {
 
 impl Edge {
     /// Returns the data that opens a key's commitment, if the key exists and the target is given by name.
-    pub(crate) fn opening(
+    pub(crate) fn commitment_opening(
         &self,
         tenant: &Tenant,
         target: &ErasureTarget,
         kid: Kid,
-    ) -> ApiResult<Option<Opening>> {
+    ) -> ApiResult<Option<CommitmentOpening>> {
         let reference = match target {
             ErasureTarget::Subject(subject) => subject.as_bytes().to_vec(),
             ErasureTarget::Tenant => Vec::new(),
@@ -45,7 +45,7 @@ impl Edge {
         };
         let row = self.inner.groups.control();
         let row = row.with_view(|view| control::key_state(view, &kid))??;
-        Ok(row.map(|row| Opening {
+        Ok(row.map(|row| CommitmentOpening {
             realm,
             commit: row.commit,
             tenant: tenant.id().as_str().to_owned(),
@@ -56,7 +56,7 @@ impl Edge {
     }
 }
 
-impl Opening {
+impl CommitmentOpening {
     /// Returns whether this opens the commitment, that is, whether the key belongs to the named target.
     pub(crate) fn opens(&self) -> bool {
         let (realm, kid, blind) = (&self.realm.0, &self.kid.0, self.blind.expose());

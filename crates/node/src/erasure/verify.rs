@@ -10,37 +10,37 @@ use eunoe_custody::{KeyringError, VerifyError};
 use eunoe_types::{Fault, NodeId};
 use tokio::time::Instant;
 
-use crate::context::Shared;
+use crate::context::NodeContext;
 use crate::custody::custodian::pending_slot;
 use crate::custody::keys::BARRIER_TIMEOUT;
 use crate::custody::{attester, key_registration, unseal};
 use crate::error::NodeError;
 use crate::failpoint::{self, Failpoint};
-use crate::groups::news;
+use crate::groups::wait_changed;
 use crate::transparency::log_key;
 
 const INTERVAL: Duration = Duration::from_secs(1);
 /// Delay before retrying a verification that could not complete.
-const RETRY_PAUSE: Duration = Duration::from_millis(300);
+const RETRY_DELAY: Duration = Duration::from_millis(300);
 /// How long a holder that is not among the first verifiers waits before it verifies an attempt itself.
-const OTHERS_FIRST: Duration = Duration::from_secs(2);
+const DEFER_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Verifies each attempt for which this node is a holder. Runs until the node shuts down.
-pub(crate) async fn verify_attempts(shared: Arc<Shared>) -> Result<(), NodeError> {
+pub(crate) async fn verify_attempts(shared: Arc<NodeContext>) -> Result<(), NodeError> {
     let control = shared.groups()?.control().clone();
     let mut changed = shared.custodian.watch();
     let mut turn = Turn::default();
     loop {
         changed.mark_unchanged();
-        let found = control.with_view(|view| due(view, &shared))??;
+        let found = control.with_view(|view| attempt_to_verify(view, &shared))??;
         if let Some((epoch, root, is_first)) = found
             && turn.has_come(&epoch, is_first)
-            && !look(&shared, &epoch, &root).await?
+            && !verify_attempt(&shared, &epoch, &root).await?
         {
-            tokio::time::sleep(RETRY_PAUSE).await;
+            tokio::time::sleep(RETRY_DELAY).await;
             continue;
         }
-        news(&mut changed, INTERVAL).await;
+        wait_changed(&mut changed, INTERVAL).await;
     }
 }
 
@@ -49,29 +49,30 @@ pub(crate) async fn verify_attempts(shared: Arc<Shared>) -> Result<(), NodeError
 struct Turn(Option<(u32, Instant)>);
 
 impl Turn {
-    fn has_come(&mut self, epoch: &EpochRow, at_once: bool) -> bool {
+    fn has_come(&mut self, epoch: &EpochRow, immediately: bool) -> bool {
         let attempt = epoch.last_attempt;
         let known = self.0.filter(|(known, _)| *known == attempt);
         let (_, since) = *self.0.insert(known.unwrap_or((attempt, Instant::now())));
-        at_once || since.elapsed() >= OTHERS_FIRST
+        immediately || since.elapsed() >= DEFER_TIMEOUT
     }
 }
 
 /// Whether this holder is among the first to verify an attempt. Only the required number go first, in
 /// rotation: verifying costs as much as generating the attempt, and an extra verification proves nothing
 /// more.
-fn is_first(root: &RootRow, never: &[NodeId], own: NodeId, attempt: u32) -> bool {
-    let kept = root.made.iter().flat_map(|made| &made.kept);
-    let look: Vec<&NodeId> = kept.filter(|node| !never.contains(node)).collect();
-    let place = look.iter().position(|node| **node == own);
-    place.is_none_or(|place| (place + attempt as usize) % look.len() < root.looks_needed())
+fn is_first(root: &RootRow, excluded: &[NodeId], own: NodeId, attempt: u32) -> bool {
+    let stored_by = root.commitments.iter().flat_map(|made| &made.stored_by);
+    let verifiers: Vec<&NodeId> = stored_by.filter(|node| !excluded.contains(node)).collect();
+    let position = verifiers.iter().position(|node| **node == own);
+    position
+        .is_none_or(|position| (position + attempt as usize) % verifiers.len() < root.verifications_needed())
 }
 
 /// The pending attempt, if it awaits this node's attestation and this process is allowed to give it. Also
 /// returns whether this node is among the first verifiers.
-fn due(
+fn attempt_to_verify(
     view: &dyn eunoe_core::StateView,
-    shared: &Shared,
+    shared: &NodeContext,
 ) -> Result<Option<(EpochRow, RootRow, bool)>, Fault> {
     let own = shared.config.node_id;
     let Some(epoch) = control::epoch(view)?.filter(|epoch| epoch.pending.is_some()) else {
@@ -80,15 +81,20 @@ fn due(
     let Some(root) = control::pending_root(view, &epoch)? else {
         return Ok(None);
     };
-    let waits = root.made.is_some() && root.sharing.holders.contains(&own) && !root.verified.contains(&own);
-    let named = control::was_granted(view, epoch.epoch + 1, (own, &shared.boot))?;
+    let awaits_this_node =
+        root.commitments.is_some() && root.sharing.holders.contains(&own) && !root.verified.contains(&own);
+    let is_granted = control::was_granted(view, epoch.epoch + 1, (own, &shared.boot))?;
     // Recovery holders store a share but never verify.
     let is_first = is_first(&root, &control::recovery_holders(view)?, own, epoch.last_attempt);
-    Ok((waits && named).then_some((epoch, root, is_first)))
+    Ok((awaits_this_node && is_granted).then_some((epoch, root, is_first)))
 }
 
 /// Verifies an attempt and proposes the result. Returns false if that is not possible right now.
-async fn look(shared: &Arc<Shared>, epoch: &EpochRow, root: &RootRow) -> Result<bool, NodeError> {
+async fn verify_attempt(
+    shared: &Arc<NodeContext>,
+    epoch: &EpochRow,
+    root: &RootRow,
+) -> Result<bool, NodeError> {
     let attempt = epoch.pending.zip(pending_slot(epoch));
     let (Ok(keys), Some((pending, slot))) = (shared.keyring.unsealed(), attempt) else {
         return Ok(false);
@@ -97,17 +103,17 @@ async fn look(shared: &Arc<Shared>, epoch: &EpochRow, root: &RootRow) -> Result<
     let Ok(held) = shared.keyring.expect_root(epoch.epoch) else {
         return Ok(false);
     };
-    let Some(rebuilt) = unseal::gather(shared, slot, root).await? else {
+    let Some(rebuilt) = unseal::reconstruct_root(shared, slot, root).await? else {
         return Ok(false);
     };
-    let (control, looked_at, root_commit) = (
+    let (control, pending_epoch, root_commit) = (
         shared.groups()?.control().clone(),
         epoch.clone(),
         rebuilt.commitment(),
     );
-    let found = shared.behind(move || {
+    let found = shared.low_priority(move || {
         let found = control.with_view(|view| {
-            let next = keys.verify_epoch(view, &looked_at, &rebuilt)?;
+            let next = keys.verify_epoch(view, &pending_epoch, &rebuilt)?;
             log_key::check(view, keys.realm(), (keys.log_key(), next.as_ref()), slot.epoch)
         });
         drop((rebuilt, held));
@@ -116,9 +122,9 @@ async fn look(shared: &Arc<Shared>, epoch: &EpochRow, root: &RootRow) -> Result<
     let command = match found.await?? {
         Ok(()) => {
             match key_registration::ensure_registered(shared).await? {
-                attester::Registered::Own => {}
-                attester::Registered::NotYet => return Ok(false),
-                attester::Registered::Others => return Ok(true),
+                attester::KeyRegistration::Own => {}
+                attester::KeyRegistration::NotYet => return Ok(false),
+                attester::KeyRegistration::Others => return Ok(true),
             }
             failpoint::reached(Failpoint::Verified);
             Command::VerifyEpoch(shared.signer.sign(VerifyEpoch {
@@ -157,23 +163,23 @@ async fn look(shared: &Arc<Shared>, epoch: &EpochRow, root: &RootRow) -> Result<
 
 #[cfg(test)]
 mod tests {
-    use eunoe_core::control::{MadeRoot, Sharing};
+    use eunoe_core::control::{RootCommitments, Sharing};
 
     use super::*;
 
     #[test]
-    fn as_many_look_first_as_it_takes_and_each_has_its_turn() {
+    fn only_the_required_holders_verify_first_and_they_rotate() {
         let holders = [1, 4, 5].map(NodeId).to_vec();
         let root = RootRow {
-            leads_to: 1,
+            unwraps_epoch: 1,
             sharing: Sharing {
                 holders: holders.clone(),
                 threshold: 2,
             },
-            made: Some(MadeRoot {
+            commitments: Some(RootCommitments {
                 root_commit: [0; 32],
                 sub_keys: Vec::new(),
-                kept: holders.clone(),
+                stored_by: holders.clone(),
             }),
             verified: Vec::new(),
         };
@@ -187,8 +193,8 @@ mod tests {
         for node in holders.iter() {
             assert!((1..=3).any(|attempt| !is_first(&root, &[], *node, attempt)));
             // If one holder never verifies, the other two always go first.
-            let never = [NodeId(5)];
-            assert!((1..=3).all(|attempt| is_first(&root, &never, *node, attempt)));
+            let excluded = [NodeId(5)];
+            assert!((1..=3).all(|attempt| is_first(&root, &excluded, *node, attempt)));
         }
     }
 }

@@ -15,14 +15,14 @@ use super::Failpoint;
 
 /// The environment variable that names the failpoint directory. A file there named after a process id and a
 /// step, such as `4711-switch-applied`, arms that step once. The file contains `kill` or `stop`.
-pub const FOLDER: &str = "EUNOE_FAILPOINTS";
+pub const DIR_ENV_VAR: &str = "EUNOE_FAILPOINTS";
 
 /// The file that holds the number of days by which the wall clock is advanced, for all processes that use the
 /// directory.
 const DAYS_AHEAD: &str = "days-ahead";
 
 /// How long to wait for a signal to be delivered.
-const TAKEN: Duration = Duration::from_millis(200);
+const SIGNAL_DELIVERY: Duration = Duration::from_millis(200);
 
 /// Returns whether the currently running simulated node terminates at a step.
 type Hook = Rc<dyn Fn(Failpoint) -> bool>;
@@ -53,27 +53,27 @@ pub(crate) fn reached(step: Failpoint) {
     kill_process(getpid(), signal).expect("a process may signal itself");
     // The signal is delivered asynchronously to any thread of the process, so this thread must not continue
     // yet.
-    thread::sleep(TAKEN);
+    thread::sleep(SIGNAL_DELIVERY);
 }
 
-fn folder() -> Option<&'static PathBuf> {
+fn dir() -> Option<&'static PathBuf> {
     static ARMED: OnceLock<Option<PathBuf>> = OnceLock::new();
-    let folder = ARMED.get_or_init(|| std::env::var_os(FOLDER).map(PathBuf::from));
-    folder.as_ref()
+    let dir = ARMED.get_or_init(|| std::env::var_os(DIR_ENV_VAR).map(PathBuf::from));
+    dir.as_ref()
 }
 
 /// Reads the number of days from the file [`DAYS_AHEAD`] in the failpoint directory.
 pub(crate) fn days_ahead() -> u32 {
-    let days = folder().and_then(|folder| fs::read_to_string(folder.join(DAYS_AHEAD)).ok());
+    let days = dir().and_then(|dir| fs::read_to_string(dir.join(DAYS_AHEAD)).ok());
     days.and_then(|days| days.trim().parse().ok()).unwrap_or_default()
 }
 
 /// Returns the step's signal and disarms the step, so that it fires once.
 fn armed_with(step: Failpoint) -> Option<Signal> {
-    let file = folder()?.join(format!("{}-{}", std::process::id(), step.name()));
-    let word = fs::read_to_string(&file).ok()?;
+    let file = dir()?.join(format!("{}-{}", std::process::id(), step.name()));
+    let action = fs::read_to_string(&file).ok()?;
     fs::remove_file(&file).ok()?;
-    match word.as_str() {
+    match action.as_str() {
         "kill" => Some(Signal::KILL),
         "stop" => Some(Signal::STOP),
         other => panic!("unknown failpoint action {other}"),

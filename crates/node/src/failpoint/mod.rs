@@ -5,7 +5,7 @@
 mod armed;
 
 #[cfg(feature = "failpoints")]
-pub use armed::{FOLDER, simulate};
+pub use armed::{DIR_ENV_VAR, simulate};
 
 macro_rules! steps {
     ($($(#[$doc:meta])* $name:ident $word:literal;)*) => {
@@ -31,15 +31,15 @@ macro_rules! steps {
 
 steps! {
     /// A message is encrypted and submitted to the Raft log.
-    AppendSealed "append-sealed";
+    AppendEncrypted "append-sealed";
     /// The start of the leader's re-key attempt is in the Raft log.
-    EpochBegun "epoch-begun";
+    EpochStarted "epoch-begun";
     /// The attempt's first pages are in the Raft log.
     ChunkProposed "chunk-proposed";
     /// A share of the new root has arrived but is not yet in the vault.
     ShareArrived "share-arrived";
     /// The share is synced to the vault but not yet acknowledged.
-    ShareKept "share-kept";
+    ShareStored "share-kept";
     /// The list of share holders is in the Raft log.
     SharesProposed "shares-proposed";
     /// This node has verified the attempt but not yet reported that.
@@ -58,10 +58,10 @@ steps! {
 
 impl Failpoint {
     /// Returns whether only the control group's leader reaches this step.
-    pub fn is_of_leader(self) -> bool {
+    pub fn is_leader_only(self) -> bool {
         matches!(
             self,
-            Self::EpochBegun | Self::ChunkProposed | Self::SharesProposed | Self::SwitchProposed
+            Self::EpochStarted | Self::ChunkProposed | Self::SharesProposed | Self::SwitchProposed
         )
     }
 }
@@ -83,8 +83,8 @@ pub(crate) const fn days_ahead() -> u32 {
 
 /// Marks a step as reached if `condition` holds. The condition is evaluated only with the feature.
 #[inline(always)]
-pub(crate) fn reached_if(step: Failpoint, is_one: impl FnOnce() -> bool) {
-    if cfg!(feature = "failpoints") && is_one() {
+pub(crate) fn reached_if(step: Failpoint, condition: impl FnOnce() -> bool) {
+    if cfg!(feature = "failpoints") && condition() {
         reached(step);
     }
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use eunoe_core::data;
-use eunoe_raft::{GroupHandle, Rest};
+use eunoe_raft::{GroupHandle, Linger};
 use eunoe_types::limits;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 use tokio::time::Instant;
@@ -25,7 +25,7 @@ const QUEUE_BYTES: usize = 16 << 20;
 const COMMAND_BYTES: usize = 512 << 10;
 /// Linger after a command with several operations, so that the next batch is larger. Every command costs a
 /// round of RPCs and syncs on all replicas, whatever its size.
-const REST: Rest = Rest {
+const LINGER: Linger = Linger {
     divisor: 2,
     longest: Duration::from_millis(5),
 };
@@ -37,16 +37,16 @@ struct Pending {
     /// The span that waits for the reply, if it is recorded.
     span: Option<trace::Context>,
     /// Queue capacity, released when the reply is sent.
-    _room: OwnedSemaphorePermit,
+    _permit: OwnedSemaphorePermit,
 }
 
 /// The handle for submitting to one batcher.
-pub(super) struct Lane {
+pub(super) struct ProposalBatcher {
     queue: mpsc::Sender<Pending>,
     bytes: Arc<Semaphore>,
 }
 
-impl Lane {
+impl ProposalBatcher {
     /// Starts the batcher's task, which ends when the batcher is dropped.
     pub(super) fn start(group: GroupHandle, peers: Peers, tasks: &TaskTracker) -> Self {
         let (queue, waiting) = mpsc::channel(QUEUE_OPERATIONS);
@@ -62,23 +62,23 @@ impl Lane {
         operation: Vec<u8>,
         deadline: Instant,
     ) -> Result<Submitted, SubmitError> {
-        let handing_in = async {
-            let room = Arc::clone(&self.bytes)
-                .acquire_many_owned(room_of(&operation)?)
+        let enqueue = async {
+            let permit = Arc::clone(&self.bytes)
+                .acquire_many_owned(permits_for(&operation)?)
                 .await;
-            let (pending, submitted) = pending(operation, room.map_err(|_| SubmitError::Stopped)?);
+            let (pending, submitted) = pending(operation, permit.map_err(|_| SubmitError::Stopped)?);
             self.queue.send(pending).await.map_err(|_| SubmitError::Stopped)?;
             Ok(submitted)
         };
-        match tokio::time::timeout_at(deadline, handing_in).await {
+        match tokio::time::timeout_at(deadline, enqueue).await {
             Ok(submitted) => submitted,
             Err(_) => Err(SubmitError::Overloaded),
         }
     }
 
     pub(super) fn try_submit(&self, operation: Vec<u8>) -> Result<Submitted, SubmitError> {
-        let room = Arc::clone(&self.bytes).try_acquire_many_owned(room_of(&operation)?);
-        let (pending, submitted) = pending(operation, room.map_err(|_| SubmitError::Overloaded)?);
+        let permit = Arc::clone(&self.bytes).try_acquire_many_owned(permits_for(&operation)?);
+        let (pending, submitted) = pending(operation, permit.map_err(|_| SubmitError::Overloaded)?);
         match self.queue.try_send(pending) {
             Ok(()) => Ok(submitted),
             Err(mpsc::error::TrySendError::Full(_)) => Err(SubmitError::Overloaded),
@@ -87,23 +87,23 @@ impl Lane {
     }
 }
 
-fn room_of(operation: &[u8]) -> Result<u32, SubmitError> {
+fn permits_for(operation: &[u8]) -> Result<u32, SubmitError> {
     match u32::try_from(operation.len()) {
-        Ok(room) if operation.len() <= COMMAND_BYTES => Ok(room),
+        Ok(bytes) if operation.len() <= COMMAND_BYTES => Ok(bytes),
         // The message size limits keep operations far below this.
         _ => Err(SubmitError::Overloaded),
     }
 }
 
-fn pending(operation: Vec<u8>, room: OwnedSemaphorePermit) -> (Pending, Submitted) {
+fn pending(operation: Vec<u8>, permit: OwnedSemaphorePermit) -> (Pending, Submitted) {
     let (reply, submitted) = oneshot::channel();
     (
         Pending {
             operation,
             since: Instant::now(),
             reply,
-            span: trace::present(),
-            _room: room,
+            span: trace::current_span(),
+            _permit: permit,
         },
         submitted,
     )
@@ -113,24 +113,26 @@ async fn run(group: GroupHandle, peers: Peers, mut waiting: mpsc::Receiver<Pendi
     let mut first = None;
     loop {
         let Some(next) = (match first.take() {
-            Some(kept) => Some(kept),
+            Some(leftover) => Some(leftover),
             None => waiting.recv().await,
         }) else {
             return;
         };
         let mut batch = Vec::with_capacity(16);
-        first = gather(next, &mut waiting, &mut batch);
-        let (operations, begun) = (batch.len(), Instant::now());
+        first = fill_batch(next, &mut waiting, &mut batch);
+        let (operations, started) = (batch.len(), Instant::now());
         send(&group, &peers, batch).await;
         // Do not linger if an operation did not fit: it has already waited, as have those behind it.
         if first.is_none() {
-            REST.after(operations, begun.elapsed(), || waiting.len()).await;
+            LINGER
+                .after(operations, started.elapsed(), || waiting.len())
+                .await;
         }
     }
 }
 
 /// Fills `batch` with queued operations and returns the one that did not fit, if any.
-fn gather(
+fn fill_batch(
     first: Pending,
     waiting: &mut mpsc::Receiver<Pending>,
     batch: &mut Vec<Pending>,
@@ -164,11 +166,11 @@ async fn send(group: &GroupHandle, peers: &Peers, batch: Vec<Pending>) {
     // A command serves many calls but appears in at most one trace.
     let span = batch.iter().find_map(|pending| pending.span.clone());
     metrics::values(&metrics::BATCH, batch.len() as f64, &[]);
-    let (begun, labels) = (Instant::now(), [Attribute::Group(group.id())]);
+    let (started, labels) = (Instant::now(), [Attribute::Group(group.id())]);
     let proposed = proposal::propose(group, peers, command.into(), deadline);
-    let answer = trace::under(span, Stage::Propose, &labels, proposed).await;
-    metrics::took(&metrics::PROPOSE, begun.elapsed(), &[]);
-    let replies = answer.and_then(|bytes| match data::decode_replies(&bytes) {
+    let response = trace::under(span, Stage::Propose, &labels, proposed).await;
+    metrics::record_duration(&metrics::PROPOSE, started.elapsed(), &[]);
+    let replies = response.and_then(|bytes| match data::decode_replies(&bytes) {
         Ok(replies) if replies.len() == batch.len() => Ok(replies),
         // The command took effect, but its reply cannot be decoded.
         Ok(_) | Err(_) => Err(SubmitError::Unknown),

@@ -7,7 +7,7 @@ use eunoe_types::NodeId;
 use eunoe_types::limits::VOTERS_MAX;
 use tokio::time::Instant;
 
-use super::news;
+use super::wait_changed;
 use crate::peer::calls::Peers;
 use crate::peer::outcome::{ChangeOutcome, ChangeRefusal, GroupChange};
 
@@ -18,8 +18,8 @@ const TRANSFER_TIMEOUT: Duration = Duration::from_secs(5);
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(130);
 /// How long a change waits for another to finish. One that takes longer may be waiting for a quorum that
 /// never forms.
-const UNDER_WAY_MAX: Duration = Duration::from_secs(10);
-const PAUSE: Duration = Duration::from_millis(100);
+const IN_PROGRESS_MAX: Duration = Duration::from_secs(10);
+const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Why a group was not changed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -39,22 +39,22 @@ pub enum ChangeError {
 }
 
 /// Applies a change on this node, if it leads the group.
-pub async fn change_here(group: &GroupHandle, change: GroupChange) -> ChangeOutcome {
-    let done = match change {
+pub async fn change_locally(group: &GroupHandle, change: GroupChange) -> ChangeOutcome {
+    let result = match change {
         GroupChange::AddLearner { id, node } => group.add_learner(id, node).await,
         GroupChange::Promote(id) => group.promote(id, PROMOTE_TIMEOUT).await,
         GroupChange::Remove(removal) => group.remove(removal).await,
         GroupChange::MayRemove(removal) => group.may_remove(removal).await,
         GroupChange::TransferLeader(id) => group.transfer_leader(id, TRANSFER_TIMEOUT).await,
     };
-    match done {
+    match result {
         Ok(()) => ChangeOutcome::Done,
         Err(MembershipError::NotLeader { leader }) => ChangeOutcome::NotLeader(leader.map(|(id, _)| id)),
         Err(MembershipError::Stopped) => ChangeOutcome::NotLeader(None),
         Err(MembershipError::Unknown | MembershipError::Timeout(_)) => ChangeOutcome::Unknown,
         Err(error) => {
             let refusal = refusal(&error);
-            if refusal != ChangeRefusal::UnderWay {
+            if refusal != ChangeRefusal::InProgress {
                 tracing::info!(group = %group.id(), %error, "membership change refused");
             }
             ChangeOutcome::Refused(refusal)
@@ -64,10 +64,10 @@ pub async fn change_here(group: &GroupHandle, change: GroupChange) -> ChangeOutc
 
 fn refusal(error: &MembershipError) -> ChangeRefusal {
     match error {
-        MembershipError::InProgress => ChangeRefusal::UnderWay,
+        MembershipError::InProgress => ChangeRefusal::InProgress,
         MembershipError::NoMajority => ChangeRefusal::NoMajority,
-        MembershipError::NoSpare => ChangeRefusal::NoSpare,
-        MembershipError::Silent(_) => ChangeRefusal::Silent,
+        MembershipError::NoFailureTolerance => ChangeRefusal::NoSpare,
+        MembershipError::Unresponsive(_) => ChangeRefusal::Unresponsive,
         MembershipError::Voters(count) if *count > VOTERS_MAX => ChangeRefusal::TooManyVoters,
         MembershipError::Voters(_) => ChangeRefusal::LastVoter,
         MembershipError::NotLearner(_)
@@ -89,15 +89,15 @@ pub async fn change(
     change: &GroupChange,
     within: Duration,
 ) -> Result<(), ChangeError> {
-    let begun = Instant::now();
-    let deadline = begun + within;
+    let started = Instant::now();
+    let deadline = started + within;
     let mut leadership = group.watch_leadership();
     let mut unknown = false;
     loop {
         leadership.mark_unchanged();
         match attempt(group, peers, change.clone()).await {
             ChangeOutcome::Done => return Ok(()),
-            ChangeOutcome::Refused(ChangeRefusal::UnderWay) if begun.elapsed() < UNDER_WAY_MAX => {}
+            ChangeOutcome::Refused(ChangeRefusal::InProgress) if started.elapsed() < IN_PROGRESS_MAX => {}
             ChangeOutcome::Refused(refusal) if unknown => return Err(ChangeError::RefusedAgain(refusal)),
             ChangeOutcome::Refused(refusal) => return Err(ChangeError::Refused(refusal)),
             ChangeOutcome::Unknown => unknown = true,
@@ -110,14 +110,14 @@ pub async fn change(
                 ChangeError::NoLeader
             });
         }
-        news(&mut leadership, PAUSE).await;
+        wait_changed(&mut leadership, RETRY_INTERVAL).await;
     }
 }
 
 async fn attempt(group: &GroupHandle, peers: &Peers, change: GroupChange) -> ChangeOutcome {
     let now = group.leadership();
     match now.leader {
-        _ if now.is_leader => change_here(group, change).await,
+        _ if now.is_leader => change_locally(group, change).await,
         Some(leader) => {
             peers
                 .change_group(leader, group.id(), change, ATTEMPT_TIMEOUT)
@@ -129,7 +129,7 @@ async fn attempt(group: &GroupHandle, peers: &Peers, change: GroupChange) -> Cha
 
 /// Transfers leadership of a group that this node leads to another up-to-date voter that is not in `barred`.
 /// Returns the new leader.
-pub async fn hand_over(group: &GroupHandle, barred: &[NodeId]) -> Option<NodeId> {
+pub async fn transfer_leadership(group: &GroupHandle, barred: &[NodeId]) -> Option<NodeId> {
     let here = group.node_id();
     let mut candidates: Vec<_> = group
         .status()

@@ -18,8 +18,8 @@ use tokio::time::Instant;
 use tokio_util::task::TaskTracker;
 
 use crate::peer::calls::Peers;
-use batcher::Lane;
-pub use membership::{ChangeError, change, change_here, hand_over};
+use batcher::ProposalBatcher;
+pub use membership::{ChangeError, change, change_locally, transfer_leadership};
 pub use proposer::may_propose;
 
 /// How long a caller's operation waits for a leader. Shorter than an SDK attempt, so that the caller learns
@@ -54,13 +54,13 @@ pub enum SubmitError {
 
 /// Waits for `watched` to change, for at most `timeout`. If the sender is dropped, waits for the full
 /// timeout, so that the caller does not retry in a busy loop.
-pub(crate) async fn news<T>(watched: &mut watch::Receiver<T>, pause: Duration) {
+pub(crate) async fn wait_changed<T>(watched: &mut watch::Receiver<T>, timeout: Duration) {
     let waiting = async {
         if watched.changed().await.is_err() {
             std::future::pending::<()>().await;
         }
     };
-    let _news_or_not = tokio::time::timeout(pause, waiting).await;
+    let _changed_or_timed_out = tokio::time::timeout(timeout, waiting).await;
 }
 
 /// The reply to a submitted operation.
@@ -73,10 +73,10 @@ pub struct Groups {
     /// One per data group. Each has one command in flight at a time, so that a conversation's operations stay
     /// in order even when commands are forwarded. More batchers would produce smaller commands, and a command
     /// costs far more than a message in it (ADR 0015).
-    lanes: Vec<Lane>,
+    batchers: Vec<ProposalBatcher>,
     /// A second batcher per data group for large, non-urgent operations, so that they and messages do not
     /// delay each other.
-    bulk: Vec<Lane>,
+    bulk: Vec<ProposalBatcher>,
     peers: Peers,
 }
 
@@ -84,10 +84,10 @@ impl Groups {
     /// Wraps the groups' handles; `data[i]` is group `i + 1`. The batchers' tasks end when the groups are
     /// dropped.
     pub fn new(control: GroupHandle, data: Vec<GroupHandle>, peers: Peers, tasks: &TaskTracker) -> Arc<Self> {
-        let start = |group: &GroupHandle| Lane::start(group.clone(), peers.clone(), tasks);
+        let start = |group: &GroupHandle| ProposalBatcher::start(group.clone(), peers.clone(), tasks);
         Arc::new(Self {
             control,
-            lanes: data.iter().map(start).collect(),
+            batchers: data.iter().map(start).collect(),
             bulk: data.iter().map(start).collect(),
             data,
             peers,
@@ -133,8 +133,8 @@ impl Groups {
         shard.group(self.data_groups()).0 as usize - 1
     }
 
-    fn lane(&self, conversation: &ConversationId) -> &Lane {
-        &self.lanes[self.position(conversation.shard())]
+    fn batcher(&self, conversation: &ConversationId) -> &ProposalBatcher {
+        &self.batchers[self.position(conversation.shard())]
     }
 
     /// Submits an operation. A conversation's operations take effect in submission order. Waits for queue
@@ -145,7 +145,7 @@ impl Groups {
         operation: Vec<u8>,
         deadline: Instant,
     ) -> Result<Submitted, SubmitError> {
-        self.lane(conversation).submit(operation, deadline).await
+        self.batcher(conversation).submit(operation, deadline).await
     }
 
     /// Submits a large, non-urgent operation. It is not ordered with respect to those of [`Groups::submit`].
@@ -155,8 +155,8 @@ impl Groups {
         operation: Vec<u8>,
         deadline: Instant,
     ) -> Result<Submitted, SubmitError> {
-        let lane = &self.bulk[self.position(conversation.shard())];
-        lane.submit(operation, deadline).await
+        let batcher = &self.bulk[self.position(conversation.shard())];
+        batcher.submit(operation, deadline).await
     }
 
     /// Submits an operation if the queue has capacity now.
@@ -165,7 +165,7 @@ impl Groups {
         conversation: &ConversationId,
         operation: Vec<u8>,
     ) -> Result<Submitted, SubmitError> {
-        self.lane(conversation).try_submit(operation)
+        self.batcher(conversation).try_submit(operation)
     }
 
     /// Proposes a command to a data group's leader, bypassing the batchers. It may be retried, so the command

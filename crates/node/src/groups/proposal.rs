@@ -8,13 +8,13 @@ use eunoe_raft::{GroupHandle, ProposeError};
 use eunoe_types::NodeId;
 use tokio::time::{Instant, sleep_until};
 
-use super::proposer::needs_another;
-use super::{SubmitError, news};
+use super::proposer::needs_other_proposer;
+use super::{SubmitError, wait_changed};
 use crate::peer::calls::Peers;
 use crate::peer::outcome::ProposeOutcome;
 
-const PAUSE_MIN: Duration = Duration::from_millis(10);
-const PAUSE_MAX: Duration = Duration::from_millis(250);
+const BACKOFF_MIN: Duration = Duration::from_millis(10);
+const BACKOFF_MAX: Duration = Duration::from_millis(250);
 /// A forwarded command with no response after this time is retried.
 const FORWARD_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -26,7 +26,7 @@ pub(super) async fn propose(
     deadline: Instant,
 ) -> Result<Bytes, SubmitError> {
     let mut leadership = group.watch_leadership();
-    let mut pause = PAUSE_MIN;
+    let mut backoff = BACKOFF_MIN;
     let mut unknown = false;
     loop {
         leadership.mark_unchanged();
@@ -38,7 +38,7 @@ pub(super) async fn propose(
             Attempt::Unknown => unknown = true,
             Attempt::NoEffect => {}
         }
-        if Instant::now() + pause >= deadline {
+        if Instant::now() + backoff >= deadline {
             return Err(if unknown {
                 SubmitError::Unknown
             } else {
@@ -46,8 +46,8 @@ pub(super) async fn propose(
             });
         }
         // Retry immediately if the leader changes.
-        news(&mut leadership, pause).await;
-        pause = (pause * 2).min(PAUSE_MAX);
+        wait_changed(&mut leadership, backoff).await;
+        backoff = (backoff * 2).min(BACKOFF_MAX);
     }
 }
 
@@ -71,21 +71,21 @@ async fn attempt(group: &GroupHandle, peers: &Peers, command: Bytes, deadline: I
                 () = sleep_until(deadline) => Attempt::Unknown,
             }
         }
-        _ if is_in_vain(group, &command) => Attempt::OtherNode,
+        _ if would_be_rejected(group, &command) => Attempt::OtherNode,
         Some(leader) => forward(group, peers, leader, command, deadline).await,
         None => Attempt::NoEffect,
     }
 }
 
 /// Returns whether, according to local state, the leader accepts this command only from another node.
-fn is_in_vain(group: &GroupHandle, command: &[u8]) -> bool {
+fn would_be_rejected(group: &GroupHandle, command: &[u8]) -> bool {
     if !group.id().is_control() {
         return false;
     }
     let own = group.node_id();
     let suspension = group.with_view(|view| control::suspension(view, own));
     let is_suspended = matches!(suspension, Ok(Ok(Some(_))));
-    Command::decode(command).is_ok_and(|command| needs_another(own, is_suspended, &command))
+    Command::decode(command).is_ok_and(|command| needs_other_proposer(own, is_suspended, &command))
 }
 
 fn local(proposed: Result<Bytes, ProposeError>) -> Attempt {
@@ -106,10 +106,10 @@ async fn forward(
     command: Bytes,
     deadline: Instant,
 ) -> Attempt {
-    let left = deadline
+    let remaining = deadline
         .saturating_duration_since(Instant::now())
         .min(FORWARD_TIMEOUT);
-    match peers.propose(leader, group.id(), command, left).await {
+    match peers.propose(leader, group.id(), command, remaining).await {
         ProposeOutcome::Reply(reply) => Attempt::Reply(reply),
         ProposeOutcome::Unknown => Attempt::Unknown,
         ProposeOutcome::NotLeader(_) | ProposeOutcome::Overloaded | ProposeOutcome::Unreachable => {

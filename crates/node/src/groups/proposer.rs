@@ -1,6 +1,6 @@
 //! Which commands the control group's leader accepts from other nodes.
 
-use eunoe_core::control::{Command, Outside};
+use eunoe_core::control::{Command, EgressCommand};
 use eunoe_types::NodeId;
 
 /// Returns whether the control group's leader accepts this command from `from`. Only a node itself may
@@ -9,17 +9,17 @@ pub fn may_propose(from: NodeId, is_suspended: bool, command: &[u8]) -> bool {
     // A command that cannot be decoded would shut down every node that applies it.
     Command::decode(command).is_ok_and(|command| {
         // The leader proposes these on its own, and a new incarnation starts before there is a cluster.
-        let is_of_leader = matches!(
+        let is_leader_only = matches!(
             command,
-            Command::LeaseOver(_)
+            Command::LeaseExpired(_)
                 | Command::Expire(_)
                 | Command::RaiseVersion(_)
-                | Command::BeginIncarnation(_)
-                | Command::PurgeAgain(_)
+                | Command::StartIncarnation(_)
+                | Command::ResetPurged(_)
         );
-        !is_of_leader
-            && speaker(&command).is_none_or(|node| node == from)
-            && !needs_another(from, is_suspended, &command)
+        !is_leader_only
+            && required_sender(&command).is_none_or(|node| node == from)
+            && !needs_other_proposer(from, is_suspended, &command)
     })
 }
 
@@ -29,16 +29,16 @@ pub fn may_propose(from: NodeId, is_suspended: bool, command: &[u8]) -> bool {
     clippy::wildcard_enum_match_arm,
     reason = "most commands are not a node's attestation about itself"
 )]
-fn speaker(command: &Command<'_>) -> Option<NodeId> {
+fn required_sender(command: &Command<'_>) -> Option<NodeId> {
     match command {
-        Command::AttestDestroyed(said) => Some(said.node),
-        Command::VerifyEpoch(said) => Some(said.node),
-        Command::VaultRolledBack(said) => Some(said.node),
-        Command::RegisterKeys(said) => Some(said.node),
-        Command::CleanFiles(said) => Some(said.node),
-        Command::Measured(said) => Some(said.node),
-        Command::JudgeNode(said) => Some(said.node),
-        Command::Outside(Outside::Reads(said)) => Some(said.node),
+        Command::AttestDestroyed(report) => Some(report.node),
+        Command::VerifyEpoch(report) => Some(report.node),
+        Command::VaultRolledBack(report) => Some(report.node),
+        Command::RegisterKeys(report) => Some(report.node),
+        Command::AttestPurged(report) => Some(report.node),
+        Command::AttestRoundTrips(report) => Some(report.node),
+        Command::ApproveNode(report) => Some(report.node),
+        Command::Egress(EgressCommand::Reads(report)) => Some(report.node),
         Command::GrantRoot { process, .. } => Some(process.node),
         _ => None,
     }
@@ -46,28 +46,29 @@ fn speaker(command: &Command<'_>) -> Option<NodeId> {
 
 /// Returns whether another node must propose this command. A node never ends its own suspension, even if it
 /// knows of none: the entry that suspends it may be in flight.
-pub(super) fn needs_another(from: NodeId, is_suspended: bool, command: &Command<'_>) -> bool {
-    let readmits_itself = matches!(command, Command::Readmit(said) if said.node == from);
-    readmits_itself || (is_suspended && !is_of_itself(from, command))
+pub(super) fn needs_other_proposer(from: NodeId, is_suspended: bool, command: &Command<'_>) -> bool {
+    let readmits_itself = matches!(command, Command::Readmit(report) if report.node == from);
+    readmits_itself || (is_suspended && !is_self_report(from, command))
 }
 
 /// Returns whether a suspended node may still propose this command, because no other node can: the state of
 /// its shares, vault and files, its signing keys, its latency measurements and its read counts. It may not
 /// request a root, verify an epoch or approve a new node. `Sweep` claims nothing, and a node that purges its
 /// files needs a later log entry.
-fn is_of_itself(from: NodeId, command: &Command<'_>) -> bool {
-    let takes_trust = matches!(
+fn is_self_report(from: NodeId, command: &Command<'_>) -> bool {
+    let requires_trust = matches!(
         command,
-        Command::VerifyEpoch(_) | Command::GrantRoot { .. } | Command::JudgeNode(_)
+        Command::VerifyEpoch(_) | Command::GrantRoot { .. } | Command::ApproveNode(_)
     );
-    matches!(command, Command::Sweep) || (speaker(command) == Some(from) && !takes_trust)
+    matches!(command, Command::Sweep) || (required_sender(command) == Some(from) && !requires_trust)
 }
 
 #[cfg(test)]
 mod tests {
     use eunoe_core::control::{
-        AttestDestroyed, CleanFiles, CountReads, FilesRow, Judged, LimitDistance, NoteSink, Process, Readmit,
-        RegisterKeys, RoundTrips, SinkKind, Suspend, SuspensionReason, VaultRolledBack, VerifyEpoch,
+        AttestDestroyed, AttestPurged, CountReads, LimitDistance, NodeApproval, Process, PurgeStatusRow,
+        Readmit, RecordSink, RegisterKeys, RoundTrips, SinkKind, Suspend, SuspensionReason, VaultRolledBack,
+        VerifyEpoch,
     };
     use eunoe_types::{BootId, TimeMs, VaultClass};
 
@@ -78,12 +79,12 @@ mod tests {
     const TIME: TimeMs = TimeMs(7);
     const BOOT: BootId = BootId([1; 16]);
 
-    fn takes(is_suspended: bool, command: &Command<'_>) -> bool {
+    fn accepts(is_suspended: bool, command: &Command<'_>) -> bool {
         may_propose(OWN, is_suspended, &command.encode())
     }
 
     /// Returns the commands in which `node` reports on itself.
-    fn words(node: NodeId) -> [Command<'static>; 6] {
+    fn self_reports(node: NodeId) -> [Command<'static>; 6] {
         let signature = [0; 64];
         [
             Command::AttestDestroyed(AttestDestroyed {
@@ -107,19 +108,19 @@ mod tests {
                 cosign: [3; 32],
                 signature,
             }),
-            Command::CleanFiles(CleanFiles {
+            Command::AttestPurged(AttestPurged {
                 node,
-                files: FilesRow::default(),
+                files: PurgeStatusRow::default(),
                 time: TIME,
                 signature,
             }),
-            Command::Measured(RoundTrips {
+            Command::AttestRoundTrips(RoundTrips {
                 node,
                 answers: Vec::new(),
                 time: TIME,
                 signature,
             }),
-            Command::Outside(Outside::Reads(CountReads {
+            Command::Egress(EgressCommand::Reads(CountReads {
                 node,
                 reads: vec![(None, 1)],
             })),
@@ -127,8 +128,8 @@ mod tests {
     }
 
     /// Returns `node`'s approval of a new node.
-    fn judged(node: NodeId) -> Command<'static> {
-        Command::JudgeNode(Judged {
+    fn approval(node: NodeId) -> Command<'static> {
+        Command::ApproveNode(NodeApproval {
             node,
             candidate: NodeId(4),
             certificate: [5; 32],
@@ -148,20 +149,20 @@ mod tests {
     }
 
     #[test]
-    fn a_suspended_node_says_what_it_alone_knows() {
+    fn suspended_node_may_propose_only_its_own_reports() {
         for is_suspended in [true, false] {
-            for (own, others) in words(OWN).iter().zip(&words(OTHER)) {
-                assert!(takes(is_suspended, own), "{own:?}");
-                assert!(!takes(is_suspended, others), "{others:?}");
+            for (own, others) in self_reports(OWN).iter().zip(&self_reports(OTHER)) {
+                assert!(accepts(is_suspended, own), "{own:?}");
+                assert!(!accepts(is_suspended, others), "{others:?}");
             }
-            assert!(takes(is_suspended, &Command::Sweep));
+            assert!(accepts(is_suspended, &Command::Sweep));
         }
     }
 
     #[test]
-    fn a_suspended_node_gives_no_orders() {
+    fn suspended_node_may_not_propose_other_commands() {
         let evidence = [4; 32];
-        for order in [
+        for command in [
             readmit(OTHER),
             Command::Suspend(Suspend {
                 node: OTHER,
@@ -170,19 +171,19 @@ mod tests {
                 time: TIME,
             }),
             Command::LimitDistance(LimitDistance { km: 0, time: TIME }),
-            judged(OWN),
+            approval(OWN),
             Command::Seal(true),
             Command::RemoveNode(OTHER),
-            Command::LetLeave(OTHER),
+            Command::MarkLeaving(OTHER),
             Command::RotateRoot(1),
             Command::AbortEpoch { attempt: 1 },
-            Command::SumUpPlaces(TIME),
+            Command::SummariseResidency(TIME),
             Command::CreateKeys {
                 time: TIME,
                 keys: Vec::new(),
             },
             // Each new residency entry takes up space in all future reports.
-            Command::Outside(Outside::Sink(NoteSink {
+            Command::Egress(EgressCommand::Sink(RecordSink {
                 kind: SinkKind::Telemetry,
                 site: "de/fra/fra1".to_owned(),
                 time: TIME,
@@ -203,24 +204,24 @@ mod tests {
                 signature: [0; 64],
             }),
         ] {
-            assert!(takes(false, &order), "{order:?}");
-            assert!(!takes(true, &order), "{order:?}");
+            assert!(accepts(false, &command), "{command:?}");
+            assert!(!accepts(true, &command), "{command:?}");
         }
     }
 
     #[test]
-    fn no_node_speaks_for_another_judge() {
-        assert!(!takes(false, &judged(OTHER)));
+    fn node_may_not_propose_another_nodes_approval() {
+        assert!(!accepts(false, &approval(OTHER)));
     }
 
     #[test]
-    fn no_node_admits_itself_again() {
+    fn node_may_not_readmit_itself() {
         // Even before the proposing node has applied its suspension.
-        assert!(!takes(false, &readmit(OWN)) && !takes(true, &readmit(OWN)));
+        assert!(!accepts(false, &readmit(OWN)) && !accepts(true, &readmit(OWN)));
     }
 
     #[test]
-    fn what_would_end_every_node_is_not_taken() {
+    fn commands_that_would_crash_every_node_are_rejected() {
         let later = Command::RaiseVersion(u32::MAX).encode();
         for poison in [&b""[..], &[0xff; 9][..], &later[..]] {
             assert!(!may_propose(OWN, false, poison), "{poison:?}");

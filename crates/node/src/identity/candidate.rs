@@ -4,7 +4,7 @@ use super::peer::{IdentityError, PeerIdentity};
 
 /// Validates a PEM certificate against the authorities that the node currently trusts, and returns the node
 /// that it identifies.
-pub type Authorities = Box<dyn Fn(&str) -> Result<Candidate, Unvouched> + Send + Sync>;
+pub type Authorities = Box<dyn Fn(&str) -> Result<Candidate, CertificateRejection> + Send + Sync>;
 
 /// A joining node, as identified by its certificate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -17,7 +17,7 @@ pub struct Candidate {
 
 /// Why a node would reject a certificate in a handshake. Errors never quote the certificate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Unvouched {
+pub enum CertificateRejection {
     /// The certificate does not identify a node of the realm, or its validity period is too long.
     #[error(transparent)]
     Identity(#[from] IdentityError),

@@ -15,20 +15,20 @@ use crate::residency::policy::allowed;
 
 /// How often waiters recheck whether a site's legal basis has expired. Expiry does not modify the directory,
 /// so it triggers no notification.
-const LOOK_PAUSE: Duration = Duration::from_secs(60);
+const RECHECK_INTERVAL: Duration = Duration::from_secs(60);
 
 /// A condition to wait for.
-type Condition = Box<dyn Fn(&Admitted) -> bool + Send>;
+type Condition = Box<dyn Fn(&DirectoryState) -> bool + Send>;
 
 /// The contents of the directory.
 #[derive(Debug)]
-struct Admitted {
+struct DirectoryState {
     policy: Policy,
     nodes: BTreeMap<NodeId, PeerEntry>,
     removed: BTreeMap<NodeId, PeerEntry>,
 }
 
-impl Admitted {
+impl DirectoryState {
     /// The entry of `node`, if it is admitted and the policy allows its site today.
     fn get(&self, node: NodeId) -> Option<&PeerEntry> {
         let entry = self.nodes.get(&node)?;
@@ -36,12 +36,12 @@ impl Admitted {
     }
 
     fn admits(&self, peer: &PeerIdentity) -> bool {
-        self.get(peer.node).is_some_and(|entry| entry.is(peer))
+        self.get(peer.node).is_some_and(|entry| entry.matches(peer))
     }
 
     fn admits_to(&self, peer: &PeerIdentity, group: GroupId) -> bool {
         self.get(peer.node)
-            .is_some_and(|entry| entry.is(peer) && entry.may_hear(group))
+            .is_some_and(|entry| entry.matches(peer) && entry.may_join(group))
     }
 }
 
@@ -51,12 +51,12 @@ impl Admitted {
 /// that is not listed is neither served nor called, and a connection that was open at its removal serves no
 /// further requests.
 #[derive(Clone, Debug)]
-pub struct PeerDirectory(Arc<watch::Sender<Admitted>>);
+pub struct PeerDirectory(Arc<watch::Sender<DirectoryState>>);
 
 impl PeerDirectory {
     /// Creates a directory of these nodes. Only those that `policy` allows are treated as admitted.
     pub fn new(policy: Policy, entries: impl IntoIterator<Item = (NodeId, PeerEntry)>) -> Self {
-        Self(Arc::new(watch::Sender::new(Admitted {
+        Self(Arc::new(watch::Sender::new(DirectoryState {
             policy,
             nodes: entries.into_iter().collect(),
             removed: BTreeMap::new(),
@@ -64,7 +64,7 @@ impl PeerDirectory {
     }
 
     /// Sets the placement policy. Nodes at sites that it forbids are rejected from now on.
-    pub fn allow(&self, policy: Policy) {
+    pub fn set_policy(&self, policy: Policy) {
         self.0.send_if_modified(|current| {
             let changed = current.policy != policy;
             current.policy = policy;
@@ -106,7 +106,7 @@ impl PeerDirectory {
     pub fn was_removed(&self, peer: &PeerIdentity) -> bool {
         let known = self.0.borrow();
         let entry = known.removed.get(&peer.node);
-        entry.is_some_and(|entry| entry.is(peer) && allowed(known.policy, &entry.site).is_ok())
+        entry.is_some_and(|entry| entry.matches(peer) && allowed(known.policy, &entry.site).is_ok())
     }
 
     /// The entry of `node`, if it is admitted and the policy allows its site.
@@ -142,7 +142,7 @@ impl PeerDirectory {
     }
 
     /// Completes when `peer` may no longer take part in `group`.
-    pub fn refused(&self, peer: PeerIdentity, group: GroupId) -> BoxFuture<'static, ()> {
+    pub fn until_rejected(&self, peer: PeerIdentity, group: GroupId) -> BoxFuture<'static, ()> {
         self.until(Box::new(move |admitted| !admitted.admits_to(&peer, group)))
     }
 
@@ -157,7 +157,7 @@ impl PeerDirectory {
         async move {
             while !holds(&entries.borrow_and_update()) {
                 // `directory` keeps the sender alive, so this cannot fail.
-                if let Ok(Err(_)) = timeout(LOOK_PAUSE, entries.changed()).await {
+                if let Ok(Err(_)) = timeout(RECHECK_INTERVAL, entries.changed()).await {
                     break;
                 }
             }
@@ -175,7 +175,7 @@ mod tests {
     use eunoe_types::TimeMs;
 
     use super::*;
-    use crate::env::{Surroundings, simulate};
+    use crate::env::{Environment, simulate};
 
     fn entry_at(port: u16, key: u8, site: &str) -> PeerEntry {
         PeerEntry {
@@ -233,13 +233,13 @@ mod tests {
         assert!(directory.admits(&known));
         assert_eq!(directory.get(NodeId(1)), Some(norway.clone()));
         let (refused, changed) = (
-            directory.refused(known, GroupId::CONTROL),
+            directory.until_rejected(known, GroupId::CONTROL),
             directory.changed(NodeId(1), norway),
         );
         let waiting = tokio::spawn(futures::future::join(refused, changed));
         tokio::task::yield_now().await;
         assert!(!waiting.is_finished());
-        directory.allow(Policy::Eu27);
+        directory.set_policy(Policy::Eu27);
         waiting.await.unwrap();
         assert!(!directory.admits(&known));
         assert_eq!(directory.get(NodeId(1)), None);
@@ -248,7 +248,7 @@ mod tests {
     /// A simulated environment with a settable day.
     struct Today(Cell<u64>);
 
-    impl Surroundings for Today {
+    impl Environment for Today {
         fn time_of_day(&self) -> TimeMs {
             TimeMs(self.0.get() * 24 * 3_600_000)
         }
@@ -263,36 +263,36 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_decision_that_ends_closes_what_is_open() {
+    async fn an_expiring_adequacy_decision_closes_open_streams() {
         // The adequacy decision's last day, 2031-12-27.
-        let world = Rc::new(Today(Cell::new(22_640)));
-        simulate(Some(world.clone()));
+        let environment = Rc::new(Today(Cell::new(22_640)));
+        simulate(Some(environment.clone()));
         let policy = Policy::from_name("EEA+ADEQUATE(2021/1772)").unwrap();
         let directory = PeerDirectory::new(policy, [(NodeId(1), entry_at(1, 1, "gb/lon/lon1"))]);
-        let open = directory.refused(peer_at(1, 1, "gb/lon/lon1"), GroupId(1));
+        let open = directory.until_rejected(peer_at(1, 1, "gb/lon/lon1"), GroupId(1));
         let open = tokio::spawn(open);
-        tokio::time::sleep(3 * LOOK_PAUSE).await;
+        tokio::time::sleep(3 * RECHECK_INTERVAL).await;
         assert!(!open.is_finished());
-        world.0.set(22_641);
-        let closed = timeout(2 * LOOK_PAUSE, open).await;
+        environment.0.set(22_641);
+        let closed = timeout(2 * RECHECK_INTERVAL, open).await;
         simulate(None);
         closed.expect("the expiry alone closes it").unwrap();
     }
 
     #[tokio::test]
-    async fn a_suspended_node_takes_part_in_the_control_group_alone() {
+    async fn a_suspended_node_takes_part_only_in_the_control_group() {
         let directory = PeerDirectory::new(Policy::Eu27, [(NodeId(1), entry(1, 1))]);
         let (control, data) = (GroupId::CONTROL, GroupId(1));
         assert!(directory.admits_to(&peer(1, 1), data));
-        let cut = tokio::spawn(directory.refused(peer(1, 1), data));
-        let heard = directory.refused(peer(1, 1), control);
+        let cut = tokio::spawn(directory.until_rejected(peer(1, 1), data));
+        let control_rejected = directory.until_rejected(peer(1, 1), control);
         let suspended = PeerEntry {
             suspended: true,
             ..entry(1, 1)
         };
         directory.replace([(NodeId(1), suspended)]);
         cut.await.unwrap();
-        assert!(heard.now_or_never().is_none());
+        assert!(control_rejected.now_or_never().is_none());
         assert!(directory.admits(&peer(1, 1)) && directory.admits_to(&peer(1, 1), control));
         assert!(!directory.admits_to(&peer(1, 1), data));
     }
@@ -302,7 +302,7 @@ mod tests {
         let nodes = [(NodeId(1), entry(1, 1)), (NodeId(2), entry(2, 2))];
         let directory = PeerDirectory::new(Policy::Eu27, nodes);
         let clone = directory.clone();
-        let removed = tokio::spawn(async move { clone.refused(peer(2, 2), GroupId::CONTROL).await });
+        let removed = tokio::spawn(async move { clone.until_rejected(peer(2, 2), GroupId::CONTROL).await });
         let clone = directory.clone();
         let moved = tokio::spawn(async move { clone.changed(NodeId(1), entry(1, 1)).await });
         tokio::task::yield_now().await;

@@ -21,12 +21,12 @@ pub struct PeerEntry {
 
 impl PeerEntry {
     /// Whether `peer` has this entry's key and site.
-    pub(crate) fn is(&self, peer: &PeerIdentity) -> bool {
+    pub(crate) fn matches(&self, peer: &PeerIdentity) -> bool {
         self.spki_sha256 == peer.spki_sha256 && self.site == peer.site
     }
 
     /// Whether the node may take part in a group.
-    pub fn may_hear(&self, group: GroupId) -> bool {
+    pub fn may_join(&self, group: GroupId) -> bool {
         !self.suspended || group.is_control()
     }
 }

@@ -2,7 +2,7 @@
 
 /// A person who requests an erasure.
 #[derive(Clone, PartialEq, Eq)]
-pub struct Asker {
+pub struct RequesterIdentity {
     /// Distinguishes one person from another.
     pub name: String,
     /// Whether the requester was authenticated by a token rather than a certificate.

@@ -3,26 +3,29 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use eunoe_core::control::{self, Command, Judged, Reply};
+use eunoe_core::control::{self, Command, NodeApproval, Reply};
 
-use crate::context::Shared;
-use crate::custody::attester::{Registered, UNSIGNED};
+use crate::context::NodeContext;
+use crate::custody::attester::{KeyRegistration, UNSIGNED};
 use crate::custody::key_registration;
 use crate::env;
 use crate::error::NodeError;
 use crate::identity::candidate::Candidate;
-use crate::peer::outcome::VerdictRefusal;
+use crate::peer::outcome::ApprovalRefusal;
 
 /// How long this node may take to catch up with the requesting node.
 const BARRIER_MAX: Duration = Duration::from_secs(5);
 
 /// Validates a certificate. Returns `Ok` once this node's signed approval is committed.
-pub async fn judge(shared: &Arc<Shared>, certificate: &str) -> Result<(), VerdictRefusal> {
+pub async fn approve_certificate(
+    shared: &Arc<NodeContext>,
+    certificate: &str,
+) -> Result<(), ApprovalRefusal> {
     let Candidate { identity, sha256 } = (shared.authorities)(certificate)?;
     if !shared.directory.allows(&identity.site) {
-        return Err(VerdictRefusal::Outside);
+        return Err(ApprovalRefusal::SiteNotAllowed);
     }
-    let said = Judged {
+    let approval = NodeApproval {
         node: shared.config.node_id,
         candidate: identity.node,
         certificate: sha256,
@@ -31,25 +34,25 @@ pub async fn judge(shared: &Arc<Shared>, certificate: &str) -> Result<(), Verdic
         time: env::now(),
         signature: UNSIGNED,
     };
-    match say(shared, said).await {
+    match propose_approval(shared, approval).await {
         Ok(true) => Ok(()),
-        Ok(false) | Err(_) => Err(VerdictRefusal::NotRecorded),
+        Ok(false) | Err(_) => Err(ApprovalRefusal::NotRecorded),
     }
 }
 
 /// Proposes the approval and returns whether it was committed.
-async fn say(shared: &Arc<Shared>, said: Judged) -> Result<bool, NodeError> {
+async fn propose_approval(shared: &Arc<NodeContext>, approval: NodeApproval) -> Result<bool, NodeError> {
     let groups = shared.groups()?;
     let control = groups.control();
     if control.read_barrier(BARRIER_MAX).await.is_err() {
         return Ok(false);
     }
     // Releases that predate approvals could not apply one.
-    let judges = control.with_view(|view| control::judges(view, said.candidate))??;
-    if judges.is_none() || key_registration::ensure_registered(shared).await? != Registered::Own {
+    let approvers = control.with_view(|view| control::approvers(view, approval.candidate))??;
+    if approvers.is_none() || key_registration::ensure_registered(shared).await? != KeyRegistration::Own {
         return Ok(false);
     }
-    let command = Command::JudgeNode(shared.signer.sign(said)).encode();
+    let command = Command::ApproveNode(shared.signer.sign(approval)).encode();
     let reply = groups.propose_control(command.into()).await;
     Ok(reply.is_ok_and(|reply| Reply::decode(&reply) == Ok(Reply::Done)))
 }

@@ -10,25 +10,25 @@ use std::time::Duration;
 
 use eunoe_core::control::{self, NodeRow, NodeState, Rejection, Reply};
 use eunoe_crypto::{DealtRoot, Entropy, Levels, MetaPage};
-use eunoe_custody::{Founding, PreparedGenesis, prepare_genesis};
+use eunoe_custody::{GenesisParams, PreparedGenesis, prepare_genesis};
 use eunoe_raft::{GroupHandle, MembershipError, Node};
 use eunoe_types::{GroupId, NodeId};
 use eunoe_vault::Slot;
 use futures::future::join_all;
 
 use crate::config::{Config, Member};
-use crate::context::Shared;
+use crate::context::NodeContext;
 use crate::env::{self, SystemEntropy};
 use crate::error::NodeError;
-use crate::groups::news;
+use crate::groups::wait_changed;
 use crate::peer::calls::Peers;
-use crate::peer::outcome::{GivenRoot, PeerState};
+use crate::peer::outcome::{PeerState, RootMaterial};
 use crate::transparency::log_key;
 
-const PAUSE: Duration = Duration::from_millis(200);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Waits until all other members have started, periodically logging those that have not.
-async fn all_others(config: &Config, peers: &Peers) -> Vec<PeerState> {
+async fn wait_for_members(config: &Config, peers: &Peers) -> Vec<PeerState> {
     let mut states: BTreeMap<NodeId, PeerState> = BTreeMap::new();
     let others = others(config);
     for round in 0u64.. {
@@ -54,7 +54,7 @@ async fn all_others(config: &Config, peers: &Peers) -> Vec<PeerState> {
                 "waiting for all members before bootstrapping the cluster"
             );
         }
-        tokio::time::sleep(PAUSE).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
     states.into_values().collect()
 }
@@ -66,22 +66,22 @@ pub(crate) async fn may_start_blank(config: &Config, peers: &Peers) -> Result<()
     let others = others(config);
     loop {
         let states = join_all(others.iter().map(|id| peers.ping(*id))).await;
-        let answered: Vec<PeerState> = states.into_iter().filter_map(Result::ok).collect();
+        let responses: Vec<PeerState> = states.into_iter().filter_map(Result::ok).collect();
         let refuses = |state: &PeerState| {
             if config.join {
-                state.knows_asker
+                state.knows_requester
             } else {
                 state.genesis
             }
         };
-        if answered.iter().any(refuses) {
+        if responses.iter().any(refuses) {
             return Err(NodeError::BlankMember(config.node_id));
         }
-        let most = answered.len() * 2 > others.len();
-        if answered.len() == others.len() || (config.join && most) {
+        let has_majority = responses.len() * 2 > others.len();
+        if responses.len() == others.len() || (config.join && has_majority) {
             return Ok(());
         }
-        tokio::time::sleep(PAUSE).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }
 
@@ -93,18 +93,21 @@ fn others(config: &Config) -> Vec<NodeId> {
 
 /// Bootstraps the uninitialised groups that are assigned to this node. Group `g` is assigned to member `g`
 /// modulo the number of members, so that leaders are balanced from the start.
-pub(crate) async fn found_groups(shared: &Shared, groups: &[GroupHandle]) -> Result<(), NodeError> {
+pub(crate) async fn bootstrap_groups(shared: &NodeContext, groups: &[GroupHandle]) -> Result<(), NodeError> {
     let config = &shared.config;
     if config.join {
         return Ok(());
     }
     for group in groups {
-        let founder = &config.members[group.id().0 as usize % config.members.len()];
-        if founder.node_id != config.node_id || has_begun(group) {
+        let bootstrapper = &config.members[group.id().0 as usize % config.members.len()];
+        if bootstrapper.node_id != config.node_id || is_initialised(group) {
             continue;
         }
-        let others = all_others(config, &shared.peers).await;
-        if others.iter().any(|state| state.begun.contains(&group.id())) {
+        let others = wait_for_members(config, &shared.peers).await;
+        if others
+            .iter()
+            .any(|state| state.initialised_groups.contains(&group.id()))
+        {
             continue;
         }
         let members = config
@@ -116,14 +119,14 @@ pub(crate) async fn found_groups(shared: &Shared, groups: &[GroupHandle]) -> Res
             Ok(()) | Err(MembershipError::Initialized) => {
                 tracing::info!(group = %group.id(), "group bootstrapped");
             }
-            Err(error) => return Err(NodeError::Founding(error)),
+            Err(error) => return Err(NodeError::Bootstrap(error)),
         }
     }
     Ok(())
 }
 
 /// Returns whether a group has a Raft log or a state.
-pub(super) fn has_begun(group: &GroupHandle) -> bool {
+pub(super) fn is_initialised(group: &GroupHandle) -> bool {
     let status = group.status();
     status.last_log.is_some() || status.applied.is_some()
 }
@@ -148,7 +151,7 @@ fn node_row(member: &Member) -> NodeRow {
 }
 
 /// Bootstraps the realm, once, if this node leads the control group. Returns when the realm is bootstrapped.
-pub(crate) async fn begin_realm(shared: Arc<Shared>) -> Result<(), NodeError> {
+pub(crate) async fn bootstrap_realm(shared: Arc<NodeContext>) -> Result<(), NodeError> {
     let control = shared.groups()?.control().clone();
     let mut leadership = control.watch_leadership();
     loop {
@@ -158,21 +161,21 @@ pub(crate) async fn begin_realm(shared: Arc<Shared>) -> Result<(), NodeError> {
         leadership.mark_unchanged();
         if !shared.config.join
             && control.leadership().is_leader
-            && control.read_barrier(PAUSE * 25).await.is_ok()
+            && control.read_barrier(POLL_INTERVAL * 25).await.is_ok()
         {
             if control.with_view(control::genesis)??.is_some() {
                 return Ok(());
             }
             // Every member must have started once before there is anything that a blank member could have
             // forgotten.
-            all_others(&shared.config, &shared.peers).await;
+            wait_for_members(&shared.config, &shared.peers).await;
             attempt(&shared).await?;
         }
-        news(&mut leadership, PAUSE).await;
+        wait_changed(&mut leadership, POLL_INTERVAL).await;
     }
 }
 
-async fn attempt(shared: &Arc<Shared>) -> Result<(), NodeError> {
+async fn attempt(shared: &Arc<NodeContext>) -> Result<(), NodeError> {
     let number = attempt_number()?;
     let prepared = {
         let own = Arc::clone(shared);
@@ -183,7 +186,7 @@ async fn attempt(shared: &Arc<Shared>) -> Result<(), NodeError> {
         attempt: number,
     };
     // Every holder stores its share before anything that needs the root is proposed.
-    if !hand_out(shared, slot, &prepared.dealt).await? {
+    if !distribute_shares(shared, slot, &prepared.dealt).await? {
         tracing::warn!("not every member stored its share of the first root; retrying");
         return Ok(());
     }
@@ -195,8 +198,8 @@ async fn attempt(shared: &Arc<Shared>) -> Result<(), NodeError> {
                 return Ok(());
             }
         };
-        if let Reply::Rejected(Rejection::SiteMalformed | Rejection::SiteOutside) = reply {
-            return Err(NodeError::FoundingOutside);
+        if let Reply::Rejected(Rejection::SiteMalformed | Rejection::SiteNotAllowed) = reply {
+            return Err(NodeError::BootstrapPlacement);
         }
         if let Reply::Rejected(rejection) = reply {
             // Another attempt won, or this node is no longer the leader.
@@ -210,7 +213,11 @@ async fn attempt(shared: &Arc<Shared>) -> Result<(), NodeError> {
 
 /// Sends the first root's shares to all members. Returns false if one did not store its share, in which case
 /// this node stores none.
-async fn hand_out(shared: &Arc<Shared>, slot: Slot, dealt: &DealtRoot) -> Result<bool, NodeError> {
+async fn distribute_shares(
+    shared: &Arc<NodeContext>,
+    slot: Slot,
+    dealt: &DealtRoot,
+) -> Result<bool, NodeError> {
     let mut members: Vec<NodeId> = shared
         .config
         .members
@@ -222,7 +229,7 @@ async fn hand_out(shared: &Arc<Shared>, slot: Slot, dealt: &DealtRoot) -> Result
     let others = members.iter().enumerate().filter(|(_, id)| **id != own);
     let given = others.map(async |(position, id)| {
         let share = dealt.share(position).map(|share| share.encode());
-        let given = GivenRoot {
+        let given = RootMaterial {
             slot,
             root: None,
             share,
@@ -242,13 +249,13 @@ async fn hand_out(shared: &Arc<Shared>, slot: Slot, dealt: &DealtRoot) -> Result
     Ok(true)
 }
 
-fn prepare(shared: &Shared, number: u32) -> Result<PreparedGenesis, NodeError> {
+fn prepare(shared: &NodeContext, number: u32) -> Result<PreparedGenesis, NodeError> {
     let config = &shared.config;
     let levels = Levels::new(shared.key_levels()).map_err(|_| NodeError::Levels)?;
     let nodes = config.members.iter().map(node_row).collect();
     let meta = MetaPage::generate(&mut SystemEntropy).map_err(|_| NodeError::Entropy)?;
     let log_key = log_key::public(&meta.log_key);
-    let founding = Founding {
+    let bootstrap = GenesisParams {
         realm: config.realm,
         levels,
         attempt: u64::from(number),
@@ -256,13 +263,13 @@ fn prepare(shared: &Shared, number: u32) -> Result<PreparedGenesis, NodeError> {
         time: env::now(),
         nodes,
         policy: config.placement,
-        founder: shared.process(),
+        bootstrap_process: shared.process(),
         meta,
         log_key,
     };
     Ok(prepare_genesis(
         shared.keyring.arena(),
-        founding,
+        bootstrap,
         &mut SystemEntropy,
     )?)
 }
@@ -275,6 +282,6 @@ fn attempt_number() -> Result<u32, NodeError> {
 }
 
 /// Returns the groups that are initialised on this node.
-pub(crate) fn begun(groups: impl Iterator<Item = GroupHandle>) -> Vec<GroupId> {
-    groups.filter(has_begun).map(|group| group.id()).collect()
+pub(crate) fn initialised_groups(groups: impl Iterator<Item = GroupHandle>) -> Vec<GroupId> {
+    groups.filter(is_initialised).map(|group| group.id()).collect()
 }

@@ -8,20 +8,20 @@ use eunoe_raft::GroupHandle;
 use eunoe_types::{GroupId, NodeId};
 use tokio::time::Instant;
 
-use crate::context::Shared;
+use crate::context::NodeContext;
 use crate::error::NodeError;
-use crate::groups::{Groups, hand_over};
+use crate::groups::{Groups, transfer_leadership};
 
 /// How often leader balance is checked.
 const INTERVAL: Duration = Duration::from_secs(2);
 /// A newly elected leader keeps its group for at least this long, so that leadership does not flap.
-const SETTLED: Duration = Duration::from_secs(6);
+const MIN_TENURE: Duration = Duration::from_secs(6);
 /// Leadership is not transferred to a preferred leader that lags by more entries than this.
 const LAG_MAX: u64 = 10_000;
 
 /// Transfers all of this node's leaderships. It accepts none back until it restarts. Returns the groups that
 /// it still leads.
-pub async fn drain(shared: &Arc<Shared>) -> Vec<GroupId> {
+pub async fn drain(shared: &Arc<NodeContext>) -> Vec<GroupId> {
     shared.set_draining();
     let Ok(groups) = shared.groups() else {
         return Vec::new();
@@ -32,16 +32,16 @@ pub async fn drain(shared: &Arc<Shared>) -> Vec<GroupId> {
         .filter(|group| group.leadership().is_leader)
         .cloned()
         .collect();
-    let handed = led
+    let transfers = led
         .iter()
-        .map(async |group| match hand_over(group, &suspended).await {
+        .map(async |group| match transfer_leadership(group, &suspended).await {
             Some(to) => {
                 tracing::info!(group = %group.id(), %to, "leadership transferred");
                 None
             }
             None => Some(group.id()),
         });
-    futures::future::join_all(handed)
+    futures::future::join_all(transfers)
         .await
         .into_iter()
         .flatten()
@@ -58,7 +58,7 @@ fn suspended(groups: &Groups) -> Vec<NodeId> {
 /// Transfers leadership of the control group whenever this node leads it while suspended. It may be elected
 /// if no other node runs for election. It grants no leases then, so it must lead only until it finds a
 /// successor.
-pub(crate) async fn lead_no_more(shared: Arc<Shared>) -> Result<(), NodeError> {
+pub(crate) async fn step_down_while_suspended(shared: Arc<NodeContext>) -> Result<(), NodeError> {
     loop {
         tokio::time::sleep(INTERVAL).await;
         // The groups are gone when the node is shutting down.
@@ -68,7 +68,7 @@ pub(crate) async fn lead_no_more(shared: Arc<Shared>) -> Result<(), NodeError> {
         let control = groups.control();
         if shared.is_suspended()
             && control.leadership().is_leader
-            && let Some(to) = hand_over(control, &suspended(&groups)).await
+            && let Some(to) = transfer_leadership(control, &suspended(&groups)).await
         {
             tracing::info!(%to, "control group leadership transferred to a node that is not suspended");
         }
@@ -76,7 +76,7 @@ pub(crate) async fn lead_no_more(shared: Arc<Shared>) -> Result<(), NodeError> {
 }
 
 /// Moves leaderships to their preferred nodes for as long as the node runs.
-pub(crate) async fn spread_leaders(shared: Arc<Shared>) {
+pub(crate) async fn balance_leaders(shared: Arc<NodeContext>) {
     let mut since: Vec<(GroupId, Instant)> = Vec::new();
     loop {
         tokio::time::sleep(INTERVAL).await;
@@ -93,10 +93,10 @@ pub(crate) async fn spread_leaders(shared: Arc<Shared>) {
                     continue;
                 }
             };
-            if led_since.elapsed() >= SETTLED
+            if led_since.elapsed() >= MIN_TENURE
                 && let Some(preferred) = preferred(group)
             {
-                offer(&shared, group, preferred).await;
+                try_transfer(&shared, group, preferred).await;
             }
         }
     }
@@ -115,7 +115,7 @@ fn preferred(group: &GroupHandle) -> Option<NodeId> {
         .filter(|preferred| *preferred != group.node_id())
 }
 
-async fn offer(shared: &Shared, group: &GroupHandle, to: NodeId) {
+async fn try_transfer(shared: &NodeContext, group: &GroupHandle, to: NodeId) {
     let caught_up = |replica: &eunoe_raft::Replication| replica.node == to && replica.lag <= LAG_MAX;
     if !group.status().replication.iter().any(caught_up) {
         return;

@@ -10,23 +10,23 @@ use eunoe_types::{GroupId, NodeId};
 use eunoe_vault::VaultError;
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::context::Shared;
+use crate::context::NodeContext;
 use crate::error::NodeError;
 use crate::peer::outcome::ProposeOutcome;
 
 /// How long work in progress has to finish. Longer than a peer may take to respond to a request for a root.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(12);
-const DRAIN_PAUSE: Duration = Duration::from_millis(20);
+const DRAIN_POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// How long to search for a leader.
-const SAY_TIMEOUT: Duration = Duration::from_secs(8);
-const SAY_PAUSE: Duration = Duration::from_millis(100);
+const ATTEST_TIMEOUT: Duration = Duration::from_secs(8);
+const ATTEST_RETRY_DELAY: Duration = Duration::from_millis(100);
 
 /// Destroys every root and attests to that, asking `by` for the leader. Returns false on timeout; the request
 /// can be repeated. The node stays sealed until it restarts.
-pub(crate) async fn retire(shared: &Arc<Shared>, by: NodeId) -> bool {
+pub(crate) async fn retire(shared: &Arc<NodeContext>, by: NodeId) -> bool {
     tracing::info!(%by, "the node is being removed; destroying all its roots");
-    match empty(shared).await {
-        Ok(true) => say(shared, by).await,
+    match destroy_all_roots(shared).await {
+        Ok(true) => attest(shared, by).await,
         Ok(false) => {
             tracing::warn!("the node still holds keys");
             false
@@ -39,7 +39,7 @@ pub(crate) async fn retire(shared: &Arc<Shared>, by: NodeId) -> bool {
 }
 
 /// Destroys all roots and returns whether nothing of them remains on this node.
-async fn empty(shared: &Arc<Shared>) -> Result<bool, NodeError> {
+async fn destroy_all_roots(shared: &Arc<NodeContext>) -> Result<bool, NodeError> {
     let drained = async {
         loop {
             // A root that was in flight may have come into use in the meantime.
@@ -48,7 +48,7 @@ async fn empty(shared: &Arc<Shared>) -> Result<bool, NodeError> {
             if shared.keyring.is_empty() {
                 return;
             }
-            sleep(DRAIN_PAUSE).await;
+            sleep(DRAIN_POLL_INTERVAL).await;
         }
     };
     if timeout(DRAIN_TIMEOUT, drained).await.is_err() {
@@ -56,29 +56,29 @@ async fn empty(shared: &Arc<Shared>) -> Result<bool, NodeError> {
     }
     // No root is in flight any more, so only the shares that the vault lists remain.
     let vault = Arc::clone(&shared.vault);
-    let forgotten = shared.blocking(move || {
+    let destroyed = shared.blocking(move || {
         for slot in vault.list()? {
             vault.destroy(slot)?;
         }
         Ok::<_, VaultError>(vault.list()?.is_empty())
     });
-    Ok(forgotten.await??)
+    Ok(destroyed.await??)
 }
 
 /// Records the attestation that this node holds no root. It no longer learns of leader changes, so it asks a
 /// node that may know.
-async fn say(shared: &Arc<Shared>, by: NodeId) -> bool {
-    let word = shared.signer.word(shared.boot, HOLDS_NONE);
-    let command = Bytes::from(Command::AttestDestroyed(word).encode());
-    let (deadline, mut to) = (Instant::now() + SAY_TIMEOUT, by);
+async fn attest(shared: &Arc<NodeContext>, by: NodeId) -> bool {
+    let attestation = shared.signer.attest_destroyed(shared.boot, HOLDS_NONE);
+    let command = Bytes::from(Command::AttestDestroyed(attestation).encode());
+    let (deadline, mut to) = (Instant::now() + ATTEST_TIMEOUT, by);
     loop {
-        let left = deadline.saturating_duration_since(Instant::now());
-        if left.is_zero() {
+        let remaining = deadline.saturating_duration_since(Instant::now());
+        if remaining.is_zero() {
             return false;
         }
         let proposed = shared
             .peers
-            .propose(to, GroupId::CONTROL, command.clone(), left)
+            .propose(to, GroupId::CONTROL, command.clone(), remaining)
             .await;
         to = match proposed {
             ProposeOutcome::Reply(reply) => return Reply::decode(&reply) == Ok(Reply::Done),
@@ -88,6 +88,6 @@ async fn say(shared: &Arc<Shared>, by: NodeId) -> bool {
             | ProposeOutcome::Unreachable
             | ProposeOutcome::Unknown => by,
         };
-        sleep(SAY_PAUSE).await;
+        sleep(ATTEST_RETRY_DELAY).await;
     }
 }

@@ -10,29 +10,29 @@ use eunoe_core::control::{self, Command};
 use eunoe_types::{Fault, NodeId};
 use futures::future::join_all;
 
-use crate::context::Shared;
+use crate::context::NodeContext;
 use crate::error::NodeError;
-use crate::groups::news;
+use crate::groups::wait_changed;
 
 /// Polling interval while the cluster version is below this release's version.
 const INTERVAL: Duration = Duration::from_secs(5);
 
 /// Returns once the cluster is at the newest version that this release supports. Fails if the cluster is at a
 /// later version.
-pub(crate) async fn raise_version(shared: Arc<Shared>) -> Result<(), NodeError> {
+pub(crate) async fn raise_version(shared: Arc<NodeContext>) -> Result<(), NodeError> {
     let mut changed = shared.custodian.watch();
     loop {
         changed.mark_unchanged();
         let control = shared.groups()?.control().clone();
-        let (present, nodes) = control.with_view(|view| {
+        let (current, nodes) = control.with_view(|view| {
             Ok::<_, Fault>((control::cluster_version(view)?, control::admitted(view)?))
         })??;
-        match present {
+        match current {
             Some(CLUSTER_VERSION) => return Ok(()),
             Some(later) if later > CLUSTER_VERSION => return Err(NodeError::OldRelease(later)),
-            Some(present) if control.leadership().is_leader => {
-                if let Some(next) = known_to_all(&shared, &nodes).await
-                    && next > present
+            Some(current) if control.leadership().is_leader => {
+                if let Some(next) = newest_common_version(&shared, &nodes).await
+                    && next > current
                 {
                     let command = Command::RaiseVersion(next).encode();
                     // The next iteration observes the outcome.
@@ -48,12 +48,12 @@ pub(crate) async fn raise_version(shared: Arc<Shared>) -> Result<(), NodeError> 
             None | Some(_) => {}
         }
         // A realm starts at the first version, which is raised as soon as all nodes respond.
-        news(&mut changed, INTERVAL).await;
+        wait_changed(&mut changed, INTERVAL).await;
     }
 }
 
 /// The newest version that all nodes can run, or `None` if any node does not respond.
-async fn known_to_all(shared: &Shared, nodes: &[NodeId]) -> Option<u32> {
+async fn newest_common_version(shared: &NodeContext, nodes: &[NodeId]) -> Option<u32> {
     let others = nodes.iter().filter(|node| **node != shared.config.node_id);
     let states = join_all(others.map(|node| shared.peers.ping(*node))).await;
     let versions = states

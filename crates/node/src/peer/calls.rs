@@ -10,10 +10,10 @@ use eunoe_raft::TransportError;
 use eunoe_types::{BootId, ConversationId, GroupId, NodeId};
 use eunoe_vault::Slot;
 
-use super::handler::HandOverKeys;
+use super::handler::TransferSigner;
 use super::outcome::{
-    ChangeOutcome, GivenRoot, GrantError, GrantedLease, GroupChange, PeerState, ProposeOutcome, RootPart,
-    VerdictRefusal,
+    ApprovalRefusal, ChangeOutcome, GrantError, GrantedLease, GroupChange, PeerState, ProposeOutcome,
+    RootMaterial, RootPart,
 };
 
 /// A transport-independent handle for calling peers. Clones share the connections.
@@ -49,7 +49,7 @@ pub trait PeerCalls: Send + Sync + 'static {
         from: NodeId,
         (part, slot): (RootPart, Slot),
         boot_id: BootId,
-        signer: &dyn HandOverKeys,
+        signer: &dyn TransferSigner,
         timeout: Duration,
     ) -> Result<SecretBytes, GrantError>;
 
@@ -67,8 +67,8 @@ pub trait PeerCalls: Send + Sync + 'static {
     async fn install_root(
         &self,
         to: NodeId,
-        given: GivenRoot,
-        signatures: &dyn HandOverKeys,
+        material: RootMaterial,
+        signatures: &dyn TransferSigner,
     ) -> Result<(), TransportError>;
 
     /// Requests a lease from `to`, the presumed leader of the control group. Completes within `timeout`.
@@ -100,16 +100,16 @@ pub trait PeerCalls: Send + Sync + 'static {
 
     /// Measures how long `to` takes to prove that it stores these control group rows, which this node also
     /// has.
-    async fn possession(&self, to: NodeId, rows: Vec<Row>) -> Result<Duration, TransportError>;
+    async fn prove_possession(&self, to: NodeId, rows: Vec<Row>) -> Result<Duration, TransportError>;
 
     /// Asks `to` to validate the certificate of a joining node. Returns `Ok` once the log holds its signed
     /// approval.
-    async fn judge_node(
+    async fn approve_node(
         &self,
         to: NodeId,
         certificate: &str,
         timeout: Duration,
-    ) -> Result<(), VerdictRefusal>;
+    ) -> Result<(), ApprovalRefusal>;
 
     /// Makes `to`, which has left the control group, destroy all its roots. Returns `Ok` once the log records
     /// that it holds none.

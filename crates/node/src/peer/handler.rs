@@ -6,20 +6,20 @@ use eunoe_types::{BootId, ConversationId, GroupId, NodeId};
 use eunoe_vault::Slot;
 
 use super::outcome::{
-    ChangeOutcome, GivenRoot, GrantedLease, GroupChange, PeerState, ProposeOutcome, RefusedGrant, RootPart,
-    VerdictRefusal,
+    ApprovalRefusal, ChangeOutcome, GrantedLease, GroupChange, PeerState, ProposeOutcome, RefusedGrant,
+    RootMaterial, RootPart,
 };
 
 /// Proves that the recipient of root material is the node itself, not an attacker with its certificate. The
 /// node signs the public keys that the material is encrypted to, using a key on its disk whose public half is
 /// in the log.
-pub trait HandOverKeys: Send + Sync {
+pub trait TransferSigner: Send + Sync {
     /// Signs the public keys that `sender` is to encrypt to.
-    fn sign_keys(&self, giver: NodeId, keys: &[u8]) -> [u8; 64];
+    fn sign_keys(&self, sender: NodeId, keys: &[u8]) -> [u8; 64];
 
     /// Whether `recipient` signed the keys for this node. Also true while the cluster does not require
     /// signatures.
-    fn are_signed(&self, taker: NodeId, keys: &[u8], signature: &[u8]) -> bool;
+    fn are_signed(&self, recipient: NodeId, keys: &[u8], signature: &[u8]) -> bool;
 }
 
 /// Serves peer requests. `from` is the admitted node that the connection's certificate authenticated.
@@ -29,7 +29,7 @@ pub trait HandOverKeys: Send + Sync {
 /// - Never return a no-effect outcome once a command may be in a log. A handler that is dropped (the peer
 ///   disconnected, or its deadline passed) may leave the command there.
 #[async_trait::async_trait]
-pub trait PeerHandler: HandOverKeys + 'static {
+pub trait PeerHandler: TransferSigner + 'static {
     /// Proposes a command to `group`, if this node leads it.
     async fn propose(&self, from: NodeId, group: GroupId, command: Bytes) -> ProposeOutcome;
 
@@ -52,7 +52,7 @@ pub trait PeerHandler: HandOverKeys + 'static {
 
     /// Stores the root material sent by `from`, which must lead the control group. Returns once the share is
     /// durable.
-    async fn install_root(&self, from: NodeId, given: GivenRoot) -> Result<(), RefusedGrant>;
+    async fn install_root(&self, from: NodeId, material: RootMaterial) -> Result<(), RefusedGrant>;
 
     /// Grants `from` a key lease, if this node leads the control group.
     async fn renew_lease(&self, from: NodeId) -> Result<GrantedLease, RefusedGrant>;
@@ -74,12 +74,12 @@ pub trait PeerHandler: HandOverKeys + 'static {
 
     /// The values of these control group rows, or `None` if any is missing or is not a row that peers may
     /// request.
-    async fn held(&self, rows: &[Bytes]) -> Option<Vec<Vec<u8>>>;
+    async fn read_rows(&self, rows: &[Bytes]) -> Option<Vec<Vec<u8>>>;
 
     /// Validates the PEM certificate of a joining node. Returns `Ok` once the log holds this node's signed
     /// approval.
-    async fn judge_node(&self, certificate: &str) -> Result<(), VerdictRefusal>;
+    async fn approve_node(&self, certificate: &str) -> Result<(), ApprovalRefusal>;
 
     /// This node's state, as reported to `requester`.
-    fn state(&self, asker: NodeId) -> PeerState;
+    fn state(&self, requester: NodeId) -> PeerState;
 }

@@ -7,7 +7,7 @@ use eunoe_raft::{CallKind, RaftNode, ServeError};
 use eunoe_types::{GroupId, NodeId};
 use futures::stream::BoxStream;
 
-type Answers = BoxStream<'static, Result<Bytes, ServeError>>;
+type Responses = BoxStream<'static, Result<Bytes, ServeError>>;
 
 /// The receiver of Raft messages, implemented by the node's groups. It is given each sender's id as
 /// authenticated by its certificate, and rejects a message that impersonates another node.
@@ -28,7 +28,7 @@ pub trait RaftInbound: Send + Sync + 'static {
         from: NodeId,
         group: GroupId,
         requests: BoxStream<'static, Bytes>,
-    ) -> Result<Answers, ServeError>;
+    ) -> Result<Responses, ServeError>;
 
     /// Receives a snapshot. If the stream ends with an error, the snapshot is incomplete.
     async fn snapshot(
@@ -57,7 +57,7 @@ impl RaftInbound for RaftNode {
         from: NodeId,
         group: GroupId,
         requests: BoxStream<'static, Bytes>,
-    ) -> Result<Answers, ServeError> {
+    ) -> Result<Responses, ServeError> {
         self.handle_append_stream(from, group, requests)
     }
 

@@ -7,7 +7,7 @@ use eunoe_raft::{Removal, TransportError};
 use eunoe_types::{BootId, GroupId, NodeId, Outcome, TimeMs};
 use eunoe_vault::{Slot, VaultClass};
 
-use crate::identity::candidate::Unvouched;
+use crate::identity::candidate::CertificateRejection;
 use crate::identity::peer::IdentityError;
 
 /// The outcome of a proposal.
@@ -84,7 +84,7 @@ pub enum ChangeRefusal {
     NoSpare,
     /// The node to be promoted is not responding.
     #[error("the node is not responding to the group's leader")]
-    Silent,
+    Unresponsive,
     /// The node is the last voter.
     #[error("it is the last voter")]
     LastVoter,
@@ -93,7 +93,7 @@ pub enum ChangeRefusal {
     TooManyVoters,
     /// Another change is in progress, or its outcome is still pending.
     #[error("another membership change is in progress")]
-    UnderWay,
+    InProgress,
     /// The group's membership is not what the change requires.
     #[error("the group's membership is not what the change requires")]
     Members,
@@ -125,7 +125,7 @@ pub enum RootPart {
 
 /// The root material that is sent to a node.
 #[derive(Debug)]
-pub struct GivenRoot {
+pub struct RootMaterial {
     /// Identifies the root.
     pub slot: Slot,
     /// The root for the node's memory, as encoded by `RootKey::encode`. `None` during realm bootstrap.
@@ -172,10 +172,10 @@ pub enum GrantError {
 
 /// Why a node does not approve the certificate of a joining node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum VerdictRefusal {
+pub enum ApprovalRefusal {
     /// The placement policy does not allow the site.
     #[error("the placement policy does not allow the site that the certificate names")]
-    Outside,
+    SiteNotAllowed,
     /// The certificate does not chain to a trusted authority.
     #[error("the certificate does not chain to an authority that the node trusts")]
     NotTrusted,
@@ -193,16 +193,16 @@ pub enum VerdictRefusal {
     NotRecorded,
     /// The node did not respond.
     #[error("the node is not responding")]
-    Silent,
+    Unresponsive,
 }
 
-impl From<Unvouched> for VerdictRefusal {
-    fn from(why: Unvouched) -> Self {
-        match why {
-            Unvouched::Identity(IdentityError::TooLong) => Self::TooLong,
-            Unvouched::Identity(_) => Self::OtherRealm,
-            Unvouched::Expired => Self::Expired,
-            Unvouched::NotTrusted => Self::NotTrusted,
+impl From<CertificateRejection> for ApprovalRefusal {
+    fn from(rejection: CertificateRejection) -> Self {
+        match rejection {
+            CertificateRejection::Identity(IdentityError::TooLong) => Self::TooLong,
+            CertificateRejection::Identity(_) => Self::OtherRealm,
+            CertificateRejection::Expired => Self::Expired,
+            CertificateRejection::NotTrusted => Self::NotTrusted,
         }
     }
 }
@@ -215,13 +215,13 @@ pub struct PeerState {
     /// Whether it holds the root.
     pub unsealed: bool,
     /// Groups that have a log or state on the node.
-    pub begun: Vec<GroupId>,
+    pub initialised_groups: Vec<GroupId>,
     /// Whether it knows that the realm has been bootstrapped.
     pub genesis: bool,
     /// Whether it is transferring its leaderships and accepting no new ones.
     pub draining: bool,
     /// Whether the requesting node is a voter or has received the root before.
-    pub knows_asker: bool,
+    pub knows_requester: bool,
     /// Whether its id is bound to its current disk and its groups are running.
     pub started: bool,
     /// Identifies the current run of its process.
@@ -229,10 +229,10 @@ pub struct PeerState {
     /// The time remaining on its key lease, in milliseconds.
     pub lease_left_ms: u64,
     /// Whether its vault holds a share of the current root. `None` until it has checked.
-    pub share_kept: Option<bool>,
+    pub holds_share: Option<bool>,
     /// Whether its vault did not respond to the last check or has lost its file. It then cannot store or
     /// destroy shares.
-    pub vault_silent: bool,
+    pub vault_unresponsive: bool,
     /// How reliably its vault erases.
     pub vault: VaultClass,
     /// Its wall-clock time.

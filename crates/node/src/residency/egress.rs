@@ -4,21 +4,21 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use eunoe_core::control::{self, Command, CountReads, NoteSink, Outside, Reply, SinkKind};
+use eunoe_core::control::{self, Command, CountReads, EgressCommand, RecordSink, Reply, SinkKind};
 use eunoe_core::placement::Site;
 use tokio::time::sleep;
 
-use crate::context::Shared;
+use crate::context::NodeContext;
 use crate::env;
 use crate::error::NodeError;
 
 /// Delay before retrying a proposal.
-const RETRY_PAUSE: Duration = Duration::from_secs(5);
+const RETRY_DELAY: Duration = Duration::from_secs(5);
 /// How often read counts are reported. Counts since the last report are lost if the process exits.
-const COUNT_PAUSE: Duration = Duration::from_secs(600);
+const REPORT_INTERVAL: Duration = Duration::from_secs(600);
 
 /// Records the location of each of this node's sinks, then reports read counts for as long as the node runs.
-pub async fn tell(shared: Arc<Shared>) -> Result<(), NodeError> {
+pub async fn report_egress(shared: Arc<NodeContext>) -> Result<(), NodeError> {
     for (field, site) in shared.config.sinks() {
         let kind = match field {
             "vault.site" => SinkKind::Vault,
@@ -27,43 +27,43 @@ pub async fn tell(shared: Arc<Shared>) -> Result<(), NodeError> {
             _ => continue,
         };
         // The control group rejects a site that the policy forbids, and nothing is sent to such a site.
-        while shared.directory.allows(site) && !is_noted(&shared, kind, site).await? {
-            sleep(RETRY_PAUSE).await;
+        while shared.directory.allows(site) && !ensure_recorded(&shared, kind, site).await? {
+            sleep(RETRY_DELAY).await;
         }
     }
     loop {
-        sleep(COUNT_PAUSE).await;
+        sleep(REPORT_INTERVAL).await;
         let reads = shared.readers.take();
         if reads.is_empty() {
             continue;
         }
-        let counted = Outside::Reads(CountReads {
+        let counted = EgressCommand::Reads(CountReads {
             node: shared.config.node_id,
             reads: reads.into_iter().collect(),
         });
-        if !say(&shared, counted).await? {
+        if !propose_record(&shared, counted).await? {
             // Do not retry: the counts may have been committed, and would then be counted twice.
             tracing::warn!("failed to record reads by country; the transparency log may undercount them");
         }
     }
 }
 
-async fn is_noted(shared: &Shared, kind: SinkKind, site: &Site) -> Result<bool, NodeError> {
+async fn ensure_recorded(shared: &NodeContext, kind: SinkKind, site: &Site) -> Result<bool, NodeError> {
     let control = shared.groups()?.control().clone();
-    if control.with_view(|view| control::knows_sink(view, kind, site.as_str()))?? {
+    if control.with_view(|view| control::is_sink_recorded(view, kind, site.as_str()))?? {
         return Ok(true);
     }
-    let new = NoteSink {
+    let new = RecordSink {
         kind,
         site: site.to_string(),
         time: env::now(),
     };
-    say(shared, Outside::Sink(new)).await
+    propose_record(shared, EgressCommand::Sink(new)).await
 }
 
 /// Proposes a record and returns whether it was committed.
-async fn say(shared: &Shared, said: Outside) -> Result<bool, NodeError> {
-    let command = Command::Outside(said).encode();
+async fn propose_record(shared: &NodeContext, record: EgressCommand) -> Result<bool, NodeError> {
+    let command = Command::Egress(record).encode();
     let reply = shared.groups()?.propose_control(command.into()).await;
     Ok(reply.is_ok_and(|reply| Reply::decode(&reply) == Ok(Reply::Done)))
 }

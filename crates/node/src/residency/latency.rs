@@ -14,25 +14,25 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use eunoe_core::StateView;
-use eunoe_core::control::{self, Answered, Command, Reply, RoundTrips};
+use eunoe_core::control::{self, Command, PeerLatency, Reply, RoundTrips};
 use eunoe_crypto::Entropy as _;
 use eunoe_evidence::{Coordinates, reach_km};
 use eunoe_types::{Fault, GroupId, NodeId};
 use tokio::time::{Instant, sleep};
 
-use crate::context::Shared;
-use crate::custody::attester::{Registered, UNSIGNED};
+use crate::context::NodeContext;
+use crate::custody::attester::{KeyRegistration, UNSIGNED};
 use crate::env::{self, SystemEntropy};
 use crate::error::NodeError;
 
 /// How often a node checks for something new to measure.
-const LOOK_PAUSE: Duration = Duration::from_secs(5);
+const POLL_INTERVAL: Duration = Duration::from_secs(5);
 /// Interval between rounds over the same nodes.
-const ROUND_PAUSE: Duration = Duration::from_secs(600);
+const ROUND_INTERVAL: Duration = Duration::from_secs(600);
 /// The interval if some nodes did not respond, the report was not committed, or a distance limit is set.
-const RETRY_PAUSE: Duration = Duration::from_secs(60);
+const RETRY_INTERVAL: Duration = Duration::from_secs(60);
 /// The interval while a node has only recently appeared to be beyond the limit.
-const DOUBT_PAUSE: Duration = Duration::from_secs(10);
+const RECHECK_INTERVAL: Duration = Duration::from_secs(10);
 /// Consecutive rounds beyond the limit before a node is reported. A single round may be a latency spike.
 const FAR_ROUNDS: u32 = 3;
 /// Probes per node.
@@ -45,33 +45,33 @@ const AGREEING: usize = 3;
 const ROWS: usize = 16;
 /// Minimum interval between reports of changed round-trip times, because network latency varies throughout
 /// the day.
-const NEWS_PAUSE: Duration = Duration::from_secs(3_600);
+const CHANGE_REPORT_INTERVAL: Duration = Duration::from_secs(3_600);
 /// Interval after which an unchanged measurement is reported again. Verifiers of a report reject attestations
 /// that are two days old.
-const REPEAT_PAUSE: Duration = Duration::from_secs(24 * 3_600);
+const REPEAT_REPORT_INTERVAL: Duration = Duration::from_secs(24 * 3_600);
 
 /// The coordinates of the nodes whose sites are recorded.
-type Places = BTreeMap<NodeId, Coordinates>;
+type NodeLocations = BTreeMap<NodeId, Coordinates>;
 
 /// The nodes that responded, with their round-trip times.
-type Answers = Vec<Answered>;
+type Measurements = Vec<PeerLatency>;
 
 /// The inputs of a probing round.
 #[derive(PartialEq)]
-struct Scene {
-    places: Places,
+struct RoundInputs {
+    locations: NodeLocations,
     /// The distance limit in kilometres, if any.
     limit_km: Option<u64>,
 }
 
 /// The number of consecutive rounds in which each node appeared to be beyond the limit.
 #[derive(Default)]
-struct Doubts(BTreeMap<NodeId, u32>);
+struct ConsecutiveViolations(BTreeMap<NodeId, u32>);
 
-impl Doubts {
+impl ConsecutiveViolations {
     /// Removes measurements that exceed the limit but have not yet done so for enough rounds. Returns whether
     /// there were any.
-    fn sift(&mut self, answers: &mut Answers, limit_km: Option<u64>) -> bool {
+    fn filter_unconfirmed(&mut self, answers: &mut Measurements, limit_km: Option<u64>) -> bool {
         let all = answers.len();
         answers.retain(|answer| {
             let is_near = limit_km.is_none_or(|km| answer.shows_within(km));
@@ -84,74 +84,76 @@ impl Doubts {
 }
 
 /// Probes for as long as the node runs.
-pub(crate) async fn measure(shared: Arc<Shared>) -> Result<(), NodeError> {
+pub(crate) async fn measure(shared: Arc<NodeContext>) -> Result<(), NodeError> {
     // The last round's inputs, and when the next round is due.
-    let mut measured: Option<(Scene, Instant)> = None;
-    let mut said: Option<(Answers, Instant)> = None;
-    let mut doubts = Doubts::default();
+    let mut measured: Option<(RoundInputs, Instant)> = None;
+    let mut reported: Option<(Measurements, Instant)> = None;
+    let mut violations = ConsecutiveViolations::default();
     loop {
-        sleep(LOOK_PAUSE).await;
+        sleep(POLL_INTERVAL).await;
         let control = shared.groups()?.control().clone();
-        let scene = control.with_view(|view| {
-            Ok::<_, Fault>(Scene {
-                places: places(&shared, view)?,
+        let inputs = control.with_view(|view| {
+            Ok::<_, Fault>(RoundInputs {
+                locations: locations(&shared, view)?,
                 limit_km: control::distance_limit(view)?,
             })
         })??;
-        let same = measured.as_ref().filter(|(known, _)| *known == scene);
+        let same = measured.as_ref().filter(|(previous, _)| *previous == inputs);
         match same {
-            Some((_, again)) if Instant::now() < *again => continue,
+            Some((_, due)) if Instant::now() < *due => continue,
             Some(_) => {}
             // The last report was based on other locations or another limit.
-            None => said = None,
+            None => reported = None,
         }
-        let mut answers = round(&shared, &scene.places).await;
+        let mut answers = round(&shared, &inputs.locations).await;
         let showed_data = answers.iter().all(|answer| answer.data_micros.is_some());
-        let mut is_done = showed_data && answers.len() + 1 >= scene.places.len() && scene.limit_km.is_none();
-        let in_doubt = doubts.sift(&mut answers, scene.limit_km);
-        if !answers.is_empty() && is_news(said.as_ref(), &answers, scene.limit_km, Instant::now()) {
-            if say(&shared, answers.clone()).await? {
-                said = Some((answers, Instant::now()));
+        let mut is_done =
+            showed_data && answers.len() + 1 >= inputs.locations.len() && inputs.limit_km.is_none();
+        let has_unconfirmed = violations.filter_unconfirmed(&mut answers, inputs.limit_km);
+        if !answers.is_empty() && should_report(reported.as_ref(), &answers, inputs.limit_km, Instant::now())
+        {
+            if propose_measurements(&shared, answers.clone()).await? {
+                reported = Some((answers, Instant::now()));
             } else {
                 is_done = false;
             }
         }
-        let pause = match (in_doubt, is_done) {
-            (true, _) => DOUBT_PAUSE,
-            (false, true) => ROUND_PAUSE,
-            (false, false) => RETRY_PAUSE,
+        let interval = match (has_unconfirmed, is_done) {
+            (true, _) => RECHECK_INTERVAL,
+            (false, true) => ROUND_INTERVAL,
+            (false, false) => RETRY_INTERVAL,
         };
-        measured = Some((scene, Instant::now() + pause));
+        measured = Some((inputs, Instant::now() + interval));
     }
 }
 
 /// Returns the nodes' coordinates from their site records. Empty while this node's key is unregistered,
 /// because its attestations would not be accepted.
-fn places(shared: &Shared, view: &dyn StateView) -> Result<Places, Fault> {
-    let mut places = Places::new();
-    if shared.signer.standing(view)? != Registered::Own {
-        return Ok(places);
+fn locations(shared: &NodeContext, view: &dyn StateView) -> Result<NodeLocations, Fault> {
+    let mut locations = NodeLocations::new();
+    if shared.signer.registration_status(view)? != KeyRegistration::Own {
+        return Ok(locations);
     }
     for node in control::nodes(view)? {
         if node.state.is_admitted()
             && let Some(coordinates) = control::coordinates(view, &node.site)?
         {
-            places.insert(node.id, coordinates);
+            locations.insert(node.id, coordinates);
         }
     }
-    Ok(places)
+    Ok(locations)
 }
 
 /// Probes every other node in turn.
-async fn round(shared: &Shared, places: &Places) -> Answers {
+async fn round(shared: &NodeContext, locations: &NodeLocations) -> Measurements {
     let own = shared.config.node_id;
-    let (mut answers, mut too_near) = (Answers::new(), 0);
-    let Some(here) = places.get(&own) else {
+    let (mut answers, mut too_near) = (Measurements::new(), 0);
+    let Some(here) = locations.get(&own) else {
         return answers;
     };
-    for (peer, there) in places.iter().filter(|(node, _)| **node != own) {
+    for (peer, there) in locations.iter().filter(|(node, _)| **node != own) {
         // A node that does not respond is probed in a later round.
-        let Some(micros) = ask(shared, *peer).await else {
+        let Some(micros) = probe_key(shared, *peer).await else {
             continue;
         };
         let (within_km, apart_km) = (reach_km(micros), here.apart_km(*there));
@@ -163,17 +165,17 @@ async fn round(shared: &Shared, places: &Places) -> Answers {
                  a site's recorded coordinates are wrong"
             );
         }
-        answers.push(Answered {
+        answers.push(PeerLatency {
             peer: *peer,
             micros,
-            data_micros: ask_for_data(shared, *peer).await,
+            data_micros: probe_data(shared, *peer).await,
         });
     }
     shared.set_too_near(too_near);
     answers
 }
 
-async fn ask(shared: &Shared, peer: NodeId) -> Option<u64> {
+async fn probe_key(shared: &NodeContext, peer: NodeId) -> Option<u64> {
     let mut answers = Vec::with_capacity(PROBES);
     for _ in 0..PROBES {
         answers.push(shared.peers.round_trip(peer).await.ok()?);
@@ -183,7 +185,7 @@ async fn ask(shared: &Shared, peer: NodeId) -> Option<u64> {
 
 /// Measures how fast a node returns rows that this node drew at random. `None` if it fails to, as a lagging
 /// node may.
-async fn ask_for_data(shared: &Shared, peer: NodeId) -> Option<NonZeroU64> {
+async fn probe_data(shared: &NodeContext, peer: NodeId) -> Option<NonZeroU64> {
     let mut answers = Vec::with_capacity(PROBES);
     for _ in 0..PROBES {
         let mut draws = [[0; 16]; ROWS];
@@ -193,7 +195,7 @@ async fn ask_for_data(shared: &Shared, peer: NodeId) -> Option<NonZeroU64> {
         let control = shared.group(GroupId::CONTROL)?;
         let rows = control.with_view(|view| control::drawn_rows(view, &draws));
         let rows = rows.ok()?.ok().filter(|rows| !rows.is_empty())?;
-        answers.extend(shared.peers.possession(peer, rows).await);
+        answers.extend(shared.peers.prove_possession(peer, rows).await);
     }
     NonZeroU64::new(bound(answers)?)
 }
@@ -212,37 +214,37 @@ fn bound(mut answers: Vec<Duration>) -> Option<u64> {
 /// Returns whether to report the measurements, given the last report. Reports immediately if a node or its
 /// data appears for the first time, or if a node crosses the distance limit in either direction. Otherwise a
 /// failed data probe can wait, or a node could fill the log by failing every other one.
-fn is_news(
-    said: Option<&(Answers, Instant)>,
-    answers: &[Answered],
+fn should_report(
+    reported: Option<&(Measurements, Instant)>,
+    answers: &[PeerLatency],
     limit_km: Option<u64>,
     now: Instant,
 ) -> bool {
-    let is_near = |answer: &Answered| limit_km.map(|km| answer.shows_within(km));
-    said.is_none_or(|(before, at)| {
-        let says = |known: &Answered, answer: &Answered| {
-            known.peer == answer.peer
-                && (known.data_micros.is_some() || answer.data_micros.is_none())
-                && is_near(known) == is_near(answer)
+    let is_near = |answer: &PeerLatency| limit_km.map(|km| answer.shows_within(km));
+    reported.is_none_or(|(before, at)| {
+        let covers = |previous: &PeerLatency, answer: &PeerLatency| {
+            previous.peer == answer.peer
+                && (previous.data_micros.is_some() || answer.data_micros.is_none())
+                && is_near(previous) == is_near(answer)
         };
-        let is_new = |answer: &Answered| !before.iter().any(|known| says(known, answer));
-        let pause = match before == answers {
-            true => REPEAT_PAUSE,
-            false => NEWS_PAUSE,
+        let is_new = |answer: &PeerLatency| !before.iter().any(|previous| covers(previous, answer));
+        let interval = match before == answers {
+            true => REPEAT_REPORT_INTERVAL,
+            false => CHANGE_REPORT_INTERVAL,
         };
-        answers.iter().any(is_new) || now.saturating_duration_since(*at) >= pause
+        answers.iter().any(is_new) || now.saturating_duration_since(*at) >= interval
     })
 }
 
 /// Proposes the measurements and returns whether they were committed.
-async fn say(shared: &Shared, answers: Answers) -> Result<bool, NodeError> {
-    let said = shared.signer.sign(RoundTrips {
+async fn propose_measurements(shared: &NodeContext, answers: Measurements) -> Result<bool, NodeError> {
+    let attestation = shared.signer.sign(RoundTrips {
         node: shared.config.node_id,
         answers,
         time: env::now(),
         signature: UNSIGNED,
     });
-    let command = Command::Measured(said).encode();
+    let command = Command::AttestRoundTrips(attestation).encode();
     let reply = shared.groups()?.propose_control(command.into()).await;
     Ok(reply.is_ok_and(|reply| Reply::decode(&reply) == Ok(Reply::Done)))
 }
@@ -256,7 +258,7 @@ mod tests {
     }
 
     #[test]
-    fn a_bound_is_never_less_than_what_several_answers_took() {
+    fn bound_is_never_below_the_times_of_several_responses() {
         for (answers, expected) in [
             (&[900, 310, 300, 305][..], Some(320)),
             // The clock stopped during two of the probes.
@@ -274,8 +276,8 @@ mod tests {
     }
 
     #[test]
-    fn the_log_hears_of_other_times_by_the_hour_and_of_the_same_by_the_day() {
-        let answered = |peer, micros, data| Answered {
+    fn changed_times_are_reported_hourly_and_unchanged_ones_daily() {
+        let answered = |peer, micros, data| PeerLatency {
             peer: NodeId(peer),
             micros,
             data_micros: NonZeroU64::new(data),
@@ -283,36 +285,51 @@ mod tests {
         let (one, other) = (vec![answered(2, 320, 0)], vec![answered(2, 384, 0)]);
         let more = vec![answered(2, 320, 0), answered(3, 320, 0)];
         let data = vec![answered(2, 320, 640)];
-        let begun = Instant::now();
-        assert!(is_news(None, &one, None, begun));
-        assert!(!is_news(Some(&(data.clone(), begun)), &one, None, begun));
+        let started = Instant::now();
+        assert!(should_report(None, &one, None, started));
+        assert!(!should_report(
+            Some(&(data.clone(), started)),
+            &one,
+            None,
+            started
+        ));
         // Unless the node is beyond the limit without its data probe.
-        assert!(is_news(Some(&(data.clone(), begun)), &one, Some(100), begun));
-        assert!(!is_news(Some(&(data.clone(), begun)), &data, Some(100), begun));
-        let said = (one.clone(), begun);
+        assert!(should_report(
+            Some(&(data.clone(), started)),
+            &one,
+            Some(100),
+            started
+        ));
+        assert!(!should_report(
+            Some(&(data.clone(), started)),
+            &data,
+            Some(100),
+            started
+        ));
+        let reported = (one.clone(), started);
         for (answers, passed, expected) in [
             (&more, Duration::ZERO, true),
             (&data, Duration::ZERO, true),
             (&other, Duration::ZERO, false),
-            (&other, NEWS_PAUSE, true),
-            (&one, NEWS_PAUSE, false),
-            (&one, REPEAT_PAUSE, true),
+            (&other, CHANGE_REPORT_INTERVAL, true),
+            (&one, CHANGE_REPORT_INTERVAL, false),
+            (&one, REPEAT_REPORT_INTERVAL, true),
         ] {
-            let found = is_news(Some(&said), answers, None, begun + passed);
+            let found = should_report(Some(&reported), answers, None, started + passed);
             assert_eq!(found, expected, "{answers:?} after {passed:?}");
         }
     }
 
     #[test]
-    fn a_node_is_said_to_be_far_after_three_rounds_in_a_row() {
-        let answered = |data| Answered {
+    fn node_is_reported_beyond_the_limit_after_three_rounds() {
+        let answered = |data| PeerLatency {
             peer: NodeId(2),
             micros: 320,
             data_micros: NonZeroU64::new(data),
         };
-        let mut doubts = Doubts::default();
+        let mut violations = ConsecutiveViolations::default();
         // 30 ms allows up to 4,500 km. A node that returns no data can be anywhere.
-        for (data, is_said, in_doubt) in [
+        for (data, is_reported, has_unconfirmed) in [
             (30_000, false, true),
             (0, false, true),
             (640, true, false),
@@ -323,10 +340,14 @@ mod tests {
             (640, true, false),
         ] {
             let mut answers = vec![answered(data)];
-            assert_eq!(doubts.sift(&mut answers, Some(1_000)), in_doubt, "{data}");
-            assert_eq!(!answers.is_empty(), is_said, "{data}");
+            assert_eq!(
+                violations.filter_unconfirmed(&mut answers, Some(1_000)),
+                has_unconfirmed,
+                "{data}"
+            );
+            assert_eq!(!answers.is_empty(), is_reported, "{data}");
         }
         let mut answers = vec![answered(0)];
-        assert!(!doubts.sift(&mut answers, None) && answers.len() == 1);
+        assert!(!violations.filter_unconfirmed(&mut answers, None) && answers.len() == 1);
     }
 }

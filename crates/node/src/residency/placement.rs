@@ -7,32 +7,32 @@ use eunoe_core::control::{self, NodeRow};
 use eunoe_core::placement::{Policy, Site};
 use eunoe_types::{Fault, NodeId};
 
-use super::policy::{given_up, of_node};
-use crate::context::Shared;
+use super::policy::{check_node, expired_sinks};
+use crate::context::NodeContext;
 use crate::env;
 use crate::error::NodeError;
 use crate::identity::peer::PeerEntry;
 
 /// Keeps the peer directory, the placement policy and the countries from which clients may read in sync with
 /// the control group.
-pub(crate) async fn follow_members(shared: Arc<Shared>) -> Result<(), NodeError> {
+pub(crate) async fn follow_members(shared: Arc<NodeContext>) -> Result<(), NodeError> {
     let control = shared.groups()?.control().clone();
     let mut applied = control.watch_applied();
-    let mut told = None;
+    let mut last_logged = None;
     loop {
         applied.mark_unchanged();
         let (policy, nodes, suspended, recovery) = control.with_view(|view| {
-            shared.readers.follow(control::transfers(view)?);
+            shared.readers.set_transfers(control::transfers(view)?);
             let (policy, nodes) = (control::placement_policy(view)?, control::nodes(view)?);
             let recovery = control::recovery_holders(view)?;
             Ok::<_, Fault>((policy, nodes, control::suspended(view)?, recovery))
         })??;
-        follow(&shared, policy)?;
+        apply_policy(&shared, policy)?;
         let today = (policy, env::now().day());
         if let Some(policy) = policy
-            && told.replace(today) != Some(today)
+            && last_logged.replace(today) != Some(today)
         {
-            for over in given_up(policy, &shared.config) {
+            for over in expired_sinks(policy, &shared.config) {
                 tracing::error!("stopped sending data to a sink: {over}");
             }
         }
@@ -56,25 +56,25 @@ pub(crate) async fn follow_members(shared: Arc<Shared>) -> Result<(), NodeError>
 ///
 /// If it does not allow this node's own site, or a site that the node depends on. The node must then shut
 /// down.
-fn follow(shared: &Shared, policy: Option<Policy>) -> Result<(), NodeError> {
+fn apply_policy(shared: &NodeContext, policy: Option<Policy>) -> Result<(), NodeError> {
     let Some(policy) = policy else {
         return Ok(());
     };
-    of_node(policy, &shared.config).map_err(NodeError::Misplaced)?;
-    shared.directory.allow(policy);
+    check_node(policy, &shared.config).map_err(NodeError::PlacementViolation)?;
+    shared.directory.set_policy(policy);
     Ok(())
 }
 
 /// Checks that an admitted node's role matches its configuration. On a mismatch the node would wait
 /// indefinitely, for groups that it is never added to or for a root that it never receives.
 fn check_role(
-    (own, is_one): (NodeId, bool),
+    (own, is_recovery): (NodeId, bool),
     nodes: &[NodeRow],
     recovery: &[NodeId],
 ) -> Result<(), NodeError> {
-    let was_added_as_one = recovery.contains(&own);
-    if nodes.iter().any(|node| node.id == own) && was_added_as_one != is_one {
-        return Err(NodeError::OtherRole(was_added_as_one));
+    let was_added_as_recovery = recovery.contains(&own);
+    if nodes.iter().any(|node| node.id == own) && was_added_as_recovery != is_recovery {
+        return Err(NodeError::OtherRole(was_added_as_recovery));
     }
     Ok(())
 }
@@ -105,7 +105,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_node_ends_if_the_cluster_added_it_as_something_else() {
+    fn node_fails_if_the_cluster_added_it_in_another_role() {
         let added = |id: u64| NodeRow {
             id: NodeId(id),
             client_address: String::new(),
@@ -120,9 +120,9 @@ mod tests {
             let own = (NodeId(good.0), good.1);
             assert!(check_role(own, &nodes, &recovery).is_ok(), "{good:?}");
         }
-        for (id, is_one) in [(1, true), (6, false)] {
-            let refused = check_role((NodeId(id), is_one), &nodes, &recovery);
-            assert!(matches!(refused, Err(NodeError::OtherRole(was)) if was != is_one));
+        for (id, is_recovery) in [(1, true), (6, false)] {
+            let refused = check_role((NodeId(id), is_recovery), &nodes, &recovery);
+            assert!(matches!(refused, Err(NodeError::OtherRole(was)) if was != is_recovery));
         }
     }
 }

@@ -7,7 +7,7 @@ use crate::env;
 
 /// Sinks that a node runs without once their legal basis expires. Otherwise the expiry date would stop all
 /// nodes simultaneously.
-const SPARED: [&str; 2] = ["backup.site", "telemetry.otlp_site"];
+const OPTIONAL_SINKS: [&str; 2] = ["backup.site", "telemetry.otlp_site"];
 
 /// Checks that `policy` allows `site` today.
 ///
@@ -21,7 +21,7 @@ pub fn allowed(policy: Policy, site: &Site) -> Result<(), Refusal> {
 /// A site in the configuration that the placement policy forbids.
 #[derive(Debug, thiserror::Error)]
 #[error("{field}: {refusal}")]
-pub struct Misplaced {
+pub struct PlacementViolation {
     /// The configuration field that holds the site.
     field: String,
     /// The rule that forbids it.
@@ -34,13 +34,13 @@ pub struct Misplaced {
 /// # Errors
 ///
 /// The first forbidden site, and the rule.
-pub fn of_config(config: &Config) -> Result<(), Misplaced> {
-    of_node(config.placement, config)?;
+pub fn check_config(config: &Config) -> Result<(), PlacementViolation> {
+    check_node(config.placement, config)?;
     let others = config.members.iter().enumerate();
     let mut others = others.filter(|_| !config.join);
     others.try_for_each(|(index, member)| {
         let field = format!("members[{index}].site");
-        judge(config.placement, field, &member.site)
+        check_site(config.placement, field, &member.site)
     })
 }
 
@@ -51,43 +51,43 @@ pub fn of_config(config: &Config) -> Result<(), Misplaced> {
 /// # Errors
 ///
 /// The first forbidden site, and the rule.
-pub fn of_node(policy: Policy, config: &Config) -> Result<(), Misplaced> {
-    let mut stopping = refused(policy, config).filter(|refused| !refused.is_spared());
-    stopping.next().map_or(Ok(()), Err)
+pub fn check_node(policy: Policy, config: &Config) -> Result<(), PlacementViolation> {
+    let mut fatal = violations(policy, config).filter(|violation| !violation.is_expired_optional_sink());
+    fatal.next().map_or(Ok(()), Err)
 }
 
 /// The sinks that this node has stopped sending to because their legal basis has expired.
-pub fn given_up(policy: Policy, config: &Config) -> impl Iterator<Item = Misplaced> {
-    refused(policy, config).filter(Misplaced::is_spared)
+pub fn expired_sinks(policy: Policy, config: &Config) -> impl Iterator<Item = PlacementViolation> {
+    violations(policy, config).filter(PlacementViolation::is_expired_optional_sink)
 }
 
 /// The seconds for which `policy` still allows this node's site and each sink's site, with the configuration
 /// field of each. Includes only sites with a known expiry, and yields 0 once it has passed.
 pub fn seconds_left(policy: Policy, config: &Config) -> impl Iterator<Item = (&'static str, u64)> {
     let now = env::now();
-    places(config).filter_map(move |(field, site)| {
+    configured_sites(config).filter_map(move |(field, site)| {
         let end = u64::from(end(policy, site, now.day())?.0) * 24 * 3_600;
         Some((field, end.saturating_sub(now.0 / 1_000)))
     })
 }
 
 /// The sites of this node and of all its sinks, each with its configuration field.
-fn places(config: &Config) -> impl Iterator<Item = (&'static str, &Site)> {
+fn configured_sites(config: &Config) -> impl Iterator<Item = (&'static str, &Site)> {
     std::iter::once(("site", &config.site)).chain(config.sinks())
 }
 
-fn refused(policy: Policy, config: &Config) -> impl Iterator<Item = Misplaced> {
-    places(config).filter_map(move |(field, site)| judge(policy, field.to_owned(), site).err())
+fn violations(policy: Policy, config: &Config) -> impl Iterator<Item = PlacementViolation> {
+    configured_sites(config).filter_map(move |(field, site)| check_site(policy, field.to_owned(), site).err())
 }
 
-impl Misplaced {
-    fn is_spared(&self) -> bool {
-        SPARED.contains(&&*self.field) && self.refusal.rule.is_end()
+impl PlacementViolation {
+    fn is_expired_optional_sink(&self) -> bool {
+        OPTIONAL_SINKS.contains(&&*self.field) && self.refusal.rule.is_end()
     }
 }
 
-fn judge(policy: Policy, field: String, site: &Site) -> Result<(), Misplaced> {
-    allowed(policy, site).map_err(|refusal| Misplaced {
+fn check_site(policy: Policy, field: String, site: &Site) -> Result<(), PlacementViolation> {
+    allowed(policy, site).map_err(|refusal| PlacementViolation {
         field,
         refusal: refusal.into(),
     })

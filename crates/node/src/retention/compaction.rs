@@ -1,5 +1,5 @@
 //! Forced compaction. Rewrites this node's files so that nothing purged from the groups' states remains in
-//! them, and attests to that in the control group in two stages: see [`eunoe_core::control::CleanFiles`].
+//! them, and attests to that in the control group in two stages: see [`eunoe_core::control::AttestPurged`].
 //!
 //! Deleted or replaced data remains in the state's tables, in its snapshots and in the Raft log. The state is
 //! therefore rewritten in steps, a new snapshot replaces the old ones, and the Raft log is purged up to it
@@ -9,40 +9,40 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use eunoe_core::control::{self, CleanFiles, Command, FilesRow, Reply};
+use eunoe_core::control::{self, AttestPurged, Command, PurgeStatusRow, Reply};
 use eunoe_core::data;
-use eunoe_raft::{GroupHandle, RaftNode, RenewalError};
+use eunoe_raft::{CompactionError, GroupHandle, RaftNode};
 use eunoe_types::Fault;
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::backup::key_export;
-use crate::context::Shared;
+use crate::context::NodeContext;
 use crate::custody::attester;
 use crate::custody::keys::BARRIER_TIMEOUT;
 use crate::env;
 use crate::error::NodeError;
-use crate::groups::news;
+use crate::groups::wait_changed;
 
 /// How often a node checks for a compaction or attestation that is due.
 const INTERVAL: Duration = Duration::from_secs(1);
 /// Delay after a failure.
-const RETRY_PAUSE: Duration = Duration::from_secs(5);
+const RETRY_DELAY: Duration = Duration::from_secs(5);
 /// A compaction that takes longer is restarted, and what blocked it is logged.
-const RENEWAL_MAX: Duration = Duration::from_secs(24 * 3_600);
+const COMPACTION_MAX: Duration = Duration::from_secs(24 * 3_600);
 /// Initial timeout of a snapshot attempt, doubled on each retry. openraft forgets to purge entries that a
 /// follower still needed when the node lost leadership, until there is more to purge.
-const ATTEMPT: Duration = Duration::from_secs(10);
+const SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(10);
 /// Approximate bytes of state rewritten per step.
 const STEP_BYTES: u64 = 256 << 20;
 
 /// This process's compaction state.
-struct Renewal {
+struct ForcedCompaction {
     /// The number of erased keys that the files are purged of, whether or not that is attested yet.
     clean: u64,
     /// The count of snapshot installs at the last compaction; `None` before the first.
-    renewed: Option<u64>,
+    compacted: Option<u64>,
     /// Since when the files have contained unpurged ciphertext.
-    waits: Option<Instant>,
+    unpurged_since: Option<Instant>,
     /// The time within which files must be purged of erased data.
     deadline: Duration,
     /// The duration of the last compaction; `None` before the first.
@@ -51,7 +51,7 @@ struct Renewal {
 
 /// Why a compaction has not completed.
 #[derive(Debug, thiserror::Error)]
-enum Failed {
+enum StepError {
     #[error("a group has no leader")]
     NoLeader,
     #[error("timed out")]
@@ -61,51 +61,51 @@ enum Failed {
     #[error(transparent)]
     Group(#[from] eunoe_raft::ReadError),
     #[error(transparent)]
-    Unfit(#[from] NodeError),
+    Fatal(#[from] NodeError),
 }
 
-impl From<Fault> for Failed {
+impl From<Fault> for StepError {
     fn from(fault: Fault) -> Self {
-        Self::Unfit(fault.into())
+        Self::Fatal(fault.into())
     }
 }
 
-impl From<RenewalError> for Failed {
-    fn from(error: RenewalError) -> Self {
+impl From<CompactionError> for StepError {
+    fn from(error: CompactionError) -> Self {
         match error {
-            RenewalError::Group(error) => Self::Group(error),
-            RenewalError::Fault(fault) => fault.into(),
+            CompactionError::Group(error) => Self::Group(error),
+            CompactionError::Fault(fault) => fault.into(),
         }
     }
 }
 
 /// Runs forced compactions for as long as the node runs.
-pub(crate) async fn renew(shared: Arc<Shared>, raft: RaftNode) -> Result<(), NodeError> {
+pub(crate) async fn compact(shared: Arc<NodeContext>, raft: RaftNode) -> Result<(), NodeError> {
     let deadline = Duration::from_secs(shared.config.erasure.purge_deadline_s.into());
-    let mut renewal = Renewal::new(deadline);
+    let mut compaction = ForcedCompaction::new(deadline);
     let mut changed = shared.custodian.watch();
     loop {
         changed.mark_unchanged();
-        match renewal.step(&shared, &raft).await {
+        match compaction.step(&shared, &raft).await {
             Ok(true) => continue,
             Ok(false) => {}
-            Err(Failed::Unfit(error)) => return Err(error),
+            Err(StepError::Fatal(error)) => return Err(error),
             Err(failed) => {
                 tracing::info!(%failed, "this node's files are not yet purged of erased data; retrying");
-                sleep(RETRY_PAUSE).await;
+                sleep(RETRY_DELAY).await;
             }
         }
-        news(&mut changed, INTERVAL).await;
+        wait_changed(&mut changed, INTERVAL).await;
         sleep(INTERVAL).await;
     }
 }
 
-impl Renewal {
+impl ForcedCompaction {
     fn new(deadline: Duration) -> Self {
         Self {
             clean: 0,
-            renewed: None,
-            waits: None,
+            compacted: None,
+            unpurged_since: None,
             deadline,
             took: None,
         }
@@ -114,93 +114,95 @@ impl Renewal {
     /// Returns how long to batch erasures. It leaves twice the duration of the last compaction before the
     /// deadline, because the state has grown and other nodes compact at the same time. A process that has not
     /// compacted yet has no estimate and starts early.
-    fn gathers(&self) -> Duration {
+    fn batching_delay(&self) -> Duration {
         let Some(took) = self.took else {
             return self.deadline / 4;
         };
-        let left = self.deadline.saturating_sub(took.saturating_mul(2));
-        left.clamp(self.deadline / 8, self.deadline / 2)
+        let slack = self.deadline.saturating_sub(took.saturating_mul(2));
+        slack.clamp(self.deadline / 8, self.deadline / 2)
     }
 
     /// Runs one due compaction or attestation and returns whether there was one.
-    async fn step(&mut self, shared: &Arc<Shared>, raft: &RaftNode) -> Result<bool, Failed> {
+    async fn step(&mut self, shared: &Arc<NodeContext>, raft: &RaftNode) -> Result<bool, StepError> {
         let (groups, node) = (shared.groups()?, shared.config.node_id);
         let read = |view: &dyn eunoe_core::StateView| {
             // Attestations count only if the node signs with its registered keys.
-            let is_heard = control::is_admitted(view, node)?
-                && shared.signer.standing(view)? == attester::Registered::Own;
+            let may_attest = control::is_admitted(view, node)?
+                && shared.signer.registration_status(view)? == attester::KeyRegistration::Own;
             // Rows of replaced pages are deleted only after their re-key.
-            let is_heard = is_heard && !control::sweep_is_due(view)?;
-            let dead = is_heard.then(|| control::dead_count(view)).transpose()?;
-            let (own, all) = (control::files(view, node)?, control::files_of_all(view)?);
+            let may_attest = may_attest && !control::sweep_is_due(view)?;
+            let erased = may_attest.then(|| control::erased_count(view)).transpose()?;
+            let (own, all) = (control::files(view, node)?, control::min_purge_status(view)?);
             // Data that only other nodes still hold is no reason to compact again.
-            let age = control::oldest_dead_ms(view, own.clean, env::now())?;
-            Ok::<_, Fault>((dead, own, all, (control::purge_is_due(view)?, age)))
+            let age = control::oldest_unpurged_ms(view, own.clean, env::now())?;
+            Ok::<_, Fault>((erased, own, all, (control::purge_is_due(view)?, age)))
         };
-        let (Some(dead), own, all, (is_due, age_ms)) = groups.control().with_view(read)?? else {
+        let (Some(erased), own, all, (is_due, age_ms)) = groups.control().with_view(read)?? else {
             return Ok(false);
         };
-        if self.is_over(dead, own.clean, Duration::from_millis(age_ms)) {
-            let mut removed = dead;
+        if self.is_compaction_due(erased, own.clean, Duration::from_millis(age_ms)) {
+            let mut removed = erased;
             for group in groups.data() {
                 removed = removed.min(group.with_view(data::purged)??);
             }
             if removed > own.clean {
-                self.renew_files(shared, raft).await?;
+                self.compact_files(shared, raft).await?;
                 self.clean = removed;
             }
         }
-        let mut said = FilesRow {
+        let mut attestation = PurgeStatusRow {
             clean: own.clean.max(self.clean),
             ..own
         };
-        if all.clean > own.settled && all.clean < u64::MAX && said == own {
+        if all.clean > own.settled && all.clean < u64::MAX && attestation == own {
             // Unpurged files from other nodes may have been installed since the last compaction, or before
             // this process started. Everything that this node wrote itself derives from compacted files.
             // Order matters: a snapshot installed between the two checks is counted before it leaves the
             // receive directory.
             if has_received_files(groups.all())? {
-                return Err(Failed::Receiving);
+                return Err(StepError::Receiving);
             }
-            if self.renewed != Some(shared.installed()) {
-                self.renew_files(shared, raft).await?;
+            if self.compacted != Some(shared.installed()) {
+                self.compact_files(shared, raft).await?;
                 // More snapshots may have arrived in the meantime. Check again after a delay.
                 return Ok(false);
             }
-            said.settled = all.clean;
+            attestation.settled = all.clean;
         }
         let repeats = is_due && groups.control().leadership().is_leader;
         // A drill's copy may contain data that the other files are purged of.
-        if (said == own && !repeats) || key_export::has_old_copy(shared) {
+        if (attestation == own && !repeats) || key_export::has_old_copy(shared) {
             return Ok(false);
         }
-        self.waits = None;
-        say(shared, said).await?;
+        self.unpurged_since = None;
+        attest(shared, attestation).await?;
         Ok(true)
     }
 
     /// Returns whether there is unpurged data and the batching delay has elapsed. The delay is measured by
     /// the age of the oldest erased key, which relies on clocks that may be wrong, or by how long this
     /// process has known of it. The node has attested the purge of `attested` of the `erased` keys.
-    fn is_over(&mut self, dead: u64, said: u64, age: Duration) -> bool {
+    fn is_compaction_due(&mut self, erased: u64, attested: u64, age: Duration) -> bool {
         // A completed compaction only needs to be attested.
-        let is_any = dead > said && self.clean <= said;
+        let is_any = erased > attested && self.clean <= attested;
         let now = Instant::now();
-        self.waits = is_any.then(|| self.waits.unwrap_or(now));
-        let waited = self.waits.map(|since| now.duration_since(since).max(age));
-        waited.is_some_and(|waited| waited >= self.gathers())
+        self.unpurged_since = is_any.then(|| self.unpurged_since.unwrap_or(now));
+        let waited = self
+            .unpurged_since
+            .map(|since| now.duration_since(since).max(age));
+        waited.is_some_and(|waited| waited >= self.batching_delay())
     }
 
-    async fn renew_files(&mut self, shared: &Arc<Shared>, raft: &RaftNode) -> Result<(), Failed> {
-        let (installed, begun) = (shared.installed(), Instant::now());
+    async fn compact_files(&mut self, shared: &Arc<NodeContext>, raft: &RaftNode) -> Result<(), StepError> {
+        let (installed, started) = (shared.installed(), Instant::now());
         // Include the control group: its state held key tree rows that can unwrap erased keys.
         for group in shared.groups()?.all() {
-            renew_state(shared, group).await?;
+            compact_state(shared, group).await?;
         }
-        let renewed = timeout(RENEWAL_MAX, raft.renew_log()).await;
-        renewed.map_err(|_| Failed::TooLong)??;
-        self.renewed = Some(installed);
-        let took = begun.elapsed();
+        let compacted = timeout(COMPACTION_MAX, raft.compact_log()).await;
+        compacted.map_err(|_| StepError::TooLong)??;
+        self.compacted = Some(installed);
+        let took = started.elapsed();
         self.took = Some(took);
         tracing::info!(
             seconds = took.as_secs(),
@@ -220,18 +222,18 @@ fn has_received_files<'a>(groups: impl Iterator<Item = &'a GroupHandle>) -> Resu
 }
 
 /// Rewrites a group's state and replaces all its snapshots with a new one.
-async fn renew_state(shared: &Arc<Shared>, group: &GroupHandle) -> Result<(), Failed> {
+async fn compact_state(shared: &Arc<NodeContext>, group: &GroupHandle) -> Result<(), StepError> {
     let steps = u8::try_from(group.state_bytes()? / STEP_BYTES)
         .unwrap_or(u8::MAX)
         .max(1);
     for (from, to) in data::key_ranges(steps) {
-        let (begun, rewritten) = (Instant::now(), group.clone());
+        let (started, rewritten) = (Instant::now(), group.clone());
         shared.blocking(move || rewritten.rewrite(&from, &to)).await??;
         // Leave the disk to other work for as long as the step took.
-        sleep(begun.elapsed()).await;
+        sleep(started.elapsed()).await;
     }
-    let mut patience = ATTEMPT;
-    while patience < RENEWAL_MAX {
+    let mut limit = SNAPSHOT_TIMEOUT;
+    while limit < COMPACTION_MAX {
         // A snapshot is taken only if an entry was applied since the last one, which still has the old
         // tables.
         let groups = shared.groups()?;
@@ -245,32 +247,32 @@ async fn renew_state(shared: &Arc<Shared>, group: &GroupHandle) -> Result<(), Fa
             let nothing = data::encode_command(std::iter::empty());
             groups.propose_data(group, nothing.into()).await.map(drop)
         };
-        proposed.map_err(|_| Failed::NoLeader)?;
+        proposed.map_err(|_| StepError::NoLeader)?;
         let at = group.read_barrier(BARRIER_TIMEOUT).await?;
-        if let Ok(renewed) = timeout(patience, group.renew_snapshot(at)).await {
-            return Ok(renewed?);
+        if let Ok(result) = timeout(limit, group.compact_snapshot(at)).await {
+            return Ok(result?);
         }
-        patience *= 2;
+        limit *= 2;
     }
-    Err(Failed::TooLong)
+    Err(StepError::TooLong)
 }
 
-async fn say(shared: &Arc<Shared>, files: FilesRow) -> Result<(), Failed> {
-    let command = Command::CleanFiles(shared.signer.sign(CleanFiles {
+async fn attest(shared: &Arc<NodeContext>, files: PurgeStatusRow) -> Result<(), StepError> {
+    let command = Command::AttestPurged(shared.signer.sign(AttestPurged {
         node: shared.config.node_id,
         files,
         time: env::now(),
         signature: attester::UNSIGNED,
     }));
     let reply = shared.groups()?.propose_control(command.encode().into()).await;
-    match Reply::decode(&reply.map_err(|_| Failed::NoLeader)?).map_err(Fault::from)? {
+    match Reply::decode(&reply.map_err(|_| StepError::NoLeader)?).map_err(Fault::from)? {
         Reply::Done => {
             // The next attestation depends on this one being applied.
             shared.groups()?.control().read_barrier(BARRIER_TIMEOUT).await?;
             Ok(())
         }
         // The node is being removed, or its keys are not registered.
-        Reply::Rejected(_) | Reply::Keys(_) | Reply::Erasure { .. } => Err(Failed::NoLeader),
+        Reply::Rejected(_) | Reply::Keys(_) | Reply::Erasure { .. } => Err(StepError::NoLeader),
     }
 }
 
@@ -279,35 +281,41 @@ mod tests {
     use super::*;
 
     #[test]
-    fn files_that_are_renewed_wait_for_their_word_and_not_for_another_renewal() {
+    fn compacted_files_await_attestation_not_another_compaction() {
         let quarter = Duration::from_secs(30);
-        let mut renewal = Renewal::new(quarter * 4);
-        assert!(!renewal.is_over(3, 0, Duration::ZERO), "it is still batching");
-        assert!(renewal.is_over(3, 0, quarter));
-        renewal.clean = 3;
-        assert!(!renewal.is_over(3, 0, quarter), "the control group has no leader");
+        let mut compaction = ForcedCompaction::new(quarter * 4);
         assert!(
-            !renewal.is_over(5, 0, quarter),
+            !compaction.is_compaction_due(3, 0, Duration::ZERO),
+            "it is still batching"
+        );
+        assert!(compaction.is_compaction_due(3, 0, quarter));
+        compaction.clean = 3;
+        assert!(
+            !compaction.is_compaction_due(3, 0, quarter),
+            "the control group has no leader"
+        );
+        assert!(
+            !compaction.is_compaction_due(5, 0, quarter),
             "more keys are erased in the meantime"
         );
-        assert!(!renewal.is_over(3, 3, quarter));
-        assert!(renewal.is_over(5, 3, quarter));
+        assert!(!compaction.is_compaction_due(3, 3, quarter));
+        assert!(compaction.is_compaction_due(5, 3, quarter));
     }
 
     #[test]
-    fn a_node_gathers_for_less_time_the_longer_its_last_renewal_took() {
+    fn batching_delay_shrinks_after_a_slow_compaction() {
         let minute = Duration::from_secs(60);
-        let mut renewal = Renewal::new(8 * minute);
-        let mut gathers = |took| {
-            renewal.took = Some(took);
-            renewal.gathers()
+        let mut compaction = ForcedCompaction::new(8 * minute);
+        let mut batching_delay = |took| {
+            compaction.took = Some(took);
+            compaction.batching_delay()
         };
         assert_eq!(
-            gathers(Duration::ZERO),
+            batching_delay(Duration::ZERO),
             4 * minute,
             "half of the deadline, to compact rarely"
         );
-        assert_eq!(gathers(3 * minute), 2 * minute);
-        assert_eq!(gathers(5 * minute), minute, "never continuously");
+        assert_eq!(batching_delay(3 * minute), 2 * minute);
+        assert_eq!(batching_delay(5 * minute), minute, "never continuously");
     }
 }

@@ -8,22 +8,22 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use eunoe_core::StateView;
-use eunoe_core::control::{self, BucketKey, Command, Expire, Expired, KeyState};
+use eunoe_core::control::{self, BucketKey, Command, Expire, KeyState, KeyToExpire};
 use eunoe_core::data::{self, ClosedConversation};
 use eunoe_crypto::Entropy as _;
 use eunoe_raft::GroupHandle;
 use eunoe_types::{ErasureId, Fault, Kid, NodeId, RetentionClass, TimeMs, limits};
 use tokio::time::sleep;
 
-use crate::context::Shared;
+use crate::context::NodeContext;
 use crate::env::{self, SystemEntropy};
 use crate::error::NodeError;
 use crate::peer::clocks::Clocks;
 
 /// Interval between rounds. Expiry has a granularity of one day.
-const ROUND_PAUSE: Duration = Duration::from_secs(10);
+const ROUND_INTERVAL: Duration = Duration::from_secs(10);
 /// Delay after a command, so that a year's data expiring together does not starve other commands.
-const STEP_PAUSE: Duration = Duration::from_millis(50);
+const STEP_DELAY: Duration = Duration::from_millis(50);
 /// Keys scanned per batch.
 const PAGE: usize = limits::EXPIRE_KEYS_MAX;
 
@@ -31,7 +31,7 @@ const PAGE: usize = limits::EXPIRE_KEYS_MAX;
 type Class = (Kid, RetentionClass);
 
 /// An expired key. For a conversation, also its class and the time at which it was closed.
-type Over = (Kid, Option<(RetentionClass, TimeMs)>);
+type ExpiredKey = (Kid, Option<(RetentionClass, TimeMs)>);
 
 /// An index of items by expiry time.
 enum Source<'a> {
@@ -43,7 +43,7 @@ enum Source<'a> {
 
 /// An item that eventually expires.
 #[derive(Clone, Copy)]
-enum Listed {
+enum ExpiringItem {
     Bucket(BucketKey),
     Closed(ClosedConversation),
 }
@@ -58,19 +58,19 @@ struct Round {
 }
 
 /// Scans for as long as the node runs.
-pub(crate) async fn retain(shared: Arc<Shared>) -> Result<(), NodeError> {
+pub(crate) async fn expire_periodically(shared: Arc<NodeContext>) -> Result<(), NodeError> {
     loop {
         if shared.has_genesis() {
-            let mut round = Round::begin(&shared).await?;
+            let mut round = Round::start(&shared).await?;
             round.run(&shared).await?;
             shared.set_overdue(round.overdue_ms);
         }
-        sleep(ROUND_PAUSE).await;
+        sleep(ROUND_INTERVAL).await;
     }
 }
 
 impl Round {
-    async fn begin(shared: &Arc<Shared>) -> Result<Self, NodeError> {
+    async fn start(shared: &Arc<NodeContext>) -> Result<Self, NodeError> {
         let (control, here) = (shared.groups()?.control().clone(), env::now());
         let mut round = Self {
             clocks: Vec::new(),
@@ -78,20 +78,20 @@ impl Round {
             overdue_ms: 0,
         };
         if control.leadership().is_leader {
-            let clocks = Clocks::ask(&shared.peers, &control).await?;
-            let times = clocks.said.iter().map(|(_, time)| *time).collect();
+            let clocks = Clocks::query(&shared.peers, &control).await?;
+            let times = clocks.readings.iter().map(|(_, time)| *time).collect();
             // Without enough clocks nothing is proposed, and the overdue time is measured by the local clock.
             if let Some(now) = control::time_passed(times, clocks.nodes) {
-                (round.now, round.clocks) = (now, clocks.said);
+                (round.now, round.clocks) = (now, clocks.readings);
             }
         }
         Ok(round)
     }
 
-    async fn run(&mut self, shared: &Arc<Shared>) -> Result<(), NodeError> {
+    async fn run(&mut self, shared: &Arc<NodeContext>) -> Result<(), NodeError> {
         let groups = shared.groups()?;
-        let known = groups.control().with_view(control::newest_time)??;
-        if known.day() < self.now.day() {
+        let newest_time = groups.control().with_view(control::newest_time)??;
+        if newest_time.day() < self.now.day() {
             // Advance the cluster's time first, so that nothing is written to past days, whatever a node's
             // clock reads.
             self.propose(shared, Vec::new()).await?;
@@ -100,7 +100,7 @@ impl Round {
         for source in [Source::Buckets(groups.control())].into_iter().chain(closed) {
             let mut class = None;
             while let Some(next) = source.next_class(class)? {
-                self.end_class(shared, &source, next).await?;
+                self.expire_class(shared, &source, next).await?;
                 class = Some(next);
                 tokio::task::yield_now().await;
             }
@@ -109,7 +109,7 @@ impl Round {
     }
 
     /// Proposes the current time and the expired keys. Only the leader has the clock readings for that.
-    async fn propose(&self, shared: &Arc<Shared>, keys: Vec<Expired>) -> Result<(), NodeError> {
+    async fn propose(&self, shared: &Arc<NodeContext>, keys: Vec<KeyToExpire>) -> Result<(), NodeError> {
         if self.clocks.is_empty() {
             return Ok(());
         }
@@ -119,14 +119,14 @@ impl Round {
         if let Err(error) = shared.groups()?.propose_control(command.into()).await {
             tracing::warn!(%error, "failed to fence expired keys; retrying");
         }
-        sleep(STEP_PAUSE).await;
+        sleep(STEP_DELAY).await;
         Ok(())
     }
 
     /// Erases the expired items of one class, oldest first.
-    async fn end_class(
+    async fn expire_class(
         &mut self,
-        shared: &Arc<Shared>,
+        shared: &Arc<NodeContext>,
         source: &Source<'_>,
         class: Class,
     ) -> Result<(), NodeError> {
@@ -134,10 +134,10 @@ impl Round {
         let mut after = None;
         loop {
             let page = source.page(class, after.as_ref())?;
-            let over = control.with_view(|view| self.over(view, class, &page))??;
-            if over.iter().any(Option::is_some) {
-                let expired = over.iter().flatten().map(|(target, closed)| {
-                    Ok(Expired {
+            let expired_keys = control.with_view(|view| self.expired_keys(view, class, &page))??;
+            if expired_keys.iter().any(Option::is_some) {
+                let expired = expired_keys.iter().flatten().map(|(target, closed)| {
+                    Ok(KeyToExpire {
                         id: ErasureId(random_id()?),
                         target: *target,
                         closed: *closed,
@@ -146,7 +146,7 @@ impl Round {
                 let keys = expired.collect::<Result<_, Fault>>()?;
                 self.propose(shared, keys).await?;
             }
-            if page.len() < PAGE || over.len() < page.len() {
+            if page.len() < PAGE || expired_keys.len() < page.len() {
                 return Ok(());
             }
             after = page.last().copied();
@@ -155,18 +155,18 @@ impl Round {
 
     /// Returns the page's expired items, which form its prefix. An item that is already being erased is
     /// `None`.
-    fn over(
+    fn expired_keys(
         &mut self,
         view: &dyn StateView,
         (tenant, class): Class,
-        page: &[Listed],
-    ) -> Result<Vec<Option<Over>>, Fault> {
+        page: &[ExpiringItem],
+    ) -> Result<Vec<Option<ExpiredKey>>, Fault> {
         let periods = control::retention_periods(view, &tenant, class, self.now)?;
-        let mut over = Vec::new();
-        for listed in page {
-            let (target, end, closed) = match listed {
-                Listed::Bucket(key) => (key.kid, Some(periods.end_of_day(key.bucket.day)), None),
-                Listed::Closed(closed) => {
+        let mut expired_keys = Vec::new();
+        for item in page {
+            let (target, end, closed) = match item {
+                ExpiringItem::Bucket(key) => (key.kid, Some(periods.end_of_day(key.bucket.day)), None),
+                ExpiringItem::Closed(closed) => {
                     let end = periods.end_of_closed(closed.time);
                     (closed.id.kid(), end, Some((class, closed.time)))
                 }
@@ -179,9 +179,9 @@ impl Round {
             if is_in_use {
                 self.overdue_ms = self.overdue_ms.max(self.now.0 - end.0);
             }
-            over.push(is_in_use.then_some((target, closed)));
+            expired_keys.push(is_in_use.then_some((target, closed)));
         }
-        Ok(over)
+        Ok(expired_keys)
     }
 }
 
@@ -193,23 +193,23 @@ impl Source<'_> {
         }
     }
 
-    fn page(&self, class: Class, after: Option<&Listed>) -> Result<Vec<Listed>, Fault> {
+    fn page(&self, class: Class, after: Option<&ExpiringItem>) -> Result<Vec<ExpiringItem>, Fault> {
         match self {
             Self::Buckets(group) => {
                 let after = after.and_then(|last| match last {
-                    Listed::Bucket(key) => Some(key),
-                    Listed::Closed(_) => None,
+                    ExpiringItem::Bucket(key) => Some(key),
+                    ExpiringItem::Closed(_) => None,
                 });
                 let page = group.with_view(|view| control::buckets(view, class, after, PAGE))??;
-                Ok(page.into_iter().map(Listed::Bucket).collect())
+                Ok(page.into_iter().map(ExpiringItem::Bucket).collect())
             }
             Self::Closed(group) => {
                 let after = after.and_then(|last| match last {
-                    Listed::Closed(closed) => Some(closed),
-                    Listed::Bucket(_) => None,
+                    ExpiringItem::Closed(closed) => Some(closed),
+                    ExpiringItem::Bucket(_) => None,
                 });
                 let page = group.with_view(|view| data::closed(view, class, after, PAGE))??;
-                Ok(page.into_iter().map(Listed::Closed).collect())
+                Ok(page.into_iter().map(ExpiringItem::Closed).collect())
             }
         }
     }

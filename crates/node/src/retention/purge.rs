@@ -10,9 +10,9 @@ use eunoe_core::data::{self, Operation, Purge};
 use eunoe_raft::GroupHandle;
 use tokio::time::{Instant, sleep};
 
-use crate::context::Shared;
+use crate::context::NodeContext;
 use crate::error::NodeError;
-use crate::groups::news;
+use crate::groups::wait_changed;
 
 /// How often a leader polls without a change notification.
 const INTERVAL: Duration = Duration::from_secs(1);
@@ -21,34 +21,34 @@ const INTERVAL: Duration = Duration::from_secs(1);
 const STEP_KEYS: usize = 16;
 /// Minimum delay after a step. The delay is as long as the step, so that appends get at least half of the
 /// time.
-const PAUSE_MIN: Duration = Duration::from_millis(20);
+const DELAY_MIN: Duration = Duration::from_millis(20);
 
 /// Purges for as long as the node runs.
-pub(crate) async fn purge(shared: Arc<Shared>) -> Result<(), NodeError> {
+pub(crate) async fn purge(shared: Arc<NodeContext>) -> Result<(), NodeError> {
     let mut changed = shared.custodian.watch();
     loop {
         changed.mark_unchanged();
         let mut has_more = false;
         for group in shared.groups()?.data() {
-            let begun = Instant::now();
+            let started = Instant::now();
             if group.leadership().is_leader && step(&shared, group).await? {
                 has_more = true;
-                sleep(begun.elapsed().max(PAUSE_MIN)).await;
+                sleep(started.elapsed().max(DELAY_MIN)).await;
             }
         }
         if !has_more {
-            news(&mut changed, INTERVAL).await;
-            sleep(PAUSE_MIN).await;
+            wait_changed(&mut changed, INTERVAL).await;
+            sleep(DELAY_MIN).await;
         }
     }
 }
 
 /// Runs one purge step in a group and returns whether there was anything to purge.
-async fn step(shared: &Arc<Shared>, group: &GroupHandle) -> Result<bool, NodeError> {
+async fn step(shared: &Arc<NodeContext>, group: &GroupHandle) -> Result<bool, NodeError> {
     let groups = shared.groups()?;
     let done = group.with_view(data::purged)??;
     let control = groups.control();
-    let keys = control.with_view(|view| control::dead_keys(view, done, STEP_KEYS))??;
+    let keys = control.with_view(|view| control::erased_keys(view, done, STEP_KEYS))??;
     if keys.is_empty() {
         return Ok(false);
     }

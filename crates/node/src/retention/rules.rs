@@ -32,18 +32,18 @@ impl Edge {
         self.inner.quota.take(tenant, 1)?;
         // Create the tenant if needed: a controller may set a rule before the first write.
         let tenant = self.inner.keys.tenant(tenant).await?.key().kid();
-        let clocks = Clocks::ask(&self.inner.peers, self.inner.groups.control()).await?;
+        let clocks = Clocks::query(&self.inner.peers, self.inner.groups.control()).await?;
         let command = Command::PutRetention(PutRetention {
             tenant,
             name: &new.name,
             periods: new.periods,
             after: new.after,
-            clocks: clocks.said,
+            clocks: clocks.readings,
         });
         let reply = self.inner.groups.propose_control(command.encode().into()).await?;
         match Reply::decode(&reply).map_err(Fault::from)? {
             Reply::Done => {}
-            Reply::Rejected(rejection) => return Err(refused(rejection)),
+            Reply::Rejected(rejection) => return Err(retention_rejection(rejection)),
             Reply::Keys(_) | Reply::Erasure { .. } => {
                 return Err(ApiError::internal("unexpected reply to a retention command"));
             }
@@ -98,8 +98,8 @@ impl Edge {
     }
 }
 
-fn refused(rejection: Rejection) -> ApiError {
-    if rejection == Rejection::OtherVersion {
+fn retention_rejection(rejection: Rejection) -> ApiError {
+    if rejection == Rejection::RuleVersionMismatch {
         return ApiError {
             field: Some("after_version".into()),
             ..ApiError::precondition("OTHER_VERSION", "the rule's version has changed")

@@ -7,31 +7,31 @@ use eunoe_core::data::{self, DropUpload, Operation};
 use eunoe_types::{ConversationId, TimeMs};
 use tokio::time::Instant;
 
-use crate::context::Shared;
+use crate::context::NodeContext;
 use crate::env;
 use crate::error::NodeError;
 use crate::groups::Groups;
 
 /// Interval between scans. The upload retention period is used instead if it is shorter.
-const PAUSE_MAX: Duration = Duration::from_secs(60);
+const SCAN_INTERVAL_MAX: Duration = Duration::from_secs(60);
 /// Number of uploads read per page.
 const PAGE: usize = 256;
 /// How long a `DropUpload` operation waits for queue capacity.
-const ROOM_TIMEOUT: Duration = Duration::from_secs(5);
+const SUBMIT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Periodically scans the groups that this node leads for stale uploads.
-pub(crate) async fn forget_uploads(shared: Arc<Shared>) -> Result<(), NodeError> {
-    let kept = Duration::from_secs(u64::from(shared.config.limits.uploads_kept_s));
+pub(crate) async fn drop_stale_uploads(shared: Arc<NodeContext>) -> Result<(), NodeError> {
+    let retention = Duration::from_secs(u64::from(shared.config.limits.uploads_kept_s));
     loop {
-        tokio::time::sleep(kept.min(PAUSE_MAX)).await;
+        tokio::time::sleep(retention.min(SCAN_INTERVAL_MAX)).await;
         let groups = shared.groups()?;
-        let kept = u64::try_from(kept.as_millis()).unwrap_or(u64::MAX);
-        look(&groups, TimeMs(env::now().0.saturating_sub(kept))).await?;
+        let retention = u64::try_from(retention.as_millis()).unwrap_or(u64::MAX);
+        scan(&groups, TimeMs(env::now().0.saturating_sub(retention))).await?;
     }
 }
 
 /// Drops the uploads whose last chunk arrived at or before `before`.
-async fn look(groups: &Groups, before: TimeMs) -> Result<(), NodeError> {
+async fn scan(groups: &Groups, before: TimeMs) -> Result<(), NodeError> {
     for group in groups.data() {
         let mut last = None;
         while group.leadership().is_leader {
@@ -45,7 +45,7 @@ async fn look(groups: &Groups, before: TimeMs) -> Result<(), NodeError> {
                         attachment,
                         before,
                     };
-                    forget(groups, &conversation, upload).await;
+                    drop_upload(groups, &conversation, upload).await;
                 }
             }
         }
@@ -54,10 +54,10 @@ async fn look(groups: &Groups, before: TimeMs) -> Result<(), NodeError> {
 }
 
 /// Drops one upload. If this fails, the next scan retries.
-async fn forget(groups: &Groups, conversation: &ConversationId, upload: DropUpload) {
+async fn drop_upload(groups: &Groups, conversation: &ConversationId, upload: DropUpload) {
     let operation = data::encode_operation(&Operation::DropUpload(upload));
-    let deadline = Instant::now() + ROOM_TIMEOUT;
+    let deadline = Instant::now() + SUBMIT_TIMEOUT;
     if let Ok(submitted) = groups.submit_bulk(conversation, operation, deadline).await {
-        let _gone_or_later = submitted.await;
+        let _retried_by_next_scan = submitted.await;
     }
 }

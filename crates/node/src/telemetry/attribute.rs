@@ -132,7 +132,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_path_that_a_caller_makes_up_is_no_attribute() {
+    fn an_unknown_path_is_reported_as_other() {
         let known = "eunoe.chat.v1.ChatService/AppendMessage";
         assert_eq!(Method::of_path(&format!("/{known}")).as_str(), known);
         for path in ["", "/", "/anna@example.org", "/eunoe.chat.v1.ChatService/Anna"] {

@@ -12,7 +12,7 @@ use super::attribute::Attribute;
 static METER: OnceLock<Meter> = OnceLock::new();
 
 /// Starts recording metrics.
-pub fn begin(meter: Meter) {
+pub fn install(meter: Meter) {
     // Telemetry starts once per process, so the meter is not set yet.
     let _first = METER.set(meter);
 }
@@ -35,12 +35,12 @@ pub struct Definition {
     pub name: &'static str,
     /// The metric type.
     pub kind: Kind,
-    /// The UCUM unit: `s`, `By`, or `1` for counts.
+    /// The UCUM unit: `s`, `EunoeVariant`, or `1` for counts.
     pub unit: &'static str,
     /// The label names. No label has unbounded values or identifies a person, a tenant or a key.
     pub labels: &'static [&'static str],
     /// The help text.
-    pub meaning: &'static str,
+    pub help: &'static str,
 }
 
 /// A metric that is recorded where the event occurs.
@@ -59,14 +59,14 @@ const fn define(
     kind: Kind,
     unit: &'static str,
     labels: &'static [&'static str],
-    meaning: &'static str,
+    help: &'static str,
 ) -> Definition {
     Definition {
         name,
         kind,
         unit,
         labels,
-        meaning,
+        help,
     }
 }
 
@@ -129,7 +129,7 @@ metrics! {
         OLDEST_FENCE = ("eunoe_oldest_fence_age_seconds", Kind::Gauge, "s", [], "Age of the oldest fenced erasure that is not yet re-keyed, \
              excluding those on hold; 0 if there is none");
         RETENTION_OVERDUE = ("eunoe_retention_overdue_seconds", Kind::Gauge, "s", [], "How long data whose retention period has expired has remained unfenced; 0 if there is none");
-        OLDEST_DEAD = ("eunoe_oldest_dead_bytes_age_seconds", Kind::Gauge, "s", [], "Time since the oldest key erasure for which some node has not yet \
+        OLDEST_UNPURGED = ("eunoe_oldest_dead_bytes_age_seconds", Kind::Gauge, "s", [], "Time since the oldest key erasure for which some node has not yet \
              attested that it purged the ciphertext from its log, state, \
              snapshots and temporary files; 0 if there is none");
         PURGE_DEADLINE = ("eunoe_purge_deadline_seconds", Kind::Gauge, "s", [], "Age that the oldest unpurged ciphertext must not reach: `erasure.purge_deadline_s`");
@@ -139,7 +139,7 @@ metrics! {
         PLACEMENT_LEFT = ("eunoe_placement_left_seconds", Kind::Gauge, "s", ["field"], "Time for which the placement policy still allows the node's site \
              (`site`) and each sink's site, if a law or an adequacy decision \
              has a known expiry; 0 once it has expired");
-        PLACES_LEFT = ("eunoe_residency_entries_left", Kind::Gauge, "1", [], "Residency entries (locations of nodes and of copies of the data) \
+        RESIDENCY_ENTRIES_LEFT = ("eunoe_residency_entries_left", Kind::Gauge, "1", [], "Residency entries (locations of nodes and of copies of the data) \
              that the transparency log can still take before they exceed the \
              capacity of a residency report");
         SHARE_KEPT = ("eunoe_root_share_kept", Kind::Gauge, "1", [], "1 if the node's vault is responding and holds a share of the current root");
@@ -170,7 +170,7 @@ metrics! {
         GROUP_VOTERS = ("eunoe_group_voters", Kind::Gauge, "1", ["group"], "Voters of the group known to this node, running or not; during a \
              change, the union of the old and the new voters");
         GROUP_VOTES = ("eunoe_group_votes", Kind::Gauge, "1", ["group"], "1 if this node is a voter of the group");
-        QUORUM_SILENCE = ("eunoe_group_quorum_silence_seconds", Kind::Gauge, "s", ["group"], "Time since this node last saw a quorum in the group: a majority \
+        TIME_SINCE_QUORUM = ("eunoe_group_quorum_silence_seconds", Kind::Gauge, "s", ["group"], "Time since this node last saw a quorum in the group: a majority \
              responded to it as the leader, or it heard from a leader");
         GROUP_TERM = ("eunoe_group_term", Kind::Gauge, "1", ["group"], "Raft term");
         GROUP_LAST_LOG = ("eunoe_group_last_log_index", Kind::Gauge, "1", ["group"], "Index of the last Raft log entry");
@@ -187,14 +187,12 @@ metrics! {
 /// Adds `number` to a counter.
 pub fn count(metric: &Metric<Counter<u64>>, number: u64, attributes: &[Attribute]) {
     let Some(meter) = METER.get() else { return };
-    let Definition {
-        name, unit, meaning, ..
-    } = metric.definition;
+    let Definition { name, unit, help, .. } = metric.definition;
     let instrument = metric.instrument.get_or_init(|| {
         meter
             .u64_counter(name)
             .with_unit(unit)
-            .with_description(meaning)
+            .with_description(help)
             .build()
     });
     if attributes.is_empty() {
@@ -205,12 +203,12 @@ pub fn count(metric: &Metric<Counter<u64>>, number: u64, attributes: &[Attribute
 }
 
 /// Counts an error returned to a caller, for a whole call or for one message.
-pub fn refused(reason: &'static str) {
+pub fn count_refusal(reason: &'static str) {
     count(&CALLS_REFUSED, 1, &[Attribute::Reason(reason)]);
 }
 
 /// Records a duration in a histogram.
-pub fn took(metric: &Metric<Histogram<f64>>, time: Duration, attributes: &[Attribute]) {
+pub fn record_duration(metric: &Metric<Histogram<f64>>, time: Duration, attributes: &[Attribute]) {
     values(metric, time.as_secs_f64(), attributes);
 }
 
@@ -220,7 +218,7 @@ pub(crate) fn values(metric: &Metric<Histogram<f64>>, value: f64, attributes: &[
     let Definition {
         name,
         unit,
-        meaning,
+        help,
         kind,
         ..
     } = metric.definition;
@@ -229,10 +227,7 @@ pub(crate) fn values(metric: &Metric<Histogram<f64>>, value: f64, attributes: &[
             Kind::Histogram(bounds) => bounds.to_vec(),
             Kind::Counter | Kind::Gauge => Vec::new(),
         };
-        let builder = meter
-            .f64_histogram(name)
-            .with_unit(unit)
-            .with_description(meaning);
+        let builder = meter.f64_histogram(name).with_unit(unit).with_description(help);
         builder.with_boundaries(bounds).build()
     });
     if attributes.is_empty() {
@@ -260,7 +255,7 @@ pub fn observe(definition: &'static Definition, values: impl Fn(&Observed<'_>) +
         name,
         kind,
         unit,
-        meaning,
+        help,
         ..
     } = *definition;
     match kind {
@@ -268,7 +263,7 @@ pub fn observe(definition: &'static Definition, values: impl Fn(&Observed<'_>) +
             let builder = meter
                 .f64_observable_counter(name)
                 .with_unit(unit)
-                .with_description(meaning);
+                .with_description(help);
             builder
                 .with_callback(move |instrument| values(&Observed(instrument)))
                 .build();
@@ -277,7 +272,7 @@ pub fn observe(definition: &'static Definition, values: impl Fn(&Observed<'_>) +
             let builder = meter
                 .f64_observable_gauge(name)
                 .with_unit(unit)
-                .with_description(meaning);
+                .with_description(help);
             builder
                 .with_callback(move |instrument| values(&Observed(instrument)))
                 .build();

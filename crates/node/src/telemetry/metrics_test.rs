@@ -18,7 +18,10 @@ fn table() -> String {
     let mut table = "| metric | kind | unit | labels | meaning |\n|---|---|---|---|---|\n".to_owned();
     for definition in DEFINITIONS {
         let Definition {
-            name, unit, meaning, ..
+            name,
+            unit,
+            help: meaning,
+            ..
         } = definition;
         let labels: Vec<String> = definition
             .labels
@@ -45,7 +48,7 @@ fn the_documentation_has_exactly_these_metrics() {
 }
 
 #[test]
-fn rules_for_prometheus_name_metrics_that_there_are() {
+fn prometheus_rules_refer_only_to_existing_metrics() {
     let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../deploy/prometheus/eunoe.rules.yml");
     let text = fs::read_to_string(file).unwrap();
     let is_name = |byte: char| byte.is_ascii_alphanumeric() || byte == '_';
@@ -67,7 +70,7 @@ fn rules_for_prometheus_name_metrics_that_there_are() {
 }
 
 #[test]
-fn every_alert_says_what_to_do() {
+fn every_alert_has_a_runbook_section() {
     let read = |name: &str| {
         let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..").join(name);
         fs::read_to_string(file).unwrap()
@@ -84,7 +87,7 @@ fn every_alert_says_what_to_do() {
 }
 
 #[test]
-fn names_say_kind_and_unit_and_are_unique() {
+fn names_are_unique_and_match_kind_and_unit() {
     let mut names = BTreeSet::new();
     for definition in DEFINITIONS {
         let name = definition.name;

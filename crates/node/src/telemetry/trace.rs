@@ -23,7 +23,7 @@ pub const TRACEPARENT: &str = "traceparent";
 static TRACER: OnceLock<SdkTracer> = OnceLock::new();
 
 /// Starts creating spans.
-pub fn begin(provider: &SdkTracerProvider) {
+pub fn install(provider: &SdkTracerProvider) {
     // Telemetry starts once per process, so the tracer is not set yet.
     let _first = TRACER.set(provider.tracer("eunoe"));
 }
@@ -63,7 +63,7 @@ pub fn of_call(method: &Method, traceparent: Option<&str>) -> Option<Context> {
 }
 
 /// The current span, if it is sampled.
-pub(crate) fn present() -> Option<Context> {
+pub(crate) fn current_span() -> Option<Context> {
     TRACER.get()?;
     Some(Context::current()).filter(is_sampled)
 }
@@ -76,8 +76,8 @@ pub fn remote(metadata: &MetadataMap) -> Option<Context> {
 }
 
 /// The header that propagates the current span to a peer.
-pub fn header_of_peer() -> Option<(&'static str, MetadataValue<Ascii>)> {
-    let context = present()?;
+pub fn peer_header() -> Option<(&'static str, MetadataValue<Ascii>)> {
+    let context = current_span()?;
     let value = format(context.span().span_context());
     Some((TRACEPARENT, value.parse().ok()?))
 }
@@ -88,7 +88,7 @@ pub(crate) fn within<T>(
     attributes: &[Attribute],
     work: impl Future<Output = T>,
 ) -> impl Future<Output = T> {
-    under(present(), stage, attributes, work)
+    under(current_span(), stage, attributes, work)
 }
 
 /// Runs `work` in a child span of `parent`, or without a span if there is no parent. Not `async`, because
@@ -111,8 +111,8 @@ pub fn under<T>(
 }
 
 /// Adds an attribute to the current call's span.
-pub fn of_present(attribute: Attribute) {
-    if let Some(context) = present() {
+pub fn set_on_current(attribute: Attribute) {
+    if let Some(context) = current_span() {
         set(&context, attribute);
     }
 }
@@ -176,7 +176,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_context_survives_its_header() {
+    fn a_context_round_trips_through_its_header() {
         let header = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01";
         let context = parse(header).unwrap();
         assert!(context.is_sampled() && context.is_remote());
@@ -185,7 +185,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_context_is_none() {
+    fn malformed_headers_are_ignored() {
         let (trace, span) = ("0af7651916cd43dd8448eb211c80319c", "b7ad6b7169203331");
         for header in [
             String::new(),

@@ -10,23 +10,28 @@ use eunoe_evidence::{Checkpoint, SignatureLine, SignedCheckpoint};
 use eunoe_types::{Fault, GroupId};
 use futures::future::join_all;
 
-use crate::context::Shared;
+use crate::context::NodeContext;
 use crate::custody::attester;
 use crate::telemetry::attribute::Attribute;
 use crate::telemetry::metrics;
 
 /// A node that does not respond within this time does not cosign.
-const PATIENCE: Duration = Duration::from_secs(1);
+const COSIGN_TIMEOUT: Duration = Duration::from_secs(1);
 /// Maximum nodes that sign one checkpoint, so that they and the witnesses fit in a note and in a policy.
 const COSIGNERS_MAX: usize = 32;
 
 /// Adds the signatures of all nodes that provide one now. Missing signatures are counted per node in a
 /// metric.
-pub async fn gather(shared: &Arc<Shared>, signed: &mut SignedCheckpoint) -> Result<(), Fault> {
+pub async fn collect_cosignatures(
+    shared: &Arc<NodeContext>,
+    signed: &mut SignedCheckpoint,
+) -> Result<(), Fault> {
     let signers = signers(shared)?;
     let text = signed.to_string();
-    let asked = signers.iter().map(|keys| ask(shared, keys, &text, signed));
-    let lines = join_all(asked).await;
+    let requests = signers
+        .iter()
+        .map(|keys| request_cosignature(shared, keys, &text, signed));
+    let lines = join_all(requests).await;
     for (keys, line) in signers.iter().zip(lines) {
         let key = attester::cosigner(shared.config.realm, keys)?;
         let added = match line {
@@ -42,7 +47,7 @@ pub async fn gather(shared: &Arc<Shared>, signed: &mut SignedCheckpoint) -> Resu
 }
 
 /// Returns the keys of the nodes that are asked to cosign.
-pub fn signers(shared: &Shared) -> Result<Vec<NodeKeys>, Fault> {
+pub fn signers(shared: &NodeContext) -> Result<Vec<NodeKeys>, Fault> {
     match shared.group(GroupId::CONTROL) {
         Some(control) => control.with_view(signers_in)?,
         None => Ok(Vec::new()),
@@ -57,7 +62,7 @@ pub fn signers_in(view: &dyn StateView) -> Result<Vec<NodeKeys>, Fault> {
 }
 
 /// Returns this node's own signature, if it agrees to sign.
-pub(crate) async fn own(shared: &Arc<Shared>, checkpoint: &Checkpoint) -> Option<SignatureLine> {
+pub(crate) async fn own(shared: &Arc<NodeContext>, checkpoint: &Checkpoint) -> Option<SignatureLine> {
     // With damaged entries, the stored subtree hashes could still yield the correct root.
     if shared.log_is_damaged() {
         return None;
@@ -78,8 +83,8 @@ pub(crate) async fn own(shared: &Arc<Shared>, checkpoint: &Checkpoint) -> Option
     }
 }
 
-async fn ask(
-    shared: &Arc<Shared>,
+async fn request_cosignature(
+    shared: &Arc<NodeContext>,
     keys: &NodeKeys,
     text: &str,
     signed: &SignedCheckpoint,
@@ -87,6 +92,9 @@ async fn ask(
     if keys.node == shared.config.node_id {
         return own(shared, signed.checkpoint()).await;
     }
-    let asked = shared.peers.cosign(keys.node, text.to_owned(), PATIENCE).await;
-    SignatureLine::parse(&asked.ok()??).ok()
+    let response = shared
+        .peers
+        .cosign(keys.node, text.to_owned(), COSIGN_TIMEOUT)
+        .await;
+    SignatureLine::parse(&response.ok()??).ok()
 }

@@ -21,8 +21,8 @@ pub trait LastCosigned: Send + Sync {
 }
 
 /// The last cosigned checkpoint, persisted before its signature is released.
-pub(crate) struct Memory {
-    kept: Box<dyn LastCosigned>,
+pub(crate) struct CosignState {
+    store: Box<dyn LastCosigned>,
     /// `None` if unknown, in which case nothing is signed.
     last: Option<TreeHead>,
     /// The origin of its log; `None` if the node has not cosigned yet. Restored data has a log with a
@@ -30,11 +30,11 @@ pub(crate) struct Memory {
     log: Option<String>,
 }
 
-impl Memory {
+impl CosignState {
     /// Loads the stored checkpoint and verifies that this key signed it. If it is corrupt, the node keeps
     /// running but signs no checkpoint, because it might endorse a fork.
-    pub(crate) fn read(kept: Box<dyn LastCosigned>, key: &VerifierKey) -> Result<Self, Fault> {
-        let (last, log) = last(&kept.read()?, key).unzip();
+    pub(crate) fn read(store: Box<dyn LastCosigned>, key: &VerifierKey) -> Result<Self, Fault> {
+        let (last, log) = last(&store.read()?, key).unzip();
         if last.is_none() {
             tracing::error!(
                 "this node's last cosigned checkpoint of the transparency log is corrupt or missing; it \
@@ -42,14 +42,14 @@ impl Memory {
             );
         }
         Ok(Self {
-            kept,
+            store,
             last,
             log: log.flatten(),
         })
     }
 
     /// Returns whether a checkpoint matches this node's tree and extends the last cosigned one.
-    pub(crate) fn is_continued(&self, view: &dyn StateView, checkpoint: &Checkpoint) -> Result<bool, Fault> {
+    pub(crate) fn is_consistent(&self, view: &dyn StateView, checkpoint: &Checkpoint) -> Result<bool, Fault> {
         let Some(last) = &self.last else {
             return Ok(false);
         };
@@ -61,18 +61,18 @@ impl Memory {
         if size < last.size || control::event_count(view)? < size {
             return Ok(false);
         }
-        let has = |size, root| match root_at(&LogTree(view), size) {
+        let has_root = |size, root| match root_at(&LogTree(view), size) {
             Ok(own) => Ok(own == root),
             Err(_) => Err(Fault::broken("the transparency log has a gap")),
         };
-        if !has(size, *checkpoint.root())? {
+        if !has_root(size, *checkpoint.root())? {
             tracing::error!(
                 size,
                 "a checkpoint of the transparency log does not match this node's tree"
             );
             return Ok(false);
         }
-        if !has(last.size, last.root)? {
+        if !has_root(last.size, last.root)? {
             let size = last.size;
             tracing::error!(
                 size,
@@ -84,7 +84,7 @@ impl Memory {
     }
 
     /// Persists a checkpoint that passed [`is_consistent`](Self::is_consistent), with this node's signature.
-    pub(crate) fn keep(&mut self, checkpoint: &Checkpoint, line: &SignatureLine) -> Result<(), Fault> {
+    pub(crate) fn persist(&mut self, checkpoint: &Checkpoint, line: &SignatureLine) -> Result<(), Fault> {
         let head = TreeHead {
             size: checkpoint.size(),
             root: *checkpoint.root(),
@@ -96,18 +96,18 @@ impl Memory {
         let signed = signed.map_err(|_| Fault::broken("a cosigned checkpoint is malformed"))?;
         // Sign nothing more until the checkpoint is on disk.
         self.last = None;
-        self.kept.replace(signed.to_string().as_bytes())?;
+        self.store.replace(signed.to_string().as_bytes())?;
         self.last = Some(head);
         self.log = Some(checkpoint.origin().to_owned());
         Ok(())
     }
 }
 
-fn last(kept: &[u8], key: &VerifierKey) -> Option<(TreeHead, Option<String>)> {
-    if kept == NEVER_COSIGNED {
+fn last(bytes: &[u8], key: &VerifierKey) -> Option<(TreeHead, Option<String>)> {
+    if bytes == NEVER_COSIGNED {
         return Some((TreeHead::empty(), None));
     }
-    let signed = SignedCheckpoint::parse(kept).ok()?;
+    let signed = SignedCheckpoint::parse(bytes).ok()?;
     signed.verify(std::slice::from_ref(key)).ok()?;
     let checkpoint = signed.checkpoint();
     let head = TreeHead {

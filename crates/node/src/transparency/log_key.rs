@@ -12,7 +12,7 @@ use eunoe_types::{Fault, Realm};
 use crate::custody::attester::origin;
 
 /// Derives the key from a seed, named after the log's origin.
-pub fn of(genesis: &GenesisRow, seed: &SecretKey) -> Result<LogKey, Fault> {
+pub fn from_seed(genesis: &GenesisRow, seed: &SecretKey) -> Result<LogKey, Fault> {
     LogKey::from_seed(origin(genesis)?, seed.expose())
         .map_err(|_| Fault::broken("the transparency log's key is invalid"))
 }
@@ -24,10 +24,10 @@ pub(crate) fn public(seed: &SecretKey) -> [u8; 32] {
 
 /// Signs, with the current key, the announcement of the key that `epoch` starts with. The signature is
 /// deterministic.
-pub fn named(realm: Realm, (present, next): (&SecretKey, &SecretKey), epoch: u64) -> NextLogKey {
+pub fn announce(realm: Realm, (current, next): (&SecretKey, &SecretKey), epoch: u64) -> NextLogKey {
     let key = public(next);
-    let said = NextLogKey::statement(&key, epoch);
-    let signature = Attester::from_seed(present.expose()).sign(Statement::NextLogKey, &realm.0, &said);
+    let statement = NextLogKey::statement(&key, epoch);
+    let signature = Attester::from_seed(current.expose()).sign(Statement::NextLogKey, &realm.0, &statement);
     NextLogKey { key, signature }
 }
 
@@ -35,11 +35,11 @@ pub fn named(realm: Realm, (present, next): (&SecretKey, &SecretKey), epoch: u64
 pub fn check(
     view: &dyn StateView,
     realm: Realm,
-    (present, next): (&SecretKey, Option<&SecretKey>),
+    (current, next): (&SecretKey, Option<&SecretKey>),
     epoch: u64,
 ) -> Result<(), VerifyError> {
-    let brought = next.map(|next| named(realm, (present, next), epoch));
-    if control::log_key_row(view)?.next == brought {
+    let introduced = next.map(|next| announce(realm, (current, next), epoch));
+    if control::log_key_row(view)?.next == introduced {
         Ok(())
     } else {
         Err(VerifyError::Wrong(

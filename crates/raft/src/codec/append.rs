@@ -5,7 +5,7 @@ use eunoe_types::{DecodeError, Decoder};
 use openraft::raft::{AppendEntriesRequest, StreamAppendError, StreamAppendResult};
 
 use super::ids::{get_log_id, get_vote, put_log_id, put_vote};
-use super::{decode_entry, encode_entry, get_option, put_option, version, versioned, whole};
+use super::{decode_entry, decode_exact, encode_entry, get_option, put_option, version, versioned};
 use crate::types::TypeConfig;
 
 /// Maximum entries in one request. The sender's limits are far lower (`RaftConfig`, bytes per read).
@@ -70,7 +70,7 @@ pub(crate) fn encode_append_result(result: &StreamAppendResult<TypeConfig>) -> B
 
 /// Decodes the output of [`encode_append_result`].
 pub(crate) fn decode_append_result(bytes: &[u8]) -> Result<StreamAppendResult<TypeConfig>, DecodeError> {
-    whole(bytes, |decoder| match decoder.u8()? {
+    decode_exact(bytes, |decoder| match decoder.u8()? {
         MATCHED => Ok(Ok(get_option(decoder, get_log_id)?)),
         CONFLICT => Ok(Err(StreamAppendError::Conflict(get_log_id(decoder)?))),
         HIGHER_VOTE => Ok(Err(StreamAppendError::HigherVote(get_vote(decoder)?))),

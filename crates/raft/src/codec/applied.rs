@@ -8,7 +8,7 @@ use openraft::vote::RaftLeaderId as _;
 
 use super::ids::{get_log_id, put_log_id};
 use super::membership::{get_stored_membership, put_stored_membership};
-use super::{get_option, put_option, versioned, whole};
+use super::{decode_exact, get_option, put_option, versioned};
 use crate::Node;
 use crate::types::{LeaderId, LogId, Membership, StoredMembership, position};
 
@@ -22,7 +22,7 @@ pub(crate) fn encode_applied(last: Option<&LogId>, members: &StoredMembership) -
 
 /// Decodes the output of [`encode_applied`].
 pub(crate) fn decode_applied(bytes: &[u8]) -> Result<(Option<LogId>, StoredMembership), DecodeError> {
-    whole(bytes, |decoder| {
+    decode_exact(bytes, |decoder| {
         Ok((get_option(decoder, get_log_id)?, get_stored_membership(decoder)?))
     })
 }
@@ -31,7 +31,7 @@ pub(crate) fn decode_applied(bytes: &[u8]) -> Result<(Option<LogId>, StoredMembe
 ///
 /// New entries follow `index`. The position has term 0, so that any term in which the member is elected is
 /// later.
-pub fn begun_anew(index: u64, member: NodeId, node: Node) -> Result<Vec<u8>, DecodeError> {
+pub fn single_member_applied(index: u64, member: NodeId, node: Node) -> Result<Vec<u8>, DecodeError> {
     let last = LogId::new(LeaderId::new(0, 0), index);
     let (voters, nodes) = (BTreeSet::from([member.0]), BTreeMap::from([(member.0, node)]));
     let members = Membership::new(vec![voters], nodes).map_err(|_| DecodeError::Range)?;
@@ -50,8 +50,8 @@ pub fn applied_position(bytes: &[u8]) -> Result<Option<LogPosition>, DecodeError
 /// during a membership change.
 pub fn applied_voters(bytes: &[u8]) -> Result<Vec<Vec<NodeId>>, DecodeError> {
     let (_, members) = decode_applied(bytes)?;
-    let sides = members.membership().get_joint_config().iter();
-    Ok(sides
-        .map(|side| side.iter().copied().map(NodeId).collect())
+    let configs = members.membership().get_joint_config().iter();
+    Ok(configs
+        .map(|config| config.iter().copied().map(NodeId).collect())
         .collect())
 }

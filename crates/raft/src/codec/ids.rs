@@ -4,7 +4,7 @@ use bytes::Bytes;
 use eunoe_types::{DecodeError, Decoder, Encoder};
 use openraft::vote::RaftLeaderId;
 
-use super::{versioned, whole};
+use super::{decode_exact, versioned};
 use crate::types::{LeaderId, LogId, Vote};
 
 pub(super) fn put_leader(encoder: &mut Encoder, leader: &LeaderId) {
@@ -52,7 +52,7 @@ pub(crate) fn encode_log_id(id: &LogId) -> Bytes {
 
 /// Decodes the output of [`encode_log_id`].
 pub(crate) fn decode_log_id(bytes: &[u8]) -> Result<LogId, DecodeError> {
-    whole(bytes, get_log_id)
+    decode_exact(bytes, get_log_id)
 }
 
 /// Encodes a vote for storage.
@@ -64,5 +64,5 @@ pub(crate) fn encode_stored_vote(vote: &Vote) -> Bytes {
 
 /// Decodes the output of [`encode_stored_vote`].
 pub(crate) fn decode_stored_vote(bytes: &[u8]) -> Result<Vote, DecodeError> {
-    whole(bytes, get_vote)
+    decode_exact(bytes, get_vote)
 }

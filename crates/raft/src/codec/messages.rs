@@ -7,7 +7,7 @@ use openraft::raft::{
 };
 
 use super::ids::{get_log_id, get_vote, put_log_id, put_vote};
-use super::{get_option, put_option, versioned, whole};
+use super::{decode_exact, get_option, put_option, versioned};
 use crate::types::TypeConfig;
 
 const ACCEPTED: u8 = 0;
@@ -25,7 +25,7 @@ pub(crate) fn encode_vote_request(request: &VoteRequest<TypeConfig>) -> Bytes {
 
 /// Decodes the output of [`encode_vote_request`].
 pub(crate) fn decode_vote_request(bytes: &[u8]) -> Result<VoteRequest<TypeConfig>, DecodeError> {
-    whole(bytes, |decoder| {
+    decode_exact(bytes, |decoder| {
         let vote = get_vote(decoder)?;
         let mut request = VoteRequest::new(vote, get_option(decoder, get_log_id)?);
         request.leadership_transfer = decoder.flag()?;
@@ -44,7 +44,7 @@ pub(crate) fn encode_vote_response(response: &VoteResponse<TypeConfig>) -> Bytes
 
 /// Decodes the output of [`encode_vote_response`].
 pub(crate) fn decode_vote_response(bytes: &[u8]) -> Result<VoteResponse<TypeConfig>, DecodeError> {
-    whole(bytes, |decoder| {
+    decode_exact(bytes, |decoder| {
         let vote = get_vote(decoder)?;
         let granted = decoder.flag()?;
         Ok(VoteResponse::new(vote, get_option(decoder, get_log_id)?, granted))
@@ -62,7 +62,7 @@ pub(crate) fn encode_transfer(request: &TransferLeaderRequest<TypeConfig>) -> By
 
 /// Decodes the output of [`encode_transfer`].
 pub(crate) fn decode_transfer(bytes: &[u8]) -> Result<TransferLeaderRequest<TypeConfig>, DecodeError> {
-    whole(bytes, |decoder| {
+    decode_exact(bytes, |decoder| {
         let from = get_vote(decoder)?;
         let to = decoder.varint()?;
         Ok(TransferLeaderRequest::new(
@@ -96,7 +96,7 @@ pub(crate) fn encode_transfer_result(result: &TransferLeaderResponse<TypeConfig>
 pub(crate) fn decode_transfer_result(
     bytes: &[u8],
 ) -> Result<TransferLeaderResponse<TypeConfig>, DecodeError> {
-    whole(bytes, |decoder| match decoder.u8()? {
+    decode_exact(bytes, |decoder| match decoder.u8()? {
         ACCEPTED => Ok(Ok(())),
         VOTE_CHANGED => {
             let expected = get_vote(decoder)?;

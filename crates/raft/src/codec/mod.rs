@@ -21,7 +21,7 @@ use eunoe_types::{DecodeError, Decoder, Encoder};
 pub(crate) use append::{
     ENTRIES_MAX, decode_append, decode_append_result, encode_append, encode_append_result,
 };
-pub use applied::{applied_position, applied_voters, begun_anew};
+pub use applied::{applied_position, applied_voters, single_member_applied};
 pub(crate) use applied::{decode_applied, encode_applied};
 pub(crate) use entry::{decode_entry, encode_entry};
 pub(crate) use ids::{decode_log_id, decode_stored_vote, encode_log_id, encode_stored_vote};
@@ -73,7 +73,7 @@ fn get_option<T>(
 }
 
 /// Decodes a complete input: the version and the content, with no trailing bytes.
-fn whole<T>(
+fn decode_exact<T>(
     bytes: &[u8],
     get: impl FnOnce(&mut Decoder<'_>) -> Result<T, DecodeError>,
 ) -> Result<T, DecodeError> {

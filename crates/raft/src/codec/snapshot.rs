@@ -6,7 +6,7 @@ use eunoe_types::{DecodeError, Decoder, Encoder};
 
 use super::ids::{get_log_id, get_vote, put_log_id, put_vote};
 use super::membership::{get_stored_membership, put_stored_membership};
-use super::{get_option, put_option, versioned, whole};
+use super::{decode_exact, get_option, put_option, versioned};
 use crate::types::{SnapshotMeta, Vote};
 
 const MANIFEST: u8 = 1;
@@ -78,7 +78,7 @@ pub(crate) fn encode_header(header: &SnapshotHeader) -> Bytes {
 
 /// Decodes the output of [`encode_header`].
 pub(crate) fn decode_header(bytes: &[u8]) -> Result<SnapshotHeader, DecodeError> {
-    whole(bytes, |decoder| {
+    decode_exact(bytes, |decoder| {
         let vote = get_vote(decoder)?;
         let last_log_id = get_option(decoder, get_log_id)?;
         let last_membership = get_stored_membership(decoder)?;
@@ -101,5 +101,5 @@ pub(crate) fn encode_snapshot_result(vote: &Vote) -> Bytes {
 
 /// Decodes the output of [`encode_snapshot_result`].
 pub(crate) fn decode_snapshot_result(bytes: &[u8]) -> Result<Vote, DecodeError> {
-    whole(bytes, get_vote)
+    decode_exact(bytes, get_vote)
 }

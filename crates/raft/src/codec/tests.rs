@@ -239,7 +239,7 @@ fn hex(bytes: &[u8]) -> String {
 }
 
 #[test]
-fn every_form_has_its_golden_bytes_and_is_read_back() {
+fn every_encoding_matches_its_golden_bytes_and_round_trips() {
     for (form, encoded, expected) in golden() {
         assert_eq!(hex(&encoded), expected.replace(' ', ""), "{form}");
         let again = recode(form)(&encoded).expect(form);
@@ -252,14 +252,14 @@ fn every_form_has_its_golden_bytes_and_is_read_back() {
 }
 
 /// Whether the encoding ends with a variable-length field whose length is given by its container.
-fn is_open(form: &str, encoded: &[u8]) -> bool {
+fn is_open_ended(form: &str, encoded: &[u8]) -> bool {
     form == "chunk" || (form == "entry" && encoded[1] == 1)
 }
 
 #[test]
-fn what_is_cut_or_goes_on_is_refused() {
+fn truncated_input_and_trailing_bytes_are_rejected() {
     for (form, encoded, _) in golden() {
-        if is_open(form, &encoded) {
+        if is_open_ended(form, &encoded) {
             continue;
         }
         for end in 0..encoded.len() {
@@ -289,7 +289,7 @@ fn unknown_versions_are_refused() {
 }
 
 #[test]
-fn entries_of_a_request_follow_each_other() {
+fn entries_of_a_request_must_be_consecutive() {
     let hole = Entry::new(id(302), EntryPayload::Blank);
     let request = append(vec![entry(EntryPayload::Blank), hole]);
     assert_eq!(
@@ -299,7 +299,7 @@ fn entries_of_a_request_follow_each_other() {
 }
 
 #[test]
-fn an_entry_is_not_encoded_again_when_it_goes_on() {
+fn a_forwarded_entry_is_not_encoded_again() {
     let encoded = encode_entry(&entry(EntryPayload::Normal(Command(Bytes::from_static(b"hi")))));
     let again = encode_entry(&decode_entry(&encoded).expect("an entry"));
     assert_eq!(again.as_ptr(), encoded.as_ptr(), "the entry was copied");
@@ -307,7 +307,7 @@ fn an_entry_is_not_encoded_again_when_it_goes_on() {
 
 proptest! {
     #[test]
-    fn arbitrary_bytes_are_refused_or_the_one_form_of_a_value(bytes in prop::collection::vec(any::<u8>(), 0..200)) {
+    fn arbitrary_bytes_are_rejected_or_canonical(bytes in prop::collection::vec(any::<u8>(), 0..200)) {
         let bytes = Bytes::from(bytes);
         for (form, recode) in FORMS {
             if let Ok(again) = recode(&bytes) {
@@ -317,7 +317,7 @@ proptest! {
     }
 
     #[test]
-    fn damaged_forms_are_refused_or_the_one_form_of_another_value(
+    fn damaged_encodings_are_rejected_or_canonical(
         which in any::<prop::sample::Index>(),
         at in any::<prop::sample::Index>(),
         value in any::<u8>(),

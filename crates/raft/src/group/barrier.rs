@@ -14,22 +14,22 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::time::Instant;
 
 use super::GroupHandle;
-use super::read_index::{Claim, vote_now};
-use super::read_quorum::Canvass;
+use super::read_index::{ReadIndexCandidate, current_vote};
+use super::read_quorum::ReadQuorumCheck;
 use crate::codec::{decode_log_id, encode_stored_vote};
 use crate::network::Network;
 use crate::state::machine::GroupRaft;
 use crate::types::{LogId, Vote, position};
-use crate::{CallKind, Channel, PeerTransport, ReadError, Rest, Target, watch};
+use crate::{CallKind, Channel, Linger, PeerTransport, ReadError, Target, watch};
 
 /// Maximum number of waiting readers per group.
 const READERS_MAX: usize = 16_384;
 /// Delay before retrying a round that found no leader. A leadership change ends it early.
-const RETRY_PAUSE: Duration = Duration::from_millis(25);
+const RETRY_DELAY: Duration = Duration::from_millis(25);
 
 /// Batching delay after a round that served several readers. A round costs one RPC however many readers it
 /// serves.
-const REST: Rest = Rest {
+const LINGER: Linger = Linger {
     divisor: 2,
     longest: Duration::from_millis(2),
 };
@@ -48,14 +48,14 @@ pub(crate) enum RoundError {
 struct Waiter {
     /// Only this node may confirm the position: the request comes from a follower, or from a caller acting as
     /// the leader.
-    here_only: bool,
+    local_only: bool,
     answer: oneshot::Sender<Result<LogId, RoundError>>,
 }
 
 /// The handle through which readers join a group's rounds.
 pub(crate) struct Barrier {
     tx: mpsc::Sender<Waiter>,
-    handed_over: watch::Sender<Option<Vote>>,
+    transferred: watch::Sender<Option<Vote>>,
 }
 
 /// Runs the rounds of a group.
@@ -65,8 +65,8 @@ pub(crate) struct Rounds {
     raft: GroupRaft,
     transport: Arc<dyn PeerTransport>,
     timeout: Duration,
-    canvass: Canvass,
-    handed_over: watch::Receiver<Option<Vote>>,
+    quorum_check: ReadQuorumCheck,
+    transferred: watch::Receiver<Option<Vote>>,
 }
 
 impl Barrier {
@@ -74,12 +74,12 @@ impl Barrier {
     pub(crate) fn new(raft: GroupRaft, network: &Network, timeout: Duration) -> (Self, Rounds) {
         let (tx, rx) = mpsc::channel(READERS_MAX);
         let (group, transport) = (network.group, Arc::clone(&network.transport));
-        let handed_over = watch::Sender::default();
+        let transferred = watch::Sender::default();
         let rounds = Rounds {
             rx,
             group,
             raft,
-            canvass: Canvass::new(
+            quorum_check: ReadQuorumCheck::new(
                 group,
                 Arc::clone(&transport),
                 Arc::clone(&network.acknowledged),
@@ -87,22 +87,22 @@ impl Barrier {
             ),
             transport,
             timeout,
-            handed_over: handed_over.subscribe(),
+            transferred: transferred.subscribe(),
         };
-        (Self { tx, handed_over }, rounds)
+        (Self { tx, transferred }, rounds)
     }
 
     /// Stops this node's rounds as the leader with this vote. It accepts no more proposals, and each round
     /// would keep the followers from electing a new leader if the successor fails.
-    pub(super) fn hand_over(&self, vote: Vote) {
-        self.handed_over.send_replace(Some(vote));
+    pub(super) fn note_transfer(&self, vote: Vote) {
+        self.transferred.send_replace(Some(vote));
     }
 
     /// Returns the position from a round that starts after this call.
-    async fn position(&self, here_only: bool) -> Result<LogId, RoundError> {
+    async fn position(&self, local_only: bool) -> Result<LogId, RoundError> {
         let (answer, position) = oneshot::channel();
         self.tx
-            .try_send(Waiter { here_only, answer })
+            .try_send(Waiter { local_only, answer })
             .map_err(|error| match error {
                 mpsc::error::TrySendError::Full(_) => RoundError::Overloaded,
                 mpsc::error::TrySendError::Closed(_) => RoundError::Stopped,
@@ -115,20 +115,20 @@ impl Rounds {
     /// Serves rounds until the group's handles are dropped.
     pub(crate) async fn run(mut self) {
         let mut waiters = Vec::new();
-        while let served @ 1.. = self.gather(&mut waiters).await {
-            let begun = Instant::now();
+        while let served @ 1.. = self.collect_waiters(&mut waiters).await {
+            let started = Instant::now();
             self.serve(&mut waiters).await;
             let rx = &self.rx;
-            REST.after(served, begun.elapsed(), || rx.len()).await;
+            LINGER.after(served, started.elapsed(), || rx.len()).await;
         }
     }
 
     /// Waits for readers and returns their number, which is zero once the handles are dropped.
-    async fn gather(&mut self, waiters: &mut Vec<Waiter>) -> usize {
+    async fn collect_waiters(&mut self, waiters: &mut Vec<Waiter>) -> usize {
         tokio::select! {
             biased;
             count = self.rx.recv_many(waiters, READERS_MAX) => count,
-            never = self.canvass.idle() => never,
+            never = self.quorum_check.idle() => never,
         }
     }
 
@@ -136,31 +136,34 @@ impl Rounds {
     async fn serve(&mut self, waiters: &mut Vec<Waiter>) {
         let metrics = self.raft.metrics().borrow_watched().clone();
         if metrics.state.is_leader() {
-            let position = self.ask_here().await;
+            let position = self.confirm_locally().await;
             answer(waiters.drain(..), position);
             return;
         }
-        let (here_only, anywhere) = waiters.drain(..).partition::<Vec<_>, _>(|w| w.here_only);
-        answer(here_only, Err(RoundError::NoLeader));
-        if !anywhere.is_empty() {
+        let (local_only, forwardable) = waiters.drain(..).partition::<Vec<_>, _>(|w| w.local_only);
+        answer(local_only, Err(RoundError::NoLeader));
+        if !forwardable.is_empty() {
             let leader = metrics.current_leader;
             let node = leader.and_then(|id| metrics.membership_config.get_node(&id).cloned());
-            answer(anywhere, self.ask(crate::types::leader(leader, node)).await);
+            answer(
+                forwardable,
+                self.ask_leader(crate::types::leader(leader, node)).await,
+            );
         }
     }
 
     /// Confirms with a majority that this node is the leader now. A leader lease is never used, because a
     /// restarted voter would not know about it.
-    async fn ask_here(&mut self) -> Result<LogId, RoundError> {
+    async fn confirm_locally(&mut self) -> Result<LogId, RoundError> {
         let round = async {
-            let claim = Claim::of(&self.raft).await?;
-            if *self.handed_over.borrow() == Some(claim.vote) {
+            let candidate = ReadIndexCandidate::of(&self.raft).await?;
+            if *self.transferred.borrow() == Some(candidate.vote) {
                 return Err(RoundError::NoLeader);
             }
             tokio::select! {
                 biased;
-                () = self.canvass.confirm(&claim) => Ok(claim.committed),
-                () = claim.lapsed(&self.raft) => Err(RoundError::NoLeader),
+                () = self.quorum_check.confirm(&candidate) => Ok(candidate.committed),
+                () = candidate.lapsed(&self.raft) => Err(RoundError::NoLeader),
             }
         };
         tokio::time::timeout(self.timeout, round)
@@ -168,7 +171,7 @@ impl Rounds {
             .unwrap_or(Err(RoundError::NoLeader))
     }
 
-    async fn ask(&mut self, leader: Option<(NodeId, crate::Node)>) -> Result<LogId, RoundError> {
+    async fn ask_leader(&mut self, leader: Option<(NodeId, crate::Node)>) -> Result<LogId, RoundError> {
         let (id, node) = leader.ok_or(RoundError::NoLeader)?;
         let to = Target {
             id,
@@ -176,7 +179,7 @@ impl Rounds {
             channel: Channel::Control,
         };
         let call = async {
-            let vote = encode_stored_vote(&vote_now(&self.raft).await.ok_or(RoundError::Stopped)?);
+            let vote = encode_stored_vote(&current_vote(&self.raft).await.ok_or(RoundError::Stopped)?);
             let answer = self
                 .transport
                 .call(to, self.group, CallKind::ReadPosition, vote, self.timeout);
@@ -204,12 +207,12 @@ impl GroupHandle {
         follower: NodeId,
         vote: Option<Vote>,
     ) -> Result<LogId, RoundError> {
-        let claim = Claim::of(&self.inner.raft).await?;
-        let position = match vote == Some(claim.vote) && claim.is_confirmed_by(&[follower]) {
-            true => claim.committed,
+        let candidate = ReadIndexCandidate::of(&self.inner.raft).await?;
+        let position = match vote == Some(candidate.vote) && candidate.is_confirmed_by(&[follower]) {
+            true => candidate.committed,
             false => self.inner.barrier.position(true).await?,
         };
-        self.inner.followers.awaits(follower, position);
+        self.inner.followers.note_read(follower, position);
         Ok(position)
     }
 
@@ -227,12 +230,12 @@ impl GroupHandle {
         self.barrier(true, timeout).await
     }
 
-    async fn barrier(&self, here_only: bool, timeout: Duration) -> Result<LogPosition, ReadError> {
+    async fn barrier(&self, local_only: bool, timeout: Duration) -> Result<LogPosition, ReadError> {
         if sabotage::is(self.skipped_barrier()) {
             return Ok(self.applied().unwrap_or_default());
         }
         let deadline = Instant::now() + timeout;
-        let id = match tokio::time::timeout_at(deadline, self.confirmed(here_only)).await {
+        let id = match tokio::time::timeout_at(deadline, self.confirmed(local_only)).await {
             Ok(confirmed) => confirmed?,
             Err(_) => return Err(ReadError::Timeout),
         };
@@ -249,20 +252,20 @@ impl GroupHandle {
     }
 
     /// Repeats rounds until one returns a position.
-    async fn confirmed(&self, here_only: bool) -> Result<LogId, ReadError> {
+    async fn confirmed(&self, local_only: bool) -> Result<LogId, ReadError> {
         let mut leadership = self.watch_leadership();
         loop {
             leadership.mark_unchanged();
-            match self.inner.barrier.position(here_only).await {
+            match self.inner.barrier.position(local_only).await {
                 Ok(id) => return Ok(id),
                 Err(RoundError::Overloaded) => return Err(ReadError::Overloaded),
                 Err(RoundError::Stopped) => return Err(ReadError::Stopped),
-                Err(RoundError::NoLeader) if here_only && !leadership.borrow().is_leader => {
+                Err(RoundError::NoLeader) if local_only && !leadership.borrow().is_leader => {
                     return Err(ReadError::Timeout);
                 }
                 Err(RoundError::NoLeader) => {}
             }
-            if let Ok(Err(_)) = tokio::time::timeout(RETRY_PAUSE, leadership.changed()).await {
+            if let Ok(Err(_)) = tokio::time::timeout(RETRY_DELAY, leadership.changed()).await {
                 return Err(ReadError::Stopped);
             }
         }

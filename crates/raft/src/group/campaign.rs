@@ -7,17 +7,17 @@
 use eunoe_types::{GroupId, NodeId};
 use tokio::time::{Instant, sleep};
 
-use super::Heard;
-use super::read_index::vote_now;
+use super::LeaderContact;
+use super::read_index::current_vote;
 use crate::RaftConfig;
 use crate::state::machine::GroupRaft;
 
 /// Campaigns until an election starts or a leader makes contact, and at most until openraft would campaign by
 /// itself.
-pub(crate) async fn stand_early(
+pub(crate) async fn campaign_at_startup(
     (group, own): (GroupId, NodeId),
     raft: GroupRaft,
-    heard: Heard,
+    leader_contact: LeaderContact,
     config: RaftConfig,
 ) {
     let end = Instant::now() + config.election_timeout_min;
@@ -41,8 +41,8 @@ pub(crate) async fn stand_early(
     // Stagger the candidates: the preferred one may be down or lack entries.
     sleep(config.heartbeat_interval * turn).await;
     while Instant::now() < end
-        && heard.silence().is_none()
-        && vote_now(&raft).await == Some(first_vote)
+        && leader_contact.elapsed().is_none()
+        && current_vote(&raft).await == Some(first_vote)
         && raft.trigger().elect(true).await.is_ok()
     {
         sleep(config.heartbeat_interval).await;

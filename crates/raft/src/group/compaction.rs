@@ -9,7 +9,7 @@ use super::GroupHandle;
 use crate::ReadError;
 
 /// Polling interval while old data remains.
-const PAUSE: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 impl GroupHandle {
     /// Rewrites the keys in `[from, to)`, so that no state file contains a value that was overwritten or
@@ -21,7 +21,7 @@ impl GroupHandle {
     /// Waits until a snapshot includes `at`, the log is purged up to it, and older files and snapshots are
     /// deleted. `at` must be a position after the state was rewritten, because a snapshot consists of the
     /// state's files.
-    pub async fn renew_snapshot(&self, at: LogPosition) -> Result<(), RenewalError> {
+    pub async fn compact_snapshot(&self, at: LogPosition) -> Result<(), CompactionError> {
         loop {
             let status = self.status();
             if status.snapshot.is_none_or(|snapshot| snapshot.index < at.index) {
@@ -30,20 +30,21 @@ impl GroupHandle {
             } else if status.purged.is_none_or(|purged| purged.index < at.index) {
                 // Keep the entries after a snapshot that is being sent, or its receiver would need another
                 // snapshot.
-                self.trigger_purge(self.inner.meter.unneeded(at.index)).await?;
+                self.trigger_purge(self.inner.meter.last_unpinned(at.index))
+                    .await?;
             } else {
                 break;
             }
-            tokio::time::sleep(PAUSE).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
         // Wait only for those that exist now. Under load new ones are always being written, but they derive
         // from the rewritten state.
-        let (mut snapshots, mut files) = (self.inner.snapshots.others()?, self.inner.state.spare_files()?);
+        let (mut snapshots, mut files) = (self.inner.snapshots.others()?, self.inner.state.non_live_files()?);
         while !(snapshots.is_empty() && files.is_empty()) {
-            tokio::time::sleep(PAUSE).await;
-            let (others, spare) = (self.inner.snapshots.others()?, self.inner.state.spare_files()?);
+            tokio::time::sleep(POLL_INTERVAL).await;
+            let (others, non_live) = (self.inner.snapshots.others()?, self.inner.state.non_live_files()?);
             snapshots.retain(|snapshot| others.contains(snapshot));
-            files.retain(|file| spare.contains(file));
+            files.retain(|file| non_live.contains(file));
         }
         Ok(())
     }
@@ -57,7 +58,7 @@ impl GroupHandle {
 
 /// The reason why the forced compaction of a group failed.
 #[derive(Debug, thiserror::Error)]
-pub enum RenewalError {
+pub enum CompactionError {
     /// The group is stopped.
     #[error(transparent)]
     Group(#[from] ReadError),
@@ -74,31 +75,31 @@ mod tests {
     use tokio::time::{sleep, timeout};
 
     use super::*;
-    use crate::peers_test::alone;
+    use crate::peers_test::single_node;
 
-    const PATIENCE: Duration = Duration::from_secs(60);
+    const TIMEOUT: Duration = Duration::from_secs(60);
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-    async fn what_comes_after_a_snapshot_on_its_way_stays() {
-        let (node, group, _dir) = alone(NodeId(1), GroupId(1)).await;
+    async fn entries_after_a_snapshot_in_flight_are_kept() {
+        let (node, group, _dir) = single_node(NodeId(1), GroupId(1)).await;
         let newest = group.applied().unwrap();
-        let kept = newest.index - 1;
+        let pinned = newest.index - 1;
         let purged = || group.status().purged.map(|at| at.index);
-        let sent = group.inner.meter.holds().keep_after(kept);
-        let mut renewed = pin!(group.renew_snapshot(newest));
+        let log_pin = group.inner.meter.pins().pin_after(pinned);
+        let mut compaction = pin!(group.compact_snapshot(newest));
         let purging = async {
-            while purged() < Some(kept) {
-                sleep(PAUSE / 10).await;
+            while purged() < Some(pinned) {
+                sleep(POLL_INTERVAL / 10).await;
             }
-            sleep(PAUSE * 3).await;
+            sleep(POLL_INTERVAL * 3).await;
         };
         tokio::select! {
-            _ = &mut renewed => panic!("the log still contains an old entry"),
-            purged = timeout(PATIENCE, purging) => purged.expect("a purge"),
+            _ = &mut compaction => panic!("the log still contains an old entry"),
+            purged = timeout(TIMEOUT, purging) => purged.expect("a purge"),
         }
-        assert_eq!(purged(), Some(kept));
-        drop(sent);
-        timeout(PATIENCE, renewed)
+        assert_eq!(purged(), Some(pinned));
+        drop(log_pin);
+        timeout(TIMEOUT, compaction)
             .await
             .expect("the rest is purged")
             .unwrap();

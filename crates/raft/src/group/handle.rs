@@ -16,7 +16,7 @@ use crate::node::TaskSet;
 use crate::state::machine::GroupRaft;
 use crate::state::{GroupState, Snapshots, stored_position};
 use crate::types::{Metrics, position};
-use crate::usage::Gone;
+use crate::usage::UsageWaiter;
 use crate::{ReadError, watch};
 
 /// How long shutdown waits for work in progress, mainly a snapshot build.
@@ -41,26 +41,26 @@ pub(crate) struct GroupInner {
     pub(crate) admission: Admission,
     /// Held while voters are checked and changed. Two changes that each leave a majority may leave none
     /// together.
-    pub(crate) changing: Arc<tokio::sync::Mutex<()>>,
+    pub(crate) change_lock: Arc<tokio::sync::Mutex<()>>,
     pub(crate) barrier: Barrier,
     pub(crate) meter: Arc<LogMeter>,
     pub(crate) tasks: TaskSet,
-    pub(crate) gone: Gone,
-    pub(crate) heard: Heard,
+    pub(crate) usage_waiter: UsageWaiter,
+    pub(crate) leader_contact: LeaderContact,
     pub(crate) followers: Followers,
 }
 
 /// The time of the last message from a leader. Clones share the value.
 #[derive(Clone, Default)]
-pub(crate) struct Heard(Arc<Mutex<Option<Instant>>>);
+pub(crate) struct LeaderContact(Arc<Mutex<Option<Instant>>>);
 
-impl Heard {
+impl LeaderContact {
     /// Records a message from a leader.
     pub(crate) fn note(&self) {
         *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Some(Instant::now());
     }
 
-    pub(super) fn silence(&self) -> Option<Duration> {
+    pub(super) fn elapsed(&self) -> Option<Duration> {
         let last = *self.0.lock().unwrap_or_else(PoisonError::into_inner);
         last.map(|last| last.elapsed())
     }
@@ -93,7 +93,7 @@ impl GroupHandle {
     }
 
     /// Returns the leader if it is known and is another node.
-    pub fn leader_elsewhere(&self) -> Option<NodeId> {
+    pub fn remote_leader(&self) -> Option<NodeId> {
         self.inner
             .leadership
             .borrow()
@@ -138,7 +138,7 @@ impl GroupHandle {
     /// commit is visible in views slightly before the notification.
     pub async fn wait_announced(&self, timeout: Duration) -> Result<(), ReadError> {
         match stored_position(&*self.inner.state) {
-            Ok((Some(shown), _)) => self.wait_applied(shown.index, timeout).await.map(drop),
+            Ok((Some(visible), _)) => self.wait_applied(visible.index, timeout).await.map(drop),
             Ok((None, _)) => Ok(()),
             Err(_) => Err(ReadError::Stopped),
         }
@@ -179,11 +179,15 @@ impl GroupHandle {
     /// Returns the time since this node last had evidence of a quorum. On the leader, that is the last
     /// response from a majority; on other nodes, the last message from a leader. Returns `None` if no leader
     /// is known, or if no majority has responded to this leader yet.
-    pub fn quorum_silence(&self) -> Option<Duration> {
+    pub fn time_since_quorum(&self) -> Option<Duration> {
         let now = self.leadership();
         if !now.is_leader {
             // A failed leader remains the known leader until another is elected.
-            return self.inner.heard.silence().filter(|_| now.leader.is_some());
+            return self
+                .inner
+                .leader_contact
+                .elapsed()
+                .filter(|_| now.leader.is_some());
         }
         if now.members.voters == [self.inner.node] {
             return Some(Duration::ZERO);
@@ -245,7 +249,7 @@ impl GroupHandle {
             tracing::error!(group = %self.inner.group, "the group's task panicked");
         }
         self.inner.tasks.stop().await;
-        if !self.inner.gone.wait(SHUTDOWN_MAX).await {
+        if !self.inner.usage_waiter.wait(SHUTDOWN_MAX).await {
             tracing::error!(group = %self.inner.group, "the group's log or state is still in use");
         }
     }

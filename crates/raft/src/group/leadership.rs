@@ -73,10 +73,10 @@ pub(super) fn members(stored: &StoredMembership) -> Members {
 
 /// Returns the old and new voter sets during a membership change, and nothing otherwise.
 fn joint(stored: &StoredMembership) -> Vec<Vec<NodeId>> {
-    let sides = stored.membership().get_joint_config();
-    if sides.len() < 2 {
+    let configs = stored.membership().get_joint_config();
+    if configs.len() < 2 {
         return Vec::new();
     }
-    let voters = |side: &std::collections::BTreeSet<u64>| side.iter().copied().map(NodeId).collect();
-    sides.iter().map(voters).collect()
+    let voters = |config: &std::collections::BTreeSet<u64>| config.iter().copied().map(NodeId).collect();
+    configs.iter().map(voters).collect()
 }

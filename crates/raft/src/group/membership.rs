@@ -10,14 +10,14 @@ use openraft::ChangeMembers;
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::errors::{ChangeMembershipError, ClientWriteError, InitializeError, RaftError};
 
-use super::read_index::vote_now;
+use super::read_index::current_vote;
 use super::{GroupHandle, Removal};
 use crate::types::{LeaderId, Metrics, TypeConfig, leader};
 use crate::{MembershipError, Node};
 
 type Changes = ChangeMembers<u64, Node>;
 /// Held for the duration of a membership change.
-type Changing = tokio::sync::OwnedMutexGuard<()>;
+type ChangeGuard = tokio::sync::OwnedMutexGuard<()>;
 
 impl GroupHandle {
     /// Makes `members` the first voters of a new group. Call it exactly once per group, on one node.
@@ -39,9 +39,9 @@ impl GroupHandle {
     ///
     /// An id must never be reused, neither after the node was removed nor with an empty disk.
     pub async fn add_learner(&self, id: NodeId, node: Node) -> Result<(), MembershipError> {
-        let known = self.leadership().members.nodes.get(&id).cloned();
-        match known {
-            Some(known) if known == node => Ok(()),
+        let existing = self.leadership().members.nodes.get(&id).cloned();
+        match existing {
+            Some(existing) if existing == node => Ok(()),
             Some(_) => Err(MembershipError::NodeChanged),
             None => {
                 self.change(ChangeMembers::AddNodes(BTreeMap::from([(id.0, node)])))
@@ -62,12 +62,12 @@ impl GroupHandle {
             return Err(MembershipError::NotLearner(id));
         }
         check_voters(members.voters.len() + usize::from(!members.is_voter(id)))?;
-        self.check_answers(id).await?;
+        self.check_responsive(id).await?;
         self.wait_caught_up(id, timeout).await?;
-        let changing = self.begin_change()?;
-        self.check_answers(id).await?;
+        let guard = self.lock_membership()?;
+        self.check_responsive(id).await?;
         let voter = ChangeMembers::AddVoterIds(BTreeSet::from([id.0]));
-        self.change_retaining(voter, false, changing).await
+        self.run_change(voter, false, guard).await
     }
 
     /// Makes exactly these members the voters. Other voters become learners.
@@ -76,8 +76,8 @@ impl GroupHandle {
     pub async fn change_voters(&self, voters: BTreeSet<NodeId>) -> Result<(), MembershipError> {
         check_voters(voters.len())?;
         let voters = voters.into_iter().map(|id| id.0).collect();
-        let changing = self.begin_change()?;
-        self.change_retaining(ChangeMembers::ReplaceAllVoters(voters), true, changing)
+        let guard = self.lock_membership()?;
+        self.run_change(ChangeMembers::ReplaceAllVoters(voters), true, guard)
             .await
     }
 
@@ -93,9 +93,9 @@ impl GroupHandle {
         if !members.is_voter(removal.id) {
             return self.change(ChangeMembers::RemoveNodes(node)).await;
         }
-        let changing = self.begin_change()?;
+        let guard = self.lock_membership()?;
         self.may_remove(removal).await?;
-        self.change_retaining(ChangeMembers::RemoveVoters(node), false, changing)
+        self.run_change(ChangeMembers::RemoveVoters(node), false, guard)
             .await
     }
 
@@ -116,7 +116,7 @@ impl GroupHandle {
             return Ok(());
         }
         check_voters(now.members.voters.len() - 1)?;
-        self.check_without(removal).await
+        self.check_removal(removal).await
     }
 
     /// Transfers leadership to the voter `to` and waits until it leads.
@@ -137,17 +137,19 @@ impl GroupHandle {
             return Err(MembershipError::NotVoter(to));
         }
         self.wait_caught_up(to, timeout).await?;
-        let vote = vote_now(&self.inner.raft).await.ok_or(MembershipError::Stopped)?;
+        let vote = current_vote(&self.inner.raft)
+            .await
+            .ok_or(MembershipError::Stopped)?;
         self.inner
             .raft
             .trigger()
             .transfer_leader(to.0)
             .await
             .map_err(|_| MembershipError::Stopped)?;
-        self.inner.barrier.hand_over(vote);
+        self.inner.barrier.note_transfer(vote);
         let mut leadership = self.watch_leadership();
-        let handed_over = leadership.wait_for(|now| now.leader == Some(to));
-        match tokio::time::timeout(timeout, handed_over).await {
+        let transferred = leadership.wait_for(|now| now.leader == Some(to));
+        match tokio::time::timeout(timeout, transferred).await {
             Ok(Ok(_)) => Ok(()),
             Ok(Err(_)) => Err(MembershipError::Stopped),
             Err(_) => Err(MembershipError::Timeout(timeout)),
@@ -184,41 +186,41 @@ impl GroupHandle {
     }
 
     async fn change(&self, changes: Changes) -> Result<(), MembershipError> {
-        let changing = self.begin_change()?;
-        self.change_retaining(changes, false, changing).await
+        let guard = self.lock_membership()?;
+        self.run_change(changes, false, guard).await
     }
 
     /// Returns the index of the latest membership entry, committed or not.
-    fn members_since(&self) -> Option<u64> {
+    fn membership_index(&self) -> Option<u64> {
         let log_id = *self.metrics().membership_config.log_id();
         log_id.map(|id| id.index)
     }
 
     /// Allows one change at a time, so that checks on the voters still hold when the change is made.
-    fn begin_change(&self) -> Result<Changing, MembershipError> {
-        let changing = Arc::clone(&self.inner.changing).try_lock_owned();
-        changing.map_err(|_| MembershipError::InProgress)
+    fn lock_membership(&self) -> Result<ChangeGuard, MembershipError> {
+        let guard = Arc::clone(&self.inner.change_lock).try_lock_owned();
+        guard.map_err(|_| MembershipError::InProgress)
     }
 
     /// Runs a change to completion even if the caller is cancelled. A voter change takes two entries, and
     /// stopping between them would leave the group in joint consensus, needing two majorities for everything.
-    async fn change_retaining(
+    async fn run_change(
         &self,
         changes: Changes,
         retain: bool,
-        changing: Changing,
+        guard: ChangeGuard,
     ) -> Result<(), MembershipError> {
-        let (raft, before) = (self.inner.raft.clone(), self.members_since());
+        let (raft, before) = (self.inner.raft.clone(), self.membership_index());
         let change = tokio::spawn(async move {
             let changed = raft.change_membership(changes, retain).await;
-            drop(changing);
+            drop(guard);
             changed.map(drop)
         });
         match change.await {
             Ok(Ok(())) => Ok(()),
             // The first entry may be in the log even though the second was rejected because leadership
             // changed.
-            Ok(Err(_)) if self.members_since() != before => Err(MembershipError::Unknown),
+            Ok(Err(_)) if self.membership_index() != before => Err(MembershipError::Unknown),
             Ok(Err(error)) => Err(membership_error(error)),
             Err(_) => Err(MembershipError::Unknown),
         }

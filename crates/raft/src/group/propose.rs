@@ -79,7 +79,7 @@ impl GroupHandle {
         let permit = self
             .inner
             .admission
-            .enter(command.len())
+            .try_acquire(command.len())
             .ok_or(ProposeError::Overloaded)?;
         let (responder, outcome) = Responder::new(permit);
         let sent = self

@@ -14,7 +14,7 @@ use crate::MembershipError;
 use crate::types::Metrics;
 
 /// A healthy voter answers a heartbeat within this time, even on a busy machine.
-const ANSWER_MAX: Duration = Duration::from_secs(2);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A request to remove a node from a group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -37,12 +37,12 @@ impl Removal {
 }
 
 /// The voters that responded to the leader, including the leader itself.
-struct Answered(BTreeSet<u64>);
+struct ResponsiveVoters(BTreeSet<u64>);
 
-impl Answered {
+impl ResponsiveVoters {
     /// Returns how many of these voters can fail without losing the majority, or `None` if they have no
     /// majority.
-    fn spare(&self, voters: &BTreeSet<u64>) -> Option<usize> {
+    fn failure_tolerance(&self, voters: &BTreeSet<u64>) -> Option<usize> {
         let majority = voters.len() / 2 + 1;
         voters.intersection(&self.0).count().checked_sub(majority)
     }
@@ -56,59 +56,61 @@ impl GroupHandle {
     /// [`MembershipError::NoMajority`] if too few of the other voters respond, and
     /// [`MembershipError::NoFailureTolerance`] if they could not tolerate another failure and the removal
     /// does not allow that.
-    pub(super) async fn check_without(&self, removal: Removal) -> Result<(), MembershipError> {
-        let sides = self.sides();
-        let after = sides.last().cloned().unwrap_or_default();
+    pub(super) async fn check_removal(&self, removal: Removal) -> Result<(), MembershipError> {
+        let voter_configs = self.voter_configs();
+        let after = voter_configs.last().cloned().unwrap_or_default();
         let after: BTreeSet<u64> = after.into_iter().filter(|id| *id != removal.id.0).collect();
-        let asked = sides.iter().flatten().copied().collect();
-        let answered = self.answered(&asked).await?;
-        let Some(left) = answered.spare(&after) else {
+        let targets = voter_configs.iter().flatten().copied().collect();
+        let responsive = self.responsive(&targets).await?;
+        let Some(remaining) = responsive.failure_tolerance(&after) else {
             return Err(MembershipError::NoMajority);
         };
-        let now = sides.iter().map(|side| answered.spare(side).unwrap_or_default());
-        if left == 0 && now.min().unwrap_or_default() > 0 && !removal.allow_no_spare {
-            return Err(MembershipError::NoSpare);
+        let now = voter_configs
+            .iter()
+            .map(|config| responsive.failure_tolerance(config).unwrap_or_default());
+        if remaining == 0 && now.min().unwrap_or_default() > 0 && !removal.allow_no_spare {
+            return Err(MembershipError::NoFailureTolerance);
         }
         Ok(())
     }
 
     /// Checks that a learner responds. An unresponsive voter would count against every majority.
-    pub(super) async fn check_answers(&self, id: NodeId) -> Result<(), MembershipError> {
-        let answered = self.answered(&BTreeSet::from([id.0])).await?;
-        if answered.0.contains(&id.0) {
+    pub(super) async fn check_responsive(&self, id: NodeId) -> Result<(), MembershipError> {
+        let responsive = self.responsive(&BTreeSet::from([id.0])).await?;
+        if responsive.0.contains(&id.0) {
             Ok(())
         } else {
-            Err(MembershipError::Silent(id))
+            Err(MembershipError::Unresponsive(id))
         }
     }
 
     /// Returns the voter set, or the old and new sets during a membership change.
-    fn sides(&self) -> Vec<BTreeSet<u64>> {
+    fn voter_configs(&self) -> Vec<BTreeSet<u64>> {
         let metrics = self.metrics();
         metrics.membership_config.membership().get_joint_config().clone()
     }
 
     /// Returns which of these members answer a heartbeat sent after this call.
-    async fn answered(&self, asked: &BTreeSet<u64>) -> Result<Answered, MembershipError> {
-        let begun = Instant::now();
+    async fn responsive(&self, targets: &BTreeSet<u64>) -> Result<ResponsiveVoters, MembershipError> {
+        let started = Instant::now();
         let raft = &self.inner.raft;
         raft.trigger()
             .heartbeat()
             .await
             .map_err(|_| MembershipError::Stopped)?;
-        let mut news = raft.metrics();
+        let mut metrics_rx = raft.metrics();
         loop {
-            let metrics: Metrics = news.borrow_watched().clone();
+            let metrics: Metrics = metrics_rx.borrow_watched().clone();
             if !metrics.state.is_leader() {
                 let leader = self.leadership().leader_node();
                 return Err(MembershipError::NotLeader { leader });
             }
-            let answered = answered_since(&metrics, begun);
-            let left = ANSWER_MAX.saturating_sub(begun.elapsed());
-            if asked.is_subset(&answered.0) || left.is_zero() {
-                return Ok(answered);
+            let responsive = responsive_since(&metrics, started);
+            let remaining = RESPONSE_TIMEOUT.saturating_sub(started.elapsed());
+            if targets.is_subset(&responsive.0) || remaining.is_zero() {
+                return Ok(responsive);
             }
-            if let Ok(Err(_)) = tokio::time::timeout(left, news.changed()).await {
+            if let Ok(Err(_)) = tokio::time::timeout(remaining, metrics_rx.changed()).await {
                 return Err(MembershipError::Stopped);
             }
         }
@@ -116,13 +118,13 @@ impl GroupHandle {
 }
 
 /// Returns the leader and the members that answered a message it sent after `started`.
-fn answered_since(metrics: &Metrics, begun: Instant) -> Answered {
+fn responsive_since(metrics: &Metrics, started: Instant) -> ResponsiveVoters {
     let is_new =
-        |sent: &openraft::metrics::SerdeInstant<_>| openraft::Instant::elapsed(&**sent) <= begun.elapsed();
+        |sent: &openraft::metrics::SerdeInstant<_>| openraft::Instant::elapsed(&**sent) <= started.elapsed();
     let others = metrics.heartbeat.iter().flatten();
     let others = others.filter(|(_, sent)| sent.as_ref().is_some_and(is_new));
     let all = others.map(|(id, _)| *id).chain([metrics.id]);
-    Answered(all.collect())
+    ResponsiveVoters(all.collect())
 }
 
 #[cfg(test)]
@@ -130,12 +132,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn voters_to_spare_are_those_that_answer_beyond_a_majority() {
-        let answered = Answered([1, 2, 3].into());
-        assert_eq!(answered.spare(&[1, 2, 3].into()), Some(1));
-        assert_eq!(answered.spare(&[1, 2].into()), Some(0));
-        assert_eq!(answered.spare(&[1, 2, 3, 4].into()), Some(0));
-        assert_eq!(answered.spare(&[1, 4, 5].into()), None);
-        assert_eq!(answered.spare(&[4].into()), None);
+    fn failure_tolerance_counts_responsive_voters_beyond_a_majority() {
+        let responsive = ResponsiveVoters([1, 2, 3].into());
+        assert_eq!(responsive.failure_tolerance(&[1, 2, 3].into()), Some(1));
+        assert_eq!(responsive.failure_tolerance(&[1, 2].into()), Some(0));
+        assert_eq!(responsive.failure_tolerance(&[1, 2, 3, 4].into()), Some(0));
+        assert_eq!(responsive.failure_tolerance(&[1, 4, 5].into()), None);
+        assert_eq!(responsive.failure_tolerance(&[4].into()), None);
     }
 }

@@ -14,31 +14,31 @@ use crate::state::machine::GroupRaft;
 use crate::types::{LogId, StoredMembership, Vote};
 
 /// Returns this node's current vote, or `None` if it is stopped. The vote in the metrics may be stale.
-pub(super) async fn vote_now(raft: &GroupRaft) -> Option<Vote> {
+pub(super) async fn current_vote(raft: &GroupRaft) -> Option<Vote> {
     raft.with_raft_state(|state| *state.vote_ref()).await.ok()
 }
 
 /// A leader's vote, commit position and membership at one instant.
-pub(super) struct Claim {
+pub(super) struct ReadIndexCandidate {
     pub(super) vote: Vote,
     pub(super) committed: LogId,
     members: Arc<StoredMembership>,
 }
 
-impl Claim {
+impl ReadIndexCandidate {
     /// Captures this node's current candidate, if it is the leader.
     pub(super) async fn of(raft: &GroupRaft) -> Result<Self, RoundError> {
         // Read everything in one step in openraft's core: the metrics may lag behind a vote that it has
         // granted.
-        let looked = raft.with_raft_state(|state| {
+        let captured = raft.with_raft_state(|state| {
             let committed = state
                 .local_committed()
                 .filter(|_| state.server_state.is_leader())?;
             let members = Arc::clone(state.membership_state.effective());
             Self::new(*state.vote_ref(), *committed, members)
         });
-        let claim = looked.await.map_err(|_| RoundError::Stopped)?;
-        claim.ok_or(RoundError::NoLeader)
+        let candidate = captured.await.map_err(|_| RoundError::Stopped)?;
+        candidate.ok_or(RoundError::NoLeader)
     }
 
     /// Returns `None` until the leader has committed an entry of its own, because until then it does not know
@@ -56,8 +56,8 @@ impl Claim {
     pub(super) fn is_confirmed_by(&self, followers: &[NodeId]) -> bool {
         let agrees =
             |voter: &&u64| **voter == self.vote.leader_id.node_id || followers.contains(&NodeId(**voter));
-        let mut sides = self.members.membership().get_joint_config().iter();
-        sides.all(|voters| 2 * voters.iter().filter(agrees).count() > voters.len())
+        let mut configs = self.members.membership().get_joint_config().iter();
+        configs.all(|voters| 2 * voters.iter().filter(agrees).count() > voters.len())
     }
 
     /// Waits until this node knows that it is not the leader with this vote any more.
@@ -82,16 +82,16 @@ pub(crate) mod tests {
     use crate::types::Membership;
 
     /// Returns the candidate of node 1 in term 5, with these voters among five members.
-    pub(crate) fn claim(sides: &[&[u64]]) -> Claim {
-        let sides = sides.iter().map(|voters| voters.iter().copied().collect());
-        let members = StoredMembership::new(None, Membership::new_with_defaults(sides.collect(), 1..=5));
+    pub(crate) fn candidate(configs: &[&[u64]]) -> ReadIndexCandidate {
+        let configs = configs.iter().map(|voters| voters.iter().copied().collect());
+        let members = StoredMembership::new(None, Membership::new_with_defaults(configs.collect(), 1..=5));
         let vote = Vote::new_committed(5, 1);
-        Claim::new(vote, LogId::new(vote.leader_id, 20), Arc::new(members)).unwrap()
+        ReadIndexCandidate::new(vote, LogId::new(vote.leader_id, 20), Arc::new(members)).unwrap()
     }
 
     #[test]
-    fn it_takes_a_majority_of_the_voters() {
-        let confirms = |sides: &[&[u64]], follower| claim(sides).is_confirmed_by(&[NodeId(follower)]);
+    fn confirmation_requires_a_majority_of_voters() {
+        let confirms = |configs: &[&[u64]], follower| candidate(configs).is_confirmed_by(&[NodeId(follower)]);
         assert!(confirms(&[&[1, 2, 3]], 2));
         assert!(confirms(&[&[1, 2, 3], &[1, 2, 4]], 2));
         assert!(!confirms(&[&[1, 2, 3]], 1), "the leader counts once");
@@ -105,8 +105,10 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn a_new_leader_claims_nothing() {
-        let before = claim(&[&[1, 2, 3]]);
-        assert!(Claim::new(Vote::new_committed(6, 1), before.committed, before.members).is_none());
+    fn a_new_leader_has_no_candidate() {
+        let before = candidate(&[&[1, 2, 3]]);
+        assert!(
+            ReadIndexCandidate::new(Vote::new_committed(6, 1), before.committed, before.members).is_none()
+        );
     }
 }

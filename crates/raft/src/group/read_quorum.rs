@@ -15,43 +15,43 @@ use futures::{FutureExt as _, StreamExt as _};
 use openraft::raft::AppendEntriesRequest;
 use tokio::time::{Instant, sleep_until};
 
-use super::read_index::Claim;
+use super::read_index::ReadIndexCandidate;
 use crate::codec::{decode_append_result, encode_append};
-use crate::network::Acknowledged;
+use crate::network::AckTracker;
 use crate::{CallKind, Channel, Node, PeerTransport, Target};
 
 /// After this long without a majority, heartbeats go to all voters with no request outstanding. The delay
 /// then doubles, up to the maximum below.
-const PATIENCE: Duration = Duration::from_millis(10);
-const PATIENCE_MAX: Duration = Duration::from_millis(160);
+const RETRY_DELAY: Duration = Duration::from_millis(10);
+const RETRY_DELAY_MAX: Duration = Duration::from_millis(160);
 /// Every this many rounds all voters are contacted from the start, in case another one has become faster.
-const ALL_EVERY: u64 = 128;
+const FULL_ROUND_INTERVAL: u64 = 128;
 
 /// A heartbeat reply: the follower, the round, and whether it still accepts this leader.
-type Word = (NodeId, u64, bool);
+type HeartbeatReply = (NodeId, u64, bool);
 
 /// The quorum checks of one group's leader.
-pub(super) struct Canvass {
+pub(super) struct ReadQuorumCheck {
     group: GroupId,
     transport: Arc<dyn PeerTransport>,
-    acknowledged: Arc<Acknowledged>,
+    acknowledged: Arc<AckTracker>,
     timeout: Duration,
     round: u64,
     /// The followers that confirmed the last round.
     fastest: Vec<NodeId>,
     /// Heartbeats in flight, at most one per follower. They outlive their round, because HTTP/2 treats many
     /// cancelled calls as an attack.
-    questions: FuturesUnordered<BoxFuture<'static, Word>>,
+    in_flight: FuturesUnordered<BoxFuture<'static, HeartbeatReply>>,
     /// The followers with a heartbeat outstanding, and its round.
-    asked: Vec<(NodeId, u64)>,
+    outstanding: Vec<(NodeId, u64)>,
 }
 
-impl Canvass {
+impl ReadQuorumCheck {
     /// A heartbeat counts as unanswered after `timeout`.
     pub(super) fn new(
         group: GroupId,
         transport: Arc<dyn PeerTransport>,
-        acknowledged: Arc<Acknowledged>,
+        acknowledged: Arc<AckTracker>,
         timeout: Duration,
     ) -> Self {
         Self {
@@ -61,36 +61,37 @@ impl Canvass {
             timeout,
             round: 0,
             fastest: Vec::new(),
-            questions: FuturesUnordered::new(),
-            asked: Vec::new(),
+            in_flight: FuturesUnordered::new(),
+            outstanding: Vec::new(),
         }
     }
 
     /// Waits until a majority accepts the leader of `candidate`, counting only heartbeats sent after this
     /// call. A rejection does not end the wait: one follower must not prevent the others from forming a
     /// majority.
-    pub(super) async fn confirm(&mut self, claim: &Claim) {
+    pub(super) async fn confirm(&mut self, candidate: &ReadIndexCandidate) {
         self.round += 1;
-        let asks_all = self.round.is_multiple_of(ALL_EVERY) || !claim.is_confirmed_by(&self.fastest);
-        let first = claim
+        let asks_all =
+            self.round.is_multiple_of(FULL_ROUND_INTERVAL) || !candidate.is_confirmed_by(&self.fastest);
+        let first = candidate
             .voters()
             .filter(|(id, _)| asks_all || self.fastest.contains(id));
         let mut to_ask: Vec<_> = first.collect();
-        let (mut confirmed, mut patience) = (Vec::new(), PATIENCE);
-        let mut again_at = Instant::now() + patience;
-        while !claim.is_confirmed_by(&confirmed) {
-            to_ask.retain(|(id, node)| !self.ask(*id, node, claim));
+        let (mut confirmed, mut retry_delay) = (Vec::new(), RETRY_DELAY);
+        let mut retry_at = Instant::now() + retry_delay;
+        while !candidate.is_confirmed_by(&confirmed) {
+            to_ask.retain(|(id, node)| !self.send_heartbeat(*id, node, candidate));
             tokio::select! {
                 biased;
-                Some((id, round, follows)) = self.next_word() => {
+                Some((id, round, follows)) = self.next_reply() => {
                     if follows && round == self.round {
                         confirmed.push(id);
                     }
                 }
-                () = sleep_until(again_at) => {
-                    to_ask = claim.voters().filter(|(id, _)| !self.asked.contains(&(*id, self.round))).collect();
-                    patience = PATIENCE_MAX.min(2 * patience);
-                    again_at = Instant::now() + patience;
+                () = sleep_until(retry_at) => {
+                    to_ask = candidate.voters().filter(|(id, _)| !self.outstanding.contains(&(*id, self.round))).collect();
+                    retry_delay = RETRY_DELAY_MAX.min(2 * retry_delay);
+                    retry_at = Instant::now() + retry_delay;
                 }
             }
             to_ask.retain(|(id, _)| !confirmed.contains(id));
@@ -100,19 +101,19 @@ impl Canvass {
 
     /// Drains the replies that no round is waiting for. Never returns.
     pub(super) async fn idle<T>(&mut self) -> T {
-        while self.next_word().await.is_some() {}
+        while self.next_reply().await.is_some() {}
         std::future::pending().await
     }
 
-    async fn next_word(&mut self) -> Option<Word> {
-        let word = self.questions.next().await?;
-        self.asked.retain(|(id, _)| *id != word.0);
-        Some(word)
+    async fn next_reply(&mut self) -> Option<HeartbeatReply> {
+        let reply = self.in_flight.next().await?;
+        self.outstanding.retain(|(id, _)| *id != reply.0);
+        Some(reply)
     }
 
     /// Sends a heartbeat, unless one to this follower is outstanding.
-    fn ask(&mut self, id: NodeId, node: &Node, claim: &Claim) -> bool {
-        if self.asked.iter().any(|(asked, _)| *asked == id) {
+    fn send_heartbeat(&mut self, id: NodeId, node: &Node, candidate: &ReadIndexCandidate) -> bool {
+        if self.outstanding.iter().any(|(follower, _)| *follower == id) {
             return false;
         }
         let to = Target {
@@ -121,9 +122,9 @@ impl Canvass {
             channel: Channel::Control,
         };
         let body = encode_append(&AppendEntriesRequest {
-            vote: claim.vote,
+            vote: candidate.vote,
             // A follower that lost entries may also have lost a vote. This makes it reject the heartbeat.
-            prev_log_id: self.acknowledged.last(id, &claim.vote),
+            prev_log_id: self.acknowledged.last(id, &candidate.vote),
             entries: Vec::new(),
             leader_commit: None,
         });
@@ -131,13 +132,13 @@ impl Canvass {
         let call = self
             .transport
             .call(to, self.group, CallKind::Heartbeat, body, timeout);
-        let word = tokio::time::timeout(timeout, call).map(move |answer| {
+        let reply = tokio::time::timeout(timeout, call).map(move |answer| {
             let answer = answer.ok().and_then(Result::ok);
             let result = answer.and_then(|bytes| decode_append_result(&bytes).ok());
             (id, round, result.is_some_and(|result| result.is_ok()))
         });
-        self.questions.push(word.boxed());
-        self.asked.push((id, round));
+        self.in_flight.push(reply.boxed());
+        self.outstanding.push((id, round));
         true
     }
 }

@@ -7,8 +7,8 @@ use openraft::raft::StreamAppendError;
 
 use super::*;
 use crate::codec::encode_append_result;
-use crate::group::read_index::tests::claim;
-use crate::peers_test::Peers;
+use crate::group::read_index::tests::candidate;
+use crate::peers_test::MockTransport;
 use crate::types::Vote;
 
 const TIMEOUT: Duration = Duration::from_millis(1_500);
@@ -17,21 +17,21 @@ const NEVER: u64 = 3_600_000;
 
 /// Node 1, which leads nodes 2 and 3.
 struct Leader {
-    canvass: Canvass,
+    quorum_check: ReadQuorumCheck,
     /// For each follower: its response time in milliseconds, and whether it accepts the leader.
     followers: Arc<Mutex<[(u64, bool); 2]>>,
-    asked: Arc<Mutex<Vec<u64>>>,
+    contacted: Arc<Mutex<Vec<u64>>>,
 }
 
 impl Leader {
     fn new() -> Self {
-        let (followers, asked) = (
+        let (followers, contacted) = (
             Arc::new(Mutex::new([(0, true); 2])),
             Arc::new(Mutex::new(Vec::new())),
         );
-        let (answers, questions) = (Arc::clone(&followers), Arc::clone(&asked));
+        let (answers, requests) = (Arc::clone(&followers), Arc::clone(&contacted));
         let call = move |to: NodeId| {
-            questions.lock().unwrap().push(to.0);
+            requests.lock().unwrap().push(to.0);
             let (ms, follows) = answers.lock().unwrap()[to.0 as usize - 2];
             let result = match follows {
                 true => Ok(None),
@@ -40,14 +40,14 @@ impl Leader {
             let delay = tokio::time::sleep(Duration::from_millis(ms));
             delay.map(move |()| Ok(encode_append_result(&result))).boxed()
         };
-        let peers = Peers {
+        let peers = MockTransport {
             call: Some(Box::new(call)),
-            ..Peers::default()
+            ..MockTransport::default()
         };
         Self {
-            canvass: Canvass::new(GroupId(1), Arc::new(peers), Arc::default(), TIMEOUT),
+            quorum_check: ReadQuorumCheck::new(GroupId(1), Arc::new(peers), Arc::default(), TIMEOUT),
             followers,
-            asked,
+            contacted,
         }
     }
 
@@ -55,31 +55,31 @@ impl Leader {
     /// contacted.
     async fn round(&mut self, followers: [(u64, bool); 2]) -> (bool, u128, Vec<u64>) {
         *self.followers.lock().unwrap() = followers;
-        let begun = Instant::now();
-        let claim = claim(&[&[1, 2, 3]]);
-        let is_confirmed = tokio::time::timeout(ROUND, self.canvass.confirm(&claim))
+        let started = Instant::now();
+        let read_candidate = candidate(&[&[1, 2, 3]]);
+        let is_confirmed = tokio::time::timeout(ROUND, self.quorum_check.confirm(&read_candidate))
             .await
             .is_ok();
-        let asked = std::mem::take(&mut *self.asked.lock().unwrap());
-        (is_confirmed, begun.elapsed().as_millis(), asked)
+        let contacted = std::mem::take(&mut *self.contacted.lock().unwrap());
+        (is_confirmed, started.elapsed().as_millis(), contacted)
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_faster_follower_is_asked_and_the_other_when_that_one_is_silent() {
+async fn the_slower_follower_is_used_only_if_the_faster_is_unresponsive() {
     let mut leader = Leader::new();
     assert_eq!(leader.round([(1, true), (2, true)]).await, (true, 1, vec![2, 3]));
     assert_eq!(leader.round([(1, true), (2, true)]).await, (true, 1, vec![2]));
-    let silent = [(NEVER, true), (2, true)];
-    assert_eq!(leader.round(silent).await, (true, 12, vec![2, 3]));
-    assert_eq!(leader.round(silent).await, (true, 2, vec![3]));
+    let unresponsive = [(NEVER, true), (2, true)];
+    assert_eq!(leader.round(unresponsive).await, (true, 12, vec![2, 3]));
+    assert_eq!(leader.round(unresponsive).await, (true, 2, vec![3]));
 }
 
 #[tokio::test(start_paused = true)]
-async fn one_that_has_become_faster_is_found() {
+async fn a_follower_that_became_faster_is_detected() {
     let mut leader = Leader::new();
     leader.round([(1, true), (2, true)]).await;
-    for _ in 0..ALL_EVERY {
+    for _ in 0..FULL_ROUND_INTERVAL {
         leader.round([(5, true), (2, true)]).await;
     }
     assert_eq!(leader.round([(5, true), (2, true)]).await, (true, 2, vec![3]));
@@ -95,7 +95,7 @@ async fn an_answer_to_an_earlier_round_confirms_nothing() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn one_refusal_is_no_veto() {
+async fn one_rejection_does_not_block_a_majority() {
     let mut leader = Leader::new();
     leader.round([(1, true), (2, true)]).await;
     let refuses = [(1, false), (2, true)];
@@ -104,7 +104,7 @@ async fn one_refusal_is_no_veto() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn who_is_silent_is_asked_once_and_who_refuses_more_and_more_seldom() {
+async fn unanswered_heartbeats_are_not_repeated_and_rejected_ones_back_off() {
     let round = Leader::new().round([(NEVER, true), (1, false)]).await;
     assert_eq!(round, (false, ROUND.as_millis(), vec![2, 3, 3, 3, 3]));
 }

@@ -8,7 +8,7 @@ use std::time::Duration;
 use eunoe_store::{Completion, LogRecord};
 use tokio::time::Instant;
 
-use super::Holds;
+use super::LogPins;
 
 /// Bytes between two marks, and thus the most that is kept beyond the requested tail.
 const MARK_BYTES: u64 = 64 * 1024;
@@ -17,7 +17,7 @@ const MARK_BYTES: u64 = 64 * 1024;
 pub(crate) struct LogMeter {
     live_bytes: Box<dyn Fn() -> u64 + Send + Sync>,
     inner: Arc<Mutex<Inner>>,
-    holds: Holds,
+    pins: LogPins,
 }
 
 #[derive(Default)]
@@ -45,13 +45,13 @@ impl LogMeter {
         Self {
             live_bytes: Box::new(live_bytes),
             inner: Arc::new(Mutex::new(inner)),
-            holds: Holds::default(),
+            pins: LogPins::default(),
         }
     }
 
     /// Returns the pins that prevent entries from being purged.
-    pub(crate) fn holds(&self) -> Holds {
-        self.holds.clone()
+    pub(crate) fn pins(&self) -> LogPins {
+        self.pins.clone()
     }
 
     /// Bytes of log that are not purged.
@@ -66,7 +66,7 @@ impl LogMeter {
     }
 
     /// Records that a snapshot of everything so far was requested.
-    pub(crate) fn snapshot_begun(&self) {
+    pub(crate) fn snapshot_requested(&self) {
         let mut inner = self.lock();
         inner.at_snapshot = inner.appended;
     }
@@ -74,14 +74,14 @@ impl LogMeter {
     /// Returns the last unpinned entry that is followed by at least `tail_bytes`.
     pub(crate) fn purgeable(&self, tail_bytes: u64) -> Option<u64> {
         let inner = self.lock();
-        let far = |(_, at): &&(u64, u64)| inner.appended - at >= tail_bytes;
-        let (last, _) = *inner.marks.iter().take_while(far).last()?;
-        Some(self.unneeded(last))
+        let leaves_tail = |(_, at): &&(u64, u64)| inner.appended - at >= tail_bytes;
+        let (last, _) = *inner.marks.iter().take_while(leaves_tail).last()?;
+        Some(self.last_unpinned(last))
     }
 
     /// Returns the last unpinned entry up to `last`.
-    pub(crate) fn unneeded(&self, last: u64) -> u64 {
-        self.holds.purgeable(last)
+    pub(crate) fn last_unpinned(&self, last: u64) -> u64 {
+        self.pins.purgeable(last)
     }
 
     /// How long the oldest write has been waiting for the disk.
@@ -156,7 +156,7 @@ mod tests {
     }
 
     #[test]
-    fn a_tail_of_the_wanted_size_stays() {
+    fn a_tail_of_the_requested_size_is_kept() {
         let meter = LogMeter::new(None, || 0);
         let records: Vec<_> = (0..10).map(|index| record(index, 100_000)).collect();
         meter.appended(&records);
@@ -170,12 +170,12 @@ mod tests {
     }
 
     #[test]
-    fn what_somebody_goes_on_with_stays() {
+    fn pinned_entries_are_kept() {
         let meter = LogMeter::new(None, || 0);
         let records: Vec<_> = (0..10).map(|index| record(index, 100_000)).collect();
         meter.appended(&records);
-        let newer = meter.holds().keep_after(5);
-        let older = meter.holds().keep_after(3);
+        let newer = meter.pins().pin_after(5);
+        let older = meter.pins().pin_after(3);
         assert_eq!(meter.purgeable(0), Some(3));
         assert_eq!(meter.purgeable(800_000), Some(1), "pins never raise the limit");
         drop(older);
@@ -185,17 +185,17 @@ mod tests {
     }
 
     #[test]
-    fn what_was_there_at_the_start_counts_as_logged_since_the_last_snapshot() {
+    fn existing_bytes_count_towards_the_next_snapshot() {
         let meter = LogMeter::new(Some(41), || 7_000);
         assert_eq!(meter.since_snapshot(), 7_000);
         assert_eq!(meter.purgeable(0), Some(41));
-        meter.snapshot_begun();
+        meter.snapshot_requested();
         meter.appended(&[record(42, 100)]);
         assert_eq!(meter.since_snapshot(), 100);
     }
 
     #[test]
-    fn the_disk_owes_an_answer_until_the_completion() {
+    fn a_write_is_in_flight_until_its_completion() {
         let meter = LogMeter::new(None, || 0);
         let done = meter.timed(Box::new(drop));
         assert_eq!(meter.lock().writes.len(), 1);

@@ -18,23 +18,23 @@ use openraft::storage::{IOFlushed, LogState, RaftLogStorage};
 use tokio::sync::oneshot;
 
 pub(crate) use meter::LogMeter;
-pub(crate) use pins::Holds;
+pub(crate) use pins::LogPins;
 
 use crate::codec::{decode_entry, decode_log_id, encode_entry, encode_log_id, encode_stored_vote};
 use crate::types::{Entry, LogId, TypeConfig, Vote};
-use crate::usage::Alive;
+use crate::usage::UsageToken;
 
 /// The log of one group.
 pub(crate) struct LogStore<L> {
     group: GroupId,
     engine: L,
     meter: Arc<LogMeter>,
-    _alive: Alive,
+    _usage: UsageToken,
 }
 
 impl<L: LogEngine> LogStore<L> {
     /// Opens the log of `group` in `engine`.
-    pub(crate) fn new(group: GroupId, engine: L, alive: Alive) -> Self {
+    pub(crate) fn new(group: GroupId, engine: L, usage: UsageToken) -> Self {
         let meter = LogMeter::new(engine.group(group).last, {
             let engine = engine.clone();
             move || engine.live_bytes(group)
@@ -43,7 +43,7 @@ impl<L: LogEngine> LogStore<L> {
             group,
             engine,
             meter: Arc::new(meter),
-            _alive: alive,
+            _usage: usage,
         }
     }
 
@@ -59,7 +59,7 @@ impl<L: LogEngine> LogStore<L> {
 
     /// Durably removes the entries after `last`, or all entries if it is `None`.
     async fn truncate_to(&self, last: Option<u64>) -> Result<(), io::Error> {
-        let (done, truncated) = awaited();
+        let (done, truncated) = completion_channel();
         self.meter.truncated(last);
         self.engine
             .truncate_after(self.group, last, self.meter.timed(done));
@@ -81,13 +81,13 @@ impl<L: LogEngine> Clone for LogStore<L> {
             group: self.group,
             engine: self.engine.clone(),
             meter: Arc::clone(&self.meter),
-            _alive: self._alive.clone(),
+            _usage: self._usage.clone(),
         }
     }
 }
 
 /// Creates a completion and a receiver that awaits it.
-fn awaited() -> (Completion, oneshot::Receiver<Result<(), io::Error>>) {
+fn completion_channel() -> (Completion, oneshot::Receiver<Result<(), io::Error>>) {
     let (tx, rx) = oneshot::channel();
     (Box::new(move |result| drop(tx.send(result))), rx)
 }
@@ -119,7 +119,7 @@ impl<L: LogEngine> RaftLogStorage<TypeConfig> for LogStore<L> {
     }
 
     async fn save_vote(&mut self, vote: &Vote) -> Result<(), io::Error> {
-        let (done, saved) = awaited();
+        let (done, saved) = completion_channel();
         self.engine
             .save_vote(self.group, encode_stored_vote(vote), self.meter.timed(done));
         durable(saved).await

@@ -13,7 +13,7 @@ const CATCH_UP_MAX: Duration = Duration::from_secs(30);
 
 /// The pins on one group's log. Clones share them.
 #[derive(Clone, Default)]
-pub(crate) struct Holds(Arc<Mutex<Inner>>);
+pub(crate) struct LogPins(Arc<Mutex<Inner>>);
 
 #[derive(Default)]
 struct Inner {
@@ -40,14 +40,14 @@ impl Receiver {
     }
 }
 
-impl Holds {
+impl LogPins {
     /// Pins the entries after `index` until the returned value is dropped.
-    pub(crate) fn keep_after(&self, index: u64) -> Arc<u64> {
-        let hold = Arc::new(index);
+    pub(crate) fn pin_after(&self, index: u64) -> Arc<u64> {
+        let pin = Arc::new(index);
         let mut inner = self.lock();
-        inner.sent.retain(|hold| hold.strong_count() > 0);
-        inner.sent.push(Arc::downgrade(&hold));
-        hold
+        inner.sent.retain(|pin| pin.strong_count() > 0);
+        inner.sent.push(Arc::downgrade(&pin));
+        pin
     }
 
     /// Records that `node` has a snapshot that ends at `index`. Later entries are pinned until it has caught
@@ -92,26 +92,26 @@ mod tests {
     const NODE: NodeId = NodeId(2);
 
     #[tokio::test(start_paused = true)]
-    async fn a_node_that_received_a_snapshot_is_waited_for_until_it_has_caught_up() {
-        let holds = Holds::default();
-        holds.received(NODE, 5);
-        assert_eq!(holds.purgeable(3), 3, "a pin never raises the limit");
-        assert_eq!(holds.purgeable(9), 5, "it has no entry after its snapshot");
-        holds.matched(NODE, 7);
-        assert_eq!(holds.purgeable(9), 7, "it still lacks some entries");
-        holds.matched(NODE, 9);
-        assert_eq!(holds.purgeable(9), 9);
-        assert_eq!(holds.purgeable(20), 20, "it is treated like any other node");
+    async fn a_snapshot_receiver_pins_the_log_until_it_catches_up() {
+        let pins = LogPins::default();
+        pins.received(NODE, 5);
+        assert_eq!(pins.purgeable(3), 3, "a pin never raises the limit");
+        assert_eq!(pins.purgeable(9), 5, "it has no entry after its snapshot");
+        pins.matched(NODE, 7);
+        assert_eq!(pins.purgeable(9), 7, "it still lacks some entries");
+        pins.matched(NODE, 9);
+        assert_eq!(pins.purgeable(9), 9);
+        assert_eq!(pins.purgeable(20), 20, "it is treated like any other node");
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_node_that_is_gone_keeps_the_log_for_a_while_only() {
-        let holds = Holds::default();
-        holds.received(NODE, 5);
-        holds.matched(NODE, 7);
+    async fn the_pin_of_a_failed_node_expires() {
+        let pins = LogPins::default();
+        pins.received(NODE, 5);
+        pins.matched(NODE, 7);
         tokio::time::advance(CATCH_UP_MAX / 2).await;
-        assert_eq!(holds.purgeable(9), 7);
+        assert_eq!(pins.purgeable(9), 7);
         tokio::time::advance(CATCH_UP_MAX / 2).await;
-        assert_eq!(holds.purgeable(9), 9);
+        assert_eq!(pins.purgeable(9), 9);
     }
 }

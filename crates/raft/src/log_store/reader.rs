@@ -18,7 +18,7 @@ const READ_BYTES_MAX: usize = 1024 * 1024;
 
 impl<L: LogEngine> LogStore<L> {
     /// Clamps the range to the stored entries and returns it as `[from, to)`.
-    fn held(&self, range: &impl RangeBounds<u64>) -> (u64, u64) {
+    fn stored_range(&self, range: &impl RangeBounds<u64>) -> (u64, u64) {
         let from = match range.start_bound() {
             Bound::Included(from) => *from,
             Bound::Excluded(before) => before.saturating_add(1),
@@ -75,12 +75,12 @@ impl<L: LogEngine> RaftLogReader<TypeConfig> for LogStore<L> {
         &mut self,
         range: RB,
     ) -> Result<Vec<Entry>, io::Error> {
-        let (from, to) = self.held(&range);
+        let (from, to) = self.stored_range(&range);
         self.read_all(from, to)
     }
 
     async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> Result<Vec<Entry>, io::Error> {
-        let (from, to) = self.held(&(start..end));
+        let (from, to) = self.stored_range(&(start..end));
         if from >= to {
             Ok(Vec::new())
         } else {
@@ -95,7 +95,7 @@ impl<L: LogEngine> RaftLogReader<TypeConfig> for LogStore<L> {
     where
         RB: RangeBounds<u64> + Clone + Debug + OptionalSend,
     {
-        let (from, to) = self.held(&range);
+        let (from, to) = self.stored_range(&range);
         let log = self.clone();
         // Keep only one read in memory at a time, however many entries are to be applied.
         stream::unfold((from, Vec::new().into_iter()), move |(mut from, mut entries)| {

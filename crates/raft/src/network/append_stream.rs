@@ -27,21 +27,21 @@ type Results<'s> = BoxStream<'s, Result<StreamAppendResult<TypeConfig>, RPCError
 
 /// Requests that await a response.
 struct InFlight {
-    places: Semaphore,
+    permits: Semaphore,
     sent_at: Mutex<VecDeque<Instant>>,
 }
 
 impl InFlight {
     fn new() -> Self {
         Self {
-            places: Semaphore::new(IN_FLIGHT_MAX),
+            permits: Semaphore::new(IN_FLIGHT_MAX),
             sent_at: Mutex::default(),
         }
     }
 
     async fn send(&self) {
-        if let Ok(place) = self.places.acquire().await {
-            place.forget();
+        if let Ok(permit) = self.permits.acquire().await {
+            permit.forget();
         }
         self.times(|times| times.push_back(Instant::now()));
     }
@@ -50,7 +50,7 @@ impl InFlight {
     fn answered(&self) -> Duration {
         match self.times(|times| times.pop_front()) {
             Some(sent_at) => {
-                self.places.add_permits(1);
+                self.permits.add_permits(1);
                 sent_at.elapsed()
             }
             None => Duration::ZERO,
@@ -58,15 +58,15 @@ impl InFlight {
     }
 
     /// Completes when the oldest request has waited longer than `timeout`.
-    async fn stalled(&self, patience: Duration) {
+    async fn stalled(&self, timeout: Duration) {
         loop {
             let now = Instant::now();
             // A request sent during the sleep expires only after the sleep ends.
             let oldest = self.times(|times| times.front().copied()).unwrap_or(now);
-            if now >= oldest + patience {
+            if now >= oldest + timeout {
                 return;
             }
-            tokio::time::sleep_until(oldest + patience).await;
+            tokio::time::sleep_until(oldest + timeout).await;
         }
     }
 
@@ -96,7 +96,7 @@ where
     let input = stream::iter([first]).chain(input);
     // openraft's timeout is sized for a heartbeat, but a follower answers an append only after its disk has
     // synced.
-    let patience = peer.append_timeout;
+    let timeout = peer.append_timeout;
     let in_flight = Arc::new(InFlight::new());
     let sending = Arc::clone(&in_flight);
     let requests = input.then(move |request| {
@@ -108,12 +108,12 @@ where
     });
     let opening =
         peer.transport
-            .open_append_stream(peer.target.clone(), peer.group, requests.boxed(), patience);
-    let opened = tokio::time::timeout(patience, opening)
+            .open_append_stream(peer.target.clone(), peer.group, requests.boxed(), timeout);
+    let opened = tokio::time::timeout(timeout, opening)
         .await
         .unwrap_or(Err(TransportError::Timeout));
-    let answers = opened.map_err(|error| peer.rpc_error(error, RPCTypes::AppendEntries, patience))?;
-    Ok(results(peer, vote, answers, in_flight, patience))
+    let answers = opened.map_err(|error| peer.rpc_error(error, RPCTypes::AppendEntries, timeout))?;
+    Ok(results(peer, vote, answers, in_flight, timeout))
 }
 
 fn results<'a>(
@@ -121,31 +121,31 @@ fn results<'a>(
     vote: Vote,
     answers: BoxStream<'static, Result<bytes::Bytes, TransportError>>,
     in_flight: Arc<InFlight>,
-    patience: Duration,
+    timeout: Duration,
 ) -> Results<'a> {
     let stream = stream::unfold(Some((answers, in_flight)), move |state| async move {
         let (mut answers, in_flight) = state?;
         let answer = tokio::select! {
             biased;
             answer = answers.next() => answer?,
-            () = in_flight.stalled(patience) => Err(TransportError::Timeout),
+            () = in_flight.stalled(timeout) => Err(TransportError::Timeout),
         };
         // Discard a late response. It may have arrived while this node was paused, and there may be a new
         // leader by now. openraft would treat it as also answering later requests without entries, and report
         // a fresh quorum ack.
-        let answer = match in_flight.answered() < patience {
+        let answer = match in_flight.answered() < timeout {
             true => answer,
             false => Err(TransportError::Timeout),
         };
         let result = match answer {
             Ok(bytes) => decode_append_result(&bytes)
                 .map_err(|error| RPCError::Network(NetworkError::new(&error)))
-                .and_then(|result| checked(peer, &vote, result, patience)),
-            Err(error) => Err(peer.rpc_error(error, RPCTypes::AppendEntries, patience)),
+                .and_then(|result| checked(peer, &vote, result, timeout)),
+            Err(error) => Err(peer.rpc_error(error, RPCTypes::AppendEntries, timeout)),
         };
         // Responses after an error or a rejection are meaningless.
-        let goes_on = matches!(result, Ok(Ok(_)));
-        Some((result, goes_on.then_some((answers, in_flight))))
+        let continues = matches!(result, Ok(Ok(_)));
+        Some((result, continues.then_some((answers, in_flight))))
     });
     stream.boxed()
 }
@@ -156,23 +156,23 @@ fn checked(
     peer: &Peer,
     vote: &Vote,
     result: StreamAppendResult<TypeConfig>,
-    patience: Duration,
+    timeout: Duration,
 ) -> Result<StreamAppendResult<TypeConfig>, RPCError<TypeConfig>> {
     let id = peer.target.id;
     let is_unusable = match &result {
         Ok(last) => {
             peer.acknowledged.note(id, vote, *last);
             if let Some(last) = last {
-                peer.holds.matched(id, last.index);
+                peer.pins.matched(id, last.index);
                 peer.followers.matched(id, *last);
             }
             false
         }
         Err(StreamAppendError::Conflict(missing)) => peer.has_lost(vote, missing),
-        Err(StreamAppendError::HigherVote(higher)) => peer.is_own(higher),
+        Err(StreamAppendError::HigherVote(higher)) => peer.names_this_node(higher),
     };
     if is_unusable {
-        return Err(peer.rpc_error(TransportError::Unreachable, RPCTypes::AppendEntries, patience));
+        return Err(peer.rpc_error(TransportError::Unreachable, RPCTypes::AppendEntries, timeout));
     }
     Ok(result)
 }

@@ -6,16 +6,16 @@ use tokio::sync::mpsc;
 
 use super::*;
 use crate::codec::encode_append_result;
-use crate::peers_test::Peers;
+use crate::peers_test::MockTransport;
 use crate::types::{LeaderId, LogId};
 use crate::{Blocking, Channel, Node, Target};
 
-const PATIENCE: Duration = Duration::from_millis(1_500);
+const TIMEOUT: Duration = Duration::from_millis(1_500);
 
 /// Returns the result that the leader, node 1, gets for a response that waited while the leader was paused
 /// for `delay`.
-async fn taken_after(
-    still: Duration,
+async fn result_after(
+    delay: Duration,
     result: StreamAppendResult<TypeConfig>,
 ) -> Result<StreamAppendResult<TypeConfig>, RPCError<TypeConfig>> {
     let (answer, answers) = mpsc::unbounded_channel();
@@ -27,15 +27,15 @@ async fn taken_after(
             node: Node::default(),
             channel: Channel::Append,
         },
-        transport: Arc::new(Peers {
+        transport: Arc::new(MockTransport {
             answers: Mutex::new(Some(answers)),
-            ..Peers::default()
+            ..MockTransport::default()
         }),
-        append_timeout: PATIENCE,
+        append_timeout: TIMEOUT,
         snapshot_chunk_bytes: 1,
         blocking: Blocking::Inline,
         acknowledged: Arc::default(),
-        holds: crate::log_store::Holds::default(),
+        pins: crate::log_store::LogPins::default(),
         followers: crate::network::Followers::new(crate::watch::Sender::default().subscribe()),
     };
     let request = AppendEntriesRequest {
@@ -47,7 +47,7 @@ async fn taken_after(
     let requests = stream::iter([request]).chain(stream::pending());
     let mut results = open(&peer, requests).await.expect("the peer is reachable");
     answer.send(encode_append_result(&result)).unwrap();
-    tokio::time::advance(still).await;
+    tokio::time::advance(delay).await;
     results.next().await.expect("an answer or an error")
 }
 
@@ -56,19 +56,19 @@ fn last() -> LogId {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_answer_from_before_a_long_pause_is_none() {
+async fn a_response_from_before_a_long_pause_is_discarded() {
     let matched = Ok(Some(last()));
-    let taken = taken_after(PATIENCE / 2, matched.clone()).await;
-    assert!(taken.is_ok_and(|taken| taken == matched));
+    let outcome = result_after(TIMEOUT / 2, matched.clone()).await;
+    assert!(outcome.is_ok_and(|outcome| outcome == matched));
     // There may be a new leader by now.
-    assert!(taken_after(PATIENCE, matched).await.is_err());
+    assert!(result_after(TIMEOUT, matched).await.is_err());
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_leader_is_told_by_nobody_that_it_leads_in_a_higher_term() {
-    for (leader, is_taken) in [(2, true), (3, true), (1, false)] {
+async fn a_higher_vote_that_names_the_leader_itself_is_rejected() {
+    for (leader, is_accepted) in [(2, true), (3, true), (1, false)] {
         let higher = Err(StreamAppendError::HigherVote(Vote::new_committed(9, leader)));
-        let taken = taken_after(Duration::ZERO, higher).await;
-        assert_eq!(taken.is_ok(), is_taken, "node {leader}");
+        let outcome = result_after(Duration::ZERO, higher).await;
+        assert_eq!(outcome.is_ok(), is_accepted, "node {leader}");
     }
 }

@@ -19,7 +19,7 @@ const LATE_MAX: u32 = 128;
 #[derive(Clone)]
 pub(crate) struct Followers {
     leadership: watch::Receiver<Leadership>,
-    known: watch::Sender<BTreeMap<NodeId, Follower>>,
+    states: watch::Sender<BTreeMap<NodeId, Follower>>,
 }
 
 /// The state of one follower.
@@ -34,7 +34,7 @@ pub(super) struct Follower {
 
 impl Follower {
     /// Whether entries are being committed without this follower.
-    pub(super) fn is_spare(&self) -> bool {
+    pub(super) fn is_surplus(&self) -> bool {
         self.late >= LATE_MIN
     }
 }
@@ -44,14 +44,14 @@ impl Followers {
     pub(crate) fn new(leadership: watch::Receiver<Leadership>) -> Self {
         Self {
             leadership,
-            known: watch::Sender::default(),
+            states: watch::Sender::default(),
         }
     }
 
     /// Records that a read on `id` is waiting for `position`.
-    pub(crate) fn awaits(&self, id: NodeId, position: LogId) {
-        self.known.send_if_modified(|known| {
-            let awaited = &mut known.entry(id).or_default().awaited;
+    pub(crate) fn note_read(&self, id: NodeId, position: LogId) {
+        self.states.send_if_modified(|states| {
+            let awaited = &mut states.entry(id).or_default().awaited;
             let is_further = *awaited < Some(position);
             *awaited = Some(position).max(*awaited);
             is_further
@@ -61,33 +61,33 @@ impl Followers {
     /// Records that `id` has all entries up to `last`.
     pub(super) fn matched(&self, id: NodeId, last: LogId) {
         let members = &self.leadership.borrow().members;
-        self.known.send_if_modified(|known| {
-            let has_it = |id: &NodeId| known.get(id).is_some_and(|it| it.matched >= Some(last));
-            if has_it(&id) {
+        self.states.send_if_modified(|states| {
+            let has_entry = |id: &NodeId| states.get(id).is_some_and(|it| it.matched >= Some(last));
+            if has_entry(&id) {
                 return false;
             }
-            let is_late = make_majority(members, has_it);
-            let follower = known.entry(id).or_default();
-            let was_spare = follower.is_spare();
+            let is_late = form_majority(members, has_entry);
+            let follower = states.entry(id).or_default();
+            let was_surplus = follower.is_surplus();
             follower.matched = Some(last);
             follower.late = if is_late {
                 (follower.late + 1) % LATE_MAX
             } else {
                 0
             };
-            was_spare && !follower.is_spare()
+            was_surplus && !follower.is_surplus()
         });
     }
 
     /// Returns a receiver that is notified when a delayed request may have become urgent.
     pub(super) fn watch(&self) -> watch::Receiver<BTreeMap<NodeId, Follower>> {
-        self.known.subscribe()
+        self.states.subscribe()
     }
 }
 
 /// Whether the leader and the followers selected by `is_selected` form a majority. During a voter change
 /// every follower counts as needed.
-fn make_majority(members: &Members, is_such: impl Fn(&NodeId) -> bool) -> bool {
-    let such = members.voters.iter().filter(|voter| is_such(voter)).count();
-    such >= members.voters.len() / 2 && !members.is_changing()
+fn form_majority(members: &Members, is_selected: impl Fn(&NodeId) -> bool) -> bool {
+    let selected = members.voters.iter().filter(|voter| is_selected(voter)).count();
+    selected >= members.voters.len() / 2 && !members.is_changing()
 }

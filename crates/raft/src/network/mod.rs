@@ -15,11 +15,11 @@ use std::time::Duration;
 use eunoe_types::{GroupId, NodeId};
 use openraft::RaftNetworkFactory;
 
-use crate::log_store::Holds;
+use crate::log_store::LogPins;
 use crate::types::TypeConfig;
 use crate::{Blocking, Channel, Node, PeerTransport, Target};
 pub(crate) use followers::Followers;
-pub(crate) use reversion::Acknowledged;
+pub(crate) use reversion::AckTracker;
 
 /// Creates the clients of one group.
 #[derive(Clone)]
@@ -31,9 +31,9 @@ pub(crate) struct Network {
     pub(crate) snapshot_chunk_bytes: usize,
     pub(crate) blocking: Blocking,
     /// The entries that each peer has acknowledged.
-    pub(crate) acknowledged: Arc<Acknowledged>,
+    pub(crate) acknowledged: Arc<AckTracker>,
     /// Log pins for peers that catch up after a snapshot.
-    pub(crate) holds: Holds,
+    pub(crate) pins: LogPins,
     /// Pacing hints for the followers.
     pub(crate) followers: Followers,
 }
@@ -47,8 +47,8 @@ pub(crate) struct Peer {
     append_timeout: Duration,
     snapshot_chunk_bytes: usize,
     blocking: Blocking,
-    acknowledged: Arc<Acknowledged>,
-    holds: Holds,
+    acknowledged: Arc<AckTracker>,
+    pins: LogPins,
     followers: Followers,
 }
 
@@ -67,7 +67,7 @@ impl Network {
             snapshot_chunk_bytes: self.snapshot_chunk_bytes,
             blocking: self.blocking,
             acknowledged: Arc::clone(&self.acknowledged),
-            holds: self.holds.clone(),
+            pins: self.pins.clone(),
             followers: self.followers.clone(),
         }
     }

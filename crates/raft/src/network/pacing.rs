@@ -19,9 +19,9 @@ use crate::types::{Entry, LogId, TypeConfig};
 use crate::watch;
 
 /// Maximum delay of a request. After an idle period of this length, the next request is not delayed.
-const PAUSE: Duration = Duration::from_millis(10);
+const PACING_INTERVAL: Duration = Duration::from_millis(10);
 /// Bytes of commands at which a request is sent without waiting for more.
-const HELD_BYTES_MAX: usize = 256 << 10;
+const DELAYED_BYTES_MAX: usize = 256 << 10;
 
 type Request = AppendEntriesRequest<TypeConfig>;
 
@@ -36,8 +36,8 @@ where
         followers: followers.watch(),
         unjoined: None,
         send_at: Instant::now(),
-        told: None,
-        tell_at: Instant::now(),
+        sent_commit: None,
+        commit_due_at: Instant::now(),
     };
     stream::unfold(pacer, async |mut pacer| Some((pacer.next().await?, pacer)))
 }
@@ -51,9 +51,9 @@ struct Pacer<S> {
     /// When the next non-urgent request is sent.
     send_at: Instant,
     /// The last commit position sent to the follower.
-    told: Option<LogId>,
+    sent_commit: Option<LogId>,
     /// When a newer commit position is sent, unless a read needs it earlier.
-    tell_at: Instant,
+    commit_due_at: Instant,
 }
 
 impl<S: Stream<Item = Request> + Unpin> Pacer<S> {
@@ -71,30 +71,31 @@ impl<S: Stream<Item = Request> + Unpin> Pacer<S> {
             }
         }
         let now = Instant::now();
-        self.send_at = now + PAUSE;
+        self.send_at = now + PACING_INTERVAL;
         // openraft sends another request when these entries are committed, which can carry the latest commit
         // position.
         let is_followed = !request.entries.is_empty() && request.leader_commit < last(&request);
-        if is_followed && now < self.tell_at && !self.is_read() {
-            request.leader_commit = self.told;
+        if is_followed && now < self.commit_due_at && !self.has_pending_read() {
+            request.leader_commit = self.sent_commit;
         } else {
-            self.told = request.leader_commit.min(last(&request));
-            self.tell_at = self.send_at;
+            self.sent_commit = request.leader_commit.min(last(&request));
+            self.commit_due_at = self.send_at;
         }
         Some(request)
     }
 
     fn may_wait(&mut self, request: &Request) -> bool {
         let bytes: usize = request.entries.iter().map(Entry::command_bytes).sum();
-        let can_grow = self.unjoined.is_none() && !self.input.is_done() && bytes < HELD_BYTES_MAX;
+        let can_grow = self.unjoined.is_none() && !self.input.is_done() && bytes < DELAYED_BYTES_MAX;
         self.followers.mark_unchanged();
-        let is_needed = self.is_read() || !(request.entries.is_empty() || self.follower().is_spare());
+        let is_needed =
+            self.has_pending_read() || !(request.entries.is_empty() || self.follower().is_surplus());
         can_grow && !is_needed && Instant::now() < self.send_at
     }
 
     /// Whether a read on the follower is waiting for a commit position that has not been sent.
-    fn is_read(&self) -> bool {
-        self.follower().awaited > self.told
+    fn has_pending_read(&self) -> bool {
+        self.follower().awaited > self.sent_commit
     }
 
     fn follower(&self) -> Follower {

@@ -15,7 +15,7 @@ use crate::types::{Command, LeaderId, Vote};
 
 const FAST: NodeId = NodeId(2);
 const SLOW: NodeId = NodeId(3);
-const AT_ONCE: Duration = Duration::ZERO;
+const NO_DELAY: Duration = Duration::ZERO;
 
 fn id(index: u64) -> LogId {
     LogId::new(LeaderId::new(1, 1), index)
@@ -43,11 +43,11 @@ impl Link {
             output,
         };
         link.entry(10, 9);
-        assert_eq!(link.sent().await, (vec![10], 9, AT_ONCE));
+        assert_eq!(link.sent().await, (vec![10], 9, NO_DELAY));
         link
     }
 
-    async fn spare() -> Self {
+    async fn surplus() -> Self {
         let link = Self::new(3).await;
         link.answer(1..=9, &[FAST, SLOW]);
         link
@@ -61,11 +61,11 @@ impl Link {
         }
     }
 
-    fn is_spare(&self, node: NodeId) -> bool {
-        self.followers.watch().borrow()[&node].is_spare()
+    fn is_surplus(&self, node: NodeId) -> bool {
+        self.followers.watch().borrow()[&node].is_surplus()
     }
 
-    fn give(&self, previous: u64, bytes: Option<usize>, commit: u64) {
+    fn push(&self, previous: u64, bytes: Option<usize>, commit: u64) {
         let entry = |bytes| {
             Entry::new(
                 id(previous + 1),
@@ -82,81 +82,85 @@ impl Link {
     }
 
     fn entry(&self, index: u64, commit: u64) {
-        self.give(index - 1, Some(1), commit);
+        self.push(index - 1, Some(1), commit);
     }
 
     fn commit(&self, index: u64) {
-        self.give(index, None, index);
+        self.push(index, None, index);
     }
 
     /// Returns the entries and commit index of the next request, and its delay.
     async fn sent(&mut self) -> (Vec<u64>, u64, Duration) {
-        let begun = Instant::now();
+        let started = Instant::now();
         let request = self.output.next().await.unwrap();
         let indexes = request.entries.iter().map(Entry::index).collect();
-        (indexes, request.leader_commit.unwrap().index, begun.elapsed())
+        (indexes, request.leader_commit.unwrap().index, started.elapsed())
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_majority_gets_entries_at_once_and_commits_once_in_a_pause() {
+async fn the_majority_gets_entries_immediately_and_commits_paced() {
     let mut link = Link::new(3).await;
     link.commit(10);
     link.entry(11, 10);
-    assert_eq!(link.sent().await, (vec![11], 9, AT_ONCE));
-    tokio::time::advance(PAUSE).await;
+    assert_eq!(link.sent().await, (vec![11], 9, NO_DELAY));
+    tokio::time::advance(PACING_INTERVAL).await;
     link.entry(12, 11);
-    assert_eq!(link.sent().await, (vec![12], 11, AT_ONCE));
+    assert_eq!(link.sent().await, (vec![12], 11, NO_DELAY));
     link.commit(12);
-    assert_eq!(link.sent().await, (vec![], 12, PAUSE));
+    assert_eq!(link.sent().await, (vec![], 12, PACING_INTERVAL));
     // No later request would carry this commit index.
     link.entry(13, 13);
-    assert_eq!(link.sent().await, (vec![13], 13, AT_ONCE));
+    assert_eq!(link.sent().await, (vec![13], 13, NO_DELAY));
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_spare_follower_gets_many_entries_in_one_request() {
-    let mut link = Link::spare().await;
+async fn a_surplus_follower_gets_many_entries_in_one_request() {
+    let mut link = Link::surplus().await;
     for index in 11..=13 {
         link.entry(index, index - 1);
         link.commit(index);
     }
-    assert_eq!(link.sent().await, (vec![11, 12, 13], 13, PAUSE));
-    tokio::time::advance(PAUSE).await;
+    assert_eq!(link.sent().await, (vec![11, 12, 13], 13, PACING_INTERVAL));
+    tokio::time::advance(PACING_INTERVAL).await;
     link.entry(14, 13);
-    assert_eq!(link.sent().await, (vec![14], 13, AT_ONCE), "after an idle period");
+    assert_eq!(
+        link.sent().await,
+        (vec![14], 13, NO_DELAY),
+        "after an idle period"
+    );
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_cannot_grow_does_not_wait() {
-    let mut link = Link::spare().await;
-    link.give(10, Some(HELD_BYTES_MAX), 9);
-    assert_eq!(link.sent().await, (vec![11], 9, AT_ONCE));
+async fn a_request_that_cannot_grow_is_not_delayed() {
+    let mut link = Link::surplus().await;
+    link.push(10, Some(DELAYED_BYTES_MAX), 9);
+    assert_eq!(link.sent().await, (vec![11], 9, NO_DELAY));
     link.entry(12, 9);
     link.entry(20, 9);
-    assert_eq!(link.sent().await, (vec![12], 9, AT_ONCE));
+    assert_eq!(link.sent().await, (vec![12], 9, NO_DELAY));
     link.input.close_channel();
-    assert_eq!(link.sent().await, (vec![20], 9, AT_ONCE));
+    assert_eq!(link.sent().await, (vec![20], 9, NO_DELAY));
     assert!(link.output.next().await.is_none());
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_is_held_back_goes_as_soon_as_somebody_waits_for_it() {
-    let mut link = Link::spare().await;
+async fn a_delayed_request_is_sent_once_it_becomes_urgent() {
+    let mut link = Link::surplus().await;
     link.entry(11, 10);
     assert!(link.output.next().now_or_never().is_none());
-    link.followers.awaits(SLOW, id(10));
-    assert_eq!(link.sent().await, (vec![11], 10, AT_ONCE));
+    link.followers.note_read(SLOW, id(10));
+    assert_eq!(link.sent().await, (vec![11], 10, NO_DELAY));
 
     link.entry(12, 10);
     assert!(link.output.next().now_or_never().is_none());
     // The fast follower has stopped.
     link.answer(11..=11, &[SLOW]);
-    assert_eq!(link.sent().await, (vec![12], 10, AT_ONCE));
+    assert_eq!(link.sent().await, (vec![12], 10, NO_DELAY));
 }
 
 #[tokio::test(start_paused = true)]
-async fn only_followers_beyond_the_majority_are_spare() {
+async fn only_followers_beyond_the_majority_are_surplus() {
     for (voters, needed) in [(2, 1), (3, 1), (4, 2), (5, 2), (7, 3)] {
         let link = Link::new(voters).await;
         let others: Vec<NodeId> = (2..=voters).map(NodeId).collect();
@@ -165,17 +169,17 @@ async fn only_followers_beyond_the_majority_are_spare() {
         let eager: Vec<NodeId> = others
             .iter()
             .copied()
-            .filter(|node| !link.is_spare(*node))
+            .filter(|node| !link.is_surplus(*node))
             .collect();
         assert_eq!(eager, others[..needed], "{voters} voters");
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_spare_follower_competes_again() {
-    let link = Link::spare().await;
+async fn a_surplus_follower_competes_again() {
+    let link = Link::surplus().await;
     assert!((10..1_000).any(|index| {
         link.answer(index..=index, &[FAST, SLOW]);
-        !link.is_spare(SLOW)
+        !link.is_surplus(SLOW)
     }));
 }

@@ -14,7 +14,7 @@ use crate::types::{LogId, Vote};
 
 /// The acknowledgements that this node received from the peers of one group.
 #[derive(Default)]
-pub(crate) struct Acknowledged {
+pub(crate) struct AckTracker {
     peers: Mutex<HashMap<NodeId, Acknowledgement>>,
 }
 
@@ -35,7 +35,7 @@ impl Acknowledgement {
     }
 }
 
-impl Acknowledged {
+impl AckTracker {
     fn peers(&self) -> MutexGuard<'_, HashMap<NodeId, Acknowledgement>> {
         // No code panics while holding the lock.
         self.peers.lock().unwrap_or_else(PoisonError::into_inner)
@@ -44,32 +44,32 @@ impl Acknowledged {
     /// Records that the peer has all entries up to `last`.
     pub(crate) fn note(&self, peer: NodeId, vote: &Vote, last: Option<LogId>) {
         let mut peers = self.peers();
-        let known = peers.entry(peer).or_insert_with(|| Acknowledgement::new(vote));
+        let ack = peers.entry(peer).or_insert_with(|| Acknowledgement::new(vote));
         // Responses to an older vote are stale.
-        if known.vote < *vote {
-            *known = Acknowledgement::new(vote);
+        if ack.vote < *vote {
+            *ack = Acknowledgement::new(vote);
         }
-        if known.vote == *vote {
-            known.last = known.last.max(last);
+        if ack.vote == *vote {
+            ack.last = ack.last.max(last);
         }
     }
 
     /// Returns the last log id that the peer acknowledged to the leader with this vote.
     pub(crate) fn last(&self, peer: NodeId, vote: &Vote) -> Option<LogId> {
-        self.peers().get(&peer).filter(|known| known.vote == *vote)?.last
+        self.peers().get(&peer).filter(|ack| ack.vote == *vote)?.last
     }
 
     /// Whether a peer that reports `missing` as absent had acknowledged it.
     pub(super) fn is_lost(&self, group: GroupId, peer: NodeId, vote: &Vote, missing: &LogId) -> bool {
         let mut peers = self.peers();
-        let Some(known) = peers.get_mut(&peer).filter(|known| known.vote == *vote) else {
+        let Some(ack) = peers.get_mut(&peer).filter(|ack| ack.vote == *vote) else {
             return false;
         };
-        if known.last.is_none_or(|last| last.index < missing.index) {
+        if ack.last.is_none_or(|last| last.index < missing.index) {
             return false;
         }
-        if !known.is_reverted {
-            known.is_reverted = true;
+        if !ack.is_reverted {
+            ack.is_reverted = true;
             tracing::error!(
                 %group,
                 node = %peer,

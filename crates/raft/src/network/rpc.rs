@@ -22,7 +22,7 @@ use crate::codec::{
 };
 use crate::state::{SnapshotDir, snapshot_chunks};
 use crate::types::{LogId, TypeConfig, Vote};
-use crate::{CallKind, Channel, Target, TransportError, until_silent};
+use crate::{CallKind, Channel, Target, TransportError, with_idle_timeout};
 
 type RpcError = RPCError<TypeConfig>;
 type SnapshotOf = openraft::alias::SnapshotOf<TypeConfig, SnapshotDir>;
@@ -62,7 +62,7 @@ impl Peer {
     /// Whether a higher vote reported by a peer names this node. No peer can know of such a vote before this
     /// node does, so the response is either stale or false. Accepting it would make openraft lead in a term
     /// without an election.
-    pub(super) fn is_own(&self, higher: &Vote) -> bool {
+    pub(super) fn names_this_node(&self, higher: &Vote) -> bool {
         higher.leader_id.node_id == self.node.0
     }
 
@@ -112,7 +112,7 @@ impl RaftNetworkV2<TypeConfig> for Peer {
                 }
                 Some(_) => Ok(AppendEntriesResponse::Conflict),
             },
-            Err(StreamAppendError::HigherVote(higher)) if self.is_own(&higher) => {
+            Err(StreamAppendError::HigherVote(higher)) if self.names_this_node(&higher) => {
                 Err(self.rpc_error(TransportError::Unreachable, action, timeout))
             }
             Err(StreamAppendError::HigherVote(higher)) => Ok(AppendEntriesResponse::HigherVote(higher)),
@@ -193,16 +193,16 @@ impl RaftNetworkV2<TypeConfig> for Peer {
         // Pin the log after the snapshot. Otherwise the peer could need another snapshot as soon as it has
         // this one.
         let last = snapshot.meta.last_log_id.map(|last| last.index);
-        let _held = last.map(|last| self.holds.keep_after(last));
+        let _pin = last.map(|last| self.pins.pin_after(last));
         let header = encode_header(&SnapshotHeader {
             vote,
             meta: snapshot.meta,
         });
         // Hold the snapshot until the peer has it: a node does not count as purged of data that is in flight
         // to another.
-        let kept = snapshot.snapshot.clone();
+        let in_flight = snapshot.snapshot.clone();
         let chunks = snapshot_chunks(snapshot.snapshot, self.snapshot_chunk_bytes, self.blocking);
-        let (chunks, silent) = until_silent(chunks, timeout);
+        let (chunks, idle) = with_idle_timeout(chunks, timeout);
         let sent = self
             .transport
             .send_snapshot(self.target.clone(), self.group, header, chunks, timeout);
@@ -210,21 +210,21 @@ impl RaftNetworkV2<TypeConfig> for Peer {
             biased;
             closed = cancel => Err(closed),
             answer = sent => Ok(answer),
-            () = silent => Ok(Err(TransportError::Timeout)),
+            () = idle => Ok(Err(TransportError::Timeout)),
         };
-        drop(kept);
+        drop(in_flight);
         let answer = answer
             .map_err(StreamingError::Closed)?
             .map_err(|error| self.rpc_error(error, RPCTypes::InstallSnapshot, timeout))?;
-        let known = decode_snapshot_result(&answer)
+        let peer_vote = decode_snapshot_result(&answer)
             .map_err(|error| StreamingError::Network(NetworkError::new(&error)))?;
-        if known > vote && self.is_own(&known) {
+        if peer_vote > vote && self.names_this_node(&peer_vote) {
             let error = self.rpc_error(TransportError::Unreachable, RPCTypes::InstallSnapshot, timeout);
             return Err(error.into());
         }
         if let Some(last) = last {
-            self.holds.received(self.target.id, last);
+            self.pins.received(self.target.id, last);
         }
-        Ok(SnapshotResponse::new(known))
+        Ok(SnapshotResponse::new(peer_vote))
     }
 }

@@ -20,17 +20,17 @@ use crate::{GroupHandle, RaftConfig};
 type Pending = BTreeMap<GroupId, u64>;
 
 /// Once the log exceeds this multiple of its size limit, the pins of snapshot receivers are ignored.
-const SPARED_UP_TO: u64 = 4;
+const CRITICAL_SIZE_FACTOR: u64 = 4;
 
 /// Whether a group pins the oldest log file while that file should be freed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Pins {
+enum LogPressure {
     /// The group does not pin it, or nothing needs to be freed.
-    No,
+    Normal,
     /// The group pins it.
-    Yes,
+    Pinning,
     /// The group pins it, and the disk may soon be full.
-    FarTooMuch,
+    Critical,
 }
 
 /// Maintains the log until the node is dropped.
@@ -41,27 +41,27 @@ pub(super) async fn run<L: LogEngine>(node: Weak<Inner>, log: L, config: RaftCon
     loop {
         ticks.tick().await;
         let Some(node) = node.upgrade() else { return };
-        let (groups, renews) = (node.handles(), node.files.are_renewed());
+        let (groups, is_compacting) = (node.handles(), node.files.is_compacting());
         // Do not hold the node across the calls below: it must be droppable while its groups are busy.
         drop(node);
-        let (bytes, most) = (log.disk_bytes(), config.log_disk_bytes_max);
-        let pinning = if renews || bytes > most {
+        let (bytes, limit) = (log.disk_bytes(), config.log_disk_bytes_max);
+        let pinning = if is_compacting || bytes > limit {
             log.pinning_group()
         } else {
             None
         };
         for group in groups {
-            let pins = match pinning == Some(group.id()) {
-                false => Pins::No,
-                true if bytes <= most.saturating_mul(SPARED_UP_TO) => Pins::Yes,
-                true => Pins::FarTooMuch,
+            let pressure = match pinning == Some(group.id()) {
+                false => LogPressure::Normal,
+                true if bytes <= limit.saturating_mul(CRITICAL_SIZE_FACTOR) => LogPressure::Pinning,
+                true => LogPressure::Critical,
             };
-            look_after(&group, pins, &config, &mut pending).await;
+            maintain(&group, pressure, &config, &mut pending).await;
         }
     }
 }
 
-async fn look_after(group: &GroupHandle, pins: Pins, config: &RaftConfig, pending: &mut Pending) {
+async fn maintain(group: &GroupHandle, pressure: LogPressure, config: &RaftConfig, pending: &mut Pending) {
     let metrics = group.metrics();
     let index = |id: &Option<LogId>| id.as_ref().map(|id| id.index);
     let snapshot = index(&metrics.snapshot);
@@ -74,19 +74,19 @@ async fn look_after(group: &GroupHandle, pins: Pins, config: &RaftConfig, pendin
     if pending.contains_key(&group.id()) {
         // openraft ignores requests during a snapshot build, and that snapshot may cover less than required.
         let _ = group.trigger_snapshot().await;
-    } else if wants_snapshot(group, &metrics, pins, config) {
-        begin_snapshot(group, &metrics, pending).await;
+    } else if wants_snapshot(group, &metrics, pressure, config) {
+        request_snapshot(group, &metrics, pending).await;
     }
     let (purged, applied) = (index(&metrics.purged), index(&metrics.last_applied));
     let meter = &group.inner.meter;
     // A pinning group purges all it can, except the entries after a snapshot in flight. Its receiver would
     // otherwise need another snapshot, repeatedly.
-    let purgeable = match pins {
-        Pins::No => meter.purgeable(config.log_tail_bytes).min(snapshot),
+    let purgeable = match pressure {
+        LogPressure::Normal => meter.purgeable(config.log_tail_bytes).min(snapshot),
         // Query the pins up to the applied index: a node that has reached the snapshot but not the later
         // entries is also still catching up from the log.
-        Pins::Yes => applied.map(|applied| meter.unneeded(applied)).min(snapshot),
-        Pins::FarTooMuch => snapshot,
+        LogPressure::Pinning => applied.map(|applied| meter.last_unpinned(applied)).min(snapshot),
+        LogPressure::Critical => snapshot,
     };
     if let Some(upto) = purgeable.filter(|upto| Some(*upto) > purged) {
         // An error means that the group has stopped, which is handled elsewhere.
@@ -94,22 +94,27 @@ async fn look_after(group: &GroupHandle, pins: Pins, config: &RaftConfig, pendin
     }
 }
 
-fn wants_snapshot(group: &GroupHandle, metrics: &Metrics, pins: Pins, config: &RaftConfig) -> bool {
-    let frees = match pins {
-        Pins::No => false,
+fn wants_snapshot(
+    group: &GroupHandle,
+    metrics: &Metrics,
+    pressure: LogPressure,
+    config: &RaftConfig,
+) -> bool {
+    let frees = match pressure {
+        LogPressure::Normal => false,
         // While entries covered by the last snapshot are still pinned, another snapshot would free nothing.
-        Pins::Yes => metrics.purged >= metrics.snapshot,
-        Pins::FarTooMuch => true,
+        LogPressure::Pinning => metrics.purged >= metrics.snapshot,
+        LogPressure::Critical => true,
     };
-    let is_news = metrics.last_applied > metrics.snapshot;
-    is_news && (frees || group.inner.meter.since_snapshot() >= config.snapshot_log_bytes)
+    let has_new_entries = metrics.last_applied > metrics.snapshot;
+    has_new_entries && (frees || group.inner.meter.since_snapshot() >= config.snapshot_log_bytes)
 }
 
-async fn begin_snapshot(group: &GroupHandle, metrics: &Metrics, pending: &mut Pending) {
+async fn request_snapshot(group: &GroupHandle, metrics: &Metrics, pending: &mut Pending) {
     let Some(applied) = metrics.last_applied.as_ref() else {
         return;
     };
-    group.inner.meter.snapshot_begun();
+    group.inner.meter.snapshot_requested();
     if group.trigger_snapshot().await.is_ok() {
         pending.insert(group.id(), applied.index);
     }
@@ -122,45 +127,48 @@ mod tests {
     use eunoe_types::NodeId;
 
     use super::*;
-    use crate::peers_test::alone;
+    use crate::peers_test::single_node;
 
     const GROUP: GroupId = GroupId(1);
-    const PATIENCE: Duration = Duration::from_secs(60);
+    const TIMEOUT: Duration = Duration::from_secs(60);
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-    async fn a_snapshot_is_asked_for_until_it_holds_what_is_wanted() {
-        let (node, group, _dir) = alone(NodeId(1), GROUP).await;
+    async fn a_snapshot_is_requested_until_it_covers_the_goal() {
+        let (node, group, _dir) = single_node(NodeId(1), GROUP).await;
         let applied = group.applied().unwrap().index;
         // Simulate a request that openraft ignored: no snapshot is being built.
         let mut pending = Pending::from([(GROUP, applied)]);
-        let made = async {
+        let built = async {
             while !pending.is_empty() {
-                look_after(&group, Pins::No, &RaftConfig::fast(), &mut pending).await;
+                maintain(&group, LogPressure::Normal, &RaftConfig::fast(), &mut pending).await;
                 tokio::time::sleep(Duration::from_millis(5)).await;
             }
         };
-        tokio::time::timeout(PATIENCE, made).await.expect("a snapshot");
+        tokio::time::timeout(TIMEOUT, built).await.expect("a snapshot");
         let snapshot = group.status().snapshot.map(|at| at.index);
         assert!(snapshot >= Some(applied));
         node.shutdown().await;
     }
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-    async fn whoever_takes_a_snapshot_is_spared_until_the_log_is_far_too_large() {
-        let (node, group, _dir) = alone(NodeId(1), GROUP).await;
+    async fn log_pins_are_honoured_until_the_log_size_is_critical() {
+        let (node, group, _dir) = single_node(NodeId(1), GROUP).await;
         let newest = group.applied().unwrap().index;
-        let _sent = group.inner.meter.holds().keep_after(newest - 1);
+        let _pin = group.inner.meter.pins().pin_after(newest - 1);
         let purged = || group.status().purged.map(|at| at.index);
-        for (pins, upto) in [(Pins::Yes, newest - 1), (Pins::FarTooMuch, newest)] {
+        for (pressure, upto) in [
+            (LogPressure::Pinning, newest - 1),
+            (LogPressure::Critical, newest),
+        ] {
             let mut pending = Pending::new();
             let purging = async {
                 while purged() < Some(upto) {
-                    look_after(&group, pins, &RaftConfig::fast(), &mut pending).await;
+                    maintain(&group, pressure, &RaftConfig::fast(), &mut pending).await;
                     tokio::time::sleep(Duration::from_millis(5)).await;
                 }
             };
-            tokio::time::timeout(PATIENCE, purging).await.expect("a purge");
-            assert_eq!(purged(), Some(upto), "{pins:?}");
+            tokio::time::timeout(TIMEOUT, purging).await.expect("a purge");
+            assert_eq!(purged(), Some(upto), "{pressure:?}");
         }
         node.shutdown().await;
     }

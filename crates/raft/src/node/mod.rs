@@ -21,7 +21,7 @@ use crate::group::GroupFailure;
 use crate::state::StateObserver;
 use crate::{Blocking, GroupHandle, PeerTransport, RaftConfig, StartError, watch};
 use compaction::LogFiles;
-pub use pinned_snapshot::KeptSnapshot;
+pub use pinned_snapshot::PinnedSnapshot;
 use start::Starter;
 pub(crate) use tasks::TaskSet;
 

@@ -16,38 +16,43 @@ use crate::state::StateMachine;
 use crate::types::LogId;
 
 /// Reconciles a group's log, state and snapshot before openraft opens them.
-pub(super) async fn settle<L: LogEngine>(log: &mut LogStore<L>, machine: &StateMachine) -> Result<(), Fault> {
-    let ends = log.get_log_state().await.map_err(unreadable)?;
+pub(super) async fn reconcile<L: LogEngine>(
+    log: &mut LogStore<L>,
+    machine: &StateMachine,
+) -> Result<(), Fault> {
+    let log_state = log.get_log_state().await.map_err(reconcile_fault)?;
     let Some(applied) = machine.last_applied()? else {
         // openraft restores the missing state from an existing snapshot.
-        return match machine.last_snapshot() < ends.last_purged_log_id {
+        return match machine.last_snapshot() < log_state.last_purged_log_id {
             true => Err(Fault::broken(
                 "a group has no state and its log is already purged: the state is lost",
             )),
             false => Ok(()),
         };
     };
-    let last = ends.last_log_id.as_ref();
-    if last.is_some_and(|last| is_overtaken(last, &applied)) {
-        log.truncate_before(applied.index).await.map_err(unreadable)?;
+    let last = log_state.last_log_id.as_ref();
+    if last.is_some_and(|last| is_superseded(last, &applied)) {
+        log.truncate_before(applied.index)
+            .await
+            .map_err(reconcile_fault)?;
     }
     let purged = if last < Some(&applied) {
         Some(applied)
     } else {
-        ends.last_purged_log_id
+        log_state.last_purged_log_id
     };
     if machine.last_snapshot() < purged {
-        machine.make_snapshot().await?;
+        machine.build_snapshot().await?;
     }
     Ok(())
 }
 
-fn unreadable(error: io::Error) -> Fault {
+fn reconcile_fault(error: io::Error) -> Fault {
     Fault::io("reconcile a log with its state", error)
 }
 
 /// Whether a log that ends at `last` has entries of an older term at indexes where others were committed and
 /// applied.
-fn is_overtaken(last: &LogId, applied: &LogId) -> bool {
+fn is_superseded(last: &LogId, applied: &LogId) -> bool {
     last < applied && last.index >= applied.index
 }

@@ -20,17 +20,17 @@ use crate::types::{TypeConfig, Vote};
 use crate::{CallKind, GroupHandle, ReadError, ServeError};
 
 /// A stream of responses.
-type Answers = BoxStream<'static, Result<Bytes, ServeError>>;
+type Responses = BoxStream<'static, Result<Bytes, ServeError>>;
 
 /// The authenticated sender of a message, and its recipient.
 #[derive(Clone, Copy)]
-struct Speaker {
+struct MessageOrigin {
     from: NodeId,
     to: NodeId,
     group: GroupId,
 }
 
-impl Speaker {
+impl MessageOrigin {
     fn new(from: NodeId, handle: &GroupHandle) -> Self {
         Self {
             from,
@@ -42,7 +42,7 @@ impl Speaker {
     /// Rejects a vote that names a node other than the sender, or names the recipient. Candidates and leaders
     /// send only their own votes, and only to other nodes. openraft itself accepts a vote that names any
     /// node, including the recipient.
-    fn may_say(self, vote: &Vote) -> Result<(), ServeError> {
+    fn check_vote(self, vote: &Vote) -> Result<(), ServeError> {
         let named = NodeId(vote.leader_id.node_id);
         if named == self.from && named != self.to {
             return Ok(());
@@ -60,7 +60,7 @@ impl Speaker {
     /// Decodes an append request and checks that its vote is the sender's.
     fn append(self, body: &Bytes) -> Result<AppendEntriesRequest<TypeConfig>, ServeError> {
         let request = decode_append(body)?;
-        self.may_say(&request.vote)?;
+        self.check_vote(&request.vote)?;
         Ok(request)
     }
 }
@@ -79,28 +79,28 @@ impl RaftNode {
         body: Bytes,
     ) -> Result<Bytes, ServeError> {
         let handle = self.serving(group)?;
-        let (raft, speaker) = (&handle.inner.raft, Speaker::new(from, &handle));
+        let (raft, origin) = (&handle.inner.raft, MessageOrigin::new(from, &handle));
         match kind {
             CallKind::Vote => {
                 let request = decode_vote_request(&body)?;
-                speaker.may_say(&request.vote)?;
+                origin.check_vote(&request.vote)?;
                 let response = raft.vote(request).await;
                 Ok(encode_vote_response(&response.map_err(stopped)?))
             }
             CallKind::PreVote => {
                 let request = decode_vote_request(&body)?;
-                speaker.may_say(&request.vote)?;
+                origin.check_vote(&request.vote)?;
                 let response = raft.pre_vote(request).await;
                 Ok(encode_vote_response(&response.map_err(stopped)?))
             }
             CallKind::Heartbeat => {
-                let request = speaker.append(&body)?;
-                handle.inner.heard.note();
+                let request = origin.append(&body)?;
+                handle.inner.leader_contact.note();
                 heartbeat(raft, request).await
             }
             CallKind::TransferLeader => {
                 let request = decode_transfer(&body)?;
-                speaker.may_say(request.from_leader())?;
+                origin.check_vote(request.from_leader())?;
                 let result = raft.handle_transfer_leader(request).await;
                 Ok(encode_transfer_result(&result.map_err(|_| ServeError::Stopped)?))
             }
@@ -124,26 +124,26 @@ impl RaftNode {
         from: NodeId,
         group: GroupId,
         requests: impl Stream<Item = Bytes> + Send + 'static,
-    ) -> Result<Answers, ServeError> {
+    ) -> Result<Responses, ServeError> {
         let handle = self.serving(group)?;
         // Do not capture the group handle: a stream that a peer keeps open must not keep the group alive.
-        let (raft, heard) = (handle.inner.raft.clone(), handle.inner.heard.clone());
-        let speaker = Speaker::new(from, &handle);
+        let (raft, leader_contact) = (handle.inner.raft.clone(), handle.inner.leader_contact.clone());
+        let origin = MessageOrigin::new(from, &handle);
         let (refusal, mut refused) = oneshot::channel();
-        let requests = requests.map(move |bytes| speaker.append(&bytes));
-        let taken = requests.scan(Some(refusal), move |refusal, request| {
-            let request = request.inspect(|_| heard.note());
+        let requests = requests.map(move |bytes| origin.append(&bytes));
+        let accepted = requests.scan(Some(refusal), move |refusal, request| {
+            let request = request.inspect(|_| leader_contact.note());
             // Requests after a rejected one cannot be trusted to be in sequence.
             let request = request.map_err(|error| refusal.take().map(|refusal| refusal.send(error)));
             std::future::ready(request.ok())
         });
-        let answers = raft.stream_append(taken).map(|result| match result {
+        let responses = raft.stream_append(accepted).map(|result| match result {
             Ok(result) => Ok(encode_append_result(&result)),
             Err(_) => Err(ServeError::Stopped),
         });
         // A rejection, if any, was sent before the responses end.
         let last = stream::once(async move { refused.try_recv().ok().map(Err) });
-        Ok(answers.chain(last.filter_map(std::future::ready)).boxed())
+        Ok(responses.chain(last.filter_map(std::future::ready)).boxed())
     }
 
     /// Receives a snapshot from node `from`: its header, then its chunks. It is verified before it is passed
@@ -157,7 +157,7 @@ impl RaftNode {
     ) -> Result<Bytes, ServeError> {
         let handle = self.serving(group)?;
         let header = decode_header(&header)?;
-        Speaker::new(from, &handle).may_say(&header.vote)?;
+        MessageOrigin::new(from, &handle).check_vote(&header.vote)?;
         let snapshot = receive(&handle.inner.snapshots, &header.meta, chunks).await?;
         let snapshot = openraft::Snapshot {
             meta: header.meta,

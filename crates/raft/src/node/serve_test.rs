@@ -8,7 +8,7 @@ use crate::codec::{
     SnapshotHeader, decode_append_result, decode_vote_response, encode_append, encode_header,
     encode_transfer, encode_vote_request,
 };
-use crate::peers_test::alone;
+use crate::peers_test::single_node;
 use crate::types::{LeaderId, LogId, SnapshotMeta, StoredMembership};
 
 const GROUP: GroupId = GroupId(1);
@@ -18,7 +18,7 @@ const PEER: NodeId = NodeId(2);
 const TERM: u64 = 9;
 
 /// Returns the node's vote and last log id, which it includes in every pre-vote response.
-async fn known(node: &RaftNode) -> (Vote, Option<LogId>) {
+async fn vote_and_last_log(node: &RaftNode) -> (Vote, Option<LogId>) {
     let request = VoteRequest::new(Vote::new(TERM, PEER.0), None);
     let body = encode_vote_request(&request);
     let answer = node.handle_call(PEER, GROUP, CallKind::PreVote, body).await;
@@ -38,9 +38,9 @@ fn append(vote: Vote, last: Option<LogId>) -> Bytes {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn whoever_speaks_as_another_node_is_refused_and_changes_nothing() {
-    let (node, _group, _dir) = alone(OWN, GROUP).await;
-    let before = known(&node).await;
+async fn impersonation_is_rejected_and_changes_nothing() {
+    let (node, _group, _dir) = single_node(OWN, GROUP).await;
+    let before = vote_and_last_log(&node).await;
     // In the last case the sender has this node's own certificate.
     for (from, named) in [(PEER, NodeId(3)), (PEER, OWN), (OWN, OWN)] {
         let vote = Vote::new_committed(TERM, named.0);
@@ -68,25 +68,25 @@ async fn whoever_speaks_as_another_node_is_refused_and_changes_nothing() {
         let answer = node.handle_snapshot(from, GROUP, header, stream::empty()).await;
         assert!(matches!(answer, Err(ServeError::Impersonation)));
     }
-    assert_eq!(known(&node).await, before);
+    assert_eq!(vote_and_last_log(&node).await, before);
     node.shutdown().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_leader_that_speaks_for_itself_is_taken_at_its_word() {
-    let (node, _group, _dir) = alone(OWN, GROUP).await;
+async fn a_senders_claim_to_be_the_leader_is_trusted() {
+    let (node, _group, _dir) = single_node(OWN, GROUP).await;
     // The sender was not elected and is not even a member of the group.
     let vote = Vote::new_committed(TERM, PEER.0);
     let answer = node.handle_call(PEER, GROUP, CallKind::Heartbeat, append(vote, None));
     assert_eq!(decode_append_result(&answer.await.unwrap()), Ok(Ok(None)));
-    assert!(known(&node).await.0 >= vote);
+    assert!(vote_and_last_log(&node).await.0 >= vote);
     node.shutdown().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_heartbeat_is_answered_as_in_a_stream() {
-    let (node, _group, _dir) = alone(OWN, GROUP).await;
-    let (_, last) = known(&node).await;
+    let (node, _group, _dir) = single_node(OWN, GROUP).await;
+    let (_, last) = vote_and_last_log(&node).await;
     let missing = LogId::new(LeaderId::new(TERM, PEER.0), 1_000);
     // The terms are far apart, because this node may win an election of its own in between.
     for (term, previous, expected) in [

@@ -11,13 +11,13 @@ use openraft::errors::Fatal;
 
 use super::{NodeParts, TaskSet, recovery};
 use crate::admission::Admission;
-use crate::group::{Barrier, GroupFailure, GroupInner, Heard, stand_early, watch_leadership};
+use crate::group::{Barrier, GroupFailure, GroupInner, LeaderContact, campaign_at_startup, watch_leadership};
 use crate::log_store::{LogMeter, LogStore};
 use crate::network::{Followers, Network};
 use crate::state::machine::GroupRaft;
 use crate::state::{GroupState, Slot, Snapshots, StateMachine};
 use crate::types::TypeConfig;
-use crate::usage::{Gone, alive};
+use crate::usage::{UsageWaiter, usage_token};
 use crate::{GroupHandle, Leadership, Panicked, StartError, watch};
 
 type Failures = watch::Sender<Option<GroupFailure>>;
@@ -68,7 +68,7 @@ impl<L: LogEngine, F: StateFactory> Parts<L, F> {
         let state: Arc<dyn GroupState> = self.open(move || Slot::open(group, states)).await?;
         let (root, blocking) = (state.snapshot_dir(), self.parts.blocking);
         let snapshots = self.open(move || Snapshots::open(root, blocking)).await?;
-        let (alive, gone) = alive();
+        let (usage, usage_waiter) = usage_token();
         let observer = Arc::clone(&self.parts.observer);
         let (state_machine, applied) = StateMachine::new(
             group,
@@ -76,11 +76,11 @@ impl<L: LogEngine, F: StateFactory> Parts<L, F> {
             Arc::clone(&state),
             Arc::clone(&snapshots),
             observer,
-            alive.clone(),
+            usage.clone(),
         )?;
-        let mut log = LogStore::new(group, self.parts.log.clone(), alive);
+        let mut log = LogStore::new(group, self.parts.log.clone(), usage);
         let meter = log.meter();
-        recovery::settle(&mut log, &state_machine).await?;
+        recovery::reconcile(&mut log, &state_machine).await?;
         let leadership = watch::Sender::default();
         let network = self.network(group, &meter, leadership.subscribe());
         let raft = self.start_raft(network.clone(), log, state_machine).await?;
@@ -90,7 +90,7 @@ impl<L: LogEngine, F: StateFactory> Parts<L, F> {
             (raft, leadership, network),
             state,
             applied,
-            (meter, gone),
+            (meter, usage_waiter),
             failures,
         ))
     }
@@ -115,7 +115,7 @@ impl<L: LogEngine, F: StateFactory> Parts<L, F> {
             snapshot_chunk_bytes: self.parts.config.snapshot_chunk_bytes,
             blocking: self.parts.blocking,
             acknowledged: Arc::default(),
-            holds: meter.holds(),
+            pins: meter.pins(),
             followers: Followers::new(leadership),
         }
     }
@@ -139,19 +139,19 @@ impl<L: LogEngine, F: StateFactory> Parts<L, F> {
         (raft, leadership_tx, network): (GroupRaft, watch::Sender<Leadership>, Network),
         (state, snapshots, machine): (Arc<dyn GroupState>, Arc<Snapshots>, Arc<dyn Machine>),
         applied: watch::Receiver<Option<eunoe_types::LogPosition>>,
-        (meter, gone): (Arc<LogMeter>, Gone),
+        (meter, usage_waiter): (Arc<LogMeter>, UsageWaiter),
         failures: Failures,
     ) -> GroupHandle {
         let config = &self.parts.config;
         // A round that outlasts the election timeout has lost its leader.
         let (barrier, rounds) = Barrier::new(raft.clone(), &network, config.election_timeout_min);
-        let (leadership, heard) = (leadership_tx.subscribe(), Heard::default());
+        let (leadership, leader_contact) = (leadership_tx.subscribe(), LeaderContact::default());
         let tasks = TaskSet::default();
         tasks.spawn(rounds.run());
-        tasks.spawn(stand_early(
+        tasks.spawn(campaign_at_startup(
             (group, self.parts.id),
             raft.clone(),
-            heard.clone(),
+            leader_contact.clone(),
             config.clone(),
         ));
         let watched = raft.clone();
@@ -175,12 +175,12 @@ impl<L: LogEngine, F: StateFactory> Parts<L, F> {
             applied,
             leadership,
             admission,
-            changing: Arc::default(),
+            change_lock: Arc::default(),
             barrier,
             meter,
             tasks,
-            gone,
-            heard,
+            usage_waiter,
+            leader_contact,
             followers: network.followers,
         };
         GroupHandle {

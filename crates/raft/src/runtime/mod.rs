@@ -14,7 +14,7 @@ use openraft::impls::TokioRuntime;
 use openraft::{AsyncRuntime, OptionalSend};
 use rand::SeedableRng;
 use rand::rngs::SmallRng;
-use watch_adapter::Watched;
+use watch_adapter::OrderedWatch;
 
 thread_local! {
     /// This thread's RNG, once it has been seeded.
@@ -47,7 +47,7 @@ impl AsyncRuntime for Runtime {
     type Timeout<R, T: Future<Output = R> + OptionalSend> = <TokioRuntime as AsyncRuntime>::Timeout<R, T>;
     type ThreadLocalRng = SmallRng;
     type Mpsc = <TokioRuntime as AsyncRuntime>::Mpsc;
-    type Watch = Watched;
+    type Watch = OrderedWatch;
     type Oneshot = <TokioRuntime as AsyncRuntime>::Oneshot;
     type Mutex<T: OptionalSend + 'static> = <TokioRuntime as AsyncRuntime>::Mutex<T>;
 
@@ -122,7 +122,7 @@ mod tests {
     }
 
     #[test]
-    fn a_seed_gives_the_same_draws_and_none_gives_others() {
+    fn the_same_seed_gives_the_same_random_values() {
         let unseeded = draws();
         seed_elections(7);
         let seeded = draws();

@@ -6,7 +6,7 @@ use openraft::{OptionalSend, OptionalSync};
 use crate::watch;
 
 /// A watch channel whose receivers wake in order.
-pub(crate) struct Watched;
+pub(crate) struct OrderedWatch;
 
 /// The sending half.
 pub(crate) struct Sender<T>(watch::Sender<T>);
@@ -26,7 +26,7 @@ impl<T> Clone for Receiver<T> {
     }
 }
 
-impl Watch for Watched {
+impl Watch for OrderedWatch {
     type Sender<T: OptionalSend + OptionalSync> = Sender<T>;
     type Receiver<T: OptionalSend + OptionalSync> = Receiver<T>;
     type Ref<'a, T: OptionalSend + 'a> = watch::Ref<'a, T>;
@@ -37,7 +37,7 @@ impl Watch for Watched {
     }
 }
 
-impl<T: OptionalSend + OptionalSync> WatchSender<Watched, T> for Sender<T> {
+impl<T: OptionalSend + OptionalSync> WatchSender<OrderedWatch, T> for Sender<T> {
     fn send(&self, value: T) -> Result<(), SendError<T>> {
         if self.0.is_closed() {
             return Err(SendError(value));
@@ -62,7 +62,7 @@ impl<T: OptionalSend + OptionalSync> WatchSender<Watched, T> for Sender<T> {
     }
 }
 
-impl<T: OptionalSend + OptionalSync> WatchReceiver<Watched, T> for Receiver<T> {
+impl<T: OptionalSend + OptionalSync> WatchReceiver<OrderedWatch, T> for Receiver<T> {
     async fn changed(&mut self) -> Result<(), RecvError> {
         self.0.changed().await.map_err(|watch::Closed| RecvError(()))
     }

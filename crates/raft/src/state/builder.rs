@@ -9,31 +9,31 @@ use openraft::RaftSnapshotBuilder;
 use super::machine::{blocking, stored_position};
 use super::{GroupState, SnapshotDir, Snapshots};
 use crate::types::TypeConfig;
-use crate::usage::Alive;
+use crate::usage::UsageToken;
 
 /// Builds one snapshot of a group's state, concurrently with the applying of entries.
 #[derive(Clone)]
 pub(crate) struct Builder {
     state: Arc<dyn GroupState>,
     snapshots: Arc<Snapshots>,
-    _alive: Alive,
+    _usage: UsageToken,
 }
 
 impl Builder {
-    pub(super) fn new(state: Arc<dyn GroupState>, snapshots: Arc<Snapshots>, alive: Alive) -> Self {
+    pub(super) fn new(state: Arc<dyn GroupState>, snapshots: Arc<Snapshots>, usage: UsageToken) -> Self {
         Self {
             state,
             snapshots,
-            _alive: alive,
+            _usage: usage,
         }
     }
 
     pub(super) async fn build(&self) -> Result<SnapshotDir, Fault> {
         let builder = self.clone();
-        blocking(self.snapshots.blocking(), move || builder.make()).await
+        blocking(self.snapshots.blocking(), move || builder.build_blocking()).await
     }
 
-    fn make(&self) -> Result<SnapshotDir, Fault> {
+    fn build_blocking(&self) -> Result<SnapshotDir, Fault> {
         let (last, _) = stored_position(&*self.state)?;
         let current = self.snapshots.current();
         if let Some(current) = current.filter(|current| current.last() >= last.as_ref()) {

@@ -17,7 +17,7 @@ use openraft::{EntryPayload, OptionalSend, Raft};
 use super::{Builder, GroupState, SnapshotDir, Snapshots, StateObserver};
 use crate::codec::{decode_applied, encode_applied};
 use crate::types::{Entry, LogId, Reply, SnapshotMeta, StoredMembership, TypeConfig, position};
-use crate::usage::Alive;
+use crate::usage::UsageToken;
 use crate::{Blocking, watch};
 
 /// Maximum entries in a batch.
@@ -37,7 +37,7 @@ pub(crate) struct StateMachine {
     snapshots: Arc<Snapshots>,
     applied: watch::Sender<Option<LogPosition>>,
     members: StoredMembership,
-    alive: Alive,
+    usage: UsageToken,
 }
 
 /// The result of applying a batch.
@@ -57,7 +57,7 @@ impl StateMachine {
         state: Arc<dyn GroupState>,
         snapshots: Arc<Snapshots>,
         observer: Arc<dyn StateObserver>,
-        alive: Alive,
+        usage: UsageToken,
     ) -> Result<(Self, watch::Receiver<Option<LogPosition>>), Fault> {
         let (last, members) = stored_position(&*state)?;
         let (applied, receiver) = watch::channel(last.as_ref().map(position));
@@ -70,7 +70,7 @@ impl StateMachine {
                 snapshots,
                 applied,
                 members,
-                alive,
+                usage,
             },
             receiver,
         ))
@@ -87,7 +87,7 @@ impl StateMachine {
     }
 
     /// Builds a snapshot of the applied state.
-    pub(crate) async fn make_snapshot(&self) -> Result<(), Fault> {
+    pub(crate) async fn build_snapshot(&self) -> Result<(), Fault> {
         self.builder().build().await.map(drop)
     }
 
@@ -146,11 +146,11 @@ impl StateMachine {
 
     async fn replace(&mut self, meta: &SnapshotMeta, snapshot: SnapshotDir) -> Result<(), Fault> {
         let snapshots = Arc::clone(&self.snapshots);
-        let how = snapshots.blocking();
-        let prepared = blocking(how, move || snapshots.prepare_install(&snapshot)).await?;
+        let mode = snapshots.blocking();
+        let prepared = blocking(mode, move || snapshots.prepare_install(&snapshot)).await?;
         self.observer.replacing(self.group);
         let state = Arc::clone(&self.state);
-        let (last, members) = blocking(how, move || {
+        let (last, members) = blocking(mode, move || {
             state.replace(&prepared)?;
             stored_position(&*state)
         })
@@ -168,7 +168,7 @@ impl StateMachine {
         Builder::new(
             Arc::clone(&self.state),
             Arc::clone(&self.snapshots),
-            self.alive.clone(),
+            self.usage.clone(),
         )
     }
 }
@@ -183,17 +183,17 @@ pub(crate) fn stored_position(state: &dyn GroupState) -> Result<(Option<LogId>, 
 
 /// Runs a long blocking call and converts a panic into a fault.
 pub(super) async fn blocking<T: Send + 'static>(
-    how: Blocking,
+    mode: Blocking,
     run: impl FnOnce() -> Result<T, Fault> + Send + 'static,
 ) -> Result<T, Fault> {
-    match how.run(run).await {
+    match mode.run(run).await {
         Ok(result) => result,
         Err(panicked) => Err(Fault::broken(panicked.to_string())),
     }
 }
 
 /// Builds a batch from `first` and the entries that are ready, up to the batch limits.
-async fn gather<S>(first: Item, entries: &mut S) -> Result<Vec<Item>, io::Error>
+async fn collect_batch<S>(first: Item, entries: &mut S) -> Result<Vec<Item>, io::Error>
 where
     S: Stream<Item = Result<EntryResponder<TypeConfig>, io::Error>> + Unpin,
 {
@@ -224,7 +224,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
     {
         let mut entries = entries.fuse();
         while let Some(first) = entries.next().await {
-            let batch = gather(first?, &mut entries).await?;
+            let batch = collect_batch(first?, &mut entries).await?;
             self.apply_batch(batch)?;
             // Yield, so that a long backlog does not starve other tasks.
             tokio::task::yield_now().await;

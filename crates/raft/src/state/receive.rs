@@ -18,7 +18,7 @@ use crate::types::SnapshotMeta;
 use crate::{Blocking, Panicked, ServeError};
 
 /// A transfer is aborted after this long without a chunk, so that another can start.
-const SILENCE_MAX: Duration = Duration::from_secs(30);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 /// Maximum size of a snapshot in bytes.
 const SNAPSHOT_BYTES_MAX: u64 = 1 << 40;
 
@@ -28,22 +28,22 @@ pub(crate) async fn receive(
     meta: &SnapshotMeta,
     mut chunks: impl Stream<Item = Result<Bytes, io::Error>> + Unpin,
 ) -> Result<SnapshotDir, ServeError> {
-    let how = snapshots.blocking();
-    let mut receiving = Receiving {
+    let mode = snapshots.blocking();
+    let mut transfer = Transfer {
         snapshots: Arc::clone(snapshots),
         manifest: Vec::new(),
         incoming: None,
-        _turn: Arc::clone(&snapshots.receiving).lock_owned().await,
+        _guard: Arc::clone(&snapshots.receiving).lock_owned().await,
     };
     while let Some(chunk) = next(&mut chunks).await? {
         let chunk = decode_chunk(&chunk)?;
-        receiving = blocking(how, move || {
-            receiving.take(chunk)?;
-            Ok(receiving)
+        transfer = blocking(mode, move || {
+            transfer.accept(chunk)?;
+            Ok(transfer)
         })
         .await?;
     }
-    let arrived = blocking(how, move || receiving.finish()).await?;
+    let arrived = blocking(mode, move || transfer.finish()).await?;
     if arrived.meta() != *meta {
         return Err(ServeError::Snapshot(Fault::broken(
             "the snapshot's position differs from its header",
@@ -54,16 +54,16 @@ pub(crate) async fn receive(
 
 /// A partly received snapshot. It owns the transfer lock, so the lock is held until all writes have finished,
 /// even if the receiving task is cancelled.
-struct Receiving {
+struct Transfer {
     snapshots: Arc<Snapshots>,
     manifest: Vec<u8>,
     incoming: Option<Incoming>,
     /// Declared last, so that an abandoned snapshot is deleted before the lock is released.
-    _turn: OwnedMutexGuard<()>,
+    _guard: OwnedMutexGuard<()>,
 }
 
-impl Receiving {
-    fn take(&mut self, chunk: SnapshotChunk) -> Result<(), ServeError> {
+impl Transfer {
+    fn accept(&mut self, chunk: SnapshotChunk) -> Result<(), ServeError> {
         match chunk {
             SnapshotChunk::Manifest(part) => {
                 let is_late = self.incoming.is_some();
@@ -84,8 +84,8 @@ impl Receiving {
             none => {
                 let (root, name) = (self.snapshots.root(), self.snapshots.arriving_name());
                 let manifest = std::mem::take(&mut self.manifest);
-                let begun = Incoming::begin(root, &name, &manifest, SNAPSHOT_BYTES_MAX);
-                Ok(none.insert(begun.map_err(refused)?))
+                let started = Incoming::start(root, &name, &manifest, SNAPSHOT_BYTES_MAX);
+                Ok(none.insert(started.map_err(refused)?))
             }
         }
     }
@@ -100,7 +100,7 @@ impl Receiving {
 
 fn refused(error: SnapshotError) -> ServeError {
     match error {
-        SnapshotError::Refused(why) => ServeError::Snapshot(Fault::broken(why)),
+        SnapshotError::Refused(reason) => ServeError::Snapshot(Fault::broken(reason)),
         SnapshotError::Fault(fault) => ServeError::Snapshot(fault),
     }
 }
@@ -108,17 +108,17 @@ fn refused(error: SnapshotError) -> ServeError {
 async fn next(
     chunks: &mut (impl Stream<Item = Result<Bytes, io::Error>> + Unpin),
 ) -> Result<Option<Bytes>, io::Error> {
-    match tokio::time::timeout(SILENCE_MAX, chunks.next()).await {
+    match tokio::time::timeout(IDLE_TIMEOUT, chunks.next()).await {
         Ok(chunk) => chunk.transpose(),
         Err(_) => Err(io::ErrorKind::TimedOut.into()),
     }
 }
 
 async fn blocking<T: Send + 'static>(
-    how: Blocking,
+    mode: Blocking,
     run: impl FnOnce() -> Result<T, ServeError> + Send + 'static,
 ) -> Result<T, ServeError> {
-    match how.run(run).await {
+    match mode.run(run).await {
         Ok(result) => result,
         Err(Panicked) => Err(ServeError::Stopped),
     }

@@ -23,18 +23,18 @@ pub(super) struct RecentRows(RefCell<HashMap<Vec<u8>, Option<Vec<u8>>>>);
 
 impl RecentRows {
     /// Wraps `view`, which must be of the newest state, with this cache.
-    pub(super) fn over<'a>(&'a self, view: &'a dyn StateView) -> impl StateView {
-        Remembering { rows: self, view }
+    pub(super) fn wrap<'a>(&'a self, view: &'a dyn StateView) -> impl StateView {
+        CachedView { rows: self, view }
     }
 
     /// Updates the cache with the changes of a commit.
-    pub(super) fn follow(&mut self, changes: &Changes) {
+    pub(super) fn update(&mut self, changes: &Changes) {
         let rows = self.0.get_mut();
         for (key, value) in changes.iter().filter(|(key, _)| key.len() <= KEY_BYTES_MAX) {
             if !is_small(value.as_deref()) {
                 rows.remove(key);
-            } else if let Some(known) = rows.get_mut(key) {
-                known.clone_from(value);
+            } else if let Some(cached) = rows.get_mut(key) {
+                cached.clone_from(value);
             }
         }
     }
@@ -44,19 +44,19 @@ fn is_small(value: Option<&[u8]>) -> bool {
     value.is_none_or(|value| value.len() <= VALUE_BYTES_MAX)
 }
 
-struct Remembering<'a> {
+struct CachedView<'a> {
     rows: &'a RecentRows,
     view: &'a dyn StateView,
 }
 
-impl StateView for Remembering<'_> {
+impl StateView for CachedView<'_> {
     fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, Fault> {
         if key.len() > KEY_BYTES_MAX {
             return self.view.get(key);
         }
         let mut rows = self.rows.0.borrow_mut();
-        if let Some(known) = rows.get(key) {
-            return Ok(known.clone());
+        if let Some(cached) = rows.get(key) {
+            return Ok(cached.clone());
         }
         let value = self.view.get(key)?;
         if is_small(value.as_deref()) {
@@ -97,7 +97,7 @@ mod tests {
     }
 
     #[test]
-    fn a_small_row_is_read_once_and_is_always_what_was_committed() {
+    fn a_small_row_is_read_once_and_tracks_commits() {
         let (mut recent, mut stored) = (RecentRows::default(), Stored::default());
         let large = Some(vec![3; VALUE_BYTES_MAX + 1]);
         for (value, reads) in [
@@ -109,17 +109,17 @@ mod tests {
             (Some(vec![]), 3),
         ] {
             stored.rows = Changes::from([(vec![7], value.clone())]);
-            recent.follow(&stored.rows);
-            assert_eq!(recent.over(&stored).get(&[7]).unwrap(), value);
+            recent.update(&stored.rows);
+            assert_eq!(recent.wrap(&stored).get(&[7]).unwrap(), value);
             assert_eq!(stored.reads.get(), reads);
         }
     }
 
     #[test]
-    fn there_are_never_too_many() {
+    fn the_cache_size_is_bounded() {
         let (recent, stored) = (RecentRows::default(), Stored::default());
         for key in 0..2 * ROWS_MAX {
-            recent.over(&stored).get(&key.to_be_bytes()).unwrap();
+            recent.wrap(&stored).get(&key.to_be_bytes()).unwrap();
             assert!(recent.0.borrow().len() <= ROWS_MAX);
         }
     }

@@ -13,9 +13,9 @@ use eunoe_types::{Fault, GroupId};
 use super::row_cache::RecentRows;
 
 /// How long to poll for exclusive access to a state that is constantly read, or for compactions to finish.
-const PATIENCE: Duration = Duration::from_secs(60);
+const POLL_TIMEOUT: Duration = Duration::from_secs(60);
 /// Delay between polls.
-const PAUSE: Duration = Duration::from_millis(1);
+const POLL_INTERVAL: Duration = Duration::from_millis(1);
 
 /// Computes a batch's writes from a view, and the resulting applied position.
 pub(crate) type Compute<'a> = &'a mut dyn FnMut(&dyn StateView) -> Result<(Changes, Vec<u8>), Fault>;
@@ -42,7 +42,7 @@ pub(crate) trait GroupState: Send + Sync + 'static {
     fn rewrite(&self, from: &[u8], to: &[u8]) -> Result<(), Fault>;
 
     /// Returns the files that are not part of the live state: obsolete, or still being written.
-    fn spare_files(&self) -> Result<Vec<PathBuf>, Fault>;
+    fn non_live_files(&self) -> Result<Vec<PathBuf>, Fault>;
 
     /// The directory of the group's snapshots.
     fn snapshot_dir(&self) -> PathBuf;
@@ -89,13 +89,13 @@ impl<F: StateFactory> Slot<F> {
     /// Locks the slot exclusively, so that all earlier views are closed and no checkpoint is running. A
     /// waiting writer blocks new views, and the verification of an epoch holds its view for seconds. This
     /// therefore polls for as long as a verification may take, and only then blocks.
-    fn alone(&self) -> RwLockWriteGuard<'_, Option<F::Engine>> {
-        let begun = Instant::now();
-        while begun.elapsed() < PATIENCE {
+    fn lock_exclusive(&self) -> RwLockWriteGuard<'_, Option<F::Engine>> {
+        let started = Instant::now();
+        while started.elapsed() < POLL_TIMEOUT {
             match self.engine.try_write() {
                 Ok(slot) => return slot,
                 Err(TryLockError::Poisoned(slot)) => return slot.into_inner(),
-                Err(TryLockError::WouldBlock) => std::thread::sleep(PAUSE),
+                Err(TryLockError::WouldBlock) => std::thread::sleep(POLL_INTERVAL),
             }
         }
         self.engine.write().unwrap_or_else(PoisonError::into_inner)
@@ -104,10 +104,10 @@ impl<F: StateFactory> Slot<F> {
     /// Waits until no compaction that started before the call is running, for at most the time that one may
     /// take. It polls, because RocksDB can only wait until nothing is queued either, which may never happen
     /// under load.
-    fn after_compactions(&self) -> Result<(), Fault> {
-        let begun = Instant::now();
-        while begun.elapsed() < PATIENCE && self.with_engine(StateEngine::is_compacting)? {
-            std::thread::sleep(PAUSE);
+    fn wait_for_compactions(&self) -> Result<(), Fault> {
+        let started = Instant::now();
+        while started.elapsed() < POLL_TIMEOUT && self.with_engine(StateEngine::is_compacting)? {
+            std::thread::sleep(POLL_INTERVAL);
         }
         Ok(())
     }
@@ -125,8 +125,8 @@ impl<F: StateFactory> GroupState for Slot<F> {
         self.with_engine(|engine| {
             // The cache is restored only if the commit succeeds.
             let mut recent = std::mem::take(&mut *self.recent());
-            let (changes, applied) = compute(&recent.over(&engine.view()))?;
-            recent.follow(&changes);
+            let (changes, applied) = compute(&recent.wrap(&engine.view()))?;
+            recent.update(&changes);
             engine.commit(changes, &applied)?;
             *self.recent() = recent;
             Ok(())
@@ -142,7 +142,7 @@ impl<F: StateFactory> GroupState for Slot<F> {
     }
 
     fn replace(&self, from: &Path) -> Result<(), Fault> {
-        let mut slot = self.alone();
+        let mut slot = self.lock_exclusive();
         *self.recent() = RecentRows::default();
         let old = slot
             .take()
@@ -152,13 +152,13 @@ impl<F: StateFactory> GroupState for Slot<F> {
     }
 
     fn rewrite(&self, from: &[u8], to: &[u8]) -> Result<(), Fault> {
-        drop(self.alone());
-        self.after_compactions()?;
+        drop(self.lock_exclusive());
+        self.wait_for_compactions()?;
         self.with_engine(|engine| engine.rewrite(from, to))
     }
 
-    fn spare_files(&self) -> Result<Vec<PathBuf>, Fault> {
-        self.with_engine(StateEngine::spare_files)
+    fn non_live_files(&self) -> Result<Vec<PathBuf>, Fault> {
+        self.with_engine(StateEngine::non_live_files)
     }
 
     fn disk_bytes(&self) -> Result<u64, Fault> {

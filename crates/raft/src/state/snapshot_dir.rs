@@ -102,13 +102,13 @@ impl Drop for Inner {
 
 /// Renames a snapshot and deletes it in the background. Any leftovers are deleted when the group next starts.
 pub(super) fn delete(snapshot: Snapshot, blocking: Blocking) {
-    let tell = |deleted: Result<(), Fault>| {
+    let log_failure = |deleted: Result<(), Fault>| {
         if let Err(error) = deleted {
             tracing::warn!(%error, "failed to delete an old snapshot");
         }
     };
-    match snapshot.set_aside() {
-        Ok(aside) => blocking.begin(move || tell(aside.delete())),
-        Err(error) => tell(Err(error)),
+    match snapshot.detach() {
+        Ok(detached) => blocking.spawn_detached(move || log_failure(detached.delete())),
+        Err(error) => log_failure(Err(error)),
     }
 }

@@ -139,13 +139,13 @@ impl Snapshots {
     /// order matters: a snapshot of the new state must exist when the state is replaced, and a snapshot that
     /// is newer than the state is installed again.
     pub(super) fn prepare_install(&self, snapshot: &SnapshotDir) -> Result<PathBuf, Fault> {
-        let kept = self.keep(snapshot)?;
+        let current = self.make_current(snapshot)?;
         let copy = self.root.join(INSTALLING);
-        kept.on_disk().copy_state(&copy)?;
+        current.on_disk().copy_state(&copy)?;
         Ok(copy)
     }
 
-    fn keep(&self, snapshot: &SnapshotDir) -> Result<SnapshotDir, Fault> {
+    fn make_current(&self, snapshot: &SnapshotDir) -> Result<SnapshotDir, Fault> {
         if let Some(current) = self.current().filter(|current| current.is(snapshot)) {
             current.on_disk().verify().map_err(unusable)?;
             return Ok(current);
@@ -177,7 +177,7 @@ impl Snapshots {
 /// Converts a snapshot error into a fault: a damaged local snapshot faults the node.
 pub(super) fn unusable(error: SnapshotError) -> Fault {
     match error {
-        SnapshotError::Refused(why) => Fault::broken(format!("a snapshot on disk is unusable: {why}")),
+        SnapshotError::Refused(reason) => Fault::broken(format!("a snapshot on disk is unusable: {reason}")),
         SnapshotError::Fault(fault) => fault,
     }
 }

@@ -15,14 +15,14 @@ use crate::support::ledger::Ledger;
 use crate::support::net::{Link, Net};
 use crate::support::{GROUP, MemCluster as Cluster, command, config, eventually, peer, within};
 
-struct Single {
+struct SingleNode {
     raft: RaftNode,
     log: MemLog,
     states: MemStates,
     _dir: TempDir,
 }
 
-async fn single() -> Single {
+async fn single() -> SingleNode {
     let dir = TempDir::new().unwrap();
     let (log, states) = (MemLog::new(), MemStates::new(dir.path().to_owned()));
     let parts = NodeParts {
@@ -42,7 +42,7 @@ async fn single() -> Single {
     group.initialize([(NodeId(1), peer(1))].into()).await.unwrap();
     eventually("the node becomes leader", || group.leadership().is_leader).await;
     assert!(group.propose(command(1, 10)).await.is_ok());
-    Single {
+    SingleNode {
         raft,
         log,
         states,
@@ -51,7 +51,7 @@ async fn single() -> Single {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_log_that_cannot_sync_ends_the_group_without_an_acknowledgement() {
+async fn a_failed_log_sync_stops_the_group_without_an_ack() {
     let node = single().await;
     let group = node.raft.group(GROUP).unwrap();
     node.log.fail_next_sync();
@@ -67,7 +67,7 @@ async fn a_log_that_cannot_sync_ends_the_group_without_an_acknowledgement() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_state_that_cannot_commit_ends_the_group_without_an_acknowledgement() {
+async fn a_failed_state_commit_stops_the_group_without_an_ack() {
     let node = single().await;
     let group = node.raft.group(GROUP).unwrap();
     node.states.fail_commits(true);
@@ -78,7 +78,7 @@ async fn a_state_that_cannot_commit_ends_the_group_without_an_acknowledgement() 
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_disk_that_hangs_is_seen() {
+async fn a_hung_disk_is_detected() {
     let node = single().await;
     let group = node.raft.group(GROUP).unwrap();
     node.log.hold();
@@ -91,7 +91,7 @@ async fn a_disk_that_hangs_is_seen() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_peer_that_is_down_is_tried_with_pauses() {
+async fn a_peer_that_is_down_is_retried_with_backoff() {
     let mut cluster = Cluster::start(3, config()).await;
     cluster.acknowledge(&[1, 2, 3], 1, 10).await;
     let leader = cluster.leader().await;
@@ -101,15 +101,15 @@ async fn a_peer_that_is_down_is_tried_with_pauses() {
     let before = cluster.net.streams(leader, down);
     tokio::time::sleep(Duration::from_secs(1)).await;
     // A backoff of 50, 100, 200 and more milliseconds allows only a handful of attempts.
-    let tried = cluster.net.streams(leader, down) - before;
-    assert!(tried < 30, "{tried} attempts in a second");
+    let attempts = cluster.net.streams(leader, down) - before;
+    assert!(attempts < 30, "{attempts} attempts in a second");
     cluster.open(down).await;
-    cluster.all_show([1, 2]).await;
+    cluster.assert_all_contain([1, 2]).await;
     cluster.shutdown().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn messages_that_are_none_are_refused_and_change_nothing() {
+async fn malformed_messages_are_rejected_and_change_nothing() {
     let cluster = Cluster::start(1, config()).await;
     let raft = &cluster.member(1).raft;
     let term = cluster.group(1).leadership().term;

@@ -6,7 +6,7 @@ use eunoe_raft::{CallKind, ProposeError, RaftConfig, ReadError};
 use eunoe_types::limits::COMMAND_BYTES_MAX;
 use eunoe_types::{NodeId, Outcome};
 
-use crate::support::{MemCluster as Cluster, PATIENCE, command, config, eventually, peer, within};
+use crate::support::{MemCluster as Cluster, TIMEOUT, command, config, eventually, peer, within};
 
 const SHORT: Duration = Duration::from_millis(300);
 
@@ -19,23 +19,23 @@ async fn a_reader_on_any_node_sees_everything_acknowledged_before() {
             let commands = (0..10).map(|at| command(round * 10 + at, 50)).collect();
             let replies = cluster.group(leader).propose_many(commands).await;
             for (at, reply) in replies.into_iter().enumerate() {
-                let place = round * 10 + at as u64;
+                let position = round * 10 + at as u64;
                 assert_eq!(
                     reply.unwrap().to_vec(),
-                    place.to_be_bytes(),
+                    position.to_be_bytes(),
                     "replies are in proposal order"
                 );
             }
             let reader = 1 + round % count;
             assert_eq!(cluster.read(reader).await.len() as u64, (round + 1) * 10);
         }
-        cluster.all_show(0..200).await;
+        cluster.assert_all_contain(0..200).await;
         cluster.shutdown().await;
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn only_the_leader_takes_proposals_and_none_that_are_too_large() {
+async fn proposals_to_followers_and_oversized_ones_are_rejected() {
     let cluster = Cluster::start(3, config()).await;
     let leader = cluster.leader().await;
     let other = 1 + leader % 3;
@@ -52,7 +52,7 @@ async fn only_the_leader_takes_proposals_and_none_that_are_too_large() {
         })
     );
     cluster.acknowledge(&[1, 2, 3], 2, COMMAND_BYTES_MAX - 8).await;
-    cluster.all_show([2]).await;
+    cluster.assert_all_contain([2]).await;
     assert_eq!(cluster.read(1).await, [2]);
     cluster.shutdown().await;
 }
@@ -92,7 +92,7 @@ async fn a_leader_that_is_cut_off_confirms_nothing() {
         "{error}"
     );
     cluster.leader().await;
-    cluster.all_show(1..10).await;
+    cluster.assert_all_contain(1..10).await;
     if error.outcome() == Outcome::NoEffect {
         assert!(!cluster.read(old).await.contains(&666));
     }
@@ -100,7 +100,7 @@ async fn a_leader_that_is_cut_off_confirms_nothing() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_was_acknowledged_survives_changes_of_leader() {
+async fn acknowledged_commands_survive_leader_changes() {
     let cluster = Cluster::start(3, config()).await;
     let mut next = 0;
     for round in 0..4 {
@@ -109,7 +109,7 @@ async fn what_was_acknowledged_survives_changes_of_leader() {
         // cut.
         let group = cluster.group(old);
         let first = next;
-        let on_their_way = tokio::spawn(async move {
+        let in_flight = tokio::spawn(async move {
             let commands = (first..first + 100).map(|number| command(number, 200)).collect();
             group.propose_many(commands).await
         });
@@ -126,7 +126,7 @@ async fn what_was_acknowledged_survives_changes_of_leader() {
             next += 1;
         }
         cluster.net.heal();
-        let outcomes = within("all outcomes", on_their_way).await.unwrap();
+        let outcomes = within("all outcomes", in_flight).await.unwrap();
         let acknowledged = outcomes
             .iter()
             .zip(first..)
@@ -134,7 +134,7 @@ async fn what_was_acknowledged_survives_changes_of_leader() {
         let acknowledged: Vec<u64> = acknowledged.map(|(_, number)| number).collect();
         cluster.leader().await;
         cluster
-            .all_show(acknowledged.into_iter().chain(next - 10..next))
+            .assert_all_contain(acknowledged.into_iter().chain(next - 10..next))
             .await;
     }
     cluster.shutdown().await;
@@ -168,14 +168,14 @@ async fn a_node_that_was_away_does_not_depose_the_leader() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn leadership_is_handed_over_on_request() {
+async fn leadership_is_transferred_on_request() {
     let cluster = Cluster::start(3, config()).await;
     cluster.acknowledge(&[1, 2, 3], 1, 50).await;
     let old = cluster.leader().await;
     let new = 1 + old % 3;
     cluster
         .group(old)
-        .transfer_leader(NodeId(new), PATIENCE)
+        .transfer_leader(NodeId(new), TIMEOUT)
         .await
         .unwrap();
     eventually("the new leader leads", || {
@@ -184,11 +184,11 @@ async fn leadership_is_handed_over_on_request() {
     .await;
     assert!(cluster.net.calls(old, new, CallKind::TransferLeader) > 0);
     cluster.acknowledge(&[1, 2, 3], 2, 50).await;
-    cluster.all_show([1, 2]).await;
+    cluster.assert_all_contain([1, 2]).await;
     assert!(
         cluster
             .group(old)
-            .transfer_leader(NodeId(9), PATIENCE)
+            .transfer_leader(NodeId(9), TIMEOUT)
             .await
             .is_err()
     );
@@ -196,7 +196,7 @@ async fn leadership_is_handed_over_on_request() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn proposals_that_wait_are_bounded_and_the_room_comes_back() {
+async fn proposals_in_flight_are_bounded_and_capacity_recovers() {
     let config = RaftConfig {
         proposals_in_flight_max: 4,
         ..config()
@@ -230,7 +230,7 @@ async fn proposals_that_wait_are_bounded_and_the_room_comes_back() {
     for number in 10..20 {
         cluster.acknowledge(&[1, 2, 3], number, 50).await;
     }
-    cluster.all_show(10..20).await;
+    cluster.assert_all_contain(10..20).await;
     cluster.shutdown().await;
 }
 
@@ -240,7 +240,7 @@ async fn a_follower_confirms_its_own_read_where_two_are_a_majority() {
         // No election happens during the test.
         let cluster = Cluster::start(count, without_timeouts()).await;
         cluster.acknowledge(&cluster.ids(), 1, 50).await;
-        cluster.all_show([1]).await;
+        cluster.assert_all_contain([1]).await;
         let leader = cluster.leader().await;
         let follower = 1 + leader % count;
         let others = cluster
@@ -249,16 +249,13 @@ async fn a_follower_confirms_its_own_read_where_two_are_a_majority() {
             .filter(|id| ![leader, follower].contains(id));
         others.for_each(|id| cluster.isolate(id));
         let heartbeats = || cluster.net.calls(leader, follower, CallKind::Heartbeat);
-        let (before, begun) = (heartbeats(), Instant::now());
+        let (before, started) = (heartbeats(), Instant::now());
         if is_confirmed {
             for _ in 0..100 {
                 assert_eq!(cluster.read(follower).await, [1]);
             }
-            let by_the_clock = begun.elapsed().div_duration_f64(config().heartbeat_interval) as u64 + 5;
-            assert!(
-                heartbeats() - before <= by_the_clock,
-                "reads triggered heartbeats"
-            );
+            let periodic = started.elapsed().div_duration_f64(config().heartbeat_interval) as u64 + 5;
+            assert!(heartbeats() - before <= periodic, "reads triggered heartbeats");
         } else {
             assert_eq!(
                 cluster.group(follower).read_barrier(SHORT).await,
@@ -270,10 +267,10 @@ async fn a_follower_confirms_its_own_read_where_two_are_a_majority() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn nodes_that_start_together_elect_without_a_timeout_and_one_alone_disturbs_nobody() {
+async fn startup_campaign_elects_early_and_does_not_disrupt_a_leader() {
     let mut cluster = Cluster::start(3, without_timeouts()).await;
     cluster.acknowledge(&[1, 2, 3], 1, 50).await;
-    cluster.all_show([1]).await;
+    cluster.assert_all_contain([1]).await;
     for id in 1..=3 {
         cluster.crash(id).await;
     }
@@ -281,39 +278,42 @@ async fn nodes_that_start_together_elect_without_a_timeout_and_one_alone_disturb
         cluster.open(id).await;
     }
     cluster.acknowledge(&[1, 2, 3], 2, 50).await;
-    cluster.all_show([1, 2]).await;
+    cluster.assert_all_contain([1, 2]).await;
     let leader = cluster.leader().await;
     let before = cluster.group(leader).leadership();
     let follower = 1 + leader % 3;
     cluster.crash(follower).await;
     cluster.net.cut(leader, follower);
-    let asked = |cluster: &Cluster| cluster.net.calls(follower, 1 + follower % 3, CallKind::PreVote);
-    let asked_before = asked(&cluster);
+    let pre_votes = |cluster: &Cluster| cluster.net.calls(follower, 1 + follower % 3, CallKind::PreVote);
+    let pre_votes_before = pre_votes(&cluster);
     cluster.open(follower).await;
-    eventually("the follower campaigns", || asked(&cluster) > asked_before + 2).await;
+    eventually("the follower campaigns", || {
+        pre_votes(&cluster) > pre_votes_before + 2
+    })
+    .await;
     cluster.net.heal();
     cluster.acknowledge(&[1, 2, 3], 3, 50).await;
-    cluster.all_show([1, 2, 3]).await;
+    cluster.assert_all_contain([1, 2, 3]).await;
     assert_eq!(cluster.group(leader).leadership(), before);
     cluster.shutdown().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn only_who_leads_passes_a_leaders_barrier() {
+async fn only_the_leader_passes_a_leader_barrier() {
     let cluster = Cluster::start(3, without_timeouts()).await;
     let leader = cluster.leader().await;
     for id in cluster.ids() {
-        let passed = cluster.group(id).leader_barrier(PATIENCE).await;
+        let passed = cluster.group(id).leader_barrier(TIMEOUT).await;
         assert_eq!(passed.is_ok(), id == leader, "node {id}");
     }
     cluster.shutdown().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn reads_keep_no_leader_whose_successor_failed() {
+async fn reads_do_not_block_an_election_after_a_failed_transfer() {
     let cluster = Cluster::start(3, config()).await;
     cluster.acknowledge(&[1, 2, 3], 1, 50).await;
-    cluster.all_show([1]).await;
+    cluster.assert_all_contain([1]).await;
     let old = cluster.leader().await;
     let (group, successor) = (cluster.group(old), 1 + old % 3);
     // The leader knows that the successor has caught up only once it has acknowledged.
@@ -331,7 +331,7 @@ async fn reads_keep_no_leader_whose_successor_failed() {
     );
     within("another election", async {
         while group.leadership().term == before.term {
-            let _passed_or_not = group.read_barrier(SHORT).await;
+            let _result = group.read_barrier(SHORT).await;
         }
     })
     .await;
@@ -342,8 +342,8 @@ async fn reads_keep_no_leader_whose_successor_failed() {
 /// Returns settings with election timeouts longer than any test waits.
 fn without_timeouts() -> RaftConfig {
     RaftConfig {
-        election_timeout_min: 10 * PATIENCE,
-        election_timeout_max: 20 * PATIENCE,
+        election_timeout_min: 10 * TIMEOUT,
+        election_timeout_max: 20 * TIMEOUT,
         ..config()
     }
 }

@@ -8,7 +8,7 @@ use eunoe_raft::RaftConfig;
 use eunoe_store::{MemStates, RocksStates};
 use eunoe_types::NodeId;
 
-use crate::support::{Cluster, GROUP, PATIENCE, States, config, eventually, peer, within};
+use crate::support::{Cluster, GROUP, States, TIMEOUT, config, eventually, peer, within};
 
 const SNAPSHOT_BYTES: u64 = 64 << 10;
 const TAIL_BYTES: u64 = 16 << 10;
@@ -23,7 +23,7 @@ fn small() -> RaftConfig {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_log_is_purged_behind_snapshots_that_bytes_trigger() {
+async fn logged_bytes_trigger_snapshots_and_log_purges() {
     for count in [1, 3] {
         let cluster = Cluster::<MemStates>::start(count, small()).await;
         let ids = cluster.ids();
@@ -40,18 +40,18 @@ async fn the_log_is_purged_behind_snapshots_that_bytes_trigger() {
             let status = cluster.group(*id).status();
             assert!(status.purged <= status.snapshot, "purged without a snapshot");
         }
-        cluster.all_show(0..60).await;
+        cluster.assert_all_contain(0..60).await;
         cluster.shutdown().await;
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_node_that_lacks_what_was_purged_gets_a_snapshot_and_refuses_a_damaged_one() {
-    a_node_that_lacks_what_was_purged_gets_a_snapshot_and_refuses_a_damaged_one_on::<MemStates>().await;
-    a_node_that_lacks_what_was_purged_gets_a_snapshot_and_refuses_a_damaged_one_on::<RocksStates>().await;
+async fn a_lagging_node_gets_a_snapshot_and_rejects_a_damaged_one() {
+    a_lagging_node_gets_a_snapshot_and_rejects_a_damaged_one_on::<MemStates>().await;
+    a_lagging_node_gets_a_snapshot_and_rejects_a_damaged_one_on::<RocksStates>().await;
 }
 
-async fn a_node_that_lacks_what_was_purged_gets_a_snapshot_and_refuses_a_damaged_one_on<S: States>() {
+async fn a_lagging_node_gets_a_snapshot_and_rejects_a_damaged_one_on<S: States>() {
     let cluster = Cluster::<S>::start(3, small()).await;
     cluster.acknowledge(&[1, 2, 3], 1_000, 100).await;
     let leader = cluster.leader().await;
@@ -78,7 +78,7 @@ async fn a_node_that_lacks_what_was_purged_gets_a_snapshot_and_refuses_a_damaged
     assert_eq!(cluster.member(away).observer.replacing.load(Ordering::SeqCst), 0);
 
     cluster.net.damage_snapshots(false);
-    cluster.all_show((0..40).chain([1_000])).await;
+    cluster.assert_all_contain((0..40).chain([1_000])).await;
     let observer = &cluster.member(away).observer;
     assert!(observer.replaced.load(Ordering::SeqCst) > 0);
     assert_eq!(
@@ -113,11 +113,11 @@ async fn a_new_node_gets_a_snapshot_and_starts_from_it_after_a_crash() {
 async fn a_new_node_gets_a_snapshot_and_starts_from_it_after_a_crash_on<S: States>() {
     let mut cluster = purged::<S>().await;
     add_second(&mut cluster).await;
-    cluster.all_show(0..40).await;
+    cluster.assert_all_contain(0..40).await;
     assert!(cluster.net.snapshots(2, true) > 0);
     cluster.crash(2).await;
     cluster.open(2).await;
-    cluster.all_show(0..40).await;
+    cluster.assert_all_contain(0..40).await;
     cluster.shutdown().await;
 }
 
@@ -138,19 +138,19 @@ async fn write_until_newer_snapshots(cluster: &Cluster<MemStates>, newest: u64) 
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_comes_after_a_snapshot_that_is_on_its_way_is_not_purged() {
+async fn entries_after_a_snapshot_in_flight_are_not_purged() {
     let mut cluster = purged::<MemStates>().await;
     cluster.net.pause_snapshots(true);
     add_second(&mut cluster).await;
     eventually("a snapshot in flight", || cluster.net.has_paused()).await;
     // This snapshot covers everything so far, so the one in flight covers no more.
-    let newest = cluster.member(1).raft.snapshot(GROUP, PATIENCE).await;
+    let newest = cluster.member(1).raft.snapshot(GROUP, TIMEOUT).await;
     let newest = newest.unwrap().index();
     let count = write_until_newer_snapshots(&cluster, newest).await;
     let purged = cluster.group(1).status().purged.map(|at| at.index);
     assert!(purged <= Some(newest), "the new node would need another snapshot");
     cluster.net.pause_snapshots(false);
-    cluster.all_show(0..count).await;
+    cluster.assert_all_contain(0..count).await;
     cluster.shutdown().await;
 }
 
@@ -161,22 +161,22 @@ async fn a_node_that_just_installed_a_snapshot_does_not_need_the_next_one() {
     add_second(&mut cluster).await;
     // Snapshot everything, so that the new node has nothing to append between installing it and being cut off
     // again.
-    let newest = cluster.member(1).raft.snapshot(GROUP, PATIENCE).await;
+    let newest = cluster.member(1).raft.snapshot(GROUP, TIMEOUT).await;
     let newest = newest.unwrap().index();
     cluster.net.heal();
     eventually("an installed snapshot", || cluster.net.snapshots(2, true) > 0).await;
     cluster.net.cut(1, 2);
     let count = write_until_newer_snapshots(&cluster, newest).await;
     // openraft performs a requested log purge as soon as an attempt to send those entries has failed.
-    let tried = cluster.net.streams(1, 2);
+    let attempts = cluster.net.streams(1, 2);
     let purged = || cluster.group(1).status().purged.map(|at| at.index);
     eventually("failed attempts", || {
-        cluster.net.streams(1, 2) >= tried + 2 || purged() > Some(newest)
+        cluster.net.streams(1, 2) >= attempts + 2 || purged() > Some(newest)
     })
     .await;
     assert!(purged() <= Some(newest), "the new node needs another snapshot");
     cluster.net.heal();
-    cluster.all_show(0..count).await;
+    cluster.assert_all_contain(0..count).await;
     assert_eq!(cluster.net.snapshots(2, true), 1);
     cluster.shutdown().await;
 }

@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
-use eunoe_raft::{RaftConfig, ReadError, applied_voters, begun_anew};
+use eunoe_raft::{RaftConfig, ReadError, applied_voters, single_member_applied};
 
 use eunoe_store::{Completion, LogEngine as _, MemStates, RocksStates, StateEngine as _};
 use eunoe_types::NodeId;
 use tokio::time::timeout;
 
-use crate::support::{Cluster, GROUP, MemCluster, PATIENCE, States, command, config, ledger, peer, within};
+use crate::support::{Cluster, GROUP, MemCluster, States, TIMEOUT, command, config, ledger, peer, within};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn all_nodes_crash_and_nothing_acknowledged_is_lost() {
@@ -21,20 +21,20 @@ async fn all_nodes_crash_and_nothing_acknowledged_is_lost_on<S: States>() {
     for number in 0..50 {
         cluster.acknowledge(&[1, 2, 3], number, 100).await;
     }
-    cluster.all_show(0..50).await;
+    cluster.assert_all_contain(0..50).await;
     let terms = cluster.group(1).leadership().term;
     for id in 1..=3 {
         cluster.crash(id).await;
     }
     cluster.open(1).await;
     // On its own the node cannot know what is committed, so recovery times out.
-    let alone = cluster.group(1).wait_recovered(Duration::from_millis(300)).await;
-    assert_eq!(alone, Err(ReadError::Timeout));
+    let recovered = cluster.group(1).wait_recovered(Duration::from_millis(300)).await;
+    assert_eq!(recovered, Err(ReadError::Timeout));
     for id in 2..=3 {
         cluster.open(id).await;
     }
     for id in 1..=3 {
-        cluster.group(id).wait_recovered(PATIENCE).await.unwrap();
+        cluster.group(id).wait_recovered(TIMEOUT).await.unwrap();
         // Even without a barrier, the node shows everything that it showed before the crash.
         assert_eq!(ledger::read(&cluster.group(id)).len(), 50);
     }
@@ -42,19 +42,19 @@ async fn all_nodes_crash_and_nothing_acknowledged_is_lost_on<S: States>() {
         cluster.group(1).leadership().term > terms,
         "a restarted leader must be elected"
     );
-    cluster.all_show(0..50).await;
+    cluster.assert_all_contain(0..50).await;
     cluster.acknowledge(&[1, 2, 3], 50, 100).await;
-    cluster.all_show(0..51).await;
+    cluster.assert_all_contain(0..51).await;
     cluster.shutdown().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_single_node_comes_back_with_everything() {
-    a_single_node_comes_back_with_everything_on::<MemStates>().await;
-    a_single_node_comes_back_with_everything_on::<RocksStates>().await;
+async fn a_single_node_recovers_everything() {
+    a_single_node_recovers_everything_on::<MemStates>().await;
+    a_single_node_recovers_everything_on::<RocksStates>().await;
 }
 
-async fn a_single_node_comes_back_with_everything_on<S: States>() {
+async fn a_single_node_recovers_everything_on<S: States>() {
     let small = RaftConfig {
         snapshot_log_bytes: 64 << 10,
         log_tail_bytes: 16 << 10,
@@ -67,27 +67,27 @@ async fn a_single_node_comes_back_with_everything_on<S: States>() {
         }
         cluster.crash(1).await;
         cluster.open(1).await;
-        cluster.group(1).wait_recovered(PATIENCE).await.unwrap();
+        cluster.group(1).wait_recovered(TIMEOUT).await.unwrap();
         assert_eq!(ledger::read(&cluster.group(1)).len() as u64, round * 20 + 20);
     }
-    cluster.all_show(0..60).await;
+    cluster.assert_all_contain(0..60).await;
     cluster.shutdown().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_snapshot_from_elsewhere_begins_a_group_of_one_that_others_join() {
-    a_snapshot_from_elsewhere_begins_a_group_of_one_that_others_join_on::<MemStates>().await;
-    a_snapshot_from_elsewhere_begins_a_group_of_one_that_others_join_on::<RocksStates>().await;
+async fn a_restored_snapshot_starts_a_group_that_others_can_join() {
+    a_restored_snapshot_starts_a_group_that_others_can_join_on::<MemStates>().await;
+    a_restored_snapshot_starts_a_group_that_others_can_join_on::<RocksStates>().await;
 }
 
-async fn a_snapshot_from_elsewhere_begins_a_group_of_one_that_others_join_on<S: States>() {
-    let former = Cluster::<S>::start(3, config()).await;
+async fn a_restored_snapshot_starts_a_group_that_others_can_join_on<S: States>() {
+    let old_cluster = Cluster::<S>::start(3, config()).await;
     for number in 0..30 {
-        former.acknowledge(&[1, 2, 3], number, 100).await;
+        old_cluster.acknowledge(&[1, 2, 3], number, 100).await;
     }
-    let kept = within("a snapshot", former.member(1).raft.snapshot(GROUP, PATIENCE)).await;
-    let kept = kept.unwrap();
-    former.acknowledge(&[1, 2, 3], 30, 100).await;
+    let pinned = within("a snapshot", old_cluster.member(1).raft.snapshot(GROUP, TIMEOUT)).await;
+    let pinned = pinned.unwrap();
+    old_cluster.acknowledge(&[1, 2, 3], 30, 100).await;
 
     let mut new = Cluster::<S>::empty(config());
     new.open(4).await;
@@ -95,32 +95,32 @@ async fn a_snapshot_from_elsewhere_begins_a_group_of_one_that_others_join_on<S: 
     let states = new.states_of(4);
     let copy = states.snapshot_dir(GROUP).join("tmp-restored");
     std::fs::create_dir_all(states.snapshot_dir(GROUP)).unwrap();
-    kept.files().copy_state(&copy).unwrap();
+    pinned.files().copy_state(&copy).unwrap();
     let engine = states.replace(GROUP, states.open(GROUP).unwrap(), &copy).unwrap();
     let before = engine.applied().unwrap().unwrap();
     assert_eq!(applied_voters(&before).unwrap(), [[1, 2, 3].map(NodeId)]);
-    let applied = begun_anew(kept.index(), NodeId(4), peer(4)).unwrap();
+    let applied = single_member_applied(pinned.index(), NodeId(4), peer(4)).unwrap();
     engine.commit(Default::default(), &applied).unwrap();
     engine.flush().unwrap();
-    drop((engine, kept));
+    drop((engine, pinned));
 
     new.open(4).await;
-    new.group(4).wait_recovered(PATIENCE).await.unwrap();
-    new.all_show(0..30).await;
+    new.group(4).wait_recovered(TIMEOUT).await.unwrap();
+    new.assert_all_contain(0..30).await;
     new.acknowledge(&[4], 30, 100).await;
     new.open(5).await;
     new.group(4).add_learner(NodeId(5), peer(5)).await.unwrap();
-    new.group(4).promote(NodeId(5), PATIENCE).await.unwrap();
-    new.all_show(0..31).await;
+    new.group(4).promote(NodeId(5), TIMEOUT).await.unwrap();
+    new.assert_all_contain(0..31).await;
     new.crash(4).await;
     new.open(4).await;
-    new.all_show(0..31).await;
+    new.assert_all_contain(0..31).await;
     new.shutdown().await;
-    former.shutdown().await;
+    old_cluster.shutdown().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn one_node_after_the_other_is_restarted_while_clients_write() {
+async fn a_rolling_restart_works_while_clients_write() {
     let mut cluster = Cluster::<MemStates>::start(3, config()).await;
     let mut next = 0;
     for id in 1..=3 {
@@ -131,15 +131,15 @@ async fn one_node_after_the_other_is_restarted_while_clients_write() {
             next += 1;
         }
         cluster.open(id).await;
-        cluster.group(id).wait_recovered(PATIENCE).await.unwrap();
-        cluster.all_show(0..next).await;
+        cluster.group(id).wait_recovered(TIMEOUT).await.unwrap();
+        cluster.assert_all_contain(0..next).await;
     }
     cluster.shutdown().await;
 }
 
 /// After a power failure the state may be ahead of the log: the state was flushed but the log was not synced.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_log_that_ends_before_the_state_and_behind_the_snapshot_serves_all_others() {
+async fn nodes_whose_state_is_ahead_of_the_log_can_serve_a_lagging_node() {
     let small = RaftConfig {
         snapshot_log_bytes: 64 << 10,
         log_tail_bytes: 16 << 10,
@@ -149,7 +149,7 @@ async fn a_log_that_ends_before_the_state_and_behind_the_snapshot_serves_all_oth
     for number in 0..20 {
         cluster.acknowledge(&[1, 2, 3], number, 10_000).await;
     }
-    cluster.all_show(0..20).await;
+    cluster.assert_all_contain(0..20).await;
     // Node 2 falls so far behind that all other nodes purge the entries it lacks.
     cluster.crash(2).await;
     for number in 20..34 {
@@ -167,21 +167,21 @@ async fn a_log_that_ends_before_the_state_and_behind_the_snapshot_serves_all_oth
     }
     cluster.leader_among(&[1, 3]).await;
     cluster.open(2).await;
-    cluster.all_show(0..34).await;
+    cluster.assert_all_contain(0..34).await;
     cluster.acknowledge(&[1, 2, 3], 34, 100).await;
-    cluster.all_show(0..35).await;
+    cluster.assert_all_contain(0..35).await;
     cluster.shutdown().await;
 }
 
 /// As above, but at the indexes that the state has passed, the log has uncommitted entries from an older
 /// leader.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn entries_of_an_older_term_do_not_come_back_where_the_state_has_gone_past_them() {
+async fn stale_entries_that_the_state_has_passed_do_not_reappear() {
     let mut cluster = Cluster::<RocksStates>::start(3, config()).await;
     for number in 0..10 {
         cluster.acknowledge(&[1, 2, 3], number, 100).await;
     }
-    cluster.all_show(0..10).await;
+    cluster.assert_all_contain(0..10).await;
     let old = cluster.leader().await;
     let others: Vec<u64> = (1..=3).filter(|id| *id != old).collect();
     let common = cluster.group(old).applied().unwrap().index;
@@ -201,7 +201,7 @@ async fn entries_of_an_older_term_do_not_come_back_where_the_state_has_gone_past
     }
     cluster.net.heal();
     cluster.open(old).await;
-    cluster.all_show(0..15).await;
+    cluster.assert_all_contain(0..15).await;
     for id in 1..=3 {
         cluster.crash(id).await;
     }
@@ -213,20 +213,20 @@ async fn entries_of_an_older_term_do_not_come_back_where_the_state_has_gone_past
     for id in 1..=3 {
         cluster.open(id).await;
     }
-    cluster.all_show(0..15).await;
+    cluster.assert_all_contain(0..15).await;
     cluster.acknowledge(&[1, 2, 3], 15, 100).await;
-    cluster.all_show(0..16).await;
+    cluster.assert_all_contain(0..16).await;
     cluster.shutdown().await;
 }
 
 /// This happens, for example, if an operator restores the node from an older copy of its data.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_node_that_lost_what_it_had_acknowledged_ends_no_leader() {
+async fn a_reverted_follower_does_not_stop_the_leader() {
     let mut cluster = MemCluster::start(3, config()).await;
     for number in 0..10 {
         cluster.acknowledge(&[1, 2, 3], number, 100).await;
     }
-    cluster.all_show(0..10).await;
+    cluster.assert_all_contain(0..10).await;
     let leader = cluster.leader().await;
     let reverted = (1..=3).find(|id| *id != leader).unwrap();
     cluster.crash(reverted).await;
@@ -251,7 +251,7 @@ async fn a_node_that_lost_what_it_had_acknowledged_ends_no_leader() {
 
 /// Makes a log call and waits for its completion.
 async fn done(call: impl FnOnce(Completion)) {
-    let (told, done) = tokio::sync::oneshot::channel();
-    call(Box::new(move |result| told.send(result).unwrap()));
+    let (sender, done) = tokio::sync::oneshot::channel();
+    call(Box::new(move |result| sender.send(result).unwrap()));
     within("a log call", done).await.unwrap().unwrap();
 }

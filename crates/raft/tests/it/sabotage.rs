@@ -11,7 +11,7 @@ use crate::support::{MemCluster as Cluster, command, config, ledger};
 const SHORT: Duration = Duration::from_millis(300);
 
 #[tokio::test]
-async fn a_leader_without_a_majority_acknowledges_what_is_lost() {
+async fn ack_before_commit_loses_an_acknowledged_command() {
     let cluster = Cluster::start(3, config()).await;
     cluster.acknowledge(&[1, 2, 3], 1, 10).await;
     let old = cluster.leader().await;
@@ -21,8 +21,8 @@ async fn a_leader_without_a_majority_acknowledges_what_is_lost() {
     let honest = tokio::time::timeout(SHORT, group.propose(command(2, 10))).await;
     assert!(honest.is_err(), "acknowledged without a majority");
     select(Some(Sabotage::AckBeforeCommit));
-    let place = group.propose(command(3, 10)).await.unwrap();
-    assert_eq!(place.to_vec(), 1u64.to_be_bytes(), "as if it were applied");
+    let position = group.propose(command(3, 10)).await.unwrap();
+    assert_eq!(position.to_vec(), 1u64.to_be_bytes(), "as if it were applied");
     select(None);
     cluster.leader_among(&others).await;
     cluster.acknowledge(&others, 4, 10).await;
@@ -32,7 +32,7 @@ async fn a_leader_without_a_majority_acknowledges_what_is_lost() {
 }
 
 #[tokio::test]
-async fn a_node_that_is_cut_off_shows_what_is_old() {
+async fn stale_read_lets_an_isolated_node_serve_old_state() {
     let cluster = Cluster::start(3, config()).await;
     cluster.acknowledge(&[1, 2, 3], 1, 10).await;
     let leader = cluster.leader().await;

@@ -14,7 +14,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::support::ledger::{self, Ledger};
 use crate::support::net::{Link, Net};
-use crate::support::{PATIENCE, command, eventually, peer};
+use crate::support::{TIMEOUT, command, eventually, peer};
 
 const GROUPS: [GroupId; 2] = [GroupId(1), GroupId(2)];
 const NODES: [u64; 3] = [1, 2, 3];
@@ -24,13 +24,13 @@ const KEPT: usize = 1;
 /// A trace of the run, one line per event: time, group, node and event.
 #[derive(Clone)]
 struct Trace {
-    begun: Instant,
+    started: Instant,
     lines: Arc<Mutex<Vec<String>>>,
 }
 
 impl Trace {
     fn note(&self, group: GroupId, node: u64, what: impl std::fmt::Debug) {
-        let at = self.begun.elapsed().as_millis();
+        let at = self.started.elapsed().as_millis();
         self.lines
             .lock()
             .unwrap()
@@ -61,7 +61,7 @@ impl Trace {
     }
 }
 
-struct Seeded {
+struct SeededCluster {
     net: Arc<Net>,
     trace: Trace,
     running: BTreeMap<u64, RaftNode>,
@@ -69,7 +69,7 @@ struct Seeded {
     _dir: TempDir,
 }
 
-impl Seeded {
+impl SeededCluster {
     async fn start() -> Self {
         let dir = TempDir::new().unwrap();
         let disks = NODES.map(|id| {
@@ -77,7 +77,7 @@ impl Seeded {
             (id, (MemLog::new(), states))
         });
         let trace = Trace {
-            begun: Instant::now(),
+            started: Instant::now(),
             lines: Arc::default(),
         };
         let mut cluster = Self {
@@ -161,11 +161,11 @@ impl Seeded {
     }
 
     /// Asserts that every node has each number below `numbers` exactly once in every group.
-    async fn all_show(&self, numbers: u64) {
+    async fn assert_all_contain(&self, numbers: u64) {
         for group in GROUPS {
             for id in NODES {
                 let group = self.group(id, group);
-                let barrier = group.read_barrier(PATIENCE).await;
+                let barrier = group.read_barrier(TIMEOUT).await;
                 self.trace.note(group.id(), id, barrier.unwrap());
                 let mut shown = ledger::read(&group);
                 shown.sort_unstable();
@@ -176,8 +176,8 @@ impl Seeded {
 }
 
 /// Runs elections, proposals, a crash of each leader, and a snapshot transfer to a node that was partitioned.
-async fn life() -> Vec<String> {
-    let mut cluster = Seeded::start().await;
+async fn scenario() -> Vec<String> {
+    let mut cluster = SeededCluster::start().await;
     let mut next = 0;
     for round in 0..4 {
         for _ in 0..4 {
@@ -208,7 +208,7 @@ async fn life() -> Vec<String> {
         .await;
     }
     cluster.net.heal();
-    cluster.all_show(next).await;
+    cluster.assert_all_contain(next).await;
     // The node serves an installed snapshot before its response is sent.
     eventually("the answers to two snapshots", || {
         cluster.net.snapshots(away, true) >= 2
@@ -228,11 +228,11 @@ fn run(seed: u64) -> Vec<String> {
         .start_paused(true)
         .build()
         .unwrap();
-    runtime.block_on(life())
+    runtime.block_on(scenario())
 }
 
 #[test]
-fn the_same_seed_gives_the_same_run_and_others_give_others() {
+fn runs_are_determined_by_the_seed() {
     let runs: Vec<_> = (0..4).map(run).collect();
     for (seed, first) in (0..).zip(&runs) {
         let second = run(seed);

@@ -36,7 +36,7 @@ async fn open(id: u64, net: &Arc<Net>, dir: &TempDir) -> (RaftNode, GroupHandle)
 }
 
 #[tokio::test(start_paused = true)]
-async fn it_is_tried_about_once_a_second_however_much_there_is_to_send() {
+async fn an_unreachable_peer_is_retried_about_once_a_second() {
     let (net, dir) = (Arc::<Net>::default(), TempDir::new().unwrap());
     let (first, second) = (open(1, &net, &dir).await, open(2, &net, &dir).await);
     let members = [1, 2, ABSENT].map(|id| (NodeId(id), peer(id)));
@@ -45,8 +45,8 @@ async fn it_is_tried_about_once_a_second_however_much_there_is_to_send() {
     let mut number = 0;
     let mut attempts = Vec::new();
     for _ in 0..3 {
-        let tried = || net.streams(1, ABSENT) + net.streams(2, ABSENT);
-        let (before, mut stored) = (tried(), 0);
+        let stream_count = || net.streams(1, ABSENT) + net.streams(2, ABSENT);
+        let (before, mut stored) = (stream_count(), 0);
         for _ in 0..100 {
             for group in &groups {
                 number += 1;
@@ -54,7 +54,7 @@ async fn it_is_tried_about_once_a_second_however_much_there_is_to_send() {
             }
             sleep(Duration::from_millis(100)).await;
         }
-        attempts.push((tried() - before, stored));
+        attempts.push((stream_count() - before, stored));
     }
     // Each period is ten seconds of continuous proposals. The backoff grows to a second, and proposals do not
     // shorten it.

@@ -18,7 +18,7 @@ use tokio::time::Instant;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Status, Streaming};
 
-use super::response::unreadable;
+use super::response::decode_error;
 use super::status::{to_rpc_status, to_status};
 use super::{auth, convert, input};
 use crate::tls::ClientIdentity;
@@ -26,9 +26,9 @@ use crate::tls::ClientIdentity;
 /// Number of results buffered for a slow caller.
 const BUFFER: usize = 64;
 /// Minimum interval between leader hints on a stream. Each hint requires a state lookup.
-const LEADER_TOLD: Duration = Duration::from_secs(1);
+const LEADER_HINT_INTERVAL: Duration = Duration::from_secs(1);
 
-type Stored = BoxFuture<'static, ApiResult<Ack>>;
+type PendingAck = BoxFuture<'static, ApiResult<Ack>>;
 
 /// Converts one message's result.
 pub(super) fn result(stored: ApiResult<Ack>, faults: &Faults) -> AppendResult {
@@ -40,7 +40,7 @@ pub(super) fn result(stored: ApiResult<Ack>, faults: &Faults) -> AppendResult {
 }
 
 /// Submits one message. A malformed message causes the later ones of its conversation to be rejected.
-async fn hand_in(sequencer: &mut Sequencer, message: Option<MessageInput>) -> Stored {
+async fn submit(sequencer: &mut Sequencer, message: Option<MessageInput>) -> PendingAck {
     let Some(message) = message else {
         return std::future::ready(Err(ApiError::invalid("message", "must be set"))).boxed();
     };
@@ -52,7 +52,7 @@ async fn hand_in(sequencer: &mut Sequencer, message: Option<MessageInput>) -> St
         }
         Err(error) => {
             if let Ok(conversation) = conversation {
-                sequencer.refuse(conversation);
+                sequencer.reject(conversation);
             }
             std::future::ready(Err(error.within("message"))).boxed()
         }
@@ -74,11 +74,11 @@ pub(super) async fn batch(
     let mut sequencer = edge.sequencer(tenant).await?;
     let mut stored = FuturesOrdered::new();
     for message in messages {
-        stored.push_back(hand_in(&mut sequencer, Some(message)).await);
+        stored.push_back(submit(&mut sequencer, Some(message)).await);
     }
     let stored: Vec<_> = stored.collect().await;
     let first = stored.iter().find_map(|stored| stored.as_ref().ok());
-    let leader = first.and_then(|ack| edge.leader_elsewhere(&ack.conversation));
+    let leader = first.and_then(|ack| edge.leader_hint(&ack.conversation));
     let results = stored.into_iter().map(|stored| result(stored, faults));
     Ok((results.collect(), leader))
 }
@@ -91,12 +91,12 @@ pub(super) struct AppendStream {
     pub(super) requests: Streaming<StreamAppendRequest>,
 }
 
-type Answer = Result<StreamAppendResponse, Status>;
+type ResponseItem = Result<StreamAppendResponse, Status>;
 
 impl AppendStream {
     /// Serves the stream in its own task.
-    pub(super) fn serve(self) -> ReceiverStream<Answer> {
-        let (out, answers) = mpsc::channel(BUFFER);
+    pub(super) fn serve(self) -> ReceiverStream<ResponseItem> {
+        let (out, responses) = mpsc::channel(BUFFER);
         tokio::spawn(async move {
             let faults = self.faults.clone();
             let identity = self.identity.clone();
@@ -111,10 +111,10 @@ impl AppendStream {
                 let _gone = out.send(Err(to_status(&error, &faults))).await;
             }
         });
-        ReceiverStream::new(answers)
+        ReceiverStream::new(responses)
     }
 
-    async fn run(mut self, out: &mpsc::Sender<Answer>) -> ApiResult<()> {
+    async fn run(mut self, out: &mpsc::Sender<ResponseItem>) -> ApiResult<()> {
         let Some(first) = next(&mut self.requests).await? else {
             return Ok(());
         };
@@ -123,10 +123,10 @@ impl AppendStream {
         let mut stored = FuturesOrdered::new();
         let mut pending = Some(first);
         let (mut ended, mut failed) = (false, None);
-        let mut answers = Answers {
+        let mut responder = Responder {
             edge: self.edge.clone(),
             faults: self.faults.clone(),
-            tell_leader: Instant::now(),
+            next_leader_hint: Instant::now(),
         };
         loop {
             if let Some(request) = pending.take() {
@@ -137,31 +137,31 @@ impl AppendStream {
                     let message = "the stream has too many conversations with rejected messages";
                     return Err(ApiError::exhausted("STREAM_CONVERSATIONS", message, 0));
                 }
-                let mut handing_in = pin!(hand_in(&mut sequencer, request.message));
+                let mut submitting = pin!(submit(&mut sequencer, request.message));
                 // A new author may have to wait for a key. Keep acknowledging stored messages in the
                 // meantime.
-                let handed_in = loop {
+                let submitted = loop {
                     tokio::select! {
                         biased;
-                        handed_in = &mut handing_in => break handed_in,
-                        is_there = answers.hand_on(&mut stored, out), if !stored.is_empty() => {
-                            if !is_there {
+                        submitted = &mut submitting => break submitted,
+                        is_connected = responder.send_next(&mut stored, out), if !stored.is_empty() => {
+                            if !is_connected {
                                 return Ok(());
                             }
                         }
                     }
                 };
-                stored.push_back(handed_in);
+                stored.push_back(submitted);
             }
-            let room = stored.len() < limits::STREAM_IN_FLIGHT_MAX;
+            let has_capacity = stored.len() < limits::STREAM_IN_FLIGHT_MAX;
             tokio::select! {
                 biased;
-                is_there = answers.hand_on(&mut stored, out), if !stored.is_empty() => {
-                    if !is_there {
+                is_connected = responder.send_next(&mut stored, out), if !stored.is_empty() => {
+                    if !is_connected {
                         return Ok(());
                     }
                 }
-                request = next(&mut self.requests), if room && !ended => match request {
+                request = next(&mut self.requests), if has_capacity && !ended => match request {
                     Ok(Some(request)) => pending = Some(request),
                     Ok(None) => ended = true,
                     // Respond to the earlier requests first.
@@ -174,32 +174,36 @@ impl AppendStream {
 }
 
 /// Builds the responses of a stream.
-struct Answers {
+struct Responder {
     edge: Edge,
     faults: Faults,
     /// The earliest time for the next leader hint.
-    tell_leader: Instant,
+    next_leader_hint: Instant,
 }
 
-impl Answers {
+impl Responder {
     /// Sends the next response once the channel has capacity. Returns whether the caller is still connected.
     /// Cancel-safe.
-    async fn hand_on(&mut self, stored: &mut FuturesOrdered<Stored>, out: &mpsc::Sender<Answer>) -> bool {
-        let Ok(place) = out.reserve().await else {
+    async fn send_next(
+        &mut self,
+        stored: &mut FuturesOrdered<PendingAck>,
+        out: &mpsc::Sender<ResponseItem>,
+    ) -> bool {
+        let Ok(permit) = out.reserve().await else {
             return false;
         };
         if let Some(stored) = stored.next().await {
-            place.send(Ok(self.answer(stored)));
+            permit.send(Ok(self.response(stored)));
         }
         true
     }
 
-    fn answer(&mut self, stored: ApiResult<Ack>) -> StreamAppendResponse {
+    fn response(&mut self, stored: ApiResult<Ack>) -> StreamAppendResponse {
         let now = Instant::now();
-        let ack = stored.as_ref().ok().filter(|_| now >= self.tell_leader);
-        let leader = ack.and_then(|ack| self.edge.leader_elsewhere(&ack.conversation));
+        let ack = stored.as_ref().ok().filter(|_| now >= self.next_leader_hint);
+        let leader = ack.and_then(|ack| self.edge.leader_hint(&ack.conversation));
         if leader.is_some() {
-            self.tell_leader = now + LEADER_TOLD;
+            self.next_leader_hint = now + LEADER_HINT_INTERVAL;
         }
         StreamAppendResponse {
             result: Some(result(stored, &self.faults)),
@@ -213,6 +217,6 @@ impl Answers {
 async fn next(requests: &mut Streaming<StreamAppendRequest>) -> ApiResult<Option<StreamAppendRequest>> {
     match requests.message().await {
         Ok(request) => Ok(request),
-        Err(status) => unreadable(&status).map_or(Ok(None), Err),
+        Err(status) => decode_error(&status).map_or(Ok(None), Err),
     }
 }

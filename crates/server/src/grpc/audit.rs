@@ -10,7 +10,7 @@ use eunoe_types::ErrorCode;
 use tonic::{Request, Response, Status};
 
 use super::auth;
-use crate::transparency::audit::{Audit, Unpublished};
+use crate::transparency::audit::{Audit, AuditError};
 
 /// The audit service of one node.
 pub struct Audits {
@@ -25,41 +25,41 @@ impl Audits {
     }
 
     /// Runs `handler` for an authenticated caller.
-    async fn answer<Q, A>(
+    async fn respond<Q, A>(
         &self,
         request: Request<Q>,
-        answer: impl AsyncFnOnce(Q) -> Result<A, Unpublished>,
+        handler: impl AsyncFnOnce(Q) -> Result<A, AuditError>,
     ) -> Result<Response<A>, Status> {
-        let answer = async |request| answer(request).await.map_err(api_error);
-        auth::answered(&self.faults, request, answer).await
+        let handler = async |request| handler(request).await.map_err(api_error);
+        auth::authenticated(&self.faults, request, handler).await
     }
 }
 
-pub(super) fn api_error(error: Unpublished) -> ApiError {
+pub(super) fn api_error(error: AuditError) -> ApiError {
     match error {
-        Unpublished::NotYet => ApiError::unavailable(
+        AuditError::NotYet => ApiError::unavailable(
             "NO_CHECKPOINT",
             "the node has no checkpoint of the transparency log yet",
         ),
-        Unpublished::NoSuchTile => ApiError::not_found("path", "the transparency log has no such tile"),
-        Unpublished::NotDestroyed => {
+        AuditError::NoSuchTile => ApiError::not_found("path", "the transparency log has no such tile"),
+        AuditError::NotDestroyed => {
             ApiError::precondition("NOT_DESTROYED", "the erasure is not DESTROYED yet")
         }
-        Unpublished::NotCosigned => {
+        AuditError::NotCosigned => {
             ApiError::unavailable("NOT_COSIGNED", "too few nodes have cosigned the transparency log")
         }
-        Unpublished::TooManyPlaces => ApiError::precondition(
+        AuditError::TooManyResidencyEntries => ApiError::precondition(
             "TOO_MANY_PLACES",
             "the transparency log has more residency entries than fit in a report, and they cannot be \
              removed; a later release may raise the limit",
         ),
-        Unpublished::Incomplete => ApiError::new(
+        AuditError::Incomplete => ApiError::new(
             ErrorCode::Internal,
             "RECEIPT_INCOMPLETE",
             "the transparency log's entries do not form a complete receipt or report",
         ),
-        Unpublished::NotTaken(error) => error.into(),
-        Unpublished::Fault(fault) => fault.into(),
+        AuditError::NotAccepted(error) => error.into(),
+        AuditError::Fault(fault) => fault.into(),
     }
 }
 
@@ -73,7 +73,7 @@ impl AuditService for Audits {
             let checkpoint = self.log.checkpoint().await?;
             Ok(proto::GetCheckpointResponse { checkpoint })
         };
-        self.answer(request, checkpoint).await
+        self.respond(request, checkpoint).await
     }
 
     async fn get_tile(
@@ -84,7 +84,7 @@ impl AuditService for Audits {
             let content = self.log.tile(&request.path).await?.into();
             Ok(proto::GetTileResponse { content })
         };
-        self.answer(request, tile).await
+        self.respond(request, tile).await
     }
 
     async fn get_policy(
@@ -95,7 +95,7 @@ impl AuditService for Audits {
             let policy = self.log.policy().await?;
             Ok(proto::GetPolicyResponse { policy })
         };
-        self.answer(request, policy).await
+        self.respond(request, policy).await
     }
 
     async fn get_residency_report(
@@ -106,7 +106,7 @@ impl AuditService for Audits {
             let report = self.log.residency().await?;
             Ok(proto::GetResidencyReportResponse { report })
         };
-        self.answer(request, residency).await
+        self.respond(request, residency).await
     }
 
     async fn replace_log_key(
@@ -117,7 +117,7 @@ impl AuditService for Audits {
             self.log.replace_key().await?;
             Ok(proto::ReplaceLogKeyResponse {})
         };
-        self.answer(request, replace).await
+        self.respond(request, replace).await
     }
 }
 
@@ -129,8 +129,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_key_that_may_be_replaced_is_not_said_to_stay() {
-        let outcome = |error| api_error(Unpublished::NotTaken(error)).outcome;
+    fn uncertain_key_replacement_reports_an_unknown_outcome() {
+        let outcome = |error| api_error(AuditError::NotAccepted(error)).outcome;
         assert_eq!(outcome(SubmitError::Unknown), Outcome::Unknown);
         assert_eq!(outcome(SubmitError::NoLeader), Outcome::NoEffect);
     }

@@ -27,7 +27,7 @@ const ERASERS: &[Role] = &[Role::Dpo, Role::Platform, Role::Subject];
 const CASE_WORKERS: &[Role] = &[Role::Dpo, Role::Platform];
 /// Roles that set retention rules for the controller. A short retention period erases a lot of data, so a
 /// role that only writes must not be able to set one.
-const RULERS: &[Role] = &[Role::Dpo];
+const RULE_WRITERS: &[Role] = &[Role::Dpo];
 /// Roles that read retention rules.
 const RULE_READERS: &[Role] = &[Role::Dpo, Role::Platform, Role::Auditor];
 const OPERATORS: &[Role] = &[Role::Operator];
@@ -75,7 +75,7 @@ const METHODS: &[(&str, &[Row])] = &[
     ),
     (
         "eunoe.policy.v1.PolicyService",
-        &[("PutRetention", RULERS), ("ListRetentions", RULE_READERS)],
+        &[("PutRetention", RULE_WRITERS), ("ListRetentions", RULE_READERS)],
     ),
     (
         "eunoe.audit.v1.AuditService",
@@ -182,16 +182,16 @@ pub(super) fn caller<T>(request: &Request<T>) -> ApiResult<ClientIdentity> {
 }
 
 /// Runs `handler` for an authenticated caller. An error that carries a fault shuts the node down.
-pub(super) async fn answered<Q, A>(
+pub(super) async fn authenticated<Q, A>(
     faults: &Faults,
     request: Request<Q>,
-    answer: impl AsyncFnOnce(Q) -> ApiResult<A>,
+    handler: impl AsyncFnOnce(Q) -> ApiResult<A>,
 ) -> Result<Response<A>, Status> {
-    let answered = match caller(&request) {
-        Ok(_) => answer(request.into_inner()).await,
+    let result = match caller(&request) {
+        Ok(_) => handler(request.into_inner()).await,
         Err(error) => Err(error),
     };
-    faults.answer(answered)
+    faults.respond(result)
 }
 
 /// Returns the tenant named in a request, if the caller may act for it.
@@ -242,11 +242,11 @@ fn person_needed() -> ApiError {
 
 /// Completes when the caller's token expires. Never completes for a caller authenticated by certificate.
 pub(super) async fn expired(identity: ClientIdentity) -> ApiError {
-    let left = identity
+    let remaining = identity
         .until
         .map(|until| until.duration_since(SystemTime::now()).unwrap_or_default());
-    match left {
-        Some(left) => tokio::time::sleep(left).await,
+    match remaining {
+        Some(remaining) => tokio::time::sleep(remaining).await,
         None => std::future::pending().await,
     }
     TokenError::Expired.into()
@@ -282,7 +282,7 @@ mod tests {
     fn every_public_method_has_a_row() {
         let services = [DESCRIPTORS, tonic_health::pb::FILE_DESCRIPTOR_SET];
         let files = services.map(|set| FileDescriptorSet::decode(set).unwrap().file);
-        let mut seen = 0;
+        let mut count = 0;
         for file in files.iter().flatten() {
             // The peer service is for nodes only and has its own listener.
             if file.package() == "eunoe.peer.v1" {
@@ -292,15 +292,15 @@ mod tests {
                 for method in &service.method {
                     let path = format!("/{}.{}/{}", file.package(), service.name(), method.name());
                     assert!(roles(&path).is_some_and(|roles| !roles.is_empty()), "{path}");
-                    seen += 1;
+                    count += 1;
                 }
             }
         }
-        assert!(seen >= 20, "{seen}");
+        assert!(count >= 20, "{count}");
     }
 
     #[test]
-    fn what_has_no_row_cannot_be_called() {
+    fn methods_without_a_row_cannot_be_called() {
         for path in [
             "",
             "/",
@@ -327,7 +327,7 @@ mod tests {
     }
 
     #[test]
-    fn people_reach_what_is_theirs() {
+    fn people_may_access_only_their_own_subject() {
         let identity = |role, subject: Option<String>| ClientIdentity {
             tenant: TenantScope::Any,
             role,

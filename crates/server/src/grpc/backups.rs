@@ -4,10 +4,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use eunoe_backup::{Found, Header};
-use eunoe_core::control::{self, SetKind};
+use eunoe_backup::{Header, ListedBackupSet};
+use eunoe_core::control::{self, BackupSetKind};
 use eunoe_node::api_error::{ApiError, ApiResult};
-use eunoe_node::backup::{Backups, Drilled, MadeSet};
+use eunoe_node::backup::{Backups, CreatedBackup, DrillReport};
 use eunoe_node::health::Faults;
 use eunoe_proto::cluster as proto;
 use eunoe_raft::GroupHandle;
@@ -32,7 +32,7 @@ pub(super) fn configured(backups: Option<&Arc<Backups>>) -> ApiResult<Arc<Backup
 }
 
 /// Streams the progress of `work`, then its result. The work is cancelled when the stream is dropped.
-pub(super) fn told<T: Send + 'static>(
+pub(super) fn progress_stream<T: Send + 'static>(
     work: BoxFuture<'static, ApiResult<T>>,
     counter: Arc<AtomicU64>,
     progress: fn(u64) -> T,
@@ -45,8 +45,8 @@ pub(super) fn told<T: Send + 'static>(
             match tokio::time::timeout(TICK, &mut work).await {
                 Ok(done) => Some((done.map_err(|error| to_status(&error, &faults)), None)),
                 Err(_) => {
-                    let far = progress(counter.load(Ordering::Relaxed));
-                    Some((Ok(far), Some((work, counter))))
+                    let update = progress(counter.load(Ordering::Relaxed));
+                    Some((Ok(update), Some((work, counter))))
                 }
             }
         }
@@ -54,10 +54,10 @@ pub(super) fn told<T: Send + 'static>(
     .boxed()
 }
 
-fn kind(kind: SetKind) -> proto::BackupKind {
+fn kind(kind: BackupSetKind) -> proto::BackupKind {
     match kind {
-        SetKind::Data => proto::BackupKind::Data,
-        SetKind::Keys => proto::BackupKind::Keys,
+        BackupSetKind::Data => proto::BackupKind::Data,
+        BackupSetKind::Keys => proto::BackupKind::Keys,
     }
 }
 
@@ -75,12 +75,12 @@ fn set(name: &str, header: &Header, sha256: &[u8; 32], bytes: u64) -> proto::Bac
     }
 }
 
-pub(super) fn made_set(made: &MadeSet) -> proto::BackupSet {
-    let written = &made.written;
-    set(&written.name, &made.header, &written.sha256, written.bytes)
+pub(super) fn created_set(created: &CreatedBackup) -> proto::BackupSet {
+    let written = &created.written;
+    set(&written.name, &created.header, &written.sha256, written.bytes)
 }
 
-pub(super) fn found_set((of, found): &(SetKind, Found)) -> proto::BackupSet {
+pub(super) fn found_set((of, found): &(BackupSetKind, ListedBackupSet)) -> proto::BackupSet {
     match &found.manifest {
         Some((manifest, sha256)) => set(&found.name, &manifest.header, sha256, manifest.bytes()),
         None => proto::BackupSet {
@@ -91,19 +91,19 @@ pub(super) fn found_set((of, found): &(SetKind, Found)) -> proto::BackupSet {
     }
 }
 
-pub(super) fn drilled(drilled: &Drilled, survival: proto::Survival) -> proto::DrillResult {
-    let sets = drilled.sets.iter().map(|(manifest, sha256)| {
+pub(super) fn drill_result(report: &DrillReport, survival: proto::Survival) -> proto::DrillResult {
+    let sets = report.sets.iter().map(|(manifest, sha256)| {
         let header = &manifest.header;
         set(&header.name(), header, sha256, manifest.bytes())
     });
     proto::DrillResult {
         sets: sets.collect(),
-        rows: drilled.rows,
-        keys_opened: drilled.keys_opened,
-        conversations: drilled.conversations,
-        messages: drilled.messages,
-        erased_conversations: drilled.erased,
-        took_ms: drilled.took_ms,
+        rows: report.rows,
+        keys_opened: report.keys_opened,
+        conversations: report.conversations,
+        messages: report.messages,
+        erased_conversations: report.erased,
+        took_ms: report.took_ms,
         survival: Some(survival),
     }
 }
@@ -148,7 +148,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_site_is_fatal_if_too_few_shares_are_elsewhere() {
+    fn site_is_a_risk_if_too_few_shares_are_at_other_sites() {
         let node = |(id, site): (u64, &str)| proto::Node {
             id,
             site: site.to_owned(),

@@ -28,7 +28,7 @@ pub struct Chat {
     faults: Faults,
 }
 
-type Answers<T> = BoxStream<'static, Result<T, Status>>;
+type ResponseStream<T> = BoxStream<'static, Result<T, Status>>;
 
 impl Chat {
     /// Creates a service for `edge`.
@@ -127,7 +127,7 @@ impl Chat {
         let response = proto::AppendMessageResponse {
             ack: Some(convert::ack(&ack)),
         };
-        Ok((response, self.edge.leader_elsewhere(&ack.conversation)))
+        Ok((response, self.edge.leader_hint(&ack.conversation)))
     }
 
     async fn append_many(
@@ -197,7 +197,7 @@ impl Chat {
     async fn download(
         &self,
         request: Request<proto::GetAttachmentRequest>,
-    ) -> ApiResult<Answers<proto::GetAttachmentResponse>> {
+    ) -> ApiResult<ResponseStream<proto::GetAttachmentResponse>> {
         let caller = auth::caller(&request)?;
         let reader = auth::reader(&caller)?;
         let request = request.into_inner();
@@ -241,7 +241,7 @@ impl Chat {
             position: page.position.encode(),
         };
         let leader = match &name {
-            ConversationName::Id(id) => self.edge.leader_elsewhere(id),
+            ConversationName::Id(id) => self.edge.leader_hint(id),
             // Without the id, a caller cannot determine which other conversations the hint applies to.
             ConversationName::ExternalRef(_) => None,
         };
@@ -251,7 +251,7 @@ impl Chat {
     async fn tail(
         &self,
         request: Request<proto::TailConversationRequest>,
-    ) -> ApiResult<Answers<proto::TailConversationResponse>> {
+    ) -> ApiResult<ResponseStream<proto::TailConversationResponse>> {
         let caller = auth::caller(&request)?;
         let reader = auth::reader(&caller)?;
         let request = request.into_inner();
@@ -357,57 +357,57 @@ fn tail_event((event, position): (TailEvent, Position)) -> proto::TailConversati
 
 #[tonic::async_trait]
 impl ChatService for Chat {
-    type GetAttachmentStream = Answers<proto::GetAttachmentResponse>;
-    type StreamAppendStream = Answers<proto::StreamAppendResponse>;
-    type TailConversationStream = Answers<proto::TailConversationResponse>;
+    type GetAttachmentStream = ResponseStream<proto::GetAttachmentResponse>;
+    type StreamAppendStream = ResponseStream<proto::StreamAppendResponse>;
+    type TailConversationStream = ResponseStream<proto::TailConversationResponse>;
 
     async fn create_conversation(
         &self,
         request: Request<proto::CreateConversationRequest>,
     ) -> Result<Response<proto::CreateConversationResponse>, Status> {
-        self.faults.answer(self.create(request).await)
+        self.faults.respond(self.create(request).await)
     }
 
     async fn get_conversation(
         &self,
         request: Request<proto::GetConversationRequest>,
     ) -> Result<Response<proto::GetConversationResponse>, Status> {
-        self.faults.answer(self.get(request).await)
+        self.faults.respond(self.get(request).await)
     }
 
     async fn list_conversations(
         &self,
         request: Request<proto::ListConversationsRequest>,
     ) -> Result<Response<proto::ListConversationsResponse>, Status> {
-        self.faults.answer(self.list(request).await)
+        self.faults.respond(self.list(request).await)
     }
 
     async fn close_conversation(
         &self,
         request: Request<proto::CloseConversationRequest>,
     ) -> Result<Response<proto::CloseConversationResponse>, Status> {
-        self.faults.answer(self.close(request).await)
+        self.faults.respond(self.close(request).await)
     }
 
     async fn append_message(
         &self,
         request: Request<proto::AppendMessageRequest>,
     ) -> Result<Response<proto::AppendMessageResponse>, Status> {
-        self.faults.answer_with_leader(self.append(request).await)
+        self.faults.respond_with_leader(self.append(request).await)
     }
 
     async fn append_messages(
         &self,
         request: Request<proto::AppendMessagesRequest>,
     ) -> Result<Response<proto::AppendMessagesResponse>, Status> {
-        self.faults.answer_with_leader(self.append_many(request).await)
+        self.faults.respond_with_leader(self.append_many(request).await)
     }
 
     async fn stream_append(
         &self,
         request: Request<Streaming<proto::StreamAppendRequest>>,
     ) -> Result<Response<Self::StreamAppendStream>, Status> {
-        self.faults.answer(auth::caller(&request).map(|identity| {
+        self.faults.respond(auth::caller(&request).map(|identity| {
             let (edge, faults) = (self.edge.clone(), self.faults.clone());
             AppendStream {
                 edge,
@@ -424,59 +424,59 @@ impl ChatService for Chat {
         &self,
         request: Request<proto::GetMessageRequest>,
     ) -> Result<Response<proto::GetMessageResponse>, Status> {
-        self.faults.answer(self.message(request).await)
+        self.faults.respond(self.message(request).await)
     }
 
     async fn list_messages(
         &self,
         request: Request<proto::ListMessagesRequest>,
     ) -> Result<Response<proto::ListMessagesResponse>, Status> {
-        self.faults.answer_with_leader(self.messages(request).await)
+        self.faults.respond_with_leader(self.messages(request).await)
     }
 
     async fn edit_message(
         &self,
         request: Request<proto::EditMessageRequest>,
     ) -> Result<Response<proto::EditMessageResponse>, Status> {
-        self.faults.answer(self.edit(request).await)
+        self.faults.respond(self.edit(request).await)
     }
 
     async fn redact_message(
         &self,
         request: Request<proto::RedactMessageRequest>,
     ) -> Result<Response<proto::RedactMessageResponse>, Status> {
-        self.faults.answer(self.redact(request).await)
+        self.faults.respond(self.redact(request).await)
     }
 
     async fn put_attachment(
         &self,
         request: Request<Streaming<proto::PutAttachmentRequest>>,
     ) -> Result<Response<proto::PutAttachmentResponse>, Status> {
-        let taken = match auth::caller(&request) {
+        let result = match auth::caller(&request) {
             Ok(caller) => transfers::upload(&self.edge, caller, request.into_inner()).await,
             Err(error) => Err(error),
         };
-        self.faults.answer(taken)
+        self.faults.respond(result)
     }
 
     async fn get_attachment(
         &self,
         request: Request<proto::GetAttachmentRequest>,
     ) -> Result<Response<Self::GetAttachmentStream>, Status> {
-        self.faults.answer(self.download(request).await)
+        self.faults.respond(self.download(request).await)
     }
 
     async fn tail_conversation(
         &self,
         request: Request<proto::TailConversationRequest>,
     ) -> Result<Response<Self::TailConversationStream>, Status> {
-        self.faults.answer(self.tail(request).await)
+        self.faults.respond(self.tail(request).await)
     }
 
     async fn typing(
         &self,
         request: Request<proto::TypingRequest>,
     ) -> Result<Response<proto::TypingResponse>, Status> {
-        self.faults.answer(self.relay_typing(request).await)
+        self.faults.respond(self.relay_typing(request).await)
     }
 }

@@ -1,9 +1,9 @@
 //! Conversions from edge results to protocol messages.
 
-use eunoe_core::data::{ConversationState, ParticipantKind, Profile, RedactionReason, Standing};
+use eunoe_core::data::{ConversationState, ParticipantKind, Profile, RedactionReason, RevisionState};
 use eunoe_node::chat::{
-    Ack, ConversationView, Edited, MessageView, Opened, PartContent, PartView, ParticipantView, Piece,
-    Redacted,
+    Ack, ConversationView, EditAck, MaybeErased, MessageView, PartContent, PartView, ParticipantView, Piece,
+    RedactionAck,
 };
 use eunoe_proto::chat as proto;
 use eunoe_types::TimeMs;
@@ -28,8 +28,8 @@ fn kind(kind: ParticipantKind) -> proto::ParticipantKind {
 /// A participant.
 pub(super) fn participant(view: ParticipantView) -> proto::Participant {
     let (subject, state) = match view.subject {
-        Opened::Ok(subject) => (subject, proto::ContentState::Ok),
-        Opened::Erased => (String::new(), proto::ContentState::Erased),
+        MaybeErased::Ok(subject) => (subject, proto::ContentState::Ok),
+        MaybeErased::Erased => (String::new(), proto::ContentState::Erased),
     };
     proto::Participant {
         subject,
@@ -73,10 +73,10 @@ pub(super) fn message(view: MessageView) -> proto::Message {
     let erased = view
         .parts
         .iter()
-        .filter(|part| matches!(part.content, Opened::Erased))
+        .filter(|part| matches!(part.content, MaybeErased::Erased))
         .count();
     let state = match erased {
-        _ if matches!(view.standing, Standing::Redacted { .. }) => proto::ContentState::Redacted,
+        _ if matches!(view.revision_state, RevisionState::Redacted { .. }) => proto::ContentState::Redacted,
         // A message has at least one part, so one without any has had them all erased.
         _ if erased == view.parts.len() => proto::ContentState::Erased,
         0 => proto::ContentState::Ok,
@@ -89,14 +89,14 @@ pub(super) fn message(view: MessageView) -> proto::Message {
         author: Some(participant(view.author)),
         parts: view.parts.into_iter().map(part).collect(),
         state: state.into(),
-        edits: view.standing.edits(),
-        edit_time: match view.standing {
-            Standing::Edited { time, .. } => Some(timestamp(time)),
-            Standing::Original | Standing::Redacted { .. } => None,
+        edits: view.revision_state.edits(),
+        edit_time: match view.revision_state {
+            RevisionState::Edited { time, .. } => Some(timestamp(time)),
+            RevisionState::Original | RevisionState::Redacted { .. } => None,
         },
-        redaction: match view.standing {
-            Standing::Redacted { reason, time, .. } => Some(redaction(reason, time)),
-            Standing::Original | Standing::Edited { .. } => None,
+        redaction: match view.revision_state {
+            RevisionState::Redacted { reason, time, .. } => Some(redaction(reason, time)),
+            RevisionState::Original | RevisionState::Edited { .. } => None,
         },
     }
 }
@@ -124,7 +124,7 @@ pub(super) fn piece(piece: Piece) -> proto::GetAttachmentResponse {
 }
 
 /// The result of an edit.
-pub(super) fn edited(edited: &Edited) -> proto::EditMessageResponse {
+pub(super) fn edited(edited: &EditAck) -> proto::EditMessageResponse {
     proto::EditMessageResponse {
         message_id: edited.id.to_string(),
         seq: edited.seq.0,
@@ -141,7 +141,7 @@ pub(super) fn edited(edited: &Edited) -> proto::EditMessageResponse {
 }
 
 /// The result of a redaction.
-pub(super) fn redacted(redacted: &Redacted) -> proto::RedactMessageResponse {
+pub(super) fn redacted(redacted: &RedactionAck) -> proto::RedactMessageResponse {
     proto::RedactMessageResponse {
         message_id: redacted.id.to_string(),
         seq: redacted.seq.0,
@@ -161,8 +161,8 @@ pub(super) fn conversation(view: ConversationView) -> proto::Conversation {
         Profile::Peer => proto::Profile::Peer,
     };
     let content_state = match &view.naming {
-        Opened::Ok(_) => proto::ContentState::Ok,
-        Opened::Erased => proto::ContentState::Erased,
+        MaybeErased::Ok(_) => proto::ContentState::Ok,
+        MaybeErased::Erased => proto::ContentState::Erased,
     };
     let naming = view.naming.ok().unwrap_or_default();
     proto::Conversation {

@@ -151,13 +151,13 @@ impl Erasures {
             .watch_erasure(tenant, id, viewer(&caller, &request.ticket)?, is_final)
             .await?;
         let (faults, exports) = (self.faults.clone(), self.exports);
-        let answer = move |step: ApiResult<ErasureView>| match step {
+        let to_response = move |step: ApiResult<ErasureView>| match step {
             Ok(view) => Ok(proto::WatchErasureResponse {
                 erasure: Some(erasure(view, exports)),
             }),
             Err(error) => Err(to_status(&error, &faults)),
         };
-        Ok(auth::until_expired(caller, steps).map(answer).boxed())
+        Ok(auth::until_expired(caller, steps).map(to_response).boxed())
     }
 }
 
@@ -269,7 +269,7 @@ pub(super) fn erasure_request(
         urgent: request.urgent,
         hold_s: request.hold_seconds,
         nonce,
-        may_begin: caller.role == Role::Dpo || !is_tenant,
+        may_start: caller.role == Role::Dpo || !is_tenant,
         own_ids: caller.role == Role::Subject,
         person: caller.person(),
     })
@@ -298,7 +298,7 @@ fn erasure(view: ErasureView, exports: bool) -> proto::Erasure {
             Some(time),
         ),
     };
-    let moment = |time: Option<TimeMs>| time.map(convert::timestamp);
+    let timestamp = |time: Option<TimeMs>| time.map(convert::timestamp);
     let grade = match row.state {
         ErasureState::Destroyed { grade, .. } => match grade {
             Grade::Evidence => proto::ErasureGrade::Evidence,
@@ -317,20 +317,20 @@ fn erasure(view: ErasureView, exports: bool) -> proto::Erasure {
         state: state.into(),
         grade: grade.into(),
         reason: i32::from(row.reason),
-        request_time: moment(Some(row.requested)),
-        fence_time: moment((row.fenced.1 > 0).then_some(row.fenced.0)),
-        rekey_time: moment(rekeyed),
-        destroy_time: moment(destroyed),
+        request_time: timestamp(Some(row.requested)),
+        fence_time: timestamp((row.fenced.1 > 0).then_some(row.fenced.0)),
+        rekey_time: timestamp(rekeyed),
+        destroy_time: timestamp(destroyed),
         fence_index: row.fenced.1,
         epoch,
         missing_nodes: view.missing.iter().map(|node| node.0).collect(),
         keys: row.keys,
         keys_left: row.left,
         commitment: bytes::Bytes::copy_from_slice(&row.commit),
-        hold_end_time: moment(hold_end),
-        cancel_time: moment(row.state.cancelled()),
+        hold_end_time: timestamp(hold_end),
+        cancel_time: timestamp(row.state.cancelled()),
         awaits_export: exports && view.unexported && state == proto::ErasureState::Rekeyed,
-        purge_time: moment(row.purged),
+        purge_time: timestamp(row.purged),
         unpurged_nodes: view.unpurged.iter().map(|node| node.0).collect(),
     }
 }
@@ -353,41 +353,41 @@ impl ErasureService for Erasures {
         &self,
         request: Request<proto::RequestErasureRequest>,
     ) -> Result<Response<proto::RequestErasureResponse>, Status> {
-        self.faults.answer(self.request(request).await)
+        self.faults.respond(self.request(request).await)
     }
 
     async fn get_erasure(
         &self,
         request: Request<proto::GetErasureRequest>,
     ) -> Result<Response<proto::GetErasureResponse>, Status> {
-        self.faults.answer(self.get(request).await)
+        self.faults.respond(self.get(request).await)
     }
 
     async fn list_erasures(
         &self,
         request: Request<proto::ListErasuresRequest>,
     ) -> Result<Response<proto::ListErasuresResponse>, Status> {
-        self.faults.answer(self.list(request).await)
+        self.faults.respond(self.list(request).await)
     }
 
     async fn cancel_erasure(
         &self,
         request: Request<proto::CancelErasureRequest>,
     ) -> Result<Response<proto::CancelErasureResponse>, Status> {
-        self.faults.answer(self.cancel(request).await)
+        self.faults.respond(self.cancel(request).await)
     }
 
     async fn get_receipt(
         &self,
         request: Request<proto::GetReceiptRequest>,
     ) -> Result<Response<proto::GetReceiptResponse>, Status> {
-        self.faults.answer(self.receipt(request).await)
+        self.faults.respond(self.receipt(request).await)
     }
 
     async fn watch_erasure(
         &self,
         request: Request<proto::WatchErasureRequest>,
     ) -> Result<Response<Self::WatchErasureStream>, Status> {
-        self.faults.answer(self.watch(request).await)
+        self.faults.respond(self.watch(request).await)
     }
 }

@@ -9,7 +9,7 @@ use std::task::{Context, Poll};
 
 use eunoe_node::api_error::{ApiError, ApiResult};
 use eunoe_node::health::{Faults, Health, HealthState, Impairment};
-use eunoe_node::residency::transfers::{Readers, Recipient};
+use eunoe_node::residency::transfers::{Recipient, TransferPolicy};
 use eunoe_node::telemetry::attribute::Attribute;
 use eunoe_node::telemetry::trace;
 use eunoe_types::{ErrorCode, Retry, Role};
@@ -23,10 +23,10 @@ use tower::{Layer, Service};
 
 use super::abort::until;
 use super::auth::{is_chat, reads_content, works_sealed};
-use super::response::{answer, deadline};
+use super::response::{deadline, respond};
 use super::status::to_status;
 use crate::oidc::{Issuer, TokenError};
-use crate::tls::{ClientConnection, ClientIdentity, Proved, TenantScope};
+use crate::tls::{Authenticated, ClientConnection, ClientIdentity, TenantScope};
 
 /// Returns the roles that may call a method, by its path. `None` if the method does not exist.
 pub type Roles = fn(&str) -> Option<&'static [Role]>;
@@ -37,7 +37,7 @@ pub struct Gate {
     issuer: Option<Issuer>,
     roles: Roles,
     health: Health,
-    readers: Readers,
+    readers: TransferPolicy,
     faults: Faults,
 }
 
@@ -62,7 +62,7 @@ impl Gate {
     /// Creates a gate that accepts tokens from `issuer`, if any, and looks up methods in `roles`. Until
     /// `health` reports that the node is serving, only operator calls pass. `readers` holds the permitted
     /// countries and counts reads by country.
-    pub fn new(issuer: Option<Issuer>, roles: Roles, health: Health, readers: Readers) -> Self {
+    pub fn new(issuer: Option<Issuer>, roles: Roles, health: Health, readers: TransferPolicy) -> Self {
         Self {
             issuer,
             roles,
@@ -75,17 +75,17 @@ impl Gate {
     fn admit<B>(&self, request: &Request<B>) -> Result<Caller, Status> {
         let refuse = |error| to_status(&error, &self.faults);
         // Authenticate first, so that an unauthenticated caller cannot discover which methods exist.
-        let connection = request.extensions().get::<Proved<ClientConnection>>();
-        let connection = connection.map(|proved| &proved.identity);
+        let connection = request.extensions().get::<Authenticated<ClientConnection>>();
+        let connection = connection.map(|authenticated| &authenticated.identity);
         let caller = self.caller(connection, request.headers()).map_err(refuse)?;
         self.readers.admit(&caller.recipients).map_err(refuse)?;
         let roles =
             (self.roles)(request.uri().path()).ok_or_else(|| Status::unimplemented("no such method"))?;
         if roles.contains(&caller.identity.role) {
-            if let Some(stopped @ Impairment::Suspended { .. }) = self.health.impaired()
+            if let Some(impairment @ Impairment::Suspended { .. }) = self.health.impaired()
                 && is_chat(request.uri().path())
             {
-                return Err(refuse(without_majority(&stopped)));
+                return Err(refuse(without_majority(&impairment)));
             }
             let is_starting = matches!(self.health.get(), HealthState::Starting(_));
             if is_starting && !works_sealed(request.uri().path()) {
@@ -108,20 +108,20 @@ impl Gate {
     fn caller(&self, connection: Option<&ClientConnection>, headers: &HeaderMap) -> ApiResult<Caller> {
         let certified = connection.and_then(|connection| connection.certified.as_ref());
         let Some(token) = bearer(headers)? else {
-            let certified = certified.ok_or_else(nobody)?;
+            let certified = certified.ok_or_else(unauthenticated)?;
             return Ok(Caller::new(certified.clone(), None));
         };
         // An invalid token fails the call. There is never a fallback to the certificate.
         let issuer = self.issuer.as_ref().ok_or(TokenError::Issuer)?;
-        let named = issuer.verify(token)?;
+        let from_token = issuer.verify(token)?;
         if let Some(certified) = certified {
-            covers(certified, &named)?;
+            covers(certified, &from_token)?;
         }
         if let Some(connection) = connection {
-            connection.proved.cancel();
+            connection.token_verified.cancel();
         }
         // The response goes to the certificate's holder, on behalf of a person who may be in another country.
-        Ok(Caller::new(named, certified))
+        Ok(Caller::new(from_token, certified))
     }
 }
 
@@ -135,14 +135,14 @@ fn sealed() -> ApiError {
 }
 
 /// Fails fast without a quorum. Otherwise each call would time out with no explanation.
-fn without_majority(stopped: &Impairment) -> ApiError {
+fn without_majority(impairment: &Impairment) -> ApiError {
     ApiError {
         retry: Retry::AfterMs(1_000),
-        ..ApiError::new(ErrorCode::Unavailable, "VOTERS_SUSPENDED", stopped.to_string())
+        ..ApiError::new(ErrorCode::Unavailable, "VOTERS_SUSPENDED", impairment.to_string())
     }
 }
 
-fn nobody() -> ApiError {
+fn unauthenticated() -> ApiError {
     let message = "the caller is not authenticated";
     ApiError::new(ErrorCode::Unauthenticated, "NO_IDENTITY", message)
 }
@@ -162,14 +162,14 @@ fn bearer(headers: &HeaderMap) -> Result<Option<&str>, TokenError> {
 }
 
 /// Checks that a token sent with a certificate only narrows what the certificate allows.
-fn covers(certified: &ClientIdentity, named: &ClientIdentity) -> ApiResult<()> {
-    let role = certified.role == named.role
-        || (certified.role == Role::Platform && matches!(named.role, Role::Agent | Role::Subject));
+fn covers(certified: &ClientIdentity, from_token: &ClientIdentity) -> ApiResult<()> {
+    let role = certified.role == from_token.role
+        || (certified.role == Role::Platform && matches!(from_token.role, Role::Agent | Role::Subject));
     if !role {
         let message = "the certificate's role does not cover the token's";
         return Err(ApiError::new(ErrorCode::PermissionDenied, "ROLE", message));
     }
-    let tenant = match (&certified.tenant, &named.tenant) {
+    let tenant = match (&certified.tenant, &from_token.tenant) {
         (TenantScope::Any, _) => true,
         (TenantScope::Name(_), TenantScope::Any) => false,
         (scope @ TenantScope::Name(_), TenantScope::Name(tenant)) => scope.includes(tenant),
@@ -219,17 +219,17 @@ where
             Ok(Caller { identity, recipients }) => {
                 // Remove the token: no service needs it, and so none can log it.
                 request.headers_mut().remove(AUTHORIZATION);
-                trace::of_present(Attribute::Role(identity.role));
-                let refusal = self.gate.readers.refusal(recipients);
+                trace::set_on_current(Attribute::Role(identity.role));
+                let refusal = self.gate.readers.revocation(recipients);
                 request.extensions_mut().insert(identity);
                 let (deadline, faults) = (deadline(request.headers()), self.gate.faults.clone());
-                let answered = answer(self.inner.call(request), deadline, faults.clone());
+                let result = respond(self.inner.call(request), deadline, faults.clone());
                 let Some(refusal) = refusal else {
-                    return answered.boxed();
+                    return result.boxed();
                 };
                 let end = refusal.map(move |error| to_status(&error, &faults)).boxed();
-                answered
-                    .map(|answered| answered.map(|response| until(response, end)))
+                result
+                    .map(|result| result.map(|response| until(response, end)))
                     .boxed()
             }
             Err(status) => std::future::ready(Ok(status.into_http())).boxed(),
@@ -243,7 +243,7 @@ mod tests {
     use eunoe_types::TenantId;
 
     use super::*;
-    use crate::oidc::tests::{World, good_claims};
+    use crate::oidc::tests::{TestIssuer, valid_claims};
 
     fn identity(role: Role, tenant: &str) -> ClientIdentity {
         let tenant = match tenant {
@@ -262,8 +262,11 @@ mod tests {
 
     #[test]
     fn a_token_narrows_a_certificate_and_never_widens_it() {
-        let reason = |certified: (Role, &str), named: (Role, &str)| {
-            let covered = covers(&identity(certified.0, certified.1), &identity(named.0, named.1));
+        let reason = |certified: (Role, &str), from_token: (Role, &str)| {
+            let covered = covers(
+                &identity(certified.0, certified.1),
+                &identity(from_token.0, from_token.1),
+            );
             covered.err().map(|error| error.reason)
         };
         let acme = |role| (role, "acme");
@@ -283,16 +286,20 @@ mod tests {
     }
 
     #[test]
-    fn who_holds_the_certificate_is_asked_for_beside_whom_the_token_names() {
-        let (world, readers, us) = (World::new(), Readers::default(), Country::from_lower_case("us"));
-        readers.follow(us.into_iter().collect());
+    fn certificate_holder_and_token_subject_both_count_as_recipients() {
+        let (world, readers, us) = (
+            TestIssuer::new(),
+            TransferPolicy::default(),
+            Country::from_lower_case("us"),
+        );
+        readers.set_transfers(us.into_iter().collect());
         let gate = Gate::new(Some(world.issuer()), |_| None, Health::default(), readers.clone());
         let front_end = ClientIdentity {
             country: us,
             ..identity(Role::Platform, "acme")
         };
         let connection = ClientConnection::new(Some(front_end));
-        let mut claims = good_claims();
+        let mut claims = valid_claims();
         claims["where"] = "de".into();
         let token = format!("Bearer {}", world.token(&claims));
         let headers = HeaderMap::from_iter([(AUTHORIZATION, token.parse().unwrap())]);
@@ -305,8 +312,8 @@ mod tests {
             "the front end counts as a reader too"
         );
         // Calls allowed by the standard contractual clauses end when the clauses are withdrawn.
-        readers.follow(Vec::new());
-        let refusal = readers.refusal(caller.recipients).unwrap();
+        readers.set_transfers(Vec::new());
+        let refusal = readers.revocation(caller.recipients).unwrap();
         assert_eq!(refusal.now_or_never().unwrap().reason, "TRANSFER");
     }
 

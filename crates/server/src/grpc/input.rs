@@ -115,8 +115,8 @@ pub(super) fn page_token(token: &str) -> Option<&str> {
 }
 
 /// The number of messages on a page.
-pub(super) fn page_size(asked: i32) -> ApiResult<usize> {
-    match usize::try_from(asked) {
+pub(super) fn page_size(requested: i32) -> ApiResult<usize> {
+    match usize::try_from(requested) {
         Ok(0) => Ok(limits::PAGE_DEFAULT),
         Ok(size) => Ok(size.min(limits::PAGE_MAX)),
         Err(_) => Err(ApiError::invalid("page_size", "must not be negative")),
@@ -337,7 +337,7 @@ fn participants(given: Vec<proto::Participant>) -> ApiResult<Vec<Person>> {
     let mut people: Vec<Person> = Vec::with_capacity(given.len());
     for (at, participant) in given.into_iter().enumerate() {
         let person = person(&format!("participants[{at}]"), Some(participant))?;
-        if people.iter().any(|known| known.subject == person.subject) {
+        if people.iter().any(|other| other.subject == person.subject) {
             return Err(ApiError::invalid(
                 format!("participants[{at}].subject"),
                 "must not be named twice",

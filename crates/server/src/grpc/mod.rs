@@ -24,7 +24,7 @@ mod transfers;
 pub use audit::Audits;
 pub use auth::roles;
 pub use chat::Chat;
-pub use cluster::{Cluster, Operator};
+pub use cluster::{Cluster, ClusterContext};
 pub use erasure::Erasures;
 pub use gate::{Gate, Gated, Roles};
 pub use policy::Policies;

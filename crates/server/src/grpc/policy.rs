@@ -56,7 +56,7 @@ pub(super) fn new_retention(request: proto::PutRetentionRequest) -> ApiResult<Ne
         return Err(ApiError::invalid("retention_class", "must be 1 to 64 bytes"));
     }
     let name = input::retention_class(request.retention_class)?;
-    let problem = |least: u32| format!("must be {least} to {}", limits::RETENTION_DAYS_MAX);
+    let problem = |min: u32| format!("must be {min} to {}", limits::RETENTION_DAYS_MAX);
     if !(1..=limits::RETENTION_DAYS_MAX).contains(&request.message_days) {
         return Err(ApiError::invalid("message_days", problem(1)));
     }
@@ -78,13 +78,13 @@ pub(super) fn new_retention(request: proto::PutRetentionRequest) -> ApiResult<Ne
 
 fn retention(view: RetentionView) -> proto::Retention {
     let is_set = view.version > 0;
-    let moment = |time| is_set.then(|| convert::timestamp(time));
+    let timestamp = |time| is_set.then(|| convert::timestamp(time));
     proto::Retention {
         version: view.version,
         message_days: view.rule.periods.message_days,
         closed_days: view.rule.periods.closed_days,
-        put_time: moment(view.rule.time),
-        in_force_time: moment(view.rule.in_force_from()),
+        put_time: timestamp(view.rule.time),
+        in_force_time: timestamp(view.rule.in_force_from()),
         retention_class: view.rule.name,
     }
 }
@@ -95,13 +95,13 @@ impl PolicyService for Policies {
         &self,
         request: Request<proto::PutRetentionRequest>,
     ) -> Result<Response<proto::PutRetentionResponse>, Status> {
-        self.faults.answer(self.put(request).await)
+        self.faults.respond(self.put(request).await)
     }
 
     async fn list_retentions(
         &self,
         request: Request<proto::ListRetentionsRequest>,
     ) -> Result<Response<proto::ListRetentionsResponse>, Status> {
-        self.faults.answer(self.list(request).await)
+        self.faults.respond(self.list(request).await)
     }
 }

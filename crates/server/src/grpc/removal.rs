@@ -9,11 +9,11 @@ use eunoe_types::{NodeId, Retry};
 use futures::future::join_all;
 use tokio::time::Instant;
 
-use super::cluster::{CHANGE_TIMEOUT, Operator};
+use super::cluster::{CHANGE_TIMEOUT, ClusterContext};
 
 /// How long the other nodes may take to reshare the root without the leaving node.
-const REFRESH_TIMEOUT: Duration = Duration::from_secs(30);
-const REFRESH_PAUSE: Duration = Duration::from_millis(100);
+const RESHARE_TIMEOUT: Duration = Duration::from_secs(30);
+const RESHARE_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Checks whether a node can be removed gracefully, as far as is known before anything is changed.
 ///
@@ -22,11 +22,11 @@ const REFRESH_PAUSE: Duration = Duration::from_millis(100);
 /// FAILED_PRECONDITION if its attestation is required and it is unreachable (`NODE_SILENT`) or cannot attest
 /// (`VAULT_SILENT`), or if the other nodes do not hold the root (`TOO_FEW_HOLDERS`). UNAVAILABLE if the node
 /// is this one, so the call must go to another node.
-pub(super) async fn check(operator: &Operator, id: NodeId) -> ApiResult<()> {
-    if !needs_word(operator, id)? {
+pub(super) async fn check(context: &ClusterContext, id: NodeId) -> ApiResult<()> {
+    if !needs_attestation(context, id)? {
         return Ok(());
     }
-    if id == operator.groups.control().node_id() {
+    if id == context.groups.control().node_id() {
         return Err(ApiError {
             retry: Retry::OtherNode,
             ..ApiError::unavailable(
@@ -35,7 +35,7 @@ pub(super) async fn check(operator: &Operator, id: NodeId) -> ApiResult<()> {
             )
         });
     }
-    let Ok(state) = operator.peers.ping(id).await else {
+    let Ok(state) = context.peers.ping(id).await else {
         return Err(ApiError::precondition(
             "NODE_SILENT",
             "the node is unreachable, so it cannot attest that it destroyed its share; start it, or remove \
@@ -44,7 +44,7 @@ pub(super) async fn check(operator: &Operator, id: NodeId) -> ApiResult<()> {
         ));
     };
     // A missing vault file is not a destroyed share: a copy may exist.
-    if state.vault_silent {
+    if state.vault_unresponsive {
         return Err(ApiError::precondition(
             "VAULT_SILENT",
             "the node's vault is unresponsive or its file is missing, so the node cannot attest that it \
@@ -53,7 +53,7 @@ pub(super) async fn check(operator: &Operator, id: NodeId) -> ApiResult<()> {
              under \"A vault is lost\"",
         ));
     }
-    others_hold_the_root(operator, id).await
+    check_others_hold_root(context, id).await
 }
 
 /// Makes a node that has left every group destroy its roots and attest to that.
@@ -61,14 +61,14 @@ pub(super) async fn check(operator: &Operator, id: NodeId) -> ApiResult<()> {
 /// # Errors
 ///
 /// As for [`check`]. The outcome is unknown if the node does not attest in time. Retrying is safe.
-pub(super) async fn retire(operator: &Operator, id: NodeId) -> ApiResult<()> {
+pub(super) async fn retire(context: &ClusterContext, id: NodeId) -> ApiResult<()> {
     // Pass a barrier to see the remaining voters and the node's earlier attestations.
-    operator.groups.control().read_barrier(CHANGE_TIMEOUT).await?;
-    if !needs_word(operator, id)? {
+    context.groups.control().read_barrier(CHANGE_TIMEOUT).await?;
+    if !needs_attestation(context, id)? {
         return Ok(());
     }
-    others_hold_the_root(operator, id).await?;
-    if operator.peers.retire(id).await.is_err() {
+    check_others_hold_root(context, id).await?;
+    if context.peers.retire(id).await.is_err() {
         return Err(ApiError::unknown(
             "the node has not yet attested that it destroyed its keys; retrying is safe",
         ));
@@ -77,8 +77,8 @@ pub(super) async fn retire(operator: &Operator, id: NodeId) -> ApiResult<()> {
 }
 
 /// Returns whether a node may hold roots and has not attested that it holds none.
-fn needs_word(operator: &Operator, id: NodeId) -> ApiResult<bool> {
-    let control = operator.groups.control();
+fn needs_attestation(context: &ClusterContext, id: NodeId) -> ApiResult<bool> {
+    let control = context.groups.control();
     let row = control.with_view(|view| control::holder(view, id))??;
     Ok(row.is_some_and(|row| !row.retired))
 }
@@ -89,9 +89,9 @@ fn needs_word(operator: &Operator, id: NodeId) -> ApiResult<bool> {
 /// # Errors
 ///
 /// An unknown outcome on timeout. Retrying is safe.
-pub(super) async fn await_refresh(operator: &Operator, id: NodeId) -> ApiResult<()> {
-    let control = operator.groups.control();
-    let deadline = Instant::now() + REFRESH_TIMEOUT;
+pub(super) async fn await_reshare(context: &ClusterContext, id: NodeId) -> ApiResult<()> {
+    let control = context.groups.control();
+    let deadline = Instant::now() + RESHARE_TIMEOUT;
     while control.with_view(|view| control::shares_root(view, id))?? {
         if Instant::now() >= deadline {
             return Err(ApiError::unknown(
@@ -99,22 +99,22 @@ pub(super) async fn await_refresh(operator: &Operator, id: NodeId) -> ApiResult<
                  retrying is safe",
             ));
         }
-        tokio::time::sleep(REFRESH_PAUSE).await;
+        tokio::time::sleep(RESHARE_POLL_INTERVAL).await;
     }
     Ok(())
 }
 
 /// Checks that a majority of the voters other than `id` hold the root, so that they can reshare it without
 /// `id`. Nodes leave the control group one at a time, so two leaving nodes never rely on each other.
-async fn others_hold_the_root(operator: &Operator, id: NodeId) -> ApiResult<()> {
-    let control = operator.groups.control();
+async fn check_others_hold_root(context: &ClusterContext, id: NodeId) -> ApiResult<()> {
+    let control = context.groups.control();
     let voters = control.leadership().members.voters.into_iter();
     let others: Vec<NodeId> = voters.filter(|voter| *voter != id).collect();
     let states = join_all(others.iter().map(async |voter| {
         if *voter == control.node_id() {
-            return (operator.own)().unsealed;
+            return (context.own_state)().unsealed;
         }
-        let state = operator.peers.ping(*voter).await;
+        let state = context.peers.ping(*voter).await;
         state.is_ok_and(|state| state.unsealed)
     }));
     let unsealed = states.await.into_iter().filter(|unsealed| *unsealed).count();

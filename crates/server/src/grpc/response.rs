@@ -42,24 +42,26 @@ pub(super) fn timeout(text: &str) -> Option<Duration> {
 }
 
 /// Returns the service's response, or an error if the deadline passes first.
-pub(super) async fn answer<E>(
-    answer: impl Future<Output = Result<Response<Body>, E>>,
+pub(super) async fn respond<E>(
+    call: impl Future<Output = Result<Response<Body>, E>>,
     deadline: Option<Instant>,
     faults: Faults,
 ) -> Result<Response<Body>, E> {
     let Some(deadline) = deadline else {
-        return answer.await.map(|response| readable(response, &faults));
+        return call.await.map(|response| with_reason(response, &faults));
     };
-    let (mut answer, mut over) = (pin!(answer), pin!(sleep_until(deadline)));
-    let answered = poll_fn(|cx| match answer.as_mut().poll(cx) {
-        Poll::Ready(answered) => Poll::Ready(Some(answered)),
+    let (mut call, mut expiry) = (pin!(call), pin!(sleep_until(deadline)));
+    let result = poll_fn(|cx| match call.as_mut().poll(cx) {
+        Poll::Ready(result) => Poll::Ready(Some(result)),
         // The library has its own timer for the same timeout, started later. Checking the clock ensures that
         // this one always fires first.
-        Poll::Pending if over.as_mut().poll(cx).is_ready() || Instant::now() >= deadline => Poll::Ready(None),
+        Poll::Pending if expiry.as_mut().poll(cx).is_ready() || Instant::now() >= deadline => {
+            Poll::Ready(None)
+        }
         Poll::Pending => Poll::Pending,
     });
-    match answered.await {
-        Some(answered) => answered.map(|response| readable(response, &faults)),
+    match result.await {
+        Some(result) => result.map(|response| with_reason(response, &faults)),
         None => Ok(to_status(&past_deadline(), &faults).into_http()),
     }
 }
@@ -77,9 +79,10 @@ fn past_deadline() -> ApiError {
 }
 
 /// Adds a reason to an error from the library. Services set their own.
-fn readable(response: Response<Body>, faults: &Faults) -> Response<Body> {
-    let refused = Status::from_header_map(response.headers()).filter(|status| status.details().is_empty());
-    match refused.and_then(|status| unreadable(&status)) {
+fn with_reason(response: Response<Body>, faults: &Faults) -> Response<Body> {
+    let bare_status =
+        Status::from_header_map(response.headers()).filter(|status| status.details().is_empty());
+    match bare_status.and_then(|status| decode_error(&status)) {
         Some(error) => to_status(&error, faults).into_http(),
         None => response,
     }
@@ -87,7 +90,7 @@ fn readable(response: Response<Body>, faults: &Faults) -> Response<Body> {
 
 /// Converts a status without details into an API error, if it means that the library could not decode the
 /// request.
-pub(super) fn unreadable(status: &Status) -> Option<ApiError> {
+pub(super) fn decode_error(status: &Status) -> Option<ApiError> {
     match status.code() {
         Code::OutOfRange => Some(ApiError::new(
             ErrorCode::ResourceExhausted,
@@ -152,24 +155,24 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_deadline_ends_what_has_no_answer_and_nothing_else() {
+    async fn deadline_ends_only_calls_without_a_response() {
         let never = std::future::pending::<Result<Response<Body>, Infallible>>();
-        let over = answer(never, Some(Instant::now()), Faults::default())
+        let expiry = respond(never, Some(Instant::now()), Faults::default())
             .await
             .unwrap();
         assert_eq!(
-            reason(&over),
+            reason(&expiry),
             (Code::DeadlineExceeded, Some("DEADLINE_EXCEEDED".into()))
         );
-        let there = std::future::ready(Ok::<_, Infallible>(Response::new(Body::empty())));
-        let there = answer(there, Some(Instant::now()), Faults::default())
+        let ready = std::future::ready(Ok::<_, Infallible>(Response::new(Body::empty())));
+        let ready = respond(ready, Some(Instant::now()), Faults::default())
             .await
             .unwrap();
-        assert!(Status::from_header_map(there.headers()).is_none());
+        assert!(Status::from_header_map(ready.headers()).is_none());
     }
 
     #[tokio::test]
-    async fn refusals_of_the_library_have_a_reason_and_those_of_services_stay() {
+    async fn library_errors_get_a_reason_and_service_errors_are_unchanged() {
         let faults = Faults::default();
         for (status, expected) in [
             (
@@ -190,8 +193,8 @@ mod tests {
             ),
         ] {
             let response = std::future::ready(Ok::<_, Infallible>(status.into_http()));
-            let answered = answer(response, None, faults.clone()).await.unwrap();
-            let (code, text) = reason(&answered);
+            let result = respond(response, None, faults.clone()).await.unwrap();
+            let (code, text) = reason(&result);
             assert_eq!((code, text.as_deref()), expected);
         }
     }

@@ -17,16 +17,16 @@ pub(super) fn status(group: &GroupHandle, nodes: &[proto::Node]) -> ApiResult<Op
         return Ok(None);
     };
     let holders: Vec<u64> = root
-        .made
+        .commitments
         .iter()
-        .flat_map(|made| made.kept.iter().map(|node| node.0))
+        .flat_map(|commitments| commitments.stored_by.iter().map(|node| node.0))
         .collect();
-    let has = |id: &u64| {
+    let has_share = |id: &u64| {
         nodes
             .iter()
             .any(|node| node.id == *id && node.share_kept == Some(true))
     };
-    let present: Vec<u64> = holders.iter().copied().filter(has).collect();
+    let present: Vec<u64> = holders.iter().copied().filter(has_share).collect();
     let threshold = u32::from(root.sharing.threshold);
     let losses_left = u32::try_from(present.len())
         .unwrap_or(u32::MAX)

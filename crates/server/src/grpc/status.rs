@@ -18,20 +18,20 @@ const LEADER: &str = "eunoe-leader";
 /// Turns results into gRPC responses.
 pub(super) trait Respond {
     /// Converts a call's result into a response. An error that carries a fault shuts the node down.
-    fn answer<T>(&self, result: ApiResult<T>) -> Result<Response<T>, Status>;
+    fn respond<T>(&self, result: ApiResult<T>) -> Result<Response<T>, Status>;
 
     /// Like [`Self::respond`], with a leader hint if another node leads.
-    fn answer_with_leader<T>(&self, result: ApiResult<(T, Option<String>)>) -> Result<Response<T>, Status>;
+    fn respond_with_leader<T>(&self, result: ApiResult<(T, Option<String>)>) -> Result<Response<T>, Status>;
 }
 
 impl Respond for Faults {
-    fn answer<T>(&self, result: ApiResult<T>) -> Result<Response<T>, Status> {
+    fn respond<T>(&self, result: ApiResult<T>) -> Result<Response<T>, Status> {
         result.map(Response::new).map_err(|error| to_status(&error, self))
     }
 
-    fn answer_with_leader<T>(&self, result: ApiResult<(T, Option<String>)>) -> Result<Response<T>, Status> {
-        let (answer, leader) = result.map_err(|error| to_status(&error, self))?;
-        let mut response = Response::new(answer);
+    fn respond_with_leader<T>(&self, result: ApiResult<(T, Option<String>)>) -> Result<Response<T>, Status> {
+        let (message, leader) = result.map_err(|error| to_status(&error, self))?;
+        let mut response = Response::new(message);
         if let Some(Ok(leader)) = leader.map(|leader| leader.parse()) {
             response.metadata_mut().insert(LEADER, leader);
         }
@@ -41,7 +41,7 @@ impl Respond for Faults {
 
 /// Converts an error into a status. An error that carries a fault shuts the node down.
 pub fn to_status(error: &ApiError, faults: &Faults) -> Status {
-    metrics::refused(error.reason);
+    metrics::count_refusal(error.reason);
     if let Some(fault) = &error.fault {
         faults.raise(fault);
     }

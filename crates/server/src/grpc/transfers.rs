@@ -8,12 +8,12 @@ use eunoe_proto::chat::{PutAttachmentRequest, PutAttachmentResponse, put_attachm
 use eunoe_types::{ErrorCode, Outcome, Retry, limits};
 use tonic::Streaming;
 
-use super::response::unreadable;
+use super::response::decode_error;
 use super::{auth, input};
 use crate::tls::ClientIdentity;
 
 /// How long a caller may be idle. An upload holds a permit that other callers need.
-const SILENCE_MAX: Duration = Duration::from_secs(60);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Receives an upload until it completes or the caller's token expires.
 pub(super) async fn upload(
@@ -22,12 +22,12 @@ pub(super) async fn upload(
     requests: Streaming<PutAttachmentRequest>,
 ) -> ApiResult<PutAttachmentResponse> {
     tokio::select! {
-        taken = take(edge, &caller, requests) => taken,
+        result = receive(edge, &caller, requests) => result,
         error = auth::expired(caller.clone()) => Err(error),
     }
 }
 
-async fn take(
+async fn receive(
     edge: &Edge,
     caller: &ClientIdentity,
     mut requests: Streaming<PutAttachmentRequest>,
@@ -71,10 +71,10 @@ async fn take(
 async fn next(
     requests: &mut Streaming<PutAttachmentRequest>,
 ) -> ApiResult<Option<put_attachment_request::Content>> {
-    let request = match tokio::time::timeout(SILENCE_MAX, requests.message()).await {
+    let request = match tokio::time::timeout(IDLE_TIMEOUT, requests.message()).await {
         Ok(Ok(request)) => request,
-        Ok(Err(status)) => return Err(unreadable(&status).unwrap_or_else(interrupted)),
-        Err(_) => return Err(silent()),
+        Ok(Err(status)) => return Err(decode_error(&status).unwrap_or_else(interrupted)),
+        Err(_) => return Err(idle_timeout()),
     };
     let Some(request) = request else { return Ok(None) };
     let content = request.content;
@@ -87,7 +87,7 @@ fn interrupted() -> ApiError {
     ApiError::unknown("the upload was interrupted; retry with the same request id to resume it")
 }
 
-fn silent() -> ApiError {
+fn idle_timeout() -> ApiError {
     ApiError {
         retry: Retry::SameRequestId,
         outcome: Outcome::Unknown,

@@ -24,9 +24,9 @@ pub(crate) const READERS: &[Reader] = &[
         let claims = serde_json::from_slice(json);
         claims.is_ok_and(|claims| {
             issuer().identity(&claims).is_ok_and(|caller| {
-                let whole = caller.tenant == TenantScope::Any;
+                let all_tenants = caller.tenant == TenantScope::Any;
                 assert!(
-                    !whole || caller.role == eunoe_types::Role::Operator,
+                    !all_tenants || caller.role == eunoe_types::Role::Operator,
                     "a non-operator token covers all tenants"
                 );
                 true

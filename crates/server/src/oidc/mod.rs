@@ -22,7 +22,7 @@ use jsonwebtoken::{Validation, decode, decode_header};
 use serde_json::{Map, Value};
 use sha2::{Digest as _, Sha256};
 
-use crate::reload::Look;
+use crate::reload::ReloadOutcome;
 use crate::tls::{ClientIdentity, TenantScope};
 use keys::{Key, KeySet};
 
@@ -33,7 +33,7 @@ const FILE_BYTES_MAX: u64 = 256 << 10;
 /// fault, and operators need time to see the alarm and repair it before all callers are locked out. But if
 /// the file was deleted because a key was stolen, trust must still end. To end it immediately, write an empty
 /// key set.
-const KEEP: Duration = Duration::from_secs(3_600);
+const STALE_KEYS_GRACE: Duration = Duration::from_secs(3_600);
 
 /// The issuer's keys cannot be used.
 #[derive(Debug, thiserror::Error)]
@@ -114,26 +114,26 @@ pub struct Issuer {
 
 struct Inner {
     config: Oidc,
-    trusted: RwLock<Trusted>,
+    trusted: RwLock<TrustedKeys>,
     /// The state of the file at the last reload, so that an invalid file is reported only once.
-    seen: Mutex<Seen>,
+    last_file: Mutex<FileState>,
 }
 
-struct Trusted {
+struct TrustedKeys {
     keys: Arc<KeySet>,
     /// When the file was last seen valid.
-    seen: Instant,
+    last_valid: Instant,
 }
 
-impl Trusted {
-    fn is_over(&self, now: Instant) -> bool {
-        now.saturating_duration_since(self.seen) > KEEP
+impl TrustedKeys {
+    fn is_expired(&self, now: Instant) -> bool {
+        now.saturating_duration_since(self.last_valid) > STALE_KEYS_GRACE
     }
 }
 
-struct Seen {
+struct FileState {
     digest: Option<[u8; 32]>,
-    good: bool,
+    valid: bool,
 }
 
 impl Issuer {
@@ -153,14 +153,14 @@ impl Issuer {
 
     /// Creates an issuer whose key file was valid at `now`.
     fn of(config: Oidc, keys: KeySet, digest: Option<[u8; 32]>, now: Instant) -> Self {
-        let trusted = Trusted {
+        let trusted = TrustedKeys {
             keys: Arc::new(keys),
-            seen: now,
+            last_valid: now,
         };
         let inner = Inner {
             config,
             trusted: RwLock::new(trusted),
-            seen: Mutex::new(Seen { digest, good: true }),
+            last_file: Mutex::new(FileState { digest, valid: true }),
         };
         Self {
             inner: Arc::new(inner),
@@ -172,31 +172,35 @@ impl Issuer {
     /// A key that is absent from a well-formed set stops being trusted immediately, even if the set has no
     /// usable key. If the file holds no well-formed set, the previous keys stay trusted for at most another
     /// hour. An error is returned once for the same contents, and once more when that hour has passed.
-    pub fn reload(&self) -> Result<Look, IssuerError> {
+    pub fn reload(&self) -> Result<ReloadOutcome, IssuerError> {
         self.reload_at(Instant::now())
     }
 
-    fn reload_at(&self, now: Instant) -> Result<Look, IssuerError> {
+    fn reload_at(&self, now: Instant) -> Result<ReloadOutcome, IssuerError> {
         let refused = |error| Err(IssuerError::of(&self.inner.config, error));
         let file = read(&self.inner.config.jwks_file);
-        let mut seen = self.inner.seen.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut last_file = self
+            .inner
+            .last_file
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
         let mut trusted = self.inner.trusted.write().unwrap_or_else(PoisonError::into_inner);
         let digest = digest(file.as_deref());
-        if seen.digest == digest && seen.good {
-            trusted.seen = now;
-            return Ok(Look::Same);
+        if last_file.digest == digest && last_file.valid {
+            trusted.last_valid = now;
+            return Ok(ReloadOutcome::Unchanged);
         }
-        if seen.digest == digest {
-            if trusted.is_over(now) && !trusted.keys.is_empty() {
+        if last_file.digest == digest {
+            if trusted.is_expired(now) && !trusted.keys.is_empty() {
                 trusted.keys = Arc::default();
                 return refused(KeySetError::Overdue);
             }
-            return Ok(Look::StillBad);
+            return Ok(ReloadOutcome::StillInvalid);
         }
         let parsed = parse(file.as_deref());
-        *seen = Seen {
+        *last_file = FileState {
             digest,
-            good: parsed.is_ok(),
+            valid: parsed.is_ok(),
         };
         match parsed {
             Ok(keys) => {
@@ -204,8 +208,11 @@ impl Issuer {
                     tracing::warn!("the issuer's key set is now empty: all tokens are rejected");
                 }
                 let keys = Arc::new(keys);
-                *trusted = Trusted { keys, seen: now };
-                Ok(Look::New)
+                *trusted = TrustedKeys {
+                    keys,
+                    last_valid: now,
+                };
+                Ok(ReloadOutcome::Reloaded)
             }
             Err(error) => {
                 if error == KeySetError::NoKey {
@@ -241,7 +248,7 @@ impl Issuer {
         validation.set_required_spec_claims(&["exp", "iss", "aud"]);
         validation.set_issuer(&[&config.issuer]);
         validation.set_audience(&[&config.audience]);
-        let token = decode(token, &key, &validation).map_err(|error| refusal(&error))?;
+        let token = decode(token, &key, &validation).map_err(|error| token_error(&error))?;
         self.identity(&token.claims)
     }
 
@@ -249,7 +256,7 @@ impl Issuer {
     /// from doing so.
     fn keys(&self, now: Instant) -> Arc<KeySet> {
         let trusted = self.inner.trusted.read().unwrap_or_else(PoisonError::into_inner);
-        if trusted.is_over(now) {
+        if trusted.is_expired(now) {
             Arc::default()
         } else {
             Arc::clone(&trusted.keys)
@@ -298,7 +305,7 @@ impl Issuer {
 }
 
 #[expect(clippy::wildcard_enum_match_arm, reason = "the library may add kinds")]
-fn refusal(error: &Error) -> TokenError {
+fn token_error(error: &Error) -> TokenError {
     match error.kind() {
         ErrorKind::ExpiredSignature => TokenError::Expired,
         ErrorKind::ImmatureSignature => TokenError::NotYetValid,

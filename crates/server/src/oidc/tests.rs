@@ -12,10 +12,10 @@ use super::*;
 const ISSUER: &str = "https://login.example.eu";
 
 /// A test issuer with an EdDSA key `e`, an ES256 key `p`, and the JWKS file that lists them.
-pub(crate) struct World {
+pub(crate) struct TestIssuer {
     ed: KeyPair,
     ec: KeyPair,
-    folder: TempDir,
+    dir: TempDir,
 }
 
 fn pair(algorithm: &'static SignatureAlgorithm) -> KeyPair {
@@ -37,7 +37,7 @@ fn now() -> u64 {
     SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_secs()
 }
 
-pub(crate) fn good_claims() -> Value {
+pub(crate) fn valid_claims() -> Value {
     json!({
         "iss": ISSUER, "aud": ["other", "eunoe"], "exp": now() + 600, "nbf": now() - 600,
         "tenant": "acme", "role": "subject", "sub": "visitor/anna"
@@ -50,15 +50,15 @@ fn signed(key: &EncodingKey, algorithm: Algorithm, id: Option<&str>, claims: &Va
     encode(&header, claims, key).unwrap()
 }
 
-impl World {
+impl TestIssuer {
     pub(crate) fn new() -> Self {
-        let world = Self {
+        let fixture = Self {
             ed: pair(&PKCS_ED25519),
             ec: pair(&PKCS_ECDSA_P256_SHA256),
-            folder: tempfile::tempdir().unwrap(),
+            dir: tempfile::tempdir().unwrap(),
         };
-        world.publish(&[ed_jwk("e", &world.ed), ec_jwk("p", &world.ec)]);
-        world
+        fixture.publish(&[ed_jwk("e", &fixture.ed), ec_jwk("p", &fixture.ec)]);
+        fixture
     }
 
     fn publish(&self, keys: &[Value]) {
@@ -66,7 +66,7 @@ impl World {
     }
 
     fn path(&self) -> PathBuf {
-        self.folder.path().join("jwks.json")
+        self.dir.path().join("jwks.json")
     }
 
     pub(crate) fn issuer(&self) -> Issuer {
@@ -95,7 +95,7 @@ impl World {
     /// Verifies the valid claims with one claim replaced (or removed, if `value` is null), and returns the
     /// error.
     fn refusal(&self, claim: &str, value: Value) -> Option<TokenError> {
-        let mut claims = good_claims();
+        let mut claims = valid_claims();
         if value.is_null() {
             claims.as_object_mut().unwrap().remove(claim);
         } else {
@@ -107,26 +107,31 @@ impl World {
 
 #[test]
 fn a_token_names_tenant_role_and_person() {
-    let world = World::new();
-    let claims = good_claims();
-    let ec = EncodingKey::from_ec_der(&world.ec.serialize_der());
+    let fixture = TestIssuer::new();
+    let claims = valid_claims();
+    let ec = EncodingKey::from_ec_der(&fixture.ec.serialize_der());
     for token in [
-        world.token(&claims),
+        fixture.token(&claims),
         signed(&ec, Algorithm::ES256, Some("p"), &claims),
     ] {
-        let named = world.issuer().verify(&token).unwrap();
-        assert_eq!(named.tenant, TenantScope::Name(TenantId::new("acme").unwrap()));
-        assert_eq!(named.role, Role::Subject);
-        assert_eq!(named.subject.as_deref(), Some("visitor/anna"));
-        assert_eq!(named.country, None);
-        let until = named.until.unwrap().duration_since(UNIX_EPOCH).unwrap().as_secs();
+        let identity = fixture.issuer().verify(&token).unwrap();
+        assert_eq!(identity.tenant, TenantScope::Name(TenantId::new("acme").unwrap()));
+        assert_eq!(identity.role, Role::Subject);
+        assert_eq!(identity.subject.as_deref(), Some("visitor/anna"));
+        assert_eq!(identity.country, None);
+        let until = identity
+            .until
+            .unwrap()
+            .duration_since(UNIX_EPOCH)
+            .unwrap()
+            .as_secs();
         assert_eq!(until, claims["exp"].as_u64().unwrap() + 30);
     }
 }
 
 #[test]
-fn each_claim_that_is_wrong_is_refused_by_name() {
-    let world = World::new();
+fn each_invalid_claim_is_rejected_with_its_own_error() {
+    let fixture = TestIssuer::new();
     for (claim, value, expected) in [
         ("exp", json!(now() - 60), TokenError::Expired),
         ("exp", Value::Null, TokenError::Claims),
@@ -151,48 +156,48 @@ fn each_claim_that_is_wrong_is_refused_by_name() {
         ("where", json!(["de"]), TokenError::Claims),
     ] {
         assert_eq!(
-            world.refusal(claim, value.clone()),
+            fixture.refusal(claim, value.clone()),
             Some(expected),
             "{claim} {value}"
         );
     }
     // Accepted: an expiry within the leeway, and a missing optional claim.
-    assert_eq!(world.refusal("exp", json!(now() - 5)), None);
-    assert_eq!(world.refusal("nbf", Value::Null), None);
+    assert_eq!(fixture.refusal("exp", json!(now() - 5)), None);
+    assert_eq!(fixture.refusal("nbf", Value::Null), None);
 }
 
 #[test]
-fn a_token_may_say_where_the_person_is() {
-    let world = World::new();
-    let mut claims = good_claims();
+fn a_token_may_carry_a_country() {
+    let fixture = TestIssuer::new();
+    let mut claims = valid_claims();
     // This claim is not the configured country claim, so it is ignored.
     claims["country"] = json!("Deutschland");
     for code in ["ch", "CH"] {
         claims["where"] = json!(code);
-        let named = world.issuer().verify(&world.token(&claims)).unwrap();
-        assert_eq!(named.country, Country::from_lower_case("ch"));
+        let identity = fixture.issuer().verify(&fixture.token(&claims)).unwrap();
+        assert_eq!(identity.country, Country::from_lower_case("ch"));
     }
 }
 
 #[test]
 fn an_operator_is_for_all_tenants_and_needs_no_person() {
-    let world = World::new();
+    let fixture = TestIssuer::new();
     let claims = json!({"iss": ISSUER, "aud": "eunoe", "exp": now() + 60, "tenant": "*", "role": "operator"});
-    let named = world.issuer().verify(&world.token(&claims)).unwrap();
+    let identity = fixture.issuer().verify(&fixture.token(&claims)).unwrap();
     assert_eq!(
-        (named.tenant, named.role, named.subject),
+        (identity.tenant, identity.role, identity.subject),
         (TenantScope::Any, Role::Operator, None)
     );
 }
 
 #[test]
 fn only_the_issuers_keys_sign_and_only_with_their_algorithm() {
-    let world = World::new();
-    let (issuer, claims) = (world.issuer(), good_claims());
+    let fixture = TestIssuer::new();
+    let (issuer, claims) = (fixture.issuer(), valid_claims());
     let foreign = EncodingKey::from_ed_der(&pair(&PKCS_ED25519).serialize_der());
-    let ec = EncodingKey::from_ec_der(&world.ec.serialize_der());
+    let ec = EncodingKey::from_ec_der(&fixture.ec.serialize_der());
     // A verifier that accepted the public key as a MAC secret would let anyone sign tokens.
-    let mac = EncodingKey::from_secret(world.ed.der_bytes());
+    let mac = EncodingKey::from_secret(fixture.ed.der_bytes());
     for (what, token) in [
         (
             "foreign key",
@@ -200,7 +205,7 @@ fn only_the_issuers_keys_sign_and_only_with_their_algorithm() {
         ),
         (
             "unknown id",
-            signed(&world.ed_key(), Algorithm::EdDSA, Some("x"), &claims),
+            signed(&fixture.ed_key(), Algorithm::EdDSA, Some("x"), &claims),
         ),
         (
             "another key's id",
@@ -211,26 +216,26 @@ fn only_the_issuers_keys_sign_and_only_with_their_algorithm() {
         assert_eq!(issuer.verify(&token).err(), Some(TokenError::Signature), "{what}");
     }
     // The claims of one token with the signature of another.
-    let (good, mut other) = (world.token(&claims), claims.clone());
+    let (good, mut other) = (fixture.token(&claims), claims.clone());
     other["role"] = json!("platform");
-    let other = world.token(&other);
+    let other = fixture.token(&other);
     let (good, other): (Vec<_>, Vec<_>) = (good.split('.').collect(), other.split('.').collect());
     let mixed = [good[0], other[1], good[2]].join(".");
     assert_eq!(issuer.verify(&mixed).err(), Some(TokenError::Signature));
 }
 
 #[test]
-fn what_is_no_token_is_malformed() {
-    let world = World::new();
-    let (issuer, claims) = (world.issuer(), good_claims());
-    let good = world.token(&claims);
+fn input_that_is_not_a_token_is_malformed() {
+    let fixture = TestIssuer::new();
+    let (issuer, claims) = (fixture.issuer(), valid_claims());
+    let good = fixture.token(&claims);
     let part = |text: &str| URL_SAFE_NO_PAD.encode(text);
     let body = good.split('.').nth(1).unwrap();
     let none = format!("{}.{body}.", part(r#"{"alg":"none","kid":"e"}"#));
     let mut critical = Header::new(Algorithm::EdDSA);
     critical.kid = Some("e".to_owned());
     critical.crit = Some(vec!["b64".to_owned()]);
-    let critical = encode(&critical, &claims, &world.ed_key()).unwrap();
+    let critical = encode(&critical, &claims, &fixture.ed_key()).unwrap();
     let mut huge = claims.clone();
     huge["more"] = json!("x".repeat(2_048));
     for token in [
@@ -240,8 +245,8 @@ fn what_is_no_token_is_malformed() {
         format!("{good}.{good}"),
         none,
         critical,
-        signed(&world.ed_key(), Algorithm::EdDSA, None, &claims),
-        world.token(&huge),
+        signed(&fixture.ed_key(), Algorithm::EdDSA, None, &claims),
+        fixture.token(&huge),
     ] {
         assert_eq!(
             issuer.verify(&token).err(),
@@ -252,68 +257,68 @@ fn what_is_no_token_is_malformed() {
 }
 
 #[test]
-fn keys_are_read_again_and_a_broken_file_changes_nothing() {
-    let world = World::new();
-    let issuer = world.issuer();
-    assert_eq!(issuer.reload().unwrap(), Look::Same);
-    let token = world.token(&good_claims());
-    std::fs::write(world.path(), "{").unwrap();
+fn keys_are_reloaded_and_a_broken_file_changes_nothing() {
+    let fixture = TestIssuer::new();
+    let issuer = fixture.issuer();
+    assert_eq!(issuer.reload().unwrap(), ReloadOutcome::Unchanged);
+    let token = fixture.token(&valid_claims());
+    std::fs::write(fixture.path(), "{").unwrap();
     let error = issuer.reload().unwrap_err();
     assert!(error.to_string().contains("jwks.json"), "{error}");
     assert_eq!(
         issuer.reload().unwrap(),
-        Look::StillBad,
+        ReloadOutcome::StillInvalid,
         "the same contents are reported only once"
     );
     assert!(issuer.verify(&token).is_ok());
     let new = pair(&PKCS_ED25519);
-    world.publish(&[ed_jwk("n", &new)]);
-    assert_eq!(issuer.reload().unwrap(), Look::New);
+    fixture.publish(&[ed_jwk("n", &new)]);
+    assert_eq!(issuer.reload().unwrap(), ReloadOutcome::Reloaded);
     assert_eq!(issuer.verify(&token).err(), Some(TokenError::Signature));
     let new = EncodingKey::from_ed_der(&new.serialize_der());
-    let token = signed(&new, Algorithm::EdDSA, Some("n"), &good_claims());
+    let token = signed(&new, Algorithm::EdDSA, Some("n"), &valid_claims());
     assert!(issuer.verify(&token).is_ok());
 }
 
 #[test]
-fn a_well_formed_set_without_the_key_ends_its_trust_at_once() {
-    let world = World::new();
-    let issuer = world.issuer();
-    let token = world.token(&good_claims());
-    world.publish(&[]);
-    assert_eq!(issuer.reload().unwrap(), Look::New);
+fn a_well_formed_set_without_the_key_revokes_it_immediately() {
+    let fixture = TestIssuer::new();
+    let issuer = fixture.issuer();
+    let token = fixture.token(&valid_claims());
+    fixture.publish(&[]);
+    assert_eq!(issuer.reload().unwrap(), ReloadOutcome::Reloaded);
     assert_eq!(issuer.verify(&token).err(), Some(TokenError::Signature));
     assert_eq!(
-        world.issuer().verify(&token).err(),
+        fixture.issuer().verify(&token).err(),
         Some(TokenError::Signature),
         "a node also starts with an empty set"
     );
-    world.publish(&[ed_jwk("e", &world.ed)]);
-    assert_eq!(issuer.reload().unwrap(), Look::New);
+    fixture.publish(&[ed_jwk("e", &fixture.ed)]);
+    assert_eq!(issuer.reload().unwrap(), ReloadOutcome::Reloaded);
     assert!(issuer.verify(&token).is_ok());
     // A set with only an unknown kind of key is an error, and the old keys are dropped because it does not
     // list them.
-    world.publish(&[json!({"kty": "new"})]);
+    fixture.publish(&[json!({"kty": "new"})]);
     assert!(issuer.reload().is_err());
     assert_eq!(issuer.verify(&token).err(), Some(TokenError::Signature));
 }
 
 #[test]
-fn keys_whose_file_is_gone_or_torn_count_for_another_hour() {
+fn keys_stay_trusted_for_an_hour_if_the_file_is_missing_or_torn() {
     let later = |minutes: u64| Instant::now() + Duration::from_secs(60 * minutes);
-    let world = World::new();
-    let token = world.token(&good_claims());
+    let fixture = TestIssuer::new();
+    let token = fixture.token(&valid_claims());
     for contents in [None, Some("{")] {
-        world.publish(&[ed_jwk("e", &world.ed)]);
-        let issuer = world.issuer();
+        fixture.publish(&[ed_jwk("e", &fixture.ed)]);
+        let issuer = fixture.issuer();
         // The hour starts when the file was last seen valid, not when it was loaded.
-        assert_eq!(issuer.reload_at(later(30)).unwrap(), Look::Same);
+        assert_eq!(issuer.reload_at(later(30)).unwrap(), ReloadOutcome::Unchanged);
         match contents {
-            None => std::fs::remove_file(world.path()).unwrap(),
-            Some(contents) => std::fs::write(world.path(), contents).unwrap(),
+            None => std::fs::remove_file(fixture.path()).unwrap(),
+            Some(contents) => std::fs::write(fixture.path(), contents).unwrap(),
         }
         assert!(issuer.reload_at(later(31)).is_err());
-        assert_eq!(issuer.reload_at(later(89)).unwrap(), Look::StillBad);
+        assert_eq!(issuer.reload_at(later(89)).unwrap(), ReloadOutcome::StillInvalid);
         assert!(issuer.verify_at(&token, later(89)).is_ok());
         // Keys expire even if a hung disk prevents the file from being reloaded.
         assert_eq!(
@@ -321,15 +326,15 @@ fn keys_whose_file_is_gone_or_torn_count_for_another_hour() {
             Some(TokenError::Signature)
         );
         assert!(issuer.reload_at(later(91)).is_err(), "the expiry is reported");
-        assert_eq!(issuer.reload_at(later(92)).unwrap(), Look::StillBad);
-        world.publish(&[ed_jwk("e", &world.ed)]);
-        assert_eq!(issuer.reload_at(later(93)).unwrap(), Look::New);
+        assert_eq!(issuer.reload_at(later(92)).unwrap(), ReloadOutcome::StillInvalid);
+        fixture.publish(&[ed_jwk("e", &fixture.ed)]);
+        assert_eq!(issuer.reload_at(later(93)).unwrap(), ReloadOutcome::Reloaded);
         assert!(issuer.verify_at(&token, later(93)).is_ok());
     }
 }
 
 #[test]
-fn sets_that_leave_a_question_are_refused() {
+fn ambiguous_or_unusable_key_sets_are_rejected() {
     let key = pair(&PKCS_ED25519);
     let parse =
         |keys: &[Value]| keys::parse(json!({"keys": keys}).to_string().as_bytes()).map(|set| set.len());

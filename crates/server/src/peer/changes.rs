@@ -27,8 +27,8 @@ pub(super) fn allows_no_spare(change: &GroupChange) -> bool {
     matches!(change, GroupChange::Remove(removal) | GroupChange::MayRemove(removal) if removal.allow_no_spare)
 }
 
-pub(super) fn read_outcome(answer: &ChangeGroupResponse) -> ChangeOutcome {
-    match (answer.refused, answer.not_leader) {
+pub(super) fn read_outcome(response: &ChangeGroupResponse) -> ChangeOutcome {
+    match (response.refused, response.not_leader) {
         (0, 0) => ChangeOutcome::Done,
         (0, leader) => ChangeOutcome::NotLeader(Some(NodeId(leader))),
         (refused, _) => match status::read_refusal(refused) {

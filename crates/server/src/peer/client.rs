@@ -7,10 +7,10 @@ use eunoe_core::Row;
 use eunoe_crypto::{Entropy as _, HandOver, SecretBytes, possession};
 use eunoe_node::env::SystemEntropy;
 use eunoe_node::peer::calls::PeerCalls;
-use eunoe_node::peer::handler::HandOverKeys;
+use eunoe_node::peer::handler::TransferSigner;
 use eunoe_node::peer::outcome::{
-    ChangeOutcome, GivenRoot, GrantError, GrantedLease, GroupChange, PeerState, ProposeOutcome, RootPart,
-    VerdictRefusal,
+    ApprovalRefusal, ChangeOutcome, GrantError, GrantedLease, GroupChange, PeerState, ProposeOutcome,
+    RootMaterial, RootPart,
 };
 use eunoe_node::telemetry::trace;
 use eunoe_proto::peer::propose_response::Outcome;
@@ -26,7 +26,7 @@ use tokio::time::Instant;
 use tonic::{Code, Request, Status};
 
 use super::changes::{allows_no_spare, node_id, read_outcome, wire_change};
-use super::links::{Lane, Link};
+use super::links::{Link, LinkChannel};
 use super::share_transfers::UNSIGNED;
 use super::transport::within;
 use super::{PeerLinks, status};
@@ -55,7 +55,7 @@ impl PeerClient {
     }
 
     fn link(&self, to: NodeId) -> Result<Link, TransportError> {
-        self.links.link(to, Lane::Requests, None)
+        self.links.link(to, LinkChannel::Requests, None)
     }
 }
 
@@ -71,7 +71,7 @@ impl PeerCalls for PeerClient {
         let Ok(mut link) = self.link(to) else {
             return ProposeOutcome::Unreachable;
         };
-        let request = timed(
+        let request = with_timeout(
             ProposeRequest {
                 group: group.0,
                 command,
@@ -105,7 +105,12 @@ impl PeerCalls for PeerClient {
             allow_no_spare: allows_no_spare(&change),
             change: Some(wire_change(change)),
         };
-        match tokio::time::timeout(deadline, link.client.change_group(timed(message, deadline))).await {
+        match tokio::time::timeout(
+            deadline,
+            link.client.change_group(with_timeout(message, deadline)),
+        )
+        .await
+        {
             Ok(Ok(response)) => read_outcome(&response.into_inner()),
             Ok(Err(status)) if had_no_effect(&status) => ChangeOutcome::Unreachable,
             Ok(Err(status)) if status.code() == Code::Aborted => ChangeOutcome::NotLeader(None),
@@ -118,24 +123,24 @@ impl PeerCalls for PeerClient {
         from: NodeId,
         (part, slot): (RootPart, Slot),
         boot_id: BootId,
-        signer: &dyn HandOverKeys,
+        signer: &dyn TransferSigner,
         timeout: Duration,
     ) -> Result<SecretBytes, GrantError> {
         let mut link = self.link(from)?;
-        let hand_over = HandOver::begin().map_err(|_| TransportError::Refused)?;
-        let signature = signer.sign_keys(from, &hand_over.public());
+        let exchange = HandOver::generate().map_err(|_| TransportError::Refused)?;
+        let signature = signer.sign_keys(from, &exchange.public());
         let message = ReleaseRootRequest {
             epoch: slot.epoch,
             attempt: slot.attempt,
             boot_id: Bytes::copy_from_slice(boot_id.as_bytes()),
-            public_key: Bytes::copy_from_slice(&hand_over.public()),
+            public_key: Bytes::copy_from_slice(&exchange.public()),
             whole: part == RootPart::Whole,
             signature: Bytes::copy_from_slice(&signature),
         };
-        let call = link.client.release_root(timed(message, timeout));
+        let call = link.client.release_root(with_timeout(message, timeout));
         match tokio::time::timeout(timeout, call).await {
             Ok(Ok(response)) => {
-                let part = hand_over.open(&response.into_inner().part);
+                let part = exchange.open(&response.into_inner().part);
                 Ok(part.map_err(|_| TransportError::Broken)?)
             }
             Ok(Err(status)) => match status::refused_grant(&status) {
@@ -153,7 +158,9 @@ impl PeerCalls for PeerClient {
         timeout: Duration,
     ) -> Result<Option<String>, TransportError> {
         let mut link = self.link(to)?;
-        let call = link.client.cosign(timed(CosignRequest { checkpoint }, timeout));
+        let call = link
+            .client
+            .cosign(with_timeout(CosignRequest { checkpoint }, timeout));
         let line = within(timeout, call).await?.into_inner().line;
         Ok((!line.is_empty()).then_some(line))
     }
@@ -161,14 +168,14 @@ impl PeerCalls for PeerClient {
     async fn install_root(
         &self,
         to: NodeId,
-        given: GivenRoot,
-        signatures: &dyn HandOverKeys,
+        material: RootMaterial,
+        signatures: &dyn TransferSigner,
     ) -> Result<(), TransportError> {
         let mut link = self.link(to)?;
         let opened = within(
             PING_TIMEOUT,
             link.client
-                .open_hand_over(timed(OpenHandOverRequest {}, PING_TIMEOUT)),
+                .open_hand_over(with_timeout(OpenHandOverRequest {}, PING_TIMEOUT)),
         );
         let keys = opened.await?.into_inner();
         let signed = [&keys.root_key[..], &keys.share_key[..]].concat();
@@ -177,14 +184,14 @@ impl PeerCalls for PeerClient {
             return Err(TransportError::Refused);
         }
         let message = InstallRootRequest {
-            epoch: given.slot.epoch,
-            attempt: given.slot.attempt,
-            root: sealed_to(&keys.root_key, given.root)?,
-            share: sealed_to(&keys.share_key, given.share)?,
+            epoch: material.slot.epoch,
+            attempt: material.slot.attempt,
+            root: encrypt_to(&keys.root_key, material.root)?,
+            share: encrypt_to(&keys.share_key, material.share)?,
         };
         within(
             INSTALL_TIMEOUT,
-            link.client.install_root(timed(message, INSTALL_TIMEOUT)),
+            link.client.install_root(with_timeout(message, INSTALL_TIMEOUT)),
         )
         .await
         .map(drop)
@@ -192,12 +199,14 @@ impl PeerCalls for PeerClient {
 
     async fn renew_lease(&self, to: NodeId, timeout: Duration) -> Result<GrantedLease, TransportError> {
         let mut link = self.link(to)?;
-        let call = link.client.renew_lease(timed(RenewLeaseRequest {}, timeout));
-        let answer = within(timeout, call).await?;
-        let answer = answer.into_inner();
+        let call = link
+            .client
+            .renew_lease(with_timeout(RenewLeaseRequest {}, timeout));
+        let reply = within(timeout, call).await?;
+        let reply = reply.into_inner();
         Ok(GrantedLease {
-            ttl_ms: answer.ttl_ms,
-            control_index: answer.control_index,
+            ttl_ms: reply.ttl_ms,
+            control_index: reply.control_index,
         })
     }
 
@@ -209,7 +218,7 @@ impl PeerCalls for PeerClient {
     ) -> Result<(), TransportError> {
         let mut link = self.link(to)?;
         let message = AwaitAppliedRequest { control_index };
-        within(timeout, link.client.await_applied(timed(message, timeout)))
+        within(timeout, link.client.await_applied(with_timeout(message, timeout)))
             .await
             .map(drop)
     }
@@ -233,7 +242,7 @@ impl PeerCalls for PeerClient {
         };
         within(
             TYPING_TIMEOUT,
-            link.client.relay_typing(timed(message, TYPING_TIMEOUT)),
+            link.client.relay_typing(with_timeout(message, TYPING_TIMEOUT)),
         )
         .await
         .map(drop)
@@ -241,12 +250,12 @@ impl PeerCalls for PeerClient {
 
     async fn ping(&self, to: NodeId) -> Result<PeerState, TransportError> {
         let mut link = self.link(to)?;
-        let answer = within(
+        let reply = within(
             PING_TIMEOUT,
-            link.client.ping(timed(PingRequest {}, PING_TIMEOUT)),
+            link.client.ping(with_timeout(PingRequest {}, PING_TIMEOUT)),
         )
         .await?;
-        read_state(to, answer.into_inner())
+        read_state(to, reply.into_inner())
     }
 
     async fn round_trip(&self, to: NodeId) -> Result<Duration, TransportError> {
@@ -257,15 +266,15 @@ impl PeerCalls for PeerClient {
             .map_err(|_| TransportError::Refused)?;
         let nonce = Bytes::copy_from_slice(&nonce);
         let request = EchoRequest { nonce: nonce.clone() };
-        let request = timed(request, PING_TIMEOUT);
-        let asked = Instant::now();
-        let answer = within(PING_TIMEOUT, link.client.echo(request)).await?;
-        let took = asked.elapsed();
-        let is_answer = answer.into_inner().nonce == nonce;
-        is_answer.then_some(took).ok_or(TransportError::Broken)
+        let request = with_timeout(request, PING_TIMEOUT);
+        let sent_at = Instant::now();
+        let reply = within(PING_TIMEOUT, link.client.echo(request)).await?;
+        let elapsed = sent_at.elapsed();
+        let is_valid = reply.into_inner().nonce == nonce;
+        is_valid.then_some(elapsed).ok_or(TransportError::Broken)
     }
 
-    async fn possession(&self, to: NodeId, rows: Vec<Row>) -> Result<Duration, TransportError> {
+    async fn prove_possession(&self, to: NodeId, rows: Vec<Row>) -> Result<Duration, TransportError> {
         let mut link = self.link(to)?;
         let mut nonce = [0; 32];
         SystemEntropy
@@ -276,36 +285,36 @@ impl PeerCalls for PeerClient {
             nonce: Bytes::copy_from_slice(&nonce),
             rows: keys.into_iter().map(Bytes::from).collect(),
         };
-        let request = timed(request, PING_TIMEOUT);
-        let asked = Instant::now();
-        let answer = within(PING_TIMEOUT, link.client.possess(request)).await?;
-        let took = asked.elapsed();
+        let request = with_timeout(request, PING_TIMEOUT);
+        let sent_at = Instant::now();
+        let reply = within(PING_TIMEOUT, link.client.possess(request)).await?;
+        let elapsed = sent_at.elapsed();
         // If the link has reconnected in the meantime, the response is bound to a different connection and
         // the caller retries.
         let binding = link.binding.get().ok_or(TransportError::Broken)?;
-        let is_answer = answer.into_inner().mac == possession(binding.secret(), &nonce, &values)[..];
-        is_answer.then_some(took).ok_or(TransportError::Broken)
+        let is_valid = reply.into_inner().mac == possession(binding.secret(), &nonce, &values)[..];
+        is_valid.then_some(elapsed).ok_or(TransportError::Broken)
     }
 
-    async fn judge_node(
+    async fn approve_node(
         &self,
         to: NodeId,
         certificate: &str,
         timeout: Duration,
-    ) -> Result<(), VerdictRefusal> {
-        let silent = |_: TransportError| VerdictRefusal::Silent;
-        let mut link = self.link(to).map_err(silent)?;
+    ) -> Result<(), ApprovalRefusal> {
+        let unresponsive = |_: TransportError| ApprovalRefusal::Unresponsive;
+        let mut link = self.link(to).map_err(unresponsive)?;
         let certificate = certificate.to_owned();
         let call = link
             .client
-            .judge_node(timed(JudgeNodeRequest { certificate }, timeout));
-        let answer = within(timeout, call).await.map_err(silent)?;
-        status::read_verdict(answer.into_inner().refused)
+            .judge_node(with_timeout(JudgeNodeRequest { certificate }, timeout));
+        let reply = within(timeout, call).await.map_err(unresponsive)?;
+        status::read_approval(reply.into_inner().refused)
     }
 
     async fn retire(&self, to: NodeId) -> Result<(), TransportError> {
         let mut link = self.link(to)?;
-        let request = timed(RetireRequest {}, RETIRE_TIMEOUT);
+        let request = with_timeout(RetireRequest {}, RETIRE_TIMEOUT);
         within(RETIRE_TIMEOUT, link.client.retire(request))
             .await
             .map(drop)
@@ -313,50 +322,50 @@ impl PeerCalls for PeerClient {
 
     async fn drain(&self, to: NodeId) -> Result<Vec<GroupId>, TransportError> {
         let mut link = self.link(to)?;
-        let answer = within(
+        let reply = within(
             DRAIN_TIMEOUT,
-            link.client.drain(timed(DrainRequest {}, DRAIN_TIMEOUT)),
+            link.client.drain(with_timeout(DrainRequest {}, DRAIN_TIMEOUT)),
         )
         .await?;
-        Ok(answer.into_inner().leader_of.into_iter().map(GroupId).collect())
+        Ok(reply.into_inner().leader_of.into_iter().map(GroupId).collect())
     }
 }
 
 /// Decodes the state that `from` reports, after checking that the response carries its node id.
-pub(super) fn read_state(from: NodeId, answer: PingResponse) -> Result<PeerState, TransportError> {
-    let state = match NodeId(answer.node_id) {
+pub(super) fn read_state(from: NodeId, reply: PingResponse) -> Result<PeerState, TransportError> {
+    let state = match NodeId(reply.node_id) {
         node if node == from => PeerState {
             node,
-            unsealed: answer.unsealed,
-            begun: answer.begun.into_iter().map(GroupId).collect(),
-            genesis: answer.genesis,
-            draining: answer.draining,
-            knows_asker: answer.knows_asker,
-            started: answer.started,
-            lease_left_ms: answer.lease_left_ms,
-            share_kept: answer.share_kept,
-            vault_silent: answer.vault_silent,
-            vault: answer.vault_class.parse().map_err(|_| TransportError::Broken)?,
-            boot: BootId::try_from(&answer.boot_id[..]).map_err(|_| TransportError::Broken)?,
-            time: TimeMs(answer.time_ms),
-            lease_ms: answer.lease_ms,
+            unsealed: reply.unsealed,
+            initialised_groups: reply.begun.into_iter().map(GroupId).collect(),
+            genesis: reply.genesis,
+            draining: reply.draining,
+            knows_requester: reply.knows_asker,
+            started: reply.started,
+            lease_left_ms: reply.lease_left_ms,
+            holds_share: reply.share_kept,
+            vault_unresponsive: reply.vault_silent,
+            vault: reply.vault_class.parse().map_err(|_| TransportError::Broken)?,
+            boot: BootId::try_from(&reply.boot_id[..]).map_err(|_| TransportError::Broken)?,
+            time: TimeMs(reply.time_ms),
+            lease_ms: reply.lease_ms,
             // Releases that support only version 1 do not set this field.
-            version: answer.cluster_version.max(1),
+            version: reply.cluster_version.max(1),
         },
         _ => return Err(TransportError::Broken),
     };
     // Reject a process with an invalid lease duration: the log would not grant it a root.
-    if state.process().has_lease() {
+    if state.process().has_valid_lease() {
         Ok(state)
     } else {
         Err(TransportError::Broken)
     }
 }
 
-fn timed<T>(message: T, timeout: Duration) -> Request<T> {
+fn with_timeout<T>(message: T, timeout: Duration) -> Request<T> {
     let mut request = Request::new(message);
     request.set_timeout(timeout);
-    if let Some((name, value)) = trace::header_of_peer() {
+    if let Some((name, value)) = trace::peer_header() {
         request.metadata_mut().insert(name, value);
     }
     request
@@ -369,11 +378,11 @@ fn had_no_effect(status: &Status) -> bool {
 }
 
 /// Encrypts the secret, if any, to one of the peer's public keys.
-fn sealed_to(public: &Bytes, secret: Option<SecretBytes>) -> Result<Bytes, TransportError> {
+fn encrypt_to(public: &Bytes, secret: Option<SecretBytes>) -> Result<Bytes, TransportError> {
     let Some(secret) = secret else {
         return Ok(Bytes::new());
     };
     let public = public[..].try_into().map_err(|_| TransportError::Broken)?;
-    let sealed = HandOver::seal_to(public, &secret).map_err(|_| TransportError::Broken)?;
-    Ok(sealed.into())
+    let encrypted = HandOver::seal_to(public, &secret).map_err(|_| TransportError::Broken)?;
+    Ok(encrypted.into())
 }

@@ -29,7 +29,7 @@ pub(crate) const KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(5);
 /// The traffic classes that each get their own connection. The first three are Raft's [`Channel`]s, which
 /// must not block each other.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Lane {
+pub(super) enum LinkChannel {
     Control,
     Append,
     Bulk,
@@ -37,12 +37,12 @@ pub(super) enum Lane {
     Requests,
 }
 
-impl From<Channel> for Lane {
+impl From<Channel> for LinkChannel {
     fn from(channel: Channel) -> Self {
         match channel {
-            Channel::Control => Lane::Control,
-            Channel::Append => Lane::Append,
-            Channel::Bulk => Lane::Bulk,
+            Channel::Control => LinkChannel::Control,
+            Channel::Append => LinkChannel::Append,
+            Channel::Bulk => LinkChannel::Bulk,
         }
     }
 }
@@ -56,9 +56,9 @@ pub struct PeerLinks {
 struct Inner {
     material: TlsMaterial,
     directory: PeerDirectory,
-    links: Mutex<BTreeMap<(NodeId, Lane), Link>>,
+    links: Mutex<BTreeMap<(NodeId, LinkChannel), Link>>,
     /// Nodes that did not respond to the last call.
-    silent: Mutex<BTreeSet<NodeId>>,
+    unresponsive: Mutex<BTreeSet<NodeId>>,
 }
 
 /// A connection that connects and reconnects on demand.
@@ -78,7 +78,7 @@ impl PeerLinks {
                 material,
                 directory,
                 links: Mutex::default(),
-                silent: Mutex::default(),
+                unresponsive: Mutex::default(),
             }),
         }
     }
@@ -89,16 +89,20 @@ impl PeerLinks {
     }
 
     /// Records whether a node responded. Logs only changes, not every attempt.
-    pub(super) fn note<T>(&self, node: NodeId, answer: &Result<T, TransportError>) {
-        let mut silent = self.inner.silent.lock().unwrap_or_else(PoisonError::into_inner);
-        match answer {
+    pub(super) fn record_outcome<T>(&self, node: NodeId, result: &Result<T, TransportError>) {
+        let mut unresponsive = self
+            .inner
+            .unresponsive
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
+        match result {
             Ok(_) | Err(TransportError::Refused | TransportError::Removed) => {
-                if silent.remove(&node) {
+                if unresponsive.remove(&node) {
                     tracing::info!(%node, "a peer is responding again");
                 }
             }
             Err(error @ (TransportError::Unreachable | TransportError::Timeout | TransportError::Broken)) => {
-                if silent.insert(node) {
+                if unresponsive.insert(node) {
                     tracing::warn!(%node, %error, "a peer is not responding");
                 }
             }
@@ -110,24 +114,28 @@ impl PeerLinks {
     pub(super) fn link(
         &self,
         node: NodeId,
-        lane: Lane,
+        channel: LinkChannel,
         pinned: Option<&SpkiHash>,
     ) -> Result<Link, TransportError> {
         let mut links = self.inner.links.lock().unwrap_or_else(PoisonError::into_inner);
         let Some(entry) = self.inner.directory.get(node) else {
             links.retain(|(id, _), _| *id != node);
-            let mut silent = self.inner.silent.lock().unwrap_or_else(PoisonError::into_inner);
-            silent.remove(&node);
+            let mut unresponsive = self
+                .inner
+                .unresponsive
+                .lock()
+                .unwrap_or_else(PoisonError::into_inner);
+            unresponsive.remove(&node);
             return Err(TransportError::Refused);
         };
         if pinned.is_some_and(|pinned| *pinned != entry.spki_sha256) {
             return Err(TransportError::Refused);
         }
-        if let Some(link) = links.get(&(node, lane)).filter(|link| link.entry == entry) {
+        if let Some(link) = links.get(&(node, channel)).filter(|link| link.entry == entry) {
             return Ok(link.clone());
         }
         let link = self.inner.open(node, entry)?;
-        links.insert((node, lane), link.clone());
+        links.insert((node, channel), link.clone());
         Ok(link)
     }
 }

@@ -9,7 +9,7 @@ use eunoe_node::identity::directory::PeerDirectory;
 use eunoe_node::identity::peer::PeerIdentity;
 use eunoe_node::peer::handler::PeerHandler;
 use eunoe_node::peer::inbound::RaftInbound;
-use eunoe_node::peer::outcome::{ChangeOutcome, GivenRoot, ProposeOutcome, RefusedGrant, RootPart};
+use eunoe_node::peer::outcome::{ChangeOutcome, ProposeOutcome, RefusedGrant, RootMaterial, RootPart};
 use eunoe_node::telemetry::attribute::Attribute;
 use eunoe_node::telemetry::trace::{self, Stage};
 use eunoe_proto::peer::peer_service_server::{PeerService, PeerServiceServer};
@@ -33,9 +33,9 @@ use tonic::service::interceptor::InterceptedService;
 use tonic::{Request, Response, Status, Streaming};
 
 use super::changes::read_change;
-use super::share_transfers::{HandOvers, UNSIGNED};
+use super::share_transfers::{PendingTransfers, UNSIGNED};
 use super::{PEER_MESSAGE_BYTES_MAX, status};
-use crate::tls::Proved;
+use crate::tls::Authenticated;
 
 /// Maximum number of rows in a proof-of-possession request.
 const POSSESSION_ROWS_MAX: usize = 64;
@@ -46,7 +46,7 @@ pub struct PeerServer<R, H> {
     raft: Arc<R>,
     handler: Arc<H>,
     directory: PeerDirectory,
-    hand_overs: HandOvers,
+    transfers: PendingTransfers,
 }
 
 /// [`PeerServer`] wrapped for serving with tonic.
@@ -77,7 +77,7 @@ impl<R: RaftInbound, H: PeerHandler> PeerServer<R, H> {
             raft: Arc::new(raft),
             handler,
             directory,
-            hand_overs: HandOvers::default(),
+            transfers: PendingTransfers::default(),
         })
         .max_decoding_message_size(PEER_MESSAGE_BYTES_MAX)
         .max_encoding_message_size(PEER_MESSAGE_BYTES_MAX);
@@ -88,7 +88,7 @@ impl<R: RaftInbound, H: PeerHandler> PeerServer<R, H> {
 impl<R, H> PeerServer<R, H> {
     /// Returns the caller's id if it may request changes on this node. A suspended node may request them only
     /// from itself.
-    fn may_order<T>(&self, request: &Request<T>) -> Result<NodeId, Status> {
+    fn authorise_change<T>(&self, request: &Request<T>) -> Result<NodeId, Status> {
         let node = identity(request)?.node;
         let is_suspended = self.directory.get(node).is_some_and(|entry| entry.suspended);
         if is_suspended && node != self.own {
@@ -103,7 +103,7 @@ fn suspended() -> Status {
 }
 
 /// Rejects a suspended node in every group except the control group.
-fn may_take_part(directory: &PeerDirectory, peer: &PeerIdentity, group: GroupId) -> Result<(), Status> {
+fn authorise_group(directory: &PeerDirectory, peer: &PeerIdentity, group: GroupId) -> Result<(), Status> {
     if directory.admits_to(peer, group) {
         Ok(())
     } else {
@@ -120,7 +120,7 @@ impl<R: RaftInbound, H: PeerHandler> PeerService for PeerServer<R, H> {
         let peer = identity(&request)?;
         let RaftCallRequest { group, kind, body } = request.into_inner();
         let group = GroupId(group);
-        may_take_part(&self.directory, &peer, group)?;
+        authorise_group(&self.directory, &peer, group)?;
         let kind = u8::try_from(kind).ok().and_then(CallKind::from_number);
         let kind = kind.ok_or_else(|| Status::invalid_argument("unknown kind of call"))?;
         let answer = self.raft.call(peer.node, group, kind, body).await;
@@ -144,8 +144,8 @@ impl<R: RaftInbound, H: PeerHandler> PeerService for PeerServer<R, H> {
                 return Ok(stream::empty().boxed());
             };
             let group = GroupId(first.group);
-            may_take_part(&directory, &peer, group)?;
-            let refused = directory.refused(peer, group);
+            authorise_group(&directory, &peer, group)?;
+            let refused = directory.until_rejected(peer, group);
             // An error that breaks the request stream also breaks the response stream, so ending the stream
             // is enough here.
             let others = requests
@@ -172,8 +172,8 @@ impl<R: RaftInbound, H: PeerHandler> PeerService for PeerServer<R, H> {
             return Err(Status::invalid_argument("a snapshot must start with its header"));
         };
         let group = GroupId(first.group);
-        may_take_part(&self.directory, &peer, group)?;
-        let chunks = chunks(pieces, self.directory.refused(peer, group));
+        authorise_group(&self.directory, &peer, group)?;
+        let chunks = chunks(pieces, self.directory.until_rejected(peer, group));
         let answer = self.raft.snapshot(peer.node, group, first.body, chunks).await;
         let body = answer.map_err(|error| status::of_raft(&error))?;
         Ok(Response::new(RaftSnapshotResponse { body }))
@@ -184,7 +184,7 @@ impl<R: RaftInbound, H: PeerHandler> PeerService for PeerServer<R, H> {
         let parent = trace::remote(request.metadata());
         let ProposeRequest { group, command } = request.into_inner();
         let (from, group) = (peer.node, GroupId(group));
-        may_take_part(&self.directory, &peer, group)?;
+        authorise_group(&self.directory, &peer, group)?;
         let proposed = self.handler.propose(from, group, command);
         let labels = [Attribute::Group(group)];
         let outcome = match trace::under(parent, Stage::ProposeForwarded, &labels, proposed).await {
@@ -203,7 +203,7 @@ impl<R: RaftInbound, H: PeerHandler> PeerService for PeerServer<R, H> {
         &self,
         request: Request<ChangeGroupRequest>,
     ) -> Result<Response<ChangeGroupResponse>, Status> {
-        let from = self.may_order(&request)?;
+        let from = self.authorise_change(&request)?;
         let ChangeGroupRequest {
             group,
             change,
@@ -265,8 +265,8 @@ impl<R: RaftInbound, H: PeerHandler> PeerService for PeerServer<R, H> {
         let from = identity(&request)?.node;
         let failed = |_| Status::internal("the entropy source failed");
         let keys = (
-            HandOver::begin().map_err(failed)?,
-            HandOver::begin().map_err(failed)?,
+            HandOver::generate().map_err(failed)?,
+            HandOver::generate().map_err(failed)?,
         );
         let copy = |key: &HandOver| Bytes::copy_from_slice(&key.public());
         let signed = [keys.0.public(), keys.1.public()].concat();
@@ -275,7 +275,7 @@ impl<R: RaftInbound, H: PeerHandler> PeerService for PeerServer<R, H> {
             share_key: copy(&keys.1),
             signature: Bytes::copy_from_slice(&self.handler.sign_keys(from, &signed)),
         };
-        self.hand_overs.open(from, keys);
+        self.transfers.open(from, keys);
         Ok(Response::new(response))
     }
 
@@ -290,14 +290,14 @@ impl<R: RaftInbound, H: PeerHandler> PeerService for PeerServer<R, H> {
             root,
             share,
         } = request.into_inner();
-        let keys = self.hand_overs.take(from);
+        let keys = self.transfers.take(from);
         let (for_root, for_share) = keys.ok_or_else(|| Status::aborted("no share transfer is open"))?;
-        let given = GivenRoot {
+        let material = RootMaterial {
             slot: Slot { epoch, attempt },
-            root: opened(for_root, &root)?,
-            share: opened(for_share, &share)?,
+            root: decrypted(for_root, &root)?,
+            share: decrypted(for_share, &share)?,
         };
-        let installed = self.handler.install_root(from, given).await;
+        let installed = self.handler.install_root(from, material).await;
         installed.map_err(status::of_grant)?;
         Ok(Response::new(InstallRootResponse {}))
     }
@@ -341,7 +341,7 @@ impl<R: RaftInbound, H: PeerHandler> PeerService for PeerServer<R, H> {
     }
 
     async fn drain(&self, request: Request<DrainRequest>) -> Result<Response<DrainResponse>, Status> {
-        self.may_order(&request)?;
+        self.authorise_change(&request)?;
         let leader_of = self
             .handler
             .drain()
@@ -356,9 +356,9 @@ impl<R: RaftInbound, H: PeerHandler> PeerService for PeerServer<R, H> {
         &self,
         request: Request<JudgeNodeRequest>,
     ) -> Result<Response<JudgeNodeResponse>, Status> {
-        self.may_order(&request)?;
+        self.authorise_change(&request)?;
         let JudgeNodeRequest { certificate } = request.into_inner();
-        let refused = status::of_verdict(self.handler.judge_node(&certificate).await);
+        let refused = status::of_approval(self.handler.approve_node(&certificate).await);
         Ok(Response::new(JudgeNodeResponse { refused }))
     }
 
@@ -379,17 +379,17 @@ impl<R: RaftInbound, H: PeerHandler> PeerService for PeerServer<R, H> {
     }
 
     async fn possess(&self, request: Request<PossessRequest>) -> Result<Response<PossessResponse>, Status> {
-        let binding = proved(&request)?.binding.clone();
+        let binding = authenticated(&request)?.binding.clone();
         let PossessRequest { nonce, rows } = request.into_inner();
         let nonce = nonce[..].try_into();
         let nonce = nonce.map_err(|_| Status::invalid_argument("a nonce must be 32 bytes"))?;
         if rows.len() > POSSESSION_ROWS_MAX {
             return Err(Status::invalid_argument("too many rows requested"));
         }
-        let held = self.handler.held(&rows).await;
-        let held =
-            held.ok_or_else(|| Status::failed_precondition("the node does not have all of these rows"))?;
-        let mac = possession(binding.secret(), nonce, &held);
+        let values = self.handler.read_rows(&rows).await;
+        let values =
+            values.ok_or_else(|| Status::failed_precondition("the node does not have all of these rows"))?;
+        let mac = possession(binding.secret(), nonce, &values);
         Ok(Response::new(PossessResponse {
             mac: Bytes::copy_from_slice(&mac),
         }))
@@ -400,32 +400,32 @@ impl<R: RaftInbound, H: PeerHandler> PeerService for PeerServer<R, H> {
         Ok(Response::new(PingResponse {
             node_id: self.own.0,
             unsealed: state.unsealed,
-            begun: state.begun.iter().map(|group| group.0).collect(),
+            begun: state.initialised_groups.iter().map(|group| group.0).collect(),
             genesis: state.genesis,
             draining: state.draining,
-            knows_asker: state.knows_asker,
+            knows_asker: state.knows_requester,
             started: state.started,
             boot_id: Bytes::copy_from_slice(state.boot.as_bytes()),
             lease_left_ms: state.lease_left_ms,
-            share_kept: state.share_kept,
+            share_kept: state.holds_share,
             vault_class: state.vault.as_str().to_owned(),
             time_ms: state.time.0,
             lease_ms: state.lease_ms,
             cluster_version: state.version,
-            vault_silent: state.vault_silent,
+            vault_silent: state.vault_unresponsive,
         }))
     }
 }
 
 /// Decrypts a field of an install request. Returns `None` if the field is empty.
-fn opened(key: HandOver, sealed: &Bytes) -> Result<Option<SecretBytes>, Status> {
-    if sealed.is_empty() {
+fn decrypted(key: HandOver, encrypted: &Bytes) -> Result<Option<SecretBytes>, Status> {
+    if encrypted.is_empty() {
         return Ok(None);
     }
-    let opened = key.open(sealed);
-    let opened =
-        opened.map_err(|_| Status::invalid_argument("the root material is encrypted to another key"))?;
-    Ok(Some(opened))
+    let plaintext = key.open(encrypted);
+    let plaintext =
+        plaintext.map_err(|_| Status::invalid_argument("the root material is encrypted to another key"))?;
+    Ok(Some(plaintext))
 }
 
 /// The chunks of a snapshot. The stream ends without an error only if the sender marked the last piece and
@@ -457,11 +457,11 @@ pub(super) fn boot_id(bytes: &[u8]) -> Result<BootId, Status> {
 }
 
 fn identity<T>(request: &Request<T>) -> Result<PeerIdentity, Status> {
-    proved(request).map(|proved| proved.identity)
+    authenticated(request).map(|authenticated| authenticated.identity)
 }
 
-fn proved<T>(request: &Request<T>) -> Result<&Proved<PeerIdentity>, Status> {
+fn authenticated<T>(request: &Request<T>) -> Result<&Authenticated<PeerIdentity>, Status> {
     // This is missing only if the service runs on the wrong listener.
-    let proved = request.extensions().get();
-    proved.ok_or_else(|| Status::unauthenticated("the caller is not a node"))
+    let authenticated = request.extensions().get();
+    authenticated.ok_or_else(|| Status::unauthenticated("the caller is not a node"))
 }

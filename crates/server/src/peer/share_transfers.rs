@@ -8,7 +8,7 @@ use eunoe_crypto::HandOver;
 use eunoe_types::NodeId;
 
 /// How long an open transfer stays valid. The peer normally uses it immediately.
-const LASTS: Duration = Duration::from_secs(10);
+const TRANSFER_TTL: Duration = Duration::from_secs(10);
 
 /// The log message for a missing or invalid signature.
 pub(super) const UNSIGNED: &str = "refusing to send root material to a node that did not sign the transfer \
@@ -20,9 +20,9 @@ type Keys = (HandOver, HandOver);
 
 /// At most one open transfer per node. Only admitted nodes can open one, so the map is bounded.
 #[derive(Default)]
-pub(super) struct HandOvers(Mutex<BTreeMap<NodeId, (Instant, Keys)>>);
+pub(super) struct PendingTransfers(Mutex<BTreeMap<NodeId, (Instant, Keys)>>);
 
-impl HandOvers {
+impl PendingTransfers {
     fn lock(&self) -> MutexGuard<'_, BTreeMap<NodeId, (Instant, Keys)>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -31,13 +31,13 @@ impl HandOvers {
     pub(super) fn open(&self, node: NodeId, keys: Keys) {
         let now = Instant::now();
         let mut open = self.lock();
-        open.retain(|_, (since, _)| now.duration_since(*since) < LASTS);
+        open.retain(|_, (since, _)| now.duration_since(*since) < TRANSFER_TTL);
         open.insert(node, (now, keys));
     }
 
     /// Removes the node's transfer, and returns its keys unless it has expired.
     pub(super) fn take(&self, node: NodeId) -> Option<Keys> {
         let (since, keys) = self.lock().remove(&node)?;
-        (since.elapsed() < LASTS).then_some(keys)
+        (since.elapsed() < TRANSFER_TTL).then_some(keys)
     }
 }

@@ -5,7 +5,7 @@
 
 use std::error::Error;
 
-use eunoe_node::peer::outcome::{ChangeRefusal, RefusedGrant, VerdictRefusal};
+use eunoe_node::peer::outcome::{ApprovalRefusal, ChangeRefusal, RefusedGrant};
 use eunoe_proto::peer::{ChangeRefusal as WireRefusal, VerdictRefusal as WireVerdict};
 use eunoe_raft::{ReadError, ServeError, TransportError};
 use tonic::{Code, Status};
@@ -19,8 +19,8 @@ const REMOVED: &str = "eunoe-removed";
 pub(super) fn not_admitted(was_removed: bool) -> Status {
     let mut status = Status::permission_denied("the node is not admitted");
     if was_removed {
-        let said = tonic::metadata::MetadataValue::from_static("true");
-        status.metadata_mut().insert(REMOVED, said);
+        let flag = tonic::metadata::MetadataValue::from_static("true");
+        status.metadata_mut().insert(REMOVED, flag);
     }
     status
 }
@@ -100,10 +100,10 @@ pub(super) fn refused_grant(status: &Status) -> Option<RefusedGrant> {
 const REFUSALS: [(ChangeRefusal, WireRefusal); 7] = [
     (ChangeRefusal::NoMajority, WireRefusal::NoMajority),
     (ChangeRefusal::NoSpare, WireRefusal::NoSpare),
-    (ChangeRefusal::Silent, WireRefusal::Silent),
+    (ChangeRefusal::Unresponsive, WireRefusal::Silent),
     (ChangeRefusal::LastVoter, WireRefusal::LastVoter),
     (ChangeRefusal::TooManyVoters, WireRefusal::TooManyVoters),
-    (ChangeRefusal::UnderWay, WireRefusal::UnderWay),
+    (ChangeRefusal::InProgress, WireRefusal::UnderWay),
     (ChangeRefusal::Members, WireRefusal::Members),
 ];
 
@@ -118,28 +118,30 @@ pub(super) fn read_refusal(number: i32) -> Option<ChangeRefusal> {
     known.map(|(refusal, _)| *refusal)
 }
 
-const VERDICTS: [(VerdictRefusal, WireVerdict); 6] = [
-    (VerdictRefusal::Outside, WireVerdict::Outside),
-    (VerdictRefusal::NotTrusted, WireVerdict::NotTrusted),
-    (VerdictRefusal::Expired, WireVerdict::Expired),
-    (VerdictRefusal::OtherRealm, WireVerdict::OtherRealm),
-    (VerdictRefusal::TooLong, WireVerdict::TooLong),
-    (VerdictRefusal::NotRecorded, WireVerdict::NotRecorded),
+const APPROVAL_REFUSALS: [(ApprovalRefusal, WireVerdict); 6] = [
+    (ApprovalRefusal::SiteNotAllowed, WireVerdict::Outside),
+    (ApprovalRefusal::NotTrusted, WireVerdict::NotTrusted),
+    (ApprovalRefusal::Expired, WireVerdict::Expired),
+    (ApprovalRefusal::OtherRealm, WireVerdict::OtherRealm),
+    (ApprovalRefusal::TooLong, WireVerdict::TooLong),
+    (ApprovalRefusal::NotRecorded, WireVerdict::NotRecorded),
 ];
 
-pub(super) fn of_verdict(verdict: Result<(), VerdictRefusal>) -> i32 {
-    let Err(refusal) = verdict else {
+pub(super) fn of_approval(approval: Result<(), ApprovalRefusal>) -> i32 {
+    let Err(refusal) = approval else {
         return WireVerdict::Unspecified.into();
     };
-    let known = VERDICTS.iter().find(|(known, _)| *known == refusal);
+    let known = APPROVAL_REFUSALS.iter().find(|(known, _)| *known == refusal);
     known.map_or(WireVerdict::NotRecorded, |(_, wire)| *wire).into()
 }
 
 /// A number that this version does not know is treated as a refusal.
-pub(super) fn read_verdict(number: i32) -> Result<(), VerdictRefusal> {
+pub(super) fn read_approval(number: i32) -> Result<(), ApprovalRefusal> {
     if number == i32::from(WireVerdict::Unspecified) {
         return Ok(());
     }
-    let known = VERDICTS.iter().find(|(_, wire)| i32::from(*wire) == number);
-    Err(known.map_or(VerdictRefusal::NotRecorded, |(refusal, _)| *refusal))
+    let known = APPROVAL_REFUSALS
+        .iter()
+        .find(|(_, wire)| i32::from(*wire) == number);
+    Err(known.map_or(ApprovalRefusal::NotRecorded, |(refusal, _)| *refusal))
 }

@@ -7,16 +7,16 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use eunoe_proto::peer::{RaftAppendRequest, RaftCallRequest, RaftSnapshotRequest};
-use eunoe_raft::{CallKind, PeerTransport, Target, TransportError, until_silent};
+use eunoe_raft::{CallKind, PeerTransport, Target, TransportError, with_idle_timeout};
 use eunoe_types::GroupId;
 use futures::future::{BoxFuture, FutureExt as _, ready};
 use futures::stream::{self, BoxStream, Stream, StreamExt as _, TryStreamExt as _};
 use tonic::Request;
 
-use super::links::{Lane, Link};
+use super::links::{Link, LinkChannel};
 use super::{PeerLinks, status};
 
-type Answers = BoxStream<'static, Result<Bytes, TransportError>>;
+type Responses = BoxStream<'static, Result<Bytes, TransportError>>;
 
 /// Carries Raft messages. Each Raft channel has its own connection.
 ///
@@ -33,9 +33,9 @@ impl GrpcTransport {
     }
 
     /// The link to `to`. Fails for a data group if the node is suspended.
-    fn link(&self, to: &Target, group: GroupId, lane: Lane) -> Result<Link, TransportError> {
-        let link = self.links.link(to.id, lane, Some(&to.node.spki_sha256))?;
-        if link.entry.may_hear(group) {
+    fn link(&self, to: &Target, group: GroupId, channel: LinkChannel) -> Result<Link, TransportError> {
+        let link = self.links.link(to.id, channel, Some(&to.node.spki_sha256))?;
+        if link.entry.may_join(group) {
             Ok(link)
         } else {
             Err(TransportError::Refused)
@@ -52,7 +52,7 @@ impl PeerTransport for GrpcTransport {
         body: Bytes,
         timeout: Duration,
     ) -> BoxFuture<'static, Result<Bytes, TransportError>> {
-        let link = self.link(&to, group, Lane::Control);
+        let link = self.link(&to, group, LinkChannel::Control);
         let links = self.links.clone();
         async move {
             let message = RaftCallRequest {
@@ -63,10 +63,10 @@ impl PeerTransport for GrpcTransport {
             let mut request = Request::new(message);
             request.set_timeout(timeout);
             let mut client = link?.client;
-            let answer = within(timeout, client.raft_call(request)).await;
+            let result = within(timeout, client.raft_call(request)).await;
             // Heartbeats use this path.
-            links.note(to.id, &answer);
-            answer.map(|response| response.into_inner().body)
+            links.record_outcome(to.id, &result);
+            result.map(|response| response.into_inner().body)
         }
         .boxed()
     }
@@ -77,8 +77,8 @@ impl PeerTransport for GrpcTransport {
         group: GroupId,
         requests: BoxStream<'static, Bytes>,
         connect_timeout: Duration,
-    ) -> BoxFuture<'static, Result<Answers, TransportError>> {
-        let link = self.link(&to, group, Lane::Append);
+    ) -> BoxFuture<'static, Result<Responses, TransportError>> {
+        let link = self.link(&to, group, LinkChannel::Append);
         let directory = self.links.directory().clone();
         async move {
             let Link {
@@ -87,14 +87,14 @@ impl PeerTransport for GrpcTransport {
             let requests = requests.map(move |body| RaftAppendRequest { group: group.0, body });
             let requests = Messages(requests.boxed());
             let response = within(connect_timeout, client.raft_append(requests)).await?;
-            let answers = response.into_inner().map(|answer| match answer {
-                Ok(answer) => Ok(answer.body),
+            let responses = response.into_inner().map(|result| match result {
+                Ok(result) => Ok(result.body),
                 Err(status) => Err(status::transport_error(&status)),
             });
             // Stop sending on the open stream once the node is removed or has moved.
             let replaced = directory.changed(to.id, entry);
             let last = stream::once(ready(Err(TransportError::Refused)));
-            Ok(until(answers.boxed(), replaced, last.boxed()))
+            Ok(until(responses.boxed(), replaced, last.boxed()))
         }
         .boxed()
     }
@@ -107,21 +107,21 @@ impl PeerTransport for GrpcTransport {
         chunks: BoxStream<'static, Result<Bytes, io::Error>>,
         timeout: Duration,
     ) -> BoxFuture<'static, Result<Bytes, TransportError>> {
-        let link = self.link(&to, group, Lane::Bulk);
+        let link = self.link(&to, group, LinkChannel::Bulk);
         let directory = self.links.directory().clone();
         async move {
             let Link {
                 mut client, entry, ..
             } = link?;
-            let (chunks, silent) = until_silent(chunks, timeout);
+            let (chunks, stalled) = with_idle_timeout(chunks, timeout);
             let pieces = pieces(group, header, chunks);
             tokio::select! {
                 biased;
-                answer = client.raft_snapshot(pieces) => match answer {
+                result = client.raft_snapshot(pieces) => match result {
                     Ok(response) => Ok(response.into_inner().body),
                     Err(status) => Err(status::transport_error(&status)),
                 },
-                () = silent => Err(TransportError::Timeout),
+                () = stalled => Err(TransportError::Timeout),
                 () = directory.changed(to.id, entry) => Err(TransportError::Refused),
             }
         }
@@ -167,19 +167,19 @@ impl<T> Stream for Messages<T> {
 }
 
 /// Yields `responses` until `end` completes, then yields `last`.
-fn until(answers: Answers, end: BoxFuture<'static, ()>, last: Answers) -> Answers {
-    let state = (answers, Some((end, last)));
-    stream::unfold(state, |(mut answers, mut end)| async move {
+fn until(responses: Responses, end: BoxFuture<'static, ()>, last: Responses) -> Responses {
+    let state = (responses, Some((end, last)));
+    stream::unfold(state, |(mut responses, mut end)| async move {
         if let Some((ended, _)) = &mut end {
             tokio::select! {
                 biased;
                 () = ended => {}
-                answer = answers.next() => return answer.map(|answer| (answer, (answers, end))),
+                result = responses.next() => return result.map(|result| (result, (responses, end))),
             }
-            answers = end.take()?.1;
+            responses = end.take()?.1;
         }
-        let answer = answers.next().await?;
-        Some((answer, (answers, None)))
+        let result = responses.next().await?;
+        Some((result, (responses, None)))
     })
     .boxed()
 }
@@ -190,7 +190,7 @@ pub(super) async fn within<T>(
     call: impl Future<Output = Result<T, tonic::Status>>,
 ) -> Result<T, TransportError> {
     match tokio::time::timeout(timeout, call).await {
-        Ok(answer) => answer.map_err(|status| status::transport_error(&status)),
+        Ok(result) => result.map_err(|status| status::transport_error(&status)),
         Err(_) => Err(TransportError::Timeout),
     }
 }

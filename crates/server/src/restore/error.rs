@@ -16,7 +16,7 @@ pub enum RestoreError {
         "the configuration must describe a single-node cluster: `join = false`, with this node as the only \
          member; others join once it is running"
     )]
-    NotAlone,
+    NotSingleNode,
     /// There is no backup destination to restore from.
     #[error("the configuration has no backup destination ([backup])")]
     NoDestination,
@@ -25,7 +25,7 @@ pub enum RestoreError {
     NotEmpty(PathBuf),
     /// Another process is restoring into the directory.
     #[error("another process is restoring a realm into {0}")]
-    UnderWay(PathBuf),
+    InProgress(PathBuf),
     /// A restore from other backup sets has started and must be finished first.
     #[error("this directory is restored from data backup set {0} and key trees {1}: specify those, or none")]
     OtherSets(String, String),
@@ -52,7 +52,7 @@ pub enum RestoreError {
         "node {0} of the old cluster is running, and a realm has one incarnation at a time. Stop it, or \
          keep using its cluster"
     )]
-    StillRuns(NodeId),
+    StillRunning(NodeId),
     /// The root of these key trees is destroyed, and with it the keys erased since.
     #[error(
         "the newest key trees in the destination are from epoch {exported}, but the old-cluster nodes' \
@@ -70,7 +70,7 @@ pub enum RestoreError {
         "reconstructing the root requires the shares of {needed} old-cluster nodes; {} offer theirs{}. Run \
          `eunoed hand-over` on more of them; without enough vaults the data is permanently unreadable",
         list(present),
-        named(silent)
+        named(unreachable)
     )]
     TooFewShares {
         /// The number of shares required.
@@ -78,7 +78,7 @@ pub enum RestoreError {
         /// Old-cluster nodes that offer their shares.
         present: Vec<NodeId>,
         /// Holders that did not respond.
-        silent: Vec<NodeId>,
+        unreachable: Vec<NodeId>,
     },
     /// A majority of the old voters may still be running.
     #[error(
@@ -87,7 +87,7 @@ pub enum RestoreError {
          remains readable in the other. If they will never run again, pass --lost for each of them",
         list(.0)
     )]
-    MayGoOn(Vec<NodeId>),
+    OldMajorityMayRun(Vec<NodeId>),
     /// The control group's state machine rejected a step.
     #[error("the restored state rejected a step: {0:?}")]
     Refused(Rejection),
@@ -119,10 +119,10 @@ fn list(nodes: &[NodeId]) -> String {
     format!("nodes {}", ids.join(", "))
 }
 
-fn named(silent: &[NodeId]) -> String {
-    if silent.is_empty() {
+fn named(unreachable: &[NodeId]) -> String {
+    if unreachable.is_empty() {
         String::new()
     } else {
-        format!(", and {} do not respond", list(silent))
+        format!(", and {} do not respond", list(unreachable))
     }
 }

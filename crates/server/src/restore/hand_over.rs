@@ -49,26 +49,28 @@ pub(crate) fn check(data_dir: &Path) -> Result<(), NodeError> {
 /// Waits for `bootstrap_node`, the first node of the realm's new incarnation, and serves its requests for
 /// shares. Returns when this node has destroyed all its shares. Until then it can be repeated, for the same
 /// bootstrap node.
-pub async fn hand_over(config: Config, founder: &Config) -> Result<(), NodeError> {
-    let to = founder
-        .member(founder.node_id)
-        .filter(|_| founder.realm == config.realm);
+pub async fn hand_over(config: Config, bootstrap_node: &Config) -> Result<(), NodeError> {
+    let to = bootstrap_node
+        .member(bootstrap_node.node_id)
+        .filter(|_| bootstrap_node.realm == config.realm);
     let to = to.ok_or(NodeError::OtherRealm)?.clone();
     let material = TlsMaterial::load(&config)?;
     let directory = PeerDirectory::new(
         config.placement,
-        founder.peer_entries().filter(|(node, _)| *node == to.node_id),
+        bootstrap_node
+            .peer_entries()
+            .filter(|(node, _)| *node == to.node_id),
     );
     let address = config.listen.peer;
     let listener = TcpListener::bind(address).await;
     let listener = listener.map_err(|source| NodeError::Listen { address, source })?;
-    let forgotten = CancellationToken::new();
-    let done = forgotten.clone();
-    let opened = tokio::task::spawn_blocking(move || Holder::open(&config, &to, forgotten)).await;
+    let destroyed = CancellationToken::new();
+    let done = destroyed.clone();
+    let opened = tokio::task::spawn_blocking(move || Holder::open(&config, &to, destroyed)).await;
     let holder = opened.map_err(|_| NodeError::Panicked)??;
     let acceptor = Acceptor::peers(&material, directory, HandshakeLimits::default())?;
     tracing::info!(
-        founder = %founder.node_id,
+        founder = %bootstrap_node.node_id,
         %address,
         "waiting to hand over this node's root share; the node can never run again afterwards"
     );
@@ -79,7 +81,7 @@ pub async fn hand_over(config: Config, founder: &Config) -> Result<(), NodeError
 /// A stopped node reduced to its vault and its attestation key.
 struct Holder {
     inner: Arc<Inner>,
-    forgotten: CancellationToken,
+    destroyed: CancellationToken,
 }
 
 struct Inner {
@@ -94,7 +96,7 @@ struct Inner {
 impl Holder {
     /// Opens the node's vault and signing keys. An open vault is locked, which ensures that the node is not
     /// running.
-    fn open(config: &Config, to: &Member, forgotten: CancellationToken) -> Result<Self, NodeError> {
+    fn open(config: &Config, to: &Member, destroyed: CancellationToken) -> Result<Self, NodeError> {
         data_files::check_identity(config)?;
         let mark = config.data_dir.join(MARK_FILE);
         let key: String = to.spki_sha256.iter().map(|byte| format!("{byte:02x}")).collect();
@@ -120,19 +122,19 @@ impl Holder {
         };
         Ok(Self {
             inner: Arc::new(inner),
-            forgotten,
+            destroyed,
         })
     }
 
     /// Runs a blocking vault operation.
-    async fn ask<T: Send + 'static>(
+    async fn with_vault<T: Send + 'static>(
         &self,
-        ask: impl FnOnce(&Inner) -> Result<T, VaultError> + Send + 'static,
+        operation: impl FnOnce(&Inner) -> Result<T, VaultError> + Send + 'static,
     ) -> Result<T, Status> {
         let inner = Arc::clone(&self.inner);
-        let asked = tokio::task::spawn_blocking(move || ask(&inner)).await;
-        match asked {
-            Ok(Ok(answer)) => Ok(answer),
+        let result = tokio::task::spawn_blocking(move || operation(&inner)).await;
+        match result {
+            Ok(Ok(value)) => Ok(value),
             Ok(Err(error)) => {
                 tracing::error!(%error, "vault operation failed");
                 Err(Status::failed_precondition("vault operation failed"))
@@ -148,7 +150,7 @@ impl HolderService for Holder {
         &self,
         _: Request<ListSharesRequest>,
     ) -> Result<Response<ListSharesResponse>, Status> {
-        let held = self.ask(|holder| {
+        let held = self.with_vault(|holder| {
             // A key server may still have the key that encrypted a destroyed share. Never offer that share.
             let (mut slots, pending) = (holder.vault.list()?, holder.vault.pending()?);
             slots.retain(|slot| !pending.contains(slot));
@@ -174,15 +176,15 @@ impl HolderService for Holder {
         let public = public_key[..].try_into();
         let public = public.map_err(|_| Status::invalid_argument("the public key must be 32 bytes"))?;
         let share = self
-            .ask(move |holder| holder.vault.get(Slot { epoch, attempt }))
+            .with_vault(move |holder| holder.vault.get(Slot { epoch, attempt }))
             .await?;
-        let noted = data_files::write_durably(&self.inner.mark, self.inner.line.as_bytes());
-        noted.map_err(|error| {
+        let marked = data_files::write_durably(&self.inner.mark, self.inner.line.as_bytes());
+        marked.map_err(|error| {
             tracing::error!(%error, "failed to record the hand-over of the share");
             Status::internal("failed to record the hand-over of the share")
         })?;
-        let sealed = HandOver::seal_to(public, &share);
-        let share = sealed.map_err(|_| Status::invalid_argument("cannot encrypt to this public key"))?;
+        let encrypted = HandOver::seal_to(public, &share);
+        let share = encrypted.map_err(|_| Status::invalid_argument("cannot encrypt to this public key"))?;
         tracing::info!(epoch, "the root share was handed over");
         Ok(Response::new(GiveShareResponse { share: share.into() }))
     }
@@ -194,7 +196,7 @@ impl HolderService for Holder {
         if !self.inner.mark.exists() {
             return Err(Status::failed_precondition("the share was not handed over"));
         }
-        let is_empty = self.ask(|holder| {
+        let is_empty = self.with_vault(|holder| {
             for slot in holder.vault.list()? {
                 holder.vault.destroy(slot)?;
             }
@@ -203,15 +205,16 @@ impl HolderService for Holder {
         if !is_empty.await? {
             return Err(Status::unavailable("the vault's deletion is deferred; try again"));
         }
-        let word = Command::AttestDestroyed(self.inner.signer.word(self.inner.boot, HOLDS_NONE));
+        let attestation =
+            Command::AttestDestroyed(self.inner.signer.attest_destroyed(self.inner.boot, HOLDS_NONE));
         // The restore may be interrupted before it persists the attestation, so keep serving it until then.
         if request.get_ref().recorded {
-            self.forgotten.cancel();
+            self.destroyed.cancel();
         } else {
             tracing::info!("all shares of this node are destroyed; waiting for the new node to record that");
         }
         Ok(Response::new(ForgetSharesResponse {
-            word: Bytes::from(word.encode()),
+            word: Bytes::from(attestation.encode()),
         }))
     }
 }

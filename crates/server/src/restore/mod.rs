@@ -29,9 +29,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use eunoe_backup::Destination;
-use eunoe_core::control::{self, RootRow, SetKind};
+use eunoe_core::control::{self, BackupSetKind, RootRow};
 use eunoe_crypto::{KeyArena, Locking, RootKey};
-use eunoe_custody::Gathering;
+use eunoe_custody::ShareCombiner;
 use eunoe_node::config::Config;
 use eunoe_node::custody::attester::Signer;
 use eunoe_node::custody::vaults;
@@ -44,20 +44,20 @@ use serde::{Deserialize, Serialize};
 
 use crate::data_files;
 use crate::tls::TlsMaterial;
-use backup_sets::Sets;
+use backup_sets::CandidateSets;
 pub use error::RestoreError;
-use old_cluster::Former;
+use old_cluster::OldClusterNode;
 use stage::Stage;
 pub(crate) use stage::check;
 use target::Target;
-use trees::Trees;
+use trees::SelectedKeyTrees;
 
 /// Maximum keys in memory at the same time.
 const KEYS_MAX: usize = 1 << 16;
 
 /// What to restore a realm from.
 #[derive(Clone, Debug, Default)]
-pub struct Wanted {
+pub struct RestoreOptions {
     /// The data backup set. Defaults to the newest whose keys are available.
     pub data: Option<String>,
     /// The key trees. Defaults to the newest that the old-cluster nodes' shares can decrypt.
@@ -90,9 +90,9 @@ pub struct Restored {
 }
 
 /// The inputs of a restore.
-struct Work<'a> {
+struct RestoreContext<'a> {
     config: &'a Config,
-    wanted: &'a Wanted,
+    options: &'a RestoreOptions,
     destination: &'a Destination,
     target: &'a Target,
     material: &'a TlsMaterial,
@@ -104,28 +104,29 @@ struct Work<'a> {
 /// # Errors
 ///
 /// If the restore would be unsafe or did not complete.
-pub async fn restore(config: Config, wanted: &Wanted) -> Result<Restored, RestoreError> {
+pub async fn restore(config: Config, options: &RestoreOptions) -> Result<Restored, RestoreError> {
     if config.join || config.members.len() != 1 {
-        return Err(RestoreError::NotAlone);
+        return Err(RestoreError::NotSingleNode);
     }
     let material = TlsMaterial::load(&config).map_err(NodeError::from)?;
     let (target, stage) = Target::open(&config)?;
     let restored = match stage {
-        Some(Stage::Complete(restored)) => return wanted.check(restored),
-        Some(Stage::Dismissing(restored)) => wanted.check(restored)?,
-        None | Some(Stage::Laying) => begin(&config, wanted, &target, &material).await?,
+        Some(Stage::Complete(restored)) => return options.check(restored),
+        Some(Stage::Dismissing(restored)) => options.check(restored)?,
+        None | Some(Stage::Laying) => start(&config, options, &target, &material).await?,
     };
     // Always reload from disk, whichever process wrote it: once the old-cluster nodes have destroyed their
     // shares, nothing else remains.
-    let restored = retirement::dismiss(&config, &target, &material, restored).await?;
+    let restored = retirement::retire_old_cluster(&config, &target, &material, restored).await?;
     target.finish(&restored)?;
     Ok(restored)
 }
 
-impl Wanted {
+impl RestoreOptions {
     /// Checks that a restore that is in progress or complete was started with the requested backup sets.
     fn check(&self, restored: Restored) -> Result<Restored, RestoreError> {
-        let is_other = |wanted: &Option<String>, is: &String| wanted.as_ref().is_some_and(|set| set != is);
+        let is_other =
+            |options: &Option<String>, actual: &String| options.as_ref().is_some_and(|set| set != actual);
         if is_other(&self.data, &restored.data) || is_other(&self.keys, &restored.keys) {
             return Err(RestoreError::OtherSets(restored.data, restored.keys));
         }
@@ -133,48 +134,48 @@ impl Wanted {
     }
 }
 
-async fn begin(
+async fn start(
     config: &Config,
-    wanted: &Wanted,
+    options: &RestoreOptions,
     target: &Target,
     material: &TlsMaterial,
 ) -> Result<Restored, RestoreError> {
-    let place = config
+    let location = config
         .backup
         .as_ref()
         .ok_or(RestoreError::NoDestination)?
-        .place()?;
-    let destination = Destination::open(&place)?;
-    let sets = Sets::list(&destination, config, wanted).await?;
-    let work = Work {
+        .location()?;
+    let destination = Destination::open(&location)?;
+    let sets = CandidateSets::list(&destination, config, options).await?;
+    let context = RestoreContext {
         config,
-        wanted,
+        options,
         destination: &destination,
         target,
         material,
     };
-    target.begin(config)?;
-    let laid = lay(&work, sets).await;
-    if laid.is_err()
+    target.start(config)?;
+    let prepared = prepare_node(&context, sets).await;
+    if prepared.is_err()
         && let Err(error) = target.clear(config)
     {
         tracing::warn!(%error, "failed to remove the partial restore; the next attempt destroys it");
     }
-    laid
+    prepared
 }
 
-async fn lay(work: &Work<'_>, sets: Sets) -> Result<Restored, RestoreError> {
-    let (config, target) = (work.config, work.target);
+async fn prepare_node(context: &RestoreContext<'_>, sets: CandidateSets) -> Result<Restored, RestoreError> {
+    let (config, target) = (context.config, context.target);
     let states = target.states(config)?;
-    let own = config.member(config.node_id).ok_or(RestoreError::NotAlone)?;
+    let own = config.member(config.node_id).ok_or(RestoreError::NotSingleNode)?;
     let node = Node {
         address: own.peer.clone(),
         spki_sha256: own.spki_sha256,
     };
-    let trees = trees::choose(work, &states, &node, sets.keys).await?;
-    let Trees {
+    let trees = trees::choose(context, &states, &node, sets.keys).await?;
+    let SelectedKeyTrees {
         set: keys,
-        mut alone,
+        mut offline,
         root,
         slot,
         holders,
@@ -183,37 +184,37 @@ async fn lay(work: &Work<'_>, sets: Sets) -> Result<Restored, RestoreError> {
         voters,
         passed_over,
     } = trees;
-    let genesis = control::genesis(&alone.view())?.ok_or(RestoreError::Damaged("it has no realm"))?;
+    let genesis = control::genesis(&offline.view())?.ok_or(RestoreError::Damaged("it has no realm"))?;
     let data = backup_sets::newest_of(sets.data, &keys.0.header, &genesis)?;
-    let fetched = work.fetch(&data).await?;
+    let fetched = context.fetch(&data).await?;
     for part in &data.0.parts {
         let from = fetched
             .get(&part.group)
             .ok_or(RestoreError::Damaged("it lacks a group"))?;
         let engine = states.replace(part.group, states.open(part.group)?, &from.state_dir())?;
-        let applied =
-            eunoe_raft::begun_anew(part.index, config.node_id, node.clone()).map_err(Fault::from)?;
+        let applied = eunoe_raft::single_member_applied(part.index, config.node_id, node.clone())
+            .map_err(Fault::from)?;
         engine.commit(BTreeMap::new(), &applied)?;
         engine.flush()?;
     }
 
     let arena = arena(config)?;
-    let (gathered, mut given) = gather(&holders, &root, slot, &arena).await?;
-    given.extend(dismiss_too(&others).await);
+    let (old_root, mut given) = reconstruct_root(&holders, &root, slot, &arena).await?;
+    given.extend(collect_unused_shares(&others).await);
     // A node that offered its share may not have handed it over after all.
-    trees::check_majority(&voters, &given, &work.wanted.lost)?;
+    trees::check_majority(&voters, &given, &context.options.lost)?;
     let vault = vaults::open(config, true)?;
-    alone.begin_incarnation(config, (keys.1, data.1), is_behind)?;
+    offline.start_incarnation(config, (keys.1, data.1), is_behind)?;
     let signing = data_files::signing(&config.data_dir)?;
     let signer = Signer::new(config, &*vault, signing);
-    alone.rekey(
-        &gathered,
+    offline.rekey(
+        &old_root,
         &arena,
         &vault,
         (&signer.map_err(NodeError::from)?, boot()?),
     )?;
-    alone.flush()?;
-    let genesis = control::genesis(&alone.view())?;
+    offline.flush()?;
+    let genesis = control::genesis(&offline.view())?;
     let givers = holders.iter().chain(others.iter().map(|(other, _)| other));
     let restored = Restored {
         incarnation: genesis.map_or(0, |genesis| genesis.incarnation.0),
@@ -222,15 +223,15 @@ async fn lay(work: &Work<'_>, sets: Sets) -> Result<Restored, RestoreError> {
         keys_saved_ms: keys.0.header.created.0,
         passed_over,
         spoke: Vec::new(),
-        silent: givers.map(|former| former.node.0).collect(),
+        silent: givers.map(|old_node| old_node.node.0).collect(),
         // Determined after the old-cluster nodes have attested.
         in_the_way: Vec::new(),
     };
-    target.keep(config, &restored)?;
+    target.commit(config, &restored)?;
     Ok(restored)
 }
 
-impl Work<'_> {
+impl RestoreContext<'_> {
     /// Fetches a backup set and verifies all of it.
     async fn fetch(&self, (set, _): &backup_sets::Set) -> Result<BTreeMap<GroupId, Snapshot>, RestoreError> {
         let name = set.header.name();
@@ -248,21 +249,21 @@ impl Work<'_> {
 }
 
 /// Reconstructs the root and returns it with the nodes that handed over a share. Those nodes never run again.
-async fn gather(
-    holders: &[Former],
+async fn reconstruct_root(
+    holders: &[OldClusterNode],
     row: &RootRow,
     slot: Slot,
     arena: &KeyArena,
 ) -> Result<(RootKey, Vec<NodeId>), RestoreError> {
     let mut given = Vec::new();
-    let mut gathering = Gathering::new(row)
+    let mut combiner = ShareCombiner::new(row)
         .map_err(NodeError::from)?
         .ok_or(RestoreError::Damaged("its root was never generated"))?;
     for holder in holders {
         match holder.give_share(slot).await {
             Ok(share) => {
                 given.push(holder.node);
-                if let Err(error) = gathering.add(holder.node, &share) {
+                if let Err(error) = combiner.add(holder.node, &share) {
                     tracing::error!(node = %holder.node, %error, "the node handed over a share that does not belong to the root");
                 }
             }
@@ -271,18 +272,18 @@ async fn gather(
             }
         }
     }
-    let root = gathering.root(arena).map_err(NodeError::from)?;
+    let root = combiner.root(arena).map_err(NodeError::from)?;
     let root = root.ok_or_else(|| RestoreError::TooFewShares {
         needed: row.sharing.threshold.into(),
         present: Vec::new(),
-        silent: holders.iter().map(|holder| holder.node).collect(),
+        unreachable: holders.iter().map(|holder| holder.node).collect(),
     })?;
     Ok((root, given))
 }
 
 /// Also collects a share from nodes whose shares are of no use here, because a node that has handed one over
 /// never runs again and destroys all its shares on request. Returns the nodes that did.
-async fn dismiss_too(others: &[(Former, Slot)]) -> Vec<NodeId> {
+async fn collect_unused_shares(others: &[(OldClusterNode, Slot)]) -> Vec<NodeId> {
     let mut given = Vec::new();
     for (other, slot) in others {
         match other.give_share(*slot).await {
@@ -313,10 +314,10 @@ fn boot() -> Result<BootId, RestoreError> {
 }
 
 /// Returns the human-readable name of a kind of backup set.
-fn what(kind: SetKind) -> &'static str {
+fn kind_label(kind: BackupSetKind) -> &'static str {
     match kind {
-        SetKind::Data => "data",
-        SetKind::Keys => "key trees",
+        BackupSetKind::Data => "data",
+        BackupSetKind::Keys => "key trees",
     }
 }
 

@@ -4,12 +4,14 @@
 use std::sync::Arc;
 
 use eunoe_core::control::{
-    self, BeginEpoch, BeginIncarnation, Command, ControlMachine, NodeRow, NodeState, Process, Rejection,
-    Reply, RootRow, ShareEpoch, Sharing, SwitchEpoch, VerifyEpoch,
+    self, Command, ControlMachine, NodeRow, NodeState, Process, Rejection, Reply, RootRow, ShareEpoch,
+    Sharing, StartEpoch, StartIncarnation, SwitchEpoch, VerifyEpoch,
 };
 use eunoe_core::{Machine as _, StateView, Txn};
 use eunoe_crypto::{KeyArena, RootKey};
-use eunoe_custody::{Gathering, Keyring, KeyringLimits, VerifyError, dealing, made_root, share_among};
+use eunoe_custody::{
+    Keyring, KeyringLimits, ShareCombiner, VerifyError, root_commitments, share_among, sharing_params,
+};
 use eunoe_node::config::Config;
 use eunoe_node::custody::attester::{Signer, UNSIGNED};
 use eunoe_node::custody::custodian;
@@ -28,13 +30,13 @@ use super::{RestoreError, Vault};
 const LEASE_MS: u64 = 600_000;
 
 /// The control group of a single node that is not running yet.
-pub(super) struct Alone {
+pub(super) struct OfflineControl {
     engine: RocksState,
     index: u64,
     node: (NodeId, Node),
 }
 
-impl Alone {
+impl OfflineControl {
     /// Wraps a state whose last entry is at `index`, to continue with `node` as its only member.
     pub(super) fn new(engine: RocksState, index: u64, node: (NodeId, Node)) -> Self {
         Self { engine, index, node }
@@ -44,7 +46,7 @@ impl Alone {
     pub(super) fn reopen(engine: RocksState, config: &Config) -> Result<Self, RestoreError> {
         let applied = engine.applied()?.unwrap_or_default();
         let applied = eunoe_raft::applied_position(&applied).map_err(Fault::from)?;
-        let own = config.member(config.node_id).ok_or(RestoreError::NotAlone)?;
+        let own = config.member(config.node_id).ok_or(RestoreError::NotSingleNode)?;
         let node = Node {
             address: own.peer.clone(),
             spki_sha256: own.spki_sha256,
@@ -77,7 +79,7 @@ impl Alone {
             (txn.into_changes(), applied.reply)
         };
         let (id, node) = self.node.clone();
-        let position = eunoe_raft::begun_anew(self.index, id, node).map_err(Fault::from)?;
+        let position = eunoe_raft::single_member_applied(self.index, id, node).map_err(Fault::from)?;
         self.engine.commit(changes, &position)?;
         match Reply::decode(&reply).map_err(Fault::from)? {
             Reply::Rejected(rejection) => Err(RestoreError::Refused(rejection)),
@@ -88,14 +90,14 @@ impl Alone {
     /// Starts a new incarnation: retires the old-cluster nodes and admits the first new one. The manifest
     /// hashes are those of the key trees and of the data. `is_behind` is set if old-cluster nodes have shares
     /// of roots newer than those key trees.
-    pub(super) fn begin_incarnation(
+    pub(super) fn start_incarnation(
         &mut self,
         config: &Config,
         (keys, data): ([u8; 32], [u8; 32]),
         is_behind: bool,
     ) -> Result<(), RestoreError> {
-        let own = config.member(config.node_id).ok_or(RestoreError::NotAlone)?;
-        let begin = BeginIncarnation {
+        let own = config.member(config.node_id).ok_or(RestoreError::NotSingleNode)?;
+        let command = StartIncarnation {
             node: NodeRow {
                 id: own.node_id,
                 client_address: own.client.clone(),
@@ -109,7 +111,7 @@ impl Alone {
             time: env::now(),
             is_behind,
         };
-        self.propose(&Command::BeginIncarnation(begin).encode())?;
+        self.propose(&Command::StartIncarnation(command).encode())?;
         self.purge_again()
     }
 
@@ -120,7 +122,7 @@ impl Alone {
             let (purged, last) =
                 control::purged_erasures(&self.view(), after.as_ref(), limits::EPOCH_ERASURES_MAX)?;
             if !purged.is_empty() {
-                self.propose(&Command::PurgeAgain(purged).encode())?;
+                self.propose(&Command::ResetPurged(purged).encode())?;
             }
             match last {
                 Some(last) => after = Some(last),
@@ -157,11 +159,11 @@ impl Alone {
             epoch: epoch.epoch + 1,
             attempt: epoch.last_attempt,
         };
-        let slot = self.begin_epoch(last, (vault, &sharing), boot)?;
+        let slot = self.start_epoch(last, (vault, &sharing), boot)?;
         let plan = keys
             .plan_epoch(&self.view(), Vec::new())
             .map_err(NodeError::from)?;
-        let dealt = dealing(&sharing).map_err(NodeError::from)?;
+        let dealt = sharing_params(&sharing).map_err(NodeError::from)?;
         let prepared = keys.prepare_epoch(
             &self.view(),
             &plan,
@@ -177,17 +179,17 @@ impl Alone {
         let share = prepared.dealt.share(0);
         let share = share.ok_or_else(|| Fault::broken("a single-holder root has no share"))?;
         vault.put(slot, &share.encode()).map_err(NodeError::from)?;
-        let made = made_root(&prepared.dealt, vec![own]);
-        let root_commit = made.root_commit;
+        let commitments = root_commitments(&prepared.dealt, vec![own]);
+        let root_commit = commitments.root_commit;
         // The old-cluster nodes had the transparency log's key, so the re-key rotates it.
         let next = prepared.log_key.as_ref();
         let share = ShareEpoch {
             attempt: slot.attempt,
-            made,
-            log_key: next.map(|next| log_key::named(keys.realm(), (keys.log_key(), next), slot.epoch)),
+            commitments,
+            log_key: next.map(|next| log_key::announce(keys.realm(), (keys.log_key(), next), slot.epoch)),
         };
         self.propose(&Command::ShareEpoch(share).encode())?;
-        self.look(&keys, arena, vault, slot)?;
+        self.verify_rekey(&keys, arena, vault, slot)?;
         let verified = signer.sign(VerifyEpoch {
             attempt: slot.attempt,
             node: own,
@@ -214,7 +216,7 @@ impl Alone {
     }
 
     /// Starts the next re-key attempt whose vault slot is unused.
-    fn begin_epoch(
+    fn start_epoch(
         &mut self,
         last: Slot,
         (vault, sharing): (&Vault, &Sharing),
@@ -226,7 +228,7 @@ impl Alone {
         let mut slot = last;
         loop {
             slot.attempt += 1;
-            let begin = BeginEpoch {
+            let command = StartEpoch {
                 epoch: slot.epoch,
                 attempt: slot.attempt,
                 keys: Vec::new(),
@@ -234,7 +236,7 @@ impl Alone {
                 recipients: vec![self.process(boot)],
                 sharing: sharing.clone(),
             };
-            self.propose(&Command::BeginEpoch(begin).encode())?;
+            self.propose(&Command::StartEpoch(command).encode())?;
             if !listed.contains(&slot) {
                 return Ok(slot);
             }
@@ -242,7 +244,7 @@ impl Alone {
     }
 
     /// Verifies that the root read back from the vault unwraps the same keys as the former root.
-    fn look(
+    fn verify_rekey(
         &self,
         keys: &eunoe_custody::Unsealed,
         arena: &KeyArena,
@@ -253,8 +255,8 @@ impl Alone {
         let epoch = control::epoch(&view)?.ok_or(RestoreError::Damaged("it has no epoch"))?;
         let row = control::pending_root(&view, &epoch)?;
         let row = row.ok_or_else(|| Fault::broken("an attempt has no root"))?;
-        let rebuilt = self.rebuild(&row, arena, vault, slot)?;
-        let found = keys.verify_epoch(&view, &epoch, &rebuilt).and_then(|next| {
+        let reconstructed = self.reconstruct(&row, arena, vault, slot)?;
+        let found = keys.verify_epoch(&view, &epoch, &reconstructed).and_then(|next| {
             log_key::check(&view, keys.realm(), (keys.log_key(), next.as_ref()), slot.epoch)
         });
         found.map_err(|error| match error {
@@ -264,21 +266,21 @@ impl Alone {
     }
 
     /// Reconstructs a root from this node's vault alone.
-    fn rebuild(
+    fn reconstruct(
         &self,
         row: &RootRow,
         arena: &KeyArena,
         vault: &Vault,
         slot: Slot,
     ) -> Result<RootKey, RestoreError> {
-        let gathering = Gathering::new(row).map_err(NodeError::from)?;
-        let mut gathering = gathering.ok_or_else(|| Fault::broken("a root has no commitments"))?;
+        let combiner = ShareCombiner::new(row).map_err(NodeError::from)?;
+        let mut combiner = combiner.ok_or_else(|| Fault::broken("a root has no commitments"))?;
         let share = vault.get(slot).map_err(NodeError::from)?;
-        gathering
+        combiner
             .add(self.node.0, &share)
             .map_err(|_| Fault::broken("the vault returned a different share"))?;
-        let rebuilt = gathering.root(arena).map_err(NodeError::from)?;
-        Ok(rebuilt.ok_or_else(|| Fault::broken("a single-holder root requires more shares"))?)
+        let reconstructed = combiner.root(arena).map_err(NodeError::from)?;
+        Ok(reconstructed.ok_or_else(|| Fault::broken("a single-holder root requires more shares"))?)
     }
 
     /// Verifies that this node's vault alone can decrypt the current key trees.
@@ -286,22 +288,24 @@ impl Alone {
         let view = self.view();
         let epoch = control::epoch(&view)?.ok_or(RestoreError::Damaged("it has no epoch"))?;
         let row = control::root(&view)?.ok_or(RestoreError::Damaged("it has no root"))?;
-        let root = self.rebuild(&row, arena, vault, custodian::slot_of(&epoch)?)?;
+        let root = self.reconstruct(&row, arena, vault, custodian::slot_of(&epoch)?)?;
         let keyring = Keyring::new(arena.clone(), KeyringLimits::default(), Arc::new(BootClock));
         keyring.lease().renew(keyring.lease().now_ms(), LEASE_MS);
         Ok(keyring.unseal(&view, &root).map_err(NodeError::from)?)
     }
 
     /// Records an old-cluster node's attestation.
-    pub(super) fn take_word(&mut self, from: NodeId, word: &[u8]) -> Result<(), RestoreError> {
-        match Command::decode(word) {
-            Ok(Command::AttestDestroyed(said)) if said.node == from => match self.propose(word) {
-                Err(RestoreError::Refused(Rejection::NotSigned)) => {
-                    tracing::error!(node = %from, "the node signed its attestation with a key other than its registered one");
-                    Ok(())
+    pub(super) fn record_attestation(&mut self, from: NodeId, encoded: &[u8]) -> Result<(), RestoreError> {
+        match Command::decode(encoded) {
+            Ok(Command::AttestDestroyed(attestation)) if attestation.node == from => {
+                match self.propose(encoded) {
+                    Err(RestoreError::Refused(Rejection::NotSigned)) => {
+                        tracing::error!(node = %from, "the node signed its attestation with a key other than its registered one");
+                        Ok(())
+                    }
+                    result => result,
                 }
-                taken => taken,
-            },
+            }
             Ok(_) | Err(_) => {
                 tracing::error!(node = %from, "the node returned something other than an attestation that it holds nothing");
                 Ok(())

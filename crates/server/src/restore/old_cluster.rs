@@ -26,28 +26,28 @@ const ENDPOINT: &str = "http://peer";
 const TIMEOUT: std::time::Duration = std::time::Duration::from_secs(30);
 
 /// A client for an old-cluster node.
-pub(super) struct Former {
+pub(super) struct OldClusterNode {
     pub(super) node: NodeId,
     client: HolderServiceClient<Channel>,
 }
 
 /// The state of an old-cluster node.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Standing {
+pub(super) enum ProbeResult {
     /// Nothing at its address responds with its key.
-    Silent,
+    Unreachable,
     /// It is running as a node.
-    Runs,
+    Running,
     /// It is waiting to hand over, and has these shares.
     Offers(Vec<Slot>),
 }
 
-impl Standing {
+impl ProbeResult {
     /// Returns the shares that it offers; `None` if it is not waiting to hand over.
     pub(super) fn offer(&self) -> Option<Vec<Slot>> {
         match self {
             Self::Offers(shares) => Some(shares.clone()),
-            Self::Silent | Self::Runs => None,
+            Self::Unreachable | Self::Running => None,
         }
     }
 
@@ -58,13 +58,13 @@ impl Standing {
 }
 
 /// Probes the nodes in the control group's state that `is_selected` accepts.
-pub(super) async fn ask(
+pub(super) async fn probe_all(
     view: &dyn StateView,
     config: &Config,
     material: &TlsMaterial,
-    is_asked: &dyn Fn(&control::NodeRow) -> bool,
-) -> Result<Vec<(Former, Standing)>, RestoreError> {
-    let asked = control::nodes(view)?.into_iter().filter(|node| is_asked(node));
+    is_selected: &dyn Fn(&control::NodeRow) -> bool,
+) -> Result<Vec<(OldClusterNode, ProbeResult)>, RestoreError> {
+    let nodes = control::nodes(view)?.into_iter().filter(|node| is_selected(node));
     let entry = |node: control::NodeRow| {
         let site =
             Site::parse(&node.site).map_err(|_| Fault::broken("an old-cluster node has no valid site"))?;
@@ -76,38 +76,38 @@ pub(super) async fn ask(
         };
         Ok::<_, Fault>((node.id, entry))
     };
-    let entries = asked.map(entry).collect::<Result<Vec<_>, Fault>>()?;
+    let entries = nodes.map(entry).collect::<Result<Vec<_>, Fault>>()?;
     let policy = control::placement_policy(view)?.unwrap_or(config.placement);
     let directory = PeerDirectory::new(policy, entries.iter().cloned());
-    let asked = entries.into_iter().map(async |(node, entry)| {
+    let nodes = entries.into_iter().map(async |(node, entry)| {
         let connector = PeerConnector::new(material, directory.clone(), node, &entry);
         let connector = connector.map_err(NodeError::from)?;
-        Ok::<_, RestoreError>(look(node, connector).await)
+        Ok::<_, RestoreError>(probe(node, connector).await)
     });
-    join_all(asked).await.into_iter().collect()
+    join_all(nodes).await.into_iter().collect()
 }
 
-async fn look(node: NodeId, mut connector: PeerConnector) -> (Former, Standing) {
+async fn probe(node: NodeId, mut connector: PeerConnector) -> (OldClusterNode, ProbeResult) {
     // A peer that presents the node's key is that node, whether or not it accepts this one.
-    let answers = connector.call(Uri::from_static(ENDPOINT)).await.is_ok();
+    let is_reachable = connector.call(Uri::from_static(ENDPOINT)).await.is_ok();
     let channel = Endpoint::from_static(ENDPOINT).connect_with_connector_lazy(connector);
-    let former = Former {
+    let old_node = OldClusterNode {
         node,
         client: HolderServiceClient::new(channel),
     };
-    if !answers {
-        return (former, Standing::Silent);
+    if !is_reachable {
+        return (old_node, ProbeResult::Unreachable);
     }
-    let standing = match former
+    let result = match old_node
         .client
         .clone()
         .list_shares(timed(ListSharesRequest {}))
         .await
     {
-        Ok(shares) => Standing::Offers(shares.into_inner().shares.iter().map(slot).collect()),
-        Err(_) => Standing::Runs,
+        Ok(shares) => ProbeResult::Offers(shares.into_inner().shares.iter().map(slot).collect()),
+        Err(_) => ProbeResult::Running,
     };
-    (former, standing)
+    (old_node, result)
 }
 
 fn slot(share: &ShareName) -> Slot {
@@ -123,10 +123,10 @@ fn timed<T>(message: T) -> Request<T> {
     request
 }
 
-impl Former {
+impl OldClusterNode {
     /// Has the node hand over its share of a root.
     pub(super) async fn give_share(&self, slot: Slot) -> Result<SecretBytes, Status> {
-        let hand_over = HandOver::begin().map_err(|_| Status::internal("the entropy source failed"))?;
+        let hand_over = HandOver::generate().map_err(|_| Status::internal("the entropy source failed"))?;
         let request = GiveShareRequest {
             share: Some(ShareName {
                 epoch: slot.epoch,
@@ -143,7 +143,7 @@ impl Former {
     /// `recorded`.
     pub(super) async fn forget_shares(&self, recorded: bool) -> Result<bytes::Bytes, Status> {
         let request = timed(ForgetSharesRequest { recorded });
-        let said = self.client.clone().forget_shares(request).await?;
-        Ok(said.into_inner().word)
+        let response = self.client.clone().forget_shares(request).await?;
+        Ok(response.into_inner().word)
     }
 }

@@ -7,8 +7,8 @@ use eunoe_node::custody::vaults;
 use eunoe_store::{StateEngine as _, StateFactory as _};
 use eunoe_types::{Fault, GroupId, NodeId};
 
-use super::offline_control::Alone;
-use super::old_cluster::{self, Former};
+use super::offline_control::OfflineControl;
+use super::old_cluster::{self, OldClusterNode};
 use super::target::Target;
 use super::{RestoreError, Restored, arena};
 use crate::data_files;
@@ -16,39 +16,39 @@ use crate::tls::TlsMaterial;
 
 /// Has the old-cluster nodes destroy their shares. Safe to interrupt and repeat: a node that has destroyed
 /// its share keeps serving its attestation until that is recorded.
-pub(super) async fn dismiss(
+pub(super) async fn retire_old_cluster(
     config: &Config,
     target: &Target,
     material: &TlsMaterial,
     mut restored: Restored,
 ) -> Result<Restored, RestoreError> {
     data_files::check_identity(config)?;
-    let mut alone = open(config, target)?;
-    let gave = |node: &control::NodeRow| restored.silent.contains(&node.id.0);
-    let formers = old_cluster::ask(&alone.view(), config, material, &gave).await?;
-    for (former, _) in &formers {
-        if let Err(error) = dismiss_one(&mut alone, former).await? {
-            tracing::error!(node = %former.node, %error, "the node did not attest that its share is destroyed");
+    let mut offline = open(config, target)?;
+    let handed_over = |node: &control::NodeRow| restored.silent.contains(&node.id.0);
+    let old_nodes = old_cluster::probe_all(&offline.view(), config, material, &handed_over).await?;
+    for (old_holders, _) in &old_nodes {
+        if let Err(error) = retire_node(&mut offline, old_holders).await? {
+            tracing::error!(node = %old_holders.node, %error, "the node did not attest that its share is destroyed");
         }
     }
-    let gave = std::mem::take(&mut restored.silent);
-    for node in gave {
-        let held = control::holder(&alone.view(), NodeId(node))?;
+    let handed_over = std::mem::take(&mut restored.silent);
+    for node in handed_over {
+        let held = control::holder(&offline.view(), NodeId(node))?;
         let list = match held.is_none_or(|held| held.retired) {
             true => &mut restored.spoke,
             false => &mut restored.silent,
         };
         list.push(node);
     }
-    let epoch = control::epoch(&alone.view())?.map_or(0, |epoch| epoch.epoch);
-    let keepers = control::Standing::read(&alone.view())?.keepers(epoch);
-    let former = keepers.into_iter().filter(|node| *node != config.node_id);
-    restored.in_the_way = former.map(|node| node.0).collect();
+    let epoch = control::epoch(&offline.view())?.map_or(0, |epoch| epoch.epoch);
+    let holders = control::DestructionStatus::read(&offline.view())?.blocking_holders(epoch);
+    let old_holders = holders.into_iter().filter(|node| *node != config.node_id);
+    restored.in_the_way = old_holders.map(|node| node.0).collect();
     Ok(restored)
 }
 
 /// Opens the state that the node will start with, and verifies that its vault can decrypt the key trees.
-fn open(config: &Config, target: &Target) -> Result<Alone, RestoreError> {
+fn open(config: &Config, target: &Target) -> Result<OfflineControl, RestoreError> {
     let states = target.states(config)?;
     for group in 1..=config.data_groups {
         let state = states.open(GroupId(group))?;
@@ -56,21 +56,24 @@ fn open(config: &Config, target: &Target) -> Result<Alone, RestoreError> {
             return Err(Fault::broken("the state of a data group is missing").into());
         }
     }
-    let alone = Alone::reopen(states.open(GroupId::CONTROL)?, config)?;
-    alone.check_root(&arena(config)?, &vaults::open(config, false)?)?;
-    Ok(alone)
+    let offline = OfflineControl::reopen(states.open(GroupId::CONTROL)?, config)?;
+    offline.check_root(&arena(config)?, &vaults::open(config, false)?)?;
+    Ok(offline)
 }
 
 /// Retires one node. The inner error comes from that node.
-async fn dismiss_one(alone: &mut Alone, former: &Former) -> Result<Result<(), tonic::Status>, RestoreError> {
-    let word = match former.forget_shares(false).await {
-        Ok(word) => word,
+async fn retire_node(
+    offline: &mut OfflineControl,
+    old_node: &OldClusterNode,
+) -> Result<Result<(), tonic::Status>, RestoreError> {
+    let attestation = match old_node.forget_shares(false).await {
+        Ok(attestation) => attestation,
         Err(status) => return Ok(Err(status)),
     };
-    alone.take_word(former.node, &word)?;
-    alone.flush()?;
-    if let Err(status) = former.forget_shares(true).await {
-        tracing::info!(node = %former.node, %status, "the node may keep waiting and can be stopped: its share is destroyed");
+    offline.record_attestation(old_node.node, &attestation)?;
+    offline.flush()?;
+    if let Err(status) = old_node.forget_shares(true).await {
+        tracing::info!(node = %old_node.node, %status, "the node may keep waiting and can be stopped: its share is destroyed");
     }
     Ok(Ok(()))
 }

@@ -45,7 +45,7 @@ impl Target {
     }
 
     /// Starts preparing a node, after removing the remains of any earlier attempt.
-    pub(super) fn begin(&self, config: &Config) -> Result<(), RestoreError> {
+    pub(super) fn start(&self, config: &Config) -> Result<(), RestoreError> {
         self.clear(config)?;
         Stage::Laying.write(&self.root)?;
         fs::create_dir(&self.scratch)
@@ -65,12 +65,12 @@ impl Target {
     /// Destroys an attempt's root as its kind of vault requires, then removes everything. The stage file,
     /// which marks the directory as disposable, is removed last.
     pub(super) fn clear(&self, config: &Config) -> Result<(), RestoreError> {
-        let kept = share_cleanup::discard(config)?;
-        for path in self.entries()?.filter(|path| Some(path) != kept.as_ref()) {
+        let retained = share_cleanup::discard(config)?;
+        for path in self.entries()?.filter(|path| Some(path) != retained.as_ref()) {
             remove(&path)?;
         }
         // A vault with deferred deletion stays, because it tracks the pending deletions.
-        if kept.is_none() {
+        if retained.is_none() {
             remove(&self.root.join(STAGE_DRAFT))?;
             remove(&self.root.join(STAGE_FILE))?;
         }
@@ -91,14 +91,14 @@ impl Target {
 
     /// Assigns the directory to the node. From now on it may hold the only copy of the root, and is never
     /// cleared.
-    pub(super) fn keep(&self, config: &Config, restored: &Restored) -> Result<(), Fault> {
+    pub(super) fn commit(&self, config: &Config, restored: &Restored) -> Result<(), Fault> {
         remove(&self.scratch)?;
         // Create the Raft log: a node that has run before does not start without one.
         drop(SegmentLog::open(
             &self.root.join(LOG_DIR),
             &SegmentLogOptions::default(),
         )?);
-        data_files::claim(config)?;
+        data_files::mark_first_run(config)?;
         Stage::Dismissing(restored.clone()).write(&self.root)
     }
 
@@ -112,7 +112,7 @@ fn lock(root: &Path) -> Result<File, RestoreError> {
     let opened = File::open(root).map_err(|error| Fault::io("open the data directory", error))?;
     match rustix::fs::flock(&opened, FlockOperation::NonBlockingLockExclusive) {
         Ok(()) => Ok(opened),
-        Err(rustix::io::Errno::WOULDBLOCK) => Err(RestoreError::UnderWay(root.to_owned())),
+        Err(rustix::io::Errno::WOULDBLOCK) => Err(RestoreError::InProgress(root.to_owned())),
         Err(error) => Err(Fault::io("lock the data directory", error.into()).into()),
     }
 }

@@ -37,12 +37,12 @@ fn refuses_to_start(config: &Config) -> bool {
 }
 
 #[test]
-fn the_root_of_a_broken_attempt_is_destroyed_and_not_only_unlinked() {
-    let place = tempfile::tempdir().expect("a directory");
-    let config = config(&place.path().join("node"), "");
+fn root_of_an_interrupted_attempt_is_destroyed_not_just_unlinked() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let config = config(&dir.path().join("node"), "");
     let (target, stage) = Target::open(&config).expect("opened");
     assert_eq!(stage, None);
-    target.begin(&config).expect("started");
+    target.start(&config).expect("started");
     let vault = vaults::open(&config, true).expect("made");
     vault.put(SLOT, &SecretBytes::new(vec![7; 32])).expect("kept");
     // The open handle shows what an attacker could read from the disk, even after the file is unlinked.
@@ -52,30 +52,30 @@ fn the_root_of_a_broken_attempt_is_destroyed_and_not_only_unlinked() {
 
     let (target, stage) = Target::open(&config).expect("opened again");
     assert_eq!(stage, Some(Stage::Laying));
-    target.begin(&config).expect("started again");
+    target.start(&config).expect("started again");
     assert!(!config.data_dir.join("vault").exists());
     let copy = config.data_dir.join("vault");
     io::copy(&mut medium, &mut File::create(&copy).expect("made")).expect("copied");
     use std::os::unix::fs::PermissionsExt as _;
     fs::set_permissions(&copy, fs::Permissions::from_mode(0o600)).expect("set");
-    let left = vaults::open(&config, false)
+    let remaining = vaults::open(&config, false)
         .expect("opened")
         .list()
         .expect("listed");
-    assert_eq!(left, []);
+    assert_eq!(remaining, []);
     target.clear(&config).expect("cleared");
     assert_eq!(fs::read_dir(&config.data_dir).expect("listed").count(), 0);
 }
 
 #[test]
 fn a_node_starts_only_when_the_restore_into_its_directory_is_complete() {
-    let place = tempfile::tempdir().expect("a directory");
-    let config = config(&place.path().join("node"), "");
+    let dir = tempfile::tempdir().expect("a directory");
+    let config = config(&dir.path().join("node"), "");
     let (target, _) = Target::open(&config).expect("opened");
-    assert!(matches!(Target::open(&config), Err(RestoreError::UnderWay(_))));
-    target.begin(&config).expect("started");
+    assert!(matches!(Target::open(&config), Err(RestoreError::InProgress(_))));
+    target.start(&config).expect("started");
     assert!(refuses_to_start(&config));
-    target.keep(&config, &restored()).expect("kept");
+    target.commit(&config, &restored()).expect("kept");
     assert!(refuses_to_start(&config));
     drop(target);
     let (target, stage) = Target::open(&config).expect("opened");
@@ -85,10 +85,10 @@ fn a_node_starts_only_when_the_restore_into_its_directory_is_complete() {
 }
 
 #[test]
-fn a_directory_that_is_somebodys_is_not_touched() {
-    let place = tempfile::tempdir().expect("a directory");
-    let config = config(place.path(), "");
-    fs::write(place.path().join("unrelated"), "file").expect("written");
+fn non_empty_directory_is_left_untouched() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let config = config(dir.path(), "");
+    fs::write(dir.path().join("unrelated"), "file").expect("written");
     assert!(matches!(Target::open(&config), Err(RestoreError::NotEmpty(_))));
-    assert!(place.path().join("unrelated").exists());
+    assert!(dir.path().join("unrelated").exists());
 }

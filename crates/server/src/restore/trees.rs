@@ -13,23 +13,23 @@ use eunoe_types::{GroupId, NodeId};
 use eunoe_vault::Slot;
 
 use super::backup_sets::Set;
-use super::offline_control::Alone;
-use super::old_cluster::{self, Former, Standing};
-use super::{RestoreError, Work, what};
+use super::offline_control::OfflineControl;
+use super::old_cluster::{self, OldClusterNode, ProbeResult};
+use super::{RestoreContext, RestoreError, kind_label};
 
 /// The selected key trees and the nodes whose shares decrypt them.
-pub(super) struct Trees {
+pub(super) struct SelectedKeyTrees {
     pub(super) set: Set,
     /// The control group state that contains them.
-    pub(super) alone: Alone,
+    pub(super) offline: OfflineControl,
     /// Their root.
     pub(super) root: RootRow,
     /// The vault slot of the root's shares.
     pub(super) slot: Slot,
     /// The nodes that offer a share of the root.
-    pub(super) holders: Vec<Former>,
+    pub(super) holders: Vec<OldClusterNode>,
     /// The nodes that offer only shares of other roots, each with one of those slots.
-    pub(super) others: Vec<(Former, Slot)>,
+    pub(super) others: Vec<(OldClusterNode, Slot)>,
     /// Whether any node has a share of a root that is unknown to these key trees.
     pub(super) is_behind: bool,
     /// The old cluster's voters, before and after any membership change in progress.
@@ -43,22 +43,22 @@ type Offer = (NodeId, Option<Vec<Slot>>);
 
 /// Whether the offered shares suffice to reconstruct a root.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Worth {
+enum ShareSufficiency {
     /// They suffice.
     Enough,
     /// They would suffice if unreachable old-cluster nodes have the missing shares.
-    MoreMayCome,
+    Undetermined,
     /// They can never suffice.
-    Nothing,
+    Insufficient,
 }
 
 /// Searches the key trees, newest first, for ones whose root enough old-cluster nodes have shares of.
 pub(super) async fn choose(
-    work: &Work<'_>,
+    context: &RestoreContext<'_>,
     states: &RocksStates,
     node: &Node,
     sets: Vec<Set>,
-) -> Result<Trees, RestoreError> {
+) -> Result<SelectedKeyTrees, RestoreError> {
     let (mut refusal, mut passed_over) = (None, Vec::new());
     let mut offered: Option<BTreeSet<u64>> = None;
     for set in sets {
@@ -69,40 +69,41 @@ pub(super) async fn choose(
         {
             continue;
         }
-        let alone = lay(work, states, node, &set).await?;
-        let root = control::root(&alone.view())?.ok_or(RestoreError::Damaged("it has no root"))?;
-        let epoch = control::epoch(&alone.view())?.ok_or(RestoreError::Damaged("it has no epoch"))?;
+        let offline = load_control_state(context, states, node, &set).await?;
+        let root = control::root(&offline.view())?.ok_or(RestoreError::Damaged("it has no root"))?;
+        let epoch = control::epoch(&offline.view())?.ok_or(RestoreError::Damaged("it has no epoch"))?;
         let slot = custodian::slot_of(&epoch)?;
         let is_admitted = |node: &control::NodeRow| node.state.is_admitted();
-        let asked = old_cluster::ask(&alone.view(), work.config, work.material, &is_admitted).await?;
-        if let Some((former, _)) = asked.iter().find(|(_, standing)| *standing == Standing::Runs) {
-            return Err(RestoreError::StillRuns(former.node));
+        let probed =
+            old_cluster::probe_all(&offline.view(), context.config, context.material, &is_admitted).await?;
+        if let Some((old_node, _)) = probed.iter().find(|(_, probe)| *probe == ProbeResult::Running) {
+            return Err(RestoreError::StillRunning(old_node.node));
         }
-        let offers: Vec<Offer> = asked
+        let offers: Vec<Offer> = probed
             .iter()
-            .map(|(former, is)| (former.node, is.offer()))
+            .map(|(old_node, result)| (old_node.node, result.offer()))
             .collect();
-        match worth(&root.sharing, slot, &offers) {
-            Worth::Enough => {
-                let voters = alone.voters()?;
-                check_majority(&voters, &ready(&offers), &work.wanted.lost)?;
-                let known = control::roots(&alone.view())?;
+        match sufficiency(&root.sharing, slot, &offers) {
+            ShareSufficiency::Enough => {
+                let voters = offline.voters()?;
+                check_majority(&voters, &nodes_with_shares(&offers), &context.options.lost)?;
+                let known = control::roots(&offline.view())?;
                 let known = known.iter().map(|(epoch, attempt, _)| (*epoch, *attempt));
-                let (holders, others) = part(asked, &root.sharing, slot);
-                return Ok(Trees {
+                let (holders, others) = partition_by_share(probed, &root.sharing, slot);
+                return Ok(SelectedKeyTrees {
                     holders,
                     others,
                     is_behind: is_behind(&known.collect(), slot, &offers),
                     voters,
                     set,
-                    alone,
+                    offline,
                     root,
                     slot,
                     passed_over,
                 });
             }
-            Worth::MoreMayCome => return Err(too_few(&root.sharing, slot, &offers)),
-            Worth::Nothing => {
+            ShareSufficiency::Undetermined => return Err(too_few(&root.sharing, slot, &offers)),
+            ShareSufficiency::Insufficient => {
                 tracing::warn!(
                     name = header.name(),
                     epoch = header.epoch,
@@ -115,22 +116,31 @@ pub(super) async fn choose(
         let epochs = offers.iter().filter_map(|(_, offer)| offer.as_ref());
         offered.get_or_insert_with(|| epochs.flatten().map(|slot| slot.epoch).collect());
     }
-    Err(refusal.unwrap_or(RestoreError::NoSet(what(control::SetKind::Keys))))
+    Err(refusal.unwrap_or(RestoreError::NoSet(kind_label(control::BackupSetKind::Keys))))
 }
 
 /// Loads a backup set's control group state, replacing the previous one.
-async fn lay(work: &Work<'_>, states: &RocksStates, node: &Node, set: &Set) -> Result<Alone, RestoreError> {
-    let fetched = work.fetch(set).await?;
+async fn load_control_state(
+    context: &RestoreContext<'_>,
+    states: &RocksStates,
+    node: &Node,
+    set: &Set,
+) -> Result<OfflineControl, RestoreError> {
+    let fetched = context.fetch(set).await?;
     let from = fetched
         .get(&GroupId::CONTROL)
         .ok_or(RestoreError::Damaged("it has no control group"))?;
     let control = states.open(GroupId::CONTROL)?;
     let control = states.replace(GroupId::CONTROL, control, &from.state_dir())?;
     let index = set.0.parts[0].index;
-    Ok(Alone::new(control, index, (work.config.node_id, node.clone())))
+    Ok(OfflineControl::new(
+        control,
+        index,
+        (context.config.node_id, node.clone()),
+    ))
 }
 
-fn worth(sharing: &Sharing, slot: Slot, offers: &[Offer]) -> Worth {
+fn sufficiency(sharing: &Sharing, slot: Slot, offers: &[Offer]) -> ShareSufficiency {
     let holders = offers.iter().filter(|(node, _)| sharing.holders.contains(node));
     let (mut have, mut may_have) = (0, 0);
     for (_, offer) in holders {
@@ -141,9 +151,9 @@ fn worth(sharing: &Sharing, slot: Slot, offers: &[Offer]) -> Worth {
     }
     let needed = usize::from(sharing.threshold);
     match (have >= needed, have + may_have >= needed) {
-        (true, _) => Worth::Enough,
-        (false, true) => Worth::MoreMayCome,
-        (false, false) => Worth::Nothing,
+        (true, _) => ShareSufficiency::Enough,
+        (false, true) => ShareSufficiency::Undetermined,
+        (false, false) => ShareSufficiency::Insufficient,
     }
 }
 
@@ -154,20 +164,24 @@ fn is_behind(known: &BTreeSet<(u64, u64)>, slot: Slot, offers: &[Offer]) -> bool
 }
 
 /// Splits the nodes into those that offer a share of the root and those that offer other shares.
-fn part(asked: Vec<(Former, Standing)>, sharing: &Sharing, slot: Slot) -> (Vec<Former>, Vec<(Former, Slot)>) {
+fn partition_by_share(
+    probed: Vec<(OldClusterNode, ProbeResult)>,
+    sharing: &Sharing,
+    slot: Slot,
+) -> (Vec<OldClusterNode>, Vec<(OldClusterNode, Slot)>) {
     let (mut holders, mut others) = (Vec::new(), Vec::new());
-    for (former, is) in asked {
-        if sharing.holders.contains(&former.node) && is.has(slot) {
-            holders.push(former);
-        } else if let Some(share) = is.offer().and_then(|shares| shares.first().copied()) {
-            others.push((former, share));
+    for (old_node, result) in probed {
+        if sharing.holders.contains(&old_node.node) && result.has(slot) {
+            holders.push(old_node);
+        } else if let Some(share) = result.offer().and_then(|shares| shares.first().copied()) {
+            others.push((old_node, share));
         }
     }
     (holders, others)
 }
 
 /// Returns the nodes that offer any share.
-fn ready(offers: &[Offer]) -> Vec<NodeId> {
+fn nodes_with_shares(offers: &[Offer]) -> Vec<NodeId> {
     let has_any = |offer: &&Offer| offer.1.as_ref().is_some_and(|shares| !shares.is_empty());
     offers.iter().filter(has_any).map(|(node, _)| *node).collect()
 }
@@ -184,9 +198,9 @@ pub(super) fn check_majority(
 ) -> Result<(), RestoreError> {
     let may_run = |node: &&NodeId| !given.contains(node) && !lost.contains(&node.0);
     for voters in sides {
-        let left: Vec<NodeId> = voters.iter().filter(may_run).copied().collect();
-        if 2 * left.len() > voters.len() {
-            return Err(RestoreError::MayGoOn(left));
+        let running: Vec<NodeId> = voters.iter().filter(may_run).copied().collect();
+        if 2 * running.len() > voters.len() {
+            return Err(RestoreError::OldMajorityMayRun(running));
         }
     }
     Ok(())
@@ -196,21 +210,21 @@ pub(super) fn check_majority(
 fn too_few(sharing: &Sharing, slot: Slot, offers: &[Offer]) -> RestoreError {
     let offered = offers.iter().filter_map(|(_, offer)| offer.as_ref()).flatten();
     let newest = offered.map(|share| share.epoch).max().unwrap_or_default();
-    if newest > slot.epoch && worth(sharing, slot, offers) == Worth::Nothing {
+    if newest > slot.epoch && sufficiency(sharing, slot, offers) == ShareSufficiency::Insufficient {
         return RestoreError::OldKeys {
             exported: slot.epoch,
             current: newest,
         };
     }
     let holders = offers.iter().filter(|(node, _)| sharing.holders.contains(node));
-    let those = |is: fn(&Option<Vec<Slot>>, Slot) -> bool| {
-        let those = holders.clone().filter(move |(_, offer)| is(offer, slot));
+    let those = |predicate: fn(&Option<Vec<Slot>>, Slot) -> bool| {
+        let those = holders.clone().filter(move |(_, offer)| predicate(offer, slot));
         those.map(|(node, _)| *node).collect()
     };
     RestoreError::TooFewShares {
         needed: sharing.threshold.into(),
         present: those(|offer, slot| offer.as_ref().is_some_and(|shares| shares.contains(&slot))),
-        silent: those(|offer, _| offer.is_none()),
+        unreachable: those(|offer, _| offer.is_none()),
     }
 }
 
@@ -229,38 +243,41 @@ mod tests {
         Slot { epoch, attempt: 1 }
     }
 
-    fn judge(epoch: u64, offers: [Option<&[u64]>; 3]) -> Worth {
+    fn check(epoch: u64, offers: [Option<&[u64]>; 3]) -> ShareSufficiency {
         let shares = |epochs: &[u64]| epochs.iter().map(|epoch| slot(*epoch)).collect();
         let offers = (1..).zip(offers);
         let offers: Vec<Offer> = offers
             .map(|(node, offer)| (NodeId(node), offer.map(shares)))
             .collect();
-        worth(&sharing(), slot(epoch), &offers)
+        sufficiency(&sharing(), slot(epoch), &offers)
     }
 
     /// The trees of epoch 5 were written but never recorded, so the vaults retained the share of epoch 4 and
     /// destroyed that of epoch 5 when epoch 6 started.
     #[test]
-    fn the_trees_that_vaults_kept_a_share_for_are_taken_though_newer_ones_were_written() {
-        let kept: Option<&[u64]> = Some(&[4, 6]);
-        assert_eq!(judge(5, [kept, kept, None]), Worth::Nothing);
-        assert_eq!(judge(4, [kept, kept, None]), Worth::Enough);
+    fn selects_trees_with_a_retained_share_over_newer_ones() {
+        let retained: Option<&[u64]> = Some(&[4, 6]);
+        assert_eq!(
+            check(5, [retained, retained, None]),
+            ShareSufficiency::Insufficient
+        );
+        assert_eq!(check(4, [retained, retained, None]), ShareSufficiency::Enough);
     }
 
     #[test]
-    fn nothing_newer_is_given_up_while_a_node_that_does_not_answer_may_open_it() {
+    fn newer_trees_are_not_skipped_while_a_holder_is_unreachable() {
         let (newer, older): (Option<&[u64]>, Option<&[u64]>) = (Some(&[4, 5]), Some(&[4]));
-        assert_eq!(judge(5, [newer, older, None]), Worth::MoreMayCome);
-        assert_eq!(judge(5, [newer, older, older]), Worth::Nothing);
-        assert_eq!(judge(5, [newer, newer, None]), Worth::Enough);
-        assert_eq!(judge(5, [None, None, None]), Worth::MoreMayCome);
+        assert_eq!(check(5, [newer, older, None]), ShareSufficiency::Undetermined);
+        assert_eq!(check(5, [newer, older, older]), ShareSufficiency::Insufficient);
+        assert_eq!(check(5, [newer, newer, None]), ShareSufficiency::Enough);
+        assert_eq!(check(5, [None, None, None]), ShareSufficiency::Undetermined);
     }
 
     /// Epoch 5 came after the trees of epoch 4 were exported. They know of its attempt 1.
     #[test]
-    fn a_share_of_a_root_that_the_trees_do_not_know_shows_that_they_are_behind() {
+    fn share_of_an_unknown_root_shows_that_the_trees_are_behind() {
         let known = BTreeSet::from([(4, 1), (5, 1)]);
-        let judge = |shares: &[(u64, u32)]| {
+        let check = |shares: &[(u64, u32)]| {
             let shares = shares.iter().map(|(epoch, attempt)| Slot {
                 epoch: *epoch,
                 attempt: *attempt,
@@ -268,14 +285,14 @@ mod tests {
             let offers: [Offer; 2] = [(NodeId(1), None), (NodeId(2), Some(shares.collect()))];
             is_behind(&known, slot(4), &offers)
         };
-        assert!(!judge(&[]) && !judge(&[(3, 9), (4, 1), (5, 1)]));
-        assert!(judge(&[(4, 1), (5, 2)]) && judge(&[(6, 1)]));
+        assert!(!check(&[]) && !check(&[(3, 9), (4, 1), (5, 1)]));
+        assert!(check(&[(4, 1), (5, 2)]) && check(&[(6, 1)]));
     }
 
     /// Node 3 was down when the root was shared, so only nodes 1 and 2 and recovery holders 6 and 7 have
     /// shares.
     #[test]
-    fn voters_without_a_share_can_go_on_as_well() {
+    fn voters_without_a_share_count_towards_the_old_majority() {
         let (voters, share) = ([[1, 2, 3].map(NodeId).to_vec()], || Some(vec![slot(4)]));
         let offers: [Offer; 5] = [
             (NodeId(1), share()),
@@ -284,11 +301,11 @@ mod tests {
             (NodeId(6), share()),
             (NodeId(7), share()),
         ];
-        let given = ready(&offers);
+        let given = nodes_with_shares(&offers);
         assert_eq!(given, [1, 6, 7].map(NodeId));
         let refused = check_majority(&voters, &given, &[]);
         assert!(
-            matches!(&refused, Err(RestoreError::MayGoOn(left)) if *left == [2, 3].map(NodeId)),
+            matches!(&refused, Err(RestoreError::OldMajorityMayRun(running)) if *running == [2, 3].map(NodeId)),
             "{refused:?}"
         );
         assert!(check_majority(&voters, &given, &[3]).is_ok());
@@ -297,7 +314,7 @@ mod tests {
 
     /// Two nodes are only half of all four, but a majority of both the old and the new configuration.
     #[test]
-    fn neither_side_of_a_change_of_voters_can_go_on() {
+    fn both_sides_of_a_membership_change_are_checked() {
         let sides = [[1, 2, 3], [1, 2, 4]].map(|side| side.map(NodeId).to_vec());
         assert!(check_majority(&sides, &[3, 4].map(NodeId), &[]).is_err());
         assert!(check_majority(&sides, &[1, 3].map(NodeId), &[]).is_err());
@@ -305,9 +322,12 @@ mod tests {
     }
 
     #[test]
-    fn a_share_of_another_attempt_is_none() {
+    fn share_of_another_attempt_does_not_count() {
         let other = Slot { epoch: 5, attempt: 2 };
         let offers = [1, 2, 3].map(|node| (NodeId(node), Some(vec![other])));
-        assert_eq!(worth(&sharing(), slot(5), &offers), Worth::Nothing);
+        assert_eq!(
+            sufficiency(&sharing(), slot(5), &offers),
+            ShareSufficiency::Insufficient
+        );
     }
 }

@@ -7,12 +7,12 @@ use eunoe_node::custody::attester::SigningParts;
 use eunoe_node::custody::vaults;
 use eunoe_node::data_dir::{LOG_DIR, STATE_DIR};
 use eunoe_node::error::NodeError;
-use eunoe_raft::behind;
+use eunoe_raft::with_low_priority;
 use eunoe_store::{RocksOptions, RocksStates, SegmentLog, SegmentLogOptions, has_log};
 use eunoe_types::Fault;
 use eunoe_vault::ErasableVault;
 
-use crate::data_files::{REMOVED_FILE, create_dir, is_of, signing};
+use crate::data_files::{REMOVED_FILE, create_dir, is_owned, signing};
 use crate::restore::hand_over::{self};
 use crate::restore::{self};
 
@@ -40,7 +40,7 @@ impl Disk {
         if root.join(REMOVED_FILE).exists() {
             return Err(NodeError::Removed(config.node_id));
         }
-        let is_new = !is_of(config)?;
+        let is_new = !is_owned(config)?;
         let log_dir = root.join(LOG_DIR);
         // Without its Raft log, the node would forget its acknowledgements and votes, or bootstrap a second
         // cluster with the same name.
@@ -58,7 +58,7 @@ impl Disk {
         };
         let shared = options.clone();
         // Run compactions at low priority: they are not urgent, and run continuously under heavy writes.
-        behind(move || shared.begin_compactors())
+        with_low_priority(move || shared.start_compaction_threads())
             .map_err(|panicked| Fault::broken(panicked.to_string()))??;
         let states = Arc::new(RocksStates::new(&root.join(STATE_DIR), &options)?);
         Ok(Self {

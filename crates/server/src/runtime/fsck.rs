@@ -24,7 +24,7 @@ pub fn check_files(config: &Config) -> Result<Vec<Finding>, Fault> {
     Ok(findings)
 }
 
-fn found(path: &Path, condition: Condition, detail: impl Into<String>) -> Finding {
+fn new_finding(path: &Path, condition: Condition, detail: impl Into<String>) -> Finding {
     Finding {
         path: path.to_owned(),
         condition,
@@ -36,7 +36,7 @@ fn identity(config: &Config) -> Finding {
     let removed = config.data_dir.join(REMOVED_FILE);
     if removed.exists() {
         let detail = "the cluster permanently removed this node; it will not start again";
-        return found(&removed, Condition::Sound, detail);
+        return new_finding(&removed, Condition::Sound, detail);
     }
     let path = config.data_dir.join(IDENTITY_FILE);
     let (condition, detail) = match fs::read(&path) {
@@ -54,7 +54,7 @@ fn identity(config: &Config) -> Finding {
         }
         Err(error) => (Condition::Damaged, error.to_string()),
     };
-    found(&path, condition, detail)
+    new_finding(&path, condition, detail)
 }
 
 fn signing_keys(path: &Path) -> Finding {
@@ -73,7 +73,7 @@ fn signing_keys(path: &Path) -> Finding {
         }
         Err(error) => (Condition::Damaged, error.to_string()),
     };
-    found(path, condition, detail)
+    new_finding(path, condition, detail)
 }
 
 /// Returns one finding per flaw, or a summary of the contents if there is none.
@@ -90,10 +90,10 @@ fn vault(config: &Config) -> Vec<Finding> {
         Err(error) => {
             let causes =
                 std::error::Error::source(&error).map_or_else(String::new, |cause| format!(": {cause}"));
-            vec![found(&path, Condition::Damaged, format!("{error}{causes}"))]
+            vec![new_finding(&path, Condition::Damaged, format!("{error}{causes}"))]
         }
         Ok(VaultCheck { held, flaws }) if flaws.is_empty() => {
-            vec![found(
+            vec![new_finding(
                 &path,
                 Condition::Sound,
                 format!("{held} shares of roots{keys}"),
@@ -106,7 +106,7 @@ fn vault(config: &Config) -> Vec<Finding> {
                 } else {
                     Condition::Damaged
                 };
-                found(
+                new_finding(
                     &path,
                     condition,
                     format!("at byte {}: {}", flaw.offset, flaw.what),

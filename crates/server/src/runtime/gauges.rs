@@ -5,7 +5,7 @@ use std::sync::{Arc, Weak};
 use eunoe_core::StateView;
 use eunoe_core::control::{self, Stage};
 use eunoe_node::backup::key_export;
-use eunoe_node::context::Shared;
+use eunoe_node::context::NodeContext;
 use eunoe_node::env;
 use eunoe_node::health::HealthState;
 use eunoe_node::residency::policy::seconds_left;
@@ -17,7 +17,7 @@ use eunoe_types::{Fault, GroupId, TimeMs};
 use tokio::time::Instant;
 
 /// Registers the gauges. They report values for as long as `shared` exists.
-pub(super) fn observe_all(shared: &Arc<Shared>, log: &SegmentLog, states: Arc<RocksStates>) {
+pub(super) fn observe_all(shared: &Arc<NodeContext>, log: &SegmentLog, states: Arc<RocksStates>) {
     if !shared.config.recovery {
         observe_seal(shared);
     }
@@ -40,8 +40,8 @@ pub(super) fn observe_all(shared: &Arc<Shared>, log: &SegmentLog, states: Arc<Ro
     of_node(shared, &metrics::PURGE_DEADLINE, |shared, observed| {
         observed.set(shared.config.erasure.purge_deadline_s.into(), &[]);
     });
-    of_control(shared, &metrics::OLDEST_DEAD, |view, observed| {
-        let age = control::oldest_dead_ms(view, 0, env::now())?;
+    of_control(shared, &metrics::OLDEST_UNPURGED, |view, observed| {
+        let age = control::oldest_unpurged_ms(view, 0, env::now())?;
         observed.set(age as f64 / 1e3, &[]);
         Ok(())
     });
@@ -53,7 +53,7 @@ pub(super) fn observe_all(shared: &Arc<Shared>, log: &SegmentLog, states: Arc<Ro
     });
     of_node(shared, &metrics::SHARE_KEPT, |shared, observed| {
         // A share in an unresponsive vault is unusable.
-        let keeps = shared.keeps_share() == Some(true) && !shared.vault_is_silent();
+        let keeps = shared.keeps_share() == Some(true) && !shared.vault_is_unresponsive();
         observed.set(f64::from(u8::from(keeps)), &[]);
     });
     of_control(shared, &metrics::ROOT_THRESHOLD, |view, observed| {
@@ -63,8 +63,8 @@ pub(super) fn observe_all(shared: &Arc<Shared>, log: &SegmentLog, states: Arc<Ro
         Ok(())
     });
     of_control(shared, &metrics::ROOT_HOLDERS, |view, observed| {
-        if let Some(made) = control::root(view)?.and_then(|root| root.made) {
-            observed.set(made.kept.len() as f64, &[]);
+        if let Some(commitments) = control::root(view)?.and_then(|root| root.commitments) {
+            observed.set(commitments.stored_by.len() as f64, &[]);
         }
         Ok(())
     });
@@ -85,14 +85,15 @@ pub(super) fn observe_all(shared: &Arc<Shared>, log: &SegmentLog, states: Arc<Ro
     of_node(shared, &metrics::KEYS, |shared, observed| {
         observed.set(shared.keyring.arena().used() as f64, &[]);
     });
-    observe_places(shared);
+    observe_residency(shared);
     observe_storage(log, states);
     observe_groups(shared);
 }
 
-fn observe_places(shared: &Arc<Shared>) {
-    of_control(shared, &metrics::PLACES_LEFT, |view, observed| {
-        let left = (control::PLACES_MAX as u64).saturating_sub(control::place_count(view)?);
+fn observe_residency(shared: &Arc<NodeContext>) {
+    of_control(shared, &metrics::RESIDENCY_ENTRIES_LEFT, |view, observed| {
+        let left = (control::RESIDENCY_REPORT_ENTRIES_MAX as u64)
+            .saturating_sub(control::residency_entry_count(view)?);
         observed.set(left as f64, &[]);
         Ok(())
     });
@@ -107,7 +108,7 @@ fn observe_places(shared: &Arc<Shared>) {
 }
 
 /// Not registered on a recovery holder, which by design never has the root.
-fn observe_seal(shared: &Arc<Shared>) {
+fn observe_seal(shared: &Arc<NodeContext>) {
     of_node(shared, &metrics::UNSEALED, |shared, observed| {
         observed.set(f64::from(u8::from(shared.keyring.unsealed().is_ok())), &[]);
     });
@@ -124,7 +125,7 @@ fn observe_storage(log: &SegmentLog, states: Arc<RocksStates>) {
     of_log(log, &metrics::LOG_STALLED, |log| log.stalled_us as f64 / 1e6);
 }
 
-fn observe_groups(shared: &Arc<Shared>) {
+fn observe_groups(shared: &Arc<NodeContext>) {
     of_groups(shared, &metrics::GROUP_LEADER, |group| {
         Some(u64::from(group.leadership.is_leader))
     });
@@ -154,9 +155,9 @@ fn observe_groups(shared: &Arc<Shared>) {
     of_groups(shared, &metrics::GROUP_LOG_BYTES, |group| {
         Some(group.live_log_bytes)
     });
-    of_node(shared, &metrics::QUORUM_SILENCE, |shared, observed| {
-        for (group, silence) in shared.quorums.silences(Instant::now()) {
-            observed.set(silence.as_secs_f64(), &[Attribute::Group(group)]);
+    of_node(shared, &metrics::TIME_SINCE_QUORUM, |shared, observed| {
+        for (group, elapsed) in shared.quorums.time_without_quorum(Instant::now()) {
+            observed.set(elapsed.as_secs_f64(), &[Attribute::Group(group)]);
         }
     });
     of_node(shared, &metrics::GROUP_LAG, |shared, observed| {
@@ -170,11 +171,11 @@ fn observe_groups(shared: &Arc<Shared>) {
 }
 
 fn of_node(
-    shared: &Arc<Shared>,
+    shared: &Arc<NodeContext>,
     definition: &'static Definition,
-    values: impl Fn(&Shared, &Observed<'_>) + Send + Sync + 'static,
+    values: impl Fn(&NodeContext, &Observed<'_>) + Send + Sync + 'static,
 ) {
-    let shared: Weak<Shared> = Arc::downgrade(shared);
+    let shared: Weak<NodeContext> = Arc::downgrade(shared);
     observe(definition, move |observed| {
         if let Some(shared) = shared.upgrade() {
             values(&shared, observed);
@@ -184,20 +185,20 @@ fn of_node(
 
 /// Reports nothing if the state cannot be read. The code that depends on the state shuts the node down.
 fn of_control(
-    shared: &Arc<Shared>,
+    shared: &Arc<NodeContext>,
     definition: &'static Definition,
     values: fn(&dyn StateView, &Observed<'_>) -> Result<(), Fault>,
 ) {
     of_node(shared, definition, move |shared, observed| {
         if let Some(control) = shared.group(GroupId::CONTROL) {
-            let _read_or_not = control.with_view(|view| values(view, observed));
+            let _result = control.with_view(|view| values(view, observed));
         }
     });
 }
 
 /// Returns the time of the oldest fence that is not yet re-keyed, excluding those on hold.
 fn oldest_fence(view: &dyn StateView) -> Result<Option<TimeMs>, Fault> {
-    let Some((_, erasure)) = control::under_way(view, Stage::Due, None, 1)?.pop() else {
+    let Some((_, erasure)) = control::erasures_in_progress(view, Stage::Due, None, 1)?.pop() else {
         return Ok(None);
     };
     Ok(control::erasure(view, &erasure)?.map(|row| row.fenced.0))
@@ -210,7 +211,11 @@ fn of_log(log: &SegmentLog, definition: &'static Definition, value: fn(LogStats)
     });
 }
 
-fn of_groups(shared: &Arc<Shared>, definition: &'static Definition, value: fn(&GroupStatus) -> Option<u64>) {
+fn of_groups(
+    shared: &Arc<NodeContext>,
+    definition: &'static Definition,
+    value: fn(&GroupStatus) -> Option<u64>,
+) {
     of_node(shared, definition, move |shared, observed| {
         for group in statuses(shared) {
             if let Some(value) = value(&group) {
@@ -220,7 +225,7 @@ fn of_groups(shared: &Arc<Shared>, definition: &'static Definition, value: fn(&G
     });
 }
 
-fn statuses(shared: &Shared) -> Vec<GroupStatus> {
+fn statuses(shared: &NodeContext) -> Vec<GroupStatus> {
     let groups = shared.groups().ok();
     groups
         .iter()

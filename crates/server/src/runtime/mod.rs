@@ -15,12 +15,12 @@ use eunoe_core::control::ControlMachine;
 use eunoe_core::data::DataMachine;
 use eunoe_node::backup::Backups;
 use eunoe_node::config::Config;
-use eunoe_node::context::Shared;
+use eunoe_node::context::NodeContext;
 use eunoe_node::custody::seal_check;
 use eunoe_node::error::NodeError;
 use eunoe_node::health::HealthState;
 use eunoe_node::membership::{admission, drain};
-use eunoe_node::node::{Claim, Core, CoreParts};
+use eunoe_node::node::{FirstRunMarker, Node, NodeComponents};
 use eunoe_node::peer_handler;
 use eunoe_raft::{Blocking, RaftConfig};
 use eunoe_store::{RocksStates, SegmentLog};
@@ -30,25 +30,25 @@ use tokio::signal::unix::{SignalKind, signal};
 use tokio_util::sync::CancellationToken;
 
 use crate::data_files;
-use crate::grpc::Operator;
+use crate::grpc::ClusterContext;
 use crate::peer::{GrpcTransport, PeerClient};
 use crate::serve::GRACE;
 use crate::telemetry::Telemetry;
-use crate::transparency::log::PublicLog;
+use crate::transparency::log::TransparencyLog;
 use disk::Disk;
-use network::Doors;
+use network::NetworkStack;
 
 /// How long a faulted node has to close its files.
 const CLOSE_MAX: Duration = Duration::from_secs(5);
 /// How long the final log line may take before the process kills itself.
-const LAST_WORDS_MAX: Duration = Duration::from_millis(100);
+const FINAL_LOG_TIMEOUT: Duration = Duration::from_millis(100);
 
 /// Why the node stopped.
-enum End {
+enum ExitReason {
     /// A signal requested shutdown.
-    Asked,
+    Requested,
     /// The node faulted.
-    Unfit(NodeError),
+    Faulted(NodeError),
 }
 
 /// Runs a node until shutdown is requested (`Ok`) or it faults.
@@ -61,16 +61,16 @@ pub async fn run(config: Config) -> Result<(), NodeError> {
             .map_err(|_| NodeError::Panicked)??
     };
     let (log, states) = (disk.log.clone(), Arc::clone(&disk.states));
-    let doors = Doors::open(&config)?;
-    let core = Core::new(parts(config, disk, &doors))?;
-    let telemetry = Telemetry::start(&core.shared.config, &doors.material, &doors.directory)?;
+    let network = NetworkStack::open(&config)?;
+    let core = Node::new(parts(config, disk, &network))?;
+    let telemetry = Telemetry::start(&core.shared.config, &network.material, &network.directory)?;
     gauges::observe_all(&core.shared, &log, states);
-    let ended = serve(&core, &doors, &log).await;
-    telemetry.end().await;
+    let ended = serve(&core, &network, &log).await;
+    telemetry.shutdown().await;
     ended
 }
 
-fn parts(config: Config, disk: Disk, doors: &Doors) -> CoreParts<SegmentLog, RocksStates> {
+fn parts(config: Config, disk: Disk, network: &NetworkStack) -> NodeComponents<SegmentLog, RocksStates> {
     let limits = &config.limits;
     let raft = RaftConfig {
         proposals_in_flight_max: limits.proposals_in_flight,
@@ -78,56 +78,56 @@ fn parts(config: Config, disk: Disk, doors: &Doors) -> CoreParts<SegmentLog, Roc
         log_tail_bytes: (limits.snapshot_log_bytes / 4).max(1 << 20),
         ..RaftConfig::default()
     };
-    let (identity, material) = (config.clone(), doors.material.clone());
-    CoreParts {
+    let (identity, material) = (config.clone(), network.material.clone());
+    NodeComponents {
         config,
         raft,
         log: disk.log.clone(),
         states: Arc::clone(&disk.states),
         machines: (Arc::new(ControlMachine), Arc::new(DataMachine)),
         vault: Arc::clone(&disk.vault),
-        transport: Arc::new(GrpcTransport::new(doors.links.clone())),
-        peers: Arc::new(PeerClient::new(doors.links.clone())),
-        directory: doors.directory.clone(),
-        authorities: Box::new(move |certificate| material.vouch_for(certificate)),
+        transport: Arc::new(GrpcTransport::new(network.links.clone())),
+        peers: Arc::new(PeerClient::new(network.links.clone())),
+        directory: network.directory.clone(),
+        authorities: Box::new(move |certificate| material.verify_candidate(certificate)),
         blocking: Blocking::Pool,
         signing: disk.signing,
-        claim: disk
+        first_run_marker: disk
             .is_new
-            .then(|| Box::new(move || data_files::claim(&identity)) as Claim),
+            .then(|| Box::new(move || data_files::mark_first_run(&identity)) as FirstRunMarker),
     }
 }
 
-async fn serve(core: &Core, doors: &Doors, log: &SegmentLog) -> Result<(), NodeError> {
+async fn serve(core: &Node, network: &NetworkStack, log: &SegmentLog) -> Result<(), NodeError> {
     let shared = &core.shared;
     let (stop_clients, stop_peers) = (CancellationToken::new(), CancellationToken::new());
-    let public = Arc::new(PublicLog::new(Arc::clone(shared))?);
-    let admin = services::admin(shared, &public, &stop_peers).await?;
-    let peer_service = services::peers(core, doors, &stop_peers).await?;
+    let transparency_log = Arc::new(TransparencyLog::new(Arc::clone(shared))?);
+    let admin = services::admin(shared, &transparency_log, &stop_peers).await?;
+    let peer_service = services::peers(core, network, &stop_peers).await?;
     shared.spawn(removed::watch(Arc::clone(shared)));
 
     let end = tokio::select! {
         biased;
-        end = life(core, doors, (log, &public), &stop_clients) => end.unwrap_or_else(End::Unfit),
-        error = core.unfit() => End::Unfit(error),
-        ended = peer_service => End::Unfit(ended.err().unwrap_or(NodeError::Panicked)),
-        ended = admin => End::Unfit(ended.err().unwrap_or(NodeError::Panicked)),
+        end = lifecycle(core, network, (log, &transparency_log), &stop_clients) => end.unwrap_or_else(ExitReason::Faulted),
+        error = core.faulted() => ExitReason::Faulted(error),
+        ended = peer_service => ExitReason::Faulted(ended.err().unwrap_or(NodeError::Panicked)),
+        ended = admin => ExitReason::Faulted(ended.err().unwrap_or(NodeError::Panicked)),
     };
     match end {
-        End::Asked => {
+        ExitReason::Requested => {
             core.shutdown().await;
             stop_peers.cancel();
             tracing::info!("the node is shutting down");
             Ok(())
         }
-        End::Unfit(error) => {
+        ExitReason::Faulted(error) => {
             // A faulted node must not serve anything more, so skip the graceful shutdown.
             shared.health.set(HealthState::Faulted("the node has faulted"));
             if matches!(error, NodeError::KeysInUse) {
                 // Other nodes wait only this long for its memory to be wiped.
                 kill_itself(error.to_string());
             }
-            end_for_certain(&error)?;
+            arm_exit_watchdog(&error)?;
             Err(error)
         }
     }
@@ -135,7 +135,7 @@ async fn serve(core: &Core, doors: &Doors, log: &SegmentLog) -> Result<(), NodeE
 
 /// Kills this process if it does not exit in time. Threads blocked on a hung disk would delay its exit
 /// indefinitely, holding its locks and blocking a restart.
-fn end_for_certain(error: &NodeError) -> Result<(), NodeError> {
+fn arm_exit_watchdog(error: &NodeError) -> Result<(), NodeError> {
     let why = error.to_string();
     let last_resort = std::thread::Builder::new().name("last-resort".to_owned());
     let armed = last_resort.spawn(move || {
@@ -149,14 +149,14 @@ fn end_for_certain(error: &NodeError) -> Result<(), NodeError> {
 /// Kills this process immediately. The reason is logged from a separate thread, because the consumer of the
 /// output may be stalled.
 fn kill_itself(why: String) {
-    let (saying, said) = mpsc::channel::<()>();
-    let last_words = std::thread::Builder::new().name("last-words".to_owned());
-    let _unsaid_without_a_thread = last_words.spawn(move || {
+    let (done_tx, done_rx) = mpsc::channel::<()>();
+    let final_log = std::thread::Builder::new().name("last-words".to_owned());
+    let _best_effort = final_log.spawn(move || {
         tracing::error!("the node is killing itself: {why}");
-        drop(saying);
+        drop(done_tx);
     });
     // Nothing is sent: this returns when the thread drops the sender, or on timeout.
-    let _ended = said.recv_timeout(LAST_WORDS_MAX);
+    let _ended = done_rx.recv_timeout(FINAL_LOG_TIMEOUT);
     // SIGKILL instead of an abort, so that no core dump of its memory is written.
     let killed = rustix::process::kill_process(rustix::process::getpid(), rustix::process::Signal::KILL);
     if let Err(error) = killed {
@@ -166,35 +166,35 @@ fn kill_itself(why: String) {
 
 /// Starts the groups, bootstraps or joins the realm, and serves. Returns once shutdown is requested and the
 /// node has drained.
-async fn life(
-    core: &Core,
-    doors: &Doors,
-    logs: (&SegmentLog, &Arc<PublicLog>),
+async fn lifecycle(
+    core: &Node,
+    network: &NetworkStack,
+    logs: (&SegmentLog, &Arc<TransparencyLog>),
     stop_clients: &CancellationToken,
-) -> Result<End, NodeError> {
+) -> Result<ExitReason, NodeError> {
     let shared = &core.shared;
     let mut terminate = signal(SignalKind::terminate()).map_err(signal_fault)?;
     let mut interrupt = signal(SignalKind::interrupt()).map_err(signal_fault)?;
-    let asked = async {
+    let shutdown_signal = async {
         tokio::select! {
             biased;
             _ = terminate.recv() => {}
             _ = interrupt.recv() => {}
         }
     };
-    tokio::pin!(asked);
+    tokio::pin!(shutdown_signal);
     let serving = async {
         core.start().await?;
         match shared.config.recovery {
-            true => services::none(core).await,
-            false => services::clients(core, doors, logs, stop_clients).await,
+            true => services::recovery_holder(core).await,
+            false => services::clients(core, network, logs, stop_clients).await,
         }
     };
     tokio::pin!(serving);
     tokio::select! {
         biased;
-        served = &mut serving => return Ok(End::Unfit(served.err().unwrap_or(NodeError::Panicked))),
-        () = &mut asked => {}
+        served = &mut serving => return Ok(ExitReason::Faulted(served.err().unwrap_or(NodeError::Panicked))),
+        () = &mut shutdown_signal => {}
     }
     tracing::info!("shutdown requested; draining");
     shared.health.set(HealthState::Draining);
@@ -207,7 +207,7 @@ async fn life(
     }
     stop_clients.cancel();
     let _served_or_late = tokio::time::timeout(GRACE, &mut serving).await;
-    Ok(End::Asked)
+    Ok(ExitReason::Requested)
 }
 
 fn signal_fault(error: std::io::Error) -> NodeError {
@@ -215,24 +215,24 @@ fn signal_fault(error: std::io::Error) -> NodeError {
 }
 
 /// Builds the dependencies of the cluster service.
-fn operator(
-    shared: &Arc<Shared>,
+fn cluster_context(
+    shared: &Arc<NodeContext>,
     log: &SegmentLog,
     backups: Option<Arc<Backups>>,
-) -> Result<Operator, NodeError> {
-    let (own, asked, judge) = (Arc::clone(shared), Arc::clone(shared), Arc::clone(shared));
-    Ok(Operator {
+) -> Result<ClusterContext, NodeError> {
+    let (own, for_vaults, for_approval) = (Arc::clone(shared), Arc::clone(shared), Arc::clone(shared));
+    Ok(ClusterContext {
         groups: shared.groups()?,
         peers: shared.peers.clone(),
         realm: shared.config.realm,
-        own: Box::new(move || peer_handler::state(&own, own.config.node_id)),
-        try_vaults: Box::new(move || {
-            let shared = Arc::clone(&asked);
-            async move { seal_check::try_vaults(&shared).await }.boxed()
+        own_state: Box::new(move || peer_handler::state(&own, own.config.node_id)),
+        check_vaults: Box::new(move || {
+            let shared = Arc::clone(&for_vaults);
+            async move { seal_check::check_vaults(&shared).await }.boxed()
         }),
-        judge: Box::new(move |certificate| {
-            let shared = Arc::clone(&judge);
-            async move { admission::judge(&shared, &certificate).await }.boxed()
+        approve: Box::new(move |certificate| {
+            let shared = Arc::clone(&for_approval);
+            async move { admission::approve_certificate(&shared, &certificate).await }.boxed()
         }),
         log: log.clone(),
         faults: shared.faults.clone(),

@@ -9,14 +9,14 @@ use crate::peer::PeerLinks;
 use crate::tls::TlsMaterial;
 
 /// The components that listeners and connections are built from.
-pub(super) struct Doors {
+pub(super) struct NetworkStack {
     pub(super) material: TlsMaterial,
     pub(super) issuer: Option<Issuer>,
     pub(super) directory: PeerDirectory,
     pub(super) links: PeerLinks,
 }
 
-impl Doors {
+impl NetworkStack {
     /// Loads the certificates and keys named in the configuration.
     pub(super) fn open(config: &Config) -> Result<Self, NodeError> {
         let material = TlsMaterial::load(config)?;

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use eunoe_node::context::Shared;
+use eunoe_node::context::NodeContext;
 use eunoe_node::error::NodeError;
 use eunoe_raft::TransportError;
 use eunoe_types::NodeId;
@@ -17,13 +17,13 @@ const INTERVAL: Duration = Duration::from_secs(2);
 
 /// Shuts the node down once a peer reports that it was removed. One admitted peer suffices, because a removal
 /// is never undone.
-pub(super) async fn watch(shared: Arc<Shared>) -> Result<(), NodeError> {
+pub(super) async fn watch(shared: Arc<NodeContext>) -> Result<(), NodeError> {
     loop {
         if shared.keyring.lease().left_ms() == 0 && is_removed(&shared).await {
             let data_dir = shared.config.data_dir.clone();
             // Persist this, so that the next start needs no peer to detect it.
             shared
-                .blocking(move || data_files::note_removed(&data_dir))
+                .blocking(move || data_files::mark_removed(&data_dir))
                 .await??;
             return Err(NodeError::Removed(shared.config.node_id));
         }
@@ -31,10 +31,10 @@ pub(super) async fn watch(shared: Arc<Shared>) -> Result<(), NodeError> {
     }
 }
 
-async fn is_removed(shared: &Shared) -> bool {
+async fn is_removed(shared: &NodeContext) -> bool {
     let others = shared.directory.nodes().into_iter();
     let others: Vec<NodeId> = others.filter(|id| *id != shared.config.node_id).collect();
-    let answers = join_all(others.iter().map(|id| shared.peers.ping(*id)));
-    let is_word = |answer| matches!(answer, Err(TransportError::Removed));
-    answers.await.into_iter().any(is_word)
+    let responses = join_all(others.iter().map(|id| shared.peers.ping(*id)));
+    let reports_removal = |response| matches!(response, Err(TransportError::Removed));
+    responses.await.into_iter().any(reports_removal)
 }

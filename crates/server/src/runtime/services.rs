@@ -5,10 +5,10 @@ use std::sync::Arc;
 use std::time::SystemTime;
 
 use eunoe_node::backup::{Backups, key_export, setup};
-use eunoe_node::context::Shared;
+use eunoe_node::context::NodeContext;
 use eunoe_node::error::NodeError;
 use eunoe_node::health::HealthState;
-use eunoe_node::node::Core;
+use eunoe_node::node::Node;
 use eunoe_node::readiness;
 use eunoe_node::residency::egress;
 use eunoe_node::telemetry::metrics::{self, observe};
@@ -27,13 +27,13 @@ use tonic::service::Routes;
 use tonic_health::ServingStatus;
 use tonic_health::server::HealthReporter;
 
-use super::network::Doors;
+use super::network::NetworkStack;
 use crate::grpc::{self, Audits, Chat, Cluster, Erasures, Gate, Policies};
 use crate::peer::PeerServer;
 use crate::serve::{GRACE, REQUEST_BYTES_MAX, client_server, peer_server, serve};
 use crate::tls::{Acceptor, HandshakeLimits};
 use crate::transparency::audit::Audit;
-use crate::transparency::log::{self, PublicLog};
+use crate::transparency::log::{self, TransparencyLog};
 use crate::transparency::publisher;
 use crate::web::web_server;
 use crate::{admin, reload};
@@ -48,16 +48,16 @@ async fn listen(address: SocketAddr) -> Result<TcpListener, NodeError> {
 
 /// Serves the probes, which respond from the start, and the transparency log once it exists.
 pub(super) async fn admin(
-    shared: &Arc<Shared>,
-    log: &Arc<PublicLog>,
+    shared: &Arc<NodeContext>,
+    log: &Arc<TransparencyLog>,
     stop: &CancellationToken,
 ) -> Result<Service, NodeError> {
     let address = shared.config.listen.admin;
     let listener = listen(address).await?;
     let (health, stop) = (shared.health.clone(), stop.clone().cancelled_owned());
-    let public = log::routes(Arc::clone(log));
+    let log_routes = log::routes(Arc::clone(log));
     let served = async move {
-        let served = admin::serve(listener, health, public, stop).await;
+        let served = admin::serve(listener, health, log_routes, stop).await;
         served.map_err(|source| NodeError::Listen { address, source })
     };
     Ok(served.boxed())
@@ -65,16 +65,16 @@ pub(super) async fn admin(
 
 /// Reloads the files that platforms replace while the node runs, and reports the certificate's remaining
 /// validity.
-fn follow_files(shared: &Shared, doors: &Doors) {
-    let material = doors.material.clone();
-    let shown = material.clone();
+fn watch_files(shared: &NodeContext, network: &NetworkStack) {
+    let material = network.material.clone();
+    let observed_material = material.clone();
     observe(&metrics::CERTIFICATE_LEFT, move |observed| {
-        observed.set(shown.seconds_left(SystemTime::now()), &[]);
+        observed.set(observed_material.seconds_left(SystemTime::now()), &[]);
     });
-    let certificates = reload::follow("certificates", move || material.reload());
+    let certificates = reload::poll_files("certificates", move || material.reload());
     shared.spawn(certificates.map(Ok));
-    if let Some(issuer) = doors.issuer.clone() {
-        let keys = reload::follow("issuer_keys", move || issuer.reload());
+    if let Some(issuer) = network.issuer.clone() {
+        let keys = reload::poll_files("issuer_keys", move || issuer.reload());
         shared.spawn(keys.map(Ok));
     }
 }
@@ -82,14 +82,14 @@ fn follow_files(shared: &Shared, doors: &Doors) {
 /// Serves other nodes. It responds before the groups run, so that the members of a new cluster can find each
 /// other.
 pub(super) async fn peers(
-    core: &Core,
-    doors: &Doors,
+    core: &Node,
+    network: &NetworkStack,
     stop: &CancellationToken,
 ) -> Result<Service, NodeError> {
-    let (shared, directory) = (&core.shared, &doors.directory);
-    follow_files(shared, doors);
+    let (shared, directory) = (&core.shared, &network.directory);
+    watch_files(shared, network);
     let listener = listen(shared.config.listen.peer).await?;
-    let acceptor = Acceptor::peers(&doors.material, directory.clone(), HandshakeLimits::default())?;
+    let acceptor = Acceptor::peers(&network.material, directory.clone(), HandshakeLimits::default())?;
     let (id, raft) = (shared.config.node_id, core.raft.clone());
     let service = PeerServer::new(id, raft, core.handler(), directory.clone());
     let router = peer_server().add_service(service);
@@ -98,31 +98,31 @@ pub(super) async fn peers(
 }
 
 /// Runs a recovery holder, which serves no clients and stores its share until shutdown is requested.
-pub(super) async fn none(core: &Core) -> Result<(), NodeError> {
+pub(super) async fn recovery_holder(core: &Node) -> Result<(), NodeError> {
     let shared = &core.shared;
     shared.spawn(readiness::watch(Arc::clone(shared)));
     core.unseal().await?;
-    shared.spawn(egress::tell(Arc::clone(shared)));
+    shared.spawn(egress::report_egress(Arc::clone(shared)));
     shared.health.set(HealthState::Serving);
     tracing::info!("the node is a recovery holder and stores only a share of the root");
     let mut health = shared.health.watch();
-    let asked = health.wait_for(|state| matches!(state, HealthState::Draining));
-    asked.await.map(drop).map_err(|_| NodeError::Panicked)
+    let draining = health.wait_for(|state| matches!(state, HealthState::Draining));
+    draining.await.map(drop).map_err(|_| NodeError::Panicked)
 }
 
 /// Serves clients. Operators are served immediately, because a sealed cluster waits for one. Other callers
 /// are served once the node has the root. Returns after it is stopped and the calls in progress have
 /// finished.
 pub(super) async fn clients(
-    core: &Core,
-    doors: &Doors,
-    (log, public): (&SegmentLog, &Arc<PublicLog>),
+    core: &Node,
+    network: &NetworkStack,
+    (log, transparency_log): (&SegmentLog, &Arc<TransparencyLog>),
     stop: &CancellationToken,
 ) -> Result<(), NodeError> {
     let shared = &core.shared;
     let backups = setup::open(core)?;
     shared.spawn(readiness::watch(Arc::clone(shared)));
-    let answers = answer_clients(core, doors, (log, public, backups.clone()), stop).await?;
+    let service = client_service(core, network, (log, transparency_log, backups.clone()), stop).await?;
     let content = async {
         let Some(unsealed) = stop.run_until_cancelled(core.unseal()).await else {
             return Ok(());
@@ -131,25 +131,25 @@ pub(super) async fn clients(
         if let Some(backups) = backups {
             shared.spawn(key_export::export(Arc::clone(shared), backups));
         }
-        shared.spawn(publisher::publish(Arc::clone(public)));
-        shared.spawn(egress::tell(Arc::clone(shared)));
+        shared.spawn(publisher::publish(Arc::clone(transparency_log)));
+        shared.spawn(egress::report_egress(Arc::clone(shared)));
         shared.health.set(HealthState::Serving);
         tracing::info!("the node serves");
         Ok(())
     };
-    tokio::try_join!(answers, content).map(drop)
+    tokio::try_join!(service, content).map(drop)
 }
 
 /// Opens the client listener and builds its services.
-async fn answer_clients(
-    core: &Core,
-    doors: &Doors,
-    (log, public, backups): (&SegmentLog, &Arc<PublicLog>, Option<Arc<Backups>>),
+async fn client_service(
+    core: &Node,
+    network: &NetworkStack,
+    (log, transparency_log, backups): (&SegmentLog, &Arc<TransparencyLog>, Option<Arc<Backups>>),
     stop: &CancellationToken,
 ) -> Result<Service, NodeError> {
     let shared = &core.shared;
     let edge = core.edge(stop.clone())?;
-    let audit: Arc<dyn Audit> = Arc::<PublicLog>::clone(public);
+    let audit: Arc<dyn Audit> = Arc::<TransparencyLog>::clone(transparency_log);
     let exports = shared.config.backup.is_some();
     let erasures = Erasures::new(edge.clone(), Arc::clone(&audit), shared.faults.clone(), exports);
     let erasures = ErasureServiceServer::new(erasures).max_decoding_message_size(REQUEST_BYTES_MAX);
@@ -158,7 +158,7 @@ async fn answer_clients(
     let chat = ChatServiceServer::new(Chat::new(edge, shared.faults.clone()))
         .max_decoding_message_size(REQUEST_BYTES_MAX)
         .max_encoding_message_size(2 * REQUEST_BYTES_MAX);
-    let cluster = ClusterServiceServer::new(Cluster::new(super::operator(shared, log, backups)?))
+    let cluster = ClusterServiceServer::new(Cluster::new(super::cluster_context(shared, log, backups)?))
         .max_decoding_message_size(REQUEST_BYTES_MAX);
     let audit = AuditServiceServer::new(Audits::new(audit, shared.faults.clone()))
         .max_decoding_message_size(REQUEST_BYTES_MAX);
@@ -168,7 +168,7 @@ async fn answer_clients(
         .build_v1()
         .map_err(|_| NodeError::Panicked)?;
     let (reporter, health) = tonic_health::server::health_reporter();
-    shared.spawn(tell_health(Arc::clone(shared), reporter));
+    shared.spawn(report_health(Arc::clone(shared), reporter));
 
     let limits = &shared.config.limits;
     let handshakes = HandshakeLimits {
@@ -176,10 +176,10 @@ async fn answer_clients(
         connections_per_address: limits.client_connections_per_address,
         ..HandshakeLimits::default()
     };
-    let acceptor = Acceptor::clients(&doors.material, doors.issuer.is_some(), handshakes)?;
+    let acceptor = Acceptor::clients(&network.material, network.issuer.is_some(), handshakes)?;
     let listener = listen(shared.config.listen.client).await?;
     let gate = Gate::new(
-        doors.issuer.clone(),
+        network.issuer.clone(),
         grpc::roles,
         shared.health.clone(),
         shared.readers.clone(),
@@ -204,7 +204,7 @@ async fn answer_clients(
 
 /// Reports each service's health for as long as the node runs. Draining is reported before calls are
 /// rejected, so that clients can move to another node in time.
-async fn tell_health(shared: Arc<Shared>, reporter: HealthReporter) -> Result<(), NodeError> {
+async fn report_health(shared: Arc<NodeContext>, reporter: HealthReporter) -> Result<(), NodeError> {
     const CONTENT: [&str; 5] = [
         // The node as a whole.
         "",

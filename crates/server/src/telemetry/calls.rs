@@ -7,7 +7,7 @@ use std::time::Instant;
 
 use bytes::Bytes;
 use eunoe_node::telemetry::attribute::{Attribute, Method};
-use eunoe_node::telemetry::metrics::{self, took};
+use eunoe_node::telemetry::metrics::{self, record_duration};
 use eunoe_node::telemetry::trace;
 use futures::future::BoxFuture;
 use opentelemetry::Context;
@@ -51,22 +51,22 @@ where
     }
 
     fn call(&mut self, request: Request<In>) -> Self::Future {
-        let mut call = Call::begin(&request);
+        let mut call = Call::start(&request);
         let span = call.span.clone();
-        let answer = {
+        let response = {
             // The gate checks the request before the future exists, and records the caller's role on the
             // span.
             let _attached = span.clone().map(Context::attach);
             self.inner.call(request)
         };
         Box::pin(async move {
-            let answer = match span {
-                Some(span) => answer.with_context(span).await,
-                None => answer.await,
+            let response = match span {
+                Some(span) => response.with_context(span).await,
+                None => response.await,
             }?;
             // An error without a body has its status in the headers. Other responses have it in the trailers.
-            call.see(answer.headers());
-            Ok(answer.map(|body| CallBody { body, call }))
+            call.record_status(response.headers());
+            Ok(response.map(|body| CallBody { body, call }))
         })
     }
 }
@@ -74,25 +74,25 @@ where
 /// A call in progress. It is recorded when this is dropped, whatever the outcome.
 struct Call {
     method: Method,
-    begun: Instant,
+    started: Instant,
     code: Option<Code>,
     span: Option<Context>,
 }
 
 impl Call {
-    fn begin<In>(request: &Request<In>) -> Self {
+    fn start<In>(request: &Request<In>) -> Self {
         let method = Method::of_path(request.uri().path());
         let traceparent = request.headers().get(trace::TRACEPARENT);
         let traceparent = traceparent.and_then(|header| header.to_str().ok());
         Self {
             span: trace::of_call(&method, traceparent),
             method,
-            begun: Instant::now(),
+            started: Instant::now(),
             code: None,
         }
     }
 
-    fn see(&mut self, headers: &HeaderMap) {
+    fn record_status(&mut self, headers: &HeaderMap) {
         if let Some(status) = Status::from_header_map(headers) {
             self.code = Some(status.code());
         }
@@ -107,9 +107,9 @@ impl Drop for Call {
             trace::set(span, code.clone());
             span.span().end();
         }
-        took(
+        record_duration(
             &metrics::CALLS,
-            self.begun.elapsed(),
+            self.started.elapsed(),
             &[Attribute::Method(self.method.clone()), code],
         );
     }
@@ -136,7 +136,7 @@ where
         if let Some(Ok(frame)) = &frame
             && let Some(trailers) = frame.trailers_ref()
         {
-            self.call.see(trailers);
+            self.call.record_status(trailers);
         }
         Poll::Ready(frame)
     }

@@ -25,7 +25,7 @@ pub fn init(config: &LogConfig) -> Result<(), LogError> {
         .with(lines)
         .try_init()
         .map_err(|_| LogError)?;
-    std::panic::set_hook(Box::new(die));
+    std::panic::set_hook(Box::new(abort_on_panic));
     Ok(())
 }
 
@@ -41,11 +41,11 @@ const PER_ATTEMPT: [&str; 3] = [
 /// Builds the log filter. openraft logs every vote and lost connection at INFO, which only its developers
 /// need.
 fn filter(level: LevelFilter) -> Targets {
-    let unless_debugging = |most| {
+    let unless_debugging = |max_level| {
         if level >= LevelFilter::DEBUG {
             level
         } else {
-            level.min(most)
+            level.min(max_level)
         }
     };
     Targets::new()
@@ -59,7 +59,7 @@ fn filter(level: LevelFilter) -> Targets {
 
 /// Aborts the process, which must not keep serving with a broken invariant. The panic message is omitted
 /// because it may contain sensitive data.
-fn die(panic: &PanicHookInfo<'_>) {
+fn abort_on_panic(panic: &PanicHookInfo<'_>) {
     let (file, line) = panic
         .location()
         .map_or(("unknown", 0), |location| (location.file(), location.line()));
@@ -74,7 +74,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_a_key_server_answers_is_told_at_no_level() {
+    fn key_server_responses_are_never_logged() {
         for target in ["ureq::run", "ureq_proto::body", "ureq_proto::util"] {
             assert!(
                 !filter(LevelFilter::TRACE).would_enable(target, &Level::DEBUG),
@@ -85,7 +85,7 @@ mod tests {
     }
 
     #[test]
-    fn attempts_to_reach_a_peer_are_told_to_developers_only() {
+    fn peer_connection_attempts_are_logged_only_when_debugging() {
         for target in ["openraft::replication", "openraft::core::heartbeat::worker"] {
             assert!(!filter(LevelFilter::INFO).would_enable(target, &Level::WARN));
             assert!(filter(LevelFilter::INFO).would_enable(target, &Level::ERROR));

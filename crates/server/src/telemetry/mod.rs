@@ -37,7 +37,7 @@ static RUNNING: OnceLock<()> = OnceLock::new();
 pub enum TelemetryError {
     /// Telemetry is process-wide and has already been started.
     #[error("telemetry is already running in this process")]
-    Twice,
+    AlreadyStarted,
     /// The connection to the collector cannot be set up.
     #[error("failed to set up TLS for the telemetry collector")]
     Tls(#[from] TlsError),
@@ -61,7 +61,7 @@ impl Telemetry {
         material: &TlsMaterial,
         directory: &PeerDirectory,
     ) -> Result<Self, TelemetryError> {
-        RUNNING.set(()).map_err(|()| TelemetryError::Twice)?;
+        RUNNING.set(()).map_err(|()| TelemetryError::AlreadyStarted)?;
         let resource = resource(config);
         let mut metrics = SdkMeterProvider::builder()
             .with_resource(resource.clone())
@@ -69,17 +69,17 @@ impl Telemetry {
         let traces = match &config.telemetry.otlp {
             Some(collector) => {
                 let channel = otlp::channel(collector, material)?;
-                let border = otlp::border(collector.site, directory.clone());
-                let reader = PeriodicReader::builder(otlp::metrics(channel.clone(), border.clone())?)
+                let guard = otlp::placement_guard(collector.site, directory.clone());
+                let reader = PeriodicReader::builder(otlp::metrics(channel.clone(), guard.clone())?)
                     .with_interval(config.telemetry.metrics_interval)
                     .build();
                 metrics = metrics.with_reader(reader);
-                Some((otlp::spans(channel, border)?, sampler(&config.telemetry)))
+                Some((otlp::spans(channel, guard)?, sampler(&config.telemetry)))
             }
             None => None,
         };
         let provider = metrics.build();
-        metrics::begin(provider.meter("eunoe"));
+        metrics::install(provider.meter("eunoe"));
         let traces = traces.map(|(exporter, sampler)| {
             let (queue, drain) = queue::start(exporter, &resource);
             let provider = SdkTracerProvider::builder()
@@ -87,7 +87,7 @@ impl Telemetry {
                 .with_sampler(sampler)
                 .with_span_processor(queue)
                 .build();
-            trace::begin(&provider);
+            trace::install(&provider);
             (provider, drain)
         });
         process::observe_all();
@@ -99,14 +99,14 @@ impl Telemetry {
 
     /// Flushes pending telemetry with a short timeout, so that an unreachable collector cannot delay
     /// shutdown.
-    pub async fn end(self) {
+    pub async fn shutdown(self) {
         if let Some((traces, drain)) = self.traces {
-            let _nobody_listens = traces.shutdown_with_timeout(FLUSH_TIMEOUT);
-            drain.end(FLUSH_TIMEOUT).await;
+            let _traces_result = traces.shutdown_with_timeout(FLUSH_TIMEOUT);
+            drain.shutdown(FLUSH_TIMEOUT).await;
         }
         let metrics = self.metrics;
         let flushing = tokio::task::spawn_blocking(move || metrics.shutdown_with_timeout(FLUSH_TIMEOUT));
-        let _late_or_not = tokio::time::timeout(FLUSH_TIMEOUT, flushing).await;
+        let _metrics_result = tokio::time::timeout(FLUSH_TIMEOUT, flushing).await;
     }
 }
 

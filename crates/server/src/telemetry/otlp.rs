@@ -36,7 +36,7 @@ pub(super) fn channel(collector: &Collector, material: &TlsMaterial) -> Result<C
 
 /// An interceptor that blocks exports while the placement policy forbids the collector's site. A collector
 /// without a site is on this machine.
-pub(super) fn border(
+pub(super) fn placement_guard(
     site: Option<Site>,
     directory: PeerDirectory,
 ) -> impl Interceptor + Clone + Send + Sync + 'static {
@@ -50,12 +50,12 @@ pub(super) fn border(
 
 pub(super) fn spans(
     channel: Channel,
-    border: impl Interceptor + Clone + Send + Sync + 'static,
+    placement_guard: impl Interceptor + Clone + Send + Sync + 'static,
 ) -> Result<SpanExporter, TelemetryError> {
     SpanExporter::builder()
         .with_tonic()
         .with_channel(channel)
-        .with_interceptor(border)
+        .with_interceptor(placement_guard)
         .with_timeout(EXPORT_TIMEOUT)
         .build()
         .map_err(|error| TelemetryError::Exporter(error.to_string()))
@@ -63,12 +63,12 @@ pub(super) fn spans(
 
 pub(super) fn metrics(
     channel: Channel,
-    border: impl Interceptor + Clone + Send + Sync + 'static,
+    placement_guard: impl Interceptor + Clone + Send + Sync + 'static,
 ) -> Result<MetricExporter, TelemetryError> {
     MetricExporter::builder()
         .with_tonic()
         .with_channel(channel)
-        .with_interceptor(border)
+        .with_interceptor(placement_guard)
         .with_timeout(EXPORT_TIMEOUT)
         .build()
         .map_err(|error| TelemetryError::Exporter(error.to_string()))
@@ -81,13 +81,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn nothing_goes_to_a_collector_where_the_policy_allows_none() {
+    fn nothing_is_exported_to_a_collector_at_a_forbidden_site() {
         let directory = PeerDirectory::new(Policy::Eea, []);
         let norway = Some(Site::parse("no/osl/osl1").unwrap());
-        let mut far = border(norway, directory.clone());
-        let mut near = border(None, directory.clone());
-        assert!(far.call(Request::new(())).is_ok());
-        directory.allow(Policy::Eu27);
-        assert!(far.call(Request::new(())).is_err() && near.call(Request::new(())).is_ok());
+        let mut remote = placement_guard(norway, directory.clone());
+        let mut local = placement_guard(None, directory.clone());
+        assert!(remote.call(Request::new(())).is_ok());
+        directory.set_policy(Policy::Eu27);
+        assert!(remote.call(Request::new(())).is_err() && local.call(Request::new(())).is_ok());
     }
 }

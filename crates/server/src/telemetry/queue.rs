@@ -17,16 +17,16 @@ use tokio_util::sync::CancellationToken;
 use super::otlp::EXPORT_TIMEOUT;
 
 /// Maximum number of queued spans. Further spans are dropped.
-const WAITING_MAX: usize = 2_048;
+const QUEUED_MAX: usize = 2_048;
 /// Maximum number of spans per request to the collector.
 const BATCH_MAX: usize = 512;
 /// How long spans accumulate before a batch is sent.
-const PAUSE: Duration = Duration::from_millis(500);
+const BATCH_DELAY: Duration = Duration::from_millis(500);
 
 /// Enqueues spans as they end.
 #[derive(Debug)]
 pub(super) struct Queue {
-    waiting: mpsc::Sender<SpanData>,
+    sender: mpsc::Sender<SpanData>,
 }
 
 /// The task that sends spans.
@@ -38,17 +38,17 @@ pub(super) struct Drain {
 /// Starts the task that sends spans to `exporter`.
 pub(super) fn start(mut exporter: SpanExporter, resource: &Resource) -> (Queue, Drain) {
     exporter.set_resource(resource);
-    let (waiting, spans) = mpsc::channel(WAITING_MAX);
+    let (sender, spans) = mpsc::channel(QUEUED_MAX);
     let stop = CancellationToken::new();
     let task = tokio::spawn(send(exporter, spans, stop.clone()));
-    (Queue { waiting }, Drain { stop, task })
+    (Queue { sender }, Drain { stop, task })
 }
 
 impl SpanProcessor for Queue {
     fn on_start(&self, _: &mut Span, _: &Context) {}
 
     fn on_end(&self, span: SpanData) {
-        if span.span_context.is_sampled() && self.waiting.try_send(span).is_err() {
+        if span.span_context.is_sampled() && self.sender.try_send(span).is_err() {
             count(&metrics::SPANS_DROPPED, 1, &[]);
         }
     }
@@ -64,9 +64,9 @@ impl SpanProcessor for Queue {
 
 impl Drain {
     /// Flushes the queued spans, and gives up after `limit`.
-    pub(super) async fn end(mut self, patience: Duration) {
+    pub(super) async fn shutdown(mut self, limit: Duration) {
         self.stop.cancel();
-        if timeout(patience, &mut self.task).await.is_err() {
+        if timeout(limit, &mut self.task).await.is_err() {
             self.task.abort();
         }
     }
@@ -84,7 +84,7 @@ async fn send(exporter: SpanExporter, mut spans: mpsc::Receiver<SpanData>, stop:
         }
         if batch.len() < BATCH_MAX && !stop.is_cancelled() {
             tokio::select! {
-                () = sleep(PAUSE) => {}
+                () = sleep(BATCH_DELAY) => {}
                 () = stop.cancelled() => {}
             }
         }

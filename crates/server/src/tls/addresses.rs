@@ -8,18 +8,18 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 const NETWORK: Ipv6Addr = Ipv6Addr::new(0xffff, 0xffff, 0xffff, 0xffff, 0, 0, 0, 0);
 
 /// A listener's connection counts by source address.
-pub(super) struct Addresses {
+pub(super) struct AddressLimiter {
     each_max: usize,
     open: Mutex<HashMap<IpAddr, usize>>,
 }
 
 /// Counts one connection against its address until dropped.
-pub(super) struct Counted {
-    addresses: Arc<Addresses>,
+pub(super) struct AddressPermit {
+    addresses: Arc<AddressLimiter>,
     from: IpAddr,
 }
 
-impl Addresses {
+impl AddressLimiter {
     pub(super) fn new(each_max: usize) -> Self {
         Self {
             each_max,
@@ -28,7 +28,7 @@ impl Addresses {
     }
 
     /// Counts a connection. Returns `None` if its address has reached the limit.
-    pub(super) fn count(self: &Arc<Self>, from: IpAddr) -> Option<Counted> {
+    pub(super) fn count(self: &Arc<Self>, from: IpAddr) -> Option<AddressPermit> {
         let from = match from.to_canonical() {
             IpAddr::V6(address) => IpAddr::V6(address & NETWORK),
             address @ IpAddr::V4(_) => address,
@@ -39,7 +39,7 @@ impl Addresses {
             return None;
         }
         *count += 1;
-        Some(Counted {
+        Some(AddressPermit {
             addresses: Arc::clone(self),
             from,
         })
@@ -50,7 +50,7 @@ impl Addresses {
     }
 }
 
-impl Drop for Counted {
+impl Drop for AddressPermit {
     fn drop(&mut self) {
         let mut open = self.addresses.lock();
         if let Some(count) = open.get_mut(&self.from) {
@@ -67,8 +67,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_address_has_its_places_and_gives_them_back() {
-        let addresses = Arc::new(Addresses::new(2));
+    fn an_address_is_limited_and_permits_are_released_on_drop() {
+        let addresses = Arc::new(AddressLimiter::new(2));
         let count = |from: &str| addresses.count(from.parse().unwrap());
         let (one, _two) = (count("10.0.0.1").unwrap(), count("::ffff:10.0.0.1").unwrap());
         assert!(count("10.0.0.1").is_none());
@@ -85,8 +85,8 @@ mod tests {
     }
 
     #[test]
-    fn all_addresses_of_a_network_of_ipv6_are_one() {
-        let addresses = Arc::new(Addresses::new(1));
+    fn addresses_in_one_ipv6_network_share_a_limit() {
+        let addresses = Arc::new(AddressLimiter::new(1));
         let _first = addresses.count("2001:db8::1".parse().unwrap()).unwrap();
         assert!(addresses.count("2001:db8::ffff:2".parse().unwrap()).is_none());
         assert!(addresses.count("2001:db8:0:1::1".parse().unwrap()).is_some());

@@ -1,7 +1,7 @@
 //! Checks the certificate of a joining node: which node it identifies, and whether a handshake with it would
 //! succeed here.
 
-use eunoe_node::identity::candidate::{Candidate, Unvouched};
+use eunoe_node::identity::candidate::{Candidate, CertificateRejection};
 use eunoe_node::identity::peer::{IdentityError, PeerIdentity};
 use eunoe_types::Realm;
 use rustls::CertificateError;
@@ -21,11 +21,11 @@ pub fn read_candidate(pem: &str, realm: Realm) -> Result<Candidate, IdentityErro
 
 fn candidate_of(
     chain: &[CertificateDer<'_>],
-    named: impl FnOnce(&[u8]) -> Result<PeerIdentity, IdentityError>,
+    identify: impl FnOnce(&[u8]) -> Result<PeerIdentity, IdentityError>,
 ) -> Result<Candidate, IdentityError> {
     let certificate = chain.first().ok_or(IdentityError::Malformed)?;
     Ok(Candidate {
-        identity: named(certificate)?,
+        identity: identify(certificate)?,
         sha256: Sha256::digest(certificate).into(),
     })
 }
@@ -33,7 +33,7 @@ fn candidate_of(
 impl TlsMaterial {
     /// Returns the identity in a certificate if it currently chains to an authority that this node trusts.
     /// Every peer handshake makes the same checks.
-    pub fn vouch_for(&self, pem: &str) -> Result<Candidate, Unvouched> {
+    pub fn verify_candidate(&self, pem: &str) -> Result<Candidate, CertificateRejection> {
         let chain = chain(pem)?;
         let candidate = candidate_of(&chain, |certificate| self.peer(certificate))?;
         let checked = self.current().check(&chain, self.provider());
@@ -48,8 +48,8 @@ impl TlsMaterial {
                 )
             );
             match is_expired {
-                true => Unvouched::Expired,
-                false => Unvouched::NotTrusted,
+                true => CertificateRejection::Expired,
+                false => CertificateRejection::NotTrusted,
             }
         })
     }

@@ -15,7 +15,7 @@ use super::Binding;
 
 /// The result of a connection's handshake. On a listener, it is in the extensions of each request.
 #[derive(Clone, Debug)]
-pub struct Proved<I> {
+pub struct Authenticated<I> {
     /// The authenticated identity.
     pub identity: I,
     /// The secret shared only with the other end of this connection.
@@ -28,41 +28,41 @@ pub struct Proved<I> {
 /// ends a connection whose certificate has become invalid.
 pub struct TlsConnection<I, S = TlsStream<TcpStream>> {
     stream: S,
-    proved: Proved<I>,
+    authenticated: Authenticated<I>,
     close: BoxFuture<'static, ()>,
     is_closed: bool,
     /// The connection's permit from the listener's connection limit.
-    _place: Option<OwnedSemaphorePermit>,
+    _permit: Option<OwnedSemaphorePermit>,
 }
 
 impl<I, S> TlsConnection<I, S> {
     /// Creates a connection that fails once `close` completes.
     pub(super) fn new(
         stream: S,
-        proved: Proved<I>,
+        authenticated: Authenticated<I>,
         close: BoxFuture<'static, ()>,
-        place: Option<OwnedSemaphorePermit>,
+        permit: Option<OwnedSemaphorePermit>,
     ) -> Self {
         Self {
             stream,
-            proved,
+            authenticated,
             close,
             is_closed: false,
-            _place: place,
+            _permit: permit,
         }
     }
 
     /// The identity that the handshake authenticated.
     pub fn identity(&self) -> &I {
-        &self.proved.identity
+        &self.authenticated.identity
     }
 }
 
 impl<I: Clone + Send + Sync + 'static> Connected for TlsConnection<I> {
-    type ConnectInfo = Proved<I>;
+    type ConnectInfo = Authenticated<I>;
 
-    fn connect_info(&self) -> Proved<I> {
-        self.proved.clone()
+    fn connect_info(&self) -> Authenticated<I> {
+        self.authenticated.clone()
     }
 }
 

@@ -20,7 +20,7 @@ use tonic::transport::Uri;
 use tower::Service;
 
 use super::verifier::{OwnCertificate, PinnedServer};
-use super::{Binding, LastBinding, Proved, TlsConnection, TlsError, TlsMaterial, validity};
+use super::{Authenticated, Binding, LastBinding, TlsConnection, TlsError, TlsMaterial, validity};
 
 /// Timeout for name resolution and connecting, combined.
 pub(super) const CONNECT_DEADLINE: Duration = Duration::from_secs(2);
@@ -111,9 +111,14 @@ impl PeerConnector {
             Binding::of(stream.get_ref().1).map_err(|error| ConnectError::Tls(io::Error::other(error)))?;
         self.binding.set(binding.clone());
         let identity = self.peer;
-        let close = validity::server_uncovered(self.material, chain.collect()).boxed();
-        let proved = Proved { identity, binding };
-        Ok(TokioIo::new(TlsConnection::new(stream, proved, close, None)))
+        let close = validity::until_server_invalid(self.material, chain.collect()).boxed();
+        let authenticated = Authenticated { identity, binding };
+        Ok(TokioIo::new(TlsConnection::new(
+            stream,
+            authenticated,
+            close,
+            None,
+        )))
     }
 }
 

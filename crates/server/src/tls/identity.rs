@@ -9,7 +9,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use eunoe_core::placement::{Country, Site};
 use eunoe_node::identity::peer::{IdentityError, PeerIdentity, SpkiHash};
-use eunoe_node::identity::requester::Asker;
+use eunoe_node::identity::requester::RequesterIdentity;
 use eunoe_types::{NodeId, Realm, Role, TenantId};
 use sha2::{Digest as _, Sha256};
 use tokio_util::sync::CancellationToken;
@@ -73,7 +73,7 @@ pub struct ClientConnection {
     pub certified: Option<ClientIdentity>,
     /// Cancelled once a valid token arrives. A connection without a certificate is soon closed unless one
     /// does.
-    pub(crate) proved: CancellationToken,
+    pub(crate) token_verified: CancellationToken,
 }
 
 impl ClientConnection {
@@ -81,7 +81,7 @@ impl ClientConnection {
     pub fn new(certified: Option<ClientIdentity>) -> Self {
         Self {
             certified,
-            proved: CancellationToken::new(),
+            token_verified: CancellationToken::new(),
         }
     }
 }
@@ -91,12 +91,12 @@ impl ClientIdentity {
     /// whatever the role, so one person with several roles cannot count as two. Certificates carry only a
     /// role, so two certificates with the same role count as one person. The person behind a certificate is
     /// unknown, so a certificate and a token never count as two people.
-    pub fn person(&self) -> Asker {
+    pub fn person(&self) -> RequesterIdentity {
         let name = match &self.subject {
             Some(subject) => format!("person/{subject}"),
             None => format!("role/{}", self.role.name()),
         };
-        Asker {
+        RequesterIdentity {
             name,
             by_token: self.by_token,
         }
@@ -109,7 +109,7 @@ pub fn spki_sha256(certificate: &[u8]) -> Result<SpkiHash, IdentityError> {
 }
 
 /// The expiry time of a certificate. An expiry before 1970 is clamped to the Unix epoch.
-pub(super) fn end(certificate: &[u8]) -> Result<SystemTime, IdentityError> {
+pub(super) fn expiry(certificate: &[u8]) -> Result<SystemTime, IdentityError> {
     let seconds = parse(certificate)?.validity().not_after.timestamp();
     let after = Duration::from_secs(u64::try_from(seconds).unwrap_or_default());
     UNIX_EPOCH.checked_add(after).ok_or(IdentityError::Malformed)
@@ -252,7 +252,7 @@ mod tests {
 
     #[test]
     fn one_person_in_two_roles_is_one_person() {
-        let named = |role, subject: Option<&str>| ClientIdentity {
+        let identity = |role, subject: Option<&str>| ClientIdentity {
             tenant: TenantScope::Any,
             country: None,
             until: None,
@@ -260,11 +260,11 @@ mod tests {
             by_token: subject.is_some(),
             subject: subject.map(str::to_owned),
         };
-        let dpo = named(Role::Dpo, Some("a"));
-        assert!(dpo.person() == named(Role::Platform, Some("a")).person());
-        assert!(dpo.person() != named(Role::Dpo, Some("b")).person());
-        assert!(dpo.person() != named(Role::Dpo, None).person());
-        assert!(named(Role::Dpo, None).person() != named(Role::Platform, None).person());
+        let dpo = identity(Role::Dpo, Some("a"));
+        assert!(dpo.person() == identity(Role::Platform, Some("a")).person());
+        assert!(dpo.person() != identity(Role::Dpo, Some("b")).person());
+        assert!(dpo.person() != identity(Role::Dpo, None).person());
+        assert!(identity(Role::Dpo, None).person() != identity(Role::Platform, None).person());
     }
 
     #[test]
@@ -290,7 +290,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_exactly_a_client_is_refused() {
+    fn malformed_client_uris_are_rejected() {
         let other = Realm([1; 16]);
         for uri in [
             format!("spiffe://{other}/tenant/acme/role/agent"),
@@ -330,7 +330,7 @@ mod tests {
     }
 
     #[test]
-    fn a_node_has_one_spelling() {
+    fn a_node_uri_must_be_canonical() {
         let site = Site::parse("de/fra/fra1").unwrap();
         assert_eq!(
             read_node(&format!("spiffe://{REALM}/site/de/fra/fra1/node/7")),
@@ -363,7 +363,7 @@ mod tests {
     }
 
     #[test]
-    fn a_person_does_not_show() {
+    fn debug_output_omits_the_person() {
         let mut identity = read_client(&format!("spiffe://{REALM}/tenant/acme/role/agent")).unwrap();
         identity.subject = Some("anna@example.eu".to_owned());
         let shown = format!("{:?}", ClientConnection::new(Some(identity)));

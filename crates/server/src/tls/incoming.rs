@@ -22,22 +22,24 @@ use tokio_rustls::TlsAcceptor;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 
-use super::addresses::{Addresses, Counted};
+use super::addresses::{AddressLimiter, AddressPermit};
 use super::verifier::{Admit, AdmittedClients, OwnCertificate};
-use super::{Binding, ClientConnection, Proved, TlsConnection, TlsError, TlsMaterial, identity, validity};
+use super::{
+    Authenticated, Binding, ClientConnection, TlsConnection, TlsError, TlsMaterial, identity, validity,
+};
 
 /// Maximum number of connections that have completed the handshake and are waiting for the server.
 const READY_MAX: usize = 64;
 /// A connection without a certificate must present a valid token within this time, or it is closed and its
 /// permit released.
-const PROOF_DEADLINE: Duration = Duration::from_secs(10);
+const TOKEN_DEADLINE: Duration = Duration::from_secs(10);
 /// How long the connection of a node that stops being admitted stays open, so that it can learn of its
 /// removal.
-const FAREWELL: Duration = Duration::from_secs(5);
+const EVICTION_GRACE: Duration = Duration::from_secs(5);
 /// Backoff after `accept` fails, usually for lack of file descriptors.
-const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+const ACCEPT_BACKOFF: Duration = Duration::from_millis(100);
 /// Minimum interval between log lines about connections closed at the per-address limit.
-const TELL_PAUSE: Duration = Duration::from_secs(60);
+const WARN_INTERVAL: Duration = Duration::from_secs(60);
 
 /// A listener's limits on handshakes and connections.
 #[derive(Clone, Copy, Debug)]
@@ -67,33 +69,33 @@ impl Default for HandshakeLimits {
 }
 
 /// Returns a future that completes when a connection must be closed because of its authenticated identity.
-type Unwanted<I> = Arc<dyn Fn(&I) -> BoxFuture<'static, ()> + Send + Sync>;
+type EvictionSignal<I> = Arc<dyn Fn(&I) -> BoxFuture<'static, ()> + Send + Sync>;
 
 /// The TLS side of a listener. `I` is the identity that a handshake authenticates.
 pub struct Acceptor<I> {
     config: Arc<ServerConfig>,
     material: TlsMaterial,
     admit: Admit<I>,
-    unwanted: Unwanted<I>,
+    eviction: EvictionSignal<I>,
     limits: HandshakeLimits,
 }
 
 /// An identity that a handshake can establish.
-pub trait Proof: Send + 'static {
+pub trait ConnectionIdentity: Send + 'static {
     /// A token that must be cancelled soon, or the connection is closed. `None` if the identity is already
     /// authenticated.
-    fn awaited(&self) -> Option<CancellationToken>;
+    fn pending_token(&self) -> Option<CancellationToken>;
 }
 
-impl Proof for PeerIdentity {
-    fn awaited(&self) -> Option<CancellationToken> {
+impl ConnectionIdentity for PeerIdentity {
+    fn pending_token(&self) -> Option<CancellationToken> {
         None
     }
 }
 
-impl Proof for ClientConnection {
-    fn awaited(&self) -> Option<CancellationToken> {
-        self.certified.is_none().then(|| self.proved.clone())
+impl ConnectionIdentity for ClientConnection {
+    fn pending_token(&self) -> Option<CancellationToken> {
+        self.certified.is_none().then(|| self.token_verified.clone())
     }
 }
 
@@ -110,8 +112,8 @@ impl Acceptor<ClientConnection> {
             }
             None => tokens.then(|| ClientConnection::new(None)),
         };
-        let unwanted = |_: &ClientConnection| std::future::pending::<()>().boxed();
-        Self::new(material, limits, !tokens, (Arc::new(admit), Arc::new(unwanted)))
+        let eviction = |_: &ClientConnection| std::future::pending::<()>().boxed();
+        Self::new(material, limits, !tokens, (Arc::new(admit), Arc::new(eviction)))
     }
 }
 
@@ -124,20 +126,20 @@ impl Acceptor<PeerIdentity> {
         limits: HandshakeLimits,
     ) -> Result<Self, TlsError> {
         let (own, known) = (material.clone(), directory.clone());
-        let unwanted = move |peer: &PeerIdentity| {
-            let refused = known.refused(*peer, GroupId::CONTROL);
-            let heard = refused.then(|()| tokio::time::sleep(FAREWELL));
-            heard.boxed()
+        let eviction = move |peer: &PeerIdentity| {
+            let refused = known.until_rejected(*peer, GroupId::CONTROL);
+            let after_grace = refused.then(|()| tokio::time::sleep(EVICTION_GRACE));
+            after_grace.boxed()
         };
         let admit = move |certificate: Option<&[u8]>| {
             let peer = own.peer(certificate?).ok()?;
             (directory.was_removed(&peer) || directory.admits(&peer)).then_some(peer)
         };
-        Self::new(material, limits, true, (Arc::new(admit), Arc::new(unwanted)))
+        Self::new(material, limits, true, (Arc::new(admit), Arc::new(eviction)))
     }
 }
 
-impl<I: Proof> Acceptor<I> {
+impl<I: ConnectionIdentity> Acceptor<I> {
     /// Also allows HTTP/1.1.
     #[must_use]
     pub fn with_http1(mut self) -> Self {
@@ -151,7 +153,7 @@ impl<I: Proof> Acceptor<I> {
         material: &TlsMaterial,
         limits: HandshakeLimits,
         mandatory: bool,
-        (admit, unwanted): (Admit<I>, Unwanted<I>),
+        (admit, eviction): (Admit<I>, EvictionSignal<I>),
     ) -> Result<Self, TlsError> {
         let verifier = AdmittedClients {
             material: material.clone(),
@@ -171,7 +173,7 @@ impl<I: Proof> Acceptor<I> {
             config: Arc::new(config),
             material: material.clone(),
             admit,
-            unwanted,
+            eviction,
             limits,
         })
     }
@@ -199,7 +201,7 @@ impl<I> Stream for Incoming<I> {
     }
 }
 
-async fn accept<I: Proof>(
+async fn accept<I: ConnectionIdentity>(
     acceptor: Acceptor<I>,
     listener: TcpListener,
     close: CancellationToken,
@@ -207,37 +209,37 @@ async fn accept<I: Proof>(
 ) {
     let limits = acceptor.limits;
     let connections = Arc::new(Semaphore::new(limits.connections_max));
-    let addresses = Arc::new(Addresses::new(limits.connections_per_address));
+    let addresses = Arc::new(AddressLimiter::new(limits.connections_per_address));
     let acceptor = Arc::new(acceptor);
-    let (mut handshakes, mut told) = (JoinSet::new(), None);
+    let (mut handshakes, mut last_warning) = (JoinSet::new(), None);
     loop {
         while handshakes.try_join_next().is_some() {}
         if handshakes.len() >= limits.handshakes_max {
             handshakes.join_next().await;
             continue;
         }
-        let Ok(place) = Arc::clone(&connections).acquire_owned().await else {
+        let Ok(permit) = Arc::clone(&connections).acquire_owned().await else {
             return;
         };
         let (tcp, from) = match listener.accept().await {
             Ok((tcp, from)) => (tcp, from.ip()),
             Err(error) => {
                 tracing::warn!(kind = ?error.kind(), "failed to accept a connection");
-                tokio::time::sleep(ACCEPT_PAUSE).await;
+                tokio::time::sleep(ACCEPT_BACKOFF).await;
                 continue;
             }
         };
-        let Some(counted) = addresses.count(from) else {
+        let Some(address_permit) = addresses.count(from) else {
             count(&metrics::CONNECTIONS_CLOSED, 1, &[]);
-            if told.is_none_or(|at: Instant| at.elapsed() >= TELL_PAUSE) {
-                told = Some(Instant::now());
+            if last_warning.is_none_or(|at: Instant| at.elapsed() >= WARN_INTERVAL) {
+                last_warning = Some(Instant::now());
                 tracing::warn!("closing connections from an address that has reached its connection limit");
             }
             continue;
         };
         let (acceptor, close, ready) = (Arc::clone(&acceptor), close.clone(), ready.clone());
         handshakes.spawn(async move {
-            let handshake = acceptor.handshake(tcp, close, (place, counted));
+            let handshake = acceptor.handshake(tcp, close, (permit, address_permit));
             match tokio::time::timeout(limits.deadline, handshake).await {
                 // The server takes connections as they arrive. If it is dropped, so is this task.
                 Ok(Ok(connection)) => drop(ready.send(connection).await),
@@ -248,12 +250,12 @@ async fn accept<I: Proof>(
     }
 }
 
-impl<I: Proof> Acceptor<I> {
+impl<I: ConnectionIdentity> Acceptor<I> {
     async fn handshake(
         &self,
         tcp: TcpStream,
         close: CancellationToken,
-        (place, counted): (OwnedSemaphorePermit, Counted),
+        (permit, address_permit): (OwnedSemaphorePermit, AddressPermit),
     ) -> io::Result<TlsConnection<I>> {
         tcp.set_nodelay(true)?;
         let stream = TlsAcceptor::from(Arc::clone(&self.config)).accept(tcp).await?;
@@ -267,31 +269,31 @@ impl<I: Proof> Acceptor<I> {
         let identity = identity.ok_or(io::ErrorKind::PermissionDenied)?;
         let binding = Binding::of(stream.get_ref().1).map_err(io::Error::other)?;
         let material = self.material.clone();
-        let awaited = identity.awaited();
-        let unwanted = (self.unwanted)(&identity);
+        let pending_token = identity.pending_token();
+        let eviction = (self.eviction)(&identity);
         let ended = async move {
             // Dropped together with the connection.
-            let _counted = counted;
-            match awaited {
-                Some(proof) => unproved(proof).await,
-                None => validity::client_uncovered(material, chain).await,
+            let _address_permit = address_permit;
+            match pending_token {
+                Some(verified) => token_deadline(verified).await,
+                None => validity::until_client_invalid(material, chain).await,
             }
         };
-        let ended = select(Box::pin(ended), unwanted);
+        let ended = select(Box::pin(ended), eviction);
         let close = select(ended, Box::pin(close.cancelled_owned()));
         Ok(TlsConnection::new(
             stream,
-            Proved { identity, binding },
+            Authenticated { identity, binding },
             close.map(drop).boxed(),
-            Some(place),
+            Some(permit),
         ))
     }
 }
 
 /// Completes if no valid token arrives before the deadline, and otherwise never.
-async fn unproved(proof: CancellationToken) {
-    let proved = tokio::time::timeout(PROOF_DEADLINE, proof.cancelled()).await;
-    if proved.is_ok() {
+async fn token_deadline(verified: CancellationToken) {
+    let result = tokio::time::timeout(TOKEN_DEADLINE, verified.cancelled()).await;
+    if result.is_ok() {
         std::future::pending::<()>().await;
     }
 }

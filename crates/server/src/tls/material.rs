@@ -23,7 +23,7 @@ use tokio::sync::watch;
 
 use super::identity;
 use super::verifier::verify_server;
-use crate::reload::Look;
+use crate::reload::ReloadOutcome;
 
 /// Maximum size of a PEM file.
 const FILE_BYTES_MAX: u64 = 1 << 20;
@@ -53,7 +53,7 @@ pub enum TlsError {
     OtherSite(Site),
     /// The node's own certificate does not currently verify against the authority.
     #[error("the node's own certificate would fail its peers' verification: {0}")]
-    NotVouchedFor(rustls::Error),
+    VerificationFailed(rustls::Error),
     /// The node's own key is not the one that the members expect.
     #[error("the node's own key is not the one in `members`")]
     OtherKey,
@@ -73,12 +73,12 @@ struct Inner {
     config: TlsConfig,
     current: watch::Sender<Arc<Loaded>>,
     /// The state of the files at the last reload, so that invalid files are reported only once.
-    seen: Mutex<Seen>,
+    last_files: Mutex<FileState>,
 }
 
-struct Seen {
+struct FileState {
     fingerprint: [u8; 32],
-    good: bool,
+    valid: bool,
 }
 
 /// The last valid contents of the files.
@@ -88,7 +88,7 @@ pub(super) struct Loaded {
     pub(super) clients: Arc<dyn ClientCertVerifier>,
     pub(super) certified: Arc<CertifiedKey>,
     /// The earliest expiry in the node's own chain.
-    ends: SystemTime,
+    expires: SystemTime,
 }
 
 impl TlsMaterial {
@@ -116,9 +116,9 @@ impl TlsMaterial {
             provider,
             config: config.tls.clone(),
             current: watch::Sender::new(Arc::new(loaded)),
-            seen: Mutex::new(Seen {
+            last_files: Mutex::new(FileState {
                 fingerprint: files.fingerprint(),
-                good: true,
+                valid: true,
             }),
         };
         Ok(Self {
@@ -133,25 +133,29 @@ impl TlsMaterial {
     /// to an authority in the same files. If the files are unusable, the previous contents stay in use and
     /// the error is returned once for these contents. They are still retried, because a certificate may not
     /// be valid yet.
-    pub fn reload(&self) -> Result<Look, TlsError> {
+    pub fn reload(&self) -> Result<ReloadOutcome, TlsError> {
         let files = Files::read(&self.inner.config);
         let fingerprint = files.fingerprint();
-        let mut seen = self.inner.seen.lock().unwrap_or_else(PoisonError::into_inner);
-        let same = seen.fingerprint == fingerprint;
-        if same && seen.good {
-            return Ok(Look::Same);
+        let mut last_files = self
+            .inner
+            .last_files
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
+        let same = last_files.fingerprint == fingerprint;
+        if same && last_files.valid {
+            return Ok(ReloadOutcome::Unchanged);
         }
         let parsed = self.renewed(&files);
-        *seen = Seen {
+        *last_files = FileState {
             fingerprint,
-            good: parsed.is_ok(),
+            valid: parsed.is_ok(),
         };
         match parsed {
             Ok(loaded) => {
                 self.inner.current.send_replace(Arc::new(loaded));
-                Ok(Look::New)
+                Ok(ReloadOutcome::Reloaded)
             }
-            Err(_) if same => Ok(Look::StillBad),
+            Err(_) if same => Ok(ReloadOutcome::StillInvalid),
             Err(error) => Err(error),
         }
     }
@@ -176,10 +180,10 @@ impl TlsMaterial {
     /// Seconds until the current certificate or one of its intermediates expires. Negative once one has
     /// expired.
     pub fn seconds_left(&self, now: SystemTime) -> f64 {
-        let ends = self.current().ends;
-        match ends.duration_since(now) {
+        let expires = self.current().expires;
+        match expires.duration_since(now) {
             Ok(left) => left.as_secs_f64(),
-            Err(over) => -over.duration().as_secs_f64(),
+            Err(expired) => -expired.duration().as_secs_f64(),
         }
     }
 
@@ -277,11 +281,11 @@ impl Files {
         let loaded = Loaded {
             roots,
             clients,
-            ends: end(&certified.cert)?,
+            expires: earliest_expiry(&certified.cert)?,
             certified,
         };
         let checked = loaded.check(&loaded.certified.cert, provider);
-        checked.map_err(TlsError::NotVouchedFor)?;
+        checked.map_err(TlsError::VerificationFailed)?;
         Ok((loaded, own))
     }
 }
@@ -304,10 +308,10 @@ impl Loaded {
 }
 
 /// The earliest expiry among these certificates.
-fn end(chain: &[CertificateDer<'_>]) -> Result<SystemTime, IdentityError> {
-    let ends = chain.iter().map(|certificate| identity::end(certificate));
-    let ends = ends.collect::<Result<Vec<_>, _>>()?;
-    ends.into_iter().min().ok_or(IdentityError::Malformed)
+fn earliest_expiry(chain: &[CertificateDer<'_>]) -> Result<SystemTime, IdentityError> {
+    let expires = chain.iter().map(|certificate| identity::expiry(certificate));
+    let expires = expires.collect::<Result<Vec<_>, _>>()?;
+    expires.into_iter().min().ok_or(IdentityError::Malformed)
 }
 
 fn read(path: &Path) -> Option<Vec<u8>> {

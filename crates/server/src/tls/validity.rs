@@ -18,8 +18,8 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(60);
 type Chain = Vec<CertificateDer<'static>>;
 
 /// Completes when a client's chain stops verifying against the trusted authorities.
-pub(super) async fn client_uncovered(material: TlsMaterial, chain: Chain) {
-    uncovered(material.subscribe(), |loaded| {
+pub(super) async fn until_client_invalid(material: TlsMaterial, chain: Chain) {
+    until_invalid(material.subscribe(), |loaded| {
         let (end_entity, intermediates) = chain.split_first()?;
         let verified = loaded
             .clients
@@ -30,23 +30,23 @@ pub(super) async fn client_uncovered(material: TlsMaterial, chain: Chain) {
 }
 
 /// Completes when a server's chain stops verifying against the trusted authorities.
-pub(super) async fn server_uncovered(material: TlsMaterial, chain: Chain) {
+pub(super) async fn until_server_invalid(material: TlsMaterial, chain: Chain) {
     let algorithms = material.provider().signature_verification_algorithms;
-    uncovered(material.subscribe(), |loaded| {
+    until_invalid(material.subscribe(), |loaded| {
         let (end_entity, intermediates) = chain.split_first()?;
         verify_server(loaded, end_entity, intermediates, UnixTime::now(), algorithms).ok()
     })
     .await;
 }
 
-async fn uncovered(
+async fn until_invalid(
     mut material: watch::Receiver<Arc<Loaded>>,
-    is_covered: impl Fn(&Loaded) -> Option<()> + Send,
+    verify: impl Fn(&Loaded) -> Option<()> + Send,
 ) {
     loop {
         // Check before waiting, because the material may have changed since the handshake.
         let loaded = Arc::clone(&material.borrow_and_update());
-        if is_covered(&loaded).is_none() {
+        if verify(&loaded).is_none() {
             return;
         }
         if let Ok(Err(_)) = tokio::time::timeout(CHECK_INTERVAL, material.changed()).await {

@@ -12,28 +12,28 @@ use eunoe_types::{ErasureId, Fault};
 #[tonic::async_trait]
 pub trait Audit: Send + Sync + 'static {
     /// Returns the newest signed checkpoint of the transparency log that this node can serve.
-    async fn checkpoint(&self) -> Result<String, Unpublished>;
+    async fn checkpoint(&self) -> Result<String, AuditError>;
 
     /// Returns the bytes of the tile or entry bundle with this path.
-    async fn tile(&self, path: &str) -> Result<Vec<u8>, Unpublished>;
+    async fn tile(&self, path: &str) -> Result<Vec<u8>, AuditError>;
 
     /// Returns the verifier's trust policy, as reported by this node.
-    async fn policy(&self) -> Result<String, Unpublished>;
+    async fn policy(&self) -> Result<String, AuditError>;
 
     /// Returns the receipt of an erasure. The caller must check that the requester is authorised to see it.
-    async fn receipt(&self, id: &ErasureId) -> Result<String, Unpublished>;
+    async fn receipt(&self, id: &ErasureId) -> Result<String, AuditError>;
 
     /// Returns a report of where nodes and copies of the data have been located, up to now.
-    async fn residency(&self) -> Result<String, Unpublished>;
+    async fn residency(&self) -> Result<String, AuditError>;
 
     /// Requests a new signing key for the transparency log. It takes effect with the next epoch, which starts
     /// soon.
-    async fn replace_key(&self) -> Result<(), Unpublished>;
+    async fn replace_key(&self) -> Result<(), AuditError>;
 }
 
 /// The reason why an audit request failed.
 #[derive(Debug, thiserror::Error)]
-pub enum Unpublished {
+pub enum AuditError {
     /// The node has not started, or has been sealed since.
     #[error("this node has no checkpoint of the log yet")]
     NotYet,
@@ -48,14 +48,14 @@ pub enum Unpublished {
     NotCosigned,
     /// There are more residency entries than fit in a report.
     #[error("the log has more residency entries than fit in a report")]
-    TooManyPlaces,
+    TooManyResidencyEntries,
     /// The transparency log's entries are insufficient although the erasure is DESTROYED, or there are too
     /// many of them.
     #[error("cannot build a receipt or report from the entries of the log")]
     Incomplete,
     /// The control group did not confirm that it accepted the request.
     #[error(transparent)]
-    NotTaken(#[from] SubmitError),
+    NotAccepted(#[from] SubmitError),
     /// The node is faulted.
     #[error("the log cannot be read")]
     Fault(#[from] Fault),

@@ -15,7 +15,7 @@ use eunoe_evidence::{
     Checkpoint, Failed, Kept, Policy, ResidencyError, SignedCheckpoint, TileId, TileKind, encode_entries,
     encode_hashes, tile_hashes,
 };
-use eunoe_node::context::Shared;
+use eunoe_node::context::NodeContext;
 use eunoe_node::custody::keys::BARRIER_TIMEOUT;
 use eunoe_node::env;
 use eunoe_node::error::NodeError;
@@ -24,7 +24,7 @@ use eunoe_node::telemetry::metrics;
 use eunoe_node::transparency::{cosign, log_key};
 use eunoe_types::{ErasureId, Fault, GroupId};
 
-use super::audit::{Audit, Unpublished};
+use super::audit::{Audit, AuditError};
 use super::policy::policy;
 use super::witnesses::Witnesses;
 use super::{receipts, residency_report};
@@ -36,15 +36,15 @@ const TEXT: &str = "text/plain; charset=utf-8";
 const BYTES: &str = "application/octet-stream";
 
 /// This node's view of the transparency log.
-pub(crate) struct PublicLog {
-    shared: Arc<Shared>,
+pub(crate) struct TransparencyLog {
+    shared: Arc<NodeContext>,
     witnesses: Witnesses,
     /// The last checkpoint. Served while the node cannot sign, and while there is nothing new to sign.
     last: Mutex<Option<SignedCheckpoint>>,
 }
 
-impl PublicLog {
-    pub(crate) fn new(shared: Arc<Shared>) -> Result<Self, NodeError> {
+impl TransparencyLog {
+    pub(crate) fn new(shared: Arc<NodeContext>) -> Result<Self, NodeError> {
         Ok(Self {
             witnesses: Witnesses::new(&shared.config.audit.witnesses)?,
             shared,
@@ -56,31 +56,33 @@ impl PublicLog {
     pub(super) async fn read<T: Send + 'static>(
         &self,
         read: impl FnOnce(&dyn StateView) -> Result<T, Fault> + Send + 'static,
-    ) -> Result<T, Unpublished> {
-        let control = self.shared.group(GroupId::CONTROL).ok_or(Unpublished::NotYet)?;
+    ) -> Result<T, AuditError> {
+        let control = self.shared.group(GroupId::CONTROL).ok_or(AuditError::NotYet)?;
         let done = self.shared.blocking(move || control.with_view(read)).await;
         match done {
             Ok(Ok(Ok(read))) => Ok(read),
             Ok(Ok(Err(fault)) | Err(fault)) => Err(fault.into()),
-            Err(_) => Err(Unpublished::NotYet),
+            Err(_) => Err(AuditError::NotYet),
         }
     }
 
     /// Signs a checkpoint of the applied state, if possible, and retries until a majority of nodes cosign it.
     /// A node that has meanwhile cosigned a larger checkpoint does not sign a smaller one.
-    pub(super) async fn sign(&self) -> Result<Option<SignedCheckpoint>, Unpublished> {
+    pub(super) async fn sign(&self) -> Result<Option<SignedCheckpoint>, AuditError> {
         let signers = cosign::signers(&self.shared)?.len();
         for attempt in 1.. {
-            let Some(mut signed) = self.sign_alone().await? else {
+            let Some(mut signed) = self.sign_with_log_key().await? else {
                 return Ok(None);
             };
             if let Some(last) = self.cosigned(signed.checkpoint().size()) {
                 return Ok(Some(last));
             }
-            cosign::gather(&self.shared, &mut signed).await?;
+            cosign::collect_cosignatures(&self.shared, &mut signed).await?;
             let cosigned = signed.note().signatures().len() - 1;
             if 2 * cosigned > signers || attempt == ATTEMPTS {
-                self.witnesses.gather(&self.shared, &mut signed).await?;
+                self.witnesses
+                    .collect_cosignatures(&self.shared, &mut signed)
+                    .await?;
                 self.remember(&signed);
                 return Ok(Some(signed));
             }
@@ -102,7 +104,7 @@ impl PublicLog {
     }
 
     /// Signs the applied state with the log's key, if this node holds it.
-    async fn sign_alone(&self) -> Result<Option<SignedCheckpoint>, Unpublished> {
+    async fn sign_with_log_key(&self) -> Result<Option<SignedCheckpoint>, AuditError> {
         let now = |view: &dyn StateView| {
             Ok((
                 control::genesis(view)?,
@@ -116,7 +118,7 @@ impl PublicLog {
         let Ok(keys) = self.shared.keyring.unsealed() else {
             return Ok(None);
         };
-        let log_key = log_key::of(&genesis, keys.log_key())?;
+        let log_key = log_key::from_seed(&genesis, keys.log_key())?;
         if current.as_ref() != Some(log_key.verifier().public_key()) {
             // An epoch with a new key has just started, and this node is about to receive it.
             return Ok(None);
@@ -139,17 +141,17 @@ impl PublicLog {
     }
 
     /// Returns the verification policy that this node publishes.
-    pub(super) async fn own_policy(&self) -> Result<Policy, Unpublished> {
+    pub(super) async fn own_policy(&self) -> Result<Policy, AuditError> {
         let policy = Policy::parse(self.policy().await?.as_bytes());
         Ok(policy.map_err(|_| Fault::broken("this node's verification policy is invalid"))?)
     }
 
-    async fn propose(&self, command: &Command<'_>) -> Result<(), Unpublished> {
-        let groups = self.shared.groups().map_err(|_| Unpublished::NotYet)?;
+    async fn propose(&self, command: &Command<'_>) -> Result<(), AuditError> {
+        let groups = self.shared.groups().map_err(|_| AuditError::NotYet)?;
         let reply = groups.propose_control(command.encode().into()).await;
         match Reply::decode(&reply?).map_err(Fault::from)? {
             Reply::Done => Ok(()),
-            Reply::Keys(_) | Reply::Rejected(_) | Reply::Erasure { .. } => Err(Unpublished::NotYet),
+            Reply::Keys(_) | Reply::Rejected(_) | Reply::Erasure { .. } => Err(AuditError::NotYet),
         }
     }
 
@@ -164,83 +166,83 @@ impl PublicLog {
 }
 
 #[tonic::async_trait]
-impl Audit for PublicLog {
-    async fn checkpoint(&self) -> Result<String, Unpublished> {
+impl Audit for TransparencyLog {
+    async fn checkpoint(&self) -> Result<String, AuditError> {
         // Signing updates the cache. Without keys, the cached checkpoint is served.
         self.sign().await?;
         let last = self.last.lock().unwrap_or_else(PoisonError::into_inner);
-        last.as_ref().map(ToString::to_string).ok_or(Unpublished::NotYet)
+        last.as_ref().map(ToString::to_string).ok_or(AuditError::NotYet)
     }
 
-    async fn tile(&self, path: &str) -> Result<Vec<u8>, Unpublished> {
-        let tile = TileId::parse(path).map_err(|_| Unpublished::NoSuchTile)?;
+    async fn tile(&self, path: &str) -> Result<Vec<u8>, AuditError> {
+        let tile = TileId::parse(path).map_err(|_| AuditError::NoSuchTile)?;
         self.read(move |view| content(view, &tile))
             .await?
-            .ok_or(Unpublished::NoSuchTile)
+            .ok_or(AuditError::NoSuchTile)
     }
 
-    async fn policy(&self) -> Result<String, Unpublished> {
+    async fn policy(&self) -> Result<String, AuditError> {
         let now = |view: &dyn StateView| {
             let keys = control::genesis(view)?.zip(control::log_key(view)?);
             Ok((keys, cosign::signers_in(view)?))
         };
         let (keys, signers) = self.read(now).await?;
-        let (genesis, log_key) = keys.ok_or(Unpublished::NotYet)?;
+        let (genesis, log_key) = keys.ok_or(AuditError::NotYet)?;
         Ok(policy(&genesis, &log_key, &signers, &self.shared.config.audit)?)
     }
 
-    async fn receipt(&self, id: &ErasureId) -> Result<String, Unpublished> {
+    async fn receipt(&self, id: &ErasureId) -> Result<String, AuditError> {
         let erasure = *id;
         let entries = self.read(move |view| receipts::entries(view, &erasure)).await?;
-        let entries = entries.ok_or(Unpublished::NotDestroyed)?;
+        let entries = entries.ok_or(AuditError::NotDestroyed)?;
         let policy = self.own_policy().await?;
-        let signed = self.sign().await?.ok_or(Unpublished::NotYet)?;
+        let signed = self.sign().await?.ok_or(AuditError::NotYet)?;
         // A receipt claims DESTROYED only if a verifier that trusts this policy can confirm it
         // (docs/design/erasure.md, rule R17).
-        policy.verify(&signed).map_err(|_| Unpublished::NotCosigned)?;
+        policy.verify(&signed).map_err(|_| AuditError::NotCosigned)?;
         let sha256 = *policy.sha256();
         let receipt = self.read(move |view| receipts::assemble(view, (&erasure, &entries), &signed, sha256));
         match receipt.await? {
             Ok(receipt) => match eunoe_evidence::verify(&receipt, &policy, Kept::default()) {
                 // Under this policy, a node without an attestation has destroyed nothing, whatever evidence
                 // an operator holds.
-                Err(Failed::OnEvidence { .. }) => Err(Unpublished::NotDestroyed),
+                Err(Failed::OnEvidence { .. }) => Err(AuditError::NotDestroyed),
                 Ok(_) | Err(_) => Ok(receipt.to_string()),
             },
             Err(error) => {
                 metrics::count(&metrics::RECEIPTS_INCOMPLETE, 1, &[]);
                 tracing::error!(%erasure, %error, "the transparency log's entries do not form a receipt for a destroyed erasure");
-                Err(Unpublished::Incomplete)
+                Err(AuditError::Incomplete)
             }
         }
     }
 
-    async fn residency(&self) -> Result<String, Unpublished> {
-        self.propose(&Command::SumUpPlaces(env::now())).await?;
-        let control = self.shared.group(GroupId::CONTROL).ok_or(Unpublished::NotYet)?;
+    async fn residency(&self) -> Result<String, AuditError> {
+        self.propose(&Command::SummariseResidency(env::now())).await?;
+        let control = self.shared.group(GroupId::CONTROL).ok_or(AuditError::NotYet)?;
         let applied = control.read_barrier(BARRIER_TIMEOUT).await;
         applied.map_err(|_| SubmitError::NoLeader)?;
         let policy = self.own_policy().await?;
-        let signed = self.sign().await?.ok_or(Unpublished::NotYet)?;
+        let signed = self.sign().await?.ok_or(AuditError::NotYet)?;
         policy
             .verify_exactly(&signed)
-            .map_err(|_| Unpublished::NotCosigned)?;
+            .map_err(|_| AuditError::NotCosigned)?;
         let sha256 = *policy.sha256();
         match self
             .read(move |view| residency_report::report(view, &signed, sha256))
             .await?
         {
             Some(Ok(report)) => Ok(report.to_string()),
-            Some(Err(ResidencyError::TooLong)) => Err(Unpublished::TooManyPlaces),
+            Some(Err(ResidencyError::TooLong)) => Err(AuditError::TooManyResidencyEntries),
             Some(Err(error)) => {
                 tracing::error!(%error, "the transparency log's entries do not form a residency report");
-                Err(Unpublished::Incomplete)
+                Err(AuditError::Incomplete)
             }
-            None => Err(Unpublished::NotYet),
+            None => Err(AuditError::NotYet),
         }
     }
 
-    async fn replace_key(&self) -> Result<(), Unpublished> {
+    async fn replace_key(&self) -> Result<(), AuditError> {
         self.propose(&Command::ReplaceLogKey).await
     }
 }
@@ -267,36 +269,36 @@ fn content(view: &dyn StateView, tile: &TileId) -> Result<Option<Vec<u8>>, Fault
 }
 
 /// Routes that serve the log over plain HTTP under `/log`.
-pub(crate) fn routes(log: Arc<PublicLog>) -> Router {
+pub(crate) fn routes(log: Arc<TransparencyLog>) -> Router {
     Router::new()
         .route("/log/checkpoint", get(checkpoint))
         .route("/log/{*path}", get(tile))
         .with_state(log)
 }
 
-async fn checkpoint(State(log): State<Arc<PublicLog>>) -> Response {
+async fn checkpoint(State(log): State<Arc<TransparencyLog>>) -> Response {
     match log.checkpoint().await {
         Ok(checkpoint) => ([(CONTENT_TYPE, TEXT)], checkpoint).into_response(),
-        Err(error) => refused(&error),
+        Err(error) => error_response(&error),
     }
 }
 
-async fn tile(State(log): State<Arc<PublicLog>>, Path(path): Path<String>) -> Response {
+async fn tile(State(log): State<Arc<TransparencyLog>>, Path(path): Path<String>) -> Response {
     match log.tile(&path).await {
         Ok(content) => ([(CONTENT_TYPE, BYTES)], content).into_response(),
-        Err(error) => refused(&error),
+        Err(error) => error_response(&error),
     }
 }
 
-fn refused(error: &Unpublished) -> Response {
+fn error_response(error: &AuditError) -> Response {
     let status = match error {
-        Unpublished::NotYet
-        | Unpublished::NotDestroyed
-        | Unpublished::NotCosigned
-        | Unpublished::TooManyPlaces
-        | Unpublished::NotTaken(_) => StatusCode::SERVICE_UNAVAILABLE,
-        Unpublished::NoSuchTile => StatusCode::NOT_FOUND,
-        Unpublished::Incomplete | Unpublished::Fault(_) => StatusCode::INTERNAL_SERVER_ERROR,
+        AuditError::NotYet
+        | AuditError::NotDestroyed
+        | AuditError::NotCosigned
+        | AuditError::TooManyResidencyEntries
+        | AuditError::NotAccepted(_) => StatusCode::SERVICE_UNAVAILABLE,
+        AuditError::NoSuchTile => StatusCode::NOT_FOUND,
+        AuditError::Incomplete | AuditError::Fault(_) => StatusCode::INTERNAL_SERVER_ERROR,
     };
     (status, error.to_string()).into_response()
 }

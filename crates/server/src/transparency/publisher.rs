@@ -9,22 +9,22 @@ use eunoe_node::error::NodeError;
 use eunoe_node::telemetry::metrics::{self, observe};
 use tokio::time::Instant;
 
-use super::audit::Unpublished;
-use super::log::PublicLog;
+use super::audit::AuditError;
+use super::log::TransparencyLog;
 
 /// How often the log is checked for new entries.
 const INTERVAL: Duration = Duration::from_secs(10);
 
 /// The time since which entries have been waiting for a checkpoint that satisfies this cluster's policy.
 #[derive(Default)]
-struct Waiting(Mutex<Option<Instant>>);
+struct UncosignedSince(Mutex<Option<Instant>>);
 
-impl Waiting {
+impl UncosignedSince {
     fn set(&self, since: Option<Instant>) {
         *self.0.lock().unwrap_or_else(PoisonError::into_inner) = since;
     }
 
-    fn begin(&self, now: Instant) {
+    fn start(&self, now: Instant) {
         let mut since = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         since.get_or_insert(now);
     }
@@ -37,11 +37,11 @@ impl Waiting {
 
 /// Publishes checkpoints for as long as the node runs. One is in progress at a time, bounded by the timeouts
 /// for nodes and witnesses.
-pub(crate) async fn publish(log: Arc<PublicLog>) -> Result<(), NodeError> {
-    let waiting = Arc::new(Waiting::default());
-    let shown = Arc::clone(&waiting);
+pub(crate) async fn publish(log: Arc<TransparencyLog>) -> Result<(), NodeError> {
+    let waiting = Arc::new(UncosignedSince::default());
+    let gauge = Arc::clone(&waiting);
     observe(&metrics::LOG_UNCOSIGNED, move |observed| {
-        observed.set(shown.seconds(), &[]);
+        observed.set(gauge.seconds(), &[]);
     });
     let mut published = 0;
     loop {
@@ -57,7 +57,7 @@ pub(crate) async fn publish(log: Arc<PublicLog>) -> Result<(), NodeError> {
         }
         match step(&log, published, &waiting).await {
             Ok(size) => published = size,
-            Err(Unpublished::Fault(fault)) => return Err(fault.into()),
+            Err(AuditError::Fault(fault)) => return Err(fault.into()),
             Err(error) => {
                 tracing::warn!(%error, "failed to publish a new checkpoint of the transparency log")
             }
@@ -66,16 +66,16 @@ pub(crate) async fn publish(log: Arc<PublicLog>) -> Result<(), NodeError> {
 }
 
 /// Has the log cosigned if it has more than `published` entries. Returns the number of published entries.
-async fn step(log: &PublicLog, published: u64, waiting: &Waiting) -> Result<u64, Unpublished> {
+async fn step(log: &TransparencyLog, published: u64, waiting: &UncosignedSince) -> Result<u64, AuditError> {
     if log.read(control::event_count).await? <= published {
         waiting.set(None);
         return Ok(published);
     }
     let now = Instant::now();
-    waiting.begin(now);
-    let signed = log.sign().await?.ok_or(Unpublished::NotYet)?;
+    waiting.start(now);
+    let signed = log.sign().await?.ok_or(AuditError::NotYet)?;
     if log.own_policy().await?.verify(&signed).is_err() {
-        return Err(Unpublished::NotCosigned);
+        return Err(AuditError::NotCosigned);
     }
     // Entries added in the meantime have been waiting since `now` at the earliest.
     let size = signed.checkpoint().size();

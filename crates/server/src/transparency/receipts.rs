@@ -32,17 +32,17 @@ pub(super) fn entries(view: &dyn StateView, id: &ErasureId) -> Result<Option<Ent
     let KeyState::Erased { epoch } = key.state else {
         return Err(missing("the erased state of a key"));
     };
-    let made = began(view, epoch)?;
-    let switched = began(view, epoch + 1)?;
-    let mut entries = Entries::from([key.created_leaf, made, switched]);
-    entries.insert(left_out(view, switched, &key.commit)?);
+    let epoch_start = epoch_start_leaf(view, epoch)?;
+    let switched = epoch_start_leaf(view, epoch + 1)?;
+    let mut entries = Entries::from([key.created_leaf, epoch_start, switched]);
+    entries.insert(key_erased_leaf(view, switched, &key.commit)?);
     // A key that expired through retention was never fenced.
     entries.extend(control::fence_event(view, id)?);
     // Every receipt includes all restores, because each one weakens the attestations made before it.
     let genesis = control::genesis(view)?.ok_or_else(|| missing("the realm"))?;
-    entries.extend(genesis.former.iter().map(|life| life.leaf));
-    let restored = genesis.former.last().map_or(0, |life| life.leaf);
-    let words = Words {
+    entries.extend(genesis.former.iter().map(|incarnation| incarnation.leaf));
+    let restored = genesis.former.last().map_or(0, |incarnation| incarnation.leaf);
+    let collector = AttestationCollector {
         view,
         created: read(&leaf(view, key.created_leaf)?)?
             .number("epoch")
@@ -50,18 +50,18 @@ pub(super) fn entries(view: &dyn StateView, id: &ErasureId) -> Result<Option<Ent
         epoch,
         switched,
         files_since: switched.max(restored),
-        concerned: concerned(view, made, switched)?,
+        concerned: concerned(view, epoch_start, switched)?,
         until_full: full.is_some(),
         until_purged: erasure.purged.is_some(),
-        dead: erasure.dead,
+        last_erased: erasure.last_erased,
         entries,
-        spoken: BTreeSet::new(),
+        attested: BTreeSet::new(),
         clean: BTreeSet::new(),
         purge: Entries::new(),
-        is_summed_up: false,
+        has_summary: false,
         is_destroyed: false,
     };
-    Ok(Some(words.collect(made)?))
+    Ok(Some(collector.collect(epoch_start)?))
 }
 
 /// Assembles a receipt from these entries at a checkpoint, if they are sufficient.
@@ -101,19 +101,19 @@ fn read(bytes: &[u8]) -> Result<Object<'_>, Fault> {
 }
 
 /// Returns the leaf that started an epoch.
-fn began(view: &dyn StateView, epoch: u64) -> Result<u64, Fault> {
+fn epoch_start_leaf(view: &dyn StateView, epoch: u64) -> Result<u64, Fault> {
     control::epoch_event(view, epoch)?.ok_or_else(|| missing("the start of an epoch"))
 }
 
 /// Returns the leaf that records that a re-key left a key out. These leaves immediately precede the switch.
-fn left_out(view: &dyn StateView, switched: u64, commit: &[u8; 32]) -> Result<u64, Fault> {
+fn key_erased_leaf(view: &dyn StateView, switched: u64, commit: &[u8; 32]) -> Result<u64, Fault> {
     for index in (0..switched).rev() {
         let bytes = leaf(view, index)?;
-        let said = read(&bytes)?;
-        if said.text("t") != Ok("eunoe/key-erased@v1") {
+        let event = read(&bytes)?;
+        if event.text("t") != Ok("eunoe/key-erased@v1") {
             break;
         }
-        if said.array("c").as_ref() == Ok(commit) {
+        if event.array("c").as_ref() == Ok(commit) {
             return Ok(index);
         }
     }
@@ -121,9 +121,9 @@ fn left_out(view: &dyn StateView, switched: u64, commit: &[u8; 32]) -> Result<u6
 }
 
 /// Returns the holders of an epoch's root and the nodes that had it in memory.
-fn concerned(view: &dyn StateView, made: u64, switched: u64) -> Result<BTreeSet<u64>, Fault> {
+fn concerned(view: &dyn StateView, epoch_start: u64, switched: u64) -> Result<BTreeSet<u64>, Fault> {
     let malformed = |_| Fault::broken("a leaf of the transparency log lacks the fields of its type");
-    let (root, switch) = (leaf(view, made)?, leaf(view, switched)?);
+    let (root, switch) = (leaf(view, epoch_start)?, leaf(view, switched)?);
     let mut nodes: BTreeSet<u64> = read(&root)?
         .numbers("holders")
         .map_err(malformed)?
@@ -136,7 +136,7 @@ fn concerned(view: &dyn StateView, made: u64, switched: u64) -> Result<BTreeSet<
 }
 
 /// Collects the nodes' attestations of the destruction.
-struct Words<'a> {
+struct AttestationCollector<'a> {
     view: &'a dyn StateView,
     /// The key's first epoch. `epoch` is its last.
     created: u64,
@@ -150,61 +150,61 @@ struct Words<'a> {
     /// Continue until the log records that all files are purged.
     until_purged: bool,
     /// The highest number of a key erased together with this one.
-    dead: u64,
+    last_erased: u64,
     entries: Entries,
     /// Nodes whose attestation is among the entries.
-    spoken: BTreeSet<u64>,
+    attested: BTreeSet<u64>,
     /// The entries about purged files. `clean` holds the nodes that attested them.
     purge: Entries,
     clean: BTreeSet<u64>,
     /// Whether a destruction summary is among the entries.
-    is_summed_up: bool,
+    has_summary: bool,
     /// Whether the entries suffice to prove the destruction.
     is_destroyed: bool,
 }
 
-impl Words<'_> {
+impl AttestationCollector<'_> {
     /// Adds the first attestation of each node concerned, the keys that signed it, and the log's own summary.
-    fn collect(mut self, made: u64) -> Result<Entries, Fault> {
-        let (mut from, mut seen) = (made, 0);
-        while seen < EVENTS_MAX {
+    fn collect(mut self, epoch_start: u64) -> Result<Entries, Fault> {
+        let (mut from, mut scanned) = (epoch_start, 0);
+        while scanned < EVENTS_MAX {
             let events = control::cluster_events(self.view, from, EVENTS)?;
             let Some(last) = events.last() else { break };
-            (from, seen) = (last + 1, seen + events.len());
+            (from, scanned) = (last + 1, scanned + events.len());
             for index in events {
-                if self.look(index)? {
-                    return Ok(self.entries_of_all());
+                if self.visit(index)? {
+                    return Ok(self.into_entries());
                 }
             }
         }
-        Ok(self.entries_of_all())
+        Ok(self.into_entries())
     }
 
-    fn entries_of_all(mut self) -> Entries {
+    fn into_entries(mut self) -> Entries {
         self.entries.append(&mut self.purge);
         self.entries
     }
 
     /// Processes one event and returns whether the receipt is complete.
-    fn look(&mut self, index: u64) -> Result<bool, Fault> {
+    fn visit(&mut self, index: u64) -> Result<bool, Fault> {
         let bytes = leaf(self.view, index)?;
-        let said = read(&bytes)?;
+        let event = read(&bytes)?;
         if !self.is_destroyed {
-            self.look_for_destruction(index, &said)?;
+            self.visit_for_destruction(index, &event)?;
         }
         if self.until_purged && index > self.files_since {
-            self.look_for_purge(index, &said)?;
+            self.visit_for_purge(index, &event)?;
         }
         Ok(self.is_destroyed && !self.until_purged)
     }
 
-    fn look_for_destruction(&mut self, index: u64, said: &Object<'_>) -> Result<(), Fault> {
-        let number = |name| said.number(name).unwrap_or_default();
+    fn visit_for_destruction(&mut self, index: u64, event: &Object<'_>) -> Result<(), Fault> {
+        let number = |name| event.number(name).unwrap_or_default();
         let is_after = index > self.switched && number("epoch") > self.epoch;
         let node = number("node");
-        match said.text("t").unwrap_or_default() {
-            "eunoe/holder-attest@v1" if is_after => self.take_word(index, node)?,
-            "eunoe/holder-retired@v1" => self.take_word(index, node)?,
+        match event.text("t").unwrap_or_default() {
+            "eunoe/holder-attest@v1" if is_after => self.add_attestation(index, node)?,
+            "eunoe/holder-retired@v1" => self.add_attestation(index, node)?,
             "eunoe/decommissioned@v1" if self.concerned.contains(&node) => {
                 self.entries.insert(index);
             }
@@ -215,11 +215,11 @@ impl Words<'_> {
             "eunoe/epoch-destroyed@v1" if index > self.switched => {
                 let (before, full) = (number("destroyed_before"), number("full_before"));
                 let is_new = before > self.epoch;
-                if is_new && (full > self.epoch || !self.is_summed_up) {
+                if is_new && (full > self.epoch || !self.has_summary) {
                     let evidence = self.evidence(index)?;
                     self.entries.extend(evidence);
                     self.entries.insert(index);
-                    self.is_summed_up = true;
+                    self.has_summary = true;
                 }
                 self.is_destroyed = is_new && (full > self.epoch || !self.until_full);
             }
@@ -228,15 +228,15 @@ impl Words<'_> {
         Ok(())
     }
 
-    fn look_for_purge(&mut self, index: u64, said: &Object<'_>) -> Result<(), Fault> {
-        let number = |name| said.number(name).unwrap_or_default();
+    fn visit_for_purge(&mut self, index: u64, event: &Object<'_>) -> Result<(), Fault> {
+        let number = |name| event.number(name).unwrap_or_default();
         let node = number("node");
-        match said.text("t").unwrap_or_default() {
-            "eunoe/files-clean@v1" if number("settled") >= self.dead && self.clean.insert(node) => {
+        match event.text("t").unwrap_or_default() {
+            "eunoe/files-clean@v1" if number("settled") >= self.last_erased && self.clean.insert(node) => {
                 let signed = self.signed(index, node)?;
                 self.purge.extend(signed);
             }
-            "eunoe/files-purged@v1" if number("dead") >= self.dead => {
+            "eunoe/files-purged@v1" if number("dead") >= self.last_erased => {
                 self.purge.insert(index);
                 self.until_purged = false;
             }
@@ -248,14 +248,14 @@ impl Words<'_> {
     /// Returns the evidence that a summary accepts instead of attestations from nodes that may have held
     /// older roots able to unwrap the key.
     fn evidence(&self, summary: u64) -> Result<Entries, Fault> {
-        let named = control::Standing::read(self.view)?
+        let leaves = control::DestructionStatus::read(self.view)?
             .evidence_for(self.created)
             .into_iter();
-        Ok(named.filter(|leaf| *leaf < summary).collect())
+        Ok(leaves.filter(|leaf| *leaf < summary).collect())
     }
 
-    fn take_word(&mut self, index: u64, node: u64) -> Result<(), Fault> {
-        if self.concerned.contains(&node) && self.spoken.insert(node) {
+    fn add_attestation(&mut self, index: u64, node: u64) -> Result<(), Fault> {
+        if self.concerned.contains(&node) && self.attested.insert(node) {
             let signed = self.signed(index, node)?;
             self.entries.extend(signed);
         }

@@ -13,22 +13,22 @@ pub(super) fn report(
     policy_sha256: [u8; 32],
 ) -> Result<Option<Result<ResidencyReport, ResidencyError>>, Fault> {
     let size = signed.checkpoint().size();
-    let places = control::summed_places(view)?;
-    let Some(places) = places.filter(|places| places.summary < size) else {
+    let residency = control::summarised_residency(view)?;
+    let Some(residency) = residency.filter(|residency| residency.summary < size) else {
         return Ok(None);
     };
-    if places.count > places.entries.len() as u64 {
+    if residency.count > residency.entries.len() as u64 {
         return Ok(Some(Err(ResidencyError::TooLong)));
     }
     let missing = || Fault::broken("a leaf of the transparency log is missing");
     let leaf = |index: u64| control::event(view, index)?.ok_or_else(missing);
-    let hashes = inclusion_proof(&LogTree(view), places.summary, size).map_err(|_| missing())?;
-    let proof = Proof::new(places.summary, hashes, signed.clone()).map_err(|_| missing())?;
+    let hashes = inclusion_proof(&LogTree(view), residency.summary, size).map_err(|_| missing())?;
+    let proof = Proof::new(residency.summary, hashes, signed.clone()).map_err(|_| missing())?;
     let leaves = |indexes: &[u64]| {
         let leaves = indexes.iter().map(|index| leaf(*index));
         leaves.collect::<Result<Vec<_>, Fault>>()
     };
-    let said = (leaves(&places.entries)?, leaves(&places.measured)?);
-    let report = ResidencyReport::assemble(policy_sha256, said, (leaf(places.summary)?, proof));
+    let entries = (leaves(&residency.entries)?, leaves(&residency.measured)?);
+    let report = ResidencyReport::assemble(policy_sha256, entries, (leaf(residency.summary)?, proof));
     Ok(Some(report))
 }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use eunoe_core::control::LogTree;
 use eunoe_evidence::{SignatureLine, SignedCheckpoint, prove_consistency};
 use eunoe_node::config::WitnessConfig;
-use eunoe_node::context::Shared;
+use eunoe_node::context::NodeContext;
 use eunoe_node::error::NodeError;
 use eunoe_types::{Fault, GroupId};
 use eunoe_witness::WitnessClient;
@@ -30,13 +30,16 @@ impl Witnesses {
     }
 
     /// Adds the cosignature of every witness that provides one now.
-    pub(super) async fn gather(
+    pub(super) async fn collect_cosignatures(
         &self,
-        shared: &Arc<Shared>,
+        shared: &Arc<NodeContext>,
         signed: &mut SignedCheckpoint,
     ) -> Result<(), Fault> {
-        let asked = self.clients.iter().map(|client| ask(shared, client, signed));
-        for line in join_all(asked).await.into_iter().flatten() {
+        let requests = self
+            .clients
+            .iter()
+            .map(|client| request_cosignature(shared, client, signed));
+        for line in join_all(requests).await.into_iter().flatten() {
             signed
                 .add(line)
                 .map_err(|_| Fault::broken("a checkpoint cannot hold any more signatures"))?;
@@ -45,19 +48,22 @@ impl Witnesses {
     }
 }
 
-async fn ask(
-    shared: &Arc<Shared>,
+async fn request_cosignature(
+    shared: &Arc<NodeContext>,
     client: &Arc<WitnessClient>,
     signed: &SignedCheckpoint,
 ) -> Option<SignatureLine> {
     let control = shared.group(GroupId::CONTROL)?;
-    let (asked, signed) = (Arc::clone(client), signed.clone());
+    let (witness_client, signed) = (Arc::clone(client), signed.clone());
     let prove = move |old, new| match control.with_view(|view| prove_consistency(&LogTree(view), old, new)) {
         Ok(Ok(proof)) => Ok(proof),
         Ok(Err(_)) => Err(Fault::broken("the transparency log has a gap")),
         Err(fault) => Err(fault),
     };
-    let answer = shared.blocking(move || asked.ask(&signed, prove)).await.ok()?;
+    let answer = shared
+        .blocking(move || witness_client.request_cosignature(&signed, prove))
+        .await
+        .ok()?;
     match answer {
         Ok(cosignature) => Some(cosignature.line),
         Err(error) => {

@@ -1,8 +1,8 @@
 //! A joining node's certificate is validated in the same way as in a handshake.
 
-use eunoe_node::identity::candidate::Unvouched;
+use eunoe_node::identity::candidate::CertificateRejection;
 use eunoe_node::identity::peer::IdentityError;
-use eunoe_node::peer::outcome::VerdictRefusal;
+use eunoe_node::peer::outcome::ApprovalRefusal;
 use eunoe_server::tls::CERTIFICATE_BYTES_MAX;
 
 use crate::support::{Authority, Node, REALM};
@@ -10,37 +10,43 @@ use crate::support::{Authority, Node, REALM};
 const SITE: &str = "fr/par/par1";
 
 #[tokio::test]
-async fn a_certificate_that_peers_would_take_names_its_node() {
+async fn a_valid_certificate_identifies_its_node() {
     let authority = Authority::new();
-    let judge = Node::new(&authority, 1).await.material(&authority);
+    let approver = Node::new(&authority, 1).await.material(&authority);
     let new = Node::at(&authority, 4, SITE).await;
-    let named = judge.vouch_for(&new.issued.cert).unwrap().identity;
+    let identity = approver.verify_candidate(&new.issued.cert).unwrap().identity;
     let (id, entry) = new.entry();
     assert_eq!(
-        (named.node, named.spki_sha256, named.site),
+        (identity.node, identity.spki_sha256, identity.site),
         (id, entry.spki_sha256, entry.site)
     );
 
     // The certificate is signed by an intermediate of the trusted authority.
-    let below = authority.below();
-    let new = Node::at(&below, 4, SITE).await;
-    assert_eq!(judge.vouch_for(&new.issued.cert), Err(Unvouched::NotTrusted));
-    let chain = [new.issued.cert, Node::ca(&below)].concat();
-    assert_eq!(judge.vouch_for(&chain).unwrap().identity.node, id);
+    let intermediate = authority.intermediate();
+    let new = Node::at(&intermediate, 4, SITE).await;
+    assert_eq!(
+        approver.verify_candidate(&new.issued.cert),
+        Err(CertificateRejection::NotTrusted)
+    );
+    let chain = [new.issued.cert, Node::ca(&intermediate)].concat();
+    assert_eq!(approver.verify_candidate(&chain).unwrap().identity.node, id);
 }
 
 #[tokio::test]
-async fn what_peers_would_refuse_is_refused_with_the_reason() {
+async fn an_invalid_certificate_is_rejected_with_the_reason() {
     let authority = Authority::new();
-    let judge = Node::new(&authority, 1).await;
-    let (own, judge) = (&judge, judge.material(&authority));
+    let approver = Node::new(&authority, 1).await;
+    let (own, approver) = (&approver, approver.material(&authority));
     let path = format!("site/{SITE}/node/4");
     let uri = format!("spiffe://{REALM}/{path}");
     let of_another_realm = format!("spiffe://{}/{path}", "0f".repeat(16));
-    for (issued, why) in [
-        (Authority::new().client(&path), Unvouched::NotTrusted),
-        (authority.issue_until(&[uri], 2001), Unvouched::Expired),
-        (authority.renew_as(own, SITE, 4000..4096), Unvouched::Expired),
+    for (issued, rejection) in [
+        (Authority::new().client(&path), CertificateRejection::NotTrusted),
+        (authority.issue_until(&[uri], 2001), CertificateRejection::Expired),
+        (
+            authority.renew_as(own, SITE, 4000..4096),
+            CertificateRejection::Expired,
+        ),
         (authority.issue(&[of_another_realm]), IdentityError::Realm.into()),
         // Valid for more days than any configuration allows.
         (
@@ -52,12 +58,15 @@ async fn what_peers_would_refuse_is_refused_with_the_reason() {
             IdentityError::Path.into(),
         ),
     ] {
-        assert_eq!(judge.vouch_for(&issued.cert), Err(why));
+        assert_eq!(approver.verify_candidate(&issued.cert), Err(rejection));
     }
-    let told = VerdictRefusal::from(Unvouched::from(IdentityError::TooLong));
-    assert_eq!(told, VerdictRefusal::TooLong);
+    let refusal = ApprovalRefusal::from(CertificateRejection::from(IdentityError::TooLong));
+    assert_eq!(refusal, ApprovalRefusal::TooLong);
     let too_long = [authority.client(&path).cert, "\n".repeat(CERTIFICATE_BYTES_MAX)];
     for text in ["", "no certificate", &too_long.concat()] {
-        assert_eq!(judge.vouch_for(text), Err(IdentityError::Malformed.into()));
+        assert_eq!(
+            approver.verify_candidate(text),
+            Err(IdentityError::Malformed.into())
+        );
     }
 }

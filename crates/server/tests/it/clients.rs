@@ -7,9 +7,9 @@ use std::time::{Duration, SystemTime};
 use axum::Extension;
 use axum::routing::get;
 use eunoe_node::health::{Health, HealthState};
-use eunoe_node::residency::transfers::Readers;
+use eunoe_node::residency::transfers::TransferPolicy;
 use eunoe_server::grpc::Gate;
-use eunoe_server::reload::Look;
+use eunoe_server::reload::ReloadOutcome;
 use eunoe_server::serve;
 use eunoe_server::tls::{Acceptor, ClientIdentity, HandshakeLimits, TlsError, TlsMaterial};
 use eunoe_types::Role;
@@ -26,7 +26,7 @@ use tonic::service::Routes;
 use tonic::transport::Channel;
 use tower::ServiceExt as _;
 
-use crate::support::{Authority, Issued, Node, REALM};
+use crate::support::{Authority, Credentials, Node, REALM};
 
 /// A server that responds with the caller's authenticated identity.
 struct Server {
@@ -34,12 +34,12 @@ struct Server {
     address: SocketAddr,
     node: Node,
     material: TlsMaterial,
-    folder: TempDir,
+    dir: TempDir,
     stop: CancellationToken,
     served: tokio::task::JoinHandle<()>,
 }
 
-fn anybody(_: &str) -> Option<&'static [Role]> {
+fn allow_all_roles(_: &str) -> Option<&'static [Role]> {
     Some(&Role::ALL)
 }
 
@@ -51,9 +51,9 @@ impl Server {
     async fn start(limits: HandshakeLimits) -> Self {
         let authority = Authority::new();
         let mut node = Node::new(&authority, 1).await;
-        let folder = tempfile::tempdir().unwrap();
-        node.write(folder.path(), &Node::ca(&authority));
-        let material = TlsMaterial::load(&node.config(folder.path(), 1)).unwrap();
+        let dir = tempfile::tempdir().unwrap();
+        node.write(dir.path(), &Node::ca(&authority));
+        let material = TlsMaterial::load(&node.config(dir.path(), 1)).unwrap();
         let acceptor = Acceptor::clients(&material, false, limits).unwrap();
         let mut routes = Routes::default();
         let router = routes.axum_router_mut();
@@ -62,8 +62,11 @@ impl Server {
             .route("/never", get(std::future::pending::<()>));
         let health = Health::default();
         health.set(HealthState::Serving);
-        let router =
-            serve::client_server(16, Gate::new(None, anybody, health, Readers::default())).add_routes(routes);
+        let router = serve::client_server(
+            16,
+            Gate::new(None, allow_all_roles, health, TransferPolicy::default()),
+        )
+        .add_routes(routes);
         let (listener, stop) = (node.listener.take().unwrap(), CancellationToken::new());
         let stopped = stop.clone().cancelled_owned();
         let served = tokio::spawn(async move {
@@ -77,7 +80,7 @@ impl Server {
             address: node.address,
             node,
             material,
-            folder,
+            dir,
             stop,
             served,
         }
@@ -86,7 +89,7 @@ impl Server {
     /// The identity that the server reports for the holder of `issued`.
     async fn ask(
         &self,
-        issued: &Issued,
+        issued: &Credentials,
         versions: &[&'static SupportedProtocolVersion],
     ) -> Result<String, String> {
         ask(self.authority.channel(self.address, issued, versions)).await
@@ -103,18 +106,24 @@ async fn ask(channel: Channel) -> Result<String, String> {
 }
 
 #[tokio::test]
-async fn a_client_of_the_authority_is_known_by_its_certificate() {
+async fn a_client_is_identified_by_its_certificate() {
     let server = Server::start(HandshakeLimits::default()).await;
     let agent = server.authority.client("tenant/acme/role/agent");
-    let said = server.ask(&agent, &[&TLS13]).await.unwrap();
-    assert!(said.contains("acme") && said.contains("Agent"), "{said}");
+    let identity = server.ask(&agent, &[&TLS13]).await.unwrap();
+    assert!(
+        identity.contains("acme") && identity.contains("Agent"),
+        "{identity}"
+    );
     let operator = server.authority.client("tenant/*/role/operator");
-    let said = server.ask(&operator, &[&TLS13, &TLS12]).await.unwrap();
-    assert!(said.contains("Any") && said.contains("Operator"), "{said}");
+    let identity = server.ask(&operator, &[&TLS13, &TLS12]).await.unwrap();
+    assert!(
+        identity.contains("Any") && identity.contains("Operator"),
+        "{identity}"
+    );
 }
 
 #[tokio::test]
-async fn certificates_that_name_nobody_end_the_handshake() {
+async fn certificates_without_a_client_identity_fail_the_handshake() {
     let server = Server::start(HandshakeLimits::default()).await;
     let authority = &server.authority;
     let uri = |path: &str| format!("spiffe://{REALM}/{path}");
@@ -161,7 +170,7 @@ async fn tls_1_2_is_refused() {
 }
 
 #[tokio::test]
-async fn silent_connections_do_not_keep_others_out() {
+async fn idle_connections_do_not_block_others() {
     let limits = HandshakeLimits {
         handshakes_max: 4,
         deadline: Duration::from_millis(200),
@@ -170,21 +179,21 @@ async fn silent_connections_do_not_keep_others_out() {
     };
     let server = Server::start(limits).await;
     let agent = server.authority.client("tenant/acme/role/agent");
-    let mut silent = Vec::new();
+    let mut idle = Vec::new();
     for _ in 0..3 {
-        silent.push(TcpStream::connect(server.address).await.unwrap());
+        idle.push(TcpStream::connect(server.address).await.unwrap());
     }
     // One handshake slot is free, so this call does not wait for the other connections to time out.
     assert!(server.ask(&agent, &[&TLS13]).await.is_ok());
     for _ in 0..20 {
-        silent.push(TcpStream::connect(server.address).await.unwrap());
+        idle.push(TcpStream::connect(server.address).await.unwrap());
     }
     // With no slot free, the handshake deadline closes idle connections and releases their permits.
     assert!(server.ask(&agent, &[&TLS13]).await.is_ok());
 }
 
 #[tokio::test]
-async fn an_address_with_too_many_connections_keeps_nobody_else_out() {
+async fn an_address_at_its_connection_limit_does_not_block_others() {
     let limits = HandshakeLimits {
         connections_per_address: 2,
         ..HandshakeLimits::default()
@@ -210,7 +219,7 @@ async fn an_address_with_too_many_connections_keeps_nobody_else_out() {
 }
 
 #[tokio::test]
-async fn a_server_that_stops_ends_requests_that_never_would() {
+async fn shutdown_aborts_endless_requests() {
     let server = Server::start(HandshakeLimits::default()).await;
     let agent = server.authority.client("tenant/acme/role/agent");
     let channel = server.authority.channel(server.address, &agent, &[&TLS13]);
@@ -229,7 +238,7 @@ async fn a_server_that_stops_ends_requests_that_never_would() {
 }
 
 #[tokio::test]
-async fn a_new_authority_counts_at_once_and_ends_what_the_old_one_opened() {
+async fn a_new_authority_applies_immediately_and_closes_old_connections() {
     let mut server = Server::start(HandshakeLimits::default()).await;
     let (old, new) = (&server.authority, Authority::new());
     let agent = old.client("tenant/acme/role/agent");
@@ -243,35 +252,35 @@ async fn a_new_authority_counts_at_once_and_ends_what_the_old_one_opened() {
     // presents its old certificate.
     server
         .node
-        .write(server.folder.path(), &(Node::ca(old) + &Node::ca(&new)));
-    assert_eq!(server.material.reload().unwrap(), Look::New);
+        .write(server.dir.path(), &(Node::ca(old) + &Node::ca(&new)));
+    assert_eq!(server.material.reload().unwrap(), ReloadOutcome::Reloaded);
     let endless = tokio::spawn(get("/never"));
     get("/whoami").await.unwrap();
     let other = new.client("tenant/acme/role/agent");
     assert!(ask(old.channel(server.address, &other, &[&TLS13])).await.is_ok());
     // With only the new authority, the node's old certificate does not verify and all peers would reject it,
     // so nothing changes yet.
-    server.node.write(server.folder.path(), &Node::ca(&new));
+    server.node.write(server.dir.path(), &Node::ca(&new));
     let error = server.material.reload().unwrap_err();
-    assert!(matches!(error, TlsError::NotVouchedFor(_)), "{error}");
+    assert!(matches!(error, TlsError::VerificationFailed(_)), "{error}");
     get("/whoami").await.unwrap();
     // With a certificate from the new authority, the connection opened under the old one is closed and no new
     // one is accepted.
     server.node.issued = new.renew(&server.node, 4096);
-    server.node.write(server.folder.path(), &Node::ca(&new));
-    assert_eq!(server.material.reload().unwrap(), Look::New);
+    server.node.write(server.dir.path(), &Node::ca(&new));
+    assert_eq!(server.material.reload().unwrap(), ReloadOutcome::Reloaded);
     assert!(endless.await.unwrap().is_err());
     assert!(ask(new.channel(server.address, &agent, &[&TLS13])).await.is_err());
     assert!(ask(new.channel(server.address, &other, &[&TLS13])).await.is_ok());
 }
 
 #[tokio::test]
-async fn a_renewed_certificate_is_shown_and_an_unusable_one_is_not() {
+async fn a_renewed_certificate_is_presented_unless_it_is_unusable() {
     let mut server = Server::start(HandshakeLimits::default()).await;
     let agent = server.authority.client("tenant/acme/role/agent");
     let ca = Node::ca(&server.authority);
-    let write = |server: &Server| server.node.write(server.folder.path(), &ca);
-    assert_eq!(server.material.reload().unwrap(), Look::Same);
+    let write = |server: &Server| server.node.write(server.dir.path(), &ca);
+    assert_eq!(server.material.reload().unwrap(), ReloadOutcome::Unchanged);
     let node = &server.node;
     let wrong = [
         Node::new(&server.authority, 1).await.issued,
@@ -283,31 +292,34 @@ async fn a_renewed_certificate_is_shown_and_an_unusable_one_is_not() {
         server.authority.renew_as(node, "de/ber/ber1", 1975..4096),
         Authority::new().renew(node, 4096),
     ];
-    let shown = server.node.issued.der.clone();
+    let presented = server.node.issued.der.clone();
     for issued in wrong {
         server.node.issued = issued;
         write(&server);
         assert!(server.material.reload().is_err());
         assert_eq!(
             server.material.reload().unwrap(),
-            Look::StillBad,
+            ReloadOutcome::StillInvalid,
             "the same contents are reported only once"
         );
         assert!(server.ask(&agent, &[&TLS13]).await.is_ok());
-        assert_eq!(server.authority.shown(server.address, &agent).await, shown);
+        assert_eq!(
+            server.authority.server_certificate(server.address, &agent).await,
+            presented
+        );
     }
     server.node.issued = server.authority.renew(&server.node, 4096);
     write(&server);
-    assert_eq!(server.material.reload().unwrap(), Look::New);
+    assert_eq!(server.material.reload().unwrap(), ReloadOutcome::Reloaded);
     assert!(server.ask(&agent, &[&TLS13]).await.is_ok());
     assert_eq!(
-        server.authority.shown(server.address, &agent).await,
+        server.authority.server_certificate(server.address, &agent).await,
         server.node.issued.der
     );
 }
 
 #[tokio::test]
-async fn a_node_does_not_start_with_another_ones_certificate() {
+async fn a_node_does_not_start_with_another_nodes_certificate() {
     let authority = Authority::new();
     let (node, other) = (Node::new(&authority, 1).await, Node::new(&authority, 1).await);
     let dir = tempfile::tempdir().unwrap();
@@ -324,7 +336,7 @@ async fn a_node_does_not_start_with_another_ones_certificate() {
     ] {
         std::fs::write(dir.path().join("cert.pem"), issued.cert).unwrap();
         let error = TlsMaterial::load(&node.config(dir.path(), 1)).unwrap_err();
-        assert!(matches!(error, TlsError::NotVouchedFor(_)), "{error}");
+        assert!(matches!(error, TlsError::VerificationFailed(_)), "{error}");
     }
     std::fs::write(dir.path().join("ca.pem"), "no pem").unwrap();
     let error = TlsMaterial::load(&node.config(dir.path(), 1)).unwrap_err();
@@ -332,7 +344,7 @@ async fn a_node_does_not_start_with_another_ones_certificate() {
 }
 
 #[tokio::test]
-async fn the_end_of_a_certificate_is_told_in_seconds() {
+async fn certificate_expiry_is_reported_in_seconds() {
     let authority = Authority::new();
     let mut node = Node::new(&authority, 1).await;
     node.issued = authority.renew(&node, 2100);

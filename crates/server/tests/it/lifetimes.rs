@@ -21,14 +21,14 @@ fn is_too_long(error: &TlsError) -> bool {
 }
 
 #[tokio::test]
-async fn a_node_neither_starts_with_one_nor_changes_to_one() {
+async fn a_node_neither_loads_nor_reloads_a_long_lived_certificate() {
     let authority = Authority::new();
     let mut node = Node::new(&authority, 1).await;
-    let folder = tempfile::tempdir().unwrap();
+    let dir = tempfile::tempdir().unwrap();
     let mut renew = |year| {
         node.issued = authority.renew(&node, year);
-        node.write(folder.path(), &Node::ca(&authority));
-        node.config(folder.path(), 1)
+        node.write(dir.path(), &Node::ca(&authority));
+        node.config(dir.path(), 1)
     };
     let mut config = renew(2100);
     config.tls.certificate_days_max = DAYS - 1;
@@ -40,7 +40,7 @@ async fn a_node_neither_starts_with_one_nor_changes_to_one() {
 }
 
 #[tokio::test]
-async fn a_caller_with_one_gets_no_byte() {
+async fn a_caller_with_a_long_lived_certificate_receives_nothing() {
     let mut pair = Pair::new().await;
     assert!(greeting(&pair).await.is_ok_and(|bytes| bytes > 0));
     // Valid for more days than any configuration allows.
@@ -49,15 +49,15 @@ async fn a_caller_with_one_gets_no_byte() {
 }
 
 #[tokio::test]
-async fn a_server_with_one_is_told_nothing() {
+async fn a_server_with_a_long_lived_certificate_is_sent_nothing() {
     let mut pair = Pair::new().await;
     pair.caller.issued = pair.authority.renew(&pair.caller, 2100);
-    let folder = tempfile::tempdir().unwrap();
-    pair.caller.write(folder.path(), &Node::ca(&pair.authority));
-    let mut config = pair.caller.config(folder.path(), pair.caller.id.0);
+    let dir = tempfile::tempdir().unwrap();
+    pair.caller.write(dir.path(), &Node::ca(&pair.authority));
+    let mut config = pair.caller.config(dir.path(), pair.caller.id.0);
     let ping = async |config: &Config| {
         let material = TlsMaterial::load(config).unwrap();
-        let client = PeerClient::new(PeerLinks::new(material, pair.known.clone()));
+        let client = PeerClient::new(PeerLinks::new(material, pair.caller_directory.clone()));
         client.ping(pair.server.id).await.map(drop)
     };
     assert_eq!(ping(&config).await, Ok(()));

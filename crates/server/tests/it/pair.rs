@@ -10,11 +10,11 @@ use eunoe_crypto::SecretBytes;
 use eunoe_evidence::{Attester, Statement};
 use eunoe_node::identity::directory::PeerDirectory;
 use eunoe_node::peer::calls::PeerCalls as _;
-use eunoe_node::peer::handler::{HandOverKeys, PeerHandler};
+use eunoe_node::peer::handler::{PeerHandler, TransferSigner};
 use eunoe_node::peer::inbound::RaftInbound;
 use eunoe_node::peer::outcome::{
-    ChangeOutcome, ChangeRefusal, GivenRoot, GrantedLease, GroupChange, PeerState, ProposeOutcome,
-    RefusedGrant, RootPart, VerdictRefusal,
+    ApprovalRefusal, ChangeOutcome, ChangeRefusal, GrantedLease, GroupChange, PeerState, ProposeOutcome,
+    RefusedGrant, RootMaterial, RootPart,
 };
 use eunoe_raft::{CallKind, Channel, PeerTransport as _, ServeError, Target, TransportError};
 use eunoe_server::peer::{GrpcTransport, PeerClient, PeerLinks, PeerServer};
@@ -28,18 +28,18 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 
 use crate::support::{Authority, Node};
 
-pub(crate) const SOON: Duration = Duration::from_secs(30);
+pub(crate) const CALL_TIMEOUT: Duration = Duration::from_secs(30);
 /// The slot of the only root.
 pub(crate) const SLOT: Slot = Slot { epoch: 6, attempt: 2 };
 
 /// Certificates that the server does not approve, with the reasons. It approves all others.
-pub(crate) const REFUSED: [(&str, VerdictRefusal); 6] = [
-    ("forbidden site", VerdictRefusal::Outside),
-    ("untrusted authority", VerdictRefusal::NotTrusted),
-    ("already expired", VerdictRefusal::Expired),
-    ("another realm", VerdictRefusal::OtherRealm),
-    ("valid for ten years", VerdictRefusal::TooLong),
-    ("log unavailable", VerdictRefusal::NotRecorded),
+pub(crate) const REFUSED: [(&str, ApprovalRefusal); 6] = [
+    ("forbidden site", ApprovalRefusal::SiteNotAllowed),
+    ("untrusted authority", ApprovalRefusal::NotTrusted),
+    ("already expired", ApprovalRefusal::Expired),
+    ("another realm", ApprovalRefusal::OtherRealm),
+    ("valid for ten years", ApprovalRefusal::TooLong),
+    ("log unavailable", ApprovalRefusal::NotRecorded),
 ];
 
 /// A completely received snapshot, or the error that interrupted it.
@@ -52,7 +52,7 @@ pub(crate) struct Echo {
 }
 
 /// Accepts messages from node 2 in groups below 8, and rejects all others.
-fn hears(from: NodeId, group: GroupId) -> Result<(), ServeError> {
+fn check_sender(from: NodeId, group: GroupId) -> Result<(), ServeError> {
     match (from, group) {
         (_, GroupId(9)) => Err(ServeError::UnknownGroup),
         (NodeId(2), GroupId(id)) if id < 8 => Ok(()),
@@ -69,7 +69,7 @@ impl RaftInbound for Echo {
         kind: CallKind,
         body: Bytes,
     ) -> Result<Bytes, ServeError> {
-        hears(from, group)?;
+        check_sender(from, group)?;
         Ok([&[kind.number()], &body[..]].concat().into())
     }
 
@@ -79,7 +79,7 @@ impl RaftInbound for Echo {
         group: GroupId,
         requests: BoxStream<'static, Bytes>,
     ) -> Result<BoxStream<'static, Result<Bytes, ServeError>>, ServeError> {
-        hears(from, group)?;
+        check_sender(from, group)?;
         Ok(requests.map(Ok).boxed())
     }
 
@@ -90,7 +90,7 @@ impl RaftInbound for Echo {
         header: Bytes,
         mut chunks: BoxStream<'static, io::Result<Bytes>>,
     ) -> Result<Bytes, ServeError> {
-        hears(from, group)?;
+        check_sender(from, group)?;
         let mut whole = header.to_vec();
         let end = loop {
             match chunks.next().await {
@@ -114,31 +114,32 @@ pub(crate) struct Handler {
     /// The node whose key it signs with, if not its own.
     pub(crate) signs_as: Mutex<Option<NodeId>>,
     /// The delay before rows are available, which simulates fetching them from elsewhere.
-    pub(crate) rows_take: Mutex<Duration>,
+    pub(crate) row_delay: Mutex<Duration>,
 }
 
-impl HandOverKeys for Handler {
-    fn sign_keys(&self, giver: NodeId, keys: &[u8]) -> [u8; 64] {
+impl TransferSigner for Handler {
+    fn sign_keys(&self, sender: NodeId, keys: &[u8]) -> [u8; 64] {
         let signs_as = self.signs_as.lock().unwrap().unwrap_or(NodeId(1));
-        Signs(signs_as).sign_keys(giver, keys)
+        TestSigner(signs_as).sign_keys(sender, keys)
     }
 
-    fn are_signed(&self, taker: NodeId, keys: &[u8], signature: &[u8]) -> bool {
-        Signs(NodeId(1)).are_signed(taker, keys, signature)
+    fn are_signed(&self, recipient: NodeId, keys: &[u8], signature: &[u8]) -> bool {
+        TestSigner(NodeId(1)).are_signed(recipient, keys, signature)
     }
 }
 
 /// Signs with this node's key, and verifies signatures addressed to this node.
-pub(crate) struct Signs(pub(crate) NodeId);
+pub(crate) struct TestSigner(pub(crate) NodeId);
 
-impl HandOverKeys for Signs {
-    fn sign_keys(&self, giver: NodeId, keys: &[u8]) -> [u8; 64] {
-        key_of(self.0).sign(Statement::HandOver, &[0; 16], &signed(giver, keys))
+impl TransferSigner for TestSigner {
+    fn sign_keys(&self, sender: NodeId, keys: &[u8]) -> [u8; 64] {
+        key_of(self.0).sign(Statement::HandOver, &[0; 16], &signed(sender, keys))
     }
 
-    fn are_signed(&self, taker: NodeId, keys: &[u8], signature: &[u8]) -> bool {
-        let (said, signature) = (signed(self.0, keys), signature.try_into().unwrap());
-        let checked = Statement::HandOver.verify((&[0; 16], &said), &key_of(taker).public_key(), signature);
+    fn are_signed(&self, recipient: NodeId, keys: &[u8], signature: &[u8]) -> bool {
+        let (message, signature) = (signed(self.0, keys), signature.try_into().unwrap());
+        let checked =
+            Statement::HandOver.verify((&[0; 16], &message), &key_of(recipient).public_key(), signature);
         checked.is_ok()
     }
 }
@@ -147,8 +148,8 @@ fn key_of(node: NodeId) -> Attester {
     Attester::from_seed(&[node.0 as u8; 32])
 }
 
-fn signed(giver: NodeId, keys: &[u8]) -> Vec<u8> {
-    [&[giver.0 as u8], keys].concat()
+fn signed(sender: NodeId, keys: &[u8]) -> Vec<u8> {
+    [&[sender.0 as u8], keys].concat()
 }
 
 #[tonic::async_trait]
@@ -201,9 +202,9 @@ impl PeerHandler for Handler {
         }
     }
 
-    async fn install_root(&self, from: NodeId, given: GivenRoot) -> Result<(), RefusedGrant> {
+    async fn install_root(&self, from: NodeId, material: RootMaterial) -> Result<(), RefusedGrant> {
         let bytes = |secret: &Option<SecretBytes>| secret.as_ref().map(|secret| secret.expose().to_vec());
-        let got = (from, given.slot, bytes(&given.root), bytes(&given.share));
+        let got = (from, material.slot, bytes(&material.root), bytes(&material.share));
         match got {
             (NodeId(2), SLOT, Some(root), Some(share)) if (root[..] == [7; 34]) && (share[..] == [8; 69]) => {
                 Ok(())
@@ -225,9 +226,9 @@ impl PeerHandler for Handler {
     }
 
     async fn retire(&self, from: NodeId) -> bool {
-        let mut asked = self.retired.lock().unwrap();
-        asked.push(from);
-        *asked == [NodeId(2); 2]
+        let mut callers = self.retired.lock().unwrap();
+        callers.push(from);
+        *callers == [NodeId(2); 2]
     }
 
     async fn relay_typing(&self, _: ConversationId, participant: u32, active: bool) {
@@ -238,19 +239,19 @@ impl PeerHandler for Handler {
         vec![GroupId(2)]
     }
 
-    async fn held(&self, rows: &[Bytes]) -> Option<Vec<Vec<u8>>> {
-        let takes = *self.rows_take.lock().unwrap();
-        tokio::time::sleep(takes).await;
+    async fn read_rows(&self, rows: &[Bytes]) -> Option<Vec<Vec<u8>>> {
+        let delay = *self.row_delay.lock().unwrap();
+        tokio::time::sleep(delay).await;
         let found = |key: &Bytes| (key[..] != *b"gone").then(|| row(key).1);
         rows.iter().map(found).collect()
     }
 
-    async fn judge_node(&self, certificate: &str) -> Result<(), VerdictRefusal> {
+    async fn approve_node(&self, certificate: &str) -> Result<(), ApprovalRefusal> {
         let refused = REFUSED.iter().find(|(refused, _)| *refused == certificate);
-        refused.map_or(Ok(()), |(_, why)| Err(*why))
+        refused.map_or(Ok(()), |(_, refusal)| Err(*refusal))
     }
 
-    fn state(&self, _asker: NodeId) -> PeerState {
+    fn state(&self, _requester: NodeId) -> PeerState {
         state()
     }
 }
@@ -264,16 +265,16 @@ pub(crate) fn state() -> PeerState {
     PeerState {
         node: NodeId(1),
         unsealed: true,
-        begun: vec![GroupId(0), GroupId(3)],
+        initialised_groups: vec![GroupId(0), GroupId(3)],
         genesis: true,
         draining: false,
-        knows_asker: true,
+        knows_requester: true,
         started: true,
         boot: BootId([9; 16]),
         lease_left_ms: 4_000,
         // `Some(false)` must stay distinct from `None` (unknown).
-        share_kept: Some(false),
-        vault_silent: true,
+        holds_share: Some(false),
+        vault_unresponsive: true,
         vault: VaultClass::Hsm,
         time: TimeMs(1_700_000_000_000),
         lease_ms: 5_000,
@@ -287,9 +288,9 @@ pub(crate) struct Pair {
     pub(crate) server: Node,
     pub(crate) caller: Node,
     /// Node 1's directory.
-    pub(crate) admitted: PeerDirectory,
+    pub(crate) server_directory: PeerDirectory,
     /// Node 2's directory.
-    pub(crate) known: PeerDirectory,
+    pub(crate) caller_directory: PeerDirectory,
     pub(crate) echo: Echo,
     pub(crate) handler: Arc<Handler>,
     pub(crate) client: PeerClient,
@@ -307,26 +308,32 @@ impl Pair {
         let authority = Authority::new();
         let mut server = Node::at(&authority, 1, server).await;
         let caller = Node::at(&authority, 2, caller).await;
-        let admitted = PeerDirectory::new(policy, [server.entry(), caller.entry()]);
-        let known = PeerDirectory::new(policy, [server.entry(), caller.entry()]);
+        let server_directory = PeerDirectory::new(policy, [server.entry(), caller.entry()]);
+        let caller_directory = PeerDirectory::new(policy, [server.entry(), caller.entry()]);
         let (echo, handler) = (Echo::default(), Arc::new(Handler::default()));
         let limits = HandshakeLimits::default();
-        let acceptor = Acceptor::peers(&server.material(&authority), admitted.clone(), limits).unwrap();
-        let service = PeerServer::new(server.id, echo.clone(), Arc::clone(&handler), admitted.clone());
+        let acceptor =
+            Acceptor::peers(&server.material(&authority), server_directory.clone(), limits).unwrap();
+        let service = PeerServer::new(
+            server.id,
+            echo.clone(),
+            Arc::clone(&handler),
+            server_directory.clone(),
+        );
         let router = serve::peer_server().add_service(service);
         let stop = CancellationToken::new();
         let stopped = stop.clone().cancelled_owned();
         let listener = server.listener.take().unwrap();
         tokio::spawn(serve::serve(listener, acceptor, router, Duration::ZERO, stopped));
-        let links = PeerLinks::new(caller.material(&authority), known.clone());
+        let links = PeerLinks::new(caller.material(&authority), caller_directory.clone());
         let (client, transport) = (PeerClient::new(links.clone()), GrpcTransport::new(links));
         let _stop = stop.drop_guard();
         Self {
             authority,
             server,
             caller,
-            admitted,
-            known,
+            server_directory,
+            caller_directory,
             echo,
             handler,
             client,
@@ -348,13 +355,18 @@ impl Pair {
         let body = Bytes::from_static(b"vote");
         let target = self.target(Channel::Control);
         self.transport
-            .call(target, GroupId(group), CallKind::PreVote, body, SOON)
+            .call(target, GroupId(group), CallKind::PreVote, body, CALL_TIMEOUT)
             .await
     }
 
     pub(crate) async fn propose(&self, command: &'static [u8]) -> ProposeOutcome {
         self.client
-            .propose(self.server.id, GroupId(4), Bytes::from_static(command), SOON)
+            .propose(
+                self.server.id,
+                GroupId(4),
+                Bytes::from_static(command),
+                CALL_TIMEOUT,
+            )
             .await
     }
 
@@ -369,7 +381,7 @@ impl Pair {
         let target = self.target(Channel::Append);
         let opened = self
             .transport
-            .open_append_stream(target, GroupId(1), requests.boxed(), SOON);
+            .open_append_stream(target, GroupId(1), requests.boxed(), CALL_TIMEOUT);
         (sender, opened.await.unwrap())
     }
 }

@@ -7,8 +7,8 @@ use bytes::Bytes;
 use eunoe_crypto::SecretBytes;
 use eunoe_node::peer::calls::PeerCalls as _;
 use eunoe_node::peer::outcome::{
-    ChangeOutcome, ChangeRefusal, GivenRoot, GrantError, GroupChange, ProposeOutcome, RefusedGrant, RootPart,
-    VerdictRefusal,
+    ApprovalRefusal, ChangeOutcome, ChangeRefusal, GrantError, GroupChange, ProposeOutcome, RefusedGrant,
+    RootMaterial, RootPart,
 };
 use eunoe_proto::peer::PossessRequest;
 use eunoe_proto::peer::peer_service_client::PeerServiceClient;
@@ -17,7 +17,7 @@ use eunoe_types::{BootId, ConversationId, GroupId, NodeId};
 use futures::stream::{self, StreamExt as _};
 use rustls::version::TLS13;
 
-use crate::pair::{Pair, REFUSED, SLOT, SOON, Signs, row, state};
+use crate::pair::{CALL_TIMEOUT, Pair, REFUSED, SLOT, TestSigner, row, state};
 
 #[tokio::test]
 async fn a_proposal_gets_its_outcome() {
@@ -36,23 +36,25 @@ async fn a_proposal_gets_its_outcome() {
 }
 
 #[tokio::test]
-async fn a_proposal_without_an_answer_is_unknown_once_it_may_have_been_sent() {
+async fn an_unanswered_proposal_is_unknown_if_it_may_have_been_sent() {
     let pair = Pair::new().await;
     let (to, command) = (pair.server.id, Bytes::from_static(b"w"));
     let late = pair
         .client
         .propose(to, GroupId(1), command.clone(), Duration::from_millis(100));
     assert_eq!(late.await, ProposeOutcome::Unknown);
-    let nobody = pair.client.propose(NodeId(8), GroupId(1), command.clone(), SOON);
-    assert_eq!(nobody.await, ProposeOutcome::Unreachable);
+    let unknown_node = pair
+        .client
+        .propose(NodeId(8), GroupId(1), command.clone(), CALL_TIMEOUT);
+    assert_eq!(unknown_node.await, ProposeOutcome::Unreachable);
     // Point node 2's entry at a closed port.
     let (id, mut entry) = pair.caller.entry();
     let closed = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     entry.address = closed.local_addr().unwrap().to_string();
     drop(closed);
-    pair.known.replace([(id, entry)]);
-    let deaf = pair.client.propose(id, GroupId(1), command, SOON);
-    assert_eq!(deaf.await, ProposeOutcome::Unreachable);
+    pair.caller_directory.replace([(id, entry)]);
+    let closed_port = pair.client.propose(id, GroupId(1), command, CALL_TIMEOUT);
+    assert_eq!(closed_port.await, ProposeOutcome::Unreachable);
 }
 
 #[tokio::test]
@@ -76,7 +78,7 @@ async fn changes_and_their_outcomes_cross_the_link() {
     for (group, change) in (0..).zip(&changes) {
         let outcome = pair
             .client
-            .change_group(pair.server.id, GroupId(group), change.clone(), SOON);
+            .change_group(pair.server.id, GroupId(group), change.clone(), CALL_TIMEOUT);
         outcomes.push(outcome.await);
     }
     let expected = [
@@ -87,9 +89,9 @@ async fn changes_and_their_outcomes_cross_the_link() {
         ChangeOutcome::Unknown,
     ];
     assert_eq!(outcomes, expected);
-    let seen = pair.handler.changes.lock().unwrap().clone();
+    let received = pair.handler.changes.lock().unwrap().clone();
     assert_eq!(
-        seen,
+        received,
         changes
             .map(|change| (pair.caller.id, change))
             .into_iter()
@@ -102,9 +104,9 @@ async fn a_part_of_a_root_is_released_or_refused_with_the_reason() {
     let pair = Pair::new().await;
     let ask_for = async |part, node, boot: u8| {
         let boot = BootId([boot; 16]);
-        let asked = (part, SLOT);
+        let requested = (part, SLOT);
         pair.client
-            .release_root(node, asked, boot, &Signs(NodeId(2)), SOON)
+            .release_root(node, requested, boot, &TestSigner(NodeId(2)), CALL_TIMEOUT)
             .await
     };
     let ask = async |node, boot| ask_for(RootPart::Share, node, boot).await;
@@ -119,65 +121,77 @@ async fn a_part_of_a_root_is_released_or_refused_with_the_reason() {
         let error = ask(pair.server.id, first).await.unwrap_err();
         assert_eq!(error, GrantError::Refused(refused));
     }
-    let nobody = ask(NodeId(8), 0).await.unwrap_err();
-    assert_eq!(nobody, GrantError::Transport(TransportError::Refused));
+    let unknown_node = ask(NodeId(8), 0).await.unwrap_err();
+    assert_eq!(unknown_node, GrantError::Transport(TransportError::Refused));
 }
 
 #[tokio::test]
-async fn a_certificate_alone_gets_nothing_of_a_root() {
+async fn a_certificate_alone_cannot_obtain_root_material() {
     let pair = Pair::new().await;
     let to = pair.server.id;
     // A caller that has node 2's certificate but not the signing key on its disk.
-    let asked = (RootPart::Share, SLOT);
-    let released = pair
-        .client
-        .release_root(to, asked, BootId([0; 16]), &Signs(NodeId(5)), SOON);
+    let requested = (RootPart::Share, SLOT);
+    let released = pair.client.release_root(
+        to,
+        requested,
+        BootId([0; 16]),
+        &TestSigner(NodeId(5)),
+        CALL_TIMEOUT,
+    );
     let refused = released.await.unwrap_err();
     assert_eq!(refused, GrantError::Refused(RefusedGrant::NotAdmitted));
     // The same for the recipient, when a root is sent to it.
     *pair.handler.signs_as.lock().unwrap() = Some(NodeId(5));
-    let given = GivenRoot {
+    let material = RootMaterial {
         slot: SLOT,
         root: Some(SecretBytes::new(vec![7; 34])),
         share: Some(SecretBytes::new(vec![8; 69])),
     };
-    let brought = pair.client.install_root(to, given, &Signs(NodeId(2)));
-    assert_eq!(brought.await.unwrap_err(), TransportError::Refused);
+    let installed = pair.client.install_root(to, material, &TestSigner(NodeId(2)));
+    assert_eq!(installed.await.unwrap_err(), TransportError::Refused);
 }
 
 #[tokio::test]
 async fn roots_leases_and_positions_cross_the_link() {
     let pair = Pair::new().await;
     let (to, client) = (pair.server.id, &pair.client);
-    let given = |root: Option<Vec<u8>>, share: Option<Vec<u8>>| GivenRoot {
+    let material = |root: Option<Vec<u8>>, share: Option<Vec<u8>>| RootMaterial {
         slot: SLOT,
         root: root.map(SecretBytes::new),
         share: share.map(SecretBytes::new),
     };
-    let both = given(Some(vec![7; 34]), Some(vec![8; 69]));
-    assert!(client.install_root(to, both, &Signs(NodeId(2))).await.is_ok());
+    let both = material(Some(vec![7; 34]), Some(vec![8; 69]));
+    assert!(
+        client
+            .install_root(to, both, &TestSigner(NodeId(2)))
+            .await
+            .is_ok()
+    );
     // A realm's first share is sent without its root.
     assert!(
         client
-            .install_root(to, given(None, Some(vec![9; 69])), &Signs(NodeId(2)))
+            .install_root(to, material(None, Some(vec![9; 69])), &TestSigner(NodeId(2)))
             .await
             .is_ok()
     );
     // A refusal is not mistaken for confirmation that the share is stored.
     assert!(
         client
-            .install_root(to, given(Some(vec![7; 34]), None), &Signs(NodeId(2)))
+            .install_root(to, material(Some(vec![7; 34]), None), &TestSigner(NodeId(2)))
             .await
             .is_err()
     );
-    let lease = client.renew_lease(to, SOON).await.expect("the lease is granted");
+    let lease = client
+        .renew_lease(to, CALL_TIMEOUT)
+        .await
+        .expect("the lease is granted");
     assert_eq!((lease.ttl_ms, lease.control_index), (5_000, 77));
-    assert!(client.await_applied(to, 77, SOON).await.is_ok());
-    assert!(client.await_applied(to, 78, SOON).await.is_err());
+    assert!(client.await_applied(to, 77, CALL_TIMEOUT).await.is_ok());
+    assert!(client.await_applied(to, 78, CALL_TIMEOUT).await.is_err());
 }
 
 #[tokio::test]
-async fn a_node_retires_or_did_not_say_so() {
+async fn retire_succeeds_only_once_the_node_confirms_it() {
     let pair = Pair::new().await;
     let (client, to) = (&pair.client, pair.server.id);
     assert!(client.retire(to).await.is_err());
@@ -185,14 +199,17 @@ async fn a_node_retires_or_did_not_say_so() {
 }
 
 #[tokio::test]
-async fn a_node_speaks_for_a_certificate_or_says_why_not() {
+async fn a_node_approves_a_certificate_or_returns_the_reason() {
     let pair = Pair::new().await;
-    let ask = async |node, certificate| pair.client.judge_node(node, certificate, SOON).await;
+    let ask = async |node, certificate| pair.client.approve_node(node, certificate, CALL_TIMEOUT).await;
     assert_eq!(ask(pair.server.id, "a good one").await, Ok(()));
-    for (certificate, why) in REFUSED {
-        assert_eq!(ask(pair.server.id, certificate).await, Err(why));
+    for (certificate, refusal) in REFUSED {
+        assert_eq!(ask(pair.server.id, certificate).await, Err(refusal));
     }
-    assert_eq!(ask(NodeId(8), "a good one").await, Err(VerdictRefusal::Silent));
+    assert_eq!(
+        ask(NodeId(8), "a good one").await,
+        Err(ApprovalRefusal::Unresponsive)
+    );
 }
 
 #[tokio::test]
@@ -210,62 +227,65 @@ async fn typing_pings_and_drains_arrive() {
 }
 
 #[tokio::test]
-async fn how_long_an_answer_took_is_known_of_a_node_that_answers() {
+async fn round_trip_time_is_measured_for_a_responsive_node() {
     let pair = Pair::new().await;
-    let begun = std::time::Instant::now();
-    let took = pair.client.round_trip(pair.server.id).await.unwrap();
-    assert!(took > Duration::ZERO && took <= begun.elapsed());
-    let nobody = pair.client.round_trip(NodeId(8)).await;
-    assert_eq!(nobody, Err(TransportError::Refused));
+    let started = std::time::Instant::now();
+    let elapsed = pair.client.round_trip(pair.server.id).await.unwrap();
+    assert!(elapsed > Duration::ZERO && elapsed <= started.elapsed());
+    let unknown_node = pair.client.round_trip(NodeId(8)).await;
+    assert_eq!(unknown_node, Err(TransportError::Refused));
 }
 
 #[tokio::test]
-async fn r4_a_key_that_is_near_answers_at_once_and_data_that_is_far_does_not() {
+async fn r4_proof_of_possession_detects_distant_data_behind_a_near_relay() {
     let pair = Pair::new().await;
-    let (id, far) = (pair.server.id, Duration::from_millis(200));
+    let (id, row_delay) = (pair.server.id, Duration::from_millis(200));
     let rows = || vec![row(b"one"), row(b"two")];
-    assert!(pair.client.possession(id, rows()).await.is_ok());
-    *pair.handler.rows_take.lock().unwrap() = far;
+    assert!(pair.client.prove_possession(id, rows()).await.is_ok());
+    *pair.handler.row_delay.lock().unwrap() = row_delay;
     // A relay that has the node's key can echo quickly, so at least one of these round trips is fast.
     let mut key = Duration::MAX;
     for _ in 0..32 {
         key = key.min(pair.client.round_trip(id).await.unwrap());
     }
-    assert!(key < far, "{key:?}");
-    assert!(pair.client.possession(id, rows()).await.unwrap() >= far);
+    assert!(key < row_delay, "{key:?}");
+    assert!(pair.client.prove_possession(id, rows()).await.unwrap() >= row_delay);
 }
 
 #[tokio::test]
-async fn what_a_node_does_not_have_it_cannot_show() {
+async fn a_node_cannot_prove_possession_of_rows_it_lacks() {
     let pair = Pair::new().await;
     let id = pair.server.id;
-    let missing = pair.client.possession(id, vec![row(b"one"), row(b"gone")]).await;
+    let missing = pair
+        .client
+        .prove_possession(id, vec![row(b"one"), row(b"gone")])
+        .await;
     assert!(missing.is_err());
     let other = (b"one".to_vec(), b"something else".to_vec());
-    let wrong = pair.client.possession(id, vec![other]).await;
+    let wrong = pair.client.prove_possession(id, vec![other]).await;
     assert_eq!(wrong, Err(TransportError::Broken));
 }
 
 #[tokio::test]
-async fn r4_what_an_honest_node_shows_on_one_connection_shows_nothing_on_another() {
+async fn r4_a_proof_of_possession_is_bound_to_its_connection() {
     let pair = Pair::new().await;
-    let question = PossessRequest {
+    let request = PossessRequest {
         nonce: Bytes::from_static(&[7; 32]),
         rows: vec![Bytes::from_static(b"one")],
     };
-    let mut answers = Vec::new();
+    let mut responses = Vec::new();
     for _ in 0..2 {
         let channel = pair
             .authority
             .channel(pair.server.address, &pair.caller.issued, &[&TLS13]);
         let mut connection = PeerServiceClient::new(channel);
         for _ in 0..2 {
-            let answer = connection.possess(question.clone()).await.unwrap();
-            answers.push(answer.into_inner().mac);
+            let response = connection.possess(request.clone()).await.unwrap();
+            responses.push(response.into_inner().mac);
         }
     }
-    assert_eq!((&answers[0], &answers[2]), (&answers[1], &answers[3]));
-    assert_ne!(answers[0], answers[2]);
+    assert_eq!((&responses[0], &responses[2]), (&responses[1], &responses[3]));
+    assert_ne!(responses[0], responses[2]);
 }
 
 #[tokio::test]
@@ -280,30 +300,30 @@ async fn raft_calls_are_answered_or_refused() {
 #[tokio::test]
 async fn an_append_stream_opens_idle_and_answers_in_order() {
     let pair = Pair::new().await;
-    let (sender, mut answers) = pair.append().await;
+    let (sender, mut responses) = pair.append().await;
     let big = Bytes::from(vec![5; 1 << 20]);
     for number in 0..64u8 {
         sender.unbounded_send(Bytes::from(vec![number])).unwrap();
         sender.unbounded_send(big.clone()).unwrap();
     }
     for number in 0..64u8 {
-        assert_eq!(answers.next().await.unwrap().unwrap(), [number][..]);
-        assert!(answers.next().await.unwrap().unwrap() == big);
+        assert_eq!(responses.next().await.unwrap().unwrap(), [number][..]);
+        assert!(responses.next().await.unwrap().unwrap() == big);
     }
     drop(sender);
-    assert!(answers.next().await.is_none());
+    assert!(responses.next().await.is_none());
 }
 
 #[tokio::test]
-async fn an_append_stream_to_a_group_that_is_not_there_is_refused() {
+async fn an_append_stream_to_an_unknown_group_is_refused() {
     let pair = Pair::new().await;
     let requests = stream::iter([Bytes::from_static(b"x")]).boxed();
     let target = pair.target(Channel::Append);
     let opened = pair
         .transport
-        .open_append_stream(target, GroupId(9), requests, SOON);
-    let mut answers = opened.await.unwrap();
-    assert_eq!(answers.next().await, Some(Err(TransportError::Refused)));
+        .open_append_stream(target, GroupId(9), requests, CALL_TIMEOUT);
+    let mut responses = opened.await.unwrap();
+    assert_eq!(responses.next().await, Some(Err(TransportError::Refused)));
 }
 
 #[tokio::test]
@@ -313,7 +333,7 @@ async fn a_snapshot_arrives_whole_or_as_a_failure() {
         let chunks = stream::iter(chunks).boxed();
         let (target, header) = (pair.target(Channel::Bulk), Bytes::from_static(b"h"));
         pair.transport
-            .send_snapshot(target, GroupId(1), header, chunks, SOON)
+            .send_snapshot(target, GroupId(1), header, chunks, CALL_TIMEOUT)
     };
     let whole = vec![Ok(Bytes::from_static(b"1")), Ok(Bytes::from_static(b"2"))];
     assert_eq!(send(whole).await, Ok(Bytes::from_static(b"h12")));
@@ -330,7 +350,7 @@ async fn a_snapshot_arrives_whole_or_as_a_failure() {
 }
 
 #[tokio::test]
-async fn a_snapshot_that_is_given_up_under_way_does_not_look_whole() {
+async fn an_abandoned_snapshot_is_not_received_as_complete() {
     let pair = Pair::new().await;
     let chunks = stream::iter([Ok(Bytes::from_static(b"1"))]).chain(stream::pending());
     let (target, header) = (pair.target(Channel::Bulk), Bytes::from_static(b"h"));
@@ -354,12 +374,13 @@ async fn a_caller_with_another_key_is_refused() {
     let pair = Pair::new().await;
     let (id, mut entry) = pair.caller.entry();
     entry.spki_sha256 = [0; 32];
-    pair.admitted.replace([pair.server.entry(), (id, entry)]);
+    pair.server_directory.replace([pair.server.entry(), (id, entry)]);
     // The server rejects the handshake after the caller considers it complete, so the error may come from
     // either side.
     assert!(pair.client.ping(pair.server.id).await.is_err());
     assert!(pair.call(1).await.is_err());
-    pair.admitted.replace([pair.server.entry(), pair.caller.entry()]);
+    pair.server_directory
+        .replace([pair.server.entry(), pair.caller.entry()]);
     assert!(pair.client.ping(pair.server.id).await.is_ok());
 }
 
@@ -368,7 +389,7 @@ async fn a_server_with_another_key_gets_nothing() {
     let pair = Pair::new().await;
     let (id, mut entry) = pair.server.entry();
     entry.spki_sha256 = [0; 32];
-    pair.known.replace([(id, entry)]);
+    pair.caller_directory.replace([(id, entry)]);
     assert_eq!(pair.client.ping(id).await, Err(TransportError::Unreachable));
     assert_eq!(pair.propose(b"x").await, ProposeOutcome::Unreachable);
     // Raft's membership has a different key than the directory, so the peer is not called at all.
@@ -376,10 +397,10 @@ async fn a_server_with_another_key_gets_nothing() {
 }
 
 #[tokio::test]
-async fn a_node_under_another_nodes_address_gets_nothing() {
+async fn a_node_at_another_nodes_address_is_sent_nothing() {
     let pair = Pair::new().await;
     let (_, entry) = pair.server.entry();
-    pair.known.replace([(NodeId(3), entry)]);
+    pair.caller_directory.replace([(NodeId(3), entry)]);
     assert_eq!(
         pair.client.ping(NodeId(3)).await,
         Err(TransportError::Unreachable)
@@ -389,11 +410,11 @@ async fn a_node_under_another_nodes_address_gets_nothing() {
 #[tokio::test]
 async fn a_removed_node_is_refused_on_its_open_connection() {
     let pair = Pair::new().await;
-    let (sender, mut answers) = pair.append().await;
+    let (sender, mut responses) = pair.append().await;
     sender.unbounded_send(Bytes::from_static(b"1")).unwrap();
-    assert_eq!(answers.next().await, Some(Ok(Bytes::from_static(b"1"))));
+    assert_eq!(responses.next().await, Some(Ok(Bytes::from_static(b"1"))));
     assert!(pair.client.ping(pair.server.id).await.is_ok());
-    pair.admitted.replace([pair.server.entry()]);
+    pair.server_directory.replace([pair.server.entry()]);
     assert_eq!(
         pair.client.ping(pair.server.id).await,
         Err(TransportError::Refused)
@@ -401,31 +422,31 @@ async fn a_removed_node_is_refused_on_its_open_connection() {
     assert_eq!(pair.propose(b"x").await, ProposeOutcome::Unreachable);
     // The open stream also ends, without responding to further requests.
     let _ = sender.unbounded_send(Bytes::from_static(b"2"));
-    assert!(!matches!(answers.next().await, Some(Ok(_))));
+    assert!(!matches!(responses.next().await, Some(Ok(_))));
 }
 
 #[tokio::test]
 async fn a_stream_to_a_removed_node_ends() {
     let pair = Pair::new().await;
-    let (_sender, mut answers) = pair.append().await;
-    pair.known.replace([pair.caller.entry()]);
-    assert_eq!(answers.next().await, Some(Err(TransportError::Refused)));
-    assert!(answers.next().await.is_none());
+    let (_sender, mut responses) = pair.append().await;
+    pair.caller_directory.replace([pair.caller.entry()]);
+    assert_eq!(responses.next().await, Some(Err(TransportError::Refused)));
+    assert!(responses.next().await.is_none());
 }
 
 #[tokio::test]
-async fn a_removed_node_is_told_so_and_nothing_else() {
+async fn a_removed_node_learns_only_that_it_was_removed() {
     let pair = Pair::new().await;
     let id = pair.server.id;
     assert!(pair.client.ping(id).await.is_ok());
-    pair.admitted.replace_removed([pair.caller.entry()]);
-    pair.admitted.replace([pair.server.entry()]);
+    pair.server_directory.replace_removed([pair.caller.entry()]);
+    pair.server_directory.replace([pair.server.entry()]);
     assert_eq!(pair.client.ping(id).await, Err(TransportError::Removed));
     assert_eq!(pair.propose(b"x").await, ProposeOutcome::Unreachable);
     // The same applies to a connection opened after the removal.
     let late = Pair::new().await;
-    late.admitted.replace_removed([late.caller.entry()]);
-    late.admitted.replace([late.server.entry()]);
+    late.server_directory.replace_removed([late.caller.entry()]);
+    late.server_directory.replace([late.server.entry()]);
     assert_eq!(
         late.client.ping(late.server.id).await,
         Err(TransportError::Removed)

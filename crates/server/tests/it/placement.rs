@@ -8,7 +8,7 @@ use eunoe_core::placement::{Policy, Site};
 use eunoe_node::identity::directory::PeerDirectory;
 use eunoe_node::identity::peer::PeerEntry;
 use eunoe_node::peer::calls::PeerCalls as _;
-use eunoe_node::peer::outcome::{ChangeOutcome, GroupChange, VerdictRefusal};
+use eunoe_node::peer::outcome::{ApprovalRefusal, ChangeOutcome, GroupChange};
 use eunoe_raft::TransportError;
 use eunoe_server::tls::{Acceptor, HandshakeLimits, TlsError, TlsMaterial};
 use eunoe_types::GroupId;
@@ -23,8 +23,8 @@ use tokio_util::sync::CancellationToken;
 use crate::pair::Pair;
 use crate::support::{Authority, Node};
 
-const SOON: Duration = Duration::from_secs(30);
-const INSIDE: &str = "de/fra/fra1";
+const CALL_TIMEOUT: Duration = Duration::from_secs(30);
+const ALLOWED_SITE: &str = "de/fra/fra1";
 
 /// The number of bytes that the server sends over TLS before the caller has sent anything, until it closes or
 /// waits.
@@ -34,13 +34,13 @@ pub(crate) async fn greeting(pair: &Pair) -> Result<usize, ErrorKind> {
     let name = ServerName::try_from("localhost").unwrap();
     let mut stream = tls.connect(name, tcp).await.map_err(|error| error.kind())?;
     let mut bytes = [0; 512];
-    let read = timeout(SOON, stream.read(&mut bytes)).await;
+    let read = timeout(CALL_TIMEOUT, stream.read(&mut bytes)).await;
     read.expect("the server sends data or closes the connection")
         .map_err(|error| error.kind())
 }
 
 #[tokio::test]
-async fn a_caller_outside_gets_no_byte() {
+async fn a_caller_at_a_forbidden_site_receives_nothing() {
     for site in [
         "ch/zrh/zrh1",
         "gb/lon/lon1",
@@ -49,7 +49,7 @@ async fn a_caller_outside_gets_no_byte() {
         "de/eu-central-2/az1",
     ] {
         // Both directories list the node at this site, so only the policy rejects it.
-        let pair = Pair::at(Policy::Eu27, [INSIDE, site]).await;
+        let pair = Pair::at(Policy::Eu27, [ALLOWED_SITE, site]).await;
         // rustls reports a rejection by the other side as invalid data.
         assert_eq!(greeting(&pair).await, Err(ErrorKind::InvalidData), "{site}");
         assert!(pair.client.ping(pair.server.id).await.is_err(), "{site}");
@@ -59,17 +59,17 @@ async fn a_caller_outside_gets_no_byte() {
         (Policy::Eu27, "ax/mhq/mhq1"),
         (Policy::Eea, "no/osl/osl1"),
     ] {
-        let pair = Pair::at(policy, [INSIDE, site]).await;
+        let pair = Pair::at(policy, [ALLOWED_SITE, site]).await;
         assert!(greeting(&pair).await.is_ok_and(|bytes| bytes > 0), "{site}");
         assert!(pair.client.ping(pair.server.id).await.is_ok(), "{site}");
     }
 }
 
 #[tokio::test]
-async fn a_server_outside_is_not_called() {
-    let mut pair = Pair::at(Policy::Eea, ["no/osl/osl1", INSIDE]).await;
+async fn a_server_at_a_forbidden_site_is_not_called() {
+    let mut pair = Pair::at(Policy::Eea, ["no/osl/osl1", ALLOWED_SITE]).await;
     assert!(pair.client.ping(pair.server.id).await.is_ok());
-    pair.known.allow(Policy::Eu27);
+    pair.caller_directory.set_policy(Policy::Eu27);
     assert_eq!(
         pair.client.ping(pair.server.id).await,
         Err(TransportError::Refused)
@@ -78,37 +78,37 @@ async fn a_server_outside_is_not_called() {
     let listener = pair.caller.listener.take().unwrap().into_std().unwrap();
     let (id, mut entry) = pair.server.entry();
     entry.address = pair.caller.address.to_string();
-    pair.known.replace([(id, entry)]);
+    pair.caller_directory.replace([(id, entry)]);
     assert_eq!(pair.client.ping(id).await, Err(TransportError::Refused));
     assert_eq!(listener.accept().unwrap_err().kind(), ErrorKind::WouldBlock);
 }
 
 #[tokio::test]
-async fn a_certificate_of_another_site_than_the_directorys_is_refused() {
-    let pair = Pair::at(Policy::Eu27, [INSIDE, INSIDE]).await;
+async fn a_certificate_whose_site_differs_from_the_directory_is_refused() {
+    let pair = Pair::at(Policy::Eu27, [ALLOWED_SITE, ALLOWED_SITE]).await;
     let (id, mut entry) = pair.server.entry();
     entry.site = Site::parse("de/fra/fra2").unwrap();
-    pair.known.replace([(id, entry)]);
+    pair.caller_directory.replace([(id, entry)]);
     assert_eq!(pair.client.ping(id).await, Err(TransportError::Unreachable));
 
-    pair.known.replace([pair.server.entry()]);
+    pair.caller_directory.replace([pair.server.entry()]);
     let (caller, mut entry) = pair.caller.entry();
     entry.site = Site::parse("fr/par/par1").unwrap();
-    pair.admitted.replace([(caller, entry)]);
+    pair.server_directory.replace([(caller, entry)]);
     assert_eq!(greeting(&pair).await, Err(ErrorKind::InvalidData));
     assert!(pair.client.ping(id).await.is_err());
-    pair.admitted.replace([pair.caller.entry()]);
+    pair.server_directory.replace([pair.caller.entry()]);
     assert!(pair.client.ping(id).await.is_ok());
 }
 
 #[tokio::test]
-async fn a_policy_that_comes_to_be_known_ends_what_is_open() {
-    let pair = Pair::at(Policy::Eea, [INSIDE, "no/osl/osl1"]).await;
+async fn a_stricter_policy_closes_open_streams() {
+    let pair = Pair::at(Policy::Eea, [ALLOWED_SITE, "no/osl/osl1"]).await;
     let (sender, mut answers) = pair.append().await;
     sender.unbounded_send(Bytes::from_static(b"1")).unwrap();
     assert_eq!(answers.next().await, Some(Ok(Bytes::from_static(b"1"))));
     assert!(pair.client.ping(pair.server.id).await.is_ok());
-    pair.admitted.allow(Policy::Eu27);
+    pair.server_directory.set_policy(Policy::Eu27);
     let _ = sender.unbounded_send(Bytes::from_static(b"2"));
     assert!(!matches!(answers.next().await, Some(Ok(_))));
     assert_eq!(
@@ -133,36 +133,37 @@ async fn a_node_that_is_removed_keeps_no_connection() {
     let (_stays, mut accepted) = (connected.unwrap(), accepted.unwrap().unwrap());
     directory.replace_removed([caller.entry()]);
     directory.replace([server.entry()]);
-    let closed = timeout(SOON, accepted.read_u8()).await;
+    let closed = timeout(CALL_TIMEOUT, accepted.read_u8()).await;
     let closed = closed.expect("the connection is closed").unwrap_err();
     assert_eq!(closed.kind(), ErrorKind::ConnectionAborted);
 }
 
 #[tokio::test]
-async fn a_suspended_node_has_others_change_nothing() {
+async fn a_suspended_node_cannot_request_changes() {
     let pair = Pair::new().await;
     let server = pair.server.id;
     let change = async || {
         let take_lead = GroupChange::TransferLeader(pair.caller.id);
         let changed = pair
             .client
-            .change_group(server, GroupId::CONTROL, take_lead, SOON);
+            .change_group(server, GroupId::CONTROL, take_lead, CALL_TIMEOUT);
         changed.await
     };
     assert_eq!(change().await, ChangeOutcome::Done);
     assert_eq!(pair.client.drain(server).await, Ok(vec![GroupId(2)]));
-    let judge = async || pair.client.judge_node(server, "a good one", SOON).await;
-    assert_eq!(judge().await, Ok(()));
+    let approve = async || pair.client.approve_node(server, "a good one", CALL_TIMEOUT).await;
+    assert_eq!(approve().await, Ok(()));
     let (id, entry) = pair.caller.entry();
     let suspended = PeerEntry {
         suspended: true,
         ..entry
     };
-    pair.admitted.replace([pair.server.entry(), (id, suspended)]);
+    pair.server_directory
+        .replace([pair.server.entry(), (id, suspended)]);
     assert_eq!(change().await, ChangeOutcome::Unreachable, "it had no effect");
     assert_eq!(pair.handler.changes.lock().unwrap().len(), 1);
     assert_eq!(pair.client.drain(server).await, Err(TransportError::Refused));
-    assert_eq!(judge().await, Err(VerdictRefusal::Silent));
+    assert_eq!(approve().await, Err(ApprovalRefusal::Unresponsive));
     // It still takes part in the control group.
     assert!(pair.call(0).await.is_ok());
 }
@@ -170,11 +171,11 @@ async fn a_suspended_node_has_others_change_nothing() {
 #[tokio::test]
 async fn a_node_does_not_start_with_a_certificate_of_another_site() {
     let authority = Authority::new();
-    let mut node = Node::at(&authority, 1, INSIDE).await;
+    let mut node = Node::at(&authority, 1, ALLOWED_SITE).await;
     let dir = tempfile::tempdir().unwrap();
     node.write(dir.path(), &Node::ca(&authority));
     assert!(TlsMaterial::load(&node.config(dir.path(), 1)).is_ok());
     node.site = Site::parse("fr/par/par1").unwrap();
     let error = TlsMaterial::load(&node.config(dir.path(), 1)).unwrap_err();
-    assert!(matches!(error, TlsError::OtherSite(site) if site.as_str() == INSIDE));
+    assert!(matches!(error, TlsError::OtherSite(site) if site.as_str() == ALLOWED_SITE));
 }

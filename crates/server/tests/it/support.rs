@@ -29,7 +29,7 @@ pub(crate) struct Authority {
 }
 
 /// A certificate and its key.
-pub(crate) struct Issued {
+pub(crate) struct Credentials {
     pub(crate) cert: String,
     pub(crate) key: String,
     pub(crate) der: Vec<u8>,
@@ -46,7 +46,7 @@ impl Authority {
     }
 
     /// An intermediate authority signed by this one.
-    pub(crate) fn below(&self) -> Self {
+    pub(crate) fn intermediate(&self) -> Self {
         let mut params = CertificateParams::new(Vec::new()).unwrap();
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         params.distinguished_name.push(DnType::CommonName, "below");
@@ -56,16 +56,16 @@ impl Authority {
         }
     }
 
-    pub(crate) fn issue(&self, uris: &[String]) -> Issued {
+    pub(crate) fn issue(&self, uris: &[String]) -> Credentials {
         self.issue_until(uris, 4096)
     }
 
     /// A certificate that expires at the start of `year`.
-    pub(crate) fn issue_until(&self, uris: &[String], year: i32) -> Issued {
+    pub(crate) fn issue_until(&self, uris: &[String], year: i32) -> Credentials {
         self.issue_for(KeyPair::generate().unwrap(), uris, 1975..year)
     }
 
-    fn issue_for(&self, key: KeyPair, uris: &[String], years: Range<i32>) -> Issued {
+    fn issue_for(&self, key: KeyPair, uris: &[String], years: Range<i32>) -> Credentials {
         let mut params = CertificateParams::new(vec!["localhost".to_owned()]).unwrap();
         let uris = uris
             .iter()
@@ -74,7 +74,7 @@ impl Authority {
         params.not_before = date_time_ymd(years.start, 1, 1);
         params.not_after = date_time_ymd(years.end, 1, 1);
         let cert = params.signed_by(&key, &self.issuer).unwrap();
-        Issued {
+        Credentials {
             cert: cert.pem(),
             key: key.serialize_pem(),
             der: cert.der().to_vec(),
@@ -82,25 +82,25 @@ impl Authority {
     }
 
     /// A new certificate for a node's existing key that expires at the start of `year`.
-    pub(crate) fn renew(&self, node: &Node, year: i32) -> Issued {
+    pub(crate) fn renew(&self, node: &Node, year: i32) -> Credentials {
         self.renew_as(node, node.site.as_str(), 1975..year)
     }
 
     /// A new certificate for a node's existing key, with this site and valid during these years.
-    pub(crate) fn renew_as(&self, node: &Node, site: &str, years: Range<i32>) -> Issued {
+    pub(crate) fn renew_as(&self, node: &Node, site: &str, years: Range<i32>) -> Credentials {
         let key = KeyPair::from_pem(&node.issued.key).unwrap();
         let uri = format!("spiffe://{REALM}/site/{site}/node/{}", node.id);
         self.issue_for(key, &[uri], years)
     }
 
-    pub(crate) fn client(&self, path: &str) -> Issued {
+    pub(crate) fn client(&self, path: &str) -> Credentials {
         self.issue(&[format!("spiffe://{REALM}/{path}")])
     }
 
     /// A TLS connector that presents `issued` and trusts this authority.
     pub(crate) fn tls(
         &self,
-        issued: &Issued,
+        issued: &Credentials,
         versions: &[&'static SupportedProtocolVersion],
     ) -> TlsConnector {
         let mut roots = RootCertStore::empty();
@@ -119,7 +119,7 @@ impl Authority {
     }
 
     /// The certificate that the server at `address` presents to the holder of `issued`.
-    pub(crate) async fn shown(&self, address: SocketAddr, issued: &Issued) -> Vec<u8> {
+    pub(crate) async fn server_certificate(&self, address: SocketAddr, issued: &Credentials) -> Vec<u8> {
         let tcp = TcpStream::connect(address).await.unwrap();
         let name = ServerName::try_from("localhost").unwrap();
         let stream = self.tls(issued, &[&TLS13]).connect(name, tcp).await.unwrap();
@@ -130,7 +130,7 @@ impl Authority {
     pub(crate) fn channel(
         &self,
         address: SocketAddr,
-        issued: &Issued,
+        issued: &Credentials,
         versions: &[&'static SupportedProtocolVersion],
     ) -> Channel {
         let tls = self.tls(issued, versions);
@@ -152,7 +152,7 @@ pub(crate) struct Node {
     pub(crate) site: Site,
     pub(crate) listener: Option<TcpListener>,
     pub(crate) address: SocketAddr,
-    pub(crate) issued: Issued,
+    pub(crate) issued: Credentials,
 }
 
 impl Node {

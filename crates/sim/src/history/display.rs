@@ -3,7 +3,7 @@
 use std::fmt;
 
 use super::{
-    Append, Call, Erasure, History, Operation, Outcome, Page, Profile, Reply, Row, Shown, TailEvent,
+    Append, Call, Content, Erasure, History, Operation, Outcome, Page, Profile, Reply, Row, TailEvent,
     TailStart, Target,
 };
 
@@ -18,7 +18,7 @@ impl fmt::Display for History {
 
 impl fmt::Display for Call {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "#{} [{}..", self.id, self.begun)?;
+        write!(f, "#{} [{}..", self.id, self.started)?;
         match self.ended {
             Some(tick) => write!(f, "{tick}]")?,
             None => f.write_str("never]")?,
@@ -62,16 +62,16 @@ impl fmt::Display for Operation {
             Self::Tail { chat, start } => match start {
                 TailStart::Now => write!(f, "tail {chat} from now"),
                 TailStart::After(seq) => write!(f, "tail {chat} after {seq}"),
-                TailStart::Position { seq, given } => {
-                    write!(f, "tail {chat} from the token after {seq} issued at {given}")
+                TailStart::Position { seq, issued } => {
+                    write!(f, "tail {chat} from the token after {seq} issued at {issued}")
                 }
             },
             Self::Erase(erase) => {
                 write!(f, "erase {}", erase.target)?;
                 erase.request.map_or(Ok(()), |request| write!(f, " as {request}"))
             }
-            Self::TakeBack(erasure) => write!(f, "cancel {erasure}"),
-            Self::Look(erasure) => write!(f, "get {erasure}"),
+            Self::Cancel(erasure) => write!(f, "cancel {erasure}"),
+            Self::GetErasure(erasure) => write!(f, "get {erasure}"),
             Self::Expire(chat) => write!(f, "{chat} expires"),
         }
     }
@@ -151,11 +151,11 @@ impl fmt::Display for Page {
 
 impl fmt::Display for Row {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.shown {
-            Shown::Text(text) => write!(f, "{}={text}", self.seq),
-            Shown::Edited(number, text) => write!(f, "{}={text} (edit {number})", self.seq),
-            Shown::Redacted => write!(f, "{}=REDACTED", self.seq),
-            Shown::Erased => write!(f, "{}=ERASED", self.seq),
+        match self.content {
+            Content::Text(text) => write!(f, "{}={text}", self.seq),
+            Content::Edited(number, text) => write!(f, "{}={text} (edit {number})", self.seq),
+            Content::Redacted => write!(f, "{}=REDACTED", self.seq),
+            Content::Erased => write!(f, "{}=ERASED", self.seq),
         }
     }
 }

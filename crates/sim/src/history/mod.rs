@@ -12,7 +12,7 @@ use std::fmt;
 
 pub use operation::{Append, Create, Edit, Erase, Operation, Profile, TailStart, Target};
 pub use outcome::{
-    Appended, Edited, Erasure, Outcome, Page, Refusal, Reply, Row, Shown, Step, TailEnd, TailEvent, TailLog,
+    Appended, Content, Edited, Erasure, Outcome, Page, Refusal, Reply, Row, Step, TailEnd, TailEvent, TailLog,
 };
 
 /// An instant on the simulation's clock.
@@ -67,7 +67,7 @@ pub struct Call {
     /// The node that was called.
     pub node: Node,
     /// When it was sent.
-    pub begun: Tick,
+    pub started: Tick,
     /// When its response arrived. For a tail, when it was accepted.
     pub ended: Option<Tick>,
     /// The request.
@@ -109,13 +109,13 @@ pub struct History {
 
 impl History {
     /// Records that a call was sent.
-    pub fn begin(&mut self, at: Tick, client: Client, node: Node, operation: Operation) -> CallId {
+    pub fn start(&mut self, at: Tick, client: Client, node: Node, operation: Operation) -> CallId {
         let id = self.calls.len();
         self.calls.push(Call {
             id,
             client,
             node,
-            begun: at,
+            started: at,
             ended: None,
             operation,
             outcome: Outcome::Pending,

@@ -31,9 +31,9 @@ pub enum Operation {
     /// Requests an erasure.
     Erase(Erase),
     /// Cancels an erasure.
-    TakeBack(ErasureNo),
+    Cancel(ErasureNo),
     /// Fetches an erasure's state.
-    Look(ErasureNo),
+    GetErasure(ErasureNo),
     /// Marks that the whole conversation has expired under its tenant's retention rules. No client sends
     /// this, and it has no response.
     Expire(Chat),
@@ -103,7 +103,7 @@ pub enum TailStart {
         /// The message that the token points after.
         seq: Seq,
         /// When the response that carried the token arrived.
-        given: Tick,
+        issued: Tick,
     },
 }
 

@@ -31,7 +31,7 @@ pub enum Refusal {
     /// The erasure can no longer be cancelled.
     TooLate,
     /// The requested erasure was cancelled. It may have been in effect until then.
-    TakenBack,
+    Cancelled,
     /// The node could not serve the call: no leader, no lease, overload or shutdown. This implies nothing
     /// about the state.
     Unavailable,
@@ -114,12 +114,12 @@ pub struct Row {
     /// Its author, if the reference was readable.
     pub author: Option<Person>,
     /// Its content.
-    pub shown: Shown,
+    pub content: Content,
 }
 
 /// A message's content as a client received it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Shown {
+pub enum Content {
     /// Readable, with the original text.
     Text(Text),
     /// Readable, with the number and text of the latest edit.
@@ -130,7 +130,7 @@ pub enum Shown {
     Erased,
 }
 
-impl Shown {
+impl Content {
     /// The message's original text, if that was readable.
     pub fn text(self) -> Option<Text> {
         match self {
@@ -173,20 +173,20 @@ pub enum TailEnd {
     /// ABORTED `ERASED_MEANWHILE`.
     Reset,
     /// Without an error.
-    Whole,
+    Completed,
     /// The connection broke, or the node stopped or could not continue. This implies nothing about the state.
     Broken,
     /// The caller stopped listening.
-    Left,
+    Abandoned,
 }
 
 /// The state of an erasure, ordered by how much is erased.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Step {
     /// Cancelled: it has no effect on any reader.
-    TakenBack,
+    Cancelled,
     /// Cancelled, but some of its keys are still being reinstated.
-    Returning,
+    Cancelling,
     /// Recorded.
     Requested,
     /// No reader can read the target.
@@ -194,7 +194,7 @@ pub enum Step {
     /// The current keys cannot unwrap the target's keys.
     Rekeyed,
     /// Destroyed by enough share holders that the rest cannot reconstruct a root.
-    DestroyedByMost,
+    DestroyedByThreshold,
     /// Destroyed by every holder.
     Destroyed,
 }

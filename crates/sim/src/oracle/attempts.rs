@@ -11,13 +11,13 @@ pub(super) struct Attempt<'h> {
     pub(super) target: Target,
     /// The erasure was not in effect before this call started. It is the first call that may have started the
     /// erasure, or one that saw it awaiting a second person.
-    pub(super) asked: &'h Call,
+    pub(super) requested: &'h Call,
     /// The first response that reported FENCED.
     pub(super) fenced: Option<&'h Call>,
     /// The first call that may have cancelled it.
-    returning: Option<&'h Call>,
+    cancelling: Option<&'h Call>,
     /// The first response that reported it as fully cancelled.
-    returned: Option<&'h Call>,
+    cancelled: Option<&'h Call>,
 }
 
 impl Attempt<'_> {
@@ -28,78 +28,81 @@ impl Attempt<'_> {
 
     /// The tick from which it may have been cancelled.
     pub(super) fn until(&self) -> Tick {
-        self.returning.map_or(Tick::MAX, |call| call.begun)
+        self.cancelling.map_or(Tick::MAX, |call| call.started)
     }
 
     /// The tick from which it is definitely cancelled.
-    pub(super) fn over(&self) -> Tick {
-        self.returned.map_or(Tick::MAX, Call::answered)
+    pub(super) fn cancelled_since(&self) -> Tick {
+        self.cancelled.map_or(Tick::MAX, Call::answered)
     }
 }
 
 /// All erasures that were requested and not refused.
 pub(super) struct Attempts<'h> {
     pub(super) all: Vec<Attempt<'h>>,
-    pub(super) deaf_max: Tick,
+    pub(super) fence_lag_max: Tick,
 }
 
 /// The calls that observed a numbered erasure.
 #[derive(Clone, Copy, Default)]
-struct Seen<'h> {
-    asked: Option<&'h Call>,
+struct Observations<'h> {
+    requested: Option<&'h Call>,
     waiting: Option<&'h Call>,
     fenced: Option<&'h Call>,
-    returning: Option<&'h Call>,
-    returned: Option<&'h Call>,
+    cancelling: Option<&'h Call>,
+    cancelled: Option<&'h Call>,
 }
 
 impl<'h> Attempts<'h> {
     /// Collects the erasures in a history, allowing nodes to be unaware of a fence for `fence_lag_max` after
     /// its response.
-    pub(super) fn of(history: &'h History, deaf_max: Tick) -> Self {
-        let mut seen = seen(history);
-        let all = asked(history);
+    pub(super) fn of(history: &'h History, fence_lag_max: Tick) -> Self {
+        let mut observed = observed(history);
+        let all = requested(history);
         // A server may respond with an in-progress erasure that covers the target, such as the tenant's. That
         // one was requested earlier.
         for (id, attempt) in &all {
-            if let Some(seen) = id.and_then(|id| seen.get_mut(&id)) {
-                seen.asked = first(seen.asked, Some(attempt.asked));
+            if let Some(observed) = id.and_then(|id| observed.get_mut(&id)) {
+                observed.requested = first(observed.requested, Some(attempt.requested));
             }
         }
         let known = all.into_iter().map(|(id, attempt)| {
-            let seen = id.and_then(|id| seen.get(&id).copied()).unwrap_or_default();
-            let asked = seen.asked.into_iter().chain(seen.waiting);
+            let observed = id.and_then(|id| observed.get(&id).copied()).unwrap_or_default();
+            let requested = observed.requested.into_iter().chain(observed.waiting);
             Attempt {
-                asked: asked.max_by_key(|call| call.begun).unwrap_or(attempt.asked),
-                fenced: seen.fenced,
+                requested: requested
+                    .max_by_key(|call| call.started)
+                    .unwrap_or(attempt.requested),
+                fenced: observed.fenced,
                 // An erasure whose response was lost may since have been returned to other callers, who may
                 // have cancelled it.
-                returning: match id {
-                    Some(_) => seen.returning,
-                    None => first_taken_back(history, attempt.asked),
+                cancelling: match id {
+                    Some(_) => observed.cancelling,
+                    None => first_cancellation(history, attempt.requested),
                 },
-                returned: seen.returned,
+                cancelled: observed.cancelled,
                 ..attempt
             }
         });
         Self {
             all: known.collect(),
-            deaf_max,
+            fence_lag_max,
         }
     }
 }
 
 /// The requested erasures. Requests for one target are merged if they share a request id or were answered
 /// with the same erasure.
-fn asked(history: &History) -> Vec<(Option<ErasureNo>, Attempt<'_>)> {
+fn requested(history: &History) -> Vec<(Option<ErasureNo>, Attempt<'_>)> {
     let mut all: Vec<(Erase, Option<ErasureNo>, Attempt<'_>)> = Vec::new();
     // An erasure that was cancelled before its call completed was still in effect for a time.
-    let began = |call: &&Call| !call.is_refused() || call.outcome == Outcome::Refused(Refusal::TakenBack);
-    for call in history.calls().iter().filter(began) {
+    let took_effect =
+        |call: &&Call| !call.is_refused() || call.outcome == Outcome::Refused(Refusal::Cancelled);
+    for call in history.calls().iter().filter(took_effect) {
         let Some(erase) = erase_of(&call.operation) else {
             continue;
         };
-        let id = said(call).map(|(id, _)| id);
+        let id = reported_state(call).map(|(id, _)| id);
         let same = all.iter_mut().find(|(other, known, _)| {
             other.target == erase.target
                 && ((id.is_some() && id == *known)
@@ -108,15 +111,15 @@ fn asked(history: &History) -> Vec<(Option<ErasureNo>, Attempt<'_>)> {
         match same {
             Some((_, known, attempt)) => {
                 *known = known.or(id);
-                attempt.asked = first(Some(attempt.asked), Some(call)).unwrap_or(call);
+                attempt.requested = first(Some(attempt.requested), Some(call)).unwrap_or(call);
             }
             None => {
                 let attempt = Attempt {
                     target: erase.target,
-                    asked: call,
+                    requested: call,
                     fenced: None,
-                    returning: None,
-                    returned: None,
+                    cancelling: None,
+                    cancelled: None,
                 };
                 all.push((erase, id, attempt));
             }
@@ -140,43 +143,43 @@ fn erase_of(operation: &Operation) -> Option<Erase> {
     })
 }
 
-fn seen(history: &History) -> BTreeMap<ErasureNo, Seen<'_>> {
-    let mut all: BTreeMap<ErasureNo, Seen<'_>> = BTreeMap::new();
+fn observed(history: &History) -> BTreeMap<ErasureNo, Observations<'_>> {
+    let mut all: BTreeMap<ErasureNo, Observations<'_>> = BTreeMap::new();
     for call in history.calls() {
-        if let Some((id, step)) = said(call) {
-            let seen = all.entry(id).or_default();
+        if let Some((id, step)) = reported_state(call) {
+            let observed = all.entry(id).or_default();
             match step {
-                Step::TakenBack => seen.returned = earlier(seen.returned, call),
-                Step::Returning => {}
+                Step::Cancelled => observed.cancelled = earlier(observed.cancelled, call),
+                Step::Cancelling => {}
                 Step::Requested => {
-                    let all = seen.waiting.into_iter().chain([call]);
-                    seen.waiting = all.max_by_key(|call| call.begun);
+                    let all = observed.waiting.into_iter().chain([call]);
+                    observed.waiting = all.max_by_key(|call| call.started);
                 }
-                Step::Fenced | Step::Rekeyed | Step::DestroyedByMost | Step::Destroyed => {
-                    seen.fenced = earlier(seen.fenced, call);
+                Step::Fenced | Step::Rekeyed | Step::DestroyedByThreshold | Step::Destroyed => {
+                    observed.fenced = earlier(observed.fenced, call);
                 }
             }
         }
-        if let Operation::TakeBack(id) = &call.operation
+        if let Operation::Cancel(id) = &call.operation
             && !call.is_refused()
         {
-            let seen = all.entry(*id).or_default();
-            seen.returning = first(seen.returning, Some(call));
+            let observed = all.entry(*id).or_default();
+            observed.cancelling = first(observed.cancelling, Some(call));
         }
     }
     all
 }
 
 /// The first call after `requested` that may have cancelled any erasure.
-fn first_taken_back<'h>(history: &'h History, asked: &Call) -> Option<&'h Call> {
+fn first_cancellation<'h>(history: &'h History, requested: &Call) -> Option<&'h Call> {
     let calls = history.calls().iter();
-    let later = calls.filter(|call| call.begun > asked.begun && !call.is_refused());
+    let later = calls.filter(|call| call.started > requested.started && !call.is_refused());
     later
-        .filter(|call| matches!(call.operation, Operation::TakeBack(_)))
-        .min_by_key(|call| call.begun)
+        .filter(|call| matches!(call.operation, Operation::Cancel(_)))
+        .min_by_key(|call| call.started)
 }
 
-fn said(call: &Call) -> Option<(ErasureNo, Step)> {
+fn reported_state(call: &Call) -> Option<(ErasureNo, Step)> {
     match call.reply() {
         Some(Reply::Erasure(erasure)) => Some((erasure.id, erasure.step)),
         Some(_) | None => None,
@@ -190,5 +193,5 @@ fn earlier<'h>(one: Option<&'h Call>, other: &'h Call) -> Option<&'h Call> {
 
 /// The call that started first.
 fn first<'h>(one: Option<&'h Call>, other: Option<&'h Call>) -> Option<&'h Call> {
-    one.into_iter().chain(other).min_by_key(|call| call.begun)
+    one.into_iter().chain(other).min_by_key(|call| call.started)
 }

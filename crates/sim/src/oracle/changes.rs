@@ -5,13 +5,13 @@ use std::collections::BTreeMap;
 
 use super::facts::Facts;
 use super::{Kind, Violation};
-use crate::history::{Call, Edit, Edited, Operation, Reply, Seq, Shown, Text, Tick};
+use crate::history::{Call, Content, Edit, Edited, Operation, Reply, Seq, Text, Tick};
 
 /// The revision number of a redaction, which no revision follows.
 const REDACTED: u32 = u32::MAX;
 
 /// Evidence that a message had reached a revision.
-struct Known<'h> {
+struct KnownRevision<'h> {
     number: u32,
     /// The tick by which it had.
     at: Tick,
@@ -19,21 +19,21 @@ struct Known<'h> {
 }
 
 pub(super) fn check(facts: &Facts<'_>, found: &mut Vec<Violation>) {
-    texts(facts, found);
+    check_texts(facts, found);
     let known = known(facts);
-    let before = |seq: Seq, number: u32, begun: Tick| {
+    let before = |seq: Seq, number: u32, started: Tick| {
         let of_message = known.get(&seq).into_iter().flatten();
-        let mut newer = of_message.filter(move |known| known.number > number && known.at < begun);
+        let mut newer = of_message.filter(move |known| known.number > number && known.at < started);
         newer.next()
     };
     for sighting in &facts.sightings {
         let seq = sighting.row.seq;
-        let number = match sighting.row.shown {
-            Shown::Text(_) => 0,
-            Shown::Edited(number, _) => number,
-            Shown::Redacted | Shown::Erased => continue,
+        let number = match sighting.row.content {
+            Content::Text(_) => 0,
+            Content::Edited(number, _) => number,
+            Content::Redacted | Content::Erased => continue,
         };
-        if let Some(newer) = before(seq, number, sighting.begun) {
+        if let Some(newer) = before(seq, number, sighting.started) {
             let what = format!("an old revision at position {seq} of {}", facts.chat);
             found.push(Violation::new(
                 Kind::StaleRead,
@@ -47,12 +47,12 @@ pub(super) fn check(facts: &Facts<'_>, found: &mut Vec<Violation>) {
             continue;
         };
         // An edit that took effect must follow every revision that was known when it was requested.
-        if let Some(newer) = before(edit.seq, edited.number - 1, call.begun) {
+        if let Some(newer) = before(edit.seq, edited.number - 1, call.started) {
             let what = format!(
                 "edit {} at position {} of {}",
                 edited.number, edit.seq, facts.chat
             );
-            found.push(Violation::new(Kind::EditWentBack, what, &[newer.call, call]));
+            found.push(Violation::new(Kind::EditOutOfOrder, what, &[newer.call, call]));
         }
     }
 }
@@ -68,9 +68,14 @@ fn edits<'h>(facts: &Facts<'h>) -> impl Iterator<Item = (&'h Call, &'h Edit, Opt
 }
 
 /// The revisions that each message was known to have reached.
-fn known<'h>(facts: &Facts<'h>) -> BTreeMap<Seq, Vec<Known<'h>>> {
-    let mut known: BTreeMap<Seq, Vec<Known<'h>>> = BTreeMap::new();
-    let mut note = |seq, number, at, call| known.entry(seq).or_default().push(Known { number, at, call });
+fn known<'h>(facts: &Facts<'h>) -> BTreeMap<Seq, Vec<KnownRevision<'h>>> {
+    let mut known: BTreeMap<Seq, Vec<KnownRevision<'h>>> = BTreeMap::new();
+    let mut note = |seq, number, at, call| {
+        known
+            .entry(seq)
+            .or_default()
+            .push(KnownRevision { number, at, call })
+    };
     for (call, edit, edited) in edits(facts) {
         if let Some(edited) = edited {
             note(edit.seq, edited.number, call.answered(), call);
@@ -82,65 +87,65 @@ fn known<'h>(facts: &Facts<'h>) -> BTreeMap<Seq, Vec<Known<'h>>> {
         }
     }
     for sighting in &facts.sightings {
-        match sighting.row.shown {
-            Shown::Edited(number, _) => note(sighting.row.seq, number, sighting.seen, sighting.call),
-            Shown::Redacted => note(sighting.row.seq, REDACTED, sighting.seen, sighting.call),
-            Shown::Text(_) | Shown::Erased => {}
+        match sighting.row.content {
+            Content::Edited(number, _) => note(sighting.row.seq, number, sighting.seen, sighting.call),
+            Content::Redacted => note(sighting.row.seq, REDACTED, sighting.seen, sighting.call),
+            Content::Text(_) | Content::Erased => {}
         }
     }
     known
 }
 
 /// Checks that each edit number has a single text, and that the text was submitted before it was seen.
-fn texts(facts: &Facts<'_>, found: &mut Vec<Violation>) {
-    let mut made: BTreeMap<(Seq, u32), (Text, &Call)> = BTreeMap::new();
-    let mut asked: BTreeMap<(Seq, Text), &Call> = BTreeMap::new();
+fn check_texts(facts: &Facts<'_>, found: &mut Vec<Violation>) {
+    let mut by_number: BTreeMap<(Seq, u32), (Text, &Call)> = BTreeMap::new();
+    let mut requested: BTreeMap<(Seq, Text), &Call> = BTreeMap::new();
     for (call, edit, edited) in edits(facts) {
-        let first = asked.entry((edit.seq, edit.text)).or_insert(call);
-        if call.begun < first.begun {
+        let first = requested.entry((edit.seq, edit.text)).or_insert(call);
+        if call.started < first.started {
             *first = call;
         }
         if let Some(edited) = edited {
-            one_text(
+            check_single_text(
                 facts,
                 (edit.seq, edited.number),
                 (edit.text, call),
-                &mut made,
+                &mut by_number,
                 found,
             );
         }
     }
     for sighting in &facts.sightings {
         let seq = sighting.row.seq;
-        match sighting.row.shown {
-            Shown::Edited(number, text) => {
-                one_text(facts, (seq, number), (text, sighting.call), &mut made, found);
-                let first = asked.get(&(seq, text));
-                if first.is_none_or(|call| call.begun > sighting.seen) {
+        match sighting.row.content {
+            Content::Edited(number, text) => {
+                check_single_text(facts, (seq, number), (text, sighting.call), &mut by_number, found);
+                let first = requested.get(&(seq, text));
+                if first.is_none_or(|call| call.started > sighting.seen) {
                     let what = format!("{text} at position {seq} of {}", facts.chat);
-                    found.push(Violation::new(Kind::FromNowhere, what, &[sighting.call]));
+                    found.push(Violation::new(Kind::Phantom, what, &[sighting.call]));
                 }
             }
-            Shown::Redacted if !facts.may_be_redacted(seq, sighting.seen) => {
+            Content::Redacted if !facts.may_be_redacted(seq, sighting.seen) => {
                 let what = format!("position {seq} of {} is redacted", facts.chat);
-                found.push(Violation::new(Kind::FromNowhere, what, &[sighting.call]));
+                found.push(Violation::new(Kind::Phantom, what, &[sighting.call]));
             }
-            Shown::Text(_) | Shown::Redacted | Shown::Erased => {}
+            Content::Text(_) | Content::Redacted | Content::Erased => {}
         }
     }
 }
 
-fn one_text<'h>(
+fn check_single_text<'h>(
     facts: &Facts<'_>,
     edit: (Seq, u32),
     (text, call): (Text, &'h Call),
-    made: &mut BTreeMap<(Seq, u32), (Text, &'h Call)>,
+    by_number: &mut BTreeMap<(Seq, u32), (Text, &'h Call)>,
     found: &mut Vec<Violation>,
 ) {
-    let (known, other) = *made.entry(edit).or_insert((text, call));
+    let (known, other) = *by_number.entry(edit).or_insert((text, call));
     if known != text {
         let (seq, number) = edit;
         let what = format!("edit {number} at position {seq} of {}", facts.chat);
-        found.push(Violation::new(Kind::TwoInOnePlace, what, &[other, call]));
+        found.push(Violation::new(Kind::PositionConflict, what, &[other, call]));
     }
 }

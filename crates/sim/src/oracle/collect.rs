@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::facts::{Appending, Body, Facts, Place, Reading, Sighting, Tailing};
+use super::facts::{AppendCall, Body, Facts, ReadCall, Sighting, StoredMessage, TailCall};
 use super::{Kind, Violation};
 use crate::history::{Call, Chat, History, Operation, Reply, Seq, TailEvent, Text, Tick};
 
@@ -20,11 +20,11 @@ pub(super) fn by_chat<'h>(history: &'h History, found: &mut Vec<Violation>) -> B
             found.push(Violation::new(Kind::Recording, what, &[call]));
             continue;
         }
-        note(facts, call, found);
+        record_call(facts, call, found);
     }
     for facts in chats.values_mut() {
         sightings(facts);
-        places(facts, found);
+        positions(facts, found);
     }
     chats
 }
@@ -40,13 +40,13 @@ fn chat_of(operation: &Operation) -> Option<Chat> {
         | Operation::Download(chat, _)
         | Operation::Read(chat)
         | Operation::Tail { chat, .. } => Some(*chat),
-        Operation::Erase(_) | Operation::TakeBack(_) | Operation::Look(_) | Operation::Expire(_) => None,
+        Operation::Erase(_) | Operation::Cancel(_) | Operation::GetErasure(_) | Operation::Expire(_) => None,
     }
 }
 
 fn reply_fits(call: &Call) -> bool {
     let Some(reply) = call.reply() else { return true };
-    call.ended.is_some_and(|tick| tick >= call.begun)
+    call.ended.is_some_and(|tick| tick >= call.started)
         && matches!(
             (&call.operation, reply),
             (Operation::Create(_), Reply::Created)
@@ -61,7 +61,7 @@ fn reply_fits(call: &Call) -> bool {
         )
 }
 
-fn note<'h>(facts: &mut Facts<'h>, call: &'h Call, found: &mut Vec<Violation>) {
+fn record_call<'h>(facts: &mut Facts<'h>, call: &'h Call, found: &mut Vec<Violation>) {
     match (&call.operation, call.reply()) {
         (Operation::Create(new), _) if !call.is_refused() => {
             // A retry counts as the same call when determining when the conversation existed.
@@ -70,22 +70,22 @@ fn note<'h>(facts: &mut Facts<'h>, call: &'h Call, found: &mut Vec<Violation>) {
                 .filter(|(_, known)| known.answered() <= call.answered());
             facts.create = earlier.or(Some((new, call)));
         }
-        (Operation::Append(asked), reply) => {
+        (Operation::Append(input), reply) => {
             let ack = match reply {
                 Some(Reply::Appended(ack)) => Some(ack),
                 Some(_) | None => None,
             };
-            note_append(facts, Appending { call, asked, ack }, found);
+            record_append(facts, AppendCall { call, input, ack }, found);
         }
-        (Operation::Read(_), Some(Reply::Page(page))) => facts.reads.push(Reading { call, page }),
+        (Operation::Read(_), Some(Reply::Page(page))) => facts.reads.push(ReadCall { call, page }),
         // Downloading a message's file counts as a sighting of the message.
         (Operation::Download(..), Some(Reply::Downloaded(row))) => facts.sightings.push(Sighting {
             call,
             row,
-            begun: call.begun,
+            started: call.started,
             seen: call.answered(),
         }),
-        (Operation::Tail { start, .. }, Some(_)) => facts.tails.push(Tailing { call, start: *start }),
+        (Operation::Tail { start, .. }, Some(_)) => facts.tails.push(TailCall { call, start: *start }),
         (Operation::Close(_), _) if !call.is_refused() => facts.closes.push(call),
         (
             Operation::Create(_)
@@ -97,39 +97,39 @@ fn note<'h>(facts: &mut Facts<'h>, call: &'h Call, found: &mut Vec<Violation>) {
             | Operation::Read(_)
             | Operation::Tail { .. }
             | Operation::Erase(_)
-            | Operation::TakeBack(_)
-            | Operation::Look(_)
+            | Operation::Cancel(_)
+            | Operation::GetErasure(_)
             | Operation::Expire(_),
             _,
         ) => {}
     }
 }
 
-fn note_append<'h>(facts: &mut Facts<'h>, append: Appending<'h>, found: &mut Vec<Violation>) {
-    let body = facts.bodies.entry(append.asked.text).or_insert_with(|| Body {
-        asked: append.asked,
+fn record_append<'h>(facts: &mut Facts<'h>, append: AppendCall<'h>, found: &mut Vec<Violation>) {
+    let body = facts.bodies.entry(append.input.text).or_insert_with(|| Body {
+        input: append.input,
         calls: Vec::new(),
     });
-    if body.asked != append.asked {
-        let what = format!("{} is used by two bodies", append.asked.text);
+    if body.input != append.input {
+        let what = format!("{} is used by two bodies", append.input.text);
         let calls = [body.calls[0].call, append.call];
         found.push(Violation::new(Kind::Recording, what, &calls));
         return;
     }
     body.calls.push(append);
-    let texts = facts.requests.entry(append.asked.request).or_default();
-    if !texts.contains(&append.asked.text) {
-        texts.push(append.asked.text);
+    let texts = facts.requests.entry(append.input.request).or_default();
+    if !texts.contains(&append.input.text) {
+        texts.push(append.input.text);
     }
 }
 
 fn sightings(facts: &mut Facts<'_>) {
     for read in &facts.reads {
-        let (call, begun, seen) = (read.call, read.call.begun, read.call.answered());
+        let (call, started, seen) = (read.call, read.call.started, read.call.answered());
         facts.sightings.extend(read.page.rows.iter().map(|row| Sighting {
             call,
             row,
-            begun,
+            started,
             seen,
         }));
     }
@@ -139,12 +139,12 @@ fn sightings(facts: &mut Facts<'_>) {
                 continue;
             };
             // A message cannot have been read before its append started.
-            let body = row.shown.text().and_then(|text| facts.bodies.get(&text));
-            let written = body.and_then(Body::first).map_or(0, |call| call.begun);
+            let body = row.content.text().and_then(|text| facts.bodies.get(&text));
+            let written = body.and_then(Body::first).map_or(0, |call| call.started);
             facts.sightings.push(Sighting {
                 call: tail.call,
                 row,
-                begun: tail.call.begun.max(written),
+                started: tail.call.started.max(written),
                 seen: *seen,
             });
         }
@@ -152,7 +152,7 @@ fn sightings(facts: &mut Facts<'_>) {
 }
 
 /// What one response reported about a position.
-struct Claim<'h> {
+struct Observation<'h> {
     seq: Seq,
     text: Option<Text>,
     time: u64,
@@ -160,42 +160,42 @@ struct Claim<'h> {
     at: Tick,
 }
 
-fn places<'h>(facts: &mut Facts<'h>, found: &mut Vec<Violation>) {
-    let acks = facts.acks().map(|(append, ack)| Claim {
+fn positions<'h>(facts: &mut Facts<'h>, found: &mut Vec<Violation>) {
+    let acks = facts.acks().map(|(append, ack)| Observation {
         seq: ack.seq,
-        text: (!facts.may_be_another(&append, ack)).then_some(append.asked.text),
+        text: (!facts.may_differ(&append, ack)).then_some(append.input.text),
         time: ack.time,
         call: append.call,
         at: append.call.answered(),
     });
-    let rows = facts.sightings.iter().map(|sighting| Claim {
+    let rows = facts.sightings.iter().map(|sighting| Observation {
         seq: sighting.row.seq,
-        text: sighting.row.shown.text(),
+        text: sighting.row.content.text(),
         time: sighting.row.time,
         call: sighting.call,
         at: sighting.seen,
     });
-    let claims: Vec<Claim<'h>> = acks.chain(rows).collect();
-    let mut places: BTreeMap<Seq, Place<'h>> = BTreeMap::new();
-    for claim in claims {
-        let place = places.entry(claim.seq).or_insert(Place {
+    let observations: Vec<Observation<'h>> = acks.chain(rows).collect();
+    let mut positions: BTreeMap<Seq, StoredMessage<'h>> = BTreeMap::new();
+    for observation in observations {
+        let message = positions.entry(observation.seq).or_insert(StoredMessage {
             text: None,
-            time: claim.time,
-            first: (claim.call, claim.at),
+            time: observation.time,
+            first: (observation.call, observation.at),
         });
-        let differs = match (place.text, claim.text) {
+        let differs = match (message.text, observation.text) {
             (Some(known), Some(other)) => known != other,
             (None, _) | (_, None) => false,
         };
-        if differs || place.time != claim.time {
-            let what = format!("position {} of {}", claim.seq, facts.chat);
-            let calls = [place.first.0, claim.call];
-            found.push(Violation::new(Kind::TwoInOnePlace, what, &calls));
+        if differs || message.time != observation.time {
+            let what = format!("position {} of {}", observation.seq, facts.chat);
+            let calls = [message.first.0, observation.call];
+            found.push(Violation::new(Kind::PositionConflict, what, &calls));
         }
-        place.text = place.text.or(claim.text);
-        if claim.at < place.first.1 {
-            place.first = (claim.call, claim.at);
+        message.text = message.text.or(observation.text);
+        if observation.at < message.first.1 {
+            message.first = (observation.call, observation.at);
         }
     }
-    facts.places = places;
+    facts.positions = positions;
 }

@@ -10,121 +10,137 @@ use crate::history::{
 
 /// An erasure as one call reported it.
 #[derive(Clone, Copy)]
-struct Look<'h> {
+struct Observation<'h> {
     call: &'h Call,
-    shown: &'h Erasure,
+    erasure: &'h Erasure,
 }
 
 pub(super) fn check(history: &History, found: &mut Vec<Violation>) {
-    let mut looks: BTreeMap<ErasureNo, Vec<Look<'_>>> = BTreeMap::new();
+    let mut observations: BTreeMap<ErasureNo, Vec<Observation<'_>>> = BTreeMap::new();
     for call in history.calls() {
-        let Some(Reply::Erasure(shown)) = call.reply() else {
+        let Some(Reply::Erasure(erasure)) = call.reply() else {
             continue;
         };
-        if let Some(what) = wrong(&call.operation, shown) {
-            found.push(Violation::new(Kind::Ladder, what, &[call]));
+        if let Some(what) = inconsistency(&call.operation, erasure) {
+            found.push(Violation::new(Kind::ErasureState, what, &[call]));
         }
-        looks.entry(shown.id).or_default().push(Look { call, shown });
+        observations
+            .entry(erasure.id)
+            .or_default()
+            .push(Observation { call, erasure });
     }
-    for (id, looks) in &looks {
-        only_up(looks, found);
-        let asked = |call: &&Call| call.operation == Operation::TakeBack(*id);
-        let asked: Vec<&Call> = history.calls().iter().filter(asked).collect();
-        taken_back(&asked, looks, found);
+    for (id, observations) in &observations {
+        check_monotonic(observations, found);
+        let cancellations = |call: &&Call| call.operation == Operation::Cancel(*id);
+        let cancellations: Vec<&Call> = history.calls().iter().filter(cancellations).collect();
+        check_cancellation(&cancellations, observations, found);
     }
 }
 
 /// Checks a single response for internal consistency.
-fn wrong(operation: &Operation, shown: &Erasure) -> Option<&'static str> {
+fn inconsistency(operation: &Operation, erasure: &Erasure) -> Option<&'static str> {
     let times = [
-        (shown.fenced, Step::Fenced),
-        (shown.rekeyed, Step::Rekeyed),
-        (shown.destroyed, Step::DestroyedByMost),
+        (erasure.fenced, Step::Fenced),
+        (erasure.rekeyed, Step::Rekeyed),
+        (erasure.destroyed, Step::DestroyedByThreshold),
     ];
     if times
         .iter()
-        .any(|(time, step)| time.is_some() != (shown.step >= *step))
+        .any(|(time, step)| time.is_some() != (erasure.step >= *step))
     {
         return Some("a state lacks its timestamp, or a timestamp is set before its state");
     }
-    let is_back = shown.step <= Step::Returning;
+    let is_cancelled = erasure.step <= Step::Cancelling;
     if let Operation::Erase(erase) = operation
-        && (is_back || (shown.step == Step::Requested && !matches!(erase.target, Target::Tenant(_))))
+        && (is_cancelled || (erasure.step == Step::Requested && !matches!(erase.target, Target::Tenant(_))))
     {
         return Some("the request returned before the erasure was fenced");
     }
-    if matches!(operation, Operation::TakeBack(_)) && !is_back {
+    if matches!(operation, Operation::Cancel(_)) && !is_cancelled {
         return Some("the cancellation returned before the erasure was cancelled");
     }
-    let waiting = matches!(shown.step, Step::Rekeyed | Step::DestroyedByMost);
-    (shown.missing > 0 && !waiting).then_some("holders are listed as missing in a state that awaits none")
+    let waiting = matches!(erasure.step, Step::Rekeyed | Step::DestroyedByThreshold);
+    (erasure.missing > 0 && !waiting).then_some("holders are listed as missing in a state that awaits none")
 }
 
 /// Checks that a call never reports an earlier state than was reported before it started.
-fn only_up(looks: &[Look<'_>], found: &mut Vec<Violation>) {
-    let mut by_end = looks.to_vec();
-    by_end.sort_by_key(|look| look.call.answered());
+fn check_monotonic(observations: &[Observation<'_>], found: &mut Vec<Violation>) {
+    let mut by_end = observations.to_vec();
+    by_end.sort_by_key(|observation| observation.call.answered());
     let mut ended = by_end.into_iter().peekable();
-    let mut highest: Option<Look<'_>> = None;
-    for look in looks {
-        while let Some(before) = ended.next_if(|before| before.call.answered() < look.call.begun) {
-            if highest.is_none_or(|highest| before.shown.step > highest.shown.step) {
+    let mut highest: Option<Observation<'_>> = None;
+    for observation in observations {
+        while let Some(before) = ended.next_if(|before| before.call.answered() < observation.call.started) {
+            if highest.is_none_or(|highest| before.erasure.step > highest.erasure.step) {
                 highest = Some(before);
             }
         }
         let Some(highest) = highest else { continue };
-        if look.shown.step <= Step::Returning {
+        if observation.erasure.step <= Step::Cancelling {
             continue;
         }
-        if look.shown.step < highest.shown.step {
-            let what = format!("{} regressed", look.shown.id);
-            found.push(Violation::new(Kind::Ladder, what, &[highest.call, look.call]));
+        if observation.erasure.step < highest.erasure.step {
+            let what = format!("{} regressed", observation.erasure.id);
+            found.push(Violation::new(
+                Kind::ErasureState,
+                what,
+                &[highest.call, observation.call],
+            ));
         }
-        let times = |shown: &Erasure| [shown.fenced, shown.rekeyed, shown.destroyed];
-        let kept = times(highest.shown).into_iter().zip(times(look.shown));
-        if kept
+        let times = |erasure: &Erasure| [erasure.fenced, erasure.rekeyed, erasure.destroyed];
+        let timestamps = times(highest.erasure).into_iter().zip(times(observation.erasure));
+        if timestamps
             .into_iter()
             .any(|(before, now): (Option<Tick>, _)| before.is_some() && before != now)
         {
-            let what = format!("a timestamp of {} changed", look.shown.id);
-            found.push(Violation::new(Kind::Ladder, what, &[highest.call, look.call]));
+            let what = format!("a timestamp of {} changed", observation.erasure.id);
+            found.push(Violation::new(
+                Kind::ErasureState,
+                what,
+                &[highest.call, observation.call],
+            ));
         }
     }
 }
 
 /// Checks that no erasure is both cancelled and destroyed, and that every cancellation was requested.
-fn taken_back(asked: &[&Call], looks: &[Look<'_>], found: &mut Vec<Violation>) {
-    let mut report = |what: String, calls: &[&Call]| found.push(Violation::new(Kind::Ladder, what, calls));
-    let back = looks.iter().filter(|look| look.shown.step <= Step::Returning);
-    let Some(back) = back.min_by_key(|look| look.call.answered()) else {
+fn check_cancellation(cancellations: &[&Call], observations: &[Observation<'_>], found: &mut Vec<Violation>) {
+    let mut report =
+        |what: String, calls: &[&Call]| found.push(Violation::new(Kind::ErasureState, what, calls));
+    let cancelled = observations
+        .iter()
+        .filter(|observation| observation.erasure.step <= Step::Cancelling);
+    let Some(cancelled) = cancelled.min_by_key(|observation| observation.call.answered()) else {
         return;
     };
-    let id = back.shown.id;
-    let may_have = |call: &&Call| !call.is_refused() && call.begun <= back.call.answered();
-    if !asked.iter().any(may_have) {
-        report(format!("{id} was cancelled without a request"), &[back.call]);
+    let id = cancelled.erasure.id;
+    let may_have = |call: &&Call| !call.is_refused() && call.started <= cancelled.call.answered();
+    if !cancellations.iter().any(may_have) {
+        report(format!("{id} was cancelled without a request"), &[cancelled.call]);
     }
-    for look in looks {
+    for observation in observations {
         // The order does not matter, because neither state is reachable from the other.
-        if look.shown.step >= Step::Rekeyed {
+        if observation.erasure.step >= Step::Rekeyed {
             report(
                 format!("{id} was both cancelled and destroyed"),
-                &[back.call, look.call],
+                &[cancelled.call, observation.call],
             );
         }
-        if look.shown.step > back.shown.step && back.call.answered() < look.call.begun {
+        if observation.erasure.step > cancelled.erasure.step
+            && cancelled.call.answered() < observation.call.started
+        {
             report(
                 format!("{id} was cancelled but is in effect again"),
-                &[back.call, look.call],
+                &[cancelled.call, observation.call],
             );
         }
     }
     let too_late = |call: &&Call| call.outcome == Outcome::Refused(Refusal::TooLate);
-    for call in asked.iter().copied().filter(too_late) {
-        if back.call.answered() < call.begun {
+    for call in cancellations.iter().copied().filter(too_late) {
+        if cancelled.call.answered() < call.started {
             report(
                 format!("{id} was cancelled, but a later cancellation was refused as too late"),
-                &[back.call, call],
+                &[cancelled.call, call],
             );
         }
     }

@@ -7,32 +7,37 @@ use std::collections::BTreeMap;
 use super::attempts::Attempts;
 use super::facts::{Facts, Sighting};
 use super::{Kind, Violation};
-use crate::history::{Call, Outcome, Refusal, Seq, Shown, Tick};
+use crate::history::{Call, Content, Outcome, Refusal, Seq, Tick};
 
 pub(super) fn check(facts: &Facts<'_>, attempts: &Attempts<'_>, found: &mut Vec<Violation>) {
     for sighting in &facts.sightings {
-        shown(facts, attempts, sighting, found);
-        has_reason(facts, attempts, sighting, found);
+        check_hidden(facts, attempts, sighting, found);
+        check_erased_has_cause(facts, attempts, sighting, found);
     }
-    accepted(facts, attempts, found);
-    restored(facts, attempts, found);
+    check_appends(facts, attempts, found);
+    check_not_restored(facts, attempts, found);
 }
 
-fn shown(facts: &Facts<'_>, attempts: &Attempts<'_>, sighting: &Sighting<'_>, found: &mut Vec<Violation>) {
+fn check_hidden(
+    facts: &Facts<'_>,
+    attempts: &Attempts<'_>,
+    sighting: &Sighting<'_>,
+    found: &mut Vec<Violation>,
+) {
     let row = sighting.row;
     let stored = facts
-        .places
+        .positions
         .get(&row.seq)
-        .map_or(Tick::MAX, |place| place.first.1);
+        .map_or(Tick::MAX, |message| message.first.1);
     // An edit is about the same people as the original message.
-    let body = match row.shown.text() {
+    let body = match row.content.text() {
         Some(text) => facts.bodies.get(&text),
         None => facts.body_at(row.seq),
     };
-    let mut killing = attempts.killing(facts, body, stored, sighting.during());
-    let text = killing.next().filter(|_| row.shown.is_readable());
+    let mut hiding = attempts.hiding_message(facts, body, stored, sighting.during());
+    let text = hiding.next().filter(|_| row.content.is_readable());
     let named = row.author.and_then(|author| {
-        let mut of_author = attempts.unnaming(facts, author, stored, sighting.during());
+        let mut of_author = attempts.hiding_author(facts, author, stored, sighting.during());
         of_author.next()
     });
     if let Some(attempt) = text.or(named) {
@@ -43,7 +48,7 @@ fn shown(facts: &Facts<'_>, attempts: &Attempts<'_>, sighting: &Sighting<'_>, fo
             attempt.target,
             attempt.since().unwrap_or(0)
         );
-        let calls: Vec<&Call> = [attempt.asked, sighting.call]
+        let calls: Vec<&Call> = [attempt.requested, sighting.call]
             .into_iter()
             .chain(attempt.fenced)
             .collect();
@@ -51,36 +56,41 @@ fn shown(facts: &Facts<'_>, attempts: &Attempts<'_>, sighting: &Sighting<'_>, fo
     }
 }
 
-fn has_reason(
+fn check_erased_has_cause(
     facts: &Facts<'_>,
     attempts: &Attempts<'_>,
     sighting: &Sighting<'_>,
     found: &mut Vec<Violation>,
 ) {
     let seq = sighting.row.seq;
-    let none = attempts
+    let no_cause = attempts
         .touching(facts, facts.body_at(seq), sighting.during())
         .next()
         .is_none();
-    if sighting.row.shown == Shown::Erased && none {
+    if sighting.row.content == Content::Erased && no_cause {
         let what = format!("position {seq} of {}", facts.chat);
         found.push(Violation::new(Kind::ErasedWithoutReason, what, &[sighting.call]));
     }
 }
 
-fn accepted(facts: &Facts<'_>, attempts: &Attempts<'_>, found: &mut Vec<Violation>) {
+fn check_appends(facts: &Facts<'_>, attempts: &Attempts<'_>, found: &mut Vec<Violation>) {
     for (append, ack) in facts.acks() {
-        let body = facts.bodies.get(&append.asked.text);
-        let body = body.filter(|_| !facts.may_be_another(&append, ack));
-        let (begun, answered) = (append.call.begun, append.call.answered());
-        if ack.erased && attempts.touching(facts, body, (begun, answered)).next().is_none() {
+        let body = facts.bodies.get(&append.input.text);
+        let body = body.filter(|_| !facts.may_differ(&append, ack));
+        let (started, answered) = (append.call.started, append.call.answered());
+        if ack.erased
+            && attempts
+                .touching(facts, body, (started, answered))
+                .next()
+                .is_none()
+        {
             let what = format!("the ack for position {} of {}", ack.seq, facts.chat);
             found.push(Violation::new(Kind::ErasedWithoutReason, what, &[append.call]));
         }
-        let known_since = begun.saturating_sub(attempts.deaf_max);
-        if let Some(attempt) = attempts.whole(facts, (known_since, answered)).next() {
+        let known_since = started.saturating_sub(attempts.fence_lag_max);
+        if let Some(attempt) = attempts.hiding_chat(facts, (known_since, answered)).next() {
             let what = format!("position {} of {}", ack.seq, facts.chat);
-            let calls: Vec<&Call> = [attempt.asked, append.call]
+            let calls: Vec<&Call> = [attempt.requested, append.call]
                 .into_iter()
                 .chain(attempt.fenced)
                 .collect();
@@ -91,60 +101,70 @@ fn accepted(facts: &Facts<'_>, attempts: &Attempts<'_>, found: &mut Vec<Violatio
 
 /// A read that found content erased: when it started, and when its result arrived.
 #[derive(Clone, Copy)]
-struct Gone<'h> {
-    begun: Tick,
+struct ErasedRead<'h> {
+    started: Tick,
     seen: Tick,
     call: &'h Call,
 }
 
 /// Checks that content reported as erased is never readable later, unless an erasure was cancelled between
 /// the two reads. If every erasure covers the whole conversation, this applies to the conversation as a unit.
-fn restored(facts: &Facts<'_>, attempts: &Attempts<'_>, found: &mut Vec<Violation>) {
-    let at_once = attempts.are_whole(facts);
-    let part = |seq: Seq| if at_once { 0 } else { seq };
-    let gone = gone(facts, at_once);
-    let readable = |sighting: &&Sighting<'_>| sighting.row.shown.is_readable();
+fn check_not_restored(facts: &Facts<'_>, attempts: &Attempts<'_>, found: &mut Vec<Violation>) {
+    let as_unit = attempts.all_cover_chat(facts);
+    let part = |seq: Seq| if as_unit { 0 } else { seq };
+    let erased_reads = erased_reads(facts, as_unit);
+    let readable = |sighting: &&Sighting<'_>| sighting.row.content.is_readable();
     for sighting in facts.sightings.iter().filter(readable) {
         let seq = sighting.row.seq;
-        let before = gone.get(&part(seq)).and_then(|gone| {
-            let before = gone.partition_point(|gone| gone.seen < sighting.begun);
-            gone[..before].last()
+        let before = erased_reads.get(&part(seq)).and_then(|erased_reads| {
+            let before = erased_reads.partition_point(|erased_reads| erased_reads.seen < sighting.started);
+            erased_reads[..before].last()
         });
-        let Some(gone) = before else { continue };
-        let mut touching = attempts.touching(facts, None, (gone.begun, sighting.seen));
+        let Some(erased_reads) = before else { continue };
+        let mut touching = attempts.touching(facts, None, (erased_reads.started, sighting.seen));
         if touching.all(|attempt| sighting.seen < attempt.until()) {
-            let what = format!("position {seq} of {} was erased by {}", facts.chat, gone.seen);
-            found.push(Violation::new(Kind::Restored, what, &[gone.call, sighting.call]));
+            let what = format!(
+                "position {seq} of {} was erased by {}",
+                facts.chat, erased_reads.seen
+            );
+            found.push(Violation::new(
+                Kind::Restored,
+                what,
+                &[erased_reads.call, sighting.call],
+            ));
         }
     }
 }
 
 /// The reads that found content erased, by part of the conversation and in order of arrival. Each entry also
 /// represents the earlier ones: it is the one among them that started last.
-fn gone<'h>(facts: &Facts<'h>, at_once: bool) -> BTreeMap<Seq, Vec<Gone<'h>>> {
-    let mut parts: BTreeMap<Seq, Vec<Gone<'h>>> = BTreeMap::new();
+fn erased_reads<'h>(facts: &Facts<'h>, as_unit: bool) -> BTreeMap<Seq, Vec<ErasedRead<'h>>> {
+    let mut parts: BTreeMap<Seq, Vec<ErasedRead<'h>>> = BTreeMap::new();
     for sighting in &facts.sightings {
-        if sighting.row.shown == Shown::Erased {
-            let part = if at_once { 0 } else { sighting.row.seq };
-            let (begun, seen) = sighting.during();
+        if sighting.row.content == Content::Erased {
+            let part = if as_unit { 0 } else { sighting.row.seq };
+            let (started, seen) = sighting.during();
             let call = sighting.call;
-            parts.entry(part).or_default().push(Gone { begun, seen, call });
+            parts
+                .entry(part)
+                .or_default()
+                .push(ErasedRead { started, seen, call });
         }
     }
-    if at_once {
+    if as_unit {
         let refused = |call: &&&'h Call| matches!(call.outcome, Outcome::Refused(Refusal::Erased));
-        let refused = facts.calls.iter().filter(refused).map(|call| Gone {
-            begun: call.begun,
+        let refused = facts.calls.iter().filter(refused).map(|call| ErasedRead {
+            started: call.started,
             seen: call.answered(),
             call,
         });
         parts.entry(0).or_default().extend(refused);
     }
-    for gone in parts.values_mut() {
-        gone.sort_by_key(|gone| gone.seen);
-        for at in 1..gone.len() {
-            if gone[at].begun < gone[at - 1].begun {
-                gone[at] = gone[at - 1];
+    for erased_reads in parts.values_mut() {
+        erased_reads.sort_by_key(|erased_reads| erased_reads.seen);
+        for at in 1..erased_reads.len() {
+            if erased_reads[at].started < erased_reads[at - 1].started {
+                erased_reads[at] = erased_reads[at - 1];
             }
         }
     }

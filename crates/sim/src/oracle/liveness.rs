@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 
 use super::{Kind, Violation};
-use crate::history::{Call, Chat, History, Operation, Outcome, Reply, Row, Seq, Shown, Tick};
+use crate::history::{Call, Chat, Content, History, Operation, Outcome, Reply, Row, Seq, Tick};
 
 /// Checks that every call that started at or after `from` succeeded. The simulation sends only calls that
 /// should.
 pub fn all_ok(history: &History, from: Tick) -> Vec<Violation> {
-    let late = history.calls().iter().filter(|call| call.begun >= from);
+    let late = history.calls().iter().filter(|call| call.started >= from);
     let failed = late.filter(|call| !matches!(call.outcome, Outcome::Ok(_)));
     failed
         .map(|call| Violation::new(Kind::NotLive, format!("after {from}"), &[call]))
@@ -21,7 +21,7 @@ pub fn all_agree(history: &History, from: Tick) -> Vec<Violation> {
     let mut rows: BTreeMap<(Chat, Seq), (&Call, &Row)> = BTreeMap::new();
     let mut ends: BTreeMap<Chat, (&Call, Seq)> = BTreeMap::new();
     let mut found = Vec::new();
-    for call in history.calls().iter().filter(|call| call.begun >= from) {
+    for call in history.calls().iter().filter(|call| call.started >= from) {
         let (Operation::Read(chat), Some(Reply::Page(page))) = (&call.operation, call.reply()) else {
             continue;
         };
@@ -46,13 +46,13 @@ pub fn all_agree(history: &History, from: Tick) -> Vec<Violation> {
 /// Checks that from `from` on, a message's file is readable if and only if the message is readable with its
 /// original content. Nothing may be written or erased from then on.
 pub fn files_agree(history: &History, from: Tick) -> Vec<Violation> {
-    let late = || history.calls().iter().filter(|call| call.begun >= from);
+    let late = || history.calls().iter().filter(|call| call.started >= from);
     let mut pages: BTreeMap<(Chat, Seq), (&Call, bool)> = BTreeMap::new();
     for call in late() {
         if let (Operation::Read(chat), Some(Reply::Page(page))) = (&call.operation, call.reply()) {
             let rows = page.rows.iter();
             pages.extend(rows.map(|row| {
-                let is_as_written = matches!(row.shown, Shown::Text(_));
+                let is_as_written = matches!(row.content, Content::Text(_));
                 ((*chat, row.seq), (call, is_as_written))
             }));
         }

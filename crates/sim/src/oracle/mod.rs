@@ -30,13 +30,13 @@ use facts::Facts;
 /// Returns all violations in a history. An empty result means that every guarantee held, as far as clients
 /// could observe.
 pub fn check(history: &History) -> Vec<Violation> {
-    check_deaf(history, 0)
+    check_with_fence_lag(history, 0)
 }
 
 /// Like [`check`], but allows nodes to be unaware of a fence for `fence_lag_max` ticks after its response. A
 /// partitioned node accepts appends, which no client can read, until its key lease expires.
-pub fn check_deaf(history: &History, deaf_max: Tick) -> Vec<Violation> {
-    let attempts = Attempts::of(history, deaf_max);
+pub fn check_with_fence_lag(history: &History, fence_lag_max: Tick) -> Vec<Violation> {
+    let attempts = Attempts::of(history, fence_lag_max);
     let mut found = Vec::new();
     for (_, facts) in collect::by_chat(history, &mut found) {
         check_chat(&facts, &attempts, &mut found);

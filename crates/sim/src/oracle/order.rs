@@ -8,7 +8,7 @@
 use std::collections::BTreeMap;
 
 use super::facts::Facts;
-use super::unseen::{self, Candidate, Filled};
+use super::unseen::{self, Assignment, Candidate};
 use super::{Kind, Violation};
 use crate::history::{Call, Outcome, Refusal, Seq, TailEvent, Text, Tick};
 
@@ -26,7 +26,7 @@ struct Walk<'a, 'h> {
     deadlines: BTreeMap<Seq, Bound<'h>>,
     /// Lower bounds by position, from reads that reached the end just before that position.
     releases: BTreeMap<Seq, Bound<'h>>,
-    filled: Filled<'h>,
+    filled: Assignment<'h>,
 }
 
 pub(super) fn check(facts: &Facts<'_>, found: &mut Vec<Violation>) {
@@ -46,11 +46,11 @@ pub(super) fn check(facts: &Facts<'_>, found: &mut Vec<Violation>) {
 
 impl<'h> Walk<'_, 'h> {
     fn run(mut self) -> Result<(), Violation> {
-        let end = last_place(self.facts, &self.deadlines);
+        let end = last_position(self.facts, &self.deadlines);
         for seq in 1..=end {
             let release = match self.facts.body_at(seq).and_then(|body| body.first()) {
                 Some(call) => Bound {
-                    tick: call.begun,
+                    tick: call.started,
                     call,
                 },
                 None => self.unseen(seq)?,
@@ -58,7 +58,7 @@ impl<'h> Walk<'_, 'h> {
             self.step(seq, release)?;
         }
         // Requests that must have taken effect but fit in no gap go after all the others.
-        for (seq, candidate) in (end + 1..).zip(std::mem::take(&mut self.filled.behind)) {
+        for (seq, candidate) in (end + 1..).zip(std::mem::take(&mut self.filled.trailing)) {
             self.note(seq, &candidate);
             self.step(seq, candidate.release)?;
         }
@@ -70,13 +70,13 @@ impl<'h> Walk<'_, 'h> {
             self.note(seq, &candidate);
             return Ok(candidate.release);
         }
-        let known = self.facts.places.get(&seq).map(|place| place.first.0);
-        let next = self.facts.places.range(seq + 1..).next();
+        let known = self.facts.positions.get(&seq).map(|message| message.first.0);
+        let next = self.facts.positions.range(seq + 1..).next();
         let seen = known
             .into_iter()
             .chain(self.deadlines.get(&seq).map(|bound| bound.call))
             .chain(self.now.map(|bound| bound.call))
-            .chain(next.map(|(_, place)| place.first.0));
+            .chain(next.map(|(_, message)| message.first.0));
         let what = format!("no call can account for position {seq} of {}", self.facts.chat);
         Err(Violation::new(Kind::Gap, what, &seen.collect::<Vec<_>>()))
     }
@@ -116,12 +116,12 @@ impl<'h> Walk<'_, 'h> {
 
     fn late(&self, seq: Seq, now: Bound<'h>, deadline: Bound<'h>) -> Violation {
         let read = self.facts.reads.iter().find(|read| read.call.id == now.call.id);
-        let blind = read.is_some_and(|read| read.page.last() < seq);
+        let missed_it = read.is_some_and(|read| read.page.last() < seq);
         let sightings = &self.facts.sightings;
         let shown_later = sightings
             .iter()
-            .any(|sighting| sighting.row.seq >= seq && sighting.begun > deadline.tick);
-        let kind = match (blind, shown_later) {
+            .any(|sighting| sighting.row.seq >= seq && sighting.started > deadline.tick);
+        let kind = match (missed_it, shown_later) {
             (false, _) => Kind::NotLinearizable,
             (true, true) => Kind::StaleRead,
             (true, false) => Kind::AcknowledgedLost,
@@ -139,7 +139,7 @@ impl<'h> Walk<'_, 'h> {
         let refused = facts
             .appends()
             .filter(|append| matches!(append.call.outcome, Outcome::Refused(Refusal::Closed)));
-        let said = facts.tails.iter().flat_map(|tail| {
+        let close_events = facts.tails.iter().flat_map(|tail| {
             let events = tail.call.tail.events.iter();
             let closed = events.filter(|(_, event)| *event == TailEvent::Closed);
             closed.map(|(tick, _)| (*tick, tail.call))
@@ -149,7 +149,7 @@ impl<'h> Walk<'_, 'h> {
             .iter()
             .copied()
             .chain(refused.map(|append| append.call));
-        let by = answers.map(|call| (call.answered(), call)).chain(said);
+        let by = answers.map(|call| (call.answered(), call)).chain(close_events);
         let Some((tick, call)) = by
             .min_by_key(|(tick, _)| *tick)
             .filter(|(tick, _)| *tick < Tick::MAX)
@@ -157,10 +157,10 @@ impl<'h> Walk<'_, 'h> {
             return Ok(());
         };
         // If no close call had started by then, the refusal has no cause, and is reported as such elsewhere.
-        let first = facts.closes.iter().filter(|close| close.begun <= tick);
-        if let Some(first) = first.min_by_key(|close| close.begun) {
+        let first = facts.closes.iter().filter(|close| close.started <= tick);
+        if let Some(first) = first.min_by_key(|close| close.started) {
             self.wait(Bound {
-                tick: first.begun,
+                tick: first.started,
                 call: first,
             });
         }
@@ -180,9 +180,9 @@ pub(super) fn earliest<'h>(one: Bound<'h>, other: Bound<'h>) -> Bound<'h> {
 }
 
 /// The last position that any response mentioned.
-pub(super) fn last_place(facts: &Facts<'_>, deadlines: &BTreeMap<Seq, Bound<'_>>) -> Seq {
+pub(super) fn last_position(facts: &Facts<'_>, deadlines: &BTreeMap<Seq, Bound<'_>>) -> Seq {
     let last = |seq: Option<&Seq>| seq.copied().unwrap_or(0);
-    last(facts.places.keys().next_back()).max(last(deadlines.keys().next_back()))
+    last(facts.positions.keys().next_back()).max(last(deadlines.keys().next_back()))
 }
 
 fn deadlines<'h>(facts: &Facts<'h>) -> BTreeMap<Seq, Bound<'h>> {
@@ -192,16 +192,16 @@ fn deadlines<'h>(facts: &Facts<'h>) -> BTreeMap<Seq, Bound<'h>> {
         let known = deadlines.entry(seq).or_insert(bound);
         *known = earliest(*known, bound);
     };
-    for (seq, place) in &facts.places {
-        note(*seq, place.first.1, place.first.0);
+    for (seq, message) in &facts.positions {
+        note(*seq, message.first.1, message.first.0);
     }
     for read in facts.reads.iter().filter(|read| !read.page.end) {
         note(read.page.last() + 1, read.call.answered(), read.call);
     }
     let seqs: BTreeMap<Text, Seq> = facts
-        .places
+        .positions
         .iter()
-        .filter_map(|(seq, place)| Some((place.text?, *seq)))
+        .filter_map(|(seq, message)| Some((message.text?, *seq)))
         .collect();
     for (call, others) in unseen::reused(facts) {
         if let Some(seq) = others.iter().find_map(|text| seqs.get(text)) {
@@ -214,7 +214,7 @@ fn deadlines<'h>(facts: &Facts<'h>) -> BTreeMap<Seq, Bound<'h>> {
 fn releases<'h>(facts: &Facts<'h>) -> BTreeMap<Seq, Bound<'h>> {
     let mut releases: BTreeMap<Seq, Bound<'h>> = BTreeMap::new();
     for read in facts.reads.iter().filter(|read| read.page.end) {
-        let (tick, call) = (read.call.begun, read.call);
+        let (tick, call) = (read.call.started, read.call);
         let bound = releases
             .entry(read.page.last() + 1)
             .or_insert(Bound { tick, call });

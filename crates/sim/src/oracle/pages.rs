@@ -8,21 +8,21 @@ use super::{Kind, Violation};
 use crate::history::{Call, Request, Seq, Text};
 
 pub(super) fn check(facts: &Facts<'_>, found: &mut Vec<Violation>) {
-    places_begin_with_one(facts, found);
-    pages_are_whole(facts, found);
+    positions_start_at_one(facts, found);
+    pages_are_contiguous(facts, found);
     for sighting in &facts.sightings {
         was_written(facts, sighting, found);
     }
-    requests_stand_once(facts, found);
+    requests_are_stored_once(facts, found);
     added_once(facts, found);
-    times_do_not_go_back(facts, found);
+    times_are_monotonic(facts, found);
 }
 
-fn pages_are_whole(facts: &Facts<'_>, found: &mut Vec<Violation>) {
+fn pages_are_contiguous(facts: &Facts<'_>, found: &mut Vec<Violation>) {
     for read in &facts.reads {
         let from = read.page.from.max(1);
-        let whole = (from..).zip(&read.page.rows).all(|(seq, row)| row.seq == seq);
-        if !whole {
+        let contiguous = (from..).zip(&read.page.rows).all(|(seq, row)| row.seq == seq);
+        if !contiguous {
             let what = format!("a page from {from} of {}", facts.chat);
             found.push(Violation::new(Kind::Gap, what, &[read.call]));
         }
@@ -33,50 +33,50 @@ fn pages_are_whole(facts: &Facts<'_>, found: &mut Vec<Violation>) {
     }
 }
 
-fn places_begin_with_one(facts: &Facts<'_>, found: &mut Vec<Violation>) {
-    if let Some(place) = facts.places.get(&0) {
+fn positions_start_at_one(facts: &Facts<'_>, found: &mut Vec<Violation>) {
+    if let Some(message) = facts.positions.get(&0) {
         let what = format!("position 0 of {}", facts.chat);
-        found.push(Violation::new(Kind::Gap, what, &[place.first.0]));
+        found.push(Violation::new(Kind::Gap, what, &[message.first.0]));
     }
 }
 
 fn was_written(facts: &Facts<'_>, sighting: &Sighting<'_>, found: &mut Vec<Violation>) {
-    let Some(text) = sighting.row.shown.text() else {
+    let Some(text) = sighting.row.content.text() else {
         return;
     };
     let body = facts.bodies.get(&text);
     let written = body.and_then(|body| Some((body, body.first()?)));
-    let Some((body, first)) = written.filter(|(_, call)| call.begun <= sighting.seen) else {
+    let Some((body, first)) = written.filter(|(_, call)| call.started <= sighting.seen) else {
         let what = format!("{text} at position {} of {}", sighting.row.seq, facts.chat);
-        found.push(Violation::new(Kind::FromNowhere, what, &[sighting.call]));
+        found.push(Violation::new(Kind::Phantom, what, &[sighting.call]));
         return;
     };
     if sighting
         .row
         .author
-        .is_some_and(|author| author != body.asked.author)
+        .is_some_and(|author| author != body.input.author)
     {
         let what = format!("{text} by another author");
-        found.push(Violation::new(Kind::FromNowhere, what, &[first, sighting.call]));
+        found.push(Violation::new(Kind::Phantom, what, &[first, sighting.call]));
     }
 }
 
-fn requests_stand_once(facts: &Facts<'_>, found: &mut Vec<Violation>) {
-    let mut standing: BTreeMap<Request, Seq> = BTreeMap::new();
-    for (seq, place) in &facts.places {
-        let Some(body) = place.text.and_then(|text| facts.bodies.get(&text)) else {
+fn requests_are_stored_once(facts: &Facts<'_>, found: &mut Vec<Violation>) {
+    let mut stored_at: BTreeMap<Request, Seq> = BTreeMap::new();
+    for (seq, message) in &facts.positions {
+        let Some(body) = message.text.and_then(|text| facts.bodies.get(&text)) else {
             continue;
         };
-        let Some(other) = standing.insert(body.asked.request, *seq) else {
+        let Some(other) = stored_at.insert(body.input.request, *seq) else {
             continue;
         };
-        let first = &facts.places[&other];
-        let kind = match first.text == place.text {
-            true => Kind::Twice,
+        let first = &facts.positions[&other];
+        let kind = match first.text == message.text {
+            true => Kind::Duplicate,
             false => Kind::RequestReused,
         };
-        let what = format!("{} is stored at positions {other} and {seq}", body.asked.request);
-        found.push(Violation::new(kind, what, &[first.first.0, place.first.0]));
+        let what = format!("{} is stored at positions {other} and {seq}", body.input.request);
+        found.push(Violation::new(kind, what, &[first.first.0, message.first.0]));
     }
 }
 
@@ -84,22 +84,22 @@ fn requests_stand_once(facts: &Facts<'_>, found: &mut Vec<Violation>) {
 fn added_once(facts: &Facts<'_>, found: &mut Vec<Violation>) {
     let mut added: BTreeMap<Text, &Call> = BTreeMap::new();
     for (append, _) in facts.acks().filter(|(_, ack)| !ack.replayed) {
-        if let Some(other) = added.insert(append.asked.text, append.call) {
-            let what = format!("{} was appended by two calls", append.asked.request);
-            found.push(Violation::new(Kind::Twice, what, &[other, append.call]));
+        if let Some(other) = added.insert(append.input.text, append.call) {
+            let what = format!("{} was appended by two calls", append.input.request);
+            found.push(Violation::new(Kind::Duplicate, what, &[other, append.call]));
         }
     }
 }
 
-fn times_do_not_go_back(facts: &Facts<'_>, found: &mut Vec<Violation>) {
-    for ((before, first), (after, second)) in facts.places.iter().zip(facts.places.iter().skip(1)) {
+fn times_are_monotonic(facts: &Facts<'_>, found: &mut Vec<Violation>) {
+    for ((before, first), (after, second)) in facts.positions.iter().zip(facts.positions.iter().skip(1)) {
         if second.time < first.time {
             let what = format!(
                 "position {after} is older than position {before} of {}",
                 facts.chat
             );
             found.push(Violation::new(
-                Kind::TimeWentBack,
+                Kind::TimeRegressed,
                 what,
                 &[first.first.0, second.first.0],
             ));

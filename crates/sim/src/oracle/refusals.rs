@@ -14,7 +14,7 @@ pub(super) fn check(facts: &Facts<'_>, attempts: &Attempts<'_>, found: &mut Vec<
         let reason = match refusal {
             Refusal::Unavailable => true,
             Refusal::Erased => {
-                let during = (call.begun, call.answered());
+                let during = (call.started, call.answered());
                 attempts.touching(facts, None, during).next().is_some()
             }
             Refusal::NotFound => may_be_unknown(facts, attempts, call) || has_no_file(facts, call),
@@ -25,7 +25,7 @@ pub(super) fn check(facts: &Facts<'_>, attempts: &Attempts<'_>, found: &mut Vec<
             },
             Refusal::Redacted => is_of_redacted(facts, call),
             // These apply only to erasures.
-            Refusal::TooLate | Refusal::TakenBack => false,
+            Refusal::TooLate | Refusal::Cancelled => false,
         };
         if !reason {
             let what = format!("no call explains {refusal:?}");
@@ -46,8 +46,8 @@ fn append_of(call: &Call) -> Option<&Append> {
         | Operation::Read(_)
         | Operation::Tail { .. }
         | Operation::Erase(_)
-        | Operation::TakeBack(_)
-        | Operation::Look(_)
+        | Operation::Cancel(_)
+        | Operation::GetErasure(_)
         | Operation::Expire(_) => None,
     }
 }
@@ -56,8 +56,8 @@ fn append_of(call: &Call) -> Option<&Append> {
 fn may_be_unknown(facts: &Facts<'_>, attempts: &Attempts<'_>, call: &Call) -> bool {
     let created = facts
         .create
-        .is_some_and(|(_, create)| create.answered() < call.begun);
-    let mut by = attempts.touching(facts, None, (call.begun, call.answered()));
+        .is_some_and(|(_, create)| create.answered() < call.started);
+    let mut by = attempts.touching(facts, None, (call.started, call.answered()));
     !created || by.any(|attempt| matches!(attempt.target, Target::Tenant(_)))
 }
 
@@ -81,24 +81,24 @@ fn is_of_redacted(facts: &Facts<'_>, call: &Call) -> bool {
 
 /// A closed conversation still recognises its stored request ids, so a refused request cannot be among them.
 fn may_be_closed(facts: &Facts<'_>, call: &Call) -> bool {
-    let closed = facts.closes.iter().any(|close| close.begun <= call.answered());
+    let closed = facts.closes.iter().any(|close| close.started <= call.answered());
     let texts = append_of(call).and_then(|append| facts.requests.get(&append.request));
-    let stands = texts.into_iter().flatten().any(|text| stands(facts, *text));
-    closed && !stands
+    let is_stored = texts.into_iter().flatten().any(|text| is_stored(facts, *text));
+    closed && !is_stored
 }
 
-fn stands(facts: &Facts<'_>, text: Text) -> bool {
-    facts.places.values().any(|place| place.text == Some(text))
+fn is_stored(facts: &Facts<'_>, text: Text) -> bool {
+    facts.positions.values().any(|message| message.text == Some(text))
 }
 
 /// Whether another body is or may be stored under the request id, and this one is not.
 fn has_other_body(facts: &Facts<'_>, append: &Append, call: &Call) -> bool {
     let texts = facts.requests.get(&append.request).into_iter().flatten();
     let mut others = texts.filter(|text| **text != append.text);
-    !stands(facts, append.text)
+    !is_stored(facts, append.text)
         && others.any(|text| {
-            let body = facts.bodies.get(text).filter(|body| facts.may_stand(body));
+            let body = facts.bodies.get(text).filter(|body| facts.may_be_stored(body));
             let first = body.and_then(|body| body.first());
-            first.is_some_and(|first| first.begun <= call.answered())
+            first.is_some_and(|first| first.started <= call.answered())
         })
 }

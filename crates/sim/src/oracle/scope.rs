@@ -15,17 +15,19 @@ pub(super) type Span = (Tick, Tick);
 
 impl<'h> Attempts<'h> {
     /// The erasures that definitely hide a whole conversation throughout a span.
-    pub(super) fn whole<'a>(
+    pub(super) fn hiding_chat<'a>(
         &'a self,
         facts: &'a Facts<'h>,
         during: Span,
     ) -> impl Iterator<Item = &'a Attempt<'h>> {
-        let (all, born) = (self.all.iter(), born(facts));
-        all.filter(move |attempt| is_whole(attempt, facts) && self.keeps(attempt, facts, born, during))
+        let (all, first_use) = (self.all.iter(), first_use(facts));
+        all.filter(move |attempt| {
+            covers_chat(attempt, facts) && self.is_in_effect(attempt, facts, first_use, during)
+        })
     }
 
     /// The erasures that definitely hide a message throughout a span, given that it was stored by `stored`.
-    pub(super) fn killing<'a>(
+    pub(super) fn hiding_message<'a>(
         &'a self,
         facts: &'a Facts<'h>,
         body: Option<&'a Body<'h>>,
@@ -38,18 +40,18 @@ impl<'h> Attempts<'h> {
                 Target::Person(tenant, person) => {
                     of_tenant(facts, tenant) == Some(true)
                         && body.is_some_and(|body| owns(facts, body, person))
-                        && stored < attempt.asked.begun
+                        && stored < attempt.requested.started
                 }
                 Target::Chat(_) | Target::Tenant(_) => false,
             };
-            owned && self.keeps(attempt, facts, written, during)
+            owned && self.is_in_effect(attempt, facts, written, during)
         });
-        self.whole(facts, during).chain(of_owner)
+        self.hiding_chat(facts, during).chain(of_owner)
     }
 
     /// The erasures that definitely hide an author's name throughout a span, given that the author had
     /// written by `stored`.
-    pub(super) fn unnaming<'a>(
+    pub(super) fn hiding_author<'a>(
         &'a self,
         facts: &'a Facts<'h>,
         person: Person,
@@ -59,10 +61,10 @@ impl<'h> Attempts<'h> {
         let of_person = self.all.iter().filter(move |attempt| {
             let tenant = facts.create.map(|(new, _)| new.tenant);
             tenant.is_some_and(|tenant| attempt.target == Target::Person(tenant, person))
-                && stored < attempt.asked.begun
-                && self.keeps(attempt, facts, 0, during)
+                && stored < attempt.requested.started
+                && self.is_in_effect(attempt, facts, 0, during)
         });
-        self.whole(facts, during).chain(of_person)
+        self.hiding_chat(facts, during).chain(of_person)
     }
 
     /// The erasures that definitely covered a whole conversation after `issued`, and hide it throughout a
@@ -70,12 +72,12 @@ impl<'h> Attempts<'h> {
     pub(super) fn missed<'a>(
         &'a self,
         facts: &'a Facts<'h>,
-        given: Tick,
+        issued: Tick,
         during: Span,
     ) -> impl Iterator<Item = &'a Attempt<'h>> {
-        self.whole(facts, during).filter(move |attempt| {
-            let mut takers = self.takers(attempt, facts, born(facts));
-            takers.all(|taker| given < taker.asked.begun)
+        self.hiding_chat(facts, during).filter(move |attempt| {
+            let mut key_owners = self.key_owners(attempt, facts, first_use(facts));
+            key_owners.all(|key_owner| issued < key_owner.requested.started)
         })
     }
 
@@ -88,8 +90,8 @@ impl<'h> Attempts<'h> {
         (from, to): Span,
     ) -> impl Iterator<Item = &'a Attempt<'h>> {
         self.all.iter().filter(move |attempt| {
-            attempt.asked.begun <= to
-                && from <= attempt.over()
+            attempt.requested.started <= to
+                && from <= attempt.cancelled_since()
                 && match attempt.target {
                     Target::Chat(chat) => chat == facts.chat,
                     Target::Tenant(tenant) => of_tenant(facts, tenant) != Some(false),
@@ -102,9 +104,9 @@ impl<'h> Attempts<'h> {
     }
 
     /// Whether every erasure that affects the conversation covers all of it.
-    pub(super) fn are_whole(&self, facts: &Facts<'h>) -> bool {
+    pub(super) fn all_cover_chat(&self, facts: &Facts<'h>) -> bool {
         let mut touching = self.touching(facts, None, (0, Tick::MAX));
-        touching.all(|attempt| is_whole(attempt, facts))
+        touching.all(|attempt| covers_chat(attempt, facts))
     }
 
     fn may_reach(
@@ -115,55 +117,63 @@ impl<'h> Attempts<'h> {
         person: Person,
     ) -> bool {
         let principal = facts.create.is_none_or(|(new, call)| {
-            new.profile == Profile::Support(person) && attempt.since().is_none_or(|since| call.begun <= since)
+            new.profile == Profile::Support(person)
+                && attempt.since().is_none_or(|since| call.started <= since)
         });
         let Some(body) = body else {
             // The message's owners are unknown.
             return true;
         };
         // A node that does not know the fence yet encrypts under the old keys.
-        let may_be_of_before = |since| written(body) <= since + self.deaf_max;
+        let may_use_old_keys = |since| written(body) <= since + self.fence_lag_max;
         principal
-            || (body.owners().any(|owner| owner == person) && attempt.since().is_none_or(may_be_of_before))
+            || (body.owners().any(|owner| owner == person) && attempt.since().is_none_or(may_use_old_keys))
     }
 
     /// Whether an erasure is definitely in effect throughout a span, for a key that has been in use since
     /// `first_use`.
-    fn keeps(&self, attempt: &Attempt<'h>, facts: &Facts<'h>, born: Tick, (from, to): Span) -> bool {
-        let mut takers = self.takers(attempt, facts, born);
-        attempt.since().is_some_and(|since| since < from) && takers.all(|taker| to < taker.until())
+    fn is_in_effect(
+        &self,
+        attempt: &Attempt<'h>,
+        facts: &Facts<'h>,
+        first_use: Tick,
+        (from, to): Span,
+    ) -> bool {
+        let mut key_owners = self.key_owners(attempt, facts, first_use);
+        attempt.since().is_some_and(|since| since < from)
+            && key_owners.all(|key_owner| to < key_owner.until())
     }
 
     /// The erasures that may own this erasure's key: the erasure itself, or one that already covered the key
     /// and therefore retained it.
-    fn takers<'a>(
+    fn key_owners<'a>(
         &'a self,
         attempt: &'a Attempt<'h>,
         facts: &'a Facts<'h>,
-        born: Tick,
+        first_use: Tick,
     ) -> impl Iterator<Item = &'a Attempt<'h>> {
         self.all.iter().filter(move |other| {
-            takes_along(other.target, attempt.target, facts)
-                && attempt.since().is_none_or(|since| other.asked.begun <= since)
-                && attempt.asked.begun <= other.over()
+            includes(other.target, attempt.target, facts)
+                && attempt.since().is_none_or(|since| other.requested.started <= since)
+                && attempt.requested.started <= other.cancelled_since()
                 // Data written after the other erasure has a different key.
-                && other.since().is_none_or(|since| born <= since + self.deaf_max)
+                && other.since().is_none_or(|since| first_use <= since + self.fence_lag_max)
         })
     }
 }
 
 /// When the keys that the whole conversation depends on were first needed.
-fn born(facts: &Facts<'_>) -> Tick {
-    facts.create.map_or(0, |(_, call)| call.begun)
+fn first_use(facts: &Facts<'_>) -> Tick {
+    facts.create.map_or(0, |(_, call)| call.started)
 }
 
 /// When the first append of a message started.
 fn written(body: &Body<'_>) -> Tick {
-    body.first().map_or(0, |call| call.begun)
+    body.first().map_or(0, |call| call.started)
 }
 
 /// Whether erasing `one` also erases the key of `other`, as far as this conversation is concerned.
-fn takes_along(one: Target, other: Target, facts: &Facts<'_>) -> bool {
+fn includes(one: Target, other: Target, facts: &Facts<'_>) -> bool {
     one == other
         || match (one, other) {
             (Target::Tenant(tenant), Target::Person(of, _)) => tenant == of,
@@ -182,7 +192,7 @@ fn of_tenant(facts: &Facts<'_>, tenant: Tenant) -> Option<bool> {
     facts.create.map(|(new, _)| new.tenant == tenant)
 }
 
-fn is_whole(attempt: &Attempt<'_>, facts: &Facts<'_>) -> bool {
+fn covers_chat(attempt: &Attempt<'_>, facts: &Facts<'_>) -> bool {
     if attempt.target == Target::Chat(facts.chat) {
         return true;
     }
@@ -194,14 +204,14 @@ fn is_whole(attempt: &Attempt<'_>, facts: &Facts<'_>) -> bool {
             }
             (Target::Chat(_), _) | (Target::Person(..), Profile::Peer) => false,
         };
-        named && call.answered() < attempt.asked.begun
+        named && call.answered() < attempt.requested.started
     })
 }
 
 /// Whether the message needs the person's keys for a reason other than being in the person's conversation.
 fn owns(facts: &Facts<'_>, body: &Body<'_>, person: Person) -> bool {
     match facts.create.map(|(new, _)| new.profile) {
-        Some(Profile::Support(_)) => body.asked.about.contains(&person),
+        Some(Profile::Support(_)) => body.input.about.contains(&person),
         Some(Profile::Peer) => body.owners().any(|owner| owner == person),
         None => false,
     }

@@ -5,17 +5,17 @@
 use std::collections::{BTreeSet, HashSet};
 
 use crate::history::{
-    Append, Call, Chat, ErasureNo, History, Operation, Outcome, Page, Refusal, Reply, Request, Seq, Shown,
+    Append, Call, Chat, Content, ErasureNo, History, Operation, Outcome, Page, Refusal, Reply, Request, Seq,
     Target, Text, Tick,
 };
 
 /// The result of a search.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Explained {
+pub enum SearchResult {
     /// Such an order exists.
-    Yes,
+    Linearizable,
     /// No such order exists.
-    No,
+    NotLinearizable,
     /// There are too many calls or states to decide.
     TooLarge,
 }
@@ -32,7 +32,7 @@ struct Model {
     /// The erasure that fenced it, if known.
     by: Option<ErasureNo>,
     /// Erasures that were cancelled.
-    back: BTreeSet<ErasureNo>,
+    cancelled: BTreeSet<ErasureNo>,
 }
 
 /// What a call does to the model, or requires of it.
@@ -50,11 +50,11 @@ enum Move<'h> {
     /// A fence by an erasure whose number was returned to a client, or by an unknown one.
     Fence(Option<ErasureNo>),
     /// An erasure is cancelled.
-    Return(ErasureNo),
+    Cancel(ErasureNo),
 }
 
-struct Timed<'h> {
-    begun: Tick,
+struct TimedMove<'h> {
+    started: Tick,
     /// `Tick::MAX` if the outcome is unknown.
     ended: Tick,
     /// Whether it definitely took effect.
@@ -65,52 +65,55 @@ struct Timed<'h> {
 /// Searches for an order that explains the calls for `chat`: appends, pages, closing, erasures of this
 /// conversation (which make all of it unreadable atomically) and their cancellations. Creation, edits, tails,
 /// erasure queries and other erasures are ignored. Visits at most `states_max` states.
-pub fn explain(history: &History, chat: Chat, states_max: usize) -> Explained {
-    let told = history.calls().iter().filter_map(|call| told(call, chat));
-    let erasures: BTreeSet<ErasureNo> = told.collect();
-    let moves: Vec<Timed<'_>> = history
+pub fn explain(history: &History, chat: Chat, states_max: usize) -> SearchResult {
+    let numbers = history
+        .calls()
+        .iter()
+        .filter_map(|call| erasure_number(call, chat));
+    let erasures: BTreeSet<ErasureNo> = numbers.collect();
+    let moves: Vec<TimedMove<'_>> = history
         .calls()
         .iter()
         .flat_map(|call| moves(call, chat, &erasures))
         .collect();
     if moves.len() > MOVES_MAX {
-        return Explained::TooLarge;
+        return SearchResult::TooLarge;
     }
     let fences = erasures.iter().map(|number| fence(&moves, *number)).collect();
     let mut search = Search {
         moves,
         fences,
-        tried: HashSet::new(),
+        visited: HashSet::new(),
         states_max,
     };
     search.run()
 }
 
 /// The number of the erasure that a call received in response to a request to erase this conversation.
-fn told(call: &Call, chat: Chat) -> Option<ErasureNo> {
+fn erasure_number(call: &Call, chat: Chat) -> Option<ErasureNo> {
     match (&call.operation, call.reply()) {
-        (Operation::Erase(erase), Some(Reply::Erasure(shown))) if erase.target == Target::Chat(chat) => {
-            Some(shown.id)
+        (Operation::Erase(erase), Some(Reply::Erasure(erasure))) if erase.target == Target::Chat(chat) => {
+            Some(erasure.id)
         }
         _ => None,
     }
 }
 
 /// The first and last tick at which an erasure was definitely in effect.
-fn fence(moves: &[Timed<'_>], number: ErasureNo) -> (Tick, Tick) {
+fn fence(moves: &[TimedMove<'_>], number: ErasureNo) -> (Tick, Tick) {
     let (mut since, mut until) = (Tick::MAX, Tick::MAX);
     for timed in moves {
         if matches!(timed.what, Move::Fence(Some(by)) if by == number) {
             since = since.min(timed.ended);
         }
-        if matches!(timed.what, Move::Return(back) if back == number) {
-            until = until.min(timed.begun);
+        if matches!(timed.what, Move::Cancel(cancelled) if cancelled == number) {
+            until = until.min(timed.started);
         }
     }
     (since, until)
 }
 
-fn moves<'h>(call: &'h Call, chat: Chat, erasures: &BTreeSet<ErasureNo>) -> Vec<Timed<'h>> {
+fn moves<'h>(call: &'h Call, chat: Chat, erasures: &BTreeSet<ErasureNo>) -> Vec<TimedMove<'h>> {
     let what = match (&call.operation, &call.outcome) {
         (Operation::Append(append), Outcome::Ok(Reply::Appended(ack))) if append.chat == chat => {
             vec![Move::Append(append, Some(ack.seq))]
@@ -125,13 +128,13 @@ fn moves<'h>(call: &'h Call, chat: Chat, erasures: &BTreeSet<ErasureNo>) -> Vec<
             Refusal::NotFound
             | Refusal::Redacted
             | Refusal::TooLate
-            | Refusal::TakenBack
+            | Refusal::Cancelled
             | Refusal::Unavailable => vec![],
         },
         (Operation::Read(read), Outcome::Ok(Reply::Page(page))) if *read == chat => {
-            let shows = |is: fn(Shown) -> bool| page.rows.iter().any(|row| is(row.shown));
-            let readable = shows(Shown::is_readable).then_some(Move::Readable);
-            let erased = shows(|shown| shown == Shown::Erased).then_some(Move::Erased);
+            let shows = |is: fn(Content) -> bool| page.rows.iter().any(|row| is(row.content));
+            let readable = shows(Content::is_readable).then_some(Move::Readable);
+            let erased = shows(|shown| shown == Content::Erased).then_some(Move::Erased);
             std::iter::once(Move::Rows(page))
                 .chain(readable)
                 .chain(erased)
@@ -139,16 +142,16 @@ fn moves<'h>(call: &'h Call, chat: Chat, erasures: &BTreeSet<ErasureNo>) -> Vec<
         }
         (Operation::Close(closed), _) if *closed == chat && !call.is_refused() => vec![Move::Close],
         (Operation::Erase(erase), _) if erase.target == Target::Chat(chat) && !call.is_refused() => {
-            vec![Move::Fence(told(call, chat))]
+            vec![Move::Fence(erasure_number(call, chat))]
         }
-        (Operation::Expire(over), _) if *over == chat => vec![Move::Fence(None)],
-        (Operation::TakeBack(number), _) if erasures.contains(number) && !call.is_refused() => {
-            vec![Move::Return(*number)]
+        (Operation::Expire(expired), _) if *expired == chat => vec![Move::Fence(None)],
+        (Operation::Cancel(number), _) if erasures.contains(number) && !call.is_refused() => {
+            vec![Move::Cancel(*number)]
         }
         _ => vec![],
     };
-    let timed = what.into_iter().map(|what| Timed {
-        begun: call.begun,
+    let timed = what.into_iter().map(|what| TimedMove {
+        started: call.started,
         ended: call.answered(),
         must: matches!(call.outcome, Outcome::Ok(_) | Outcome::Refused(_)),
         what,
@@ -157,46 +160,48 @@ fn moves<'h>(call: &'h Call, chat: Chat, erasures: &BTreeSet<ErasureNo>) -> Vec<
 }
 
 struct Search<'h> {
-    moves: Vec<Timed<'h>>,
+    moves: Vec<TimedMove<'h>>,
     /// The spans in which the conversation was definitely fenced.
     fences: Vec<(Tick, Tick)>,
-    tried: HashSet<(u128, Model)>,
+    visited: HashSet<(u128, Model)>,
     states_max: usize,
 }
 
 impl Search<'_> {
-    fn run(&mut self) -> Explained {
-        let mut waiting = vec![(0u128, Model::default())];
-        while let Some((done, model)) = waiting.pop() {
-            if self.is_over(done) {
-                return Explained::Yes;
+    fn run(&mut self) -> SearchResult {
+        let mut stack = vec![(0u128, Model::default())];
+        while let Some((done, model)) = stack.pop() {
+            if self.is_complete(done) {
+                return SearchResult::Linearizable;
             }
-            if !self.tried.insert((done, model.clone())) {
+            if !self.visited.insert((done, model.clone())) {
                 continue;
             }
-            if self.tried.len() > self.states_max {
-                return Explained::TooLarge;
+            if self.visited.len() > self.states_max {
+                return SearchResult::TooLarge;
             }
-            waiting.extend(self.next(done, &model));
+            stack.extend(self.next(done, &model));
         }
-        Explained::No
+        SearchResult::NotLinearizable
     }
 
-    fn left(&self, done: u128) -> impl Iterator<Item = (usize, &Timed<'_>)> {
+    fn remaining(&self, done: u128) -> impl Iterator<Item = (usize, &TimedMove<'_>)> {
         let all = self.moves.iter().enumerate();
         all.filter(move |(at, _)| done & (1 << at) == 0)
     }
 
-    fn is_over(&self, done: u128) -> bool {
-        self.left(done).all(|(_, timed)| !timed.must)
+    fn is_complete(&self, done: u128) -> bool {
+        self.remaining(done).all(|(_, timed)| !timed.must)
     }
 
     /// The successor states. A move cannot come next if it started after the end of a move that is still
     /// unapplied.
     fn next(&self, done: u128, model: &Model) -> Vec<(u128, Model)> {
-        let first_end = self.left(done).map(|(_, timed)| timed.ended).min();
+        let first_end = self.remaining(done).map(|(_, timed)| timed.ended).min();
         let first_end = first_end.unwrap_or(Tick::MAX);
-        let ready = self.left(done).filter(|(_, timed)| timed.begun <= first_end);
+        let ready = self
+            .remaining(done)
+            .filter(|(_, timed)| timed.started <= first_end);
         let stepped = ready.filter_map(|(at, timed)| {
             let after = self.step(model, timed)?;
             Some((done | 1 << at, after))
@@ -204,7 +209,7 @@ impl Search<'_> {
         stepped.collect()
     }
 
-    fn step(&self, model: &Model, timed: &Timed<'_>) -> Option<Model> {
+    fn step(&self, model: &Model, timed: &TimedMove<'_>) -> Option<Model> {
         match &timed.what {
             Move::Append(append, seq) => self.append(model, timed, append, *seq),
             Move::AppendRefused(append, refusal) => {
@@ -219,7 +224,7 @@ impl Search<'_> {
                     Refusal::NotFound
                     | Refusal::Redacted
                     | Refusal::TooLate
-                    | Refusal::TakenBack
+                    | Refusal::Cancelled
                     | Refusal::Unavailable => true,
                 };
                 right.then(|| model.clone())
@@ -232,15 +237,21 @@ impl Search<'_> {
                 ..model.clone()
             }),
             Move::Fence(by) => model.fence(*by),
-            Move::Return(number) => model.take_back(*number),
+            Move::Cancel(number) => model.cancel(*number),
         }
     }
 
     /// Applies an append. A message encrypted before a fence may be stored after it, but an append that
     /// started after the fence's response may not succeed until the erasure is cancelled.
-    fn append(&self, model: &Model, timed: &Timed<'_>, append: &Append, seq: Option<Seq>) -> Option<Model> {
+    fn append(
+        &self,
+        model: &Model,
+        timed: &TimedMove<'_>,
+        append: &Append,
+        seq: Option<Seq>,
+    ) -> Option<Model> {
         let mut fences = self.fences.iter();
-        let is_refused = fences.any(|(since, until)| *since < timed.begun && timed.ended < *until);
+        let is_refused = fences.any(|(since, until)| *since < timed.started && timed.ended < *until);
         if seq.is_some() && is_refused {
             return None;
         }
@@ -248,12 +259,12 @@ impl Search<'_> {
             .messages
             .iter()
             .position(|(request, _)| *request == append.request);
-        let place = match known {
+        let position = match known {
             Some(at) => (model.messages[at].1 == append.text).then_some(at + 1)?,
             None if model.closed => return None,
             None => model.messages.len() + 1,
         };
-        if seq.is_some_and(|seq| seq != place as Seq) {
+        if seq.is_some_and(|seq| seq != position as Seq) {
             return None;
         }
         let mut after = model.clone();
@@ -267,8 +278,8 @@ impl Search<'_> {
 impl Model {
     /// Applies a fence. An erasure is never reported as in effect once it was cancelled.
     fn fence(&self, by: Option<ErasureNo>) -> Option<Self> {
-        let is_back = by.is_some_and(|by| self.back.contains(&by));
-        (!is_back).then(|| Self {
+        let is_cancelled = by.is_some_and(|by| self.cancelled.contains(&by));
+        (!is_cancelled).then(|| Self {
             fenced: true,
             by: by.or(self.by),
             ..self.clone()
@@ -276,18 +287,18 @@ impl Model {
     }
 
     /// Cancels the erasure that is in effect, or confirms an earlier cancellation.
-    fn take_back(&self, number: ErasureNo) -> Option<Self> {
-        if self.back.contains(&number) {
+    fn cancel(&self, number: ErasureNo) -> Option<Self> {
+        if self.cancelled.contains(&number) {
             return Some(self.clone());
         }
-        let is_it = self.fenced && self.by.is_none_or(|by| by == number);
-        is_it.then(|| {
+        let is_current = self.fenced && self.by.is_none_or(|by| by == number);
+        is_current.then(|| {
             let mut after = Self {
                 fenced: false,
                 by: None,
                 ..self.clone()
             };
-            after.back.insert(number);
+            after.cancelled.insert(number);
             after
         })
     }
@@ -299,7 +310,7 @@ impl Model {
         let rows_are = (from..).zip(&page.rows).all(|(seq, row)| {
             let stored = usize::try_from(seq - 1).ok().and_then(|at| self.messages.get(at));
             row.seq == seq
-                && stored.is_some_and(|(_, text)| row.shown.text().is_none_or(|shown| shown == *text))
+                && stored.is_some_and(|(_, text)| row.content.text().is_none_or(|shown| shown == *text))
         });
         let end_is = match (page.end, page.rows.is_empty()) {
             (true, true) => count < from,

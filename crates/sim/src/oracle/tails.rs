@@ -2,19 +2,19 @@
 //! only with a cause.
 
 use super::attempts::Attempts;
-use super::facts::{Facts, Tailing};
+use super::facts::{Facts, TailCall};
 use super::{Kind, Violation};
 use crate::history::{Call, Seq, TailEnd, TailEvent, TailStart, Tick};
 
 pub(super) fn check(facts: &Facts<'_>, attempts: &Attempts<'_>, found: &mut Vec<Violation>) {
     for tail in &facts.tails {
-        order(facts, tail, found);
-        untold(facts, attempts, tail, found);
-        reasons(facts, attempts, tail, found);
+        check_order(facts, tail, found);
+        check_missed_erasure(facts, attempts, tail, found);
+        check_causes(facts, attempts, tail, found);
     }
 }
 
-fn messages<'h>(tail: &Tailing<'h>) -> impl Iterator<Item = (Tick, Seq)> + use<'h> {
+fn messages<'h>(tail: &TailCall<'h>) -> impl Iterator<Item = (Tick, Seq)> + use<'h> {
     let events = tail.call.tail.events.iter();
     events.filter_map(|(tick, event)| match event {
         TailEvent::Message(row) => Some((*tick, row.seq)),
@@ -22,7 +22,7 @@ fn messages<'h>(tail: &Tailing<'h>) -> impl Iterator<Item = (Tick, Seq)> + use<'
     })
 }
 
-fn order(facts: &Facts<'_>, tail: &Tailing<'_>, found: &mut Vec<Violation>) {
+fn check_order(facts: &Facts<'_>, tail: &TailCall<'_>, found: &mut Vec<Violation>) {
     let report = |what: String, other: Option<&Call>| {
         let calls: Vec<&Call> = other.into_iter().chain([tail.call]).collect();
         Violation::new(Kind::TailOrder, what, &calls)
@@ -31,7 +31,7 @@ fn order(facts: &Facts<'_>, tail: &Tailing<'_>, found: &mut Vec<Violation>) {
     for (_, seq) in messages(tail) {
         let broken = match last {
             Some(last) => seq != last + 1,
-            None => !begins_now(facts, tail, seq, found),
+            None => !is_valid_start(facts, tail, seq, found),
         };
         if broken {
             let before = last.map_or("the current end".to_owned(), |last| last.to_string());
@@ -54,7 +54,7 @@ fn order(facts: &Facts<'_>, tail: &Tailing<'_>, found: &mut Vec<Violation>) {
     // "now" was.
     let missing = facts.acks().find(|(append, ack)| {
         last.is_some_and(|last| ack.seq > last)
-            || (last.is_none() && !ack.replayed && append.call.begun > tail.call.answered())
+            || (last.is_none() && !ack.replayed && append.call.started > tail.call.answered())
     });
     if let Some((append, ack)) = missing {
         let what = format!(
@@ -67,10 +67,10 @@ fn order(facts: &Facts<'_>, tail: &Tailing<'_>, found: &mut Vec<Violation>) {
 
 /// Whether a tail from now may start with `first`. It must come after everything acknowledged before the tail
 /// was sent, and must not skip an append that started after the tail was accepted.
-fn begins_now(facts: &Facts<'_>, tail: &Tailing<'_>, first: Seq, found: &mut Vec<Violation>) -> bool {
+fn is_valid_start(facts: &Facts<'_>, tail: &TailCall<'_>, first: Seq, found: &mut Vec<Violation>) -> bool {
     let wrong = facts.acks().find(|(append, ack)| {
-        let before = append.call.answered() < tail.call.begun && ack.seq >= first;
-        let left_out = append.call.begun > tail.call.answered() && !ack.replayed && ack.seq < first;
+        let before = append.call.answered() < tail.call.started && ack.seq >= first;
+        let left_out = append.call.started > tail.call.answered() && !ack.replayed && ack.seq < first;
         before || left_out
     });
     if let Some((append, ack)) = wrong {
@@ -84,8 +84,13 @@ fn begins_now(facts: &Facts<'_>, tail: &Tailing<'_>, first: Seq, found: &mut Vec
 }
 
 /// Checks that a tail resumed from a position older than an erasure reports the erasure first.
-fn untold(facts: &Facts<'_>, attempts: &Attempts<'_>, tail: &Tailing<'_>, found: &mut Vec<Violation>) {
-    let TailStart::Position { given, .. } = tail.start else {
+fn check_missed_erasure(
+    facts: &Facts<'_>,
+    attempts: &Attempts<'_>,
+    tail: &TailCall<'_>,
+    found: &mut Vec<Violation>,
+) {
+    let TailStart::Position { issued, .. } = tail.start else {
         return;
     };
     let Some((_, first)) = tail.call.tail.events.first() else {
@@ -94,23 +99,23 @@ fn untold(facts: &Facts<'_>, attempts: &Attempts<'_>, tail: &Tailing<'_>, found:
     if *first == TailEvent::Erased {
         return;
     }
-    let during = (tail.call.begun, tail.call.answered());
-    if let Some(attempt) = attempts.missed(facts, given, during).next() {
+    let during = (tail.call.started, tail.call.answered());
+    if let Some(attempt) = attempts.missed(facts, issued, during).next() {
         let what = format!("a tail of {} from a position older than the erasure", facts.chat);
         found.push(Violation::new(
-            Kind::ErasureUntold,
+            Kind::ErasureNotReported,
             what,
-            &[attempt.asked, tail.call],
+            &[attempt.requested, tail.call],
         ));
     }
 }
 
-fn reasons(facts: &Facts<'_>, attempts: &Attempts<'_>, tail: &Tailing<'_>, found: &mut Vec<Violation>) {
+fn check_causes(facts: &Facts<'_>, attempts: &Attempts<'_>, tail: &TailCall<'_>, found: &mut Vec<Violation>) {
     let erased_by = |tick| {
-        let during = (tail.call.begun, tick);
+        let during = (tail.call.started, tick);
         attempts.touching(facts, None, during).next().is_some()
     };
-    let closed_by = |tick| facts.closes.iter().any(|close| close.begun <= tick);
+    let closed_by = |tick| facts.closes.iter().any(|close| close.started <= tick);
     let mut report = |what: &str| found.push(Violation::new(Kind::TailEnd, what, &[tail.call]));
     for (at, (tick, event)) in tail.call.tail.events.iter().enumerate() {
         match event {
@@ -128,10 +133,10 @@ fn reasons(facts: &Facts<'_>, attempts: &Attempts<'_>, tail: &Tailing<'_>, found
             }
         }
     }
-    let told_end = matches!(tail.call.tail.events.last(), Some((_, TailEvent::Closed)));
+    let reported_end = matches!(tail.call.tail.events.last(), Some((_, TailEvent::Closed)));
     match tail.call.tail.end {
         Some((tick, TailEnd::Reset)) if !erased_by(tick) => report("the tail was reset"),
-        Some((_, TailEnd::Whole)) if !told_end => report("the tail ended without reporting a reason"),
+        Some((_, TailEnd::Completed)) if !reported_end => report("the tail ended without reporting a reason"),
         Some(_) | None => {}
     }
 }

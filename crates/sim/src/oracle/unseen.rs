@@ -8,7 +8,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::facts::Facts;
-use super::order::{Bound, earliest, last_place};
+use super::order::{Bound, earliest, last_position};
 use crate::history::{Call, Outcome, Refusal, Request, Seq, Text, Tick};
 
 /// A request that may have taken effect, although no client saw it do so.
@@ -21,22 +21,22 @@ pub(super) struct Candidate<'h> {
 }
 
 /// The assignment of requests to positions.
-pub(super) struct Filled<'h> {
+pub(super) struct Assignment<'h> {
     /// The requests that fill gaps.
     pub(super) gaps: BTreeMap<Seq, Candidate<'h>>,
     /// The requests that must be stored but fit in no gap, in order.
-    pub(super) behind: Vec<Candidate<'h>>,
+    pub(super) trailing: Vec<Candidate<'h>>,
 }
 
 /// Fills as many gaps as possible. `deadlines` holds the deadline of each position.
-pub(super) fn fill<'h>(facts: &Facts<'h>, deadlines: &BTreeMap<Seq, Bound<'h>>) -> Filled<'h> {
-    let end = last_place(facts, deadlines);
+pub(super) fn fill<'h>(facts: &Facts<'h>, deadlines: &BTreeMap<Seq, Bound<'h>>) -> Assignment<'h> {
+    let end = last_position(facts, deadlines);
     let mut open: BTreeSet<Seq> = (1..=end)
         .filter(|seq| facts.body_at(*seq).and_then(|body| body.first()).is_none())
         .collect();
-    let mut filled = Filled {
+    let mut assignment = Assignment {
         gaps: BTreeMap::new(),
-        behind: Vec::new(),
+        trailing: Vec::new(),
     };
     let mut deadlines = deadlines.clone();
     let (mut must, mut may): (Vec<_>, Vec<_>) = candidates(facts)
@@ -44,10 +44,10 @@ pub(super) fn fill<'h>(facts: &Facts<'h>, deadlines: &BTreeMap<Seq, Bound<'h>>) 
         .partition(|candidate| candidate.deadline.is_some());
     must.sort_by_key(|candidate| candidate.deadline.map(|deadline| deadline.tick));
     for candidate in must {
-        let by = standing_by(&open, &deadlines);
-        let place = by.into_iter().find(|(_, by)| candidate.release.tick <= *by);
-        let Some((seq, _)) = place else {
-            filled.behind.push(candidate);
+        let by = effective_deadlines(&open, &deadlines);
+        let position = by.into_iter().find(|(_, by)| candidate.release.tick <= *by);
+        let Some((seq, _)) = position else {
+            assignment.trailing.push(candidate);
             continue;
         };
         open.remove(&seq);
@@ -55,20 +55,20 @@ pub(super) fn fill<'h>(facts: &Facts<'h>, deadlines: &BTreeMap<Seq, Bound<'h>>) 
             let known = deadlines.entry(seq).or_insert(deadline);
             *known = earliest(*known, deadline);
         }
-        filled.gaps.insert(seq, candidate);
+        assignment.gaps.insert(seq, candidate);
     }
     may.sort_by_key(|candidate| (candidate.release.tick, candidate.request));
-    filled.gaps.extend(open.into_iter().zip(may));
-    filled
+    assignment.gaps.extend(open.into_iter().zip(may));
+    assignment
 }
 
 /// For each open position, the earliest deadline of that position or any later one.
-fn standing_by(open: &BTreeSet<Seq>, deadlines: &BTreeMap<Seq, Bound<'_>>) -> BTreeMap<Seq, Tick> {
+fn effective_deadlines(open: &BTreeSet<Seq>, deadlines: &BTreeMap<Seq, Bound<'_>>) -> BTreeMap<Seq, Tick> {
     let mut by = BTreeMap::new();
     let mut left = deadlines.iter().rev().peekable();
     let mut first = Tick::MAX;
     for seq in open.iter().rev() {
-        while let Some((_, deadline)) = left.next_if(|(place, _)| *place >= seq) {
+        while let Some((_, deadline)) = left.next_if(|(position, _)| *position >= seq) {
             first = first.min(deadline.tick);
         }
         by.insert(*seq, first);
@@ -82,27 +82,31 @@ pub(super) fn reused<'h>(facts: &Facts<'h>) -> Vec<(&'h Call, Vec<Text>)> {
         .appends()
         .filter(|append| matches!(append.call.outcome, Outcome::Refused(Refusal::RequestReused)));
     let others = refused.map(|append| {
-        let texts = facts.requests.get(&append.asked.request).into_iter().flatten();
-        let others = texts.copied().filter(|text| *text != append.asked.text);
+        let texts = facts.requests.get(&append.input.request).into_iter().flatten();
+        let others = texts.copied().filter(|text| *text != append.input.text);
         (append.call, others.collect())
     });
     others.collect()
 }
 
 fn candidates<'h>(facts: &Facts<'h>) -> Vec<Candidate<'h>> {
-    let placed: Vec<Text> = facts.places.values().filter_map(|place| place.text).collect();
-    let placed: BTreeSet<Text> = placed.into_iter().collect();
+    let stored: Vec<Text> = facts
+        .positions
+        .values()
+        .filter_map(|message| message.text)
+        .collect();
+    let stored: BTreeSet<Text> = stored.into_iter().collect();
     let refused = reused(facts);
     let mut candidates = Vec::new();
     for (request, texts) in &facts.requests {
-        if texts.iter().any(|text| placed.contains(text)) {
+        if texts.iter().any(|text| stored.contains(text)) {
             continue;
         }
         let bodies = texts.iter().filter_map(|text| facts.bodies.get(text));
-        let possible = bodies.filter(|body| facts.may_stand(body));
+        let possible = bodies.filter(|body| facts.may_be_stored(body));
         let Some(first) = possible
             .filter_map(|body| body.first())
-            .min_by_key(|call| call.begun)
+            .min_by_key(|call| call.started)
         else {
             continue;
         };
@@ -114,7 +118,7 @@ fn candidates<'h>(facts: &Facts<'h>) -> Vec<Candidate<'h>> {
         candidates.push(Candidate {
             request: *request,
             release: Bound {
-                tick: first.begun,
+                tick: first.started,
                 call: first,
             },
             deadline: deadline.map(|call| Bound {

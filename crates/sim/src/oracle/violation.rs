@@ -16,19 +16,19 @@ pub enum Kind {
     /// No single copy could have produced this order of calls.
     NotLinearizable,
     /// One position has two messages, or two timestamps.
-    TwoInOnePlace,
+    PositionConflict,
     /// Timestamps decrease within a conversation.
-    TimeWentBack,
+    TimeRegressed,
     /// One request is stored at two positions, or was appended twice.
-    Twice,
+    Duplicate,
     /// Positions are missing between messages.
     Gap,
     /// A read returned something that no client wrote.
-    FromNowhere,
+    Phantom,
     /// Two bodies were accepted under one request id.
     RequestReused,
     /// An edit took effect after a later edit or a redaction was already known.
-    EditWentBack,
+    EditOutOfOrder,
     /// A message was appended to a conversation after it was closed.
     AfterClose,
     /// A tail skipped, repeated or reordered messages.
@@ -36,7 +36,7 @@ pub enum Kind {
     /// A tail ended or reported an event without a cause.
     TailEnd,
     /// A tail from a position older than an erasure did not report the erasure.
-    ErasureUntold,
+    ErasureNotReported,
     /// A call was refused without a cause.
     RefusedWithoutReason,
     /// Fenced content was returned to a read that started after the fence.
@@ -48,7 +48,7 @@ pub enum Kind {
     /// Content was reported as erased, but no erasure covers it.
     ErasedWithoutReason,
     /// An erasure regressed, skipped a required step, or reported fields that contradict its state.
-    Ladder,
+    ErasureState,
     /// A call in the liveness phase did not succeed.
     NotLive,
     /// Nodes return different results.
@@ -56,29 +56,29 @@ pub enum Kind {
 }
 
 impl Kind {
-    fn sentence(self) -> &'static str {
+    fn description(self) -> &'static str {
         match self {
             Self::Recording => "the history contradicts itself",
             Self::AcknowledgedLost => "an acknowledged message is lost",
             Self::StaleRead => "a read missed something that was stored before it started",
             Self::NotLinearizable => "no single copy could have given these responses",
-            Self::TwoInOnePlace => "one position holds two messages",
-            Self::TimeWentBack => "timestamps decrease within a conversation",
-            Self::Twice => "one request was appended twice",
+            Self::PositionConflict => "one position holds two messages",
+            Self::TimeRegressed => "timestamps decrease within a conversation",
+            Self::Duplicate => "one request was appended twice",
             Self::Gap => "positions are missing",
-            Self::FromNowhere => "a read returned something that no client wrote",
+            Self::Phantom => "a read returned something that no client wrote",
             Self::RequestReused => "two bodies were accepted under one request id",
-            Self::EditWentBack => "an edit took effect after a later revision of its message",
+            Self::EditOutOfOrder => "an edit took effect after a later revision of its message",
             Self::AfterClose => "a closed conversation accepted a message",
             Self::TailOrder => "a tail skipped, repeated or reordered messages",
             Self::TailEnd => "a tail ended without a cause",
-            Self::ErasureUntold => "a tail did not report an erasure that it had missed",
+            Self::ErasureNotReported => "a tail did not report an erasure that it had missed",
             Self::RefusedWithoutReason => "a call was refused without a cause",
             Self::ShownAfterFence => "fenced content was returned to a later read",
             Self::AcceptedAfterFence => "a message was accepted in a fully erased conversation",
             Self::Restored => "erased content became readable again",
             Self::ErasedWithoutReason => "content was reported as erased, but no erasure covers it",
-            Self::Ladder => "an erasure violated its state machine",
+            Self::ErasureState => "an erasure violated its state machine",
             Self::NotLive => "a call failed although all faults were healed",
             Self::NodesDiffer => "nodes return different results",
         }
@@ -111,7 +111,7 @@ impl Violation {
 
 impl fmt::Display for Violation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{:?}: {}: {}", self.kind, self.kind.sentence(), self.what)?;
+        write!(f, "{:?}: {}: {}", self.kind, self.kind.description(), self.what)?;
         self.calls.iter().try_for_each(|call| write!(f, "\n    {call}"))
     }
 }

@@ -18,13 +18,13 @@ const STREAM_ITEMS: usize = 4_096;
 /// Maximum number of upload pieces in flight. The connection accepts no more until one has arrived.
 const WINDOW: usize = 4;
 
-type Answer<T> = oneshot::Sender<Result<T, TransportError>>;
+type ReplySender<T> = oneshot::Sender<Result<T, TransportError>>;
 
 /// Calls the process on `to` and runs `serve` there. Fails with `Unreachable` if there is no process, and
 /// with `Broken` if it exits during the call.
 pub(super) async fn call<T, S>(
     net: &Net,
-    way: (Host, Host),
+    route: (Host, Host),
     timeout: Duration,
     serve: S,
 ) -> Result<T, TransportError>
@@ -32,14 +32,14 @@ where
     T: Send + 'static,
     S: FnOnce(&Process) -> BoxFuture<'static, T> + Send + 'static,
 {
-    match tokio::time::timeout(timeout, ask(net, way, serve)).await {
-        Ok(said) => said,
+    match tokio::time::timeout(timeout, call_untimed(net, route, serve)).await {
+        Ok(result) => result,
         Err(_) => Err(TransportError::Timeout),
     }
 }
 
 /// Like [`call`], but without a timeout. If a packet is lost, it waits until the caller gives up.
-async fn ask<T, S>(net: &Net, (from, to): (Host, Host), serve: S) -> Result<T, TransportError>
+async fn call_untimed<T, S>(net: &Net, (from, to): (Host, Host), serve: S) -> Result<T, TransportError>
 where
     T: Send + 'static,
     S: FnOnce(&Process) -> BoxFuture<'static, T> + Send + 'static,
@@ -50,8 +50,8 @@ where
         Some(process) => {
             let serving = serve(process);
             process.runtime.spawn(async move {
-                let said = serving.await;
-                reply(&back, (to, from), answer, Ok(said));
+                let result = serving.await;
+                reply(&back, (to, from), answer, Ok(result));
             });
         }
         None => reply(&back, (to, from), answer, Err(TransportError::Unreachable)),
@@ -62,12 +62,12 @@ where
 fn reply<T: Send + 'static>(
     net: &Net,
     (from, to): (Host, Host),
-    answer: Answer<T>,
-    said: Result<T, TransportError>,
+    answer: ReplySender<T>,
+    result: Result<T, TransportError>,
 ) {
     net.send(from, to, move |_| {
         // The caller may have given up.
-        let _gone = answer.send(said);
+        let _gone = answer.send(result);
     });
 }
 
@@ -84,9 +84,9 @@ fn inlet<T>() -> (Inlet<T>, mpsc::Receiver<T>) {
 }
 
 /// Clears an inlet on drop, which ends its stream.
-struct Closes<T>(Inlet<T>);
+struct InletGuard<T>(Inlet<T>);
 
-impl<T> Drop for Closes<T> {
+impl<T> Drop for InletGuard<T> {
     fn drop(&mut self) {
         *self.0.lock().unwrap_or_else(PoisonError::into_inner) = None;
     }
@@ -94,7 +94,7 @@ impl<T> Drop for Closes<T> {
 
 /// Forwards a stream's items to another host in order, while both ends exist. With a `window`, an item is
 /// pulled only when a permit is available.
-async fn carry<T: Send + 'static>(
+async fn forward<T: Send + 'static>(
     net: Net,
     (from, to): (Host, Host),
     mut items: impl Stream<Item = T> + Send + Unpin + 'static,
@@ -102,10 +102,10 @@ async fn carry<T: Send + 'static>(
     into: Inlet<T>,
     ended: Ended,
 ) {
-    let closes = Closes(Arc::clone(&into));
+    let guard = InletGuard(Arc::clone(&into));
     let mut last = Micros::default();
     loop {
-        let room = match &window {
+        let permit = match &window {
             Some(window) => Arc::clone(window).acquire_owned().await.ok(),
             None => None,
         };
@@ -120,18 +120,18 @@ async fn carry<T: Send + 'static>(
             if end.as_ref().is_some_and(|end| end.try_send(item).is_err()) {
                 *end = None;
             }
-            drop(room);
+            drop(permit);
         });
     }
     // The end marker follows the last item.
     net.send_after(from, to, &mut last, move |_| {
         ended.store(true, Ordering::Relaxed);
-        drop(closes);
+        drop(guard);
     });
 }
 
 /// A response stream that may break.
-type Answers<A> = BoxStream<'static, Result<A, TransportError>>;
+type Responses<A> = BoxStream<'static, Result<A, TransportError>>;
 
 /// Opens a stream to the process on `to`, whose responses arrive as they are produced. The process may refuse
 /// it with an error.
@@ -141,7 +141,7 @@ pub(super) async fn open<Q, A, E, S>(
     timeout: Duration,
     requests: BoxStream<'static, Q>,
     serve: S,
-) -> Result<Result<Answers<A>, E>, TransportError>
+) -> Result<Result<Responses<A>, E>, TransportError>
 where
     Q: Send + 'static,
     A: Send + 'static,
@@ -150,31 +150,31 @@ where
         + Send
         + 'static,
 {
-    let (asks, asked) = inlet();
-    let (says, said) = inlet();
-    let (asked, back) = (receiving(asked), net.clone());
-    let opened = Arc::clone(&says);
-    let whole = Ended::default();
-    let ended = Arc::clone(&whole);
+    let (request_inlet, request_receiver) = inlet();
+    let (response_inlet, response_receiver) = inlet();
+    let (request_receiver, back) = (receiving(request_receiver), net.clone());
+    let opened = Arc::clone(&response_inlet);
+    let completed = Ended::default();
+    let ended = Arc::clone(&completed);
     let accepted = call(net, (from, to), timeout, move |process| {
-        let (runtime, serving) = (process.runtime.clone(), serve(process, asked));
+        let (runtime, serving) = (process.runtime.clone(), serve(process, request_receiver));
         boxed(async move {
             let answers = serving.await?;
-            runtime.spawn(carry(back, (to, from), answers, None, opened, ended));
+            runtime.spawn(forward(back, (to, from), answers, None, opened, ended));
             Ok(())
         })
     })
     .await?;
-    if let Err(why) = accepted {
-        return Ok(Err(why));
+    if let Err(refusal) = accepted {
+        return Ok(Err(refusal));
     }
-    let pump = pump(net, (from, to), requests, None, asks);
-    let open = (Closes(says), pump);
-    let answers = receiving(said).map(move |answer| {
+    let pump = pump(net, (from, to), requests, None, request_inlet);
+    let open = (InletGuard(response_inlet), pump);
+    let answers = receiving(response_receiver).map(move |answer| {
         let _held = &open;
         Ok(answer)
     });
-    let broken = futures::stream::once(async move { !whole.load(Ordering::Relaxed) });
+    let broken = futures::stream::once(async move { !completed.load(Ordering::Relaxed) });
     let broken =
         broken.filter_map(|broken| std::future::ready(broken.then_some(Err(TransportError::Broken))));
     Ok(Ok(answers.chain(broken).boxed()))
@@ -183,14 +183,14 @@ where
 /// Forwards items while the handle is held. The receiver does not learn whether the stream ended normally.
 fn pump<T: Send + 'static>(
     net: &Net,
-    way: (Host, Host),
+    route: (Host, Host),
     items: BoxStream<'static, T>,
     window: Option<Arc<Semaphore>>,
     into: Inlet<T>,
 ) -> AbortOnDropHandle<()> {
-    AbortOnDropHandle::new(tokio::spawn(carry(
+    AbortOnDropHandle::new(tokio::spawn(forward(
         net.clone(),
-        way,
+        route,
         items,
         window,
         into,
@@ -205,7 +205,7 @@ fn receiving<T: Send + 'static>(mut receiver: mpsc::Receiver<T>) -> BoxStream<'s
 /// Sends a stream to the process on `to` and awaits its result. The caller must apply a timeout.
 pub(super) async fn upload<Q, T, S>(
     net: &Net,
-    way: (Host, Host),
+    route: (Host, Host),
     items: BoxStream<'static, Q>,
     serve: S,
 ) -> Result<T, TransportError>
@@ -216,8 +216,8 @@ where
 {
     let (sends, sent) = inlet();
     let sent = receiving(sent);
-    let _pump = pump(net, way, items, Some(Arc::new(Semaphore::new(WINDOW))), sends);
-    ask(net, way, move |process| serve(process, sent)).await
+    let _pump = pump(net, route, items, Some(Arc::new(Semaphore::new(WINDOW))), sends);
+    call_untimed(net, route, move |process| serve(process, sent)).await
 }
 
 /// A boxed future that is immediately ready.
@@ -239,10 +239,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_upload_is_taken_no_faster_than_it_arrives() {
+    fn an_upload_is_pulled_no_faster_than_it_is_delivered() {
         let (runtime, net) = (settings::runtime(), Net::new(1, Coverage::default()));
-        let way = (Host(1), Host(2));
-        for host in [way.0, way.1] {
+        let route = (Host(1), Host(2));
+        for host in [route.0, route.1] {
             let process = Process {
                 runtime: runtime.handle().clone(),
                 core: None,
@@ -257,7 +257,7 @@ mod tests {
                 counted.fetch_add(1, Ordering::Relaxed);
             });
             let serve = |_: &Process, pieces: BoxStream<'static, u32>| boxed(pieces.count());
-            upload(&sender, way, pieces.boxed(), serve).await
+            upload(&sender, route, pieces.boxed(), serve).await
         });
         let pass = || runtime.block_on(async { tokio::time::sleep(Duration::from_millis(1)).await });
         pass();

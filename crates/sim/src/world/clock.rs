@@ -4,7 +4,7 @@ use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use eunoe_node::env::{Surroundings, simulate};
+use eunoe_node::env::{Environment, simulate};
 use eunoe_types::TimeMs;
 use rand::rngs::SmallRng;
 use rand::{Rng as _, SeedableRng as _};
@@ -12,7 +12,7 @@ use rand::{Rng as _, SeedableRng as _};
 use super::net::{Host, Micros};
 
 /// The simulation's start time: 2026-03-01, a minute before midnight, so that a day boundary comes early.
-const BEGINNING_MS: u64 = 1_772_409_540_000;
+const START_MS: u64 = 1_772_409_540_000;
 /// The lease clock's value at the start of a simulation.
 const BOOT_MS: u64 = 1_000_000;
 
@@ -21,47 +21,47 @@ pub(super) struct Clocks {
     now: Cell<Micros>,
     current: Cell<Host>,
     /// Each host's wall-clock offset, in ms.
-    off_ms: RefCell<BTreeMap<Host, i64>>,
+    offset_ms: RefCell<BTreeMap<Host, i64>>,
     /// Wall-clock time added on all hosts on top of the simulated time, in ms.
-    passed_ms: Cell<i64>,
+    advanced_ms: Cell<i64>,
     random: RefCell<SmallRng>,
 }
 
 impl Clocks {
     /// Installs the clocks for the nodes on this thread, until the returned guard is dropped.
-    pub(super) fn begin(seed: u64) -> Installed {
+    pub(super) fn install(seed: u64) -> ClockGuard {
         let clocks = Rc::new(Self {
             now: Cell::new(0),
             current: Cell::new(super::net::CLIENTS),
-            off_ms: RefCell::default(),
-            passed_ms: Cell::new(0),
+            offset_ms: RefCell::default(),
+            advanced_ms: Cell::new(0),
             random: RefCell::new(SmallRng::seed_from_u64(seed)),
         });
-        simulate(Some(Rc::clone(&clocks) as Rc<dyn Surroundings>));
-        Installed(clocks)
+        simulate(Some(Rc::clone(&clocks) as Rc<dyn Environment>));
+        ClockGuard(clocks)
     }
 
     /// Selects the host that runs next, and sets the simulated time.
-    pub(super) fn turn(&self, host: Host, now: Micros) {
+    pub(super) fn select_host(&self, host: Host, now: Micros) {
         self.current.set(host);
         self.now.set(now);
     }
 
     /// Advances the wall clock on all hosts, including those that have not started yet.
-    pub(super) fn pass(&self, by_ms: i64) {
-        self.passed_ms.set(self.passed_ms.get() + by_ms);
+    pub(super) fn advance_all(&self, by_ms: i64) {
+        self.advanced_ms.set(self.advanced_ms.get() + by_ms);
     }
 
     /// Makes one host's wall clock jump.
     pub(super) fn jump(&self, host: Host, by_ms: i64) {
-        *self.off_ms.borrow_mut().entry(host).or_default() += by_ms;
+        *self.offset_ms.borrow_mut().entry(host).or_default() += by_ms;
     }
 }
 
 /// Keeps the clocks installed until dropped.
-pub(super) struct Installed(Rc<Clocks>);
+pub(super) struct ClockGuard(Rc<Clocks>);
 
-impl std::ops::Deref for Installed {
+impl std::ops::Deref for ClockGuard {
     type Target = Clocks;
 
     fn deref(&self) -> &Clocks {
@@ -69,17 +69,17 @@ impl std::ops::Deref for Installed {
     }
 }
 
-impl Drop for Installed {
+impl Drop for ClockGuard {
     fn drop(&mut self) {
         simulate(None);
     }
 }
 
-impl Surroundings for Clocks {
+impl Environment for Clocks {
     fn time_of_day(&self) -> TimeMs {
-        let off_ms = self.off_ms.borrow().get(&self.current.get()).copied();
-        let off_ms = off_ms.unwrap_or_default() + self.passed_ms.get();
-        TimeMs((BEGINNING_MS + self.now.get() / 1_000).saturating_add_signed(off_ms))
+        let offset_ms = self.offset_ms.borrow().get(&self.current.get()).copied();
+        let offset_ms = offset_ms.unwrap_or_default() + self.advanced_ms.get();
+        TimeMs((START_MS + self.now.get() / 1_000).saturating_add_signed(offset_ms))
     }
 
     fn boot_ms(&self) -> u64 {

@@ -35,9 +35,9 @@ events! {
     /// Links were clogged one by one and reopened in a different order.
     Swizzle "links clogged and reopened in a different order";
     /// A packet was lost.
-    ParcelLost "packets lost";
+    PacketLost "packets lost";
     /// A packet was delayed and overtaken.
-    ParcelLate "packets delayed and overtaken";
+    PacketDelayed "packets delayed and overtaken";
     /// A process was killed, and its writes survived.
     ProcessKilled "a process killed";
     /// A machine lost power, and with it any unsynced writes.
@@ -69,11 +69,11 @@ events! {
     /// A vault lost its share of the current root.
     ShareLost "a lost share of the current root";
     /// A new root took effect without an erasure, because its holders changed or one lost its share.
-    Refreshed "the root reshared without an erasure";
+    Reshared "the root reshared without an erasure";
     /// An erasure was destroyed while a holder was unresponsive.
-    DestroyedByMost "an erasure destroyed by a threshold of holders";
+    DestroyedByThreshold "an erasure destroyed by a threshold of holders";
     /// A node faulted and shut down.
-    NodeUnfit "a node that faulted and shut down";
+    NodeFaulted "a node that faulted and shut down";
     /// A node was added.
     NodeAdded "a node added";
     /// A node was removed.
@@ -91,9 +91,9 @@ events! {
     /// An erasure was destroyed on all nodes.
     Destroyed "an erasure destroyed in full";
     /// An erasure was cancelled.
-    TakenBack "an erasure cancelled";
+    Cancelled "an erasure cancelled";
     /// A client tried to cancel an erasure while the epoch switch that destroys it was in progress.
-    LastMoment "a cancellation racing an epoch switch";
+    LateCancellation "a cancellation racing an epoch switch";
     /// An erasure could not be cancelled, because it was already destroyed or its parent was being erased.
     TooLate "a cancellation that came too late";
     /// A message was edited.
@@ -114,17 +114,17 @@ events! {
     Expired "a day and a closed conversation expired by retention rules";
     /// During fault injection, a node attested that it had purged the ciphertext of erased keys from its
     /// files.
-    FilesFreed "files purged during fault injection";
+    FilesPurged "files purged during fault injection";
     /// The nodes were searched for ciphertext of erased keys after all had attested their purge.
     Purged "all engines searched for erased ciphertext";
     /// A tail reported an edit or a redaction.
-    ChangeTold "a tail that reported an edit or a redaction";
+    ChangeReported "a tail that reported an edit or a redaction";
     /// A tail was reset by an erasure.
     TailReset "a tail reset by an erasure";
     /// A node refused a call because it had no keys or no lease.
     WithoutKeys "a call refused for lack of keys or a lease";
     /// A call was retried after an unknown outcome.
-    SentAgain "a call retried with its request id";
+    Retried "a call retried with its request id";
     /// A retry was answered with the original result.
     Replay "a retry answered with the original result";
     /// A read returned an erased message at its position.

@@ -27,9 +27,9 @@ pub(super) struct Disk {
     /// The vault.
     pub(super) vault: Arc<MemVault>,
     /// The first-run marker: whether the node has run here before.
-    pub(super) claimed: Arc<AtomicBool>,
+    pub(super) initialised: Arc<AtomicBool>,
     /// The last checkpoint that it cosigned.
-    pub(super) cosigned: Cosigned,
+    pub(super) cosigned: MemCosigned,
     /// Whether syncs are slow.
     pub(super) slow: bool,
     /// When the sync in progress completes, and how many calls it covers.
@@ -38,9 +38,9 @@ pub(super) struct Disk {
 
 /// The last checkpoint of the transparency log that a node cosigned.
 #[derive(Clone)]
-pub(super) struct Cosigned(Arc<Mutex<Vec<u8>>>);
+pub(super) struct MemCosigned(Arc<Mutex<Vec<u8>>>);
 
-impl LastCosigned for Cosigned {
+impl LastCosigned for MemCosigned {
     fn read(&self) -> Result<Vec<u8>, Fault> {
         Ok(self.0.lock().unwrap_or_else(PoisonError::into_inner).clone())
     }
@@ -69,8 +69,8 @@ impl Disk {
             log,
             states: Arc::new(MemStates::new(directory.to_owned())),
             vault: Arc::default(),
-            claimed: Arc::default(),
-            cosigned: Cosigned(Arc::new(Mutex::new(NEVER_COSIGNED.to_vec()))),
+            initialised: Arc::default(),
+            cosigned: MemCosigned(Arc::new(Mutex::new(NEVER_COSIGNED.to_vec()))),
             slow: false,
             sync: None,
         }
@@ -90,17 +90,17 @@ impl Disk {
     /// Applies a crash to the disk. Returns the number of log calls that were lost.
     pub(super) fn crash(&mut self, how: Crash, random: &mut SmallRng) -> usize {
         let waiting = self.log.waiting();
-        let kept = match how {
+        let surviving = match how {
             Crash::Killed => waiting,
             Crash::Power => random.random_range(0..=waiting),
         };
-        self.log = self.log.crash(kept);
+        self.log = self.log.crash(surviving);
         self.log.hold();
         // Rows stay in process memory until they are flushed, so either kind of crash can lose them.
         self.states.crash(random.random_range(0..=2));
         self.recover();
         self.sync = None;
-        waiting - kept
+        waiting - surviving
     }
 
     /// Clears all injected faults.
@@ -114,7 +114,7 @@ impl Disk {
     }
 
     /// Whether the node has run here before.
-    pub(super) fn is_claimed(&self) -> bool {
-        self.claimed.load(Ordering::Relaxed)
+    pub(super) fn is_initialised(&self) -> bool {
+        self.initialised.load(Ordering::Relaxed)
     }
 }

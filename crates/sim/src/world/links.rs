@@ -6,14 +6,14 @@ use std::time::Duration;
 use bytes::Bytes;
 use eunoe_core::Row;
 use eunoe_crypto::SecretBytes;
-use eunoe_node::node::Core;
+use eunoe_node::node::Node;
 use eunoe_node::peer::calls::PeerCalls;
-use eunoe_node::peer::handler::{HandOverKeys, PeerHandler as _};
+use eunoe_node::peer::handler::{PeerHandler as _, TransferSigner};
 use eunoe_node::peer::outcome::{
-    ChangeOutcome, GivenRoot, GrantError, GrantedLease, GroupChange, PeerState, ProposeOutcome, RefusedGrant,
-    RootPart, VerdictRefusal,
+    ApprovalRefusal, ChangeOutcome, GrantError, GrantedLease, GroupChange, PeerState, ProposeOutcome,
+    RefusedGrant, RootMaterial, RootPart,
 };
-use eunoe_raft::{CallKind, PeerTransport, Target, TransportError, until_silent};
+use eunoe_raft::{CallKind, PeerTransport, Target, TransportError, with_idle_timeout};
 use eunoe_types::{BootId, ConversationId, GroupId, NodeId};
 use eunoe_vault::Slot;
 use futures::future::BoxFuture;
@@ -62,21 +62,27 @@ impl Links {
         Self { net, own }
     }
 
-    fn way(&self, to: NodeId) -> (Host, Host) {
+    fn route(&self, to: NodeId) -> (Host, Host) {
         (Host(self.own.0), Host(to.0))
     }
 
     /// Calls the node in the process on `to`. Returns `none` if the process has no node.
-    async fn ask<T, F>(&self, to: NodeId, timeout: Duration, none: T, serve: F) -> Result<T, TransportError>
+    async fn call_node<T, F>(
+        &self,
+        to: NodeId,
+        timeout: Duration,
+        none: T,
+        serve: F,
+    ) -> Result<T, TransportError>
     where
         T: Send + 'static,
-        F: FnOnce(Core) -> BoxFuture<'static, T> + Send + 'static,
+        F: FnOnce(Node) -> BoxFuture<'static, T> + Send + 'static,
     {
         let serve = move |process: &Process| match process.core.clone() {
             Some(core) => serve(core),
             None => ready(none),
         };
-        call(&self.net, self.way(to), timeout, serve).await
+        call(&self.net, self.route(to), timeout, serve).await
     }
 }
 
@@ -91,14 +97,14 @@ impl PeerTransport for Links {
     ) -> BoxFuture<'static, Result<Bytes, TransportError>> {
         let (links, from) = (self.clone(), self.own);
         boxed(async move {
-            let serve = move |core: Core| {
+            let serve = move |core: Node| {
                 boxed(async move {
                     let answer = core.raft().handle_call(from, group, kind, body).await;
                     answer.map_err(|_| TransportError::Refused)
                 })
             };
             links
-                .ask(to.id, timeout, Err(TransportError::Refused), serve)
+                .call_node(to.id, timeout, Err(TransportError::Refused), serve)
                 .await?
         })
     }
@@ -110,7 +116,7 @@ impl PeerTransport for Links {
         requests: BoxStream<'static, Bytes>,
         connect_timeout: Duration,
     ) -> BoxFuture<'static, Result<BoxStream<'static, Result<Bytes, TransportError>>, TransportError>> {
-        let (net, way, from) = (self.net.clone(), self.way(to.id), self.own);
+        let (net, route, from) = (self.net.clone(), self.route(to.id), self.own);
         let serve = move |process: &Process, requests: BoxStream<'static, Bytes>| {
             let core = process.core.clone();
             let answers = core.and_then(|core| core.raft().handle_append_stream(from, group, requests).ok());
@@ -122,7 +128,7 @@ impl PeerTransport for Links {
             ready(answers.ok_or(TransportError::Refused))
         };
         boxed(async move {
-            let answers = open(&net, way, connect_timeout, requests, serve).await??;
+            let answers = open(&net, route, connect_timeout, requests, serve).await??;
             Ok(answers.map(|answer| answer?).boxed())
         })
     }
@@ -135,7 +141,7 @@ impl PeerTransport for Links {
         chunks: BoxStream<'static, Chunk>,
         timeout: Duration,
     ) -> BoxFuture<'static, Result<Bytes, TransportError>> {
-        let (net, way, from) = (self.net.clone(), self.way(to.id), self.own);
+        let (net, route, from) = (self.net.clone(), self.route(to.id), self.own);
         let serve = move |process: &Process, pieces: BoxStream<'static, Option<Chunk>>| {
             let core = process.core.clone();
             boxed(async move {
@@ -147,12 +153,12 @@ impl PeerTransport for Links {
         };
         boxed(async move {
             // As between real nodes, only a lack of progress counts as a timeout.
-            let (chunks, silent) = until_silent(chunks, timeout);
+            let (chunks, stalled) = with_idle_timeout(chunks, timeout);
             let pieces = chunks.map(Some).chain(stream::iter([None])).boxed();
             let answer = tokio::select! {
                 biased;
-                answer = upload(&net, way, pieces, serve) => answer?,
-                () = silent => return Err(TransportError::Timeout),
+                answer = upload(&net, route, pieces, serve) => answer?,
+                () = stalled => return Err(TransportError::Timeout),
             };
             if answer.is_ok() {
                 net.count(Event::SnapshotSent);
@@ -173,9 +179,9 @@ impl PeerCalls for Links {
     ) -> ProposeOutcome {
         let from = self.own;
         let serve =
-            move |core: Core| boxed(async move { core.handler().propose(from, group, command).await });
+            move |core: Node| boxed(async move { core.handler().propose(from, group, command).await });
         match self
-            .ask(to, deadline, ProposeOutcome::NotLeader(None), serve)
+            .call_node(to, deadline, ProposeOutcome::NotLeader(None), serve)
             .await
         {
             Ok(outcome) => outcome,
@@ -193,9 +199,9 @@ impl PeerCalls for Links {
     ) -> ChangeOutcome {
         let from = self.own;
         let serve =
-            move |core: Core| boxed(async move { core.handler().change_group(from, group, change).await });
+            move |core: Node| boxed(async move { core.handler().change_group(from, group, change).await });
         match self
-            .ask(to, deadline, ChangeOutcome::NotLeader(None), serve)
+            .call_node(to, deadline, ChangeOutcome::NotLeader(None), serve)
             .await
         {
             Ok(outcome) => outcome,
@@ -209,12 +215,12 @@ impl PeerCalls for Links {
         from: NodeId,
         (part, slot): (RootPart, Slot),
         boot_id: BootId,
-        signer: &dyn HandOverKeys,
+        signer: &dyn TransferSigner,
         timeout: Duration,
     ) -> Result<SecretBytes, GrantError> {
         let own = self.own;
         let signature = signer.sign_keys(from, KEYS);
-        let serve = move |core: Core| {
+        let serve = move |core: Node| {
             boxed(async move {
                 let handler = core.handler();
                 if !handler.are_signed(own, KEYS, &signature) {
@@ -224,7 +230,7 @@ impl PeerCalls for Links {
             })
         };
         Ok(self
-            .ask(from, timeout, Err(RefusedGrant::Sealed), serve)
+            .call_node(from, timeout, Err(RefusedGrant::Sealed), serve)
             .await??)
     }
 
@@ -234,34 +240,36 @@ impl PeerCalls for Links {
         checkpoint: String,
         timeout: Duration,
     ) -> Result<Option<String>, TransportError> {
-        let serve = move |core: Core| boxed(async move { core.handler().cosign(&checkpoint).await });
-        self.ask(to, timeout, None, serve).await
+        let serve = move |core: Node| boxed(async move { core.handler().cosign(&checkpoint).await });
+        self.call_node(to, timeout, None, serve).await
     }
 
     async fn install_root(
         &self,
         to: NodeId,
-        given: GivenRoot,
-        signatures: &dyn HandOverKeys,
+        material: RootMaterial,
+        signatures: &dyn TransferSigner,
     ) -> Result<(), TransportError> {
         let from = self.own;
-        let sign = move |core: Core| boxed(async move { Some(core.handler().sign_keys(from, KEYS)) });
-        let signature = self.ask(to, INSTALL_TIMEOUT, None, sign).await?;
+        let sign = move |core: Node| boxed(async move { Some(core.handler().sign_keys(from, KEYS)) });
+        let signature = self.call_node(to, INSTALL_TIMEOUT, None, sign).await?;
         let signature = signature.ok_or(TransportError::Refused)?;
         if !signatures.are_signed(to, KEYS, &signature) {
             return Err(TransportError::Refused);
         }
-        let serve = move |core: Core| boxed(async move { core.handler().install_root(from, given).await });
+        let serve = move |core: Node| boxed(async move { core.handler().install_root(from, material).await });
         let installed = self
-            .ask(to, INSTALL_TIMEOUT, Err(RefusedGrant::Sealed), serve)
+            .call_node(to, INSTALL_TIMEOUT, Err(RefusedGrant::Sealed), serve)
             .await?;
         installed.map_err(|_| TransportError::Refused)
     }
 
     async fn renew_lease(&self, to: NodeId, timeout: Duration) -> Result<GrantedLease, TransportError> {
         let from = self.own;
-        let serve = move |core: Core| boxed(async move { core.handler().renew_lease(from).await });
-        let granted = self.ask(to, timeout, Err(RefusedGrant::Sealed), serve).await?;
+        let serve = move |core: Node| boxed(async move { core.handler().renew_lease(from).await });
+        let granted = self
+            .call_node(to, timeout, Err(RefusedGrant::Sealed), serve)
+            .await?;
         granted.map_err(|_| TransportError::Refused)
     }
 
@@ -271,8 +279,8 @@ impl PeerCalls for Links {
         control_index: u64,
         timeout: Duration,
     ) -> Result<(), TransportError> {
-        let serve = move |core: Core| boxed(async move { core.handler().await_applied(control_index).await });
-        let applied = self.ask(to, timeout, false, serve).await?;
+        let serve = move |core: Node| boxed(async move { core.handler().await_applied(control_index).await });
+        let applied = self.call_node(to, timeout, false, serve).await?;
         applied.then_some(()).ok_or(TransportError::Refused)
     }
 
@@ -283,60 +291,62 @@ impl PeerCalls for Links {
         participant: u32,
         active: bool,
     ) -> Result<(), TransportError> {
-        let serve = move |core: Core| {
+        let serve = move |core: Node| {
             boxed(async move {
                 core.handler()
                     .relay_typing(conversation, participant, active)
                     .await
             })
         };
-        self.ask(to, PING_TIMEOUT, (), serve).await
+        self.call_node(to, PING_TIMEOUT, (), serve).await
     }
 
     async fn ping(&self, to: NodeId) -> Result<PeerState, TransportError> {
         let from = self.own;
-        let serve = move |core: Core| boxed(async move { Some(core.handler().state(from)) });
-        let state = self.ask(to, PING_TIMEOUT, None, serve).await?;
+        let serve = move |core: Node| boxed(async move { Some(core.handler().state(from)) });
+        let state = self.call_node(to, PING_TIMEOUT, None, serve).await?;
         state.ok_or(TransportError::Refused)
     }
 
     async fn round_trip(&self, to: NodeId) -> Result<Duration, TransportError> {
-        let asked = Instant::now();
-        let answered = self.ask(to, PING_TIMEOUT, false, |_| ready(true)).await?;
-        answered.then(|| asked.elapsed()).ok_or(TransportError::Refused)
+        let sent_at = Instant::now();
+        let answered = self.call_node(to, PING_TIMEOUT, false, |_| ready(true)).await?;
+        answered.then(|| sent_at.elapsed()).ok_or(TransportError::Refused)
     }
 
-    async fn possession(&self, to: NodeId, rows: Vec<Row>) -> Result<Duration, TransportError> {
+    async fn prove_possession(&self, to: NodeId, rows: Vec<Row>) -> Result<Duration, TransportError> {
         let (keys, values): (Vec<Vec<u8>>, Vec<Vec<u8>>) = rows.into_iter().unzip();
         let keys: Vec<Bytes> = keys.into_iter().map(Bytes::from).collect();
-        let serve = move |core: Core| boxed(async move { core.handler().held(&keys).await });
-        let asked = Instant::now();
-        let held = self.ask(to, PING_TIMEOUT, None, serve).await?;
+        let serve = move |core: Node| boxed(async move { core.handler().read_rows(&keys).await });
+        let sent_at = Instant::now();
+        let held = self.call_node(to, PING_TIMEOUT, None, serve).await?;
         let is_held = held.is_some_and(|held| held == values);
-        is_held.then(|| asked.elapsed()).ok_or(TransportError::Refused)
+        is_held.then(|| sent_at.elapsed()).ok_or(TransportError::Refused)
     }
 
-    async fn judge_node(
+    async fn approve_node(
         &self,
         to: NodeId,
         certificate: &str,
         timeout: Duration,
-    ) -> Result<(), VerdictRefusal> {
+    ) -> Result<(), ApprovalRefusal> {
         let certificate = certificate.to_owned();
-        let serve = move |core: Core| boxed(async move { core.handler().judge_node(&certificate).await });
-        let silent = Err(VerdictRefusal::Silent);
-        self.ask(to, timeout, silent, serve).await.unwrap_or(silent)
+        let serve = move |core: Node| boxed(async move { core.handler().approve_node(&certificate).await });
+        let unresponsive = Err(ApprovalRefusal::Unresponsive);
+        self.call_node(to, timeout, unresponsive, serve)
+            .await
+            .unwrap_or(unresponsive)
     }
 
     async fn retire(&self, to: NodeId) -> Result<(), TransportError> {
         let from = self.own;
-        let serve = move |core: Core| boxed(async move { core.handler().retire(from).await });
-        let said = self.ask(to, DRAIN_TIMEOUT, false, serve).await?;
-        said.then_some(()).ok_or(TransportError::Refused)
+        let serve = move |core: Node| boxed(async move { core.handler().retire(from).await });
+        let retired = self.call_node(to, DRAIN_TIMEOUT, false, serve).await?;
+        retired.then_some(()).ok_or(TransportError::Refused)
     }
 
     async fn drain(&self, to: NodeId) -> Result<Vec<GroupId>, TransportError> {
-        let serve = move |core: Core| boxed(async move { core.handler().drain().await });
-        self.ask(to, DRAIN_TIMEOUT, Vec::new(), serve).await
+        let serve = move |core: Node| boxed(async move { core.handler().drain().await });
+        self.call_node(to, DRAIN_TIMEOUT, Vec::new(), serve).await
     }
 }

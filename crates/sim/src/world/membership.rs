@@ -18,7 +18,7 @@ use super::links::Links;
 use super::{Shape, World, settings};
 
 /// How long a change may take to find a leader.
-const WITHIN: Duration = Duration::from_secs(5);
+const CHANGE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Picks a serving node, and returns it with its groups and links.
 fn operator(world: &mut World) -> Option<(usize, Arc<Groups>, Peers)> {
@@ -43,15 +43,15 @@ pub(super) fn move_leader(world: &mut World) {
     let all: Vec<_> = groups.all().cloned().collect();
     let group = all[world.random.random_range(0..all.len())].clone();
     world.coverage.count(Event::LeaderMoved);
-    let _within = world.nodes[at].enter();
+    let _runtime = world.nodes[at].enter();
     tokio::spawn(async move {
-        let _moved_or_not = change(&group, &peers, &GroupChange::TransferLeader(to), WITHIN).await;
+        let _outcome = change(&group, &peers, &GroupChange::TransferLeader(to), CHANGE_TIMEOUT).await;
     });
 }
 
 /// Adds a new node, at most once per simulation.
 pub(super) fn add(world: &mut World) {
-    if world.shape.load(Ordering::Relaxed) != Shape::Founded as u8 {
+    if world.shape.load(Ordering::Relaxed) != Shape::Initial as u8 {
         return;
     }
     let Some((at, groups, peers)) = operator(world) else {
@@ -60,7 +60,7 @@ pub(super) fn add(world: &mut World) {
     let id = world.join();
     let (shape, coverage) = (Arc::clone(&world.shape), world.coverage.clone());
     shape.store(Shape::Growing as u8, Ordering::Relaxed);
-    let _within = world.nodes[at].enter();
+    let _runtime = world.nodes[at].enter();
     tokio::spawn(async move {
         if grow(&groups, &peers, id).await.is_some() {
             coverage.count(Event::NodeAdded);
@@ -93,9 +93,11 @@ async fn grow(groups: &Groups, peers: &Peers, id: NodeId) -> Option<()> {
 async fn admit(groups: &Groups, peers: &Peers, node: NodeRow) -> Option<()> {
     let certificate = settings::certificate(node.id);
     for _ in 0..20 {
-        let judges = groups.control().with_view(|view| control::judges(view, node.id));
-        for judge in judges.ok()?.ok()?.unwrap_or_default() {
-            let _verdict_or_not = peers.judge_node(judge, &certificate, WITHIN).await;
+        let approvers = groups
+            .control()
+            .with_view(|view| control::approvers(view, node.id));
+        for approver in approvers.ok()?.ok()?.unwrap_or_default() {
+            let _approval = peers.approve_node(approver, &certificate, CHANGE_TIMEOUT).await;
         }
         let (time, node) = (env::now(), node.clone());
         if propose(groups, &Command::AdmitNode { time, node })
@@ -124,7 +126,7 @@ pub(super) fn remove(world: &mut World) {
     let removed = Arc::clone(&world.removed);
     // From here on it may have left a group, so nothing may rely on it.
     removed.store(id.0, Ordering::Relaxed);
-    let _within = world.nodes[at].enter();
+    let _runtime = world.nodes[at].enter();
     tokio::spawn(async move {
         if shrink(&groups, &peers, id).await.is_some() {
             coverage.count(Event::NodeRemoved);
@@ -134,17 +136,17 @@ pub(super) fn remove(world: &mut World) {
 }
 
 /// Removes a node from the control group, and skips the rest of its removal.
-pub(super) fn begin_to_remove(world: &mut World, id: NodeId) {
+pub(super) fn remove_halfway(world: &mut World, id: NodeId) {
     let Some((at, groups, peers)) = operator(world) else {
         return;
     };
     world.removed.store(id.0, Ordering::Relaxed);
     world.shape.store(Shape::Shrinking as u8, Ordering::Relaxed);
-    let _within = world.nodes[at].enter();
+    let _runtime = world.nodes[at].enter();
     tokio::spawn(async move {
         let control = groups.control();
         let removal = GroupChange::Remove(Removal::of(id));
-        while change(control, &peers, &removal, WITHIN).await.is_err() {
+        while change(control, &peers, &removal, CHANGE_TIMEOUT).await.is_err() {
             tokio::time::sleep(Duration::from_millis(500)).await;
         }
     });
@@ -153,7 +155,7 @@ pub(super) fn begin_to_remove(world: &mut World, id: NodeId) {
 /// Removes a node gracefully: it gives up its share, leaves the groups, destroys its keys, and only then
 /// loses its admission.
 async fn shrink(groups: &Groups, peers: &Peers, id: NodeId) -> Option<()> {
-    propose(groups, &Command::LetLeave(id)).await?;
+    propose(groups, &Command::MarkLeaving(id)).await?;
     let mut attempts = 0..60;
     while shares_root(groups, id)? {
         attempts.next()?;
@@ -179,7 +181,7 @@ async fn change_all(groups: &Groups, peers: &Peers, wanted: &GroupChange) -> Opt
         let mut attempts = 0..20;
         loop {
             attempts.next()?;
-            if change(group, peers, wanted, WITHIN).await.is_ok() {
+            if change(group, peers, wanted, CHANGE_TIMEOUT).await.is_ok() {
                 break;
             }
         }

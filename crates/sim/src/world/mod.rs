@@ -40,11 +40,11 @@ use node::{Machines, Node};
 use trace::Trace;
 use workload::ledger::{Ledger, TICK};
 
-pub use faults::injected_bugs::Broken;
+pub use faults::injected_bugs::InjectedBug;
 pub use run::{Options, Report, run};
 
 /// Number of bootstrap nodes.
-const FOUNDERS: u64 = 3;
+const BOOTSTRAP_NODES: u64 = 3;
 
 /// The lease duration, plus a margin for the call that requested it.
 const LEASE_MAX: Micros = settings::LEASE_S as Micros * 1_000 * MS + 50 * MS;
@@ -52,7 +52,7 @@ const LEASE_MAX: Micros = settings::LEASE_S as Micros * 1_000 * MS + 50 * MS;
 /// The state of the cluster's membership.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Shape {
-    Founded,
+    Initial,
     Growing,
     Grown,
     Shrinking,
@@ -64,7 +64,7 @@ struct World {
     now: Micros,
     random: SmallRng,
     net: Net,
-    clocks: clock::Installed,
+    clocks: clock::ClockGuard,
     nodes: Vec<Node>,
     machines: Machines,
     clients: Runtime,
@@ -76,22 +76,22 @@ struct World {
     /// The node that is being or was removed, or 0.
     removed: Arc<AtomicU64>,
     directory: TempDir,
-    unfit: Vec<(NodeId, String)>,
-    broken: Option<Broken>,
+    faulted: Vec<(NodeId, String)>,
+    bug: Option<InjectedBug>,
     /// Since when each node has been cut off from all others, by direction.
     isolated: BTreeMap<(NodeId, usize), Micros>,
     roots: checks::roots::Roots,
-    roots_noted: Option<eunoe_vault::Slot>,
+    traced_root: Option<eunoe_vault::Slot>,
     /// The last re-key attempt that was considered for a late cancellation.
-    regretted: u32,
+    last_raced_attempt: u32,
     /// The failpoints at which nodes crash.
-    failpoints: Option<faults::failpoints::Shared>,
+    failpoints: Option<faults::failpoints::SharedFailpoints>,
     /// Violations detected during the run.
-    seen: BTreeSet<String>,
+    violations: BTreeSet<String>,
     /// The RNG of the client that attaches files, if enabled.
-    attaching: Option<SmallRng>,
+    attachment_rng: Option<SmallRng>,
     /// The state of day jumps, if enabled.
-    days: Option<faults::day_jumps::Days>,
+    days: Option<faults::day_jumps::DayJumps>,
 }
 
 impl Drop for World {
@@ -104,18 +104,19 @@ impl World {
     fn disk_of(&self, id: NodeId) -> Disk {
         let directory: PathBuf = self.directory.path().join(format!("node-{id}"));
         let disk = Disk::new(&directory);
-        disk.log.lose_syncs(self.broken == Some(Broken::SkippedSync));
+        disk.log.lose_syncs(self.bug == Some(InjectedBug::SkippedSync));
         disk.states
-            .lose_flushes(self.broken == Some(Broken::UnflushedSnapshot));
+            .lose_flushes(self.bug == Some(InjectedBug::UnflushedSnapshot));
         disk
     }
 
     /// Creates and starts the bootstrap nodes.
-    fn found(&mut self) {
-        let founders: Vec<NodeId> = (1..=FOUNDERS).map(NodeId).collect();
-        for id in &founders {
+    fn bootstrap(&mut self) {
+        let bootstrap_nodes: Vec<NodeId> = (1..=BOOTSTRAP_NODES).map(NodeId).collect();
+        for id in &bootstrap_nodes {
             let disk = self.disk_of(*id);
-            self.nodes.push(Node::new(settings::node(*id, &founders), disk));
+            self.nodes
+                .push(Node::new(settings::node(*id, &bootstrap_nodes), disk));
         }
         let clients = Process {
             runtime: self.clients.handle().clone(),
@@ -130,22 +131,23 @@ impl World {
 
     /// Creates and starts a node that will join.
     fn join(&mut self) -> NodeId {
-        let founders: Vec<NodeId> = (1..=FOUNDERS).map(NodeId).collect();
+        let bootstrap_nodes: Vec<NodeId> = (1..=BOOTSTRAP_NODES).map(NodeId).collect();
         let id = NodeId(self.nodes.len() as u64 + 1);
         let disk = self.disk_of(id);
-        self.nodes.push(Node::new(settings::node(id, &founders), disk));
+        self.nodes
+            .push(Node::new(settings::node(id, &bootstrap_nodes), disk));
         self.start(self.nodes.len() - 1);
         id
     }
 
     fn start(&mut self, node: usize) {
         let node = &mut self.nodes[node];
-        let is_gone = self.removed.load(Ordering::Relaxed) == node.id.0
+        let is_removed = self.removed.load(Ordering::Relaxed) == node.id.0
             && self.shape.load(Ordering::Relaxed) == Shape::Shrunk as u8;
-        if node.is_up() || is_gone {
+        if node.is_up() || is_removed {
             return;
         }
-        self.clocks.turn(node.host(), self.now);
+        self.clocks.select_host(node.host(), self.now);
         node.start(&self.net, &self.machines);
         self.trace.note(self.now, format_args!("node {} starts", node.id));
     }
@@ -153,19 +155,21 @@ impl World {
     fn crash(&mut self, at: usize, how: Crash) {
         // Record what only this node has applied, because its vault may be ahead of what the other nodes
         // know.
-        self.look_at_roots();
+        self.check_roots();
         let node = &mut self.nodes[at];
         let lost = node.crash(&self.net, how, &mut self.random);
         if lost > 0 {
             self.coverage.count(Event::WritesLost);
         }
-        node.disk.log.lose_syncs(self.broken == Some(Broken::SkippedSync));
-        if self.broken == Some(Broken::ReusedNodeId) && how == Crash::Power {
-            let (id, claimed) = (node.id, Arc::clone(&node.disk.claimed));
+        node.disk
+            .log
+            .lose_syncs(self.bug == Some(InjectedBug::SkippedSync));
+        if self.bug == Some(InjectedBug::ReusedNodeId) && how == Crash::Power {
+            let (id, initialised) = (node.id, Arc::clone(&node.disk.initialised));
             self.nodes[at].disk = self.disk_of(id);
-            self.nodes[at].disk.claimed = claimed;
+            self.nodes[at].disk.initialised = initialised;
         }
-        if self.broken == Some(Broken::UnflushedSnapshot) && how == Crash::Power {
+        if self.bug == Some(InjectedBug::UnflushedSnapshot) && how == Crash::Power {
             let directory = self.directory.path().join(format!("node-{}", self.nodes[at].id));
             // The directory may not exist yet.
             let _gone = std::fs::remove_dir_all(directory);
@@ -180,47 +184,47 @@ impl World {
     /// Advances the simulation by one millisecond.
     fn step(&mut self) {
         self.now += TICK;
-        self.fate();
-        self.turn_days();
-        self.clocks.turn(CLIENTS, self.now);
+        self.step_faults();
+        self.step_days();
+        self.clocks.select_host(CLIENTS, self.now);
         self.net.advance(self.now);
         for at in 0..self.nodes.len() {
-            self.turn_failpoints(at);
+            self.select_failpoint_role(at);
             let node = &mut self.nodes[at];
-            self.clocks.turn(node.host(), self.now);
+            self.clocks.select_host(node.host(), self.now);
             node.sync(self.now, &mut self.random);
             node.step(self.now, TICK);
-            self.look_at_failpoints(at);
+            self.crash_at_failpoint(at);
         }
-        self.clocks.turn(CLIENTS, self.now);
+        self.clocks.select_host(CLIENTS, self.now);
         let step = std::time::Duration::from_micros(TICK);
         self.clients.block_on(async { tokio::time::sleep(step).await });
-        self.look_after_nodes();
-        self.regret();
+        self.supervise_nodes();
+        self.maybe_cancel_late();
         if self.now.is_multiple_of(20 * TICK) {
-            self.look_at_leases();
-            self.look_at_roots();
+            self.check_leases();
+            self.check_roots();
         }
-        self.trace.look(self.now, &self.nodes, &self.coverage);
+        self.trace.record_changes(self.now, &self.nodes, &self.coverage);
     }
 
     /// Checks that a node whose inbound or outbound links are all blocked has no usable key once its lease
     /// has expired (docs/design/erasure.md, rule R3). The directions are tracked separately: if some links
     /// are blocked one way and some the other, a request may get out and its response get in when the next
     /// link opens.
-    fn look_at_leases(&mut self) {
+    fn check_leases(&mut self) {
         let hosts: Vec<Host> = self.nodes.iter().map(Node::host).collect();
         for node in &self.nodes {
             let (host, now) = (node.host(), self.now);
-            for (way, is_shut) in self.net.ways_shut(host, &hosts).into_iter().enumerate() {
-                let Some(core) = node.core().filter(|_| is_shut) else {
-                    self.isolated.remove(&(node.id, way));
+            for (direction, is_blocked) in self.net.blocked_directions(host, &hosts).into_iter().enumerate() {
+                let Some(core) = node.core().filter(|_| is_blocked) else {
+                    self.isolated.remove(&(node.id, direction));
                     continue;
                 };
-                let since = *self.isolated.entry((node.id, way)).or_insert(now);
-                self.clocks.turn(host, now);
+                let since = *self.isolated.entry((node.id, direction)).or_insert(now);
+                self.clocks.select_host(host, now);
                 if now > since + LEASE_MAX && core.handler().state(node.id).unsealed {
-                    self.seen.insert(format!(
+                    self.violations.insert(format!(
                         "node {} uses keys {} ms after it was cut off from all others",
                         node.id,
                         (now - since) / MS
@@ -231,16 +235,18 @@ impl World {
     }
 
     /// Restarts nodes that have faulted, as a supervisor would, and stops a node whose removal is complete.
-    fn look_after_nodes(&mut self) {
+    fn supervise_nodes(&mut self) {
         for at in 0..self.nodes.len() {
-            if let Some(why) = self.nodes[at].unfit() {
-                self.coverage.count(Event::NodeUnfit);
-                self.unfit.push((self.nodes[at].id, why));
+            if let Some(fault) = self.nodes[at].fault() {
+                self.coverage.count(Event::NodeFaulted);
+                self.faulted.push((self.nodes[at].id, fault));
                 self.crash(at, Crash::Killed);
                 self.restart_soon(at);
             }
-            let is_gone = self.removed.load(Ordering::Relaxed) == self.nodes[at].id.0;
-            if is_gone && self.shape.load(Ordering::Relaxed) == Shape::Shrunk as u8 && self.nodes[at].is_up()
+            let is_removed = self.removed.load(Ordering::Relaxed) == self.nodes[at].id.0;
+            if is_removed
+                && self.shape.load(Ordering::Relaxed) == Shape::Shrunk as u8
+                && self.nodes[at].is_up()
             {
                 self.crash(at, Crash::Killed);
             }

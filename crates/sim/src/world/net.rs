@@ -8,7 +8,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use eunoe_node::node::Core;
+use eunoe_node::node::Node;
 use rand::rngs::SmallRng;
 use rand::{RngExt as _, SeedableRng as _};
 
@@ -30,7 +30,7 @@ pub(super) struct Process {
     /// Its runtime.
     pub(super) runtime: tokio::runtime::Handle,
     /// The node in the process. `None` on the clients' host.
-    pub(super) core: Option<Core>,
+    pub(super) core: Option<Node>,
     /// The edge that serves clients, once the node is serving.
     pub(super) edge: Arc<Mutex<Option<eunoe_node::chat::Edge>>>,
 }
@@ -58,7 +58,7 @@ pub(super) enum Link {
 
 /// The delay and loss that apply to packets.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Weather {
+pub(super) struct LinkConditions {
     /// The minimum delay, in µs.
     pub(super) delay_min: Micros,
     /// The maximum delay of most packets, in µs.
@@ -70,14 +70,14 @@ pub(super) struct Weather {
 }
 
 /// Short delays and no loss.
-pub(super) const FAIR: Weather = Weather {
+pub(super) const NORMAL_CONDITIONS: LinkConditions = LinkConditions {
     delay_min: 100,
     delay_max: 900,
     late_one_in: 0,
     lost_one_in: 0,
 };
 
-struct Parcel {
+struct Packet {
     from: Host,
     to: Host,
     /// Whether it belongs to a stream. A stream's packets are never lost individually.
@@ -88,14 +88,14 @@ struct Parcel {
 struct State {
     now: Micros,
     random: SmallRng,
-    weather: Weather,
+    conditions: LinkConditions,
     links: BTreeMap<(Host, Host), Link>,
     processes: BTreeMap<Host, Process>,
     /// Packets in flight, by arrival time and sequence number.
-    under_way: BTreeMap<(Micros, u64), Parcel>,
+    in_flight: BTreeMap<(Micros, u64), Packet>,
     /// Packets held by a clog, or stream packets held by a cut.
-    held: Vec<Parcel>,
-    lost: Vec<Parcel>,
+    held: Vec<Packet>,
+    lost: Vec<Packet>,
     sent: u64,
     coverage: Coverage,
 }
@@ -110,10 +110,10 @@ impl Net {
         Self(Arc::new(Mutex::new(State {
             now: 0,
             random: SmallRng::seed_from_u64(seed),
-            weather: FAIR,
+            conditions: NORMAL_CONDITIONS,
             links: BTreeMap::new(),
             processes: BTreeMap::new(),
-            under_way: BTreeMap::new(),
+            in_flight: BTreeMap::new(),
             held: Vec::new(),
             lost: Vec::new(),
             sent: 0,
@@ -149,29 +149,29 @@ impl Net {
     pub(super) fn end(&self) {
         let mut state = self.lock();
         let processes = std::mem::take(&mut state.processes);
-        let parcels = (
-            std::mem::take(&mut state.under_way),
+        let packets = (
+            std::mem::take(&mut state.in_flight),
             std::mem::take(&mut state.held),
             std::mem::take(&mut state.lost),
         );
         // Release the lock first, because their destructors may use the network.
         drop(state);
-        drop((processes, parcels));
+        drop((processes, packets));
     }
 
     /// Whether all inbound links from `others` to `host` are blocked, and whether all outbound links are.
-    pub(super) fn ways_shut(&self, host: Host, others: &[Host]) -> [bool; 2] {
+    pub(super) fn blocked_directions(&self, host: Host, others: &[Host]) -> [bool; 2] {
         let state = self.lock();
-        let is_shut = |from, to| from == to || state.links.contains_key(&(from, to));
+        let is_blocked = |from, to| from == to || state.links.contains_key(&(from, to));
         [
-            others.iter().all(|other| is_shut(*other, host)),
-            others.iter().all(|other| is_shut(host, *other)),
+            others.iter().all(|other| is_blocked(*other, host)),
+            others.iter().all(|other| is_blocked(host, *other)),
         ]
     }
 
     /// Sets the conditions of all links.
-    pub(super) fn set_weather(&self, weather: Weather) {
-        self.lock().weather = weather;
+    pub(super) fn set_conditions(&self, conditions: LinkConditions) {
+        self.lock().conditions = conditions;
     }
 
     /// Sets a link in one direction.
@@ -180,12 +180,12 @@ impl Net {
         if link == Link::Open {
             state.links.remove(&(from, to));
             let held = std::mem::take(&mut state.held);
-            for parcel in held {
-                if (parcel.from, parcel.to) == (from, to) {
+            for packet in held {
+                if (packet.from, packet.to) == (from, to) {
                     let at = state.now;
-                    state.enqueue(at, parcel);
+                    state.enqueue(at, packet);
                 } else {
-                    state.held.push(parcel);
+                    state.held.push(packet);
                 }
             }
         } else {
@@ -195,8 +195,8 @@ impl Net {
 
     /// Opens all links.
     pub(super) fn open_all(&self) {
-        let shut: BTreeSet<(Host, Host)> = self.lock().links.keys().copied().collect();
-        for (from, to) in shut {
+        let blocked: BTreeSet<(Host, Host)> = self.lock().links.keys().copied().collect();
+        for (from, to) in blocked {
             self.set_link(from, to, Link::Open);
         }
     }
@@ -206,19 +206,19 @@ impl Net {
         let mut state = self.lock();
         let delay = state.delay();
         let at = state.now + delay;
-        let lost_one_in = state.weather.lost_one_in;
-        let parcel = Parcel {
+        let lost_one_in = state.conditions.lost_one_in;
+        let packet = Packet {
             from,
             to,
             streamed: false,
             arrival: Box::new(arrival),
         };
         if from != to && lost_one_in > 0 && state.random.random_ratio(1, lost_one_in) {
-            state.coverage.count(Event::ParcelLost);
-            state.lost.push(parcel);
+            state.coverage.count(Event::PacketLost);
+            state.lost.push(packet);
             return;
         }
-        state.enqueue(at, parcel);
+        state.enqueue(at, packet);
     }
 
     /// Sends a packet that must not overtake the previous one sent with the same `last`.
@@ -232,13 +232,13 @@ impl Net {
         let mut state = self.lock();
         *last = (state.now + state.delay()).max(*last);
         let at = *last;
-        let parcel = Parcel {
+        let packet = Packet {
             from,
             to,
             streamed: true,
             arrival: Box::new(arrival),
         };
-        state.enqueue(at, parcel);
+        state.enqueue(at, packet);
     }
 
     /// Advances the clock to `now`, and delivers every packet that is due.
@@ -246,41 +246,41 @@ impl Net {
         self.lock().now = now;
         loop {
             let mut state = self.lock();
-            let Some(next) = state.under_way.first_entry().filter(|next| next.key().0 <= now) else {
+            let Some(next) = state.in_flight.first_entry().filter(|next| next.key().0 <= now) else {
                 return;
             };
-            let parcel = next.remove();
-            let link = state.links.get(&(parcel.from, parcel.to)).copied();
+            let packet = next.remove();
+            let link = state.links.get(&(packet.from, packet.to)).copied();
             match link.unwrap_or(Link::Open) {
                 Link::Open => {
-                    let process = state.processes.get(&parcel.to).cloned();
+                    let process = state.processes.get(&packet.to).cloned();
                     drop(state);
-                    let _within = process.as_ref().map(|process| process.runtime.enter());
-                    (parcel.arrival)(process.as_ref());
+                    let _runtime = process.as_ref().map(|process| process.runtime.enter());
+                    (packet.arrival)(process.as_ref());
                 }
-                Link::Cut if !parcel.streamed => state.lost.push(parcel),
-                Link::Cut | Link::Clogged => state.held.push(parcel),
+                Link::Cut if !packet.streamed => state.lost.push(packet),
+                Link::Cut | Link::Clogged => state.held.push(packet),
             }
         }
     }
 }
 
 impl State {
-    fn enqueue(&mut self, at: Micros, parcel: Parcel) {
+    fn enqueue(&mut self, at: Micros, packet: Packet) {
         self.sent += 1;
-        self.under_way.insert((at, self.sent), parcel);
+        self.in_flight.insert((at, self.sent), packet);
     }
 
     fn delay(&mut self) -> Micros {
-        let Weather {
+        let LinkConditions {
             delay_min,
             delay_max,
             late_one_in,
             ..
-        } = self.weather;
+        } = self.conditions;
         let usual = self.random.random_range(delay_min..=delay_max);
         if late_one_in > 0 && self.random.random_ratio(1, late_one_in) {
-            self.coverage.count(Event::ParcelLate);
+            self.coverage.count(Event::PacketDelayed);
             return usual * self.random.random_range(2..=100);
         }
         usual

@@ -8,7 +8,7 @@ use eunoe_core::Machine;
 use eunoe_node::config::Config;
 use eunoe_node::custody::attester::SigningParts;
 use eunoe_node::identity::directory::PeerDirectory;
-use eunoe_node::node::{Core, CoreParts};
+use eunoe_node::node::{Node as RealNode, NodeComponents};
 use eunoe_node::peer::calls::Peers;
 use eunoe_types::NodeId;
 use tokio::runtime::Runtime;
@@ -29,16 +29,16 @@ pub(super) struct Node {
     pub(super) disk: Disk,
     /// The time until which it is paused.
     pub(super) paused: Option<Micros>,
-    life: Option<Life>,
+    running: Option<RunningProcess>,
     /// How far its runtime lags behind the simulated time.
     behind: Micros,
 }
 
-struct Life {
+struct RunningProcess {
     runtime: Runtime,
-    core: Core,
+    core: RealNode,
     process: Process,
-    unfit: Arc<Mutex<Option<String>>>,
+    fault: Arc<Mutex<Option<String>>>,
 }
 
 /// The state machines that nodes run.
@@ -58,7 +58,7 @@ impl Node {
             config,
             disk,
             paused: None,
-            life: None,
+            running: None,
             behind: 0,
         }
     }
@@ -70,19 +70,19 @@ impl Node {
 
     /// Whether its process is running.
     pub(super) fn is_up(&self) -> bool {
-        self.life.is_some()
+        self.running.is_some()
     }
 
     /// The server node in the running process.
-    pub(super) fn core(&self) -> Option<&Core> {
-        self.life.as_ref().map(|life| &life.core)
+    pub(super) fn core(&self) -> Option<&RealNode> {
+        self.running.as_ref().map(|running| &running.core)
     }
 
     /// Whether it serves clients.
     pub(super) fn serves(&self) -> bool {
-        self.life
+        self.running
             .as_ref()
-            .is_some_and(|life| lock(&life.process.edge).is_some())
+            .is_some_and(|running| lock(&running.process.edge).is_some())
     }
 
     /// The process's health, formatted for messages.
@@ -91,23 +91,23 @@ impl Node {
     }
 
     /// The fault that requires the process to shut down, if it has reported one.
-    pub(super) fn unfit(&self) -> Option<String> {
-        lock(&self.life.as_ref()?.unfit).clone()
+    pub(super) fn fault(&self) -> Option<String> {
+        lock(&self.running.as_ref()?.fault).clone()
     }
 
     /// Starts a process. If start-up fails, [`Node::fault`] returns the reason.
     pub(super) fn start(&mut self, net: &Net, machines: &Machines) {
         let runtime = settings::runtime();
         let links = Arc::new(Links::new(net.clone(), self.id));
-        let claimed = Arc::clone(&self.disk.claimed);
-        let claim = (!self.disk.is_claimed()).then(|| {
+        let initialised = Arc::clone(&self.disk.initialised);
+        let claim = (!self.disk.is_initialised()).then(|| {
             Box::new(move || {
-                claimed.store(true, Ordering::Relaxed);
+                initialised.store(true, Ordering::Relaxed);
                 Ok(())
-            }) as eunoe_node::node::Claim
+            }) as eunoe_node::node::FirstRunMarker
         });
         let config = self.config.clone();
-        let parts = CoreParts {
+        let parts = NodeComponents {
             directory: PeerDirectory::new(config.placement, config.peer_entries()),
             authorities: Box::new(settings::candidate),
             config,
@@ -120,26 +120,26 @@ impl Node {
             peers: links as Peers,
             blocking: eunoe_raft::Blocking::Inline,
             signing: SigningParts::new(&self.id.0.to_be_bytes(), Box::new(self.disk.cosigned.clone())),
-            claim,
+            first_run_marker: claim,
         };
         let core = {
-            let _within = runtime.enter();
-            Core::new(parts).expect("a simulated node can be constructed")
+            let _runtime = runtime.enter();
+            RealNode::new(parts).expect("a simulated node can be constructed")
         };
-        let (edge, unfit) = (Arc::default(), Arc::default());
+        let (edge, fault) = (Arc::default(), Arc::default());
         let process = Process {
             runtime: runtime.handle().clone(),
             core: Some(core.clone()),
             edge: Arc::clone(&edge),
         };
-        let life = Life {
+        let running = RunningProcess {
             runtime,
             core,
             process: process.clone(),
-            unfit,
+            fault,
         };
-        life.run(edge);
-        self.life = Some(life);
+        running.run(edge);
+        self.running = Some(running);
         self.behind = 0;
         net.set_process(self.host(), Some(process));
     }
@@ -150,20 +150,20 @@ impl Node {
         self.paused = None;
         let lost = self.disk.crash(how, random);
         // Tasks are dropped at their await points.
-        drop(self.life.take());
+        drop(self.running.take());
         lost
     }
 
     /// Runs for one step of simulated time, unless it is paused.
     pub(super) fn step(&mut self, now: Micros, step: Micros) {
-        let Some(life) = &self.life else { return };
+        let Some(running) = &self.running else { return };
         if self.paused.is_some_and(|until| now < until) {
             self.behind += step;
             return;
         }
         self.paused = None;
         let jump = std::mem::take(&mut self.behind);
-        life.runtime.block_on(async {
+        running.runtime.block_on(async {
             if jump > 0 {
                 tokio::time::advance(Duration::from_micros(jump)).await;
             }
@@ -173,19 +173,19 @@ impl Node {
 
     /// Completes and starts the disk syncs that are due.
     pub(super) fn sync(&mut self, now: Micros, random: &mut rand::rngs::SmallRng) {
-        let _within = self.life.as_ref().map(|life| life.runtime.enter());
+        let _runtime = self.running.as_ref().map(|running| running.runtime.enter());
         self.disk.step(now, random);
     }
 
     /// Enters its runtime, so that tasks can be spawned on it.
     pub(super) fn enter(&self) -> Option<tokio::runtime::EnterGuard<'_>> {
-        self.life.as_ref().map(|life| life.runtime.enter())
+        self.running.as_ref().map(|running| running.runtime.enter())
     }
 }
 
-impl Life {
+impl RunningProcess {
     fn run(&self, edge: Arc<Mutex<Option<eunoe_node::chat::Edge>>>) {
-        let (core, unfit) = (self.core.clone(), Arc::clone(&self.unfit));
+        let (core, fault) = (self.core.clone(), Arc::clone(&self.fault));
         self.runtime.spawn(async move {
             let started = async {
                 core.start().await?;
@@ -194,13 +194,13 @@ impl Life {
             };
             match started.await {
                 Ok(serving) => *lock(&edge) = Some(serving),
-                Err(error) => *lock(&unfit) = Some(error.to_string()),
+                Err(error) => *lock(&fault) = Some(error.to_string()),
             }
         });
-        let (core, unfit) = (self.core.clone(), Arc::clone(&self.unfit));
+        let (core, fault) = (self.core.clone(), Arc::clone(&self.fault));
         self.runtime.spawn(async move {
-            let error = core.unfit().await;
-            *lock(&unfit) = Some(error.to_string());
+            let error = core.faulted().await;
+            *lock(&fault) = Some(error.to_string());
         });
     }
 }

@@ -13,29 +13,29 @@ use tokio::task::JoinHandle;
 
 use super::checks::states;
 use super::coverage::Coverage;
-use super::faults::day_jumps::Days;
+use super::faults::day_jumps::DayJumps;
 use super::faults::failpoints;
-use super::faults::injected_bugs::{Broken, Unstable};
+use super::faults::injected_bugs::{InjectedBug, UnstableMachine};
 use super::faults::nemesis::{MS, Plan};
-use super::net::{FAIR, Micros, Net};
+use super::net::{Micros, NORMAL_CONDITIONS, Net};
 use super::node::Machines;
 use super::trace::Trace;
-use super::workload::clients::{Habit, look_around};
+use super::workload::clients::{Workload, read_everything};
 use super::workload::ledger::Ledger;
-use super::workload::request::Asker;
+use super::workload::request::Caller;
 use super::{Shape, World, clock, settings};
 use crate::history::{Client, History, Node as Asked, Outcome, Reply, Step};
 use crate::oracle::{self, liveness};
 
 /// The realm must bootstrap within this time, or liveness is violated.
-pub(super) const BEGIN_MAX: Micros = 60_000 * MS;
+pub(super) const BOOTSTRAP_MAX: Micros = 60_000 * MS;
 /// All nodes must serve again within this time after the faults are healed.
 pub(super) const RECOVER_MAX: Micros = 90_000 * MS;
 /// In-flight commands have completed this long after the faults are healed, because a node abandons a command
 /// after 15 s.
 const SETTLE: Micros = 20_000 * MS;
 /// Separates the RNG of the optional workloads (attachments and day jumps) from the main RNG.
-const LATER: u64 = 0x6c61_7465_7220_6f6e;
+const OPTIONAL_RNG_SALT: u64 = 0x6c61_7465_7220_6f6e;
 /// Number of concurrent clients.
 pub(super) const CLIENTS: u32 = 4;
 
@@ -47,7 +47,7 @@ pub struct Options {
     /// Whether to keep the trace's lines.
     pub keeps_trace: bool,
     /// A bug to inject into the simulated environment.
-    pub broken: Option<Broken>,
+    pub bug: Option<InjectedBug>,
     /// Whether attachments and day jumps may occur. Regression seeds recorded without them need this off.
     pub wide: bool,
     /// A bug to inject into the nodes' code.
@@ -63,7 +63,7 @@ impl Default for Options {
         Self {
             safety_ms: 12_000,
             keeps_trace: false,
-            broken: None,
+            bug: None,
             wide: true,
             #[cfg(feature = "sabotage")]
             sabotage: None,
@@ -80,7 +80,7 @@ pub struct Report {
     /// The events that occurred.
     pub coverage: Coverage,
     /// How often nodes crashed at each failpoint.
-    pub ended_at: BTreeMap<failpoints::Place, u64>,
+    pub failpoint_crashes: BTreeMap<failpoints::CrashPoint, u64>,
     /// The digest of the trace and the client history.
     pub digest: u64,
     /// The trace, if it was kept.
@@ -93,11 +93,11 @@ pub struct Report {
 
 /// Runs a seed on its own thread, so that thread-local state cannot leak between seeds.
 pub fn run(seed: u64, options: Options) -> Report {
-    alone(seed, move || World::new(seed, options).live(options))
+    on_own_thread(seed, move || World::new(seed, options).simulate(options))
 }
 
 /// Runs a simulation on its own thread.
-pub(super) fn alone<T: Send + 'static>(seed: u64, world: impl FnOnce() -> T + Send + 'static) -> T {
+pub(super) fn on_own_thread<T: Send + 'static>(seed: u64, world: impl FnOnce() -> T + Send + 'static) -> T {
     let thread = std::thread::Builder::new().name(format!("seed-{seed}"));
     match thread.spawn(world).map(std::thread::JoinHandle::join) {
         Ok(Ok(report)) => report,
@@ -112,17 +112,23 @@ impl World {
         #[cfg(feature = "sabotage")]
         eunoe_types::sabotage::select(options.sabotage);
         eunoe_raft::seed_elections(random.random());
-        let clocks = clock::Clocks::begin(random.random());
+        let clocks = clock::Clocks::install(random.random());
         let coverage = Coverage::default();
         let net = Net::new(random.random(), coverage.clone());
         // The optional workloads have their own RNG, so that they do not change the seed's other choices.
-        let mut later = SmallRng::seed_from_u64(seed ^ LATER);
-        let mut has = || (later.random_range(0..2) == 0, SmallRng::from_rng(&mut later));
-        let [attaching, days] = [has(), has()].map(|(has, random)| (has && options.wide).then_some(random));
+        let mut optional_rng = SmallRng::seed_from_u64(seed ^ OPTIONAL_RNG_SALT);
+        let mut has = || {
+            (
+                optional_rng.random_range(0..2) == 0,
+                SmallRng::from_rng(&mut optional_rng),
+            )
+        };
+        let [attachment_rng, days] =
+            [has(), has()].map(|(has, random)| (has && options.wide).then_some(random));
         let machines = Machines {
             control: Arc::new(ControlMachine),
-            data: match options.broken {
-                Some(Broken::UnstableApply) => Arc::new(Unstable::new(Arc::new(DataMachine))),
+            data: match options.bug {
+                Some(InjectedBug::UnstableApply) => Arc::new(UnstableMachine::new(Arc::new(DataMachine))),
                 _ => Arc::new(DataMachine),
             },
         };
@@ -143,35 +149,38 @@ impl World {
             plan: Plan::default(),
             coverage,
             trace: Trace::new(options.keeps_trace),
-            shape: Arc::new(AtomicU8::new(Shape::Founded as u8)),
+            shape: Arc::new(AtomicU8::new(Shape::Initial as u8)),
             removed: Arc::default(),
             directory: directory.expect("a directory for snapshots"),
-            unfit: Vec::new(),
-            broken: options.broken,
+            faulted: Vec::new(),
+            bug: options.bug,
             isolated: BTreeMap::new(),
             roots: super::checks::roots::Roots::default(),
-            roots_noted: None,
-            regretted: 0,
+            traced_root: None,
+            last_raced_attempt: 0,
             #[cfg(feature = "failpoints")]
             failpoints: options.failpoints.then(|| failpoints::install(seed as usize)),
             #[cfg(not(feature = "failpoints"))]
             failpoints: None,
-            seen: BTreeSet::new(),
-            attaching,
-            days: days.map(Days::new),
+            violations: BTreeSet::new(),
+            attachment_rng,
+            days: days.map(DayJumps::new),
         }
     }
 
-    fn live(mut self, options: Options) -> Report {
+    fn simulate(mut self, options: Options) -> Report {
         let mut violations = Vec::new();
-        self.found();
-        if !self.pass_until(BEGIN_MAX, World::all_serve) {
-            violations.push(format!("the realm did not bootstrap: {}", self.who_is_late()));
+        self.bootstrap();
+        if !self.run_until(BOOTSTRAP_MAX, World::all_serve) {
+            violations.push(format!(
+                "the realm did not bootstrap: {}",
+                self.describe_stalled_nodes()
+            ));
             return self.report(violations);
         }
-        let stop = self.begin_clients();
+        let stop = self.start_clients();
         let end = self.now + options.safety_ms * MS;
-        self.plan.begin(self.now);
+        self.plan.start(self.now);
         while self.now < end {
             self.arm_failpoints(Some(end));
             self.step();
@@ -179,16 +188,19 @@ impl World {
         self.arm_failpoints(None);
         stop.store(true, Ordering::Relaxed);
         self.heal();
-        if !self.pass_until(RECOVER_MAX, World::all_serve) {
-            violations.push(format!("not all nodes resumed serving: {}", self.who_is_late()));
+        if !self.run_until(RECOVER_MAX, World::all_serve) {
+            violations.push(format!(
+                "not all nodes resumed serving: {}",
+                self.describe_stalled_nodes()
+            ));
             return self.report(violations);
         }
-        self.rest(&mut violations);
+        self.check_after_healing(&mut violations);
         self.report(violations)
     }
 
-    pub(super) fn pass_until(&mut self, most: Micros, holds: fn(&World) -> bool) -> bool {
-        let end = self.now + most;
+    pub(super) fn run_until(&mut self, limit: Micros, holds: fn(&World) -> bool) -> bool {
+        let end = self.now + limit;
         while self.now < end {
             if holds(self) {
                 return true;
@@ -199,12 +211,12 @@ impl World {
     }
 
     /// Steps the simulation until a client task finishes, for at most `limit`. Returns whether it finished.
-    pub(super) fn pass_while(&mut self, most: Micros, doing: &JoinHandle<()>) -> bool {
-        let end = self.now + most;
-        while !doing.is_finished() && self.now < end {
+    pub(super) fn run_until_finished(&mut self, limit: Micros, task: &JoinHandle<()>) -> bool {
+        let end = self.now + limit;
+        while !task.is_finished() && self.now < end {
             self.step();
         }
-        doing.is_finished()
+        task.is_finished()
     }
 
     pub(super) fn all_serve(&self) -> bool {
@@ -216,58 +228,58 @@ impl World {
     pub(super) fn members(&self) -> impl Iterator<Item = &super::node::Node> {
         let shape = self.shape.load(Ordering::Relaxed);
         let (removed, joined) = (self.removed.load(Ordering::Relaxed), shape >= Shape::Grown as u8);
-        let is_member = move |id: u64| id != removed && (id <= super::FOUNDERS || joined);
+        let is_member = move |id: u64| id != removed && (id <= super::BOOTSTRAP_NODES || joined);
         self.nodes.iter().filter(move |node| is_member(node.id.0))
     }
 
-    fn who_is_late(&self) -> String {
+    fn describe_stalled_nodes(&self) -> String {
         let late = self.nodes.iter().filter(|node| !node.serves());
         let late: Vec<String> = late
             .map(|node| format!("node {} (up: {}, {:?})", node.id, node.is_up(), node.health()))
             .collect();
-        let unfit: Vec<String> = self
-            .unfit
+        let faults: Vec<String> = self
+            .faulted
             .iter()
-            .map(|(node, why)| format!("node {node}: {why}"))
+            .map(|(node, fault)| format!("node {node}: {fault}"))
             .collect();
-        format!("{}; faults: [{}]", late.join(", "), unfit.join("; "))
+        format!("{}; faults: [{}]", late.join(", "), faults.join("; "))
     }
 
-    pub(super) fn asker(&self, client: u32) -> Asker {
-        Asker {
+    pub(super) fn caller(&self, client: u32) -> Caller {
+        Caller {
             client: Client(client),
             net: self.net.clone(),
             ledger: self.ledger.clone(),
         }
     }
 
-    pub(super) fn asked(&self) -> Vec<Asked> {
+    pub(super) fn callable_nodes(&self) -> Vec<Asked> {
         self.members()
             .map(|node| Asked(u32::try_from(node.id.0).unwrap_or(u32::MAX)))
             .collect()
     }
 
-    fn begin_clients(&mut self) -> Arc<AtomicBool> {
+    fn start_clients(&mut self) -> Arc<AtomicBool> {
         let stop = Arc::new(AtomicBool::new(false));
-        let nodes = self.asked();
+        let nodes = self.callable_nodes();
         for client in 0..=CLIENTS {
-            let habit = Habit::new(
-                self.asker(client),
+            let workload = Workload::new(
+                self.caller(client),
                 self.random.random(),
                 nodes.clone(),
                 Arc::clone(&stop),
             );
             match client {
-                0 => self.clients.spawn(habit.begin()),
-                _ => self.clients.spawn(habit.live()),
+                0 => self.clients.spawn(workload.create_initial_chats()),
+                _ => self.clients.spawn(workload.run()),
             };
         }
-        if let Some(random) = &mut self.attaching {
+        if let Some(random) = &mut self.attachment_rng {
             let seed = random.random();
-            let habit = Habit::new(self.asker(CLIENTS + 3), seed, nodes, Arc::clone(&stop));
-            self.clients.spawn(habit.attach());
+            let workload = Workload::new(self.caller(CLIENTS + 3), seed, nodes, Arc::clone(&stop));
+            self.clients.spawn(workload.attach());
         }
-        self.begin_to_keep(&stop);
+        self.start_retention_client(&stop);
         stop
     }
 
@@ -275,7 +287,7 @@ impl World {
     fn heal(&mut self) {
         self.plan.end();
         self.net.open_all();
-        self.net.set_weather(FAIR);
+        self.net.set_conditions(NORMAL_CONDITIONS);
         for at in 0..self.nodes.len() {
             self.nodes[at].paused = None;
             self.nodes[at].disk.recover();
@@ -285,7 +297,7 @@ impl World {
     }
 
     /// Runs the final checks: every node serves every read, and erasures complete.
-    fn rest(&mut self, violations: &mut Vec<String>) {
+    fn check_after_healing(&mut self, violations: &mut Vec<String>) {
         let settled = self.now + SETTLE;
         while self.now < settled {
             self.step();
@@ -294,22 +306,22 @@ impl World {
         if let Some(late) = erased {
             violations.push(late);
         }
-        violations.extend(self.await_end_of_days());
+        violations.extend(self.await_expiry_and_purge());
         let quiet = self.ledger.now() + 1;
         self.step();
         self.step();
-        let (asker, nodes) = (self.asker(CLIENTS + 1), self.asked());
-        let looking = self.clients.spawn(look_around(asker, nodes));
-        if !self.pass_while(RECOVER_MAX, &looking) {
+        let (caller, nodes) = (self.caller(CLIENTS + 1), self.callable_nodes());
+        let reading = self.clients.spawn(read_everything(caller, nodes));
+        if !self.run_until_finished(RECOVER_MAX, &reading) {
             violations.push("reads did not complete after all faults were healed".to_owned());
         }
-        if !self.look_at_roots() {
+        if !self.check_roots() {
             violations.push("could not determine which shares must and must not exist".to_owned());
         }
         violations.extend(states::check(&self.nodes));
-        let history = self.ledger.book().history.clone();
+        let history = self.ledger.state().history.clone();
         violations.extend(
-            oracle::check_deaf(&history, u64::from(settings::LEASE_S) * 1_000)
+            oracle::check_with_fence_lag(&history, u64::from(settings::LEASE_S) * 1_000)
                 .iter()
                 .map(ToString::to_string),
         );
@@ -319,7 +331,7 @@ impl World {
                 .chain(&liveness::files_agree(&history, quiet))
                 .map(ToString::to_string),
         );
-        for call in history.calls().iter().filter(|call| call.begun >= quiet) {
+        for call in history.calls().iter().filter(|call| call.started >= quiet) {
             use crate::history::Refusal::{Erased, NotFound};
             // Data that was erased as a whole may be reported as erased or not found. Every other call must
             // succeed.
@@ -336,7 +348,7 @@ impl World {
         let shape = self.shape.load(Ordering::Relaxed);
         let lost = shape == Shape::Shrinking as u8 || shape == Shape::Growing as u8;
         let goal = if lost {
-            Step::DestroyedByMost
+            Step::DestroyedByThreshold
         } else {
             Step::Destroyed
         };
@@ -348,14 +360,14 @@ impl World {
             if self.now >= end {
                 return Some(format!("erasures did not complete: {pending:?}"));
             }
-            let asker = self.asker(CLIENTS + 1);
-            let (node, numbers) = (self.asked()[0], pending);
-            let looking = self.clients.spawn(async move {
+            let caller = self.caller(CLIENTS + 1);
+            let (node, numbers) = (self.callable_nodes()[0], pending);
+            let reading = self.clients.spawn(async move {
                 for number in numbers {
-                    let _written_down = asker.look(node, number).await;
+                    let _recorded = caller.get_erasure(node, number).await;
                 }
             });
-            self.pass_while(end - self.now, &looking);
+            self.run_until_finished(end - self.now, &reading);
             for _ in 0..200 {
                 self.step();
             }
@@ -364,31 +376,31 @@ impl World {
 
     /// The erasures that clients saw as fenced, but neither at `goal` nor cancelled.
     fn unfinished(&self, goal: Step) -> Vec<crate::history::ErasureNo> {
-        let book = self.ledger.book();
-        let (mut steps, mut back) = (BTreeMap::new(), BTreeSet::new());
-        for call in book.history.calls() {
+        let state = self.ledger.state();
+        let (mut steps, mut cancelled) = (BTreeMap::new(), BTreeSet::new());
+        for call in state.history.calls() {
             if let Some(Reply::Erasure(erasure)) = call.reply() {
                 let step = steps.entry(erasure.id).or_insert(erasure.step);
                 *step = (*step).max(erasure.step);
-                if erasure.step == Step::TakenBack {
-                    back.insert(erasure.id);
+                if erasure.step == Step::Cancelled {
+                    cancelled.insert(erasure.id);
                 }
             }
         }
-        steps.retain(|id, step| *step >= Step::Fenced && *step < goal && !back.contains(id));
+        steps.retain(|id, step| *step >= Step::Fenced && *step < goal && !cancelled.contains(id));
         steps.into_keys().collect()
     }
 
     fn report(mut self, mut violations: Vec<String>) -> Report {
-        violations.extend(std::mem::take(&mut self.seen));
-        let history = self.ledger.book().history.clone();
+        violations.extend(std::mem::take(&mut self.violations));
+        let history = self.ledger.state().history.clone();
         for call in history.calls() {
             self.trace.note(self.now, format_args!("{call:?}"));
         }
         Report {
             violations,
             coverage: self.coverage.clone(),
-            ended_at: self.ended_at(),
+            failpoint_crashes: self.failpoint_crashes(),
             digest: self.trace.digest(),
             trace: self.trace.lines().to_vec(),
             history,

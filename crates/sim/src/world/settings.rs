@@ -9,7 +9,7 @@ use eunoe_node::config::{
     AuditConfig, Config, Erasure, Limits, Listen, LogConfig, Member, TelemetryConfig, TlsConfig, VaultConfig,
     WebConfig,
 };
-use eunoe_node::identity::candidate::{Candidate, Unvouched};
+use eunoe_node::identity::candidate::{Candidate, CertificateRejection};
 use eunoe_node::identity::peer::{IdentityError, PeerIdentity};
 use eunoe_raft::RaftConfig;
 use eunoe_types::{NodeId, Realm};
@@ -45,10 +45,10 @@ pub(super) fn raft() -> RaftConfig {
 }
 
 /// The configuration of a node in a cluster bootstrapped by `bootstrap_nodes`. Any other node joins it.
-pub(super) fn node(id: NodeId, founders: &[NodeId]) -> Config {
-    let nowhere = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));
-    let mut members: Vec<Member> = founders.iter().map(|id| member(*id)).collect();
-    let join = !founders.contains(&id);
+pub(super) fn node(id: NodeId, bootstrap_nodes: &[NodeId]) -> Config {
+    let unused = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));
+    let mut members: Vec<Member> = bootstrap_nodes.iter().map(|id| member(*id)).collect();
+    let join = !bootstrap_nodes.contains(&id);
     if join {
         members.push(member(id));
     }
@@ -63,9 +63,9 @@ pub(super) fn node(id: NodeId, founders: &[NodeId]) -> Config {
         recovery: false,
         placement: Policy::Eu27,
         listen: Listen {
-            client: nowhere,
-            peer: nowhere,
-            admin: nowhere,
+            client: unused,
+            peer: unused,
+            admin: unused,
         },
         tls: TlsConfig {
             ca: PathBuf::new(),
@@ -118,7 +118,7 @@ pub(super) fn certificate(id: NodeId) -> String {
 }
 
 /// The identity in a simulated certificate. Every node trusts its authority.
-pub(super) fn candidate(certificate: &str) -> Result<Candidate, Unvouched> {
+pub(super) fn candidate(certificate: &str) -> Result<Candidate, CertificateRejection> {
     let id = certificate.parse().map_err(|_| IdentityError::Malformed)?;
     let member = member(NodeId(id));
     Ok(Candidate {

@@ -14,7 +14,7 @@ const LINES_MAX: usize = 200_000;
 
 /// The traced state of a group on a node.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-struct Seen {
+struct GroupState {
     term: u64,
     leader: Option<NodeId>,
     applied: u64,
@@ -25,16 +25,16 @@ struct Seen {
 pub(super) struct Trace {
     digest: u64,
     lines: Vec<String>,
-    seen: BTreeMap<(NodeId, GroupId), Seen>,
+    states: BTreeMap<(NodeId, GroupId), GroupState>,
     leaders: BTreeMap<GroupId, NodeId>,
-    keeps: bool,
+    keeps_lines: bool,
 }
 
 impl Trace {
     /// Creates an empty trace that keeps either its lines or only their digest.
-    pub(super) fn new(keeps: bool) -> Self {
+    pub(super) fn new(keeps_lines: bool) -> Self {
         Self {
-            keeps,
+            keeps_lines,
             ..Self::default()
         }
     }
@@ -46,13 +46,13 @@ impl Trace {
         for byte in line.bytes().chain([b'\n']) {
             self.digest = (self.digest ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3);
         }
-        if self.keeps && self.lines.len() < LINES_MAX {
+        if self.keeps_lines && self.lines.len() < LINES_MAX {
             self.lines.push(line);
         }
     }
 
     /// Records what changed on the nodes.
-    pub(super) fn look(&mut self, now: Micros, nodes: &[Node], coverage: &Coverage) {
+    pub(super) fn record_changes(&mut self, now: Micros, nodes: &[Node], coverage: &Coverage) {
         for node in nodes {
             let Some(core) = node.core() else { continue };
             for group in core.raft().groups() {
@@ -60,13 +60,13 @@ impl Trace {
                 // members.
                 let (watched, applied) = (group.watch_leadership(), group.applied());
                 let lead = watched.borrow();
-                let seen = Seen {
+                let state = GroupState {
                     term: lead.term,
                     leader: lead.leader,
                     applied: applied.map_or(0, |at| at.index),
                 };
                 let key = (node.id, group.id());
-                if self.seen.insert(key, seen) == Some(seen) {
+                if self.states.insert(key, state) == Some(state) {
                     continue;
                 }
                 if lead.is_leader && self.leaders.insert(group.id(), node.id) != Some(node.id) {
@@ -74,7 +74,7 @@ impl Trace {
                 }
                 self.note(
                     now,
-                    format_args!("node {} group {} {seen:?}", node.id, group.id()),
+                    format_args!("node {} group {} {state:?}", node.id, group.id()),
                 );
             }
         }

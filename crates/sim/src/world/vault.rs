@@ -38,7 +38,7 @@ impl MemVault {
         self.lock().secrets.remove(&slot);
     }
 
-    fn answering(&self) -> Result<MutexGuard<'_, State>, VaultError> {
+    fn lock_if_healthy(&self) -> Result<MutexGuard<'_, State>, VaultError> {
         let state = self.lock();
         if state.fails {
             let source = io::Error::other("the vault is not responding");
@@ -64,9 +64,9 @@ impl ErasableVault for MemVault {
     }
 
     fn put(&self, slot: Slot, secret: &SecretBytes) -> Result<(), VaultError> {
-        let mut state = self.answering()?;
+        let mut state = self.lock_if_healthy()?;
         match state.secrets.get(&slot) {
-            Some(kept) if kept.expose() != secret.expose() => return Err(VaultError::Taken(slot)),
+            Some(stored) if stored.expose() != secret.expose() => return Err(VaultError::Taken(slot)),
             Some(_) => return Ok(()),
             None => {}
         }
@@ -76,19 +76,19 @@ impl ErasableVault for MemVault {
     }
 
     fn get(&self, slot: Slot) -> Result<SecretBytes, VaultError> {
-        let state = self.answering()?;
-        let kept = state.secrets.get(&slot).ok_or(VaultError::NotFound(slot))?;
-        Ok(SecretBytes::from(kept.expose()))
+        let state = self.lock_if_healthy()?;
+        let stored = state.secrets.get(&slot).ok_or(VaultError::NotFound(slot))?;
+        Ok(SecretBytes::from(stored.expose()))
     }
 
     fn destroy(&self, slot: Slot) -> Result<Destroyed, VaultError> {
-        let mut state = self.answering()?;
+        let mut state = self.lock_if_healthy()?;
         state.counter += 1;
         state.secrets.remove(&slot);
         Ok(Destroyed::Now)
     }
 
     fn list(&self) -> Result<Vec<Slot>, VaultError> {
-        Ok(self.answering()?.secrets.keys().copied().collect())
+        Ok(self.lock_if_healthy()?.secrets.keys().copied().collect())
     }
 }

@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 
 use eunoe_sim::world::coverage::Coverage;
 use eunoe_sim::world::faults::scenarios::half_removed;
-use eunoe_sim::world::{Broken, Options, run};
+use eunoe_sim::world::{InjectedBug, Options, run};
 
 /// Regression seeds, each with the bug that it found. What a seed does depends on the current code, so
 /// passing does not prove that the bug is absent, but they are cheap to run.
-const FOUND: &[(u64, &str)] = &[
+const REGRESSIONS: &[(u64, &str)] = &[
     (1, "a node busy-looped while waiting for the realm (custodian)"),
     (
         4,
@@ -54,7 +54,7 @@ const FOUND: &[(u64, &str)] = &[
 ];
 
 /// Regression seeds that run with attachments and day jumps.
-const FOUND_WIDE: &[(u64, &str)] = &[
+const REGRESSIONS_WIDE: &[(u64, &str)] = &[
     (
         224,
         "a former leader never purged log entries that a follower had needed",
@@ -95,7 +95,7 @@ const ALWAYS: std::ops::Range<u64> = 1_000..1_030;
 /// Seeds in which a node's removal completes, which happens in one seed in fifteen.
 const REMOVING: [u64; 2] = [78, 106];
 /// An injected bug must be detected within these seeds.
-const SOON: std::ops::Range<u64> = 1..41;
+const DETECTION_SEEDS: std::ops::Range<u64> = 1..41;
 
 fn violations(seed: u64, options: Options) -> Vec<String> {
     run(seed, options).violations
@@ -109,7 +109,7 @@ fn narrow() -> Options {
     }
 }
 
-fn all_well(seeds: impl Iterator<Item = u64>, options: Options) -> Coverage {
+fn assert_no_violations(seeds: impl Iterator<Item = u64>, options: Options) -> Coverage {
     let coverage = Coverage::default();
     for seed in seeds {
         let report = run(seed, options);
@@ -124,21 +124,21 @@ fn all_well(seeds: impl Iterator<Item = u64>, options: Options) -> Coverage {
 }
 
 #[test]
-fn promises_are_kept_whatever_goes_wrong() {
-    let coverage = all_well(ALWAYS, Options::default());
-    coverage.add(&all_well(REMOVING.into_iter(), narrow()));
+fn guarantees_hold_under_all_faults() {
+    let coverage = assert_no_violations(ALWAYS, Options::default());
+    coverage.add(&assert_no_violations(REMOVING.into_iter(), narrow()));
     let missing = coverage.missing();
     assert!(missing.is_empty(), "never happened: {missing:?}\n{coverage}");
 }
 
 #[test]
-fn what_was_found_once_is_not_found_again() {
-    all_well(FOUND.iter().map(|(seed, _)| *seed), narrow());
-    all_well(FOUND_WIDE.iter().map(|(seed, _)| *seed), Options::default());
+fn regression_seeds_pass() {
+    assert_no_violations(REGRESSIONS.iter().map(|(seed, _)| *seed), narrow());
+    assert_no_violations(REGRESSIONS_WIDE.iter().map(|(seed, _)| *seed), Options::default());
 }
 
 #[test]
-fn the_same_seed_does_the_same() {
+fn the_same_seed_gives_the_same_trace() {
     let mut digests = BTreeSet::new();
     for seed in [7, 21, 77] {
         let options = Options {
@@ -161,44 +161,44 @@ fn the_same_seed_does_the_same() {
 
 /// A directed version of the bug that seed 50065 found in a workload without cancellations.
 #[test]
-fn a_node_whose_removal_stopped_halfway_holds_up_no_erasure() {
+fn a_half_removed_node_does_not_block_erasures() {
     assert_eq!(half_removed(1), Ok(()));
 }
 
-fn found_soon(what: &str, options: Options) {
-    let found = SOON
+fn assert_detected(what: &str, options: Options) {
+    let found = DETECTION_SEEDS
         .into_iter()
         .find(|seed| !violations(*seed, options).is_empty());
-    let seed = found.unwrap_or_else(|| panic!("{what} was not found in {} seeds", SOON.count()));
+    let seed = found.unwrap_or_else(|| panic!("{what} was not found in {} seeds", DETECTION_SEEDS.count()));
     eprintln!("{what}: found with seed {seed}");
 }
 
 #[test]
 fn a_disk_that_does_not_sync_is_found() {
-    broken(Broken::SkippedSync);
+    assert_bug_detected(InjectedBug::SkippedSync);
 }
 
 #[test]
 fn a_snapshot_that_is_not_flushed_is_found() {
-    broken(Broken::UnflushedSnapshot);
+    assert_bug_detected(InjectedBug::UnflushedSnapshot);
 }
 
 #[test]
 fn a_node_id_that_is_used_again_is_found() {
-    broken(Broken::ReusedNodeId);
+    assert_bug_detected(InjectedBug::ReusedNodeId);
 }
 
 #[test]
 fn an_apply_that_differs_is_found() {
-    broken(Broken::UnstableApply);
+    assert_bug_detected(InjectedBug::UnstableApply);
 }
 
-fn broken(broken: Broken) {
+fn assert_bug_detected(bug: InjectedBug) {
     let options = Options {
-        broken: Some(broken),
+        bug: Some(bug),
         ..narrow()
     };
-    found_soon(&format!("{broken:?}"), options);
+    assert_detected(&format!("{bug:?}"), options);
 }
 
 /// Crashes nodes at protocol failpoints, in addition to all other faults.
@@ -206,7 +206,7 @@ fn broken(broken: Broken) {
 mod failpoints {
     use std::collections::BTreeMap;
 
-    use eunoe_sim::world::faults::failpoints::places;
+    use eunoe_sim::world::faults::failpoints::crash_points;
 
     use super::*;
 
@@ -215,8 +215,8 @@ mod failpoints {
     const SEEDS: std::ops::Range<u64> = 2_000..2_031;
 
     #[test]
-    fn e11_promises_are_kept_when_nodes_end_at_every_step_of_an_epoch_in_every_role() {
-        let mut ended = BTreeMap::new();
+    fn e11_guarantees_hold_with_crashes_at_every_rekey_step_in_every_role() {
+        let mut crashes = BTreeMap::new();
         for seed in SEEDS {
             let options = Options {
                 safety_ms: 24_000,
@@ -229,16 +229,16 @@ mod failpoints {
                 "seed {seed}: {:#?}",
                 report.violations
             );
-            for (place, times) in report.ended_at {
-                *ended.entry(place).or_insert(0) += times;
+            for (point, times) in report.failpoint_crashes {
+                *crashes.entry(point).or_insert(0) += times;
             }
         }
-        let missing: Vec<_> = places()
+        let missing: Vec<_> = crash_points()
             .into_iter()
-            .filter(|place| !ended.contains_key(place))
+            .filter(|point| !crashes.contains_key(point))
             .collect();
-        assert!(missing.is_empty(), "no node crashed at {missing:?}: {ended:#?}");
-        eprintln!("{ended:#?}");
+        assert!(missing.is_empty(), "no node crashed at {missing:?}: {crashes:#?}");
+        eprintln!("{crashes:#?}");
     }
 }
 
@@ -248,56 +248,56 @@ mod sabotage {
 
     use super::*;
 
-    fn sabotaged(sabotage: Sabotage) {
+    fn assert_sabotage_detected(sabotage: Sabotage) {
         let options = Options {
             sabotage: Some(sabotage),
             ..narrow()
         };
-        found_soon(&format!("{sabotage:?}"), options);
+        assert_detected(&format!("{sabotage:?}"), options);
     }
 
     #[test]
-    fn an_answer_before_the_commit_is_found() {
-        sabotaged(Sabotage::AckBeforeCommit);
+    fn an_ack_before_the_commit_is_found() {
+        assert_sabotage_detected(Sabotage::AckBeforeCommit);
     }
 
     #[test]
     fn a_stale_read_is_found() {
-        sabotaged(Sabotage::StaleRead);
+        assert_sabotage_detected(Sabotage::StaleRead);
     }
 
     #[test]
     fn a_skipped_control_barrier_is_found() {
-        sabotaged(Sabotage::SkipControlBarrier);
+        assert_sabotage_detected(Sabotage::SkipControlBarrier);
     }
 
     #[test]
     fn a_lease_without_a_round_is_found() {
-        sabotaged(Sabotage::LeaseWithoutRound);
+        assert_sabotage_detected(Sabotage::LeaseWithoutRound);
     }
 
     #[test]
     fn an_effect_of_an_entry_rather_than_of_the_state_is_found() {
-        sabotaged(Sabotage::EffectOnEntry);
+        assert_sabotage_detected(Sabotage::EffectOnEntry);
     }
 
     #[test]
-    fn a_share_that_is_counted_and_not_kept_is_found() {
-        sabotaged(Sabotage::UnkeptShareCounts);
+    fn a_share_that_is_counted_but_not_stored_is_found() {
+        assert_sabotage_detected(Sabotage::UnstoredShareCounts);
     }
 
     #[test]
-    fn what_is_called_destroyed_too_early_is_found() {
-        sabotaged(Sabotage::DestroyedEarly);
+    fn a_premature_destroyed_state_is_found() {
+        assert_sabotage_detected(Sabotage::DestroyedEarly);
     }
 
     #[test]
-    fn a_word_before_the_deed_is_found() {
-        sabotaged(Sabotage::WordBeforeDeed);
+    fn an_attestation_before_the_destruction_is_found() {
+        assert_sabotage_detected(Sabotage::AttestBeforeDestroy);
     }
 
     #[test]
-    fn a_switch_to_an_attempt_that_was_given_up_is_found() {
-        sabotaged(Sabotage::StaleSwitch);
+    fn a_switch_to_an_aborted_attempt_is_found() {
+        assert_sabotage_detected(Sabotage::StaleSwitch);
     }
 }

@@ -4,7 +4,7 @@
 use bytes::Bytes;
 
 use super::log::{A, B, LogHarness, append, completion, indexes, record, wait};
-use super::state::{StateHarness, everything, put};
+use super::state::{StateHarness, all_rows, put};
 use crate::{LogEngine, StateEngine, StateFactory};
 
 /// A broken disk must cause an error within this many writes.
@@ -22,11 +22,11 @@ pub trait LogFaults: LogHarness {
 
 /// Checks every guarantee of [`LogEngine`] about crashes and I/O errors.
 pub fn log_fault_suite<H: LogFaults>(harness: &mut H) {
-    what_completed_survives_a_crash(harness);
-    a_failed_write_is_reported_and_the_last(harness);
+    completed_writes_survive_a_crash(harness);
+    a_failed_write_is_reported_and_stops_the_log(harness);
 }
 
-fn what_completed_survives_a_crash<H: LogFaults>(harness: &mut H) {
+fn completed_writes_survive_a_crash<H: LogFaults>(harness: &mut H) {
     let mut log = harness.create();
     for round in 0..5 {
         let before = round * 10;
@@ -55,7 +55,7 @@ fn what_completed_survives_a_crash<H: LogFaults>(harness: &mut H) {
     }
 }
 
-fn a_failed_write_is_reported_and_the_last<H: LogFaults>(harness: &mut H) {
+fn a_failed_write_is_reported_and_stops_the_log<H: LogFaults>(harness: &mut H) {
     let log = harness.create();
     append(&log, A, 1..=5);
     harness.break_disk(&log);
@@ -116,7 +116,7 @@ pub trait StateFaults: StateHarness {
 
 /// Checks every guarantee of [`StateEngine`] about crashes and I/O errors.
 pub fn state_fault_suite<H: StateFaults>(harness: &mut H) {
-    what_is_left_is_a_prefix(harness);
+    a_crash_leaves_a_prefix_of_the_commits(harness);
     a_failed_flush_is_reported_and_stops_the_state(harness);
 }
 
@@ -137,14 +137,14 @@ fn prefix<E: StateEngine>(engine: &E) -> u64 {
         expected.push(format!("last={applied:04}"));
     }
     assert_eq!(
-        everything(&engine.view()),
+        all_rows(&engine.view()),
         expected,
         "the state does not match its applied position"
     );
     applied
 }
 
-fn what_is_left_is_a_prefix<H: StateFaults>(harness: &mut H) {
+fn a_crash_leaves_a_prefix_of_the_commits<H: StateFaults>(harness: &mut H) {
     let mut factory = harness.create();
     let mut at = 0;
     for _ in 0..3 {
@@ -154,13 +154,13 @@ fn what_is_left_is_a_prefix<H: StateFaults>(harness: &mut H) {
         (at + 21..=at + 30).for_each(|position| commit(&engine, position));
         factory = harness.crash(factory, vec![engine]);
         let engine = factory.open(super::state::A).expect("it opens");
-        let left = prefix(&engine);
+        let recovered = prefix(&engine);
         assert!(
-            (at + 20..=at + 30).contains(&left),
-            "position {left} after a flush at {}",
+            (at + 20..=at + 30).contains(&recovered),
+            "position {recovered} after a flush at {}",
             at + 20
         );
-        at = left;
+        at = recovered;
     }
 }
 

@@ -25,12 +25,12 @@ pub fn log_suite<H: LogHarness>(harness: &mut H) {
     an_empty_log_is_empty(harness);
     records_are_read_back(harness);
     reads_are_bounded(harness);
-    truncation_drops_the_end(harness);
-    purge_drops_the_beginning(harness);
+    truncation_drops_a_suffix(harness);
+    purge_drops_a_prefix(harness);
     purge_beyond_the_end_moves_the_log(harness);
     metadata_is_kept_per_group(harness);
     completions_come_in_order(harness);
-    a_renewed_log_goes_on(harness);
+    the_log_continues_after_forced_compaction(harness);
     a_hole_stops_the_log(harness);
 }
 
@@ -68,10 +68,10 @@ pub(super) fn append<L: LogEngine>(log: &L, group: GroupId, indexes: std::ops::R
 
 pub(super) fn indexes<L: LogEngine>(log: &L, group: GroupId) -> Vec<u64> {
     let read = log.read(group, 0, u64::MAX, usize::MAX).expect("it reads");
-    let sound = read
+    let intact = read
         .iter()
         .all(|found| *found == record(found.index, found.data.len()));
-    assert!(sound, "a record differs from the one appended");
+    assert!(intact, "a record differs from the one appended");
     read.iter().map(|record| record.index).collect()
 }
 
@@ -81,14 +81,14 @@ fn ends<L: LogEngine>(log: &L, group: GroupId) -> (Option<u64>, Option<u64>) {
 }
 
 /// Runs `check` before and after reopening the log.
-fn twice<H: LogHarness>(harness: &mut H, log: H::Log, check: impl Fn(&H::Log)) {
+fn check_across_reopen<H: LogHarness>(harness: &mut H, log: H::Log, check: impl Fn(&H::Log)) {
     check(&log);
     check(&harness.reopen(log));
 }
 
 fn an_empty_log_is_empty<H: LogHarness>(harness: &mut H) {
     let log = harness.create();
-    twice(harness, log, |log| {
+    check_across_reopen(harness, log, |log| {
         assert_eq!(log.group(A), GroupLog::default());
         assert!(indexes(log, A).is_empty());
         assert_eq!((log.live_bytes(A), log.pinning_group()), (0, None));
@@ -101,7 +101,7 @@ fn records_are_read_back<H: LogHarness>(harness: &mut H) {
     append(&log, B, 100..=102);
     append(&log, A, 4..=5);
     wait(|done| log.append(A, Vec::new(), done));
-    twice(harness, log, |log| {
+    check_across_reopen(harness, log, |log| {
         assert_eq!(indexes(log, A), [1, 2, 3, 4, 5]);
         assert_eq!(indexes(log, B), [100, 101, 102]);
         assert_eq!(ends(log, A), (Some(1), Some(5)));
@@ -114,7 +114,7 @@ fn records_are_read_back<H: LogHarness>(harness: &mut H) {
 fn reads_are_bounded<H: LogHarness>(harness: &mut H) {
     let log = harness.create();
     append(&log, A, 1..=10);
-    twice(harness, log, |log| {
+    check_across_reopen(harness, log, |log| {
         let read = |from, to, bytes_max| -> Vec<u64> {
             let records = log.read(A, from, to, bytes_max).expect("it reads");
             records.iter().map(|record| record.index).collect()
@@ -128,7 +128,7 @@ fn reads_are_bounded<H: LogHarness>(harness: &mut H) {
     });
 }
 
-fn truncation_drops_the_end<H: LogHarness>(harness: &mut H) {
+fn truncation_drops_a_suffix<H: LogHarness>(harness: &mut H) {
     let log = harness.create();
     append(&log, A, 1..=10);
     wait(|done| log.truncate_after(A, Some(6), done));
@@ -139,18 +139,18 @@ fn truncation_drops_the_end<H: LogHarness>(harness: &mut H) {
     assert_eq!(indexes(&log, A), [1, 2, 3, 4, 5, 6, 7, 8]);
     assert_eq!(log.live_bytes(A), 160);
     wait(|done| log.truncate_after(A, None, done));
-    twice(harness, log, |log| {
+    check_across_reopen(harness, log, |log| {
         assert_eq!(ends(log, A), (None, None));
         assert_eq!(log.live_bytes(A), 0);
     });
 }
 
-fn purge_drops_the_beginning<H: LogHarness>(harness: &mut H) {
+fn purge_drops_a_prefix<H: LogHarness>(harness: &mut H) {
     let log = harness.create();
     append(&log, A, 1..=10);
     wait(|done| log.purge(A, 4, Bytes::from_static(b"four"), done));
     wait(|done| log.purge(A, 2, Bytes::from_static(b"two"), done));
-    twice(harness, log, |log| {
+    check_across_reopen(harness, log, |log| {
         assert_eq!(indexes(log, A), [5, 6, 7, 8, 9, 10]);
         assert_eq!(log.group(A).purged, Some((4, Bytes::from_static(b"four"))));
         assert_eq!(log.live_bytes(A), 120);
@@ -166,7 +166,7 @@ fn purge_beyond_the_end_moves_the_log<H: LogHarness>(harness: &mut H) {
     append(&log, A, 51..=52);
     wait(|done| log.truncate_after(A, Some(50), done));
     append(&log, A, 51..=51);
-    twice(harness, log, |log| assert_eq!(indexes(log, A), [51]));
+    check_across_reopen(harness, log, |log| assert_eq!(indexes(log, A), [51]));
 }
 
 fn metadata_is_kept_per_group<H: LogHarness>(harness: &mut H) {
@@ -176,7 +176,7 @@ fn metadata_is_kept_per_group<H: LogHarness>(harness: &mut H) {
         wait(|done| log.save_vote(A, Bytes::from(vote), done));
     }
     wait(|done| log.save_vote(B, Bytes::from_static(b"other"), done));
-    twice(harness, log, |log| {
+    check_across_reopen(harness, log, |log| {
         let (a, b) = (log.group(A), log.group(B));
         assert_eq!(a.vote.as_deref(), Some(&b"second"[..]));
         assert_eq!(a.committed.as_deref(), Some(&b"committed before second"[..]));
@@ -202,25 +202,25 @@ fn completions_come_in_order<H: LogHarness>(harness: &mut H) {
     }
     drop(log);
     drop(sender);
-    let seen: Vec<(u64, bool)> = receiver.iter().collect();
+    let completed: Vec<(u64, bool)> = receiver.iter().collect();
     let expected: Vec<(u64, bool)> = (1..=200).map(|index| (index, true)).collect();
     assert_eq!(
-        seen, expected,
+        completed, expected,
         "all writes complete in order before the log is dropped"
     );
 }
 
-fn a_renewed_log_goes_on<H: LogHarness>(harness: &mut H) {
+fn the_log_continues_after_forced_compaction<H: LogHarness>(harness: &mut H) {
     let log = harness.create();
     append(&log, A, 1..=3);
     let before = log.files();
-    wait(|done| log.renew(done));
+    wait(|done| log.rotate(done));
     append(&log, A, 4..=5);
-    wait(|done| log.renew(done));
-    wait(|done| log.renew(done));
+    wait(|done| log.rotate(done));
+    wait(|done| log.rotate(done));
     let after = log.files();
     assert!(before.0 <= after.0 && before.1 <= after.1);
-    twice(harness, log, |log| assert_eq!(indexes(log, A), [1, 2, 3, 4, 5]));
+    check_across_reopen(harness, log, |log| assert_eq!(indexes(log, A), [1, 2, 3, 4, 5]));
 }
 
 fn a_hole_stops_the_log<H: LogHarness>(harness: &mut H) {

@@ -141,7 +141,7 @@ fn run<L: LogEngine>(log: &L, models: &mut BTreeMap<GroupId, Model>, step: &LogS
             let log_id = Bytes::from(index.to_le_bytes().to_vec());
             if model.purged.as_ref().is_none_or(|(purged, _)| *purged < index) {
                 model.purged = Some((index, log_id.clone()));
-                model.records.retain(|held, _| *held > index);
+                model.records.retain(|stored, _| *stored > index);
             }
             log.purge(group, index, log_id, done);
         }

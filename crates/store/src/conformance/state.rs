@@ -23,16 +23,16 @@ pub trait StateHarness {
 
 /// Checks every guarantee of [`StateEngine`] and [`StateFactory`] that can be tested without fault injection.
 pub fn state_suite<H: StateHarness>(harness: &mut H) {
-    a_commit_is_seen_whole(harness);
-    a_view_does_not_move(harness);
+    a_commit_is_atomic(harness);
+    a_view_ignores_later_commits(harness);
     scans_are_ordered_and_bounded(harness);
-    rows_are_found_wherever_others_were(harness);
-    the_stores_own_keys_are_out_of_reach(harness);
+    scans_find_rows_inserted_among_deleted_ones(harness);
+    reserved_keys_are_inaccessible(harness);
     flushed_state_survives(harness);
-    a_snapshot_is_the_state(harness);
-    a_copy_is_of_the_position_that_it_says(harness);
-    a_replaced_state_is_the_snapshot(harness);
-    groups_are_apart(harness);
+    a_snapshot_captures_the_state(harness);
+    a_checkpoint_matches_its_reported_position(harness);
+    a_replaced_state_matches_the_snapshot(harness);
+    groups_are_isolated(harness);
 }
 
 /// Number of checkpoints taken while another thread commits.
@@ -47,7 +47,7 @@ pub(super) fn put(rows: &[(&str, &str)]) -> Changes {
         .collect()
 }
 
-pub(super) fn everything(view: &impl StateView) -> Vec<String> {
+pub(super) fn all_rows(view: &impl StateView) -> Vec<String> {
     let range = ScanRange {
         from: &[],
         to: &[0xff; 8],
@@ -62,7 +62,7 @@ pub(super) fn everything(view: &impl StateView) -> Vec<String> {
         .collect()
 }
 
-fn a_commit_is_seen_whole<H: StateHarness>(harness: &mut H) {
+fn a_commit_is_atomic<H: StateHarness>(harness: &mut H) {
     let factory = harness.create();
     let engine = factory.open(A).expect("open succeeds");
     assert_eq!(engine.applied().expect("read succeeds"), None);
@@ -72,7 +72,7 @@ fn a_commit_is_seen_whole<H: StateHarness>(harness: &mut H) {
     let mut changes = put(&[("b", "3"), ("c", "")]);
     changes.insert(b"a".to_vec(), None);
     engine.commit(changes, b"8").expect("commit succeeds");
-    assert_eq!(everything(&engine.view()), ["b=3", "c="]);
+    assert_eq!(all_rows(&engine.view()), ["b=3", "c="]);
     assert_eq!(engine.view().get(b"a").expect("read succeeds"), None);
     assert_eq!(engine.view().get(b"c").expect("read succeeds"), Some(Vec::new()));
     assert_eq!(engine.applied().expect("read succeeds"), Some(b"8".to_vec()));
@@ -82,7 +82,7 @@ fn a_commit_is_seen_whole<H: StateHarness>(harness: &mut H) {
     assert_eq!(engine.applied().expect("read succeeds"), Some(b"9".to_vec()));
 }
 
-fn a_view_does_not_move<H: StateHarness>(harness: &mut H) {
+fn a_view_ignores_later_commits<H: StateHarness>(harness: &mut H) {
     let factory = harness.create();
     let engine = factory.open(A).expect("open succeeds");
     engine
@@ -93,9 +93,9 @@ fn a_view_does_not_move<H: StateHarness>(harness: &mut H) {
         .commit(put(&[("a", "new"), ("b", "new")]), b"2")
         .expect("commit succeeds");
     engine.flush().expect("flush succeeds");
-    assert_eq!(everything(&view), ["a=old"]);
+    assert_eq!(all_rows(&view), ["a=old"]);
     assert_eq!(view.get(b"b").expect("read succeeds"), None);
-    assert_eq!(everything(&engine.view()), ["a=new", "b=new"]);
+    assert_eq!(all_rows(&engine.view()), ["a=new", "b=new"]);
 }
 
 fn scans_are_ordered_and_bounded<H: StateHarness>(harness: &mut H) {
@@ -155,7 +155,7 @@ fn scans_are_ordered_and_bounded<H: StateHarness>(harness: &mut H) {
 
 /// Rows are inserted and deleted at the start of a table. Scans find them, and older views still see their
 /// own state.
-fn rows_are_found_wherever_others_were<H: StateHarness>(harness: &mut H) {
+fn scans_find_rows_inserted_among_deleted_ones<H: StateHarness>(harness: &mut H) {
     let factory = harness.create();
     let engine = factory.open(A).expect("open succeeds");
     let mut present = BTreeMap::new();
@@ -192,7 +192,7 @@ fn rows_are_found_wherever_others_were<H: StateHarness>(harness: &mut H) {
         if views.len() > 4 {
             views.pop_front();
         }
-        let (view, seen) = &views[next(views.len() as u32) as usize];
+        let (view, view_rows) = &views[next(views.len() as u32) as usize];
         let from = &[b'a' + next(3) as u8, b'a' + next(12) as u8][..1 + next(2) as usize];
         let to = [b'b' + next(3) as u8];
         let range = ScanRange {
@@ -203,27 +203,27 @@ fn rows_are_found_wherever_others_were<H: StateHarness>(harness: &mut H) {
             bytes_max: usize::MAX,
         };
         let found = view.scan(&range).expect("read succeeds");
-        let wanted = seen
+        let expected = view_rows
             .iter()
             .filter(|(key, _)| key[..] >= *from && key[..] < to[..]);
-        let wanted = wanted.map(|(key, value)| (key.clone(), value.clone()));
+        let expected = expected.map(|(key, value)| (key.clone(), value.clone()));
         assert_eq!(
             found,
-            wanted.take(range.rows_max).collect::<Vec<_>>(),
+            expected.take(range.rows_max).collect::<Vec<_>>(),
             "step {step}"
         );
     }
 }
 
-fn the_stores_own_keys_are_out_of_reach<H: StateHarness>(harness: &mut H) {
+fn reserved_keys_are_inaccessible<H: StateHarness>(harness: &mut H) {
     let factory = harness.create();
     let engine = factory.open(A).expect("open succeeds");
     engine.commit(put(&[("a", "1")]), b"1").expect("commit succeeds");
-    assert_eq!(everything(&engine.view()), ["a=1"]);
+    assert_eq!(all_rows(&engine.view()), ["a=1"]);
     for key in ["\0applied", "\0", ""] {
         assert!(engine.commit(put(&[("b", "2"), (key, "x")]), b"2").is_err());
     }
-    assert_eq!(everything(&engine.view()), ["a=1"]);
+    assert_eq!(all_rows(&engine.view()), ["a=1"]);
     assert_eq!(engine.applied().expect("read succeeds"), Some(b"1".to_vec()));
 }
 
@@ -236,11 +236,11 @@ fn flushed_state_survives<H: StateHarness>(harness: &mut H) {
     drop(engine);
     let factory = harness.reopen(factory);
     let engine = factory.open(A).expect("open succeeds");
-    assert_eq!(everything(&engine.view()), ["a=1"]);
+    assert_eq!(all_rows(&engine.view()), ["a=1"]);
     assert_eq!(engine.applied().expect("read succeeds"), Some(b"1".to_vec()));
 }
 
-fn a_snapshot_is_the_state<H: StateHarness>(harness: &mut H) {
+fn a_snapshot_captures_the_state<H: StateHarness>(harness: &mut H) {
     let factory = harness.create();
     let engine = factory.open(A).expect("open succeeds");
     engine.commit(put(&[("a", "1")]), b"1").expect("commit succeeds");
@@ -258,14 +258,14 @@ fn a_snapshot_is_the_state<H: StateHarness>(harness: &mut H) {
         .replace(A, engine, &built.state_dir())
         .expect("replace succeeds");
     assert_eq!(
-        everything(&engine.view()),
+        all_rows(&engine.view()),
         ["a=1"],
         "the state is reset to the snapshot"
     );
     assert_eq!(engine.applied().expect("read succeeds"), Some(b"1".to_vec()));
 }
 
-fn a_copy_is_of_the_position_that_it_says<H: StateHarness>(harness: &mut H) {
+fn a_checkpoint_matches_its_reported_position<H: StateHarness>(harness: &mut H) {
     let factory = harness.create();
     let engine = factory.open(A).expect("open succeeds");
     let commit = |at: u32| {
@@ -294,18 +294,21 @@ fn a_copy_is_of_the_position_that_it_says<H: StateHarness>(harness: &mut H) {
                 built.expect("build succeeds"),
                 factory.open(B).expect("open succeeds"),
             );
-            let said = String::from_utf8(built.meta().to_vec()).expect("the suite writes text");
+            let position = String::from_utf8(built.meta().to_vec()).expect("the suite writes text");
             let other = factory
                 .replace(B, other, &built.state_dir())
                 .expect("replace succeeds");
-            assert_eq!(everything(&other.view()), [format!("a={said}")]);
-            assert_eq!(other.applied().expect("read succeeds"), Some(said.into_bytes()));
+            assert_eq!(all_rows(&other.view()), [format!("a={position}")]);
+            assert_eq!(
+                other.applied().expect("read succeeds"),
+                Some(position.into_bytes())
+            );
             copies.store(copy, Ordering::Relaxed);
         }
     });
 }
 
-fn a_replaced_state_is_the_snapshot<H: StateHarness>(harness: &mut H) {
+fn a_replaced_state_matches_the_snapshot<H: StateHarness>(harness: &mut H) {
     let factory = harness.create();
     let (source, target) = (
         factory.open(A).expect("open succeeds"),
@@ -327,11 +330,11 @@ fn a_replaced_state_is_the_snapshot<H: StateHarness>(harness: &mut H) {
     drop((source, target));
     let factory = harness.reopen(factory);
     let target = factory.open(B).expect("open succeeds");
-    assert_eq!(everything(&target.view()), ["a=1", "b=2", "c=3"]);
+    assert_eq!(all_rows(&target.view()), ["a=1", "b=2", "c=3"]);
     assert_eq!(target.applied().expect("read succeeds"), Some(b"6".to_vec()));
 }
 
-fn groups_are_apart<H: StateHarness>(harness: &mut H) {
+fn groups_are_isolated<H: StateHarness>(harness: &mut H) {
     let factory = harness.create();
     let (first, second) = (
         factory.open(A).expect("open succeeds"),
@@ -347,8 +350,8 @@ fn groups_are_apart<H: StateHarness>(harness: &mut H) {
     drop(first);
     factory.remove(A).expect("remove succeeds");
     factory.remove(A).expect("remove is idempotent");
-    assert_eq!(everything(&second.view()), ["a=second"]);
+    assert_eq!(all_rows(&second.view()), ["a=second"]);
     let first = factory.open(A).expect("reopen succeeds");
-    assert!(everything(&first.view()).is_empty());
+    assert!(all_rows(&first.view()).is_empty());
     assert_eq!(first.applied().expect("read succeeds"), None);
 }

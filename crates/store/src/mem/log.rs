@@ -27,7 +27,7 @@ enum Change {
     Vote(Bytes),
     Committed(Bytes),
     /// There are no files to rotate, so this only completes in order.
-    Renew,
+    Rotate,
 }
 
 impl Group {
@@ -38,7 +38,7 @@ impl Group {
             Change::Purge(index, log_id) => self.purge(*index, log_id),
             Change::Vote(vote) => self.vote = Some(vote.clone()),
             Change::Committed(committed) => self.committed = Some(committed.clone()),
-            Change::Renew => {}
+            Change::Rotate => {}
         }
         let span = self.span;
         self.records
@@ -75,23 +75,23 @@ struct Pending {
     change: Change,
     done: Option<Completion>,
     /// A lost sync reported success for this call, so the caller considers it durable.
-    told: bool,
+    acknowledged: bool,
 }
 
 #[derive(Default)]
 struct Disk {
     durable: BTreeMap<GroupId, Group>,
-    called: BTreeMap<GroupId, Group>,
+    visible: BTreeMap<GroupId, Group>,
     pending: VecDeque<Pending>,
     /// Completions to run in order, by one thread at a time, without the lock.
     ready: VecDeque<(Completion, bool)>,
     completing: bool,
     held: bool,
     sync_fails: bool,
-    syncs_lie: bool,
+    syncs_lost: bool,
     reads_fail: bool,
     failed: bool,
-    dead: bool,
+    crashed: bool,
     syncs: u64,
 }
 
@@ -136,7 +136,11 @@ impl MemLog {
 
     /// Returns the number of waiting calls, including saved committed positions.
     pub fn waiting(&self) -> usize {
-        self.lock().pending.iter().filter(|pending| !pending.told).count()
+        self.lock()
+            .pending
+            .iter()
+            .filter(|pending| !pending.acknowledged)
+            .count()
     }
 
     /// Returns the number of syncs so far.
@@ -153,7 +157,7 @@ impl MemLog {
     /// The next real sync also persists the writes of the lost ones. This breaks the contract, so a test that
     /// does not detect it after a crash is ineffective.
     pub fn lose_syncs(&self, lose: bool) {
-        self.lock().syncs_lie = lose;
+        self.lock().syncs_lost = lose;
     }
 
     /// Sets whether reads fail.
@@ -166,7 +170,7 @@ impl MemLog {
     /// unusable.
     pub fn crash(&self, kept: usize) -> Self {
         let mut disk = self.lock();
-        disk.dead = true;
+        disk.crashed = true;
         disk.ready.clear();
         let mut durable = std::mem::take(&mut disk.durable);
         for pending in disk.pending.drain(..).take(kept) {
@@ -174,11 +178,11 @@ impl MemLog {
             applied.expect("this is a prefix of the changes already applied to the callers' view");
         }
         disk.pending.clear();
-        let called = durable.clone();
+        let visible = durable.clone();
         Self {
             disk: Arc::new(Mutex::new(Disk {
                 durable,
-                called,
+                visible,
                 ..Disk::default()
             })),
         }
@@ -190,10 +194,10 @@ impl MemLog {
 
     fn call(&self, group: GroupId, change: Change, done: Option<Completion>) {
         let mut disk = self.lock();
-        if disk.dead {
+        if disk.crashed {
             return;
         }
-        disk.failed |= disk.called.entry(group).or_default().apply(&change).is_err();
+        disk.failed |= disk.visible.entry(group).or_default().apply(&change).is_err();
         if disk.failed {
             // The change never reaches the disk, as in the production log.
             disk.ready.extend(done.map(|done| (done, false)));
@@ -203,7 +207,7 @@ impl MemLog {
                 group,
                 change,
                 done,
-                told: false,
+                acknowledged: false,
             });
             if syncs {
                 disk.sync(usize::MAX);
@@ -246,9 +250,9 @@ impl Disk {
             return;
         }
         let upto = self.nth_waiting(count);
-        if self.syncs_lie {
+        if self.syncs_lost {
             for pending in self.pending.range_mut(..upto) {
-                pending.told = true;
+                pending.acknowledged = true;
                 self.ready.extend(pending.done.take().map(|done| (done, true)));
             }
             return;
@@ -267,7 +271,7 @@ impl Disk {
     /// Returns the queue position after the first `count` waiting calls and any earlier calls whose sync was
     /// lost.
     fn nth_waiting(&self, count: usize) -> usize {
-        let waiting = self.pending.iter().enumerate().filter(|(_, it)| !it.told);
+        let waiting = self.pending.iter().enumerate().filter(|(_, it)| !it.acknowledged);
         waiting.map(|(at, _)| at).nth(count).unwrap_or(self.pending.len())
     }
 }
@@ -281,7 +285,7 @@ impl LogEngine for MemLog {
             purged,
             span,
             ..
-        }) = disk.called.get(&group).cloned()
+        }) = disk.visible.get(&group).cloned()
         else {
             return GroupLog::default();
         };
@@ -316,7 +320,7 @@ impl LogEngine for MemLog {
 
     fn read(&self, group: GroupId, from: u64, to: u64, bytes_max: usize) -> Result<Vec<LogRecord>, Fault> {
         let disk = self.lock();
-        if disk.reads_fail || disk.dead {
+        if disk.reads_fail || disk.crashed {
             return Err(Fault::io(
                 "read the log",
                 io::Error::other("the disk is not responding"),
@@ -324,7 +328,7 @@ impl LogEngine for MemLog {
         }
         let mut bytes = 0usize;
         let records = disk
-            .called
+            .visible
             .get(&group)
             .into_iter()
             .flat_map(|group| group.records.range(from..to.max(from)));
@@ -341,15 +345,15 @@ impl LogEngine for MemLog {
     }
 
     fn live_bytes(&self, group: GroupId) -> u64 {
-        self.lock().called.get(&group).map_or(0, Group::bytes)
+        self.lock().visible.get(&group).map_or(0, Group::bytes)
     }
 
     fn disk_bytes(&self) -> u64 {
         self.lock().durable.values().map(Group::bytes).sum()
     }
 
-    fn renew(&self, done: Completion) {
-        self.call(GroupId::CONTROL, Change::Renew, Some(done));
+    fn rotate(&self, done: Completion) {
+        self.call(GroupId::CONTROL, Change::Rotate, Some(done));
     }
 
     fn files(&self) -> (u64, u64) {

@@ -159,13 +159,13 @@ fn calls_wait_while_they_are_held_and_a_crash_keeps_any_prefix() {
 }
 
 #[test]
-fn a_renewal_is_done_when_the_purges_before_it_are() {
+fn a_rotation_completes_after_earlier_purges() {
     let log = MemLog::new();
     append(&log, 1..=3);
     log.hold();
     log.purge(A, 2, Bytes::from_static(b"id"), Box::new(drop));
     let (sender, completed) = sync_channel(1);
-    log.renew(Box::new(move |result| sender.send(result.is_ok()).unwrap()));
+    log.rotate(Box::new(move |result| sender.send(result.is_ok()).unwrap()));
     log.sync(1);
     assert_eq!(completed.try_iter().count(), 0);
     log.sync(1);
@@ -219,7 +219,7 @@ fn held_calls_fail_with_the_sync_and_nothing_is_written_after_it() {
 }
 
 #[test]
-fn syncs_lie_for_a_while_and_the_next_honest_one_makes_up_for_it() {
+fn a_real_sync_persists_the_writes_of_lost_syncs() {
     let log = MemLog::new();
     log.lose_syncs(true);
     append(&log, 1..=2);
@@ -244,7 +244,7 @@ fn syncs_lie_for_a_while_and_the_next_honest_one_makes_up_for_it() {
 }
 
 #[test]
-fn each_group_keeps_its_own_part_of_what_was_not_flushed() {
+fn each_group_keeps_its_own_prefix_of_unflushed_commits() {
     let factory = MemStates::new(tempfile::tempdir().unwrap().path().to_owned());
     let groups = [A, GroupId(2), GroupId(3)];
     for group in groups {
@@ -261,18 +261,18 @@ fn each_group_keeps_its_own_part_of_what_was_not_flushed() {
             engine.commit(Changes::new(), b"3").unwrap();
         }
     }
-    let mut asked = Vec::new();
+    let mut calls = Vec::new();
     factory.crash_keeping(|group, unflushed| {
-        asked.push((group, unflushed));
+        calls.push((group, unflushed));
         unflushed.min(1)
     });
-    assert_eq!(asked, [(A, 0), (GroupId(2), 1), (GroupId(3), 2)]);
+    assert_eq!(calls, [(A, 0), (GroupId(2), 1), (GroupId(3), 2)]);
     let applied = groups.map(|group| factory.open(group).unwrap().applied().unwrap().unwrap());
     assert_eq!(applied, [b"2", b"3", b"1"]);
 }
 
 #[test]
-fn what_was_opened_before_a_crash_shows_nothing_any_more() {
+fn handles_opened_before_a_crash_fail() {
     let factory = MemStates::new(tempfile::tempdir().unwrap().path().to_owned());
     let engine = factory.open(A).unwrap();
     let view = engine.view();
@@ -300,7 +300,7 @@ fn reads_fail_on_command() {
 }
 
 #[test]
-fn after_a_failed_commit_the_state_refuses_to_go_on() {
+fn a_failed_commit_makes_later_writes_fail() {
     let factory = MemStates::new(tempfile::tempdir().unwrap().path().to_owned());
     let (engine, other) = (factory.open(A).unwrap(), factory.open(GroupId(2)).unwrap());
     factory.fail_commits(true);
@@ -321,7 +321,7 @@ fn after_a_failed_commit_the_state_refuses_to_go_on() {
 }
 
 #[test]
-fn the_snapshots_rows_never_change() {
+fn the_snapshot_encoding_is_stable() {
     let root = tempfile::tempdir().unwrap();
     let engine = MemStates::new(root.path().to_owned()).open(A).unwrap();
     let changes: Changes = [(b"a".to_vec(), Some(b"one".to_vec()))].into();

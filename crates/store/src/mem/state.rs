@@ -31,10 +31,10 @@ struct Store {
 struct Disk {
     stores: BTreeMap<GroupId, Store>,
     /// Number of crashes. A handle from an earlier generation is unusable.
-    life: u64,
+    generation: u64,
     commits_fail: bool,
     flushes_fail: bool,
-    flushes_lie: bool,
+    flushes_lost: bool,
     reads_fail: bool,
 }
 
@@ -49,17 +49,17 @@ pub struct MemStates {
 pub struct MemState {
     disk: Arc<Mutex<Disk>>,
     group: GroupId,
-    life: u64,
+    generation: u64,
 }
 
 /// A view of the rows as they were when it was opened.
 pub struct MemView {
     disk: Arc<Mutex<Disk>>,
     rows: Arc<Rows>,
-    life: u64,
+    generation: u64,
 }
 
-fn refused(action: &'static str) -> Fault {
+fn disk_fault(action: &'static str) -> Fault {
     Fault::io(action, io::Error::other("the disk is not responding"))
 }
 
@@ -96,7 +96,7 @@ impl MemStates {
     /// order of group id, with the group and its number of unflushed commits.
     pub fn crash_keeping(&self, mut kept: impl FnMut(GroupId, usize) -> usize) {
         let mut disk = lock(&self.disk);
-        disk.life += 1;
+        disk.generation += 1;
         for (group, store) in &mut disk.stores {
             let kept = kept(*group, store.unflushed.len());
             for changes in store.unflushed.drain(..).take(kept) {
@@ -121,7 +121,7 @@ impl MemStates {
     /// Sets whether flushes report success without making anything durable. This breaks the contract, so a
     /// test that does not detect it after a crash is ineffective.
     pub fn lose_flushes(&self, lose: bool) {
-        lock(&self.disk).flushes_lie = lose;
+        lock(&self.disk).flushes_lost = lose;
     }
 
     /// Sets whether reads fail.
@@ -137,8 +137,8 @@ impl MemState {
         run: impl FnOnce(&mut Disk) -> Result<T, Fault>,
     ) -> Result<T, Fault> {
         let mut disk = lock(&self.disk);
-        if disk.life != self.life {
-            return Err(refused(action));
+        if disk.generation != self.generation {
+            return Err(disk_fault(action));
         }
         run(&mut disk)
     }
@@ -155,7 +155,7 @@ impl MemState {
             let store = disk.stores.entry(self.group).or_default();
             store.failed |= fails;
             if store.failed {
-                return Err(refused(action));
+                return Err(disk_fault(action));
             }
             run(store);
             Ok(())
@@ -176,8 +176,8 @@ impl MemState {
 impl MemView {
     fn check(&self) -> Result<(), Fault> {
         let disk = lock(&self.disk);
-        if disk.reads_fail || disk.life != self.life {
-            return Err(refused("read the state"));
+        if disk.reads_fail || disk.generation != self.generation {
+            return Err(disk_fault("read the state"));
         }
         Ok(())
     }
@@ -215,7 +215,7 @@ impl StateEngine for MemState {
             disk: self.disk.clone(),
             // An engine from before a crash has no rows. The view reports the fault when it is read.
             rows: self.rows().unwrap_or_default(),
-            life: self.life,
+            generation: self.generation,
         }
     }
 
@@ -234,7 +234,7 @@ impl StateEngine for MemState {
     }
 
     fn flush(&self) -> Result<(), Fault> {
-        if self.with("flush", |disk| Ok(disk.flushes_lie))? {
+        if self.with("flush", |disk| Ok(disk.flushes_lost))? {
             return Ok(());
         }
         let fails = |disk: &Disk| disk.flushes_fail;
@@ -254,7 +254,7 @@ impl StateEngine for MemState {
             out.bytes(key).bytes(value);
         }
         std::fs::create_dir(into).map_err(disk::fault("create directory", into))?;
-        disk::write_whole(&into.join(SNAPSHOT_FILE), out.as_slice())?;
+        disk::write_atomic(&into.join(SNAPSHOT_FILE), out.as_slice())?;
         Ok(rows.get(APPLIED_KEY).cloned().unwrap_or_default())
     }
 
@@ -267,7 +267,7 @@ impl StateEngine for MemState {
         Ok(false)
     }
 
-    fn spare_files(&self) -> Result<Vec<PathBuf>, Fault> {
+    fn non_live_files(&self) -> Result<Vec<PathBuf>, Fault> {
         Ok(Vec::new())
     }
 
@@ -312,7 +312,7 @@ impl StateFactory for MemStates {
         Ok(MemState {
             disk: self.disk.clone(),
             group,
-            life: disk.life,
+            generation: disk.generation,
         })
     }
 

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use eunoe_core::invariant::{Invariant, Pass};
-use eunoe_core::{Changes, Row, ScanRange, StateView, TakeRow};
+use eunoe_core::{Changes, Row, RowVisitor, ScanRange, StateView};
 use eunoe_types::{Fault, GroupId};
 use rocksdb::checkpoint::Checkpoint;
 use rocksdb::{
@@ -12,8 +12,8 @@ use rocksdb::{
 };
 
 use super::fault;
-use super::seek_bounds::Fronts;
-use crate::rows::{self, APPLIED_KEY, Room};
+use super::seek_bounds::SeekBounds;
+use crate::rows::{self, APPLIED_KEY, ScanBudget};
 use crate::{StateEngine, disk};
 
 /// Limit on the open files of a read-only database. Without it RocksDB would open and inspect every file
@@ -31,7 +31,7 @@ pub struct RocksState {
     group: GroupId,
     db: DB,
     write: WriteOptions,
-    fronts: Fronts,
+    seek_bounds: SeekBounds,
 }
 
 /// A RocksDB snapshot. It pins files, so keep it short-lived.
@@ -43,7 +43,7 @@ pub struct RocksView<'a> {
     read: ReadOptions,
     /// The seek bounds, and the number of commits that this view includes. `None` for a database opened only
     /// for checking.
-    fronts: Option<(&'a Fronts, u64)>,
+    seek_bounds: Option<(&'a SeekBounds, u64)>,
 }
 
 impl RocksState {
@@ -55,7 +55,7 @@ impl RocksState {
             group,
             db,
             write,
-            fronts: Fronts::default(),
+            seek_bounds: SeekBounds::default(),
         })
     }
 
@@ -90,7 +90,7 @@ impl Drop for RocksState {
 }
 
 impl<'a> RocksView<'a> {
-    fn new(group: GroupId, db: &'a DB, fronts: Option<(&'a Fronts, u64)>) -> Self {
+    fn new(group: GroupId, db: &'a DB, seek_bounds: Option<(&'a SeekBounds, u64)>) -> Self {
         let snapshot = db.snapshot();
         let mut read = ReadOptions::default();
         read.set_snapshot(&snapshot);
@@ -99,7 +99,7 @@ impl<'a> RocksView<'a> {
             db,
             snapshot,
             read,
-            fronts,
+            seek_bounds,
         }
     }
 }
@@ -120,18 +120,18 @@ impl StateView for RocksView<'_> {
         Ok(rows)
     }
 
-    fn visit(&self, range: &ScanRange<'_>, take: TakeRow<'_>) -> Result<(), Fault> {
+    fn visit(&self, range: &ScanRange<'_>, take: RowVisitor<'_>) -> Result<(), Fault> {
         let Some(first) = rows::first_key(range) else {
             return Ok(());
         };
-        let fronts = self.fronts.filter(|_| !range.backward);
-        let front = fronts.and_then(|(fronts, seen)| fronts.skip(first, seen));
-        let begin = front.as_deref().unwrap_or(first);
-        if begin >= range.to {
+        let seek_bounds = self.seek_bounds.filter(|_| !range.backward);
+        let bound = seek_bounds.and_then(|(seek_bounds, commits)| seek_bounds.skip(first, commits));
+        let start = bound.as_deref().unwrap_or(first);
+        if start >= range.to {
             return Ok(());
         }
         let mut read = ReadOptions::default();
-        read.set_iterate_lower_bound(begin);
+        read.set_iterate_lower_bound(start);
         read.set_iterate_upper_bound(range.to);
         let mut cursor = self.snapshot.raw_iterator_opt(read);
         if range.backward {
@@ -141,14 +141,14 @@ impl StateView for RocksView<'_> {
         }
         // A failed iterator is indistinguishable from an exhausted one unless its status is checked.
         let failed = |error: rocksdb::Error| fault("scan", self.group, &error);
-        if let Some((fronts, seen)) = fronts {
+        if let Some((seek_bounds, commits)) = seek_bounds {
             cursor.status().map_err(failed)?;
-            fronts.learn(first, cursor.key().unwrap_or(range.to), seen);
+            seek_bounds.record_gap(first, cursor.key().unwrap_or(range.to), commits);
         }
-        let mut room = Room::of(range);
+        let mut budget = ScanBudget::of(range);
         while let Some((key, value)) = cursor.item() {
             take(key, value)?;
-            if !room.take(value.len()) {
+            if !budget.take(value.len()) {
                 return Ok(());
             }
             if range.backward {
@@ -167,14 +167,14 @@ impl StateEngine for RocksState {
     fn view(&self) -> RocksView<'_> {
         // Read the count before taking the snapshot, so that the snapshot includes at least that many
         // commits.
-        let seen = self.fronts.seen();
-        RocksView::new(self.group, &self.db, Some((&self.fronts, seen)))
+        let commits = self.seek_bounds.commit_count();
+        RocksView::new(self.group, &self.db, Some((&self.seek_bounds, commits)))
     }
 
     fn commit(&self, changes: Changes, applied: &[u8]) -> Result<(), Fault> {
         rows::check_changes(&changes)?;
         self.check_background()?;
-        self.fronts.begin_commit(&changes);
+        self.seek_bounds.start_commit(&changes);
         let sizes = changes
             .iter()
             .map(|(key, change)| key.len() + change.as_ref().map_or(0, Vec::len) + RECORD_BYTES_MAX);
@@ -188,7 +188,7 @@ impl StateEngine for RocksState {
         }
         batch.put(APPLIED_KEY, applied);
         let written = self.db.write_opt(batch, &self.write);
-        self.fronts.end_commit();
+        self.seek_bounds.finish_commit();
         written.map_err(|error| fault("commit to", self.group, &error))
     }
 
@@ -208,25 +208,25 @@ impl StateEngine for RocksState {
     fn checkpoint(&self, into: &Path) -> Result<Vec<u8>, Fault> {
         self.check_background()?;
         // RocksDB flushes first. A concurrent commit is included completely or not at all.
-        let made = Checkpoint::new(&self.db).and_then(|checkpoint| checkpoint.create_checkpoint(into));
-        let applied = made.and_then(|()| read_only(into)?.get(APPLIED_KEY));
+        let created = Checkpoint::new(&self.db).and_then(|checkpoint| checkpoint.create_checkpoint(into));
+        let applied = created.and_then(|()| read_only(into)?.get(APPLIED_KEY));
         let applied = applied.map_err(|error| fault("checkpoint", self.group, &error))?;
         Ok(applied.unwrap_or_default())
     }
 
     fn rewrite(&self, from: &[u8], to: &[u8]) -> Result<(), Fault> {
         self.flush()?;
-        let mut how = CompactOptions::default();
+        let mut compact_options = CompactOptions::default();
         // Include the bottommost level, which a compaction normally skips. Files that this compaction wrote
         // itself are rewritten only if another compaction is running: it may have started while older values
         // were in use, and its output may be among them.
-        how.set_bottommost_level_compaction(match self.is_compacting()? {
+        compact_options.set_bottommost_level_compaction(match self.is_compacting()? {
             true => BottommostLevelCompaction::Force,
             false => BottommostLevelCompaction::ForceOptimized,
         });
         // Allow other compactions to run concurrently.
-        how.set_exclusive_manual_compaction(false);
-        self.db.compact_range_opt(Some(from), Some(to), &how);
+        compact_options.set_exclusive_manual_compaction(false);
+        self.db.compact_range_opt(Some(from), Some(to), &compact_options);
         self.check_background()
     }
 
@@ -236,7 +236,7 @@ impl StateEngine for RocksState {
         Ok(running != Some(0))
     }
 
-    fn spare_files(&self) -> Result<Vec<PathBuf>, Fault> {
+    fn non_live_files(&self) -> Result<Vec<PathBuf>, Fault> {
         let live = self.db.live_files();
         let live = live.map_err(|error| fault("list the files of", self.group, &error))?;
         let is_live = |name: &str| live.iter().any(|file| file.name.trim_start_matches('/') == name);

@@ -14,7 +14,7 @@ pub(crate) const STATE_DIR: &str = "state";
 const FORMAT_FILE: &str = "FORMAT";
 const FORMAT: &[u8] = b"eunoe state 1\n";
 const FORMAT_BYTES_MAX: u64 = 64;
-const DOOMED: &str = "removed-";
+const REMOVED_PREFIX: &str = "removed-";
 
 /// Opens the state stores of groups below one directory. They share caches and limits.
 pub struct RocksStates {
@@ -29,7 +29,7 @@ impl RocksStates {
         disk::create_dir(root)?;
         for path in disk::list(root)?
             .iter()
-            .filter(|path| disk::name(path).starts_with(DOOMED))
+            .filter(|path| disk::name(path).starts_with(REMOVED_PREFIX))
         {
             disk::remove_dir(path)?;
         }
@@ -82,7 +82,7 @@ impl StateFactory for RocksStates {
         let dir = self.group_dir(group);
         disk::create_dir(&dir)?;
         if !check_format(&dir)? {
-            disk::write_whole(&dir.join(FORMAT_FILE), FORMAT)?;
+            disk::write_atomic(&dir.join(FORMAT_FILE), FORMAT)?;
         }
         Swap::new(&dir).finish()?;
         self.open_database(group)
@@ -91,7 +91,7 @@ impl StateFactory for RocksStates {
     fn replace(&self, group: GroupId, old: RocksState, from: &Path) -> Result<RocksState, Fault> {
         drop(old);
         let swap = Swap::new(&self.group_dir(group));
-        swap.decide(from)?;
+        swap.commit(from)?;
         swap.finish()?;
         self.open_database(group)
     }
@@ -106,9 +106,9 @@ impl StateFactory for RocksStates {
         if !dir.is_dir() {
             return Ok(());
         }
-        let doomed = self.root.join(format!("{DOOMED}{group}"));
-        disk::remove_dir(&doomed)?;
-        disk::rename(&dir, &doomed)?;
-        disk::remove_dir(&doomed)
+        let removed = self.root.join(format!("{REMOVED_PREFIX}{group}"));
+        disk::remove_dir(&removed)?;
+        disk::rename(&dir, &removed)?;
+        disk::remove_dir(&removed)
     }
 }

@@ -42,8 +42,8 @@ impl Default for RocksOptions {
 }
 
 /// Maximum number of block cache shards. Threads that use different shards do not contend.
-const CACHE_PARTS_MAX: usize = 64;
-const CACHE_PART_BYTES_MIN: usize = 4 << 20;
+const CACHE_SHARDS_MAX: usize = 64;
+const CACHE_SHARD_BYTES_MIN: usize = 4 << 20;
 /// A memtable allocates more than a megabyte for its first rows. With little more than that per group, all
 /// memtables would be flushed constantly.
 const MEMTABLE_BYTES_PER_GROUP_MIN: usize = 3 << 20;
@@ -69,7 +69,7 @@ impl RocksOptions {
     /// Starts the compaction threads for all databases of this process, with the priority of the calling
     /// thread. Otherwise they inherit the priority of the thread that opens the first database, as the flush
     /// threads do.
-    pub fn begin_compactors(&self) -> Result<(), Fault> {
+    pub fn start_compaction_threads(&self) -> Result<(), Fault> {
         let mut threads = Env::new()
             .map_err(|error| Fault::broken(format!("cannot access the RocksDB thread pool: {error}")))?;
         // Start as many threads as RocksDB assigns to compaction for this number of background jobs.
@@ -97,9 +97,9 @@ impl RocksOptions {
     fn bound_files(&self, options: &mut Options) -> Result<(), Fault> {
         let allowed = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX) / 2;
         let total = self.open_files_max.unwrap_or(allowed.min(10_000) as u32);
-        let of_one = (total / self.groups.max(1)).max(OPEN_FILES_PER_GROUP_MIN);
-        let of_one = i32::try_from(of_one).map_err(|_| Fault::broken("open_files_max is too large"))?;
-        options.set_max_open_files(of_one);
+        let per_group = (total / self.groups.max(1)).max(OPEN_FILES_PER_GROUP_MIN);
+        let per_group = i32::try_from(per_group).map_err(|_| Fault::broken("open_files_max is too large"))?;
+        options.set_max_open_files(per_group);
         // RocksDB's own text log: warnings only, two files of 1 MiB.
         options.set_log_level(LogLevel::Warn);
         options.set_max_log_file_size(1 << 20);
@@ -115,10 +115,10 @@ impl RocksOptions {
     /// Creates the block cache. Shards have a minimum size: if a table's filter does not fit in its shard,
     /// every lookup reads and hashes half a megabyte again.
     pub(super) fn cache(&self) -> Cache {
-        let parts = (self.cache_bytes / CACHE_PART_BYTES_MIN).clamp(1, CACHE_PARTS_MAX);
+        let shards = (self.cache_bytes / CACHE_SHARD_BYTES_MIN).clamp(1, CACHE_SHARDS_MAX);
         let mut options = LruCacheOptions::default();
         options.set_capacity(self.cache_bytes);
-        options.set_num_shard_bits(i32::try_from(parts.ilog2()).unwrap_or_default());
+        options.set_num_shard_bits(i32::try_from(shards.ilog2()).unwrap_or_default());
         Cache::new_lru_cache_opts(&options)
     }
 

@@ -22,21 +22,21 @@ const A: GroupId = GroupId(1);
 const B: GroupId = GroupId(2);
 
 /// Storage for successive runs of a node, each in its own directory.
-struct Place {
+struct TestStorage {
     root: tempfile::TempDir,
-    lives: u32,
+    runs: u32,
 }
 
-impl Place {
+impl TestStorage {
     fn new() -> Self {
         Self {
             root: tempfile::tempdir().unwrap(),
-            lives: 0,
+            runs: 0,
         }
     }
 
     fn dir(&self) -> PathBuf {
-        self.root.path().join(format!("run-{}", self.lives))
+        self.root.path().join(format!("run-{}", self.runs))
     }
 
     fn states(&self) -> RocksStates {
@@ -48,11 +48,11 @@ impl Place {
     }
 }
 
-impl StateHarness for Place {
+impl StateHarness for TestStorage {
     type Factory = RocksStates;
 
     fn create(&mut self) -> RocksStates {
-        self.lives += 1;
+        self.runs += 1;
         self.states()
     }
 
@@ -64,11 +64,11 @@ impl StateHarness for Place {
 
 /// Returns the path to which a group's database is moved to simulate a broken disk. Flushes then fail to find
 /// its directory.
-fn away(state: &Path) -> PathBuf {
+fn moved_path(state: &Path) -> PathBuf {
     state.with_extension("away")
 }
 
-impl StateFaults for Place {
+impl StateFaults for TestStorage {
     /// Copies the files while the database is open, so that data held only in memory is lost.
     fn crash(&mut self, factory: RocksStates, engines: Vec<RocksState>) -> RocksStates {
         for state in disk::list(&self.dir())
@@ -76,12 +76,12 @@ impl StateFaults for Place {
             .iter()
             .map(|group| group.join(STATE_DIR))
         {
-            if away(&state).exists() {
-                fs::rename(away(&state), &state).unwrap();
+            if moved_path(&state).exists() {
+                fs::rename(moved_path(&state), &state).unwrap();
             }
         }
         let before = self.dir();
-        self.lives += 1;
+        self.runs += 1;
         copy_files(&before, &self.dir());
         drop((engines, factory));
         self.states()
@@ -90,7 +90,7 @@ impl StateFaults for Place {
     fn break_disk(&mut self, _: &RocksStates) {
         for group in disk::list(&self.dir()).unwrap() {
             let state = group.join(STATE_DIR);
-            fs::rename(&state, away(&state)).unwrap();
+            fs::rename(&state, moved_path(&state)).unwrap();
         }
     }
 }
@@ -107,8 +107,8 @@ fn applied(states: &RocksStates, group: GroupId) -> String {
 
 #[test]
 fn it_passes_the_suites() {
-    state_suite(&mut Place::new());
-    state_fault_suite(&mut Place::new());
+    state_suite(&mut TestStorage::new());
+    state_fault_suite(&mut TestStorage::new());
 }
 
 /// Returns the path, content and modification time of every file below `dir`.
@@ -126,9 +126,9 @@ fn files(dir: &Path) -> Vec<(PathBuf, Vec<u8>, SystemTime)> {
 }
 
 #[test]
-fn damage_in_a_snapshot_is_not_vouched_for_by_the_next_one() {
-    let place = Place::new();
-    let states = place.states();
+fn damage_in_a_shared_file_also_fails_the_next_snapshot() {
+    let storage = TestStorage::new();
+    let states = storage.states();
     let engine = states.open(A).unwrap();
     for key in 0..200 {
         put(&engine, &format!("key {key}"), &"value ".repeat(100), b"1");
@@ -154,8 +154,8 @@ fn damage_in_a_snapshot_is_not_vouched_for_by_the_next_one() {
 
 #[test]
 fn removing_a_group_touches_no_other_groups_files() {
-    let place = Place::new();
-    let states = place.states();
+    let storage = TestStorage::new();
+    let states = storage.states();
     let (first, second) = (states.open(A).unwrap(), states.open(B).unwrap());
     for engine in [&first, &second] {
         put(engine, "key", "value", b"1");
@@ -163,81 +163,84 @@ fn removing_a_group_touches_no_other_groups_files() {
     }
     snapshot::build(&second, &states.snapshot_dir(B), "1", b"meta").unwrap();
     drop(first);
-    let of_second = place.dir().join("group-2");
-    let before = files(&of_second);
+    let second_dir = storage.dir().join("group-2");
+    let before = files(&second_dir);
     assert!(before.len() > 5);
     states.remove(A).unwrap();
-    assert_eq!(files(&of_second), before);
-    assert_eq!(disk::list(&place.dir()).unwrap(), [of_second]);
+    assert_eq!(files(&second_dir), before);
+    assert_eq!(disk::list(&storage.dir()).unwrap(), [second_dir]);
     put(&second, "key", "later", b"2");
     second.flush().unwrap();
 }
 
 #[test]
-fn a_removal_that_a_crash_cut_short_is_finished() {
-    let place = Place::new();
-    let states = place.states();
+fn a_removal_interrupted_by_a_crash_is_finished() {
+    let storage = TestStorage::new();
+    let states = storage.states();
     for group in [A, B] {
         put(&states.open(group).unwrap(), "key", "value", b"1");
     }
-    fs::rename(place.dir().join("group-1"), place.dir().join("removed-1")).unwrap();
-    fs::remove_file(place.dir().join("removed-1/state/CURRENT")).unwrap();
-    let states = place.states();
-    assert_eq!(disk::list(&place.dir()).unwrap(), [place.dir().join("group-2")]);
+    fs::rename(storage.dir().join("group-1"), storage.dir().join("removed-1")).unwrap();
+    fs::remove_file(storage.dir().join("removed-1/state/CURRENT")).unwrap();
+    let states = storage.states();
+    assert_eq!(
+        disk::list(&storage.dir()).unwrap(),
+        [storage.dir().join("group-2")]
+    );
     assert_eq!(applied(&states, B), "1");
     assert_eq!(states.open(A).unwrap().applied().unwrap(), None);
 }
 
 /// Creates a group with an old state and a snapshot of a newer state.
-fn group_and_snapshot() -> (Place, PathBuf) {
-    let place = Place::new();
-    let states = place.states();
+fn group_and_snapshot() -> (TestStorage, PathBuf) {
+    let storage = TestStorage::new();
+    let states = storage.states();
     let (target, source) = (states.open(A).unwrap(), states.open(B).unwrap());
     put(&target, "key", "old", b"old");
     put(&source, "key", "new", b"new");
     let built = snapshot::build(&source, &states.snapshot_dir(A), "1", b"").unwrap();
     let from = built.path().join("install");
     built.copy_state(&from).unwrap();
-    (place, from)
+    (storage, from)
 }
 
 #[test]
 fn a_crash_at_any_point_of_an_installation_leaves_the_old_state_or_the_new() {
-    let (place, from) = group_and_snapshot();
+    let (storage, from) = group_and_snapshot();
     fs::remove_file(from.join("CURRENT")).unwrap();
-    assert_eq!(applied(&place.states(), A), "old", "a partial copy is ignored");
+    assert_eq!(applied(&storage.states(), A), "old", "a partial copy is ignored");
     for steps_done in 0..=STEPS.len() {
-        let (place, from) = group_and_snapshot();
-        let group_dir = place.dir().join("group-1");
-        assert_eq!(applied(&place.states(), A), "old");
+        let (storage, from) = group_and_snapshot();
+        let group_dir = storage.dir().join("group-1");
+        assert_eq!(applied(&storage.states(), A), "old");
         let swap = Swap::new(&group_dir);
-        swap.decide(&from).unwrap();
+        swap.commit(&from).unwrap();
         STEPS[..steps_done].iter().for_each(|step| step(&swap).unwrap());
         let unfinished = steps_done < STEPS.len();
         assert_eq!(is_replacement_unfinished(&group_dir), unfinished);
-        let found = fsck::check_states(&place.dir()).unwrap();
+        let found = fsck::check_states(&storage.dir()).unwrap();
         let repairable = found
             .iter()
             .any(|finding| finding.condition == Condition::Repairable);
         assert_eq!(repairable, unfinished, "after step {steps_done}: {found:?}");
-        assert_eq!(applied(&place.states(), A), "new", "after step {steps_done}");
-        assert_eq!(applied(&place.states(), B), "new");
+        assert_eq!(applied(&storage.states(), A), "new", "after step {steps_done}");
+        assert_eq!(applied(&storage.states(), B), "new");
         assert!(!is_replacement_unfinished(&group_dir));
     }
 }
 
 #[test]
 fn fsck_finds_a_flipped_byte_in_a_table() {
-    let place = Place::new();
-    let engine = place.states().open(A).unwrap();
+    let storage = TestStorage::new();
+    let engine = storage.states().open(A).unwrap();
     engine.commit(a_conversation(&engine), b"1").unwrap();
     drop(engine);
     let conditions = || -> Vec<Condition> {
-        let found = fsck::check_states(&place.dir()).unwrap();
+        let found = fsck::check_states(&storage.dir()).unwrap();
         found.iter().map(|finding| finding.condition).collect()
     };
     assert_eq!(conditions(), [Condition::Sound]);
-    let state = place.dir().join("group-1").join(STATE_DIR);
+    let state = storage.dir().join("group-1").join(STATE_DIR);
     let tables = disk::list(&state).unwrap();
     let table = tables
         .iter()
@@ -250,9 +253,9 @@ fn fsck_finds_a_flipped_byte_in_a_table() {
 }
 
 #[test]
-fn fsck_names_the_rules_that_whole_rows_break() {
-    let place = Place::new();
-    let engine = place.states().open(A).unwrap();
+fn fsck_reports_invariants_violated_by_intact_rows() {
+    let storage = TestStorage::new();
+    let engine = storage.states().open(A).unwrap();
     let mut changes = a_conversation(&engine);
     engine.commit(changes.clone(), b"1").unwrap();
     // Delete the conversation's head row, which no command does.
@@ -260,7 +263,7 @@ fn fsck_names_the_rules_that_whole_rows_break() {
     changes.values_mut().for_each(|change| *change = None);
     engine.commit(changes, b"2").unwrap();
     drop(engine);
-    let found = fsck::check_states(&place.dir()).unwrap();
+    let found = fsck::check_states(&storage.dir()).unwrap();
     assert_eq!(found.len(), 1, "{found:?}");
     assert_eq!(found[0].condition, Condition::Damaged);
     // The other row is the applied position.
@@ -292,12 +295,12 @@ fn a_conversation(engine: &RocksState) -> Changes {
 }
 
 #[test]
-fn the_stores_rows_and_names_never_change() {
-    let place = Place::new();
-    let engine = place.states().open(A).unwrap();
+fn the_on_disk_rows_and_file_names_are_stable() {
+    let storage = TestStorage::new();
+    let engine = storage.states().open(A).unwrap();
     put(&engine, "key", "value", b"position");
     drop(engine);
-    let group = place.dir().join("group-1");
+    let group = storage.dir().join("group-1");
     let format = fs::read(group.join("FORMAT")).unwrap();
     assert_eq!(hex(&format), "65756e6f6520737461746520310a");
     let db = DB::open_for_read_only(&Options::default(), group.join("state"), false).unwrap();
@@ -315,11 +318,11 @@ fn the_stores_rows_and_names_never_change() {
 
 #[test]
 fn a_state_of_another_format_is_refused() {
-    let place = Place::new();
-    drop(place.states().open(A).unwrap());
-    let format = place.dir().join("group-1/FORMAT");
+    let storage = TestStorage::new();
+    drop(storage.states().open(A).unwrap());
+    let format = storage.dir().join("group-1/FORMAT");
     fs::write(&format, b"eunoe state 2\n").unwrap();
-    assert!(place.states().open(A).is_err());
+    assert!(storage.states().open(A).is_err());
     fs::remove_file(&format).unwrap();
-    assert!(place.states().open(A).is_err());
+    assert!(storage.states().open(A).is_err());
 }

@@ -24,16 +24,16 @@ pub(super) const STEPS: [Step; 3] = [Swap::set_old_aside, Swap::put_new_in_place
 impl Swap {
     /// The replacement of `<group_dir>/state`.
     pub(super) fn new(group_dir: &Path) -> Self {
-        let beside = |name: &str| group_dir.join(name);
+        let in_group = |name: &str| group_dir.join(name);
         Self {
-            state: beside("state"),
-            new: beside("state.new"),
-            old: beside("state.old"),
+            state: in_group("state"),
+            new: in_group("state.new"),
+            old: in_group("state.old"),
         }
     }
 
     /// Syncs the snapshot in `from`, then commits the replacement by renaming it.
-    pub(super) fn decide(&self, from: &Path) -> Result<(), Fault> {
+    pub(super) fn commit(&self, from: &Path) -> Result<(), Fault> {
         for path in disk::list(from)? {
             disk::sync_file(&path)?;
         }

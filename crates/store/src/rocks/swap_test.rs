@@ -29,7 +29,7 @@ fn names(dir: &Path) -> Vec<String> {
 }
 
 #[test]
-fn before_the_decision_nothing_happened() {
+fn nothing_changes_before_the_commit_point() {
     let (root, _) = group_with(Some("old"));
     Swap::new(root.path()).finish().unwrap();
     assert_eq!(content(root.path()), "old");
@@ -37,12 +37,12 @@ fn before_the_decision_nothing_happened() {
 }
 
 #[test]
-fn after_the_decision_every_crash_ends_in_the_new_state() {
+fn every_crash_after_the_commit_point_yields_the_new_state() {
     for old in [Some("old"), None] {
         for steps_done in 0..=STEPS.len() {
             let (root, from) = group_with(old);
             let swap = Swap::new(root.path());
-            swap.decide(&from).unwrap();
+            swap.commit(&from).unwrap();
             STEPS[..steps_done].iter().for_each(|step| step(&swap).unwrap());
             swap.finish().unwrap();
             assert_eq!(content(root.path()), "new", "crash after step {steps_done}");
@@ -57,7 +57,7 @@ fn a_second_crash_while_finishing_changes_nothing() {
         for second in 0..=STEPS.len() {
             let (root, from) = group_with(Some("old"));
             let swap = Swap::new(root.path());
-            swap.decide(&from).unwrap();
+            swap.commit(&from).unwrap();
             STEPS[..first]
                 .iter()
                 .chain(&STEPS[..second])

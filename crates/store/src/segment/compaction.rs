@@ -10,7 +10,7 @@ use eunoe_types::{Fault, GroupId};
 
 use super::file;
 use super::frame::{Damage, FRAME_HEAD_BYTES, Location};
-use super::shared::{OpenSegment, Shared, State};
+use super::shared::{OpenSegment, SharedLog, State};
 
 /// The files may use this multiple of the live bytes, plus this many segments.
 const SLACK: u64 = 4;
@@ -18,7 +18,7 @@ const SLACK: u64 = 4;
 const SHARE: u64 = 4;
 
 /// A record to be rewritten in a new segment.
-pub(crate) struct Carried {
+pub(crate) struct RelocatedRecord {
     pub(crate) group: GroupId,
     pub(crate) index: u64,
     pub(crate) data: Bytes,
@@ -29,49 +29,53 @@ pub(crate) struct Carried {
 ///
 /// Contents are read from the file, because memory may already hold a different record at the same index,
 /// appended after a truncation that is not yet written.
-pub(crate) fn choose(shared: &Shared, segment_bytes: u64) -> Result<Vec<Carried>, Fault> {
-    let chosen = shared.lock().to_carry(segment_bytes);
+pub(crate) fn choose(shared: &SharedLog, segment_bytes: u64) -> Result<Vec<RelocatedRecord>, Fault> {
+    let chosen = shared.lock().records_to_relocate(segment_bytes);
     let Some((open, records)) = chosen else {
         return Ok(Vec::new());
     };
     let read = records.into_iter().map(|(group, index, at)| {
         let data = file::read_record(&open.file, at, group, index)?;
-        Ok(Carried { group, index, data })
+        Ok(RelocatedRecord { group, index, data })
     });
     read.collect()
 }
 
 /// Records the new locations of the relocated records.
-pub(crate) fn publish(state: &mut State, carried: &[Carried], to: &[Location]) -> Result<(), Damage> {
-    for (Carried { group, index, .. }, at) in carried.iter().zip(to) {
+pub(crate) fn publish(
+    state: &mut State,
+    relocated: &[RelocatedRecord],
+    to: &[Location],
+) -> Result<(), Damage> {
+    for (RelocatedRecord { group, index, .. }, at) in relocated.iter().zip(to) {
         state
             .groups
             .entry(*group)
             .or_default()
-            .written
-            .carry(*index, *at)?;
+            .durable
+            .relocate(*index, *at)?;
     }
-    state.stats.carried += carried.len() as u64;
+    state.stats.relocated += relocated.len() as u64;
     Ok(())
 }
 
-type Chosen = (OpenSegment, Vec<(GroupId, u64, Location)>);
+type Selection = (OpenSegment, Vec<(GroupId, u64, Location)>);
 
 impl State {
-    fn to_carry(&self, segment_bytes: u64) -> Option<Chosen> {
+    fn records_to_relocate(&self, segment_bytes: u64) -> Option<Selection> {
         let on_disk: u64 = self.segments.values().map(|segment| segment.bytes).sum();
         let head_bytes = FRAME_HEAD_BYTES as u64;
-        let held = self
+        let live = self
             .groups
             .values()
-            .map(|group| group.called.live_bytes + group.called.span.count() * head_bytes);
-        if on_disk <= SLACK * (held.sum::<u64>() + segment_bytes) {
+            .map(|group| group.pending.live_bytes + group.pending.span.count() * head_bytes);
+        if on_disk <= SLACK * (live.sum::<u64>() + segment_bytes) {
             return None;
         }
         let (oldest, _) = self.oldest_needed()?;
         let open = self.segments.get(&oldest)?.clone();
         let records = self.groups.iter().flat_map(|(id, group)| {
-            let records = group.written.records_in(oldest);
+            let records = group.durable.records_in(oldest);
             records.map(|(index, at)| (*id, index, at))
         });
         let mut budget = segment_bytes / SHARE;

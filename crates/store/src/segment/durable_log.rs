@@ -13,7 +13,7 @@ use crate::span::Span;
 
 /// The durable part of a group's log.
 #[derive(Debug, Default)]
-pub(crate) struct Written {
+pub(crate) struct DurableLog {
     pub(crate) vote: Option<Bytes>,
     pub(crate) committed: Option<Bytes>,
     pub(crate) purged: Option<(u64, Bytes)>,
@@ -24,7 +24,7 @@ pub(crate) struct Written {
     /// recovery reads either the purge that freed their segment or the segment they were relocated to. They
     /// get no placeholder, because a checkpoint can claim any number of records and must not determine memory
     /// use.
-    carried: BTreeMap<u64, Location>,
+    relocated: BTreeMap<u64, Location>,
     /// Number of live records in each segment.
     in_segments: BTreeMap<u64, u64>,
 }
@@ -38,13 +38,13 @@ pub(crate) struct Checkpoint {
     span: Span,
 }
 
-impl Written {
+impl DurableLog {
     /// Applies a frame that was read or written at `at`.
     pub(crate) fn apply(&mut self, frame: &Frame<'_>, at: Location) -> Result<(), Damage> {
         let data = || Bytes::copy_from_slice(frame.data);
         match frame.kind {
             Kind::Entry => self.append(frame.index, at)?,
-            Kind::Carried => self.carry(frame.index, at)?,
+            Kind::Relocated => self.relocate(frame.index, at)?,
             Kind::Vote => self.vote = Some(data()),
             Kind::Committed => self.committed = Some(data()),
             Kind::Truncate => self.truncate_after((frame.data != [0]).then_some(frame.index)),
@@ -63,13 +63,13 @@ impl Written {
     }
 
     /// Records that a live record is now stored at `at`.
-    pub(crate) fn carry(&mut self, index: u64, at: Location) -> Result<(), Damage> {
-        let held = self.offset(index).filter(|offset| *offset < self.span.count());
-        let offset = held.ok_or(Damage("a relocated record is not in the log"))?;
-        let place = self.place(offset);
-        let before = match place.and_then(|place| self.locations.get_mut(place)) {
-            Some(place) => Some(std::mem::replace(place, at)),
-            None => self.carried.insert(index, at),
+    pub(crate) fn relocate(&mut self, index: u64, at: Location) -> Result<(), Damage> {
+        let live = self.offset(index).filter(|offset| *offset < self.span.count());
+        let offset = live.ok_or(Damage("a relocated record is not in the log"))?;
+        let slot = self.slot(offset);
+        let before = match slot.and_then(|slot| self.locations.get_mut(slot)) {
+            Some(slot) => Some(std::mem::replace(slot, at)),
+            None => self.relocated.insert(index, at),
         };
         *self.in_segments.entry(at.segment).or_default() += 1;
         self.forget(before);
@@ -85,7 +85,7 @@ impl Written {
         {
             self.forget(Some(dropped));
         }
-        self.forget_carried();
+        self.forget_relocated();
     }
 
     pub(crate) fn purge(&mut self, index: u64, log_id: Bytes) {
@@ -95,20 +95,20 @@ impl Written {
             let dropped = self.locations.pop_front();
             self.forget(dropped);
         }
-        self.forget_carried();
+        self.forget_relocated();
     }
 
     /// Drops the relocated records that are outside `span`.
-    fn forget_carried(&mut self) {
+    fn forget_relocated(&mut self) {
         let span = self.span;
-        while let Some(first) = self.carried.first_entry()
-            && span.first().is_none_or(|held| *first.key() < held)
+        while let Some(first) = self.relocated.first_entry()
+            && span.first().is_none_or(|live| *first.key() < live)
         {
             let dropped = first.remove();
             self.forget(Some(dropped));
         }
-        while let Some(last) = self.carried.last_entry()
-            && span.last().is_none_or(|held| *last.key() > held)
+        while let Some(last) = self.relocated.last_entry()
+            && span.last().is_none_or(|live| *last.key() > live)
         {
             let dropped = last.remove();
             self.forget(Some(dropped));
@@ -128,8 +128,8 @@ impl Written {
     }
 
     /// Whether every live record is in an existing segment.
-    pub(crate) fn is_whole(&self) -> bool {
-        self.carried.len() as u64 == self.before_locations()
+    pub(crate) fn is_complete(&self) -> bool {
+        self.relocated.len() as u64 == self.before_locations()
     }
 
     /// Returns the number of live records that precede those in `locations`.
@@ -142,31 +142,31 @@ impl Written {
     }
 
     /// Returns the index into `locations` of the live record at `offset`, or `None` if it precedes them.
-    fn place(&self, offset: u64) -> Option<usize> {
+    fn slot(&self, offset: u64) -> Option<usize> {
         offset.checked_sub(self.before_locations())?.try_into().ok()
     }
 
     /// Returns the location of the record at `index`.
     pub(crate) fn locate(&self, index: u64) -> Option<Location> {
-        match self.place(self.offset(index)?) {
-            Some(place) => self.locations.get(place).copied(),
-            None => self.carried.get(&index).copied(),
+        match self.slot(self.offset(index)?) {
+            Some(slot) => self.locations.get(slot).copied(),
+            None => self.relocated.get(&index).copied(),
         }
     }
 
     /// Returns the index and location of each record in `segment`.
     pub(crate) fn records_in(&self, segment: u64) -> impl Iterator<Item = (u64, Location)> {
         let indexes = self.span.first().unwrap_or_default() + self.before_locations()..;
-        let carried = self.carried.iter().map(|(index, at)| (*index, *at));
-        carried
+        let relocated = self.relocated.iter().map(|(index, at)| (*index, *at));
+        relocated
             .chain(indexes.zip(self.locations.iter().copied()))
             .filter(move |(_, at)| at.segment == segment)
     }
 
     /// Returns the total size of the records.
     pub(crate) fn data_bytes(&self) -> u64 {
-        let known = self.carried.values().chain(&self.locations);
-        known.map(|at| u64::from(at.data_bytes)).sum()
+        let all_locations = self.relocated.values().chain(&self.locations);
+        all_locations.map(|at| u64::from(at.data_bytes)).sum()
     }
 
     /// Returns the oldest segment that this group needs.
@@ -224,7 +224,7 @@ impl Checkpoint {
                 }
                 self.span = Span::between(first, frame.index);
             }
-            Kind::Entry | Kind::Truncate | Kind::Carried => {
+            Kind::Entry | Kind::Truncate | Kind::Relocated => {
                 return Err(Damage("a checkpoint contains a frame of another kind"));
             }
         }
@@ -233,19 +233,19 @@ impl Checkpoint {
 
     /// Converts the oldest checkpoint into the group's initial state. Its records have yet to be located or
     /// purged.
-    pub(crate) fn into_written(self) -> Written {
+    pub(crate) fn into_durable(self) -> DurableLog {
         let Self {
             vote,
             committed,
             purged,
             span,
         } = self;
-        Written {
+        DurableLog {
             vote,
             committed,
             purged,
             span,
-            ..Written::default()
+            ..DurableLog::default()
         }
     }
 }
@@ -264,34 +264,34 @@ mod tests {
 
     /// Builds a log whose oldest checkpoint lists records 1 to 3. They were relocated to the next segment,
     /// then records 4 to 6 were appended.
-    fn recovered() -> Written {
+    fn recovered() -> DurableLog {
         let checkpoint = Checkpoint {
             span: Span::between(1, 3),
             ..Checkpoint::default()
         };
-        let mut written = checkpoint.into_written();
+        let mut durable = checkpoint.into_durable();
         for index in 1..=3 {
-            written
-                .carry(index, at(2, index as u32))
+            durable
+                .relocate(index, at(2, index as u32))
                 .expect("the record is in the log");
         }
         for index in 4..=6 {
-            written
+            durable
                 .append(index, at(3, index as u32))
                 .expect("the index is consecutive");
         }
-        written
+        durable
     }
 
     #[test]
-    fn records_stay_where_they_are_when_those_behind_carried_ones_are_cut_off() {
+    fn truncation_after_relocated_records_keeps_locations() {
         for (keep, append) in [(5, 6), (4, 5), (3, 4), (2, 3)] {
-            let mut written = recovered();
-            written.truncate_after(Some(keep));
-            written
+            let mut durable = recovered();
+            durable.truncate_after(Some(keep));
+            durable
                 .append(append, at(4, append as u32))
                 .expect("the index is consecutive");
-            assert!(written.is_whole());
+            assert!(durable.is_complete());
             for index in 1..=append {
                 let segment = match index {
                     index if index == append => 4,
@@ -299,11 +299,11 @@ mod tests {
                     _ => 3,
                 };
                 let expected = at(segment, index as u32);
-                assert_eq!(written.locate(index), Some(expected), "{index} of {keep}");
+                assert_eq!(durable.locate(index), Some(expected), "{index} of {keep}");
             }
-            assert_eq!(written.locate(append + 1), None);
-            let in_segments = |segment| written.records_in(segment).count() as u64;
-            let counted: Vec<_> = written
+            assert_eq!(durable.locate(append + 1), None);
+            let in_segments = |segment| durable.records_in(segment).count() as u64;
+            let counted: Vec<_> = durable
                 .in_segments
                 .iter()
                 .map(|(at, count)| (*at, *count))
@@ -318,14 +318,14 @@ mod tests {
     }
 
     #[test]
-    fn carried_records_are_purged_before_the_others() {
-        let mut written = recovered();
-        written.purge(2, Bytes::new());
-        assert_eq!((written.locate(2), written.locate(3)), (None, Some(at(2, 3))));
-        written.purge(4, Bytes::new());
-        assert_eq!((written.locate(4), written.locate(5)), (None, Some(at(3, 5))));
-        assert_eq!(written.oldest_segment(), Some(3));
-        written.truncate_after(None);
-        assert_eq!(written.oldest_segment(), None);
+    fn relocated_records_are_purged_before_the_others() {
+        let mut durable = recovered();
+        durable.purge(2, Bytes::new());
+        assert_eq!((durable.locate(2), durable.locate(3)), (None, Some(at(2, 3))));
+        durable.purge(4, Bytes::new());
+        assert_eq!((durable.locate(4), durable.locate(5)), (None, Some(at(3, 5))));
+        assert_eq!(durable.oldest_segment(), Some(3));
+        durable.truncate_after(None);
+        assert_eq!(durable.oldest_segment(), None);
     }
 }

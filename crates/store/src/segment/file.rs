@@ -63,21 +63,21 @@ pub(crate) fn zero(file: &File, from: u64, to: u64) -> io::Result<()> {
 }
 
 /// Rewrites a part of a file with its current contents.
-pub(crate) fn write_again(file: &File, from: u64, to: u64) -> io::Result<()> {
+pub(crate) fn rewrite(file: &File, from: u64, to: u64) -> io::Result<()> {
     let mut bytes = vec![0; (to - from) as usize];
     file.read_exact_at(&mut bytes, from)?;
     file.write_all_at(&bytes, from)
 }
 
 /// A file that is ready to become a segment.
-pub(crate) struct Prepared {
+pub(crate) struct PreparedSegment {
     pub(crate) segment: u64,
     pub(crate) file: File,
     pub(crate) bytes: u64,
 }
 
 /// Creates a file of `bytes` zeros for `segment`.
-pub(crate) fn prepare(dir: &Path, segment: u64, bytes: u64) -> io::Result<Prepared> {
+pub(crate) fn prepare(dir: &Path, segment: u64, bytes: u64) -> io::Result<PreparedSegment> {
     let path = draft_path(dir, segment);
     let filled = || -> io::Result<File> {
         let mut options = OpenOptions::new();
@@ -95,7 +95,7 @@ pub(crate) fn prepare(dir: &Path, segment: u64, bytes: u64) -> io::Result<Prepar
         Ok(file)
     };
     match filled() {
-        Ok(file) => Ok(Prepared { segment, file, bytes }),
+        Ok(file) => Ok(PreparedSegment { segment, file, bytes }),
         Err(error) => {
             // On a full disk a partial file would waste scarce space. If the removal fails, the next attempt
             // truncates it.
@@ -105,9 +105,9 @@ pub(crate) fn prepare(dir: &Path, segment: u64, bytes: u64) -> io::Result<Prepar
     }
 }
 
-impl Prepared {
+impl PreparedSegment {
     /// Adds the file to the log: durably writes its first bytes, then renames it to its segment name.
-    pub(crate) fn begin(&mut self, dir: &Path, first_bytes: &[u8]) -> io::Result<()> {
+    pub(crate) fn activate(&mut self, dir: &Path, first_bytes: &[u8]) -> io::Result<()> {
         self.file.write_all_at(first_bytes, 0)?;
         self.bytes = self.bytes.max(first_bytes.len() as u64);
         self.file.sync_all()?;
@@ -125,9 +125,9 @@ pub(crate) fn read_record(file: &File, at: Location, group: GroupId, index: u64)
         .map_err(|error| Fault::io(format!("read {}", name()), error))?;
     let (frame, frame_bytes) = frame::read_frame(at.segment, offset, &bytes)
         .map_err(|damage| Fault::broken(format!("{}: {damage}", name())))?;
-    let is_record = matches!(frame.kind, Kind::Entry | Kind::Carried);
-    let is_it = is_record && frame.group == group && frame.index == index;
-    if !is_it || frame_bytes != bytes.len() {
+    let is_record = matches!(frame.kind, Kind::Entry | Kind::Relocated);
+    let is_expected = is_record && frame.group == group && frame.index == index;
+    if !is_expected || frame_bytes != bytes.len() {
         return Err(Fault::broken(format!("{}: found a different frame", name())));
     }
     Ok(Bytes::from(bytes).slice(FRAME_HEAD_BYTES..))

@@ -44,13 +44,13 @@ pub(crate) enum Kind {
     /// data is its first.
     Held = 6,
     /// A copy of a stored record, written so that its old segment can be removed.
-    Carried = 7,
+    Relocated = 7,
 }
 
 impl Kind {
     fn from_byte(byte: u8) -> Option<Self> {
-        use Kind::{Carried, Committed, Entry, Held, Purge, Truncate, Vote};
-        [Entry, Vote, Committed, Truncate, Purge, Held, Carried]
+        use Kind::{Committed, Entry, Held, Purge, Relocated, Truncate, Vote};
+        [Entry, Vote, Committed, Truncate, Purge, Held, Relocated]
             .into_iter()
             .find(|kind| *kind as u8 == byte)
     }
@@ -166,7 +166,7 @@ pub(crate) struct BatchEncoder<'a> {
 
 impl<'a> BatchEncoder<'a> {
     /// Starts a batch at the end of `out`. The batch will be written at `offset` of `segment`.
-    pub(crate) fn begin(segment: u64, offset: u64, out: &'a mut Vec<u8>) -> Self {
+    pub(crate) fn new(segment: u64, offset: u64, out: &'a mut Vec<u8>) -> Self {
         let start = out.len();
         out.extend_from_slice(&[0; BATCH_HEAD_BYTES]);
         Self {

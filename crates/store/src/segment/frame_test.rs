@@ -7,7 +7,7 @@ use crate::test_support::hex;
 
 fn frame(kind: Kind, index: u64, data: &[u8]) -> String {
     let mut out = Vec::new();
-    let mut batch = BatchEncoder::begin(7, 4096, &mut out);
+    let mut batch = BatchEncoder::new(7, 4096, &mut out);
     batch.push(kind, GroupId(3), index, data);
     batch.finish(9);
     hex(&out[BATCH_HEAD_BYTES..])
@@ -24,7 +24,7 @@ fn the_header_never_changes() {
 #[test]
 fn the_batch_head_never_changes() {
     let mut out = Vec::new();
-    let mut batch = BatchEncoder::begin(7, 4096, &mut out);
+    let mut batch = BatchEncoder::new(7, 4096, &mut out);
     batch.push(Kind::Vote, GroupId(3), 0, b"vote");
     batch.finish(9);
     assert_eq!(hex(&out[..BATCH_HEAD_BYTES]), "190000000900000000000000b2ad4b88");
@@ -61,15 +61,15 @@ fn no_kind_of_frame_ever_changes() {
         "1500000012f51ad7060300000005000000000000000200000000000000"
     );
     assert_eq!(
-        frame(Kind::Carried, 5, b"entry"),
+        frame(Kind::Relocated, 5, b"entry"),
         "120000001bf9ad8607030000000500000000000000656e747279"
     );
 }
 
 #[test]
-fn bytes_are_valid_only_in_their_place() {
+fn bytes_are_valid_only_at_their_location() {
     let mut out = Vec::new();
-    let mut batch = BatchEncoder::begin(7, 4096, &mut out);
+    let mut batch = BatchEncoder::new(7, 4096, &mut out);
     let at = batch.push(Kind::Entry, GroupId(3), 5, b"entry");
     batch.finish(9);
     let (head, rest) = out.split_at(BATCH_HEAD_BYTES);

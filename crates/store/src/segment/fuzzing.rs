@@ -5,7 +5,7 @@ use eunoe_types::fuzzing::Reader;
 use eunoe_types::{DecodeError, Decoder, GroupId};
 
 use super::frame::{BatchEncoder, Kind, header};
-use super::recovery::Recovered;
+use super::recovery::RecoveredLog;
 
 /// Readers that run recovery on whole files.
 pub(crate) const READERS: &[Reader] = &[
@@ -19,24 +19,24 @@ pub(crate) const READERS: &[Reader] = &[
 
 /// Returns whether the files form a valid log. Runs every query that opening a log runs.
 fn recovers(files: &[&[u8]]) -> bool {
-    let mut recovered = Recovered::default();
+    let mut recovered = RecoveredLog::default();
     for (segment, bytes) in (1..).zip(files) {
         let is_last = segment == files.len() as u64;
         if recovered.read_segment(segment, bytes, is_last).is_err() {
             return false;
         }
     }
-    for written in recovered.groups.values() {
-        let known = written.locate(written.span.first().unwrap_or_default());
+    for durable in recovered.groups.values() {
+        let location = durable.locate(durable.span.first().unwrap_or_default());
         assert!(
-            known.is_none_or(|at| at.segment >= 1),
+            location.is_none_or(|at| at.segment >= 1),
             "a record is in no segment"
         );
-        assert!(written.data_bytes() <= files.iter().map(|bytes| bytes.len() as u64).sum());
-        written.records_in(1).for_each(drop);
-        assert!(written.oldest_segment().is_none_or(|oldest| oldest >= 1));
+        assert!(durable.data_bytes() <= files.iter().map(|bytes| bytes.len() as u64).sum());
+        durable.records_in(1).for_each(drop);
+        assert!(durable.oldest_segment().is_none_or(|oldest| oldest >= 1));
     }
-    recovered.check_whole().is_ok()
+    recovered.check_complete().is_ok()
 }
 
 /// Builds a segment file from `script`, which encodes batch heads and tagged frames. The first batch is the
@@ -46,7 +46,7 @@ pub fn segment(number: u64, script: &[u8]) -> Vec<u8> {
     let mut d = Decoder::new(script);
     while let Ok(sequence) = d.varint() {
         let at = out.len() as u64;
-        let mut batch = BatchEncoder::begin(number, at, &mut out);
+        let mut batch = BatchEncoder::new(number, at, &mut out);
         let end = frames(&mut d, &mut batch);
         batch.finish(sequence);
         if end.is_err() {
@@ -65,7 +65,7 @@ fn frames(d: &mut Decoder<'_>, batch: &mut BatchEncoder<'_>) -> Result<(), Decod
         Kind::Truncate,
         Kind::Purge,
         Kind::Held,
-        Kind::Carried,
+        Kind::Relocated,
     ];
     while let Some(kind) = KINDS.get(usize::from(d.u8()?)) {
         let (group, index) = (d.u8()?, d.varint()?);
@@ -73,7 +73,9 @@ fn frames(d: &mut Decoder<'_>, batch: &mut BatchEncoder<'_>) -> Result<(), Decod
         // to the last index.
         let first = match kind {
             Kind::Held => Some(d.varint()?.to_le_bytes()),
-            Kind::Entry | Kind::Vote | Kind::Committed | Kind::Truncate | Kind::Purge | Kind::Carried => None,
+            Kind::Entry | Kind::Vote | Kind::Committed | Kind::Truncate | Kind::Purge | Kind::Relocated => {
+                None
+            }
         };
         let data = match &first {
             Some(first) => first,

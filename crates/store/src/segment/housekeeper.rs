@@ -5,8 +5,8 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, SyncSender};
 
-use super::file::{self, Prepared};
-use super::shared::Shared;
+use super::file::{self, PreparedSegment};
+use super::shared::SharedLog;
 use crate::disk;
 
 /// A request from the writer.
@@ -20,9 +20,9 @@ pub(crate) enum Job {
 pub(crate) struct Housekeeper {
     pub(crate) dir: PathBuf,
     pub(crate) segment_bytes: u64,
-    pub(crate) shared: Arc<Shared>,
+    pub(crate) shared: Arc<SharedLog>,
     pub(crate) jobs: Receiver<Job>,
-    pub(crate) prepared: SyncSender<io::Result<Prepared>>,
+    pub(crate) prepared: SyncSender<io::Result<PreparedSegment>>,
 }
 
 impl Housekeeper {

@@ -39,8 +39,8 @@ use eunoe_types::{Fault, GroupId};
 use crate::disk::{self, DirLock};
 use crate::{Completion, GroupLog, LogEngine, LogRecord};
 use housekeeper::{Housekeeper, Job};
-use pending_log::Called;
-use shared::{Bounds, Change, Group, OpenSegment, Shared, State};
+use pending_log::PendingLog;
+use shared::{Bounds, Change, Group, OpenSegment, SharedLog, State};
 pub use stats::LogStats;
 use writer::Writer;
 
@@ -83,7 +83,7 @@ pub struct SegmentLog {
 }
 
 struct Handle {
-    shared: Arc<Shared>,
+    shared: Arc<SharedLog>,
     writer: Mutex<Option<JoinHandle<()>>>,
 }
 
@@ -114,7 +114,7 @@ impl SegmentLog {
             queue_calls: options.queue_calls_max.max(1),
             cache_bytes: options.cache_bytes,
         };
-        let shared = Arc::new(Shared::new(state, bounds));
+        let shared = Arc::new(SharedLog::new(state, bounds));
         let (jobs, jobs_receiver) = sync_channel(JOBS_MAX);
         let (prepared_sender, prepared) = sync_channel(1);
         let housekeeper = Housekeeper {
@@ -145,7 +145,7 @@ impl SegmentLog {
             sequence,
             buffer: Vec::new(),
             removed_before: 0,
-            renews: false,
+            rotation_due: false,
             housekeeper,
             lock,
         };
@@ -197,8 +197,9 @@ pub fn has_log(dir: &Path) -> Result<bool, Fault> {
 fn create_first_segment(dir: &Path, segment_bytes: u64) -> Result<(), Fault> {
     let mut first_bytes = Vec::new();
     writer::first_bytes(1, 1, &State::default(), &mut first_bytes);
-    let begun = file::prepare(dir, 1, segment_bytes).and_then(|mut file| file.begin(dir, &first_bytes));
-    begun.map_err(disk::fault("create the first segment in", dir))
+    let activated =
+        file::prepare(dir, 1, segment_bytes).and_then(|mut file| file.activate(dir, &first_bytes));
+    activated.map_err(disk::fault("create the first segment in", dir))
 }
 
 /// The position at which the writer resumes.
@@ -215,7 +216,7 @@ struct Tail {
 /// After a failed sync the kernel marks the unwritten pages clean, so no later sync would write them. The
 /// batch is therefore rewritten before anything depends on it. A segment's directory entry may also not be
 /// durable yet.
-fn reopen(dir: &Path, recovered: recovery::Recovered, segment_bytes: u64) -> Result<(State, Tail), Fault> {
+fn reopen(dir: &Path, recovered: recovery::RecoveredLog, segment_bytes: u64) -> Result<(State, Tail), Fault> {
     let mut segments = BTreeMap::new();
     for segment in &recovered.segments {
         segments.insert(*segment, open_segment(&file::path(dir, *segment))?);
@@ -225,8 +226,8 @@ fn reopen(dir: &Path, recovered: recovery::Recovered, segment_bytes: u64) -> Res
         return Err(Fault::broken(format!("{} contains no segment", dir.display())));
     };
     let mut open = last.clone();
-    let again = file::write_again(&open.file, recovered.last, recovered.end);
-    again.map_err(disk::fault(
+    let rewritten = file::rewrite(&open.file, recovered.last, recovered.end);
+    rewritten.map_err(disk::fault(
         "rewrite the last batch in",
         &file::path(dir, segment),
     ))?;
@@ -254,8 +255,8 @@ fn reopen(dir: &Path, recovered: recovery::Recovered, segment_bytes: u64) -> Res
     };
     segments.insert(segment, open);
     let group = |written| Group {
-        called: Called::recovered(&written),
-        written,
+        pending: PendingLog::recovered(&written),
+        durable: written,
     };
     let groups = recovered
         .groups
@@ -290,50 +291,62 @@ impl LogEngine for SegmentLog {
         state
             .groups
             .get(&group)
-            .map(|group| group.called.summary())
+            .map(|group| group.pending.summary())
             .unwrap_or_default()
     }
 
     fn append(&self, group: GroupId, records: Vec<LogRecord>, done: Completion) {
         self.handle.shared.call(group, done, |group, call| {
-            match group.called.append(call, &records) {
+            match group.pending.append(call, &records) {
                 Ok(()) => Change::Append(records),
-                Err(why) => Change::Refused(why),
+                Err(reason) => Change::Refused(reason),
             }
         });
     }
 
     fn truncate_after(&self, group: GroupId, index: Option<u64>, done: Completion) {
-        self.handle
-            .shared
-            .call(group, done, |Group { called, written }, _| {
+        self.handle.shared.call(
+            group,
+            done,
+            |Group {
+                 pending: called,
+                 durable: written,
+             },
+             _| {
                 called.truncate_after(index, written);
                 Change::Truncate(index)
-            });
+            },
+        );
     }
 
     fn purge(&self, group: GroupId, index: u64, log_id: Bytes, done: Completion) {
-        self.handle
-            .shared
-            .call(group, done, |Group { called, written }, _| {
+        self.handle.shared.call(
+            group,
+            done,
+            |Group {
+                 pending: called,
+                 durable: written,
+             },
+             _| {
                 if called.purged.as_ref().is_some_and(|(purged, _)| *purged >= index) {
                     return Change::Nothing;
                 }
                 called.purge(index, log_id.clone(), written);
                 Change::Purge(index, log_id)
-            });
+            },
+        );
     }
 
     fn save_vote(&self, group: GroupId, vote: Bytes, done: Completion) {
         self.handle.shared.call(group, done, |group, _| {
-            group.called.vote = Some(vote.clone());
+            group.pending.vote = Some(vote.clone());
             Change::Vote(vote)
         });
     }
 
     fn save_committed(&self, group: GroupId, committed: Bytes) {
         let mut state = self.handle.shared.lock();
-        state.groups.entry(group).or_default().called.committed = Some(committed.clone());
+        state.groups.entry(group).or_default().pending.committed = Some(committed.clone());
         let last_call = state.last_call;
         state.committed.insert(group, (last_call, committed));
     }
@@ -348,7 +361,7 @@ impl LogEngine for SegmentLog {
             .lock()
             .groups
             .get(&group)
-            .map_or(0, |group| group.called.live_bytes)
+            .map_or(0, |group| group.pending.live_bytes)
     }
 
     fn disk_bytes(&self) -> u64 {
@@ -361,11 +374,11 @@ impl LogEngine for SegmentLog {
             .sum()
     }
 
-    fn renew(&self, done: Completion) {
+    fn rotate(&self, done: Completion) {
         // The group is irrelevant: rotation applies to the whole log.
         self.handle
             .shared
-            .call(GroupId::CONTROL, done, |_, _| Change::Renew);
+            .call(GroupId::CONTROL, done, |_, _| Change::Rotate);
     }
 
     fn files(&self) -> (u64, u64) {

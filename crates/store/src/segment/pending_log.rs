@@ -6,13 +6,13 @@ use std::collections::VecDeque;
 
 use bytes::Bytes;
 
-use super::durable_log::Written;
+use super::durable_log::DurableLog;
 use crate::span::Span;
 use crate::{GroupLog, LogRecord};
 
 /// A group's log including pending writes.
 #[derive(Debug, Default)]
-pub(crate) struct Called {
+pub(crate) struct PendingLog {
     pub(crate) vote: Option<Bytes>,
     pub(crate) committed: Option<Bytes>,
     pub(crate) purged: Option<(u64, Bytes)>,
@@ -24,15 +24,15 @@ pub(crate) struct Called {
     tail_bytes: usize,
 }
 
-impl Called {
+impl PendingLog {
     /// Creates the callers' view of a group that was just recovered.
-    pub(crate) fn recovered(written: &Written) -> Self {
+    pub(crate) fn recovered(durable: &DurableLog) -> Self {
         Self {
-            vote: written.vote.clone(),
-            committed: written.committed.clone(),
-            purged: written.purged.clone(),
-            span: written.span,
-            live_bytes: written.data_bytes(),
+            vote: durable.vote.clone(),
+            committed: durable.committed.clone(),
+            purged: durable.purged.clone(),
+            span: durable.span,
+            live_bytes: durable.data_bytes(),
             ..Self::default()
         }
     }
@@ -63,22 +63,22 @@ impl Called {
         Ok(())
     }
 
-    pub(crate) fn truncate_after(&mut self, keep: Option<u64>, written: &Written) {
+    pub(crate) fn truncate_after(&mut self, keep: Option<u64>, durable: &DurableLog) {
         while let Some(last) = self
             .span
             .last()
             .filter(|last| keep.is_none_or(|keep| *last > keep))
         {
-            self.forget_bytes(last, written);
+            self.forget_bytes(last, durable);
             self.tail.pop_back();
             self.span.truncate_after(last.checked_sub(1));
         }
     }
 
-    pub(crate) fn purge(&mut self, index: u64, log_id: Bytes, written: &Written) {
+    pub(crate) fn purge(&mut self, index: u64, log_id: Bytes, durable: &DurableLog) {
         self.purged = Some((index, log_id));
         while let Some(first) = self.span.first().filter(|first| *first <= index) {
-            self.forget_bytes(first, written);
+            self.forget_bytes(first, durable);
             if self.tail.len() as u64 == self.span.count() {
                 self.tail.pop_front();
             }
@@ -86,12 +86,12 @@ impl Called {
         }
     }
 
-    fn forget_bytes(&mut self, index: u64, written: &Written) {
+    fn forget_bytes(&mut self, index: u64, durable: &DurableLog) {
         let in_memory = self.cached(index).map(Bytes::len);
         if let Some(bytes) = in_memory {
             self.tail_bytes -= bytes;
         }
-        let in_file = || written.locate(index).map_or(0, |at| at.data_bytes as usize);
+        let in_file = || durable.locate(index).map_or(0, |at| at.data_bytes as usize);
         self.live_bytes -= in_memory.unwrap_or_else(in_file) as u64;
     }
 
@@ -104,10 +104,10 @@ impl Called {
 
     /// Evicts the oldest records from memory until the rest fits in `bytes_max`. Only records appended by
     /// calls up to number `written_call` are evicted.
-    pub(crate) fn evict(&mut self, written: u64, bytes_max: usize) {
+    pub(crate) fn evict(&mut self, written_call: u64, bytes_max: usize) {
         while self.tail_bytes > bytes_max {
             match self.tail.front() {
-                Some((call, data)) if *call <= written => self.tail_bytes -= data.len(),
+                Some((call, data)) if *call <= written_call => self.tail_bytes -= data.len(),
                 _ => break,
             }
             self.tail.pop_front();

@@ -3,10 +3,10 @@
 use bytes::Bytes;
 use eunoe_types::{Fault, GroupId};
 
-use super::durable_log::Written;
+use super::durable_log::DurableLog;
 use super::file;
 use super::frame::Location;
-use super::shared::{Group, OpenSegment, Shared, State};
+use super::shared::{Group, OpenSegment, SharedLog, State};
 use crate::LogRecord;
 
 /// Where a record is read from.
@@ -18,14 +18,14 @@ enum Source {
 /// Reads records in `[from, to)`: at least one if any exists, then as many as fit in `bytes_max`. Files are
 /// read without holding the lock.
 pub(crate) fn read(
-    shared: &Shared,
+    shared: &SharedLog,
     group: GroupId,
     from: u64,
     to: u64,
     bytes_max: usize,
 ) -> Result<Vec<LogRecord>, Fault> {
-    let wanted = shared.lock().wanted(group, from, to, bytes_max)?;
-    let read = wanted.into_iter().map(|(index, source)| {
+    let sources = shared.lock().sources(group, from, to, bytes_max)?;
+    let read = sources.into_iter().map(|(index, source)| {
         let data = match source {
             Source::Memory(data) => data,
             Source::File(open, at) => file::read_record(&open.file, at, group, index)?,
@@ -38,18 +38,22 @@ pub(crate) fn read(
 impl State {
     /// Locates the records of a range, as many as fit in `bytes_max`. An open file stays readable after it is
     /// removed.
-    fn wanted(
+    fn sources(
         &self,
         group: GroupId,
         from: u64,
         to: u64,
         bytes_max: usize,
     ) -> Result<Vec<(u64, Source)>, Fault> {
-        let Some(Group { called, written }) = self.groups.get(&group) else {
+        let Some(Group {
+            pending: called,
+            durable: written,
+        }) = self.groups.get(&group)
+        else {
             return Ok(Vec::new());
         };
         let range = called.span.clip(from, to);
-        let mut wanted = Vec::new();
+        let mut sources = Vec::new();
         let mut total = 0usize;
         for index in range
             .first()
@@ -61,15 +65,15 @@ impl State {
                 None => self.in_file(group, index, written)?,
             };
             total += bytes;
-            if total > bytes_max && !wanted.is_empty() {
+            if total > bytes_max && !sources.is_empty() {
                 break;
             }
-            wanted.push((index, source));
+            sources.push((index, source));
         }
-        Ok(wanted)
+        Ok(sources)
     }
 
-    fn in_file(&self, group: GroupId, index: u64, written: &Written) -> Result<(usize, Source), Fault> {
+    fn in_file(&self, group: GroupId, index: u64, written: &DurableLog) -> Result<(usize, Source), Fault> {
         let at = written.locate(index);
         let found = at.and_then(|at| Some((at, self.segments.get(&at.segment)?.clone())));
         let (at, open) = found.ok_or_else(|| {

@@ -9,15 +9,15 @@ use std::path::Path;
 
 use eunoe_types::{Fault, GroupId};
 
-use super::durable_log::{Checkpoint, Written};
+use super::durable_log::{Checkpoint, DurableLog};
 use super::file;
 use super::frame::{self, BATCH_HEAD_BYTES, Damage, FRAME_HEAD_BYTES, Frame, HEADER_BYTES, Kind, Location};
 use crate::disk;
 
 /// The state recovered from the segments read so far.
 #[derive(Debug, Default)]
-pub(crate) struct Recovered {
-    pub(crate) groups: BTreeMap<GroupId, Written>,
+pub(crate) struct RecoveredLog {
+    pub(crate) groups: BTreeMap<GroupId, DurableLog>,
     pub(crate) segments: Vec<u64>,
     /// The sequence number of the next batch; unknown before the first segment.
     pub(crate) next_sequence: Option<u64>,
@@ -39,9 +39,9 @@ pub(crate) struct DamageAt {
 }
 
 /// Reads all segments of a directory.
-pub(crate) fn recover(dir: &Path) -> Result<Recovered, Fault> {
+pub(crate) fn recover(dir: &Path) -> Result<RecoveredLog, Fault> {
     let segments = file::list(dir)?;
-    let mut recovered = Recovered::default();
+    let mut recovered = RecoveredLog::default();
     for segment in &segments {
         let path = file::path(dir, *segment);
         let bytes = std::fs::read(&path).map_err(disk::fault("read", &path))?;
@@ -55,11 +55,11 @@ pub(crate) fn recover(dir: &Path) -> Result<Recovered, Fault> {
                 ))
             })?;
     }
-    recovered.check_whole()?;
+    recovered.check_complete()?;
     Ok(recovered)
 }
 
-impl Recovered {
+impl RecoveredLog {
     /// Applies the bytes of the next segment.
     pub(crate) fn read_segment(&mut self, segment: u64, bytes: &[u8], is_last: bool) -> Result<(), DamageAt> {
         let at = |offset| move |damage| DamageAt { offset, damage };
@@ -70,7 +70,7 @@ impl Recovered {
         self.end = HEADER_BYTES as u64;
         let checkpoint = read_batch(segment, self.end, bytes).map_err(at(self.end))?;
         self.check_sequence(checkpoint.sequence).map_err(at(self.end))?;
-        self.take_checkpoint(&checkpoint).map_err(at(self.end))?;
+        self.apply_checkpoint(&checkpoint).map_err(at(self.end))?;
         self.last = self.end;
         self.segments.push(segment);
         loop {
@@ -80,14 +80,14 @@ impl Recovered {
                         .end_segment(segment, bytes, is_last, damage)
                         .map_err(at(self.end));
                 }
-                Ok(batch) => self.take_batch(&batch).map_err(at(self.end))?,
+                Ok(batch) => self.apply_batch(&batch).map_err(at(self.end))?,
             }
         }
     }
 
     /// Checks that no group is missing a record.
-    pub(crate) fn check_whole(&self) -> Result<(), Fault> {
-        match self.groups.iter().find(|(_, written)| !written.is_whole()) {
+    pub(crate) fn check_complete(&self) -> Result<(), Fault> {
+        match self.groups.iter().find(|(_, durable)| !durable.is_complete()) {
             Some((group, _)) => Err(Fault::broken(format!(
                 "the log of group {group} has a gap: a segment is missing"
             ))),
@@ -108,7 +108,7 @@ impl Recovered {
 
     /// The oldest checkpoint sets the initial state. Every later one must match the state recovered before
     /// it.
-    fn take_checkpoint(&mut self, batch: &Batch<'_>) -> Result<(), Damage> {
+    fn apply_checkpoint(&mut self, batch: &Batch<'_>) -> Result<(), Damage> {
         let mut found: BTreeMap<GroupId, Checkpoint> = BTreeMap::new();
         for (frame, _) in &batch.frames {
             found.entry(frame.group).or_default().apply(frame)?;
@@ -116,15 +116,18 @@ impl Recovered {
         if self.segments.is_empty() {
             self.groups = found
                 .into_iter()
-                .map(|(group, found)| (group, found.into_written()))
+                .map(|(group, found)| (group, found.into_durable()))
                 .collect();
         } else {
             let expected = self
                 .groups
                 .iter()
-                .map(|(group, written)| (*group, written.checkpoint()));
-            let is_known = |(_, checkpoint): &(GroupId, Checkpoint)| *checkpoint != Checkpoint::default();
-            if !expected.filter(is_known).eq(found.into_iter().filter(is_known)) {
+                .map(|(group, durable)| (*group, durable.checkpoint()));
+            let is_non_empty = |(_, checkpoint): &(GroupId, Checkpoint)| *checkpoint != Checkpoint::default();
+            if !expected
+                .filter(is_non_empty)
+                .eq(found.into_iter().filter(is_non_empty))
+            {
                 return Err(Damage("the checkpoint contradicts the preceding segments"));
             }
         }
@@ -132,7 +135,7 @@ impl Recovered {
         Ok(())
     }
 
-    fn take_batch(&mut self, batch: &Batch<'_>) -> Result<(), Damage> {
+    fn apply_batch(&mut self, batch: &Batch<'_>) -> Result<(), Damage> {
         self.check_sequence(batch.sequence)?;
         for (frame, location) in &batch.frames {
             self.groups

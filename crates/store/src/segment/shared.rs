@@ -9,9 +9,9 @@ use std::time::Instant;
 use bytes::Bytes;
 use eunoe_types::GroupId;
 
-use super::durable_log::Written;
+use super::durable_log::DurableLog;
 use super::frame::{BATCH_HEAD_BYTES, FRAME_HEAD_BYTES};
-use super::pending_log::Called;
+use super::pending_log::PendingLog;
 use super::stats::LogStats;
 use crate::{Completion, LogRecord};
 
@@ -24,7 +24,7 @@ pub(crate) enum Change {
     /// The change is already in effect. The call only has to complete in order.
     Nothing,
     /// Later writes go into a new segment.
-    Renew,
+    Rotate,
     /// The call violates the contract. The log stops instead of guessing its intent.
     Refused(&'static str),
 }
@@ -47,14 +47,14 @@ impl Call {
                 .sum(),
             Change::Vote(data) | Change::Purge(_, data) => FRAME_HEAD_BYTES + data.len(),
             Change::Truncate(_) => FRAME_HEAD_BYTES + 1,
-            Change::Nothing | Change::Renew | Change::Refused(_) => 0,
+            Change::Nothing | Change::Rotate | Change::Refused(_) => 0,
         }
     }
 
     /// Returns the reason why the call cannot be written, if any.
     pub(crate) fn refusal(&self) -> Option<&'static str> {
-        if let Change::Refused(why) = self.change {
-            Some(why)
+        if let Change::Refused(reason) = self.change {
+            Some(reason)
         } else {
             None
         }
@@ -76,8 +76,8 @@ pub(crate) struct Batch {
 /// The pending and durable views of a group.
 #[derive(Default)]
 pub(crate) struct Group {
-    pub(crate) called: Called,
-    pub(crate) written: Written,
+    pub(crate) pending: PendingLog,
+    pub(crate) durable: DurableLog,
 }
 
 /// A segment file that is part of the log.
@@ -116,19 +116,19 @@ pub(crate) struct State {
     pub(crate) failed: Option<Arc<io::Error>>,
 }
 
-pub(crate) struct Shared {
+pub(crate) struct SharedLog {
     state: Mutex<State>,
     work: Condvar,
-    room: Condvar,
+    not_full: Condvar,
     pub(crate) bounds: Bounds,
 }
 
-impl Shared {
+impl SharedLog {
     pub(crate) fn new(state: State, bounds: Bounds) -> Self {
         Self {
             state: Mutex::new(state),
             work: Condvar::new(),
-            room: Condvar::new(),
+            not_full: Condvar::new(),
             bounds,
         }
     }
@@ -153,7 +153,7 @@ impl Shared {
     ) {
         let mut state = self.lock();
         while self.is_full(&state) {
-            state = self.room.wait(state).unwrap_or_else(PoisonError::into_inner);
+            state = self.not_full.wait(state).unwrap_or_else(PoisonError::into_inner);
         }
         state.last_call += 1;
         let number = state.last_call;
@@ -197,7 +197,7 @@ impl Shared {
         drop(state);
         // Notifying is a system call even if no thread is waiting.
         if was_full {
-            self.room.notify_all();
+            self.not_full.notify_all();
         }
         (!batch.calls.is_empty() || !batch.committed.is_empty()).then_some(batch)
     }
@@ -241,7 +241,7 @@ impl State {
         let needs = self
             .groups
             .iter()
-            .filter_map(|(id, group)| Some((group.written.oldest_segment()?, *id)));
+            .filter_map(|(id, group)| Some((group.durable.oldest_segment()?, *id)));
         needs.min()
     }
 }

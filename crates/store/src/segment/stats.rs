@@ -12,7 +12,7 @@ pub struct LogStats {
     /// Records written.
     pub records: u64,
     /// Records of lagging groups that were rewritten so that old segments can be removed.
-    pub carried: u64,
+    pub relocated: u64,
     /// Calls completed.
     pub calls: u64,
     /// Total time from call to completion over all completed calls, in microseconds.

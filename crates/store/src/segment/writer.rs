@@ -10,11 +10,11 @@ use std::sync::Arc;
 use std::sync::mpsc::{Receiver, SyncSender};
 use std::thread::JoinHandle;
 
-use super::compaction::{self, Carried};
-use super::file::Prepared;
+use super::compaction::{self, RelocatedRecord};
+use super::file::PreparedSegment;
 use super::frame::{self, BatchEncoder, Kind, Location};
 use super::housekeeper::Job;
-use super::shared::{Batch, Call, Change, OpenSegment, Shared, State};
+use super::shared::{Batch, Call, Change, OpenSegment, SharedLog, State};
 use crate::disk::DirLock;
 
 /// The encoding buffer is shrunk to this size after each batch.
@@ -22,9 +22,9 @@ const BUFFER_BYTES_KEPT: usize = 8 << 20;
 
 pub(crate) struct Writer {
     pub(crate) dir: PathBuf,
-    pub(crate) shared: Arc<Shared>,
+    pub(crate) shared: Arc<SharedLog>,
     pub(crate) jobs: SyncSender<Job>,
-    pub(crate) prepared: Receiver<io::Result<Prepared>>,
+    pub(crate) prepared: Receiver<io::Result<PreparedSegment>>,
     /// The active segment. The next two fields are its number and the offset of its next batch.
     pub(crate) open: OpenSegment,
     pub(crate) segment: u64,
@@ -35,7 +35,7 @@ pub(crate) struct Writer {
     /// The housekeeper was asked to remove the segments before this one.
     pub(crate) removed_before: u64,
     /// The next batch starts a new segment, even if the current one has space.
-    pub(crate) renews: bool,
+    pub(crate) rotation_due: bool,
     pub(crate) housekeeper: JoinHandle<()>,
     /// Held until no thread uses the directory.
     pub(crate) lock: DirLock,
@@ -76,8 +76,8 @@ impl Writer {
 
     /// Makes a batch durable and returns the locations of its entries.
     fn write(&mut self, batch: &Batch) -> io::Result<Vec<Location>> {
-        if let Some(why) = batch.calls.iter().find_map(Call::refusal) {
-            return Err(io::Error::new(io::ErrorKind::InvalidInput, why));
+        if let Some(reason) = batch.calls.iter().find_map(Call::refusal) {
+            return Err(io::Error::new(io::ErrorKind::InvalidInput, reason));
         }
         if batch.bytes > u32::MAX as usize / 2 {
             return Err(io::Error::new(
@@ -86,7 +86,7 @@ impl Writer {
             ));
         }
         // All earlier purges are applied by now, so no purged record is relocated.
-        if std::mem::take(&mut self.renews) || self.offset + batch.bytes as u64 > self.open.bytes {
+        if std::mem::take(&mut self.rotation_due) || self.offset + batch.bytes as u64 > self.open.bytes {
             return self.write_into_next_segment(batch);
         }
         let locations = self.encode(batch, self.segment, self.offset);
@@ -107,12 +107,12 @@ impl Writer {
             self.prepare_next()?;
             self.take_prepared()
         })?;
-        let carried = compaction::choose(&self.shared, next.bytes)?;
+        let relocated = compaction::choose(&self.shared, next.bytes)?;
         first_bytes(next.segment, self.sequence, &self.shared.lock(), &mut self.buffer);
         self.sequence += 1;
-        let carried_to = self.encode_carried(&carried, next.segment);
+        let new_locations = self.encode_relocated(&relocated, next.segment);
         let locations = self.encode(batch, next.segment, self.buffer.len() as u64);
-        next.begin(&self.dir, &self.buffer)?;
+        next.activate(&self.dir, &self.buffer)?;
         self.count_sync();
         self.open = OpenSegment {
             file: Arc::new(next.file),
@@ -122,7 +122,7 @@ impl Writer {
         self.offset = 0;
         let mut state = self.shared.lock();
         state.segments.insert(self.segment, self.open.clone());
-        compaction::publish(&mut state, &carried, &carried_to).map_err(io::Error::other)?;
+        compaction::publish(&mut state, &relocated, &new_locations).map_err(io::Error::other)?;
         drop(state);
         self.prepare_next()?;
         Ok(locations)
@@ -136,23 +136,23 @@ impl Writer {
     }
 
     /// Waits for the prepared file, or for the error from preparing it.
-    fn take_prepared(&self) -> io::Result<Prepared> {
+    fn take_prepared(&self) -> io::Result<PreparedSegment> {
         self.prepared
             .recv()
             .map_err(|_| io::Error::other("the housekeeper thread exited"))?
     }
 
-    fn encode_carried(&mut self, carried: &[Carried], segment: u64) -> Vec<Location> {
-        let mut out = BatchEncoder::begin(segment, self.buffer.len() as u64, &mut self.buffer);
-        let push = |it: &Carried| out.push(Kind::Carried, it.group, it.index, &it.data);
-        let locations = carried.iter().map(push).collect();
+    fn encode_relocated(&mut self, relocated: &[RelocatedRecord], segment: u64) -> Vec<Location> {
+        let mut out = BatchEncoder::new(segment, self.buffer.len() as u64, &mut self.buffer);
+        let push = |it: &RelocatedRecord| out.push(Kind::Relocated, it.group, it.index, &it.data);
+        let locations = relocated.iter().map(push).collect();
         out.finish(self.sequence);
-        self.sequence += u64::from(!carried.is_empty());
+        self.sequence += u64::from(!relocated.is_empty());
         locations
     }
 
     fn encode(&mut self, batch: &Batch, segment: u64, offset: u64) -> Vec<Location> {
-        let mut out = BatchEncoder::begin(segment, offset, &mut self.buffer);
+        let mut out = BatchEncoder::new(segment, offset, &mut self.buffer);
         let mut locations = Vec::new();
         for Call { group, change, .. } in &batch.calls {
             match change {
@@ -165,7 +165,7 @@ impl Writer {
                 Change::Truncate(None) => _ = out.push(Kind::Truncate, *group, 0, &[0]),
                 Change::Purge(index, log_id) => _ = out.push(Kind::Purge, *group, *index, log_id),
                 Change::Vote(vote) => _ = out.push(Kind::Vote, *group, 0, vote),
-                Change::Nothing | Change::Renew | Change::Refused(_) => {}
+                Change::Nothing | Change::Rotate | Change::Refused(_) => {}
             }
         }
         for (group, committed) in &batch.committed {
@@ -198,29 +198,29 @@ impl Writer {
         let needed = state.oldest_needed().map_or(self.segment, |(segment, _)| segment);
         let oldest = state.segments.keys().next().copied().unwrap_or(needed);
         drop(state);
-        let renews = |call: &Call| matches!(call.change, Change::Renew);
-        self.renews |= batch.calls.iter().any(renews);
+        let is_rotation = |call: &Call| matches!(call.change, Change::Rotate);
+        self.rotation_due |= batch.calls.iter().any(is_rotation);
         for call in batch.calls {
             (call.done)(Ok(()));
         }
         if oldest < needed && self.removed_before < needed {
             // If the queue is full the housekeeper is busy. The next batch retries.
-            let asked = self.jobs.try_send(Job::RemoveBefore(needed));
-            self.removed_before = if asked.is_ok() { needed } else { 0 };
+            let sent = self.jobs.try_send(Job::RemoveBefore(needed));
+            self.removed_before = if sent.is_ok() { needed } else { 0 };
         }
     }
 
     fn fail(&self, batch: Batch, error: &io::Error) {
-        let same = || io::Error::new(error.kind(), error.to_string());
+        let copy_error = || io::Error::new(error.kind(), error.to_string());
         let mut state = self.shared.lock();
         if state.failed.is_none() {
             tracing::error!(%error, "stopping the Raft log: a write failed");
-            state.failed = Some(Arc::new(same()));
+            state.failed = Some(Arc::new(copy_error()));
         }
         state.count_calls(&batch);
         drop(state);
         for call in batch.calls {
-            (call.done)(Err(same()));
+            (call.done)(Err(copy_error()));
         }
     }
 }
@@ -228,11 +228,11 @@ impl Writer {
 /// Encodes the header and checkpoint at the start of a segment.
 pub(crate) fn first_bytes(segment: u64, sequence: u64, state: &State, out: &mut Vec<u8>) {
     out.extend_from_slice(&frame::header(segment));
-    let mut checkpoint = BatchEncoder::begin(segment, out.len() as u64, out);
+    let mut checkpoint = BatchEncoder::new(segment, out.len() as u64, out);
     // A batch must not be empty, so always write an empty span for group 0.
     checkpoint.push(Kind::Held, eunoe_types::GroupId(0), 0, &1u64.to_le_bytes());
     for (id, group) in &state.groups {
-        group.written.write_checkpoint(*id, &mut checkpoint);
+        group.durable.write_checkpoint(*id, &mut checkpoint);
     }
     checkpoint.finish(sequence);
 }
@@ -241,22 +241,22 @@ pub(crate) fn first_bytes(segment: u64, sequence: u64, state: &State, out: &mut 
 fn publish(state: &mut State, batch: &Batch, locations: &[Location]) -> Result<(), frame::Damage> {
     let mut locations = locations.iter();
     for Call { group, change, .. } in &batch.calls {
-        let written = &mut state.groups.entry(*group).or_default().written;
+        let durable = &mut state.groups.entry(*group).or_default().durable;
         match change {
             Change::Append(records) => {
                 for (record, at) in records.iter().zip(locations.by_ref()) {
-                    written.append(record.index, *at)?;
+                    durable.append(record.index, *at)?;
                 }
                 state.stats.records += records.len() as u64;
             }
-            Change::Truncate(keep) => written.truncate_after(*keep),
-            Change::Purge(index, log_id) => written.purge(*index, log_id.clone()),
-            Change::Vote(vote) => written.vote = Some(vote.clone()),
-            Change::Nothing | Change::Renew | Change::Refused(_) => {}
+            Change::Truncate(keep) => durable.truncate_after(*keep),
+            Change::Purge(index, log_id) => durable.purge(*index, log_id.clone()),
+            Change::Vote(vote) => durable.vote = Some(vote.clone()),
+            Change::Nothing | Change::Rotate | Change::Refused(_) => {}
         }
     }
     for (group, committed) in &batch.committed {
-        state.groups.entry(*group).or_default().written.committed = Some(committed.clone());
+        state.groups.entry(*group).or_default().durable.committed = Some(committed.clone());
     }
     state.written_call = batch.last_call;
     Ok(())
@@ -268,7 +268,7 @@ impl State {
         let share = cache_bytes / self.groups.len().max(1);
         for call in &batch.calls {
             if let Some(group) = self.groups.get_mut(&call.group) {
-                group.called.evict(self.written_call, share);
+                group.pending.evict(self.written_call, share);
             }
         }
     }

@@ -7,7 +7,7 @@ use std::fs::File;
 use std::io::Write;
 use std::path::{Path, PathBuf};
 
-use super::{Chunk, Manifest, STATE_DIR, Snapshot, SnapshotError, begin, finish};
+use super::{Chunk, Manifest, STATE_DIR, Snapshot, SnapshotError, create_draft, finish};
 use crate::disk;
 
 /// A snapshot that is being received.
@@ -16,12 +16,12 @@ pub struct Incoming {
     name: String,
     draft: PathBuf,
     manifest: Manifest,
-    open: Option<Open>,
+    open: Option<OpenFile>,
     /// Index of the next file to receive.
     next: usize,
 }
 
-struct Open {
+struct OpenFile {
     file: File,
     path: PathBuf,
     hasher: blake3::Hasher,
@@ -30,12 +30,12 @@ struct Open {
 impl Incoming {
     /// Starts receiving the snapshot described by the encoded `manifest` into `dir`, under `name`. Rejects
     /// one larger than `bytes_max`.
-    pub fn begin(dir: &Path, name: &str, manifest: &[u8], bytes_max: u64) -> Result<Self, SnapshotError> {
+    pub fn start(dir: &Path, name: &str, manifest: &[u8], bytes_max: u64) -> Result<Self, SnapshotError> {
         let manifest = Manifest::decode(manifest)?;
         if manifest.bytes() > bytes_max {
             return Err(SnapshotError::Refused("it is too large"));
         }
-        let draft = begin(dir, name)?;
+        let draft = create_draft(dir, name)?;
         let state = draft.join(STATE_DIR);
         // From here on, `Drop` deletes the draft on any failure.
         let mut incoming = Self {
@@ -95,7 +95,7 @@ impl Incoming {
             let path = self.draft.join(STATE_DIR).join(&entry.name);
             let open = match self.open.take() {
                 Some(open) => open,
-                None => Open {
+                None => OpenFile {
                     file: File::create_new(&path).map_err(disk::fault("create", &path))?,
                     path: path.clone(),
                     hasher: blake3::Hasher::new(),

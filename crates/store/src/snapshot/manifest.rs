@@ -3,7 +3,7 @@
 
 use eunoe_types::{DecodeError, Decoder, Encoder};
 
-use super::{FILES_MAX, MANIFEST_BYTES_MAX, SnapshotError, is_name};
+use super::{FILES_MAX, MANIFEST_BYTES_MAX, SnapshotError, is_valid_name};
 
 const VERSION: u8 = 1;
 const HASH_BYTES: usize = 32;
@@ -88,7 +88,7 @@ impl Manifest {
         let encoded_bytes: usize = self.files.iter().map(|file| file.name.len() + 48).sum();
         let within_limits =
             self.files.len() <= FILES_MAX && encoded_bytes + self.meta.len() + 64 <= MANIFEST_BYTES_MAX;
-        let names_are_plain = self.files.iter().all(|file| is_name(&file.name));
+        let names_are_plain = self.files.iter().all(|file| is_valid_name(&file.name));
         let names_ascend = self.files.windows(2).all(|pair| pair[0].name < pair[1].name);
         match (within_limits, names_are_plain && names_ascend) {
             (true, true) => Ok(()),

@@ -36,7 +36,7 @@ pub const MANIFEST_BYTES_MAX: usize = 32 << 20;
 const MANIFEST_FILE: &str = "MANIFEST";
 const STATE_DIR: &str = "state";
 /// Suffix of RocksDB's table files, which are immutable.
-const SEALED_SUFFIX: &str = ".sst";
+const IMMUTABLE_SUFFIX: &str = ".sst";
 const UNFINISHED: &str = "tmp-";
 /// Follows `UNFINISHED` in the name of a snapshot that is being deleted.
 const OLD: &str = "old-";
@@ -132,7 +132,7 @@ impl Snapshot {
         fs::create_dir(into).map_err(disk::fault("create directory", into))?;
         for file in &self.manifest.files {
             let (from, to) = (self.state_dir().join(&file.name), into.join(&file.name));
-            if file.name.ends_with(SEALED_SUFFIX) {
+            if file.name.ends_with(IMMUTABLE_SUFFIX) {
                 fs::hard_link(&from, &to).map_err(disk::fault("link", &to))?;
             } else {
                 fs::copy(&from, &to).map_err(disk::fault("copy", &to))?;
@@ -143,22 +143,22 @@ impl Snapshot {
 
     /// Deletes the snapshot. This can be slow.
     pub fn remove(self) -> Result<(), Fault> {
-        self.set_aside()?.delete()
+        self.detach()?.delete()
     }
 
     /// Renames the snapshot so that it immediately disappears from listings. [`clean`] deletes whatever
     /// remains of it.
-    pub fn set_aside(self) -> Result<SetAside, Fault> {
-        set_aside(&self.path)
+    pub fn detach(self) -> Result<DetachedSnapshot, Fault> {
+        detach(&self.path)
     }
 }
 
 /// A snapshot that was renamed for deletion.
 #[derive(Debug)]
 #[must_use = "its files still exist"]
-pub struct SetAside(PathBuf);
+pub struct DetachedSnapshot(PathBuf);
 
-impl SetAside {
+impl DetachedSnapshot {
     /// Deletes the files slowly, so that the disk stays available for other I/O.
     pub fn delete(self) -> Result<(), Fault> {
         // Make the rename durable first: a crash must not leave a partial snapshot under its old name.
@@ -187,13 +187,13 @@ pub fn build_with(
     name: &str,
     checkpoint: impl FnOnce(&Path) -> Result<Vec<u8>, Fault>,
 ) -> Result<Snapshot, SnapshotError> {
-    let draft = begin(dir, name)?;
+    let draft = create_draft(dir, name)?;
     let state = draft.join(STATE_DIR);
     let meta = checkpoint(&state)?;
-    let known = hashed_files(dir);
+    let hashes = hashed_files(dir);
     let mut files = Vec::new();
     for path in disk::list(&state)? {
-        let (bytes, hash) = match sealed_inode(&path).and_then(|inode| known.get(&inode)) {
+        let (bytes, hash) = match immutable_inode(&path).and_then(|inode| hashes.get(&inode)) {
             Some(hashed) => *hashed,
             None => {
                 disk::sync_file(&path)?;
@@ -215,21 +215,21 @@ pub fn build_with(
 /// snapshot built while it is in use. Syncing and hashing it each time would cost as much as reading the
 /// whole state, and would give a damaged file a valid hash.
 fn hashed_files(dir: &Path) -> BTreeMap<u64, (u64, [u8; 32])> {
-    let mut known = BTreeMap::new();
+    let mut hashes = BTreeMap::new();
     // If a snapshot is unreadable, every file is hashed again. The error surfaces when that snapshot is used.
     for snapshot in list(dir).unwrap_or_default() {
         for file in &snapshot.manifest.files {
-            if let Some(inode) = sealed_inode(&snapshot.state_dir().join(&file.name)) {
-                known.insert(inode, (file.bytes, file.hash));
+            if let Some(inode) = immutable_inode(&snapshot.state_dir().join(&file.name)) {
+                hashes.insert(inode, (file.bytes, file.hash));
             }
         }
     }
-    known
+    hashes
 }
 
 /// Returns the inode of `path` if the file is immutable.
-fn sealed_inode(path: &Path) -> Option<u64> {
-    if !disk::name(path).ends_with(SEALED_SUFFIX) {
+fn immutable_inode(path: &Path) -> Option<u64> {
+    if !disk::name(path).ends_with(IMMUTABLE_SUFFIX) {
         return None;
     }
     Some(fs::metadata(path).ok()?.ino())
@@ -239,7 +239,7 @@ fn sealed_inode(path: &Path) -> Option<u64> {
 pub fn list(dir: &Path) -> Result<Vec<Snapshot>, SnapshotError> {
     let finished = disk::list(dir)?
         .into_iter()
-        .filter(|path| is_name(disk::name(path)) && path.is_dir());
+        .filter(|path| is_valid_name(disk::name(path)) && path.is_dir());
     finished.map(|path| Snapshot::open(&path)).collect()
 }
 
@@ -256,8 +256,8 @@ pub fn names(dir: &Path) -> Result<BTreeSet<String>, Fault> {
     let name = |path: &PathBuf| {
         let name = disk::name(path);
         let unfinished = name.strip_prefix(UNFINISHED);
-        let whole = unfinished.map(|name| name.strip_prefix(OLD).unwrap_or(name));
-        whole.unwrap_or(name).to_owned()
+        let stripped = unfinished.map(|name| name.strip_prefix(OLD).unwrap_or(name));
+        stripped.unwrap_or(name).to_owned()
     };
     Ok(disk::list(dir)?.iter().map(name).collect())
 }
@@ -268,7 +268,7 @@ pub(crate) fn is_unfinished(path: &Path) -> bool {
 }
 
 /// Whether `name` is valid for a snapshot or one of its files: no separator, not hidden, not temporary.
-fn is_name(name: &str) -> bool {
+fn is_valid_name(name: &str) -> bool {
     let allowed = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'.' | b'-' | b'_');
     (1..=NAME_BYTES_MAX).contains(&name.len())
         && name.bytes().all(allowed)
@@ -276,8 +276,8 @@ fn is_name(name: &str) -> bool {
         && !name.starts_with(UNFINISHED)
 }
 
-fn begin(dir: &Path, name: &str) -> Result<PathBuf, SnapshotError> {
-    if !is_name(name) {
+fn create_draft(dir: &Path, name: &str) -> Result<PathBuf, SnapshotError> {
+    if !is_valid_name(name) {
         return Err(SnapshotError::Refused("its name is not a plain file name"));
     }
     disk::create_dir(dir)?;
@@ -289,22 +289,22 @@ fn begin(dir: &Path, name: &str) -> Result<PathBuf, SnapshotError> {
 
 /// Makes the draft durable, then renames it to its final name.
 fn finish(dir: &Path, name: &str, draft: &Path, manifest: Manifest) -> Result<Snapshot, SnapshotError> {
-    disk::write_whole(&draft.join(MANIFEST_FILE), &manifest.encode())?;
+    disk::write_atomic(&draft.join(MANIFEST_FILE), &manifest.encode())?;
     disk::sync_dir(&draft.join(STATE_DIR))?;
     disk::sync_dir(draft)?;
     let path = dir.join(name);
     if path.is_dir() {
-        set_aside(&path)?.delete()?;
+        detach(&path)?.delete()?;
     }
     disk::rename(draft, &path)?;
     Ok(Snapshot { path, manifest })
 }
 
-fn set_aside(path: &Path) -> Result<SetAside, Fault> {
-    let aside = disk::parent(path)?.join(format!("{UNFINISHED}{OLD}{}", disk::name(path)));
-    disk::remove_dir(&aside)?;
-    fs::rename(path, &aside).map_err(disk::fault("rename", path))?;
-    Ok(SetAside(aside))
+fn detach(path: &Path) -> Result<DetachedSnapshot, Fault> {
+    let detached = disk::parent(path)?.join(format!("{UNFINISHED}{OLD}{}", disk::name(path)));
+    disk::remove_dir(&detached)?;
+    fs::rename(path, &detached).map_err(disk::fault("rename", path))?;
+    Ok(DetachedSnapshot(detached))
 }
 
 fn hash_file(path: &Path) -> Result<(u64, [u8; 32]), Fault> {

@@ -12,12 +12,12 @@ use crate::{MemState, MemStates, StateFactory};
 
 const NAME: &str = "00000000000000000007-1";
 
-struct Place {
+struct TestStorage {
     root: tempfile::TempDir,
     states: MemStates,
 }
 
-impl Place {
+impl TestStorage {
     fn new() -> Self {
         let root = tempfile::tempdir().unwrap();
         let states = MemStates::new(root.path().to_owned());
@@ -41,7 +41,7 @@ impl Place {
 }
 
 fn receive(snapshot: &Snapshot, dir: &Path, chunks: &[Chunk]) -> Result<Snapshot, SnapshotError> {
-    let mut incoming = Incoming::begin(dir, NAME, &snapshot.manifest().encode(), 1 << 20)?;
+    let mut incoming = Incoming::start(dir, NAME, &snapshot.manifest().encode(), 1 << 20)?;
     chunks.iter().try_for_each(|chunk| incoming.write(chunk))?;
     incoming.finish()
 }
@@ -51,16 +51,16 @@ fn chunks(snapshot: &Snapshot, bytes: usize) -> Vec<Chunk> {
 }
 
 #[test]
-fn a_snapshot_travels_in_chunks_of_any_size() {
-    let place = Place::new();
-    let built = place.built();
+fn a_snapshot_transfers_in_chunks_of_any_size() {
+    let storage = TestStorage::new();
+    let built = storage.built();
     for chunk_bytes in [1, 100, 1 << 20] {
-        let there = tempfile::tempdir().unwrap();
-        let received = receive(&built, there.path(), &chunks(&built, chunk_bytes)).unwrap();
+        let target = tempfile::tempdir().unwrap();
+        let received = receive(&built, target.path(), &chunks(&built, chunk_bytes)).unwrap();
         received.verify().unwrap();
         assert_eq!((received.meta(), received.name()), (&b"meta"[..], NAME));
-        let engine = place.states.open(GroupId(2)).unwrap();
-        let engine = place
+        let engine = storage.states.open(GroupId(2)).unwrap();
+        let engine = storage
             .states
             .replace(GroupId(2), engine, &received.state_dir())
             .unwrap();
@@ -70,13 +70,13 @@ fn a_snapshot_travels_in_chunks_of_any_size() {
 
 #[test]
 fn a_flipped_byte_anywhere_is_found() {
-    let place = Place::new();
-    let built = place.built();
+    let storage = TestStorage::new();
+    let built = storage.built();
     let files = [built.path().join(MANIFEST_FILE), built.state_dir().join("rows")];
     for file in files {
-        let sound = fs::read(&file).unwrap();
-        for at in 0..sound.len() {
-            let mut flipped = sound.clone();
+        let intact = fs::read(&file).unwrap();
+        for at in 0..intact.len() {
+            let mut flipped = intact.clone();
             flipped[at] ^= 0x10;
             fs::write(&file, &flipped).unwrap();
             let checked = Snapshot::open(built.path()).and_then(|snapshot| snapshot.verify());
@@ -86,7 +86,7 @@ fn a_flipped_byte_anywhere_is_found() {
                 file.display()
             );
         }
-        fs::write(&file, &sound).unwrap();
+        fs::write(&file, &intact).unwrap();
     }
     built.verify().unwrap();
     fs::write(built.state_dir().join("extra"), b"").unwrap();
@@ -97,11 +97,11 @@ type Change = fn(&mut Vec<Chunk>);
 
 #[test]
 fn wrong_chunks_are_refused_and_leave_no_snapshot() {
-    let place = Place::new();
-    let built = place.built();
-    let sound = chunks(&built, 100);
+    let storage = TestStorage::new();
+    let built = storage.built();
+    let intact = chunks(&built, 100);
     let changed = |change: Change| {
-        let mut chunks = sound.clone();
+        let mut chunks = intact.clone();
         change(&mut chunks);
         chunks
     };
@@ -119,22 +119,22 @@ fn wrong_chunks_are_refused_and_leave_no_snapshot() {
         }),
     ];
     for (what, change) in cases {
-        let there = tempfile::tempdir().unwrap();
-        let received = receive(&built, there.path(), &changed(change));
+        let target = tempfile::tempdir().unwrap();
+        let received = receive(&built, target.path(), &changed(change));
         assert!(
             matches!(received, Err(SnapshotError::Refused(_))),
             "a chunk that is {what}"
         );
-        assert!(list(there.path()).unwrap().is_empty());
-        clean(there.path()).unwrap();
-        assert_eq!(fs::read_dir(there.path()).unwrap().count(), 0);
+        assert!(list(target.path()).unwrap().is_empty());
+        clean(target.path()).unwrap();
+        assert_eq!(fs::read_dir(target.path()).unwrap().count(), 0);
     }
 }
 
 #[test]
 fn names_cannot_leave_the_directory() {
-    let place = Place::new();
-    let built = place.built();
+    let storage = TestStorage::new();
+    let built = storage.built();
     for name in [
         "",
         ".",
@@ -148,7 +148,7 @@ fn names_cannot_leave_the_directory() {
         &"n".repeat(129),
     ] {
         assert!(
-            build(&place.engine(), &place.dir(), name, b"").is_err(),
+            build(&storage.engine(), &storage.dir(), name, b"").is_err(),
             "{name:?}"
         );
         let file = FileEntry {
@@ -162,11 +162,11 @@ fn names_cannot_leave_the_directory() {
         }
         .encode();
         assert!(
-            Incoming::begin(&place.dir(), NAME, &manifest, 10).is_err(),
+            Incoming::start(&storage.dir(), NAME, &manifest, 10).is_err(),
             "{name:?}"
         );
         assert!(
-            Incoming::begin(&place.dir(), name, &built.manifest().encode(), 1 << 20).is_err(),
+            Incoming::start(&storage.dir(), name, &built.manifest().encode(), 1 << 20).is_err(),
             "{name:?}"
         );
     }
@@ -174,18 +174,18 @@ fn names_cannot_leave_the_directory() {
 
 #[test]
 fn a_snapshot_above_the_limit_is_refused_before_anything_is_written() {
-    let place = Place::new();
-    let built = place.built();
-    let there = tempfile::tempdir().unwrap();
-    let begun = Incoming::begin(there.path(), NAME, &built.manifest().encode(), built.bytes() - 1);
-    assert!(matches!(begun, Err(SnapshotError::Refused(_))));
-    assert_eq!(fs::read_dir(there.path()).unwrap().count(), 0);
+    let storage = TestStorage::new();
+    let built = storage.built();
+    let target = tempfile::tempdir().unwrap();
+    let started = Incoming::start(target.path(), NAME, &built.manifest().encode(), built.bytes() - 1);
+    assert!(matches!(started, Err(SnapshotError::Refused(_))));
+    assert_eq!(fs::read_dir(target.path()).unwrap().count(), 0);
 }
 
 #[test]
-fn files_without_bytes_are_carried_too() {
-    let place = Place::new();
-    let built = place.built();
+fn empty_files_are_transferred() {
+    let storage = TestStorage::new();
+    let built = storage.built();
     let mut manifest = built.manifest().clone();
     let empty = |name: &str| FileEntry {
         name: name.to_owned(),
@@ -199,21 +199,21 @@ fn files_without_bytes_are_carried_too() {
     }
     fs::write(built.path().join(MANIFEST_FILE), manifest.encode()).unwrap();
     let built = Snapshot::open(built.path()).unwrap();
-    let there = tempfile::tempdir().unwrap();
-    receive(&built, there.path(), &chunks(&built, 64))
+    let target = tempfile::tempdir().unwrap();
+    receive(&built, target.path(), &chunks(&built, 64))
         .unwrap()
         .verify()
         .unwrap();
 }
 
 #[test]
-fn old_and_unfinished_snapshots_go() {
-    let place = Place::new();
-    let dir = place.dir();
+fn old_and_unfinished_snapshots_are_removed() {
+    let storage = TestStorage::new();
+    let dir = storage.dir();
     for name in ["1", "2", "3"] {
-        build(&place.engine(), &dir, name, name.as_bytes()).unwrap();
+        build(&storage.engine(), &dir, name, name.as_bytes()).unwrap();
     }
-    build(&place.engine(), &dir, "3", b"again").unwrap();
+    build(&storage.engine(), &dir, "3", b"again").unwrap();
     fs::create_dir(dir.join("tmp-4")).unwrap();
     fs::create_dir(dir.join("tmp-old-0")).unwrap();
     assert!(names(&dir).unwrap().iter().eq(["0", "1", "2", "3", "4"]));
@@ -221,9 +221,12 @@ fn old_and_unfinished_snapshots_go() {
     for old in list(&dir).unwrap().into_iter().filter(|old| old.name() != "3") {
         old.remove().unwrap();
     }
-    let left = list(&dir).unwrap();
+    let remaining = list(&dir).unwrap();
     assert_eq!(
-        left.iter().map(|snapshot| snapshot.meta()).collect::<Vec<_>>(),
+        remaining
+            .iter()
+            .map(|snapshot| snapshot.meta())
+            .collect::<Vec<_>>(),
         [b"again"]
     );
     assert_eq!(fs::read_dir(&dir).unwrap().count(), 1);

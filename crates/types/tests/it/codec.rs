@@ -8,7 +8,7 @@ fn hex(e: &Encoder) -> String {
 }
 
 #[test]
-fn values_have_their_golden_bytes() {
+fn values_match_golden_bytes() {
     let numbers = [
         (0, "00"),
         (1, "01"),
@@ -90,14 +90,14 @@ fn read(bytes: &[u8], like: &[Value]) -> Result<Vec<Value>, DecodeError> {
 
 proptest! {
     #[test]
-    fn what_was_written_is_read(values in prop::collection::vec(value(), 0..8)) {
+    fn values_round_trip(values in prop::collection::vec(value(), 0..8)) {
         let bytes = write(&values);
         let back = read(&bytes, &values).expect("encoded values decode");
         prop_assert_eq!(format!("{back:?}"), format!("{values:?}"));
     }
 
     #[test]
-    fn a_cut_or_longer_input_is_refused(values in prop::collection::vec(value(), 1..8), cut in any::<prop::sample::Index>()) {
+    fn truncated_or_extended_input_is_rejected(values in prop::collection::vec(value(), 1..8), cut in any::<prop::sample::Index>()) {
         let mut bytes = write(&values);
         prop_assert!(read(&bytes[..cut.index(bytes.len())], &values).is_err());
         bytes.push(0);
@@ -105,7 +105,7 @@ proptest! {
     }
 
     #[test]
-    fn anything_that_reads_has_one_form(bytes in prop::collection::vec(any::<u8>(), 0..40), like in prop::collection::vec(value(), 0..5)) {
+    fn decodable_input_is_canonical(bytes in prop::collection::vec(any::<u8>(), 0..40), like in prop::collection::vec(value(), 0..5)) {
         if let Ok(values) = read(&bytes, &like) {
             prop_assert_eq!(write(&values), bytes);
         }

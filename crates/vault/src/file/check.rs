@@ -4,7 +4,7 @@ use std::path::Path;
 
 use super::disk::{Block, Disk};
 use super::layout::{BLOCK_BYTES, HEADER_OFFSETS, Header, Record, record_offset};
-use super::{FileVault, unseal};
+use super::{FileVault, decrypt_slot};
 use crate::{SLOTS, VaultCheck, VaultError, VaultFlaw};
 
 impl FileVault {
@@ -33,7 +33,7 @@ impl FileVault {
             let record = Record::decode(&read(&disk, offset)?);
             let flaw = match &record {
                 Ok(Record::Free) => None,
-                Ok(record) => unseal(&disk, &header, index, record).err(),
+                Ok(record) => decrypt_slot(&disk, &header, index, record).err(),
                 Err(_) => Some(VaultError::Damaged("a slot's record")),
             };
             // If a crash interrupted a change of this slot, the next start recovers it.

@@ -100,7 +100,7 @@ impl Disk {
             Err(rustix::io::Errno::WOULDBLOCK) => return Err(VaultError::InUse),
             Err(error) => return Err(VaultError::io("locking the vault's file")(error)),
         }
-        end_creation(path, &file)?;
+        finish_creation(path, &file)?;
         check_metadata(&file)?;
         Ok(Self {
             file,
@@ -110,13 +110,13 @@ impl Disk {
     }
 
     /// Fails if the path does not refer to the open file.
-    pub(super) fn check_place(&self) -> Result<(), VaultError> {
+    pub(super) fn check_path(&self) -> Result<(), VaultError> {
         let own = self
             .file
             .metadata()
             .map_err(VaultError::io("inspecting the vault's file"))?;
         match std::fs::metadata(&self.path) {
-            Ok(there) if (there.dev(), there.ino()) == (own.dev(), own.ino()) => Ok(()),
+            Ok(at_path) if (at_path.dev(), at_path.ino()) == (own.dev(), own.ino()) => Ok(()),
             Ok(_) | Err(_) => Err(VaultError::Gone(self.path.clone())),
         }
     }
@@ -146,9 +146,9 @@ impl Disk {
         self.file
             .write_all_at(block.as_ref(), offset)
             .map_err(VaultError::io("writing the vault"))?;
-        let mut kept = Block::zeroed(block.len);
-        self.read(offset, &mut kept)?;
-        if kept.as_ref() == block.as_ref() {
+        let mut read_back = Block::zeroed(block.len);
+        self.read(offset, &mut read_back)?;
+        if read_back.as_ref() == block.as_ref() {
             Ok(())
         } else {
             Err(VaultError::ReadBack)
@@ -196,7 +196,7 @@ fn open_direct(path: &Path) -> io::Result<(File, bool)> {
 }
 
 /// Removes the temporary name, which a crash during creation may have left linked to the vault.
-fn end_creation(path: &Path, file: &File) -> Result<(), VaultError> {
+fn finish_creation(path: &Path, file: &File) -> Result<(), VaultError> {
     let (inspecting, removing) = ("inspecting the vault's file", "removing an unfinished vault");
     let vault = file.metadata().map_err(VaultError::io(inspecting))?;
     let unfinished = path.with_extension("unfinished");

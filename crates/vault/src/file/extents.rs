@@ -32,7 +32,7 @@ struct Head {
     length: u64,
     flags: u32,
     mapped: u32,
-    room: u32,
+    capacity: u32,
     reserved: u32,
 }
 
@@ -69,21 +69,23 @@ pub(super) fn problem(file: &File) -> Result<Option<String>, VaultError> {
             length: FILE_BYTES,
             flags: FLAG_SYNC,
             mapped: 0,
-            room: EXTENTS_MAX as u32,
+            capacity: EXTENTS_MAX as u32,
             reserved: 0,
         },
         extents: [NONE; EXTENTS_MAX],
     });
     // SAFETY: the kernel reads a `struct fiemap` and writes at most `capacity` extents after it, all of which
     // are within `Map`. Any bytes are valid values of its fields.
-    let asked = unsafe { ioctl(file, Updater::<FS_IOC_FIEMAP, Map>::new(&mut map)) };
-    asked.map_err(VaultError::io("querying the extents of the vault's file"))?;
+    let result = unsafe { ioctl(file, Updater::<FS_IOC_FIEMAP, Map>::new(&mut map)) };
+    result.map_err(VaultError::io("querying the extents of the vault's file"))?;
     let mapped = usize::try_from(map.head.mapped).unwrap_or(usize::MAX);
     let extents = map.extents.get(..mapped).unwrap_or(&map.extents);
-    Ok(judge(extents.iter().map(|extent| (extent.length, extent.flags))))
+    Ok(first_problem(
+        extents.iter().map(|extent| (extent.length, extent.flags)),
+    ))
 }
 
-fn judge(extents: impl Iterator<Item = (u64, u32)>) -> Option<String> {
+fn first_problem(extents: impl Iterator<Item = (u64, u32)>) -> Option<String> {
     let mut covered = 0;
     for (length, flags) in extents {
         covered += length;
@@ -99,12 +101,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_extent_must_be_in_its_place_and_the_files_own() {
+    fn every_extent_must_be_in_place_and_unshared() {
         let half = FILE_BYTES / 2;
-        assert_eq!(judge([(half, 0), (FILE_BYTES - half, 1)].into_iter()), None);
-        assert!(judge([(half, 0)].into_iter()).is_some());
+        assert_eq!(
+            first_problem([(half, 0), (FILE_BYTES - half, 1)].into_iter()),
+            None
+        );
+        assert!(first_problem([(half, 0)].into_iter()).is_some());
         for (flag, _) in NOT_IN_PLACE {
-            assert!(judge([(half, 0), (half, 1 | flag)].into_iter()).is_some());
+            assert!(first_problem([(half, 0), (half, 1 | flag)].into_iter()).is_some());
         }
     }
 }

@@ -9,10 +9,10 @@ fn hex(bytes: &[u8]) -> String {
 }
 
 /// Asserts that a block consists of `prefix`, zeros and `checksum`.
-fn is(block: &[u8], begins: &str, checksum: &str) {
+fn assert_block(block: &[u8], prefix: &str, checksum: &str) {
     assert_eq!(block.len(), 4096);
-    assert_eq!(hex(&block[..begins.len() / 2]), begins);
-    assert!(block[begins.len() / 2..4064].iter().all(|byte| *byte == 0));
+    assert_eq!(hex(&block[..prefix.len() / 2]), prefix);
+    assert!(block[prefix.len() / 2..4064].iter().all(|byte| *byte == 0));
     assert_eq!(hex(&block[4064..]), checksum);
 }
 
@@ -23,10 +23,10 @@ fn the_header_never_changes() {
         counter: 0x0102,
         busy: Some(2),
     };
-    let begins = format!("45554e4f45564c5401{}020100000000000003", "01".repeat(16));
-    is(
+    let prefix = format!("45554e4f45564c5401{}020100000000000003", "01".repeat(16));
+    assert_block(
         header.encode().as_ref(),
-        &begins,
+        &prefix,
         "00b8af237d2b887809ffc19859ef9f1d5c91003197c3d4d5f7d16f74f816ad61",
     );
 }
@@ -37,7 +37,7 @@ fn a_record_never_changes() {
         slot: Slot { epoch: 3, attempt: 1 },
         sealed: vec![9, 8, 7],
     };
-    is(
+    assert_block(
         record.encode().as_ref(),
         "0103000000000000000100000003090807",
         "82b159e4f72e01d2e9ed46eb8ec09f076c5db3ee68a9b18df953c16563492ddf",
@@ -46,7 +46,7 @@ fn a_record_never_changes() {
 }
 
 #[test]
-fn everything_stays_in_its_place() {
+fn offsets_never_change() {
     assert_eq!(HEADER_OFFSETS, [0, 4_096]);
     assert_eq!(
         [record_offset(0), blob_offset(0), record_offset(1)],

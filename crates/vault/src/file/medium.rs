@@ -9,12 +9,12 @@ use rustix::fs::IFlags;
 use crate::VaultError;
 
 /// What the kernel reports about the file and its file system.
-struct Place {
+struct MediumInfo {
     magic: u64,
     /// The file system's own mount options, if the mount was found.
     options: Option<String>,
     /// Whether the file's own data is journalled, compressed or copied on write.
-    moves: bool,
+    relocates_data: bool,
 }
 
 /// File systems by the magic number of `statfs`. Those that overwrite in place come first.
@@ -37,7 +37,7 @@ const IN_PLACE: &[&str] = &["ext4", "xfs"];
 
 /// Rejects a file system where overwriting leaves the old bytes behind, or where nothing is durable.
 pub(super) fn check(file: &File) -> Result<(), VaultError> {
-    judge(&place_of(file)?).map_err(VaultError::Medium)
+    check_medium(&inspect(file)?).map_err(VaultError::Medium)
 }
 
 /// Describes the medium for the descriptor.
@@ -47,7 +47,7 @@ pub(super) fn describe(file: &File, direct: bool) -> Result<String, VaultError> 
     } else {
         "synchronous through the page cache"
     };
-    Ok(format!("{}, {how}", name_of(place_of(file)?.magic)))
+    Ok(format!("{}, {how}", name_of(inspect(file)?.magic)))
 }
 
 fn name_of(magic: u64) -> &'static str {
@@ -57,18 +57,18 @@ fn name_of(magic: u64) -> &'static str {
         .map_or("unknown file system", |(_, name)| name)
 }
 
-fn judge(place: &Place) -> Result<(), String> {
-    let name = name_of(place.magic);
+fn check_medium(medium: &MediumInfo) -> Result<(), String> {
+    let name = name_of(medium.magic);
     if !IN_PLACE.contains(&name) {
         return Err(format!("{name} does not overwrite in place on a disk"));
     }
-    if place.moves {
+    if medium.relocates_data {
         return Err("the file's data is journalled, compressed or copied on write".to_owned());
     }
-    if place.magic != EXT {
+    if medium.magic != EXT {
         return Ok(());
     }
-    match place.options.as_deref() {
+    match medium.options.as_deref() {
         None => Err("the mount's journal mode is unknown".to_owned()),
         Some(options) if options.split(',').any(|option| option == "data=journal") => {
             Err("ext4 with data=journal copies data into its journal".to_owned())
@@ -77,7 +77,7 @@ fn judge(place: &Place) -> Result<(), String> {
     }
 }
 
-fn place_of(file: &File) -> Result<Place, VaultError> {
+fn inspect(file: &File) -> Result<MediumInfo, VaultError> {
     let statfs = rustix::fs::fstatfs(file).map_err(VaultError::io("querying the file system"))?;
     let device = file
         .metadata()
@@ -86,15 +86,15 @@ fn place_of(file: &File) -> Result<Place, VaultError> {
     let mounts =
         std::fs::read_to_string("/proc/self/mountinfo").map_err(VaultError::io("reading the mounts"))?;
     // Some file systems do not support these flags, but those that relocate data do.
-    let moving = IFlags::JOURNALING | IFlags::COMPRESSED;
-    let moves = rustix::fs::ioctl_getflags(file).is_ok_and(|flags| flags.intersects(moving));
+    let relocating = IFlags::JOURNALING | IFlags::COMPRESSED;
+    let relocates_data = rustix::fs::ioctl_getflags(file).is_ok_and(|flags| flags.intersects(relocating));
     let device = format!("{}:{}", rustix::fs::major(device), rustix::fs::minor(device));
     // If the constant is negative, only its low 32 bits are the magic number.
     let magic = statfs.f_type as u64 & 0xffff_ffff;
-    Ok(Place {
+    Ok(MediumInfo {
         magic,
         options: super_options(&mounts, &device).map(str::to_owned),
-        moves,
+        relocates_data,
     })
 }
 
@@ -116,11 +116,11 @@ mod tests {
 40 22 0:25 / /run rw - tmpfs tmpfs rw,size=10k
 ";
 
-    fn verdict(magic: u64, options: Option<&str>) -> Result<(), String> {
-        judge(&Place {
+    fn check_file_system(magic: u64, options: Option<&str>) -> Result<(), String> {
+        check_medium(&MediumInfo {
             magic,
             options: options.map(str::to_owned),
-            moves: false,
+            relocates_data: false,
         })
     }
 
@@ -135,23 +135,23 @@ mod tests {
             0x0102_1994,
             0x1234,
         ] {
-            assert!(verdict(magic, Some("rw")).is_err(), "{magic:x}");
+            assert!(check_file_system(magic, Some("rw")).is_err(), "{magic:x}");
         }
-        assert_eq!(verdict(EXT, Some("rw,errors=remount-ro")), Ok(()));
-        assert_eq!(verdict(0x5846_5342, None), Ok(()));
+        assert_eq!(check_file_system(EXT, Some("rw,errors=remount-ro")), Ok(()));
+        assert_eq!(check_file_system(0x5846_5342, None), Ok(()));
     }
 
     #[test]
     fn ext4_that_journals_data_is_refused_by_mount_and_by_file() {
         assert_eq!(super_options(MOUNTS, "8:17"), Some("rw,data=journal"));
-        assert!(verdict(EXT, super_options(MOUNTS, "8:17")).is_err());
-        assert_eq!(verdict(EXT, super_options(MOUNTS, "8:1")), Ok(()));
-        assert!(verdict(EXT, super_options(MOUNTS, "9:9")).is_err());
+        assert!(check_file_system(EXT, super_options(MOUNTS, "8:17")).is_err());
+        assert_eq!(check_file_system(EXT, super_options(MOUNTS, "8:1")), Ok(()));
+        assert!(check_file_system(EXT, super_options(MOUNTS, "9:9")).is_err());
         assert!(
-            judge(&Place {
+            check_medium(&MediumInfo {
                 magic: EXT,
                 options: Some("rw".to_owned()),
-                moves: true
+                relocates_data: true
             })
             .is_err()
         );

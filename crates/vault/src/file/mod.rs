@@ -129,7 +129,7 @@ impl ErasableVault for FileVault {
         state.recover()?;
         let records = state.records()?;
         if let Some(index) = position(&records, slot) {
-            let held = state.unseal(index, &records[index])?;
+            let held = state.decrypt_slot(index, &records[index])?;
             return if held.matches(secret) {
                 Ok(())
             } else {
@@ -141,16 +141,16 @@ impl ErasableVault for FileVault {
             .position(|record| *record == Record::Free)
             .ok_or(VaultError::Full)?;
         self.check_extents(&state)?;
-        state.begin(free)?;
+        state.start_change(free)?;
         state.fill(free, slot, secret)?;
-        state.end()
+        state.finish_change()
     }
 
     fn get(&self, slot: Slot) -> Result<SecretBytes, VaultError> {
         let state = self.lock();
         let records = state.records()?;
         let index = position(&records, slot).ok_or(VaultError::NotFound(slot))?;
-        state.unseal(index, &records[index])
+        state.decrypt_slot(index, &records[index])
     }
 
     fn destroy(&self, slot: Slot) -> Result<Destroyed, VaultError> {
@@ -159,9 +159,9 @@ impl ErasableVault for FileVault {
         // Only one record holds the slot unless the file is damaged, in which case all of them are wiped.
         while let Some(index) = position(&state.records()?, slot) {
             self.check_extents(&state)?;
-            state.begin(index)?;
+            state.start_change(index)?;
             state.wipe(index)?;
-            state.end()?;
+            state.finish_change()?;
         }
         Ok(Destroyed::Now)
     }
@@ -196,7 +196,7 @@ fn position(records: &[Record], slot: Slot) -> Option<usize> {
 
 impl State {
     fn records(&self) -> Result<Vec<Record>, VaultError> {
-        self.disk.check_place()?;
+        self.disk.check_path()?;
         (0..SLOTS).map(|index| self.record(index)).collect()
     }
 
@@ -208,7 +208,7 @@ impl State {
 
     /// Records on disk that slot `index` is about to change, so that recovery after a crash knows which slot
     /// to check.
-    fn begin(&mut self, index: usize) -> Result<(), VaultError> {
+    fn start_change(&mut self, index: usize) -> Result<(), VaultError> {
         let counter = self.header.counter.checked_add(1);
         self.write_header(Header {
             counter: counter.ok_or(VaultError::Damaged("its counter"))?,
@@ -217,7 +217,7 @@ impl State {
         })
     }
 
-    fn end(&mut self) -> Result<(), VaultError> {
+    fn finish_change(&mut self) -> Result<(), VaultError> {
         self.write_header(Header {
             busy: None,
             ..self.header
@@ -240,11 +240,11 @@ impl State {
         };
         let whole = self
             .record(index)
-            .is_ok_and(|record| self.unseal(index, &record).is_ok());
+            .is_ok_and(|record| self.decrypt_slot(index, &record).is_ok());
         if !whole {
             self.wipe(index)?;
         }
-        self.end()
+        self.finish_change()
     }
 
     fn fill(&mut self, index: usize, slot: Slot, secret: &SecretBytes) -> Result<(), VaultError> {
@@ -257,16 +257,16 @@ impl State {
         self.disk.write(blob_offset(index), &blob)?;
         let record = Record::Held { slot, sealed };
         self.disk.write(record_offset(index), &record.encode())?;
-        let kept = self.unseal(index, &self.record(index)?)?;
-        if kept.matches(secret) {
+        let read_back = self.decrypt_slot(index, &self.record(index)?)?;
+        if read_back.matches(secret) {
             Ok(())
         } else {
             Err(VaultError::ReadBack)
         }
     }
 
-    fn unseal(&self, index: usize, record: &Record) -> Result<SecretBytes, VaultError> {
-        unseal(&self.disk, &self.header, index, record)
+    fn decrypt_slot(&self, index: usize, record: &Record) -> Result<SecretBytes, VaultError> {
+        decrypt_slot(&self.disk, &self.header, index, record)
     }
 
     /// Overwrites the blob and the record with random bytes and then with zeros, reading back each write.
@@ -287,7 +287,12 @@ impl State {
 }
 
 /// Decrypts the secret of a slot, given its record.
-fn unseal(disk: &Disk, header: &Header, index: usize, record: &Record) -> Result<SecretBytes, VaultError> {
+fn decrypt_slot(
+    disk: &Disk,
+    header: &Header,
+    index: usize,
+    record: &Record,
+) -> Result<SecretBytes, VaultError> {
     let Record::Held { slot, sealed } = record else {
         return Err(VaultError::Damaged("an empty slot"));
     };

@@ -34,7 +34,7 @@ fn is_zero(state: &State, index: usize) -> bool {
 fn a_put_cut_off_before_its_record_leaves_an_empty_slot() {
     let (directory, vault) = create();
     let mut state = vault.lock();
-    state.begin(0).expect("starts the change");
+    state.start_change(0).expect("starts the change");
     let mut blob = Block::zeroed(BLOB_BYTES);
     blob.as_mut().fill(7);
     state.disk.write(blob_offset(0), &blob).expect("writes");
@@ -49,7 +49,7 @@ fn a_put_cut_off_before_its_record_leaves_an_empty_slot() {
 fn a_put_with_a_torn_record_leaves_an_empty_slot() {
     let (directory, vault) = create();
     let mut state = vault.lock();
-    state.begin(0).expect("starts the change");
+    state.start_change(0).expect("starts the change");
     state.fill(0, SLOT, &secret()).expect("fills");
     let mut record = state.record(0).expect("decodes").encode();
     record.as_mut()[4000..].fill(0);
@@ -62,10 +62,10 @@ fn a_put_with_a_torn_record_leaves_an_empty_slot() {
 }
 
 #[test]
-fn a_put_that_was_only_not_confirmed_is_kept() {
+fn a_complete_but_unconfirmed_put_is_kept() {
     let (directory, vault) = create();
     let mut state = vault.lock();
-    state.begin(0).expect("starts the change");
+    state.start_change(0).expect("starts the change");
     state.fill(0, SLOT, &secret()).expect("fills");
     drop(state);
     drop(vault);
@@ -79,7 +79,7 @@ fn a_destruction_cut_off_anywhere_in_the_blob_is_completed() {
     let (directory, vault) = create();
     vault.put(SLOT, &secret()).expect("kept");
     let mut state = vault.lock();
-    state.begin(0).expect("starts the change");
+    state.start_change(0).expect("starts the change");
     state
         .disk
         .write(
@@ -134,7 +134,7 @@ impl Entropy for FailingEntropy {
 }
 
 #[test]
-fn without_randomness_nothing_is_kept_and_nothing_is_called_destroyed() {
+fn put_and_destroy_fail_without_randomness() {
     let (_directory, vault) = create();
     vault.lock().entropy = Box::new(FailingEntropy { left: 1 });
     assert!(matches!(vault.put(SLOT, &secret()), Err(VaultError::Seal(_))));

@@ -10,12 +10,12 @@ use eunoe_crypto::{Entropy, SecretBytes};
 
 use self::token::{Token, TokenFacts};
 use self::worker::Worker;
-use crate::wrapped::{KeyName, Keys, Retention, WrappedVault};
+use crate::wrapped::{KeyBackend, KeyName, Retention, WrappedVault};
 use crate::{Destroyed, ErasableVault, Slot, VaultClass, VaultDescriptor, VaultError};
 
 const KIND: &str = "pkcs11";
 /// Timeout per call. It allows for a networked token that is busy with other clients.
-const PATIENCE: Duration = Duration::from_secs(30);
+const CALL_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Selects the token that stores the keys.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -55,7 +55,7 @@ impl Pkcs11Vault {
 }
 
 fn connect(options: Pkcs11Options) -> Result<(TokenKeys, TokenFacts), VaultError> {
-    let worker = Worker::start(PATIENCE, "opening the token", move || Token::open(&options))?;
+    let worker = Worker::start(CALL_TIMEOUT, "opening the token", move || Token::open(&options))?;
     let facts = worker.call("querying the token's information", |token| token.facts())?;
     Ok((TokenKeys(worker), facts))
 }
@@ -97,7 +97,7 @@ impl ErasableVault for Pkcs11Vault {
 /// The key backend, which calls the token on its worker thread.
 struct TokenKeys(Worker<Token>);
 
-impl Keys for TokenKeys {
+impl KeyBackend for TokenKeys {
     fn wrap(&self, name: &KeyName, secret: &SecretBytes) -> Result<Vec<u8>, VaultError> {
         let (name, secret) = (*name, SecretBytes::from(secret.expose()));
         self.0

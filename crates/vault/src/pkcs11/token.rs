@@ -256,9 +256,9 @@ fn find_token(library: &Pkcs11, label: &str) -> Result<TokenSlot, VaultError> {
 }
 
 /// A token counts as hardware only if it reports so and is not a known software token.
-fn is_hardware(maker: &str, model: &str, says_so: bool) -> bool {
-    let words = format!("{maker} {model}").to_lowercase();
-    says_so && !SOFTWARE.iter().any(|software| words.contains(software))
+fn is_hardware(maker: &str, model: &str, reports_hardware: bool) -> bool {
+    let description = format!("{maker} {model}").to_lowercase();
+    reports_hardware && !SOFTWARE.iter().any(|software| description.contains(software))
 }
 
 fn class() -> Attribute {
@@ -313,17 +313,17 @@ fn template(name: &KeyName) -> Vec<Attribute> {
 
 /// Rejects a key that could leave the token, regardless of the attributes that were requested.
 fn check_key(session: &Session, key: ObjectHandle) -> Result<(), VaultError> {
-    let wanted = [
+    let required = [
         Attribute::Token(true),
         Attribute::Local(true),
         Attribute::AlwaysSensitive(true),
         Attribute::NeverExtractable(true),
     ];
-    let types: Vec<AttributeType> = wanted.iter().map(Attribute::attribute_type).collect();
-    let is = session
+    let types: Vec<AttributeType> = required.iter().map(Attribute::attribute_type).collect();
+    let actual = session
         .get_attributes(key, &types)
         .map_err(failed("inspecting a key of the token"))?;
-    if wanted.iter().all(|attribute| is.contains(attribute)) {
+    if required.iter().all(|attribute| actual.contains(attribute)) {
         Ok(())
     } else {
         Err(VaultError::Medium("the token's keys can be extracted".to_owned()))
@@ -331,16 +331,16 @@ fn check_key(session: &Session, key: ObjectHandle) -> Result<(), VaultError> {
 }
 
 fn find(session: &Session, name: &KeyName) -> Result<Vec<ObjectHandle>, VaultError> {
-    let wanted = [class(), label(&name.vault), Attribute::Id(id(name))];
-    find_all(session, &wanted, "finding a key of the token")
+    let required = [class(), label(&name.vault), Attribute::Id(id(name))];
+    find_all(session, &required, "finding a key of the token")
 }
 
 fn find_all(
     session: &Session,
-    wanted: &[Attribute],
+    required: &[Attribute],
     what: &'static str,
 ) -> Result<Vec<ObjectHandle>, VaultError> {
-    let found = session.iter_objects(wanted).map_err(failed(what))?;
+    let found = session.iter_objects(required).map_err(failed(what))?;
     let found: Result<Vec<_>, _> = found.take(KEYS_MAX + 1).collect();
     let found = found.map_err(failed(what))?;
     if found.len() > KEYS_MAX {
@@ -365,7 +365,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_device_that_says_so_and_is_no_known_software_is_hardware() {
+    fn hardware_must_be_reported_and_not_a_known_software_token() {
         assert!(is_hardware("Example AG", "HSM 7", true));
         assert!(!is_hardware("Example AG", "HSM 7", false));
         assert!(!is_hardware("SoftHSM project", "SoftHSM v2", true));
@@ -373,7 +373,7 @@ mod tests {
     }
 
     #[test]
-    fn a_key_is_found_again_by_its_id_and_by_nothing_else() {
+    fn key_id_round_trips_and_other_ids_are_rejected() {
         let name = KeyName {
             vault: [7; 16],
             slot: Slot {

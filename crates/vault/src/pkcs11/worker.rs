@@ -14,33 +14,33 @@ type Job<T> = Box<dyn FnOnce(&mut T) + Send>;
 pub(super) struct Worker<T> {
     jobs: Option<SyncSender<Job<T>>>,
     /// If a call timed out, a flag that is set once that call has finished.
-    given_up: Mutex<Option<Arc<AtomicBool>>>,
-    patience: Duration,
+    timed_out_call: Mutex<Option<Arc<AtomicBool>>>,
+    timeout: Duration,
     thread: Option<JoinHandle<()>>,
 }
 
 impl<T: 'static> Worker<T> {
     /// Starts a thread that constructs its own `T`. Fails if `make` fails.
     pub(super) fn start(
-        patience: Duration,
+        timeout: Duration,
         what: &'static str,
         make: impl FnOnce() -> Result<T, VaultError> + Send + 'static,
     ) -> Result<Self, VaultError> {
         let (jobs, incoming) = sync_channel::<Job<T>>(1);
-        let (made, is_made) = sync_channel(1);
+        let (ready_sender, ready_receiver) = sync_channel(1);
         let has_ended = Arc::new(AtomicBool::new(false));
-        let made_ended = Arc::clone(&has_ended);
+        let init_ended = Arc::clone(&has_ended);
         let thread = std::thread::Builder::new()
             .name("vault".to_owned())
             .spawn(move || {
                 let result = make();
-                made_ended.store(true, Ordering::Release);
-                let (mut state, told) = match result {
-                    Ok(state) => (state, made.send(Ok(()))),
-                    Err(error) => return drop(made.send(Err(error))),
+                init_ended.store(true, Ordering::Release);
+                let (mut state, notified) = match result {
+                    Ok(state) => (state, ready_sender.send(Ok(()))),
+                    Err(error) => return drop(ready_sender.send(Err(error))),
                 };
                 // If the caller of `start` has stopped waiting, no jobs will arrive.
-                while told.is_ok()
+                while notified.is_ok()
                     && let Ok(job) = incoming.recv()
                 {
                     job(&mut state);
@@ -49,11 +49,11 @@ impl<T: 'static> Worker<T> {
             .map_err(VaultError::io("starting the vault's thread"))?;
         let worker = Self {
             jobs: Some(jobs),
-            given_up: Mutex::new(None),
-            patience,
+            timed_out_call: Mutex::new(None),
+            timeout,
             thread: Some(thread),
         };
-        worker.wait(what, &is_made, has_ended)?;
+        worker.wait(what, &ready_receiver, has_ended)?;
         Ok(worker)
     }
 
@@ -66,28 +66,28 @@ impl<T: 'static> Worker<T> {
         if self.is_stuck() {
             return Err(VaultError::TimedOut { what });
         }
-        let (answer, answered) = sync_channel(1);
+        let (reply, reply_receiver) = sync_channel(1);
         let has_ended = Arc::new(AtomicBool::new(false));
         let call_ended = Arc::clone(&has_ended);
         let job: Job<T> = Box::new(move |state| {
             let result = call(state);
             call_ended.store(true, Ordering::Release);
             // The caller may have stopped waiting.
-            drop(answer.send(result));
+            drop(reply.send(result));
         });
         let jobs = self.jobs.as_ref().ok_or_else(|| ended(what))?;
         jobs.try_send(job).map_err(|_| ended(what))?;
-        self.wait(what, &answered, has_ended)
+        self.wait(what, &reply_receiver, has_ended)
     }
 
     fn wait<R>(
         &self,
         what: &'static str,
-        answered: &Receiver<Result<R, VaultError>>,
+        reply_receiver: &Receiver<Result<R, VaultError>>,
         has_ended: Arc<AtomicBool>,
     ) -> Result<R, VaultError> {
-        match answered.recv_timeout(self.patience) {
-            Ok(answer) => answer,
+        match reply_receiver.recv_timeout(self.timeout) {
+            Ok(reply) => reply,
             Err(RecvTimeoutError::Disconnected) => Err(ended(what)),
             Err(RecvTimeoutError::Timeout) => {
                 *self.lock() = Some(has_ended);
@@ -105,7 +105,7 @@ impl<T> Worker<T> {
     }
 
     fn lock(&self) -> MutexGuard<'_, Option<Arc<AtomicBool>>> {
-        self.given_up.lock().unwrap_or_else(PoisonError::into_inner)
+        self.timed_out_call.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -135,12 +135,12 @@ mod tests {
 
     const LONG: Duration = Duration::from_secs(60);
 
-    fn worker(patience: Duration) -> Worker<u32> {
-        Worker::start(patience, "starting", || Ok(0)).expect("starts")
+    fn worker(timeout: Duration) -> Worker<u32> {
+        Worker::start(timeout, "starting", || Ok(0)).expect("starts")
     }
 
     #[test]
-    fn calls_run_in_order_on_what_was_made() {
+    fn calls_run_in_order_on_the_workers_state() {
         let worker = worker(LONG);
         for expected in 1..=3 {
             let counted = worker.call("counting", |count| {
@@ -152,15 +152,15 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_made_is_told() {
+    fn initialisation_error_is_returned() {
         let failed = Worker::<u32>::start(LONG, "starting", || Err(VaultError::Pin));
         assert!(matches!(failed, Err(VaultError::Pin)));
     }
 
     #[test]
-    fn a_call_that_hangs_is_given_up_and_none_is_begun_until_it_ends() {
+    fn hung_call_times_out_and_blocks_others_until_it_ends() {
         let mut worker = worker(LONG);
-        worker.patience = Duration::from_millis(1);
+        worker.timeout = Duration::from_millis(1);
         let (release, released) = sync_channel::<()>(1);
         let (ending, has_ended) = sync_channel::<()>(1);
         let hung = worker.call("hanging", move |_| {

@@ -111,7 +111,7 @@ mod tests {
     }
 
     #[test]
-    fn what_would_go_astray_is_refused() {
+    fn invalid_addresses_and_mounts_are_refused() {
         for address in [
             "",
             "bao.example",

@@ -16,9 +16,9 @@ use super::TransitAddress;
 use crate::{VaultError, secret_file};
 
 /// Timeout for a whole call, from name resolution to the last byte.
-const PATIENCE: Duration = Duration::from_secs(10);
+const CALL_TIMEOUT: Duration = Duration::from_secs(10);
 /// Maximum response size. Enough for the names of a few thousand keys.
-const ANSWER_BYTES_MAX: usize = 256 * 1024;
+const RESPONSE_BYTES_MAX: usize = 256 * 1024;
 const CA_BYTES_MAX: u64 = 1 << 20;
 
 /// The method and body of a request.
@@ -30,14 +30,14 @@ pub(super) enum Request<'a> {
 }
 
 /// A server's response, with any status.
-pub(super) struct Answer {
+pub(super) struct TransitResponse {
     what: &'static str,
     status: u16,
     // The body may contain a key.
     body: Zeroizing<Vec<u8>>,
 }
 
-impl Answer {
+impl TransitResponse {
     /// Whether the status is 2xx.
     pub(super) fn is_success(&self) -> bool {
         (200..300).contains(&self.status)
@@ -114,7 +114,7 @@ impl Client {
         let agent = Agent::config_builder()
             .tls_config(tls)
             .https_only(address.is_https())
-            .timeout_global(Some(PATIENCE))
+            .timeout_global(Some(CALL_TIMEOUT))
             .http_status_as_error(false)
             // Send the token only to this server, and never through a proxy.
             .max_redirects(0)
@@ -133,12 +133,12 @@ impl Client {
 
     /// Sends a request for `path` below the mount. The token file is read on every call, because renewing the
     /// token rewrites it.
-    pub(super) fn ask(
+    pub(super) fn send(
         &self,
         what: &'static str,
         path: &str,
         request: Request<'_>,
-    ) -> Result<Answer, VaultError> {
+    ) -> Result<TransitResponse, VaultError> {
         let url = self.address.url(path);
         let token = secret_file::read_line(&self.token_file, "the file").map_err(no_token)?;
         let mut token = HeaderValue::from_bytes(token.expose()).map_err(|_| VaultError::NoToken {
@@ -146,7 +146,7 @@ impl Client {
         })?;
         token.set_sensitive(true);
         const TOKEN: &str = "X-Vault-Token";
-        let answered = match request {
+        let result = match request {
             Request::Get => self.agent.get(url).header(TOKEN, token).call(),
             Request::Delete => self.agent.delete(url).header(TOKEN, token).call(),
             Request::Post(body) => self
@@ -156,11 +156,11 @@ impl Client {
                 .content_type("application/json")
                 .send(body),
         };
-        let answer = answered.map_err(|error| failed(what, error))?;
-        Ok(Answer {
+        let response = result.map_err(|error| failed(what, error))?;
+        Ok(TransitResponse {
             what,
-            status: answer.status().as_u16(),
-            body: read(answer.into_body()).map_err(|error| failed(what, error.into()))?,
+            status: response.status().as_u16(),
+            body: read(response.into_body()).map_err(|error| failed(what, error.into()))?,
         })
     }
 }
@@ -178,8 +178,8 @@ fn no_token(error: VaultError) -> VaultError {
 
 fn read(body: Body) -> io::Result<Zeroizing<Vec<u8>>> {
     // Reserve the maximum size, so that no reallocation leaves a copy behind.
-    let mut bytes = Zeroizing::new(Vec::with_capacity(ANSWER_BYTES_MAX));
-    let limit = ANSWER_BYTES_MAX as u64;
+    let mut bytes = Zeroizing::new(Vec::with_capacity(RESPONSE_BYTES_MAX));
+    let limit = RESPONSE_BYTES_MAX as u64;
     body.into_with_config()
         .limit(limit)
         .reader()

@@ -6,8 +6,8 @@ use eunoe_crypto::SecretBytes;
 use serde::{Deserialize, Serialize};
 use zeroize::{Zeroize as _, Zeroizing};
 
-use super::client::{Answer, Client, Request};
-use crate::wrapped::{KeyName, Keys};
+use super::client::{Client, Request, TransitResponse};
+use crate::wrapped::{KeyBackend, KeyName};
 use crate::{Slot, VaultError};
 
 const WRAP_DOMAIN: &[u8] = b"eunoe/vault/transit/v1";
@@ -73,7 +73,7 @@ struct Deletable {
 }
 
 #[derive(Deserialize)]
-struct Listed {
+struct KeyList {
     keys: Vec<String>,
 }
 
@@ -82,51 +82,56 @@ impl ServerKeys {
         Self { client, node }
     }
 
-    fn post(&self, what: &'static str, path: &str, body: &impl Serialize) -> Result<Answer, VaultError> {
+    fn post(
+        &self,
+        what: &'static str,
+        path: &str,
+        body: &impl Serialize,
+    ) -> Result<TransitResponse, VaultError> {
         // Reserve enough to avoid reallocation, because the body may contain a key.
         let mut json = Zeroizing::new(Vec::with_capacity(1024));
         serde_json::to_writer(&mut *json, body).map_err(|_| VaultError::Malformed { what })?;
-        self.client.ask(what, path, Request::Post(&json))
+        self.client.send(what, path, Request::Post(&json))
     }
 
     /// Whether the server has no such key.
     fn is_gone(&self, name: &str) -> Result<bool, VaultError> {
         let what = "looking up a key";
-        let answer = self.client.ask(what, &format!("keys/{name}"), Request::Get)?;
-        if answer.is_missing() {
+        let response = self.client.send(what, &format!("keys/{name}"), Request::Get)?;
+        if response.is_missing() {
             return Ok(true);
         }
-        answer.data::<KeyFacts>().map(|_| false)
+        response.data::<KeyFacts>().map(|_| false)
     }
 
     /// Creates the key and verifies that it cannot be exported.
-    fn make(&self, name: &str) -> Result<(), VaultError> {
+    fn create_key(&self, name: &str) -> Result<(), VaultError> {
         let what = "creating a key";
         let path = format!("keys/{name}");
-        let wanted = NewKey {
+        let request = NewKey {
             kind: KEY_TYPE,
             exportable: false,
             allow_plaintext_backup: false,
         };
-        let made = self.post(what, &path, &wanted)?;
-        if !made.is_success() {
-            return Err(made.refused());
+        let created = self.post(what, &path, &request)?;
+        if !created.is_success() {
+            return Err(created.refused());
         }
-        let is: KeyFacts = self.client.ask(what, &path, Request::Get)?.data()?;
-        if is.exportable || is.allow_plaintext_backup {
+        let actual: KeyFacts = self.client.send(what, &path, Request::Get)?.data()?;
+        if actual.exportable || actual.allow_plaintext_backup {
             return Err(VaultError::Medium("the server's keys can be exported".to_owned()));
         }
-        if is.kind != KEY_TYPE || is.latest_version != 1 {
+        if actual.kind != KEY_TYPE || actual.latest_version != 1 {
             return Err(VaultError::Malformed { what });
         }
         Ok(())
     }
 }
 
-impl Keys for ServerKeys {
+impl KeyBackend for ServerKeys {
     fn wrap(&self, name: &KeyName, secret: &SecretBytes) -> Result<Vec<u8>, VaultError> {
         let text = text(self.node, name);
-        self.make(&text)?;
+        self.create_key(&text)?;
         let what = "wrapping with the server";
         let plaintext = Zeroizing::new(BASE64_STANDARD.encode(secret.expose()));
         let request = Encrypt {
@@ -149,11 +154,11 @@ impl Keys for ServerKeys {
             ciphertext,
             associated_data: &context(name),
         };
-        let answer = self.post(what, &format!("decrypt/{}", text(self.node, name)), &request)?;
-        if answer.is_bad_request() {
+        let response = self.post(what, &format!("decrypt/{}", text(self.node, name)), &request)?;
+        if response.is_bad_request() {
             return Ok(None);
         }
-        let decrypted: Decrypted = answer.data()?;
+        let decrypted: Decrypted = response.data()?;
         let secret = BASE64_STANDARD.decode(&decrypted.plaintext);
         secret
             .map(|secret| Some(SecretBytes::new(secret)))
@@ -172,7 +177,7 @@ impl Keys for ServerKeys {
         if !allowed.is_success() && !allowed.is_bad_request() {
             return Err(allowed.refused());
         }
-        let deleted = self.client.ask(what, &path, Request::Delete)?;
+        let deleted = self.client.send(what, &path, Request::Delete)?;
         if !deleted.is_success() && !deleted.is_bad_request() {
             return Err(deleted.refused());
         }
@@ -185,11 +190,11 @@ impl Keys for ServerKeys {
 
     fn list(&self, vault: &[u8; 16]) -> Result<Vec<KeyName>, VaultError> {
         let what = "listing the server's keys";
-        let answer = self.client.ask(what, "keys?list=true", Request::Get)?;
-        if answer.is_missing() {
+        let response = self.client.send(what, "keys?list=true", Request::Get)?;
+        if response.is_missing() {
             return Ok(Vec::new());
         }
-        let listed: Listed = answer.data()?;
+        let listed: KeyList = response.data()?;
         let ours = |text: &String| name(self.node, vault, text);
         Ok(listed.keys.iter().filter_map(ours).collect())
     }
@@ -231,22 +236,22 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_key_is_found_again_by_its_name_and_by_nothing_else() {
-        let is = KeyName {
+    fn key_name_round_trips_and_other_names_are_rejected() {
+        let key = KeyName {
             vault: [0x0a; 16],
             slot: Slot { epoch: 9, attempt: 2 },
             serial: 0xab,
         };
-        let written = text(7, &is);
+        let written = text(7, &key);
         assert_eq!(
             written,
             "eunoe-7-0a0a0a0a0a0a0a0a0a0a0a0a0a0a0a0a-9-2-00000000000000ab"
         );
-        assert_eq!(name(7, &is.vault, &written), Some(is));
-        assert_eq!(name(70, &is.vault, &written), None);
+        assert_eq!(name(7, &key.vault, &written), Some(key));
+        assert_eq!(name(70, &key.vault, &written), None);
         assert_eq!(name(7, &[0; 16], &written), None);
         for other in ["x", "-", "-0"] {
-            assert_eq!(name(7, &is.vault, &format!("{written}{other}")), None);
+            assert_eq!(name(7, &key.vault, &format!("{written}{other}")), None);
         }
     }
 }

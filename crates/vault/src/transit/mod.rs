@@ -16,7 +16,7 @@ use eunoe_types::TimeMs;
 pub use self::address::{TransitAddress, TransitAddressError};
 use self::client::Client;
 use self::keys::ServerKeys;
-use crate::wrapped::{Keys as _, Retention, WrappedVault};
+use crate::wrapped::{KeyBackend as _, Retention, WrappedVault};
 use crate::{Destroyed, ErasableVault, Slot, VaultClass, VaultDescriptor, VaultError};
 
 const KIND: &str = "transit";

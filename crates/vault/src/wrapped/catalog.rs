@@ -73,7 +73,7 @@ impl Catalog {
     }
 
     /// Removes pending slots whose copies have expired.
-    pub(crate) fn forget_expired(&mut self, now: TimeMs) {
+    pub(crate) fn remove_expired(&mut self, now: TimeMs) {
         self.slots
             .retain(|(_, state)| !matches!(state, State::Pending { until } if *until <= now));
     }
@@ -171,11 +171,11 @@ impl CatalogFile {
     /// Creates the file, which must not exist.
     pub(crate) fn create(path: &Path, catalog: &Catalog) -> Result<Self, VaultError> {
         let file = Self::lock(path)?;
-        let written = file.write_aside(catalog)?;
+        let written = file.write_temporary(catalog)?;
         // Unlike a rename, a hard link never replaces an existing catalog.
-        let named = std::fs::hard_link(&written, path);
+        let linked = std::fs::hard_link(&written, path);
         std::fs::remove_file(&written).map_err(VaultError::io("removing an unfinished catalog"))?;
-        named.map_err(VaultError::io("linking the vault's catalog into place"))?;
+        linked.map_err(VaultError::io("linking the vault's catalog into place"))?;
         file.sync_directory()?;
         Ok(file)
     }
@@ -222,7 +222,7 @@ impl CatalogFile {
 
     /// Replaces the content atomically: a crash leaves either the old or the new version.
     pub(crate) fn write(&self, catalog: &Catalog) -> Result<(), VaultError> {
-        let written = self.write_aside(catalog)?;
+        let written = self.write_temporary(catalog)?;
         std::fs::rename(&written, &self.path).map_err(VaultError::io("renaming the vault's catalog"))?;
         self.sync_directory()?;
         if self.read()? == *catalog {
@@ -240,10 +240,10 @@ impl CatalogFile {
         self.sync_directory()
     }
 
-    fn write_aside(&self, catalog: &Catalog) -> Result<PathBuf, VaultError> {
-        let aside = self.path.with_extension("unfinished");
+    fn write_temporary(&self, catalog: &Catalog) -> Result<PathBuf, VaultError> {
+        let temporary = self.path.with_extension("unfinished");
         let write = || -> io::Result<()> {
-            match std::fs::remove_file(&aside) {
+            match std::fs::remove_file(&temporary) {
                 Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
                 _ => {}
             }
@@ -251,12 +251,12 @@ impl CatalogFile {
                 .write(true)
                 .create_new(true)
                 .mode(OWNER_ONLY)
-                .open(&aside)?;
+                .open(&temporary)?;
             file.write_all(&catalog.encode())?;
             file.sync_all()
         };
         write().map_err(VaultError::io("writing the vault's catalog"))?;
-        Ok(aside)
+        Ok(temporary)
     }
 
     fn sync_directory(&self) -> Result<(), VaultError> {

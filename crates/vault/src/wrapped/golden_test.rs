@@ -34,7 +34,7 @@ fn the_catalog_never_changes() {
 }
 
 #[test]
-fn what_a_ciphertext_is_bound_to_never_changes() {
+fn the_associated_data_never_changes() {
     let name = KeyName {
         vault: [1; 16],
         slot: Slot { epoch: 3, attempt: 1 },

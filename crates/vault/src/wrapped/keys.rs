@@ -37,7 +37,7 @@ impl KeyName {
 /// - `wrap` returns only after the key is durable in the backend.
 /// - `delete` succeeds only after a further query confirms that the backend has no such key.
 /// - `list` returns every existing key of the vault. A backend that cannot determine this must fail.
-pub(crate) trait Keys: Send + Sync {
+pub(crate) trait KeyBackend: Send + Sync {
     /// Creates the key `name`, which must be new, and wraps `secret` under it.
     fn wrap(&self, name: &KeyName, secret: &SecretBytes) -> Result<Vec<u8>, VaultError>;
 

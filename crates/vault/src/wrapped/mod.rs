@@ -16,7 +16,7 @@ use eunoe_types::TimeMs;
 
 use self::catalog::State;
 pub(crate) use self::catalog::{Catalog, CatalogFile, PENDING_MAX};
-pub(crate) use self::keys::{KeyName, Keys};
+pub(crate) use self::keys::{KeyBackend, KeyName};
 use crate::vault::check_secret;
 use crate::{Destroyed, SLOTS, Slot, VaultError};
 
@@ -39,7 +39,7 @@ impl Retention {
 
     /// When the copies of a key that is deleted now will expire. `passed` is the time that a majority of
     /// clocks have reached.
-    fn ends(&self, passed: Option<TimeMs>) -> TimeMs {
+    fn expiry(&self, passed: Option<TimeMs>) -> TimeMs {
         let period = u64::try_from(self.period.as_millis()).unwrap_or(u64::MAX);
         let now = (self.now)().max(passed.unwrap_or_default());
         TimeMs(now.0.saturating_add(period))
@@ -63,7 +63,7 @@ struct Inner {
     passed: Option<TimeMs>,
 }
 
-impl<K: Keys> WrappedVault<K> {
+impl<K: KeyBackend> WrappedVault<K> {
     /// Creates a vault at `path`, which must not exist.
     pub(crate) fn create(
         path: &Path,
@@ -81,7 +81,7 @@ impl<K: Keys> WrappedVault<K> {
             slots: Vec::new(),
         };
         let file = CatalogFile::create(path, &catalog)?;
-        Ok(Self::over(file, &catalog, keys, retention, entropy))
+        Ok(Self::from_parts(file, &catalog, keys, retention, entropy))
     }
 
     /// Opens the vault at `path`.
@@ -99,10 +99,10 @@ impl<K: Keys> WrappedVault<K> {
                 "its catalog belongs to another kind of vault",
             ));
         }
-        Ok(Self::over(file, &catalog, keys, retention, entropy))
+        Ok(Self::from_parts(file, &catalog, keys, retention, entropy))
     }
 
-    fn over(
+    fn from_parts(
         file: CatalogFile,
         catalog: &Catalog,
         keys: K,
@@ -135,7 +135,7 @@ impl<K: Keys> WrappedVault<K> {
         let mut catalog = self.read(&inner)?;
         match catalog.get(slot) {
             Some(State::Held { .. }) => {
-                let held = self.open_slot(&catalog, slot)?;
+                let held = self.decrypt_slot(&catalog, slot)?;
                 return if held.matches(secret) {
                     inner.file.sync()
                 } else {
@@ -156,9 +156,9 @@ impl<K: Keys> WrappedVault<K> {
             slot,
             serial: serial(inner.entropy.as_mut())?,
         };
-        let state = self.seal(&name, secret, inner.entropy.as_mut())?;
+        let state = self.encrypt_slot(&name, secret, inner.entropy.as_mut())?;
         catalog.set(slot, Some(state));
-        if !self.open_slot(&catalog, slot)?.matches(secret) {
+        if !self.decrypt_slot(&catalog, slot)?.matches(secret) {
             return Err(VaultError::ReadBack);
         }
         inner.write(&mut catalog)
@@ -167,7 +167,7 @@ impl<K: Keys> WrappedVault<K> {
     /// See [`crate::ErasableVault::get`].
     pub(crate) fn get(&self, slot: Slot) -> Result<SecretBytes, VaultError> {
         let inner = self.lock();
-        self.open_slot(&self.read(&inner)?, slot)
+        self.decrypt_slot(&self.read(&inner)?, slot)
     }
 
     /// See [`crate::ErasableVault::destroy`].
@@ -184,7 +184,7 @@ impl<K: Keys> WrappedVault<K> {
         let pending = match catalog.get(slot) {
             // A key that reappeared must have been copied, so its copies expire later than recorded.
             Some(State::Pending { until }) if !deleted => Some(*until),
-            _ if deleted && !self.retention.period.is_zero() => Some(self.retention.ends(inner.passed)),
+            _ if deleted && !self.retention.period.is_zero() => Some(self.retention.expiry(inner.passed)),
             _ => None,
         };
         let state = pending.map(|until| State::Pending { until });
@@ -231,7 +231,7 @@ impl<K: Keys> WrappedVault<K> {
     fn read(&self, inner: &Inner) -> Result<Catalog, VaultError> {
         let mut catalog = inner.file.read()?;
         let now = (self.retention.now)();
-        catalog.forget_expired(inner.passed.map_or(now, |passed| passed.min(now)));
+        catalog.remove_expired(inner.passed.map_or(now, |passed| passed.min(now)));
         Ok(catalog)
     }
 
@@ -240,7 +240,7 @@ impl<K: Keys> WrappedVault<K> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn seal(
+    fn encrypt_slot(
         &self,
         name: &KeyName,
         secret: &SecretBytes,
@@ -256,7 +256,7 @@ impl<K: Keys> WrappedVault<K> {
         })
     }
 
-    fn open_slot(&self, catalog: &Catalog, slot: Slot) -> Result<SecretBytes, VaultError> {
+    fn decrypt_slot(&self, catalog: &Catalog, slot: Slot) -> Result<SecretBytes, VaultError> {
         let (serial, wrapped, sealed) = match catalog.get(slot) {
             Some(State::Held {
                 serial,

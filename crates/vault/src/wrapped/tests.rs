@@ -14,15 +14,15 @@ const DAY: u64 = 86_400_000;
 
 /// An in-memory key backend that fails on demand. All clones in one test share the keys.
 #[derive(Clone, Default)]
-struct MemKeys(Arc<Mutex<Keeper>>);
+struct MemKeys(Arc<Mutex<BackendState>>);
 
 #[derive(Default)]
-struct Keeper {
+struct BackendState {
     keys: BTreeMap<(u64, u32, u64), (KeyName, Vec<u8>)>,
     /// The number of calls that still succeed, or `None` to never fail.
     left: Option<u32>,
     /// Reports successful deletions without deleting.
-    lies: bool,
+    ignores_deletes: bool,
 }
 
 fn key(name: &KeyName) -> (u64, u32, u64) {
@@ -30,48 +30,48 @@ fn key(name: &KeyName) -> (u64, u32, u64) {
 }
 
 impl MemKeys {
-    fn asked(&self) -> Result<MutexGuard<'_, Keeper>, VaultError> {
-        let mut keeper = self.lock();
-        if let Some(left) = keeper.left {
+    fn count_call(&self) -> Result<MutexGuard<'_, BackendState>, VaultError> {
+        let mut backend = self.lock();
+        if let Some(left) = backend.left {
             let refused = VaultError::Refused {
                 what: "asking",
                 status: 503,
             };
-            keeper.left = Some(left.checked_sub(1).ok_or(refused)?);
+            backend.left = Some(left.checked_sub(1).ok_or(refused)?);
         }
-        Ok(keeper)
+        Ok(backend)
     }
 
-    fn lock(&self) -> MutexGuard<'_, Keeper> {
+    fn lock(&self) -> MutexGuard<'_, BackendState> {
         self.0.lock().expect("no panic")
     }
 }
 
-impl Keys for MemKeys {
+impl KeyBackend for MemKeys {
     fn wrap(&self, name: &KeyName, secret: &SecretBytes) -> Result<Vec<u8>, VaultError> {
-        let kept = (*name, secret.expose().to_vec());
-        let replaced = self.asked()?.keys.insert(key(name), kept);
+        let entry = (*name, secret.expose().to_vec());
+        let replaced = self.count_call()?.keys.insert(key(name), entry);
         assert!(replaced.is_none(), "a key is used twice");
         Ok(b"wrapped".to_vec())
     }
 
     fn unwrap(&self, name: &KeyName, wrapped: &[u8]) -> Result<Option<SecretBytes>, VaultError> {
-        let keeper = self.asked()?;
-        let kept = keeper.keys.get(&key(name)).filter(|_| wrapped == b"wrapped");
-        Ok(kept.map(|(_, secret)| SecretBytes::from(&secret[..])))
+        let backend = self.count_call()?;
+        let entry = backend.keys.get(&key(name)).filter(|_| wrapped == b"wrapped");
+        Ok(entry.map(|(_, secret)| SecretBytes::from(&secret[..])))
     }
 
     fn delete(&self, name: &KeyName) -> Result<(), VaultError> {
-        let mut keeper = self.asked()?;
-        if !keeper.lies {
-            keeper.keys.remove(&key(name));
+        let mut backend = self.count_call()?;
+        if !backend.ignores_deletes {
+            backend.keys.remove(&key(name));
         }
         Ok(())
     }
 
     fn list(&self, vault: &[u8; 16]) -> Result<Vec<KeyName>, VaultError> {
-        let keeper = self.asked()?;
-        let names = keeper.keys.values().map(|(name, _)| *name);
+        let backend = self.count_call()?;
+        let names = backend.keys.values().map(|(name, _)| *name);
         Ok(names.filter(|name| name.vault == *vault).collect())
     }
 }
@@ -132,7 +132,7 @@ fn secret() -> SecretBytes {
 }
 
 #[test]
-fn a_put_that_fails_anywhere_is_repeated_and_leaves_one_key() {
+fn a_put_that_fails_at_any_step_can_be_retried_and_leaves_one_key() {
     for calls in 0.. {
         let world = World::new(0);
         let vault = world.create();
@@ -155,7 +155,7 @@ fn a_put_that_fails_anywhere_is_repeated_and_leaves_one_key() {
 }
 
 #[test]
-fn a_destruction_that_fails_anywhere_stays_listed_and_is_repeated() {
+fn a_failed_destruction_stays_listed_and_can_be_retried() {
     for calls in 0.. {
         let world = World::new(0);
         let vault = world.create();
@@ -174,18 +174,18 @@ fn a_destruction_that_fails_anywhere_stays_listed_and_is_repeated() {
 }
 
 #[test]
-fn a_keeper_that_does_not_delete_is_not_believed() {
+fn a_backend_that_does_not_delete_is_detected() {
     let world = World::new(0);
     let vault = world.create();
     vault.put(SLOT, &secret()).expect("kept");
-    world.keys.lock().lies = true;
+    world.keys.lock().ignores_deletes = true;
     assert!(matches!(vault.destroy(SLOT), Err(VaultError::Undeleted(SLOT))));
     assert_eq!(vault.list().expect("lists"), [SLOT]);
     assert!(vault.get(SLOT).expect("held").matches(&secret()));
 }
 
 #[test]
-fn a_slot_is_alive_until_the_copies_of_its_key_end() {
+fn a_slot_is_pending_until_the_copies_of_its_key_expire() {
     let world = World::new(30);
     let vault = world.create();
     vault.put(SLOT, &secret()).expect("kept");
@@ -211,7 +211,7 @@ fn a_slot_is_alive_until_the_copies_of_its_key_end() {
 }
 
 #[test]
-fn a_key_that_comes_back_is_deleted_and_its_copies_end_later() {
+fn a_reappearing_key_is_deleted_and_its_copies_expire_later() {
     let world = World::new(30);
     let vault = world.create();
     vault.put(SLOT, &secret()).expect("kept");
@@ -235,7 +235,7 @@ fn a_key_that_comes_back_is_deleted_and_its_copies_end_later() {
 }
 
 #[test]
-fn what_only_copies_have_is_pending_until_its_key_comes_back() {
+fn a_slot_stops_being_pending_when_its_key_reappears() {
     let world = World::new(30);
     let vault = world.create();
     let other = Slot { epoch: 4, attempt: 1 };
@@ -252,7 +252,7 @@ fn what_only_copies_have_is_pending_until_its_key_comes_back() {
 }
 
 #[test]
-fn a_clock_that_steps_ends_nothing_early() {
+fn a_clock_jump_does_not_end_retention_early() {
     let world = World::new(30);
     let vault = world.create();
     vault.put(SLOT, &secret()).expect("kept");
@@ -270,7 +270,7 @@ fn a_clock_that_steps_ends_nothing_early() {
 }
 
 #[test]
-fn a_slot_whose_end_cannot_be_noted_stays_listed() {
+fn a_slot_whose_expiry_cannot_be_recorded_stays_listed() {
     let world = World::new(30);
     let vault = world.create();
     let unknown = Slot { epoch: 4, attempt: 1 };
@@ -288,7 +288,7 @@ fn a_slot_whose_end_cannot_be_noted_stays_listed() {
     let vault = world.open("mem").expect("opens");
     for slot in [SLOT, unknown, SLOT, unknown] {
         let refused = vault.destroy(slot).expect_err("the catalog is full");
-        assert!(matches!(refused, VaultError::Full) && refused.is_passing());
+        assert!(matches!(refused, VaultError::Full) && refused.is_transient());
         assert_eq!(vault.list().expect("lists")[..2], [SLOT, unknown]);
     }
     world.days_pass(30);
@@ -302,7 +302,7 @@ fn a_slot_whose_end_cannot_be_noted_stays_listed() {
 }
 
 #[test]
-fn a_catalog_of_other_keys_is_refused() {
+fn a_catalog_of_another_provider_is_refused() {
     let world = World::new(0);
     drop(world.create());
     assert!(matches!(world.open("other"), Err(VaultError::Damaged(_))));
@@ -328,7 +328,7 @@ fn e18_every_bit_of_the_catalog_matters() {
 }
 
 #[test]
-fn a_write_that_a_crash_cut_off_is_as_if_it_never_began() {
+fn a_write_interrupted_by_a_crash_has_no_effect() {
     let world = World::new(0);
     let vault = world.create();
     vault.put(SLOT, &secret()).expect("kept");
@@ -341,7 +341,7 @@ fn a_write_that_a_crash_cut_off_is_as_if_it_never_began() {
 }
 
 #[test]
-fn another_slots_secret_is_not_given_out() {
+fn another_slots_secret_is_not_returned() {
     let world = World::new(0);
     let vault = world.create();
     let other = Slot { epoch: 4, attempt: 1 };

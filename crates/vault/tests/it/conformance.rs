@@ -18,16 +18,16 @@ pub(crate) trait Harness {
 /// Runs all checks, and panics at the first violated guarantee.
 pub(crate) fn suite(harness: &mut dyn Harness) {
     an_empty_vault_holds_nothing(&*harness.create());
-    what_is_put_is_read_back_and_listed(&*harness.create());
+    stored_secrets_are_read_back_and_listed(&*harness.create());
     a_slot_is_never_overwritten(&*harness.create());
     destroying_is_final_and_idempotent(&*harness.create());
-    a_destroyed_slot_takes_a_new_secret(&*harness.create());
+    a_destroyed_slot_accepts_a_new_secret(&*harness.create());
     slots_differ_by_epoch_and_attempt(&*harness.create());
-    secrets_of_all_sizes_and_no_others(&*harness.create());
-    a_full_vault_says_so_and_destroying_makes_room(&*harness.create());
+    only_secrets_of_valid_sizes_are_accepted(&*harness.create());
+    a_full_vault_fails_until_a_slot_is_destroyed(&*harness.create());
     every_change_moves_the_counter(&*harness.create());
     everything_survives_reopening(harness);
-    vaults_differ_and_are_open_once(harness);
+    vault_ids_differ_and_opening_is_exclusive(harness);
 }
 
 pub(crate) fn slot(epoch: u64) -> Slot {
@@ -56,7 +56,7 @@ fn an_empty_vault_holds_nothing(vault: &dyn ErasableVault) {
     assert_eq!(vault.destroy(slot(1)).expect("nothing to do"), Destroyed::Now);
 }
 
-fn what_is_put_is_read_back_and_listed(vault: &dyn ErasableVault) {
+fn stored_secrets_are_read_back_and_listed(vault: &dyn ErasableVault) {
     for epoch in [3, 1, 2] {
         vault.put(slot(epoch), &secret(epoch as u8)).expect("kept");
     }
@@ -92,7 +92,7 @@ fn destroying_is_final_and_idempotent(vault: &dyn ErasableVault) {
     assert_holds(vault, slot(2), &secret(2));
 }
 
-fn a_destroyed_slot_takes_a_new_secret(vault: &dyn ErasableVault) {
+fn a_destroyed_slot_accepts_a_new_secret(vault: &dyn ErasableVault) {
     vault.put(slot(1), &secret(1)).expect("kept");
     vault.destroy(slot(1)).expect("destroyed");
     vault.put(slot(1), &secret(2)).expect("kept");
@@ -113,7 +113,7 @@ fn slots_differ_by_epoch_and_attempt(vault: &dyn ErasableVault) {
     }
 }
 
-fn secrets_of_all_sizes_and_no_others(vault: &dyn ErasableVault) {
+fn only_secrets_of_valid_sizes_are_accepted(vault: &dyn ErasableVault) {
     let sizes = [1, 64, 1024, SECRET_BYTES_MAX];
     for size in sizes {
         let at = slot(size as u64);
@@ -131,7 +131,7 @@ fn secrets_of_all_sizes_and_no_others(vault: &dyn ErasableVault) {
     );
 }
 
-fn a_full_vault_says_so_and_destroying_makes_room(vault: &dyn ErasableVault) {
+fn a_full_vault_fails_until_a_slot_is_destroyed(vault: &dyn ErasableVault) {
     for epoch in 0..SLOTS as u64 {
         vault.put(slot(epoch), &secret(1)).expect("a slot is free");
     }
@@ -185,7 +185,7 @@ fn everything_survives_reopening(harness: &mut dyn Harness) {
     assert_holds(&*vault, slot(4), &secret(4));
 }
 
-fn vaults_differ_and_are_open_once(harness: &mut dyn Harness) {
+fn vault_ids_differ_and_opening_is_exclusive(harness: &mut dyn Harness) {
     let first = harness.create().descriptor().id;
     let vault = harness.create();
     assert_ne!(vault.descriptor().id, first);

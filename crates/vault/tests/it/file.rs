@@ -26,8 +26,8 @@ impl Files {
 
 impl Harness for Files {
     fn create(&mut self) -> Box<dyn ErasableVault> {
-        let place = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).expect("a directory");
-        self.0.push(place);
+        let dir = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).expect("a directory");
+        self.0.push(dir);
         Box::new(FileVault::create(&self.path(), ANYWHERE, Box::new(OsEntropy)).expect("creates"))
     }
 
@@ -41,6 +41,6 @@ impl Harness for Files {
 }
 
 #[test]
-fn a_file_keeps_every_promise() {
+fn file_vault_passes_the_conformance_suite() {
     suite(&mut Files(Vec::new()));
 }

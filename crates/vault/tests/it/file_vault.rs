@@ -21,9 +21,9 @@ const ANYWHERE: FileVaultOptions = FileVaultOptions {
     allow_unsafe_medium: true,
 };
 
-struct Place(tempfile::TempDir);
+struct VaultDir(tempfile::TempDir);
 
-impl Place {
+impl VaultDir {
     fn new() -> Self {
         Self(tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).expect("a directory"))
     }
@@ -71,19 +71,19 @@ fn contains(haystack: &[u8], needle: &[u8]) -> bool {
 }
 
 #[test]
-fn secrets_survive_reopening_and_end_with_their_destruction() {
-    let place = Place::new();
-    let vault = place.create();
+fn secrets_survive_reopening_until_destroyed() {
+    let dir = VaultDir::new();
+    let vault = dir.create();
     vault.put(slot(2), &secret(2)).expect("kept");
     vault.put(slot(1), &secret(1)).expect("kept");
     drop(vault);
-    let vault = place.open().expect("opens");
+    let vault = dir.open().expect("opens");
     assert_eq!(vault.list().expect("lists"), [slot(1), slot(2)]);
     assert!(vault.get(slot(1)).expect("there").matches(&secret(1)));
     assert_eq!(vault.destroy(slot(1)).expect("destroyed"), Destroyed::Now);
     assert_eq!(vault.destroy(slot(1)).expect("again"), Destroyed::Now);
     drop(vault);
-    let vault = place.open().expect("opens");
+    let vault = dir.open().expect("opens");
     assert_eq!(vault.list().expect("lists"), [slot(2)]);
     assert!(matches!(vault.get(slot(1)), Err(VaultError::NotFound(gone)) if gone == slot(1)));
     assert!(vault.get(slot(2)).expect("there").matches(&secret(2)));
@@ -91,8 +91,8 @@ fn secrets_survive_reopening_and_end_with_their_destruction() {
 
 #[test]
 fn a_slot_is_never_overwritten() {
-    let place = Place::new();
-    let vault = place.create();
+    let dir = VaultDir::new();
+    let vault = dir.create();
     vault.put(slot(1), &secret(1)).expect("kept");
     vault.put(slot(1), &secret(1)).expect("the same again");
     assert!(matches!(
@@ -104,11 +104,11 @@ fn a_slot_is_never_overwritten() {
 
 #[test]
 fn nothing_of_a_destroyed_slot_is_left_in_the_file() {
-    let place = Place::new();
-    let vault = place.create();
+    let dir = VaultDir::new();
+    let vault = dir.create();
     let canary = SecretBytes::new(b"canary of the root key, 34 bytes..".to_vec());
     vault.put(slot(1), &canary).expect("kept");
-    let before = place.bytes();
+    let before = dir.bytes();
     assert!(
         !contains(&before, canary.expose()),
         "a secret is in the file as plaintext"
@@ -123,7 +123,7 @@ fn nothing_of_a_destroyed_slot_is_left_in_the_file() {
     assert!(contains(&before, record));
 
     vault.destroy(slot(1)).expect("destroyed");
-    let after = place.bytes();
+    let after = dir.bytes();
     assert_eq!(after.len(), before.len());
     assert!(after[FIRST_RECORD..FIRST_END].iter().all(|byte| *byte == 0));
     assert!(pieces.iter().all(|piece| !contains(&after, piece)));
@@ -131,11 +131,11 @@ fn nothing_of_a_destroyed_slot_is_left_in_the_file() {
 }
 
 #[test]
-fn a_slot_whose_blob_lost_a_part_is_dead_and_listed_until_it_is_destroyed() {
-    let place = Place::new();
-    let vault = place.create();
+fn slot_with_a_damaged_blob_is_unreadable_but_listed() {
+    let dir = VaultDir::new();
+    let vault = dir.create();
     vault.put(slot(1), &secret(1)).expect("kept");
-    place.change(FIRST_BLOB + 8192, |bytes| bytes.fill(0), 512);
+    dir.change(FIRST_BLOB + 8192, |bytes| bytes.fill(0), 512);
     assert!(matches!(vault.get(slot(1)), Err(VaultError::Dead(_))));
     assert!(matches!(vault.put(slot(1), &secret(1)), Err(VaultError::Dead(_))));
     assert_eq!(vault.list().expect("lists"), [slot(1)]);
@@ -145,18 +145,18 @@ fn a_slot_whose_blob_lost_a_part_is_dead_and_listed_until_it_is_destroyed() {
 
 #[test]
 fn one_damaged_header_is_repaired_and_two_are_refused() {
-    let place = Place::new();
-    place.create().put(slot(1), &secret(1)).expect("kept");
-    place.change(30, |bytes| bytes[0] ^= 1, 1);
-    assert!(place.open().expect("opens").get(slot(1)).is_ok());
-    place.change(30 + 4096, |bytes| bytes[0] ^= 1, 1);
-    assert!(matches!(place.open(), Err(VaultError::Damaged(_))));
+    let dir = VaultDir::new();
+    dir.create().put(slot(1), &secret(1)).expect("kept");
+    dir.change(30, |bytes| bytes[0] ^= 1, 1);
+    assert!(dir.open().expect("opens").get(slot(1)).is_ok());
+    dir.change(30 + 4096, |bytes| bytes[0] ^= 1, 1);
+    assert!(matches!(dir.open(), Err(VaultError::Damaged(_))));
 }
 
 #[test]
-fn a_full_vault_says_so() {
-    let place = Place::new();
-    let vault = place.create();
+fn full_vault_returns_an_error() {
+    let dir = VaultDir::new();
+    let vault = dir.create();
     for epoch in 0..SLOTS as u64 {
         vault.put(slot(epoch), &secret(1)).expect("a slot is free");
     }
@@ -171,80 +171,77 @@ fn a_full_vault_says_so() {
 
 #[test]
 fn the_largest_secret_fits() {
-    let place = Place::new();
-    let vault = place.create();
+    let dir = VaultDir::new();
+    let vault = dir.create();
     let largest = SecretBytes::new(vec![3; SECRET_BYTES_MAX]);
     vault.put(slot(1), &largest).expect("kept");
     assert!(vault.get(slot(1)).expect("there").matches(&largest));
 }
 
 #[test]
-fn the_file_is_its_owners_alone() {
-    let place = Place::new();
-    drop(place.create());
-    let mode = std::fs::metadata(place.path())
-        .expect("there")
-        .permissions()
-        .mode();
+fn only_the_owner_may_access_the_file() {
+    let dir = VaultDir::new();
+    drop(dir.create());
+    let mode = std::fs::metadata(dir.path()).expect("there").permissions().mode();
     assert_eq!(mode & 0o777, 0o600);
-    std::fs::set_permissions(place.path(), Permissions::from_mode(0o640)).expect("changes");
-    assert!(matches!(place.open(), Err(VaultError::Permissions(0o640))));
+    std::fs::set_permissions(dir.path(), Permissions::from_mode(0o640)).expect("changes");
+    assert!(matches!(dir.open(), Err(VaultError::Permissions(0o640))));
 }
 
 #[test]
 fn one_process_at_a_time() {
-    let place = Place::new();
-    let held = place.create();
-    assert!(matches!(place.open(), Err(VaultError::InUse)));
+    let dir = VaultDir::new();
+    let held = dir.create();
+    assert!(matches!(dir.open(), Err(VaultError::InUse)));
     drop(held);
-    assert!(place.open().is_ok());
+    assert!(dir.open().is_ok());
 }
 
 #[test]
-fn a_vault_that_is_there_is_not_replaced_and_one_that_is_missing_not_made() {
-    let place = Place::new();
-    assert!(matches!(place.open(), Err(VaultError::Missing(path)) if path == place.path()));
-    place.create().put(slot(1), &secret(1)).expect("kept");
+fn create_never_replaces_and_open_never_creates() {
+    let dir = VaultDir::new();
+    assert!(matches!(dir.open(), Err(VaultError::Missing(path)) if path == dir.path()));
+    dir.create().put(slot(1), &secret(1)).expect("kept");
     assert!(matches!(
-        FileVault::create(&place.path(), ANYWHERE, Box::new(OsEntropy)),
+        FileVault::create(&dir.path(), ANYWHERE, Box::new(OsEntropy)),
         Err(VaultError::Io { .. })
     ));
-    assert!(place.open().expect("opens").get(slot(1)).is_ok());
+    assert!(dir.open().expect("opens").get(slot(1)).is_ok());
 }
 
 /// Data written to an unlinked file is lost when the process exits, so no share may be stored there.
 #[test]
 fn a_vault_whose_file_is_deleted_while_it_is_open_is_gone() {
-    let place = Place::new();
-    let vault = place.create();
+    let dir = VaultDir::new();
+    let vault = dir.create();
     vault.put(slot(1), &secret(1)).expect("kept");
-    let aside = place.path().with_extension("aside");
-    std::fs::rename(place.path(), &aside).expect("renames");
+    let moved = dir.path().with_extension("aside");
+    std::fs::rename(dir.path(), &moved).expect("renames");
     assert!(matches!(vault.list(), Err(VaultError::Gone(_))));
     assert!(matches!(vault.get(slot(1)), Err(VaultError::Gone(_))));
     let error = vault.put(slot(2), &secret(2)).expect_err("is refused");
     assert!(
-        error.is_passing(),
+        error.is_transient(),
         "the node continues with the keys it has in memory"
     );
-    std::fs::write(place.path(), b"another file").expect("writes");
+    std::fs::write(dir.path(), b"another file").expect("writes");
     assert!(matches!(vault.list(), Err(VaultError::Gone(_))));
-    std::fs::rename(&aside, place.path()).expect("renames");
+    std::fs::rename(&moved, dir.path()).expect("renames");
     assert_eq!(vault.list().expect("lists"), [slot(1)]);
 }
 
 #[test]
-fn a_sparse_or_cut_or_doubly_named_file_is_refused() {
-    let place = Place::new();
-    drop(place.create());
-    let len = place.bytes().len() as u64;
-    let other = place.path().with_extension("copy");
-    std::fs::hard_link(place.path(), &other).expect("links");
-    assert!(matches!(place.open(), Err(VaultError::Damaged(_))));
+fn sparse_truncated_or_hard_linked_file_is_refused() {
+    let dir = VaultDir::new();
+    drop(dir.create());
+    let len = dir.bytes().len() as u64;
+    let other = dir.path().with_extension("copy");
+    std::fs::hard_link(dir.path(), &other).expect("links");
+    assert!(matches!(dir.open(), Err(VaultError::Damaged(_))));
     std::fs::remove_file(&other).expect("removes");
-    let file = OpenOptions::new().write(true).open(place.path()).expect("opens");
+    let file = OpenOptions::new().write(true).open(dir.path()).expect("opens");
     file.set_len(len - 4096).expect("cuts");
-    assert!(matches!(place.open(), Err(VaultError::Damaged(_))));
+    assert!(matches!(dir.open(), Err(VaultError::Damaged(_))));
     let sparse = File::create(&other).expect("creates");
     sparse.set_len(len).expect("grows");
     sparse
@@ -255,7 +252,7 @@ fn a_sparse_or_cut_or_doubly_named_file_is_refused() {
 }
 
 #[test]
-fn memory_is_no_medium_unless_a_developer_says_so_and_then_the_descriptor_does() {
+fn tmpfs_needs_allow_unsafe_medium_and_shows_in_the_descriptor() {
     // This is tmpfs on every Linux, which loses everything on power loss.
     let directory = tempfile::tempdir_in(Path::new("/dev/shm")).expect("a directory");
     let path = directory.path().join("vault");
@@ -280,31 +277,31 @@ fn memory_is_no_medium_unless_a_developer_says_so_and_then_the_descriptor_does()
 
 #[test]
 fn e18_every_bit_of_a_record_of_a_slot_matters() {
-    let place = Place::new();
-    let vault = place.create();
+    let dir = VaultDir::new();
+    let vault = dir.create();
     vault.put(slot(1), &secret(1)).expect("kept");
     for bit in 0..128 * 8 {
-        place.change(FIRST_RECORD + bit / 8, |bytes| bytes[0] ^= 1 << (bit % 8), 1);
+        dir.change(FIRST_RECORD + bit / 8, |bytes| bytes[0] ^= 1 << (bit % 8), 1);
         assert!(vault.get(slot(1)).is_err(), "bit {bit}");
-        place.change(FIRST_RECORD + bit / 8, |bytes| bytes[0] ^= 1 << (bit % 8), 1);
+        dir.change(FIRST_RECORD + bit / 8, |bytes| bytes[0] ^= 1 << (bit % 8), 1);
     }
     assert!(vault.get(slot(1)).is_ok());
 }
 
 /// Each header copy backs up the other. Unused regions are not checked, and yield no secret either.
 #[test]
-fn e18_a_flipped_bit_anywhere_in_a_vault_gives_no_other_secret_and_a_cut_or_longer_one_is_refused() {
+fn e18_bit_flips_yield_no_other_secret_and_wrong_lengths_are_refused() {
     const HEADER_BITS: usize = 64 * 8;
-    let place = Place::new();
-    let vault = place.create();
+    let dir = VaultDir::new();
+    let vault = dir.create();
     vault.put(slot(1), &secret(1)).expect("kept");
     drop(vault);
-    let whole = place.bytes();
+    let whole = dir.bytes();
     let headers = (0..2 * HEADER_BITS).map(|bit| (bit / HEADER_BITS) * 4096 * 8 + bit % HEADER_BITS);
     let step = whole.len() * 8 / 256 + 1;
     for bit in headers.chain((0..whole.len() * 8).step_by(step)) {
-        place.change(bit / 8, |bytes| bytes[0] ^= 1 << (bit % 8), 1);
-        if let Ok(vault) = place.open() {
+        dir.change(bit / 8, |bytes| bytes[0] ^= 1 << (bit % 8), 1);
+        if let Ok(vault) = dir.open() {
             if let Ok(found) = vault.get(slot(1)) {
                 assert_eq!(
                     found.expose(),
@@ -319,7 +316,7 @@ fn e18_a_flipped_bit_anywhere_in_a_vault_gives_no_other_secret_and_a_cut_or_long
             );
         }
         // Opening the vault may have repaired it.
-        std::fs::write(place.path(), &whole).expect("writes");
+        std::fs::write(dir.path(), &whole).expect("writes");
     }
     for len in [
         0,
@@ -332,12 +329,12 @@ fn e18_a_flipped_bit_anywhere_in_a_vault_gives_no_other_secret_and_a_cut_or_long
         whole.len() - 1,
         whole.len() + 1,
     ] {
-        let file = OpenOptions::new().write(true).open(place.path()).expect("opens");
+        let file = OpenOptions::new().write(true).open(dir.path()).expect("opens");
         file.set_len(len as u64).expect("cut");
-        assert!(place.open().is_err(), "a vault of {len} bytes is opened");
-        std::fs::write(place.path(), &whole).expect("writes");
+        assert!(dir.open().is_err(), "a vault of {len} bytes is opened");
+        std::fs::write(dir.path(), &whole).expect("writes");
     }
-    let vault = place.open().expect("opens");
+    let vault = dir.open().expect("opens");
     assert_eq!(vault.get(slot(1)).expect("reads").expose(), secret(1).expose());
 }
 
@@ -346,13 +343,13 @@ proptest! {
 
     #[test]
     fn e18_flipped_bits_anywhere_in_a_slot_are_noticed(flips in prop::collection::vec((FIRST_RECORD..FIRST_END, 0u8..8), 32)) {
-        let place = Place::new();
-        let vault = place.create();
+        let dir = VaultDir::new();
+        let vault = dir.create();
         vault.put(slot(1), &secret(1)).expect("kept");
         for (at, bit) in flips {
-            place.change(at, |bytes| bytes[0] ^= 1 << bit, 1);
+            dir.change(at, |bytes| bytes[0] ^= 1 << bit, 1);
             prop_assert!(vault.get(slot(1)).is_err());
-            place.change(at, |bytes| bytes[0] ^= 1 << bit, 1);
+            dir.change(at, |bytes| bytes[0] ^= 1 << bit, 1);
         }
         prop_assert!(vault.get(slot(1)).is_ok());
     }
@@ -360,21 +357,21 @@ proptest! {
 
 #[test]
 fn a_check_finds_what_is_damaged_and_changes_nothing() {
-    let place = Place::new();
-    let vault = place.create();
+    let dir = VaultDir::new();
+    let vault = dir.create();
     vault.put(slot(1), &secret(1)).expect("put");
     vault.put(slot(2), &secret(2)).expect("put");
-    assert!(matches!(FileVault::check(&place.path()), Err(VaultError::InUse)));
+    assert!(matches!(FileVault::check(&dir.path()), Err(VaultError::InUse)));
     drop(vault);
-    let check = || FileVault::check(&place.path()).expect("the vault can be checked");
+    let check = || FileVault::check(&dir.path()).expect("the vault can be checked");
     let whole = check();
     assert_eq!((whole.held, whole.flaws.len()), (2, 0));
 
     let flip = |bytes: &mut [u8]| bytes[0] ^= 1;
-    place.change(10, flip, 1);
-    place.change(FIRST_BLOB + 50, flip, 1);
-    place.change(FIRST_END + 20, flip, 1);
-    let before = place.bytes();
+    dir.change(10, flip, 1);
+    dir.change(FIRST_BLOB + 50, flip, 1);
+    dir.change(FIRST_END + 20, flip, 1);
+    let before = dir.bytes();
     let damaged = check();
     let flaws: Vec<_> = damaged
         .flaws
@@ -383,10 +380,10 @@ fn a_check_finds_what_is_damaged_and_changes_nothing() {
         .collect();
     let expected = [(0, true), (FIRST_RECORD as u64, false), (FIRST_END as u64, false)];
     assert_eq!((damaged.held, &flaws[..]), (0, &expected[..]), "{damaged:?}");
-    assert!(place.bytes() == before);
-    place.change(4096, |bytes| bytes.fill(7), 4096);
+    assert!(dir.bytes() == before);
+    dir.change(4096, |bytes| bytes.fill(7), 4096);
     assert!(matches!(
-        FileVault::check(&place.path()),
+        FileVault::check(&dir.path()),
         Err(VaultError::Damaged(_))
     ));
 }

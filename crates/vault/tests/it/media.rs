@@ -21,11 +21,11 @@ fn with_mounts(test: &str, body: impl FnOnce(&Path)) {
     if let Some(directory) = std::env::var_os(DIRECTORY) {
         return body(Path::new(&directory));
     }
-    let place = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).expect("a directory");
+    let dir = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).expect("a directory");
     let mut command = Command::new("unshare");
     command
         .args(["--mount", "--propagation", "private"])
-        .env(DIRECTORY, place.path());
+        .env(DIRECTORY, dir.path());
     run_again(test, command);
 }
 
@@ -49,8 +49,8 @@ fn text(path: &Path) -> &str {
 }
 
 /// Creates and mounts a file system of `kind`. Returns its image and mount point.
-fn mounted(place: &Path, kind: &str, make: &[&str], options: &str, bytes: u64) -> (PathBuf, PathBuf) {
-    let (image, at) = (place.join(format!("{kind}.image")), place.join(kind));
+fn mounted(dir: &Path, kind: &str, make: &[&str], options: &str, bytes: u64) -> (PathBuf, PathBuf) {
+    let (image, at) = (dir.join(format!("{kind}.image")), dir.join(kind));
     File::create(&image)
         .expect("creates")
         .set_len(bytes)
@@ -61,8 +61,8 @@ fn mounted(place: &Path, kind: &str, make: &[&str], options: &str, bytes: u64) -
     (image, at)
 }
 
-fn ext4(place: &Path, options: &str) -> (PathBuf, PathBuf) {
-    mounted(place, "ext4", &["-q"], options, 16 * MIB)
+fn ext4(dir: &Path, options: &str) -> (PathBuf, PathBuf) {
+    mounted(dir, "ext4", &["-q"], options, 16 * MIB)
 }
 
 fn create(directory: &Path) -> Result<FileVault, VaultError> {
@@ -76,9 +76,9 @@ fn open(directory: &Path) -> Result<FileVault, VaultError> {
 }
 
 /// Asserts that the medium was rejected, with `fragment` in the reason.
-fn assert_refused<T>(result: Result<T, VaultError>, word: &str) {
+fn assert_refused<T>(result: Result<T, VaultError>, fragment: &str) {
     match result {
-        Err(VaultError::Medium(why)) => assert!(why.contains(word), "{why}"),
+        Err(VaultError::Medium(why)) => assert!(why.contains(fragment), "{why}"),
         Err(other) => panic!("{other}"),
         Ok(_) => panic!("taken"),
     }
@@ -92,12 +92,12 @@ fn secret() -> SecretBytes {
 fn e20_file_systems_that_do_not_overwrite_in_place_are_refused() {
     with_mounts(
         "media::e20_file_systems_that_do_not_overwrite_in_place_are_refused",
-        |place| {
-            let (_, btrfs) = mounted(place, "btrfs", &["-q"], "loop", 128 * MIB);
+        |dir| {
+            let (_, btrfs) = mounted(dir, "btrfs", &["-q"], "loop", 128 * MIB);
             assert_refused(create(&btrfs), "btrfs");
 
-            let [lower, upper, work, over] = ["lower", "upper", "work", "over"].map(|name| place.join(name));
-            let memory = place.join("memory");
+            let [lower, upper, work, over] = ["lower", "upper", "work", "over"].map(|name| dir.join(name));
+            let memory = dir.join("memory");
             fs::create_dir(&memory).expect("a directory");
             run("mount", &["-t", "tmpfs", "tmpfs", text(&memory)]);
             assert_refused(create(&memory), "tmpfs");
@@ -121,8 +121,8 @@ fn e20_file_systems_that_do_not_overwrite_in_place_are_refused() {
 fn e20_ext4_that_journals_data_is_refused_by_mount_and_by_file() {
     with_mounts(
         "media::e20_ext4_that_journals_data_is_refused_by_mount_and_by_file",
-        |place| {
-            let (image, at) = ext4(place, "loop,data=journal");
+        |dir| {
+            let (image, at) = ext4(dir, "loop,data=journal");
             assert_refused(create(&at), "data=journal");
             run("umount", &[text(&at)]);
             run("mount", &["-o", "loop", text(&image), text(&at)]);
@@ -142,8 +142,8 @@ fn e20_ext4_that_journals_data_is_refused_by_mount_and_by_file() {
 fn e20_a_file_that_shares_its_blocks_is_refused_until_it_does_not() {
     with_mounts(
         "media::e20_a_file_that_shares_its_blocks_is_refused_until_it_does_not",
-        |place| {
-            let (image, at) = mounted(place, "xfs", &["-q", "-m", "reflink=1"], "loop", 320 * MIB);
+        |dir| {
+            let (image, at) = mounted(dir, "xfs", &["-q", "-m", "reflink=1"], "loop", 320 * MIB);
             let vault = create(&at).expect("xfs overwrites in place");
             vault.put(slot(1), &secret()).expect("kept");
             let (file, copy) = (at.join("vault"), at.join("copy"));
@@ -169,8 +169,8 @@ fn e20_nothing_of_a_destroyed_slot_is_left_in_an_image_of_the_disk() {
     const FIRST_BLOB: u64 = 3 * 4096;
     with_mounts(
         "media::e20_nothing_of_a_destroyed_slot_is_left_in_an_image_of_the_disk",
-        |place| {
-            let (image, at) = ext4(place, "loop");
+        |dir| {
+            let (image, at) = ext4(dir, "loop");
             let vault = create(&at).expect("ext4 overwrites in place");
             let descriptor = vault.descriptor();
             assert_eq!(descriptor.class, VaultClass::File);
@@ -183,16 +183,16 @@ fn e20_nothing_of_a_destroyed_slot_is_left_in_an_image_of_the_disk() {
             // The whole blob is needed to recover the secret, so search the entire image for pieces from all
             // over it.
             let pieces: Vec<&[u8]> = blob.chunks_exact(8192).map(|piece| &piece[..16]).collect();
-            let mut begins = vec![false; 1 << 16];
+            let mut is_prefix = vec![false; 1 << 16];
             for piece in &pieces {
-                begins[usize::from(u16::from_le_bytes([piece[0], piece[1]]))] = true;
+                is_prefix[usize::from(u16::from_le_bytes([piece[0], piece[1]]))] = true;
             }
             let found = || {
                 run("sync", &["-f", text(&at)]);
                 let disk = fs::read(&image).expect("reads");
                 let hits = disk
                     .windows(16)
-                    .filter(|window| begins[usize::from(u16::from_le_bytes([window[0], window[1]]))])
+                    .filter(|window| is_prefix[usize::from(u16::from_le_bytes([window[0], window[1]]))])
                     .filter(|window| pieces.contains(window));
                 hits.count()
             };

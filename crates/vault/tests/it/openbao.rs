@@ -23,7 +23,7 @@ const NODE: u64 = 1;
 
 /// A running server with a transit engine and a token that has the policy's permissions.
 pub(crate) struct OpenBao {
-    place: tempfile::TempDir,
+    dir: tempfile::TempDir,
     process: Child,
     /// The address that it listens on.
     pub(crate) address: String,
@@ -32,43 +32,43 @@ pub(crate) struct OpenBao {
 
 impl OpenBao {
     pub(crate) fn start() -> Self {
-        Self::begin("http", |_| Vec::new())
+        Self::launch("http", |_| Vec::new())
     }
 
     pub(crate) fn start_with_tls() -> Self {
-        Self::begin("https", |place| {
-            std::fs::create_dir(place.join("tls")).expect("a directory");
+        Self::launch("https", |dir| {
+            std::fs::create_dir(dir.join("tls")).expect("a directory");
             vec![
                 "-dev-tls".to_owned(),
-                format!("-dev-tls-cert-dir={}", place.join("tls").display()),
+                format!("-dev-tls-cert-dir={}", dir.join("tls").display()),
             ]
         })
     }
 
-    fn begin(scheme: &str, more: impl FnOnce(&Path) -> Vec<String>) -> Self {
-        let place = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).expect("a directory");
+    fn launch(scheme: &str, more: impl FnOnce(&Path) -> Vec<String>) -> Self {
+        let dir = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).expect("a directory");
         let port = free_port();
         let mut command = Command::new(program());
         command
             .args(["server", "-dev", "-dev-no-store-token"])
             .arg(format!("-dev-root-token-id={ROOT}"))
             .arg(format!("-dev-listen-address=127.0.0.1:{port}"))
-            .args(more(place.path()))
-            .env("HOME", place.path())
+            .args(more(dir.path()))
+            .env("HOME", dir.path())
             .stdout(Stdio::piped())
             .stderr(Stdio::null());
         let mut process = command.spawn().expect("starts");
         let mut output = BufReader::new(process.stdout.take().expect("piped"));
-        let mut said = String::new();
+        let mut printed = String::new();
         // The server prints this once it is listening, unless it exits first.
-        while !said.contains("Development mode should") {
-            let read = output.read_line(&mut said).expect("reads");
-            assert!(read > 0, "OpenBao exited: {said}");
+        while !printed.contains("Development mode should") {
+            let read = output.read_line(&mut printed).expect("reads");
+            assert!(read > 0, "OpenBao exited: {printed}");
         }
         std::thread::spawn(move || std::io::copy(&mut output.by_ref().take(1 << 30), &mut std::io::sink()));
-        let agent = agent(&place.path().join("tls"));
+        let agent = agent(&dir.path().join("tls"));
         let server = Self {
-            place,
+            dir,
             process,
             address: format!("{scheme}://127.0.0.1:{port}"),
             agent,
@@ -79,28 +79,28 @@ impl OpenBao {
 
     fn prepare(&self) {
         self.mount();
-        self.ask("PUT", "sys/policies/acl/node", &json!({ "policy": POLICY }));
-        self.give_token();
+        self.request("PUT", "sys/policies/acl/node", &json!({ "policy": POLICY }));
+        self.issue_token();
     }
 
     /// Mounts a new, empty transit engine.
     pub(crate) fn mount(&self) {
-        self.ask("POST", "sys/mounts/transit", &json!({ "type": "transit" }));
+        self.request("POST", "sys/mounts/transit", &json!({ "type": "transit" }));
     }
 
     /// Writes a new token into the token file.
-    pub(crate) fn give_token(&self) {
-        let given = self.ask(
+    pub(crate) fn issue_token(&self) {
+        let issued = self.request(
             "POST",
             "auth/token/create",
             &json!({ "policies": ["node"], "no_default_policy": true }),
         );
-        let token = given["auth"]["client_token"].as_str().expect("a token");
+        let token = issued["auth"]["client_token"].as_str().expect("a token");
         std::fs::write(self.token_file(), format!("{token}\n")).expect("writes");
     }
 
     pub(crate) fn path(&self, name: &str) -> PathBuf {
-        self.place.path().join(name)
+        self.dir.path().join(name)
     }
 
     pub(crate) fn token_file(&self) -> PathBuf {
@@ -123,14 +123,17 @@ impl OpenBao {
     }
 
     /// Sends a request with the root token, and panics unless it succeeds.
-    pub(crate) fn ask(&self, method: &str, path: &str, body: &Value) -> Value {
-        let (status, answer) = self.try_ask(method, path, body);
-        assert!((200..300).contains(&status), "{method} {path}: {status} {answer}");
-        answer
+    pub(crate) fn request(&self, method: &str, path: &str, body: &Value) -> Value {
+        let (status, response) = self.try_request(method, path, body);
+        assert!(
+            (200..300).contains(&status),
+            "{method} {path}: {status} {response}"
+        );
+        response
     }
 
     /// Sends a request with the root token. Returns the status and the body.
-    pub(crate) fn try_ask(&self, method: &str, path: &str, body: &Value) -> (u16, Value) {
+    pub(crate) fn try_request(&self, method: &str, path: &str, body: &Value) -> (u16, Value) {
         let request = http::Request::builder()
             .method(method)
             .uri(format!("{}/v1/{path}", self.address))
@@ -141,21 +144,21 @@ impl OpenBao {
                 body.to_string().into_bytes()
             })
             .expect("a request");
-        let mut answer = self.agent.run(request).expect("answers");
-        let text = answer.body_mut().read_to_string().expect("reads");
-        let said = serde_json::from_str(&text).unwrap_or(Value::Null);
-        (answer.status().as_u16(), said)
+        let mut response = self.agent.run(request).expect("answers");
+        let text = response.body_mut().read_to_string().expect("reads");
+        let json = serde_json::from_str(&text).unwrap_or(Value::Null);
+        (response.status().as_u16(), json)
     }
 
     /// Moves an engine and waits for the migration, which continues after the server responds.
     pub(crate) fn remount(&self, from: &str, to: &str) {
-        let asked = self.ask("POST", "sys/remount", &json!({ "from": from, "to": to }));
-        let id = asked["data"]["migration_id"]
+        let started = self.request("POST", "sys/remount", &json!({ "from": from, "to": to }));
+        let id = started["data"]["migration_id"]
             .as_str()
-            .or(asked["migration_id"].as_str());
+            .or(started["migration_id"].as_str());
         let status = format!("sys/remount/status/{}", id.expect("a migration"));
         for _ in 0..600 {
-            let now = self.ask("GET", &status, &Value::Null);
+            let now = self.request("GET", &status, &Value::Null);
             if now["data"]["migration_info"]["status"] == "success" {
                 return;
             }
@@ -166,8 +169,8 @@ impl OpenBao {
 
     /// The names of all keys.
     pub(crate) fn keys(&self) -> Vec<String> {
-        let (_, answer) = self.try_ask("GET", "transit/keys?list=true", &Value::Null);
-        let names = answer["data"]["keys"].as_array().cloned().unwrap_or_default();
+        let (_, response) = self.try_request("GET", "transit/keys?list=true", &Value::Null);
+        let names = response["data"]["keys"].as_array().cloned().unwrap_or_default();
         let name = |value: Value| value.as_str().expect("a name").to_owned();
         names.into_iter().map(name).collect()
     }

@@ -11,19 +11,19 @@ use crate::softhsm::{Token, with_token};
 
 struct Tokens<'a> {
     token: &'a Token,
-    made: u32,
+    created: u32,
 }
 
 impl Tokens<'_> {
     fn try_open(&self) -> Result<Pkcs11Vault, VaultError> {
-        open(self.token, &format!("vault{}", self.made))
+        open(self.token, &format!("vault{}", self.created))
     }
 }
 
 impl Harness for Tokens<'_> {
     fn create(&mut self) -> Box<dyn ErasableVault> {
-        self.made += 1;
-        Box::new(create(self.token, &format!("vault{}", self.made)))
+        self.created += 1;
+        Box::new(create(self.token, &format!("vault{}", self.created)))
     }
 
     fn open(&mut self) -> Box<dyn ErasableVault> {
@@ -71,7 +71,7 @@ fn copy(from: &Path, to: &Path) {
 #[test]
 fn a_token_keeps_every_promise() {
     with_token("pkcs11::a_token_keeps_every_promise", |token| {
-        suite(&mut Tokens { token, made: 0 });
+        suite(&mut Tokens { token, created: 0 });
     });
 }
 

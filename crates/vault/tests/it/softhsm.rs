@@ -25,10 +25,10 @@ pub(crate) fn with_token(test: &str, body: impl FnOnce(&Token)) {
             directory: directory.into(),
         });
     }
-    let place = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).expect("a directory");
-    let token = Token::new(place.path().to_owned());
+    let dir = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).expect("a directory");
+    let token = Token::new(dir.path().to_owned());
     let mut command = token.in_environment("env");
-    command.env(DIRECTORY, place.path());
+    command.env(DIRECTORY, dir.path());
     run_again(test, command);
 }
 
@@ -36,7 +36,7 @@ impl Token {
     /// Creates a token in a directory.
     pub(crate) fn new(directory: PathBuf) -> Self {
         let token = Self { directory };
-        token.make();
+        token.initialise();
         token
     }
 
@@ -62,7 +62,7 @@ impl Token {
         self.path("tokens")
     }
 
-    fn make(&self) {
+    fn initialise(&self) {
         assert!(
             Path::new(MODULE).exists(),
             "SoftHSM is missing: scripts/setup.sh installs the package softhsm2"
@@ -74,13 +74,13 @@ impl Token {
         );
         std::fs::write(self.settings(), settings).expect("writes");
         std::fs::write(self.path("pin"), format!("{PIN}\n")).expect("writes");
-        let made = self
+        let output = self
             .in_environment("softhsm2-util")
             .args(["--init-token", "--free", "--label", LABEL])
             .args(["--so-pin", "12345678", "--pin", PIN])
             .output()
             .expect("softhsm2-util is missing: scripts/setup.sh installs the package softhsm2");
-        assert!(made.status.success(), "{made:?}");
+        assert!(output.status.success(), "{output:?}");
     }
 
     fn in_environment(&self, program: &str) -> Command {

@@ -19,19 +19,19 @@ use crate::openbao::OpenBao;
 
 struct Servers {
     server: OpenBao,
-    made: u32,
+    created: u32,
 }
 
 impl Servers {
     fn try_open(&self) -> Result<TransitVault, VaultError> {
-        open(&self.server, &format!("vault{}", self.made))
+        open(&self.server, &format!("vault{}", self.created))
     }
 }
 
 impl Harness for Servers {
     fn create(&mut self) -> Box<dyn ErasableVault> {
-        self.made += 1;
-        Box::new(create(&self.server, &format!("vault{}", self.made)))
+        self.created += 1;
+        Box::new(create(&self.server, &format!("vault{}", self.created)))
     }
 
     fn open(&mut self) -> Box<dyn ErasableVault> {
@@ -70,15 +70,15 @@ fn status<T>(result: Result<T, VaultError>) -> u16 {
 }
 
 #[test]
-fn a_server_keeps_every_promise_with_the_rights_of_the_documented_policy() {
+fn server_passes_the_suite_under_the_documented_policy() {
     suite(&mut Servers {
         server: OpenBao::start(),
-        made: 0,
+        created: 0,
     });
 }
 
 #[test]
-fn one_key_per_slot_goes_with_it_and_the_file_alone_gives_nothing_back() {
+fn slot_key_is_deleted_and_the_catalog_alone_recovers_nothing() {
     let server = OpenBao::start();
     let vault = create(&server, "vault");
     let descriptor = vault.descriptor();
@@ -90,7 +90,7 @@ fn one_key_per_slot_goes_with_it_and_the_file_alone_gives_nothing_back() {
     vault.put(slot(2), &secret(0x5b)).expect("kept");
     let keys = server.keys();
     assert_eq!(keys.len(), 2);
-    let facts = server.ask("GET", &format!("transit/keys/{}", keys[0]), &Value::Null);
+    let facts = server.request("GET", &format!("transit/keys/{}", keys[0]), &Value::Null);
     for never in ["exportable", "allow_plaintext_backup", "deletion_allowed"] {
         assert_eq!(facts["data"][never], json!(false), "{never}");
     }
@@ -99,9 +99,9 @@ fn one_key_per_slot_goes_with_it_and_the_file_alone_gives_nothing_back() {
     assert_eq!(vault.destroy(slot(1)).expect("destroyed"), Destroyed::Now);
     assert_eq!(server.keys(), keys[1..]);
     let decrypt = json!({ "ciphertext": "vault:v1:AAAA" });
-    let (refused, said) = server.try_ask("POST", &format!("transit/decrypt/{}", keys[0]), &decrypt);
+    let (refused, body) = server.try_request("POST", &format!("transit/decrypt/{}", keys[0]), &decrypt);
     assert_eq!(
-        (refused, said),
+        (refused, body),
         (400, json!({ "errors": ["encryption key not found"] }))
     );
     drop(vault);
@@ -116,20 +116,20 @@ fn one_key_per_slot_goes_with_it_and_the_file_alone_gives_nothing_back() {
 }
 
 #[test]
-fn e21_a_key_that_comes_back_at_the_server_is_listed_and_deleted_again() {
+fn e21_a_key_that_reappears_on_the_server_is_listed_and_deleted_again() {
     let server = OpenBao::start();
     let vault = create(&server, "vault");
     vault.put(slot(1), &secret(1)).expect("kept");
     let key = server.keys().remove(0);
     vault.destroy(slot(1)).expect("destroyed");
-    server.ask("POST", &format!("transit/keys/{key}"), &json!({}));
+    server.request("POST", &format!("transit/keys/{key}"), &json!({}));
     // Another node's key and an unrelated key, which this vault must not delete.
     let foreign = [
         "eunoe-2-00000000000000000000000000000000-1-1-0000000000000000",
         "other",
     ];
     for name in foreign {
-        server.ask("POST", &format!("transit/keys/{name}"), &json!({}));
+        server.request("POST", &format!("transit/keys/{name}"), &json!({}));
     }
     assert_eq!(vault.list().expect("lists"), [slot(1)]);
     assert_eq!(vault.destroy(slot(1)).expect("destroyed"), Destroyed::Now);
@@ -167,7 +167,7 @@ fn copies_that_the_operator_keeps_make_a_destruction_pending() {
 }
 
 #[test]
-fn nothing_is_called_destroyed_that_the_server_did_not_delete() {
+fn destroy_fails_unless_the_server_deleted_the_key() {
     let mut server = OpenBao::start();
     let vault = create(&server, "vault");
     vault.put(slot(1), &secret(1)).expect("kept");
@@ -179,7 +179,7 @@ fn nothing_is_called_destroyed_that_the_server_did_not_delete() {
     assert_eq!(status(vault.destroy(slot(1))), 403);
     assert_eq!(status(vault.get(slot(1))), 403);
     // Renewing the token rewrites the file. The vault need not be reopened.
-    server.give_token();
+    server.issue_token();
     assert!(vault.get(slot(1)).expect("held").matches(&secret(1)));
     fs::write(server.token_file(), token).expect("writes");
 
@@ -190,7 +190,7 @@ fn nothing_is_called_destroyed_that_the_server_did_not_delete() {
     server.remount("elsewhere", "transit");
     assert!(vault.get(slot(1)).expect("held").matches(&secret(1)));
 
-    server.ask("PUT", "sys/seal", &Value::Null);
+    server.request("PUT", "sys/seal", &Value::Null);
     assert_eq!(status(vault.destroy(slot(1))), 503);
     server.kill();
     assert!(matches!(
@@ -208,7 +208,7 @@ fn nothing_is_called_destroyed_that_the_server_did_not_delete() {
 }
 
 #[test]
-fn the_servers_certificate_must_be_of_the_authority() {
+fn server_certificate_must_be_issued_by_the_ca() {
     let server = OpenBao::start_with_tls();
     let vault = create(&server, "vault");
     vault.put(slot(1), &secret(1)).expect("kept");
@@ -237,7 +237,7 @@ fn the_servers_certificate_must_be_of_the_authority() {
 }
 
 /// A fake server that reads each request's head and sends one canned response.
-fn pretend(answer: impl Fn(&mut TcpStream) + Send + 'static) -> (tempfile::TempDir, TransitOptions) {
+fn fake_server(reply: impl Fn(&mut TcpStream) + Send + 'static) -> (tempfile::TempDir, TransitOptions) {
     let listener = TcpListener::bind("127.0.0.1:0").expect("listens");
     let address = format!("http://{}", listener.local_addr().expect("an address"));
     std::thread::spawn(move || {
@@ -248,11 +248,11 @@ fn pretend(answer: impl Fn(&mut TcpStream) + Send + 'static) -> (tempfile::TempD
             while !head.ends_with(b"\r\n\r\n") && stream.read(&mut byte).expect("reads") == 1 {
                 head.push(byte[0]);
             }
-            answer(&mut stream);
+            reply(&mut stream);
         }
     });
-    let place = tempfile::tempdir().expect("a directory");
-    let token_file = place.path().join("token");
+    let dir = tempfile::tempdir().expect("a directory");
+    let token_file = dir.path().join("token");
     fs::write(&token_file, "token").expect("writes");
     let options = TransitOptions {
         address: TransitAddress::new(&address, "transit").expect("an address"),
@@ -261,15 +261,15 @@ fn pretend(answer: impl Fn(&mut TcpStream) + Send + 'static) -> (tempfile::TempD
         node: 1,
         retention_days: 0,
     };
-    (place, options)
+    (dir, options)
 }
 
-fn answered_with(answer: Vec<u8>) -> VaultError {
-    let (place, options) = pretend(move |stream| {
+fn error_for_reply(reply: Vec<u8>) -> VaultError {
+    let (dir, options) = fake_server(move |stream| {
         // A client that rejects the response closes the connection early.
-        let _sent_or_closed = stream.write_all(&answer);
+        let _sent_or_closed = stream.write_all(&reply);
     });
-    let created = try_create(&place.path().join("vault"), &options);
+    let created = try_create(&dir.path().join("vault"), &options);
     created
         .err()
         .expect("the response is invalid for a transit engine")
@@ -281,58 +281,58 @@ fn response(status: &str, headers: &str, body: &str) -> Vec<u8> {
 }
 
 #[test]
-fn answers_that_are_none_are_errors() {
+fn invalid_responses_are_errors() {
     let malformed = |error: &VaultError| matches!(error, VaultError::Malformed { .. });
     for body in ["", "<html>", "{}", r#"{"data":{}}"#, r#"{"data":{"keys":[1]}}"#] {
-        let error = answered_with(response("200 OK", "", body));
+        let error = error_for_reply(response("200 OK", "", body));
         assert!(malformed(&error), "{body}: {error}");
     }
     for body in ["<html>not found</html>", "{}", r#"{"errors":["no handler"]}"#] {
-        let error = answered_with(response("404 Not Found", "", body));
+        let error = error_for_reply(response("404 Not Found", "", body));
         assert!(
             matches!(error, VaultError::Refused { status: 404, .. }),
             "{body}: {error}"
         );
     }
     let endless = format!(r#"{{"data":{{"keys":["{}"]}}}}"#, "k".repeat(300 * 1024));
-    for answer in [
+    for reply in [
         response("200 OK", "", &endless),
         b"nonsense\r\n\r\n".to_vec(),
         Vec::new(),
     ] {
-        let error = answered_with(answer);
+        let error = error_for_reply(reply);
         assert!(matches!(error, VaultError::Unreachable { .. }), "{error}");
     }
 }
 
 #[test]
-fn a_token_that_is_not_taken_or_not_there_may_be_another_one_later() {
-    for (answer, is_passing) in [
+fn rejected_or_missing_token_is_a_transient_error() {
+    for (reply, is_transient) in [
         ("401 Unauthorized", true),
         ("403 Forbidden", true),
         ("404 Not Found", false),
     ] {
-        let error = answered_with(response(answer, "", "{}"));
-        assert_eq!(error.is_passing(), is_passing, "{error}");
+        let error = error_for_reply(response(reply, "", "{}"));
+        assert_eq!(error.is_transient(), is_transient, "{error}");
         assert_eq!(
             error.to_string().contains("vault.token_file"),
-            is_passing,
+            is_transient,
             "{error}"
         );
     }
-    let (place, options) = pretend(|_| panic!("no request may be sent without a token"));
-    let assert_said = || {
-        let created = try_create(&place.path().join("vault"), &options);
+    let (dir, options) = fake_server(|_| panic!("no request may be sent without a token"));
+    let assert_no_token = || {
+        let created = try_create(&dir.path().join("vault"), &options);
         let error = created.err().expect("no token");
-        assert!(matches!(error, VaultError::NoToken { .. }) && error.is_passing());
+        assert!(matches!(error, VaultError::NoToken { .. }) && error.is_transient());
         assert!(error.to_string().contains("vault.token_file"), "{error}");
     };
     for content in ["", "\n", "two words"] {
         fs::write(&options.token_file, content).expect("writes");
-        assert_said();
+        assert_no_token();
     }
     fs::remove_file(&options.token_file).expect("removes");
-    assert_said();
+    assert_no_token();
 }
 
 #[test]
@@ -342,7 +342,7 @@ fn the_token_follows_no_redirect() {
         "Location: http://{}/v1/transit/keys?list=true\r\n",
         elsewhere.local_addr().expect("an address")
     );
-    let error = answered_with(response("307 Temporary Redirect", &location, ""));
+    let error = error_for_reply(response("307 Temporary Redirect", &location, ""));
     assert!(
         matches!(error, VaultError::Refused { status: 307, .. }),
         "{error}"
@@ -353,12 +353,12 @@ fn the_token_follows_no_redirect() {
 }
 
 #[test]
-fn a_server_that_does_not_answer_is_given_up() {
-    let (place, options) = pretend(|_| {
+fn unresponsive_server_times_out() {
+    let (dir, options) = fake_server(|_| {
         loop {
             std::thread::park();
         }
     });
-    let created = try_create(&place.path().join("vault"), &options);
+    let created = try_create(&dir.path().join("vault"), &options);
     assert!(matches!(created, Err(VaultError::TimedOut { .. })));
 }

@@ -32,7 +32,7 @@ pub enum ClientError {
 
 /// Why a witness did not cosign. `E` is the error of generating the consistency proof.
 #[derive(Debug, thiserror::Error)]
-pub enum AskError<E: std::error::Error + 'static> {
+pub enum CosignRequestError<E: std::error::Error + 'static> {
     /// The log failed to generate a consistency proof between two of its sizes.
     #[error("failed to generate a consistency proof: {0}")]
     Prove(#[source] E),

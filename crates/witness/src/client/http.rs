@@ -10,10 +10,10 @@ use eunoe_evidence::{AddCheckpoint, NOTE_BYTES_MAX, WitnessAnswer};
 use ureq::Agent;
 use ureq::tls::{Certificate, PemItem, RootCerts, TlsConfig, parse_pem};
 
-use super::{AskError, ClientError, WitnessUrl};
+use super::{ClientError, CosignRequestError, WitnessUrl};
 
 /// Timeout for a whole exchange, from name resolution to the last byte.
-const PATIENCE: Duration = Duration::from_secs(10);
+const TIMEOUT: Duration = Duration::from_secs(10);
 /// Enough for several hundred certificates, about twice the size of a system's bundle.
 const AUTHORITIES_BYTES_MAX: u64 = 1 << 20;
 
@@ -36,7 +36,7 @@ impl Http {
         let agent = Agent::config_builder()
             .tls_config(tls)
             .https_only(url.is_https())
-            .timeout_global(Some(PATIENCE))
+            .timeout_global(Some(TIMEOUT))
             .http_status_as_error(false)
             // A redirect leads to a different witness at best. It is returned as a status that the protocol
             // does not allow.
@@ -57,13 +57,13 @@ impl Http {
     pub(super) fn exchange<E: std::error::Error + 'static>(
         &self,
         request: &AddCheckpoint,
-    ) -> Result<WitnessAnswer, AskError<E>> {
-        let answered = self
+    ) -> Result<WitnessAnswer, CosignRequestError<E>> {
+        let result = self
             .agent
             .post(&self.url)
             .content_type("text/plain; charset=utf-8")
             .send(request.to_string());
-        let answer = answered.map_err(failed)?;
+        let answer = result.map_err(transport_error)?;
         let status = answer.status().as_u16();
         // Read one byte more than the limit, to detect an oversized response.
         let mut body = Vec::new();
@@ -72,16 +72,16 @@ impl Http {
             .into_reader()
             .take(NOTE_BYTES_MAX as u64 + 1)
             .read_to_end(&mut body)
-            .map_err(|error| failed(ureq::Error::from(error)))?;
+            .map_err(|error| transport_error(ureq::Error::from(error)))?;
         Ok(WitnessAnswer::parse(status, &body)?)
     }
 }
 
-fn failed<E: std::error::Error + 'static>(error: ureq::Error) -> AskError<E> {
+fn transport_error<E: std::error::Error + 'static>(error: ureq::Error) -> CosignRequestError<E> {
     if matches!(error, ureq::Error::Timeout(_)) {
-        return AskError::TimedOut;
+        return CosignRequestError::TimedOut;
     }
-    AskError::Unreachable(error.into_io())
+    CosignRequestError::Unreachable(error.into_io())
 }
 
 fn certificates(path: &Path) -> Result<Vec<Certificate<'static>>, ClientError> {
@@ -89,7 +89,7 @@ fn certificates(path: &Path) -> Result<Vec<Certificate<'static>>, ClientError> {
         path: path.to_owned(),
         source,
     };
-    let none = || ClientError::NoCertificate {
+    let no_certificate = || ClientError::NoCertificate {
         path: path.to_owned(),
     };
     let mut pem = Vec::new();
@@ -99,13 +99,13 @@ fn certificates(path: &Path) -> Result<Vec<Certificate<'static>>, ClientError> {
         .map_err(io)?;
     let items: Result<Vec<PemItem<'static>>, _> = parse_pem(&pem).collect();
     let mut certificates = Vec::new();
-    for item in items.map_err(|_| none())? {
+    for item in items.map_err(|_| no_certificate())? {
         if let PemItem::Certificate(certificate) = item {
             certificates.push(certificate);
         }
     }
     if certificates.is_empty() {
-        return Err(none());
+        return Err(no_certificate());
     }
     Ok(certificates)
 }

@@ -14,7 +14,7 @@ use eunoe_evidence::{
 
 use http::Http;
 
-pub use error::{AskError, ClientError};
+pub use error::{ClientError, CosignRequestError};
 pub use url::{WitnessUrl, WitnessUrlError};
 
 /// A witness's signature line for a checkpoint, verified against the witness's key.
@@ -75,52 +75,55 @@ impl WitnessClient {
     /// # Ok(())
     /// # }
     /// ```
-    pub fn ask<E: std::error::Error + 'static>(
+    pub fn request_cosignature<E: std::error::Error + 'static>(
         &self,
         checkpoint: &SignedCheckpoint,
         mut prove: impl FnMut(u64, u64) -> Result<Vec<Hash>, E>,
-    ) -> Result<Cosignature, AskError<E>> {
+    ) -> Result<Cosignature, CosignRequestError<E>> {
         let size = checkpoint.checkpoint().size();
-        let mut ask_from = |old| {
-            let proof = prove(old, size).map_err(AskError::Prove)?;
-            let request = AddCheckpoint::new(old, proof, checkpoint.clone()).map_err(AskError::Request)?;
+        let mut request_from = |old| {
+            let proof = prove(old, size).map_err(CosignRequestError::Prove)?;
+            let request =
+                AddCheckpoint::new(old, proof, checkpoint.clone()).map_err(CosignRequestError::Request)?;
             self.http.exchange(&request)
         };
-        let mut asked = self.size.load(Ordering::Relaxed).min(size);
-        let mut answer = ask_from(asked)?;
-        if let WitnessAnswer::Conflict { size: theirs } = answer {
-            if theirs > size {
-                return Err(AskError::Ahead(theirs));
+        let mut old_size = self.size.load(Ordering::Relaxed).min(size);
+        let mut answer = request_from(old_size)?;
+        if let WitnessAnswer::Conflict { size: witness_size } = answer {
+            if witness_size > size {
+                return Err(CosignRequestError::Ahead(witness_size));
             }
-            if theirs != asked {
-                asked = theirs;
-                answer = ask_from(theirs)?;
+            if witness_size != old_size {
+                old_size = witness_size;
+                answer = request_from(witness_size)?;
             }
         }
         match answer {
             WitnessAnswer::Cosigned(lines) => {
-                let cosignature = self.checked(checkpoint, lines).ok_or(AskError::NotCosigned)?;
+                let cosignature = self
+                    .find_valid(checkpoint, lines)
+                    .ok_or(CosignRequestError::NotCosigned)?;
                 self.size.store(size, Ordering::Relaxed);
                 Ok(cosignature)
             }
-            WitnessAnswer::Conflict { size: theirs } if theirs == asked => {
-                Err(AskError::Contradicted(theirs))
+            WitnessAnswer::Conflict { size: witness_size } if witness_size == old_size => {
+                Err(CosignRequestError::Contradicted(witness_size))
             }
-            WitnessAnswer::Conflict { size: theirs } => Err(AskError::Moved(theirs)),
+            WitnessAnswer::Conflict { size: witness_size } => Err(CosignRequestError::Moved(witness_size)),
             refusal @ (WitnessAnswer::BadRequest
             | WitnessAnswer::Forbidden
             | WitnessAnswer::NotFound
-            | WitnessAnswer::Unprocessable) => Err(AskError::Refused(refusal.status())),
+            | WitnessAnswer::Unprocessable) => Err(CosignRequestError::Refused(refusal.status())),
         }
     }
 
     /// Finds the line of a response that is a valid cosignature from the witness's key.
-    fn checked(&self, checkpoint: &SignedCheckpoint, lines: Vec<SignatureLine>) -> Option<Cosignature> {
+    fn find_valid(&self, checkpoint: &SignedCheckpoint, lines: Vec<SignatureLine>) -> Option<Cosignature> {
         let text = checkpoint.note().text();
         lines.into_iter().find_map(|line| {
-            let is_of_key = (line.name(), line.id()) == (self.key.name(), self.key.id());
+            let matches_key = (line.name(), line.id()) == (self.key.name(), self.key.id());
             let time_s = self.key.verify(text, line.signature()).ok().flatten()?;
-            is_of_key.then_some(Cosignature { line, time_s })
+            matches_key.then_some(Cosignature { line, time_s })
         })
     }
 }

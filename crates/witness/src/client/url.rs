@@ -70,7 +70,7 @@ mod tests {
     }
 
     #[test]
-    fn what_would_go_astray_is_refused() {
+    fn invalid_urls_are_rejected() {
         let long = format!("https://w.example/{}", "a".repeat(URL_BYTES_MAX));
         for url in [
             "",

@@ -20,47 +20,47 @@ const CONNECTIONS_MAX: usize = 64;
 const CONNECTION_AGE_MAX: Duration = Duration::from_secs(30);
 
 /// A listener with a limited number of connections.
-pub(super) struct Bounded {
+pub(super) struct BoundedListener {
     listener: TcpListener,
-    places: Arc<Semaphore>,
+    permits: Arc<Semaphore>,
 }
 
-impl Bounded {
+impl BoundedListener {
     pub(super) fn new(listener: TcpListener) -> Self {
-        let places = Arc::new(Semaphore::new(CONNECTIONS_MAX));
-        Self { listener, places }
+        let permits = Arc::new(Semaphore::new(CONNECTIONS_MAX));
+        Self { listener, permits }
     }
 }
 
 /// A connection with a permit and a deadline.
 pub(super) struct BoundedStream {
     tcp: TcpStream,
-    end: Pin<Box<Sleep>>,
-    _place: Option<OwnedSemaphorePermit>,
+    deadline: Pin<Box<Sleep>>,
+    _permit: Option<OwnedSemaphorePermit>,
 }
 
 impl BoundedStream {
     fn check_age(&mut self, cx: &mut Context<'_>) -> io::Result<()> {
-        if self.end.as_mut().poll(cx).is_ready() {
+        if self.deadline.as_mut().poll(cx).is_ready() {
             return Err(io::ErrorKind::TimedOut.into());
         }
         Ok(())
     }
 }
 
-impl Listener for Bounded {
+impl Listener for BoundedListener {
     type Io = BoundedStream;
     type Addr = SocketAddr;
 
     async fn accept(&mut self) -> (BoundedStream, SocketAddr) {
         // The semaphore is never closed, so a permit is always acquired eventually.
-        let place = Arc::clone(&self.places).acquire_owned().await.ok();
+        let permit = Arc::clone(&self.permits).acquire_owned().await.ok();
         let (tcp, address) = Listener::accept(&mut self.listener).await;
-        let end = Box::pin(sleep(CONNECTION_AGE_MAX));
+        let deadline = Box::pin(sleep(CONNECTION_AGE_MAX));
         let stream = BoundedStream {
             tcp,
-            end,
-            _place: place,
+            deadline,
+            _permit: permit,
         };
         (stream, address)
     }

@@ -20,8 +20,8 @@ use tokio::net::TcpListener;
 use tokio::sync::{Mutex, watch};
 use tokio::time::sleep;
 
-use crate::store::{Fork, Keeper, KeeperError, Outcome};
-use listener::Bounded;
+use crate::store::{Fork, Outcome, WitnessStore, WitnessStoreError};
+use listener::BoundedListener;
 
 const TEXT: &str = "text/plain; charset=utf-8";
 /// How long in-flight requests may run after shutdown starts.
@@ -32,94 +32,94 @@ const GRACE: Duration = Duration::from_secs(5);
 pub enum ServeError {
     /// The state store failed.
     #[error(transparent)]
-    Keeper(#[from] KeeperError),
+    Store(#[from] WitnessStoreError),
     /// The listener failed.
     #[error("the listener failed: {0}")]
     Listener(#[from] io::Error),
 }
 
-type Told = Arc<dyn Fn(&Fork) + Send + Sync>;
+type ForkCallback = Arc<dyn Fn(&Fork) + Send + Sync>;
 
 #[derive(Clone)]
-struct Shared {
+struct ServerState {
     /// One lock for all logs, so that reading a head, deciding and writing the next head are atomic.
-    keeper: Arc<Mutex<Keeper>>,
+    store: Arc<Mutex<WitnessStore>>,
     key: Arc<str>,
-    told: Told,
-    failed: Arc<watch::Sender<Option<KeeperError>>>,
+    on_fork: ForkCallback,
+    failed: Arc<watch::Sender<Option<WitnessStoreError>>>,
 }
 
 /// Serves a witness until `shutdown` completes or its store fails. `on_fork` is called once for each log that
 /// forks.
 pub async fn serve(
     listener: TcpListener,
-    keeper: Keeper,
-    told: impl Fn(&Fork) + Send + Sync + 'static,
+    store: WitnessStore,
+    on_fork: impl Fn(&Fork) + Send + Sync + 'static,
     shutdown: impl Future<Output = ()> + Send + 'static,
 ) -> Result<(), ServeError> {
     let (failed, mut failure) = watch::channel(None);
-    let shared = Shared {
-        key: format!("{}\n", keeper.verifier()).into(),
-        keeper: Arc::new(Mutex::new(keeper)),
-        told: Arc::new(told),
+    let state = ServerState {
+        key: format!("{}\n", store.verifier()).into(),
+        store: Arc::new(Mutex::new(store)),
+        on_fork: Arc::new(on_fork),
         failed: Arc::new(failed),
     };
     let router = Router::new()
         .route("/add-checkpoint", post(add_checkpoint))
         .route("/key", get(key))
         .layer(DefaultBodyLimit::max(ADD_CHECKPOINT_BYTES_MAX))
-        .with_state(shared.clone());
-    let (announce, announced) = tokio::sync::oneshot::channel();
+        .with_state(state.clone());
+    let (shutdown_tx, shutdown_rx) = tokio::sync::oneshot::channel();
     let signal = async move {
         tokio::select! {
             () = shutdown => {}
             _ = failure.changed() => {}
         }
-        let _ = announce.send(());
+        let _ = shutdown_tx.send(());
     };
-    let served = axum::serve(Bounded::new(listener), router).with_graceful_shutdown(signal);
+    let served = axum::serve(BoundedListener::new(listener), router).with_graceful_shutdown(signal);
     tokio::select! {
         result = served.into_future() => result?,
-        () = async { let _ = announced.await; sleep(GRACE).await } => {}
+        () = async { let _ = shutdown_rx.await; sleep(GRACE).await } => {}
     }
     // Wait for any write in progress to finish.
-    drop(shared.keeper.lock().await);
-    match shared.failed.send_replace(None) {
+    drop(state.store.lock().await);
+    match state.failed.send_replace(None) {
         Some(error) => Err(error.into()),
         None => Ok(()),
     }
 }
 
-async fn key(State(shared): State<Shared>) -> Response {
-    ([(CONTENT_TYPE, TEXT)], shared.key.to_string()).into_response()
+async fn key(State(state): State<ServerState>) -> Response {
+    ([(CONTENT_TYPE, TEXT)], state.key.to_string()).into_response()
 }
 
-async fn add_checkpoint(State(shared): State<Shared>, body: Bytes) -> Response {
+async fn add_checkpoint(State(state): State<ServerState>, body: Bytes) -> Response {
     let request = match AddCheckpoint::parse(&body) {
         Ok(request) => request,
         Err(error) => return (StatusCode::BAD_REQUEST, format!("{error}\n")).into_response(),
     };
-    let mut keeper = Arc::clone(&shared.keeper).lock_owned().await;
+    let mut store = Arc::clone(&state.store).lock_owned().await;
     // The task runs to completion and holds the lock even if the caller disconnects.
-    let decided = tokio::task::spawn_blocking(move || keeper.decide(&request, now_s())).await;
-    match decided {
+    let outcome = tokio::task::spawn_blocking(move || store.decide(&request, now_s())).await;
+    match outcome {
         Ok(Ok(Outcome::Cosigned(line))) => cosigned(line),
         Ok(Ok(Outcome::TooLarge)) => StatusCode::PAYLOAD_TOO_LARGE.into_response(),
         Ok(Ok(Outcome::Refused { refusal, fork })) => {
             if let Some(fork) = fork {
-                (shared.told)(&fork);
+                (state.on_fork)(&fork);
             }
             refused(&refusal)
         }
-        Ok(Err(error)) => failed(&shared, error),
+        Ok(Err(error)) => failed(&state, error),
         // The task did not finish normally, so the state on disk is unknown.
-        Err(_) => failed(&shared, KeeperError::Stopped),
+        Err(_) => failed(&state, WitnessStoreError::Stopped),
     }
 }
 
 /// Shuts down the witness. Only the first error is kept, because later ones merely report that there was one.
-fn failed(shared: &Shared, error: KeeperError) -> Response {
-    shared.failed.send_if_modified(|failed| {
+fn failed(state: &ServerState, error: WitnessStoreError) -> Response {
+    state.failed.send_if_modified(|failed| {
         let is_first = failed.is_none();
         if is_first {
             *failed = Some(error);

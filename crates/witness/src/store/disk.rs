@@ -9,19 +9,19 @@ use std::path::{Path, PathBuf};
 use rustix::fs::{FlockOperation, flock};
 use zeroize::Zeroizing;
 
-use super::KeeperError;
+use super::WitnessStoreError;
 
 /// A witness's directory, locked against other processes while this value exists.
-pub(super) struct Folder {
+pub(super) struct StateDir {
     path: PathBuf,
     /// Holds the lock, and is synced to make renames durable.
     directory: File,
 }
 
-impl Folder {
+impl StateDir {
     /// Locks the directory, creating it if necessary.
-    pub(super) fn take(path: &Path) -> Result<Self, KeeperError> {
-        let io = |error| KeeperError::io(path, error);
+    pub(super) fn lock(path: &Path) -> Result<Self, WitnessStoreError> {
+        let io = |error| WitnessStoreError::io(path, error);
         DirBuilder::new()
             .recursive(true)
             .mode(0o700)
@@ -34,7 +34,7 @@ impl Folder {
                 path: path.to_owned(),
                 directory,
             }),
-            Err(rustix::io::Errno::WOULDBLOCK) => Err(KeeperError::Taken {
+            Err(rustix::io::Errno::WOULDBLOCK) => Err(WitnessStoreError::Locked {
                 path: path.to_owned(),
             }),
             Err(error) => Err(io(error.into())),
@@ -52,9 +52,9 @@ impl Folder {
         &self,
         name: &str,
         bytes_max: usize,
-    ) -> Result<Option<Zeroizing<Vec<u8>>>, KeeperError> {
+    ) -> Result<Option<Zeroizing<Vec<u8>>>, WitnessStoreError> {
         let path = self.file(name);
-        let io = |error| KeeperError::io(&path, error);
+        let io = |error| WitnessStoreError::io(&path, error);
         let file = match File::open(&path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
             file => file.map_err(io)?,
@@ -63,21 +63,21 @@ impl Folder {
         let limit = u64::try_from(bytes_max).unwrap_or(u64::MAX).saturating_add(1);
         file.take(limit).read_to_end(&mut bytes).map_err(io)?;
         if bytes.len() > bytes_max {
-            return Err(KeeperError::damaged(&path, "it exceeds the size limit"));
+            return Err(WitnessStoreError::damaged(&path, "it exceeds the size limit"));
         }
         Ok(Some(bytes))
     }
 
     /// Whether users other than the owner have access to a file.
-    pub(super) fn is_open_to_others(&self, name: &str) -> Result<bool, KeeperError> {
+    pub(super) fn is_open_to_others(&self, name: &str) -> Result<bool, WitnessStoreError> {
         let path = self.file(name);
-        let found = fs::metadata(&path).map_err(|error| KeeperError::io(&path, error))?;
-        Ok(found.permissions().mode() & 0o077 != 0)
+        let metadata = fs::metadata(&path).map_err(|error| WitnessStoreError::io(&path, error))?;
+        Ok(metadata.permissions().mode() & 0o077 != 0)
     }
 
     /// Replaces a file. On success the new contents are durable. On failure the file may have either the old
     /// or the new contents.
-    pub(super) fn replace(&self, name: &str, bytes: &[u8]) -> Result<(), KeeperError> {
+    pub(super) fn replace(&self, name: &str, bytes: &[u8]) -> Result<(), WitnessStoreError> {
         let (path, next) = (self.file(name), self.file(&format!("{name}.next")));
         let replaced = OpenOptions::new()
             .write(true)
@@ -91,6 +91,6 @@ impl Folder {
             })
             .and_then(|()| fs::rename(&next, &path))
             .and_then(|()| self.directory.sync_all());
-        replaced.map_err(|error| KeeperError::io(&path, error))
+        replaced.map_err(|error| WitnessStoreError::io(&path, error))
     }
 }

@@ -7,10 +7,10 @@ use eunoe_evidence::{KeyError, KeyName};
 
 /// Why a witness cannot start or must shut down.
 #[derive(Debug, thiserror::Error)]
-pub enum KeeperError {
+pub enum WitnessStoreError {
     /// Another process has locked the directory.
     #[error("another witness is running in {}", path.display())]
-    Taken {
+    Locked {
         /// The directory.
         path: PathBuf,
     },
@@ -39,7 +39,7 @@ pub enum KeeperError {
     },
     /// The key in the directory has a different name.
     #[error("the witness in this directory is named {0}")]
-    OtherName(KeyName),
+    NameMismatch(KeyName),
     /// A configured log key is not a log signing key, or is the witness's own key.
     #[error("invalid log key: {0}")]
     LogKey(KeyError),
@@ -60,7 +60,7 @@ pub enum KeeperError {
     Stopped,
 }
 
-impl KeeperError {
+impl WitnessStoreError {
     pub(super) fn io(path: &Path, source: io::Error) -> Self {
         let path = path.to_owned();
         Self::Io { path, source }

@@ -6,8 +6,8 @@ use std::collections::BTreeMap;
 
 use eunoe_evidence::{NOTE_BYTES_MAX, SignedCheckpoint, VerifierKey};
 
-use super::disk::Folder;
-use super::{KeeperError, ORIGINS_MAX};
+use super::disk::StateDir;
+use super::{ORIGINS_MAX, WitnessStoreError};
 
 pub(super) const NAME: &str = "heads";
 const HEADER: &str = "eunoe/witness-heads@v1 ";
@@ -17,28 +17,28 @@ const BYTES_MAX: usize = 64 + ORIGINS_MAX * (1 + NOTE_BYTES_MAX);
 pub(super) type Heads = BTreeMap<String, SignedCheckpoint>;
 
 /// Reads the heads without verifying their signatures. Returns `None` if the file does not exist.
-pub(super) fn read(folder: &Folder) -> Result<Option<Heads>, KeeperError> {
-    let Some(bytes) = folder.read(NAME, BYTES_MAX)? else {
+pub(super) fn read(dir: &StateDir) -> Result<Option<Heads>, WitnessStoreError> {
+    let Some(bytes) = dir.read(NAME, BYTES_MAX)? else {
         return Ok(None);
     };
-    let damaged = || KeeperError::damaged(&folder.file(NAME), "it is not a list of tree heads");
+    let damaged = || WitnessStoreError::damaged(&dir.file(NAME), "it is not a list of tree heads");
     parse(&bytes).ok_or_else(damaged).map(Some)
 }
 
 /// Checks that the witness with this key cosigned every head.
-pub(super) fn check(folder: &Folder, heads: &Heads, key: &VerifierKey) -> Result<(), KeeperError> {
+pub(super) fn check(dir: &StateDir, heads: &Heads, key: &VerifierKey) -> Result<(), WitnessStoreError> {
     let known = std::slice::from_ref(key);
     if heads.values().all(|head| head.verify(known).is_ok()) {
         Ok(())
     } else {
         let problem = "a tree head is not signed by this witness";
-        Err(KeeperError::damaged(&folder.file(NAME), problem))
+        Err(WitnessStoreError::damaged(&dir.file(NAME), problem))
     }
 }
 
 /// Replaces the stored heads.
-pub(super) fn write(folder: &Folder, heads: &Heads) -> Result<(), KeeperError> {
-    folder.replace(NAME, render(heads).as_bytes())
+pub(super) fn write(dir: &StateDir, heads: &Heads) -> Result<(), WitnessStoreError> {
+    dir.replace(NAME, render(heads).as_bytes())
 }
 
 fn render(heads: &Heads) -> String {
@@ -83,7 +83,7 @@ mod tests {
     }
 
     #[test]
-    fn heads_are_read_as_they_are_written() {
+    fn heads_round_trip() {
         for origins in [&[][..], &["a"], &["a", "b", "c"]] {
             let heads = heads(origins);
             assert_eq!(parse(render(&heads).as_bytes()), Some(heads));
@@ -91,7 +91,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_cut_or_doubled_is_no_list() {
+    fn truncated_or_duplicated_heads_are_rejected() {
         let text = render(&heads(&["a", "b"]));
         for end in 0..text.len() {
             assert_eq!(parse(&text.as_bytes()[..end]), None, "{end}");

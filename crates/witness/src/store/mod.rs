@@ -13,10 +13,10 @@ use eunoe_evidence::{
     AddCheckpoint, KeyName, Refusal, SignatureLine, SignedCheckpoint, TreeHead, VerifierKey, Witness,
 };
 
-use disk::Folder;
+use disk::StateDir;
 use heads_file::Heads;
 
-pub use error::KeeperError;
+pub use error::WitnessStoreError;
 
 /// Maximum number of log keys per witness.
 pub const LOG_KEYS_MAX: usize = 32;
@@ -29,7 +29,7 @@ pub struct Fork {
     /// The checkpoint that the witness cosigned.
     pub cosigned: SignedCheckpoint,
     /// The conflicting checkpoint that was submitted later.
-    pub shown: SignedCheckpoint,
+    pub submitted: SignedCheckpoint,
 }
 
 /// The result of a request.
@@ -50,8 +50,8 @@ pub enum Outcome {
 
 /// A witness and its persistent state. Deciding requires exclusive access, so that no two requests are
 /// checked against the same head.
-pub struct Keeper {
-    folder: Folder,
+pub struct WitnessStore {
+    dir: StateDir,
     witness: Witness,
     heads: Heads,
     /// Logs for which a fork has been reported.
@@ -59,42 +59,42 @@ pub struct Keeper {
     stopped: bool,
 }
 
-impl Keeper {
+impl WitnessStore {
     /// Opens the witness in a directory. A new or empty directory gets a fresh key and no heads. `logs` are
     /// the keys of the logs to witness; if two belong to one log, the last is used. Heads cosigned under a
     /// log's earlier key are retained.
-    pub fn open(path: &Path, name: KeyName, logs: Vec<VerifierKey>) -> Result<Self, KeeperError> {
+    pub fn open(path: &Path, name: KeyName, logs: Vec<VerifierKey>) -> Result<Self, WitnessStoreError> {
         if logs.len() > LOG_KEYS_MAX {
-            return Err(KeeperError::TooManyKeys);
+            return Err(WitnessStoreError::TooManyKeys);
         }
-        let folder = Folder::take(path)?;
-        let key = key_file::read(&folder, &name)?;
-        let heads = heads_file::read(&folder)?;
+        let dir = StateDir::lock(path)?;
+        let key = key_file::read(&dir, &name)?;
+        let heads = heads_file::read(&dir)?;
         let (cosigner, heads) = match (key, heads) {
             (Some(key), Some(heads)) => (key, heads),
             (Some(_), None) => {
                 let problem = "it is missing, although the key file exists";
-                return Err(KeeperError::damaged(&folder.file(heads_file::NAME), problem));
+                return Err(WitnessStoreError::damaged(&dir.file(heads_file::NAME), problem));
             }
             (None, Some(heads)) if !heads.is_empty() => {
                 let problem = "it is missing, although tree heads exist";
-                return Err(KeeperError::damaged(&folder.file(key_file::NAME), problem));
+                return Err(WitnessStoreError::damaged(&dir.file(key_file::NAME), problem));
             }
             // Write the heads first, because a key without them indicates a witness that lost its state.
             (None, _) => {
-                heads_file::write(&folder, &Heads::new())?;
-                (key_file::make(&folder, name)?, Heads::new())
+                heads_file::write(&dir, &Heads::new())?;
+                (key_file::generate(&dir, name)?, Heads::new())
             }
         };
-        heads_file::check(&folder, &heads, cosigner.verifier())?;
+        heads_file::check(&dir, &heads, cosigner.verifier())?;
         let origins: BTreeSet<&str> = logs.iter().map(|key| key.name().as_str()).collect();
-        let of_before = heads.keys().filter(|origin| !origins.contains(origin.as_str()));
-        if origins.len() + of_before.count() > ORIGINS_MAX {
-            return Err(KeeperError::TooManyLogs);
+        let unconfigured = heads.keys().filter(|origin| !origins.contains(origin.as_str()));
+        if origins.len() + unconfigured.count() > ORIGINS_MAX {
+            return Err(WitnessStoreError::TooManyLogs);
         }
-        let witness = Witness::new(logs, cosigner).map_err(KeeperError::LogKey)?;
+        let witness = Witness::new(logs, cosigner).map_err(WitnessStoreError::LogKey)?;
         Ok(Self {
-            folder,
+            dir,
             witness,
             heads,
             forked: BTreeSet::new(),
@@ -110,24 +110,24 @@ impl Keeper {
     /// Decides a request at `time_s` (seconds since the Unix epoch) and persists what it cosigns. After an
     /// error all further calls fail, because the state on disk is unknown and another decision could
     /// contradict it.
-    pub fn decide(&mut self, request: &AddCheckpoint, time_s: u64) -> Result<Outcome, KeeperError> {
+    pub fn decide(&mut self, request: &AddCheckpoint, time_s: u64) -> Result<Outcome, WitnessStoreError> {
         if self.stopped {
-            return Err(KeeperError::Stopped);
+            return Err(WitnessStoreError::Stopped);
         }
-        let shown = request.checkpoint();
-        let last = self.last(shown.checkpoint().origin());
+        let submitted = request.checkpoint();
+        let last = self.last(submitted.checkpoint().origin());
         match self.witness.decide(request, &last, time_s) {
             Ok(witnessed) => {
-                let Some(head) = self.head(shown, &witnessed.cosignature) else {
+                let Some(head) = self.head(submitted, &witnessed.cosignature) else {
                     return Ok(Outcome::TooLarge);
                 };
                 if witnessed.head != last {
-                    self.remember(head)?;
+                    self.persist(head)?;
                 }
                 Ok(Outcome::Cosigned(witnessed.cosignature))
             }
             Err(refusal) => {
-                let fork = self.fork(shown, &refusal).map(Box::new);
+                let fork = self.fork(submitted, &refusal).map(Box::new);
                 Ok(Outcome::Refused { refusal, fork })
             }
         }
@@ -143,27 +143,27 @@ impl Keeper {
 
     /// Builds the checkpoint to store. Lines from unknown keys are dropped, because they prove nothing and
     /// anyone can add them.
-    fn head(&self, shown: &SignedCheckpoint, cosignature: &SignatureLine) -> Option<SignedCheckpoint> {
-        let log = self.witness.log_key(shown.checkpoint().origin());
+    fn head(&self, submitted: &SignedCheckpoint, cosignature: &SignatureLine) -> Option<SignedCheckpoint> {
+        let log = self.witness.log_key(submitted.checkpoint().origin());
         let log = log.map(|key| (key.name(), key.id()));
-        let of_log = |line: &&SignatureLine| log == Some((line.name(), line.id()));
-        let lines = shown.note().signatures().iter().filter(of_log);
+        let is_log_line = |line: &&SignatureLine| log == Some((line.name(), line.id()));
+        let lines = submitted.note().signatures().iter().filter(is_log_line);
         let lines = lines.chain([cosignature]).cloned().collect();
-        SignedCheckpoint::new(shown.checkpoint().clone(), lines).ok()
+        SignedCheckpoint::new(submitted.checkpoint().clone(), lines).ok()
     }
 
-    fn remember(&mut self, head: SignedCheckpoint) -> Result<(), KeeperError> {
+    fn persist(&mut self, head: SignedCheckpoint) -> Result<(), WitnessStoreError> {
         // No decision may rely on the new head until it is on disk.
         self.stopped = true;
         self.heads.insert(head.checkpoint().origin().to_owned(), head);
-        heads_file::write(&self.folder, &self.heads)?;
+        heads_file::write(&self.dir, &self.heads)?;
         self.stopped = false;
         Ok(())
     }
 
     /// Returns a fork if the rejected checkpoint is signed by the log and has the last cosigned size with a
     /// different root hash.
-    fn fork(&mut self, shown: &SignedCheckpoint, refusal: &Refusal) -> Option<Fork> {
+    fn fork(&mut self, submitted: &SignedCheckpoint, refusal: &Refusal) -> Option<Fork> {
         let is_signed = match refusal {
             Refusal::UnknownOrigin | Refusal::Signature(_) => false,
             Refusal::OldSize
@@ -172,14 +172,17 @@ impl Keeper {
             | Refusal::Inconsistent(_)
             | Refusal::Sign(_) => true,
         };
-        let (seen, new) = (self.heads.get(shown.checkpoint().origin())?, shown.checkpoint());
+        let (seen, new) = (
+            self.heads.get(submitted.checkpoint().origin())?,
+            submitted.checkpoint(),
+        );
         let contradicts = seen.checkpoint().size() == new.size() && seen.checkpoint().root() != new.root();
         if !is_signed || !contradicts || !self.forked.insert(new.origin().to_owned()) {
             return None;
         }
         Some(Fork {
             cosigned: seen.clone(),
-            shown: shown.clone(),
+            submitted: submitted.clone(),
         })
     }
 }

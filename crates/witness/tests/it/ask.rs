@@ -6,9 +6,9 @@ use std::thread::JoinHandle;
 
 use eunoe_evidence::merkle::{Hash, leaf_hash, root_at};
 use eunoe_evidence::{Checkpoint, Cosigner, KeyName, LogKey, SignedCheckpoint, prove_consistency};
-use eunoe_witness::{AskError, ClientError, Cosignature, WitnessClient, WitnessUrl};
+use eunoe_witness::{ClientError, CosignRequestError, Cosignature, WitnessClient, WitnessUrl};
 
-type Asked = Result<Cosignature, AskError<Unprovable>>;
+type CosignResult = Result<Cosignature, CosignRequestError<Unprovable>>;
 
 #[derive(Debug, thiserror::Error)]
 #[error("no proof")]
@@ -36,7 +36,7 @@ fn prove(old: u64, new: u64) -> Result<Vec<Hash>, Unprovable> {
 
 /// Starts a fake witness that sends these responses, each on its own connection, and returns the requests it
 /// received.
-fn pretend(answers: Vec<String>) -> (WitnessClient, JoinHandle<Vec<String>>) {
+fn fake_witness(answers: Vec<String>) -> (WitnessClient, JoinHandle<Vec<String>>) {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let url = WitnessUrl::new(&format!("http://{}/w", listener.local_addr().unwrap())).unwrap();
     let client = WitnessClient::new(&url, cosigner("w").verifier().clone(), None).unwrap();
@@ -69,9 +69,9 @@ fn cosigned(name: &str, size: u64) -> String {
 }
 
 /// Requests a cosignature for 9 leaves. Returns the result and the old size of each request sent.
-fn ask(answers: Vec<String>) -> (Asked, Vec<String>) {
-    let (client, served) = pretend(answers);
-    let asked = client.ask(&signed(9), prove);
+fn cosign_with_responses(answers: Vec<String>) -> (CosignResult, Vec<String>) {
+    let (client, served) = fake_witness(answers);
+    let result = client.request_cosignature(&signed(9), prove);
     let requests = served.join().unwrap();
     let old = |request: String| {
         assert!(
@@ -81,100 +81,118 @@ fn ask(answers: Vec<String>) -> (Asked, Vec<String>) {
         let body = request.split_once("\r\n\r\n").unwrap().1;
         body.lines().next().unwrap().to_owned()
     };
-    (asked, requests.into_iter().map(old).collect())
+    (result, requests.into_iter().map(old).collect())
 }
 
 #[test]
-fn it_asks_again_from_where_the_witness_is() {
-    let (asked, old) = ask(vec![http(409, "5\n"), cosigned("w", 9)]);
+fn client_retries_from_the_size_the_witness_reports() {
+    let (result, old) = cosign_with_responses(vec![http(409, "5\n"), cosigned("w", 9)]);
     assert_eq!(
-        (asked.unwrap().time_s, old),
+        (result.unwrap().time_s, old),
         (7, vec!["old 0".to_owned(), "old 5".to_owned()])
     );
     // The next call starts from the size that was last cosigned.
-    let (client, served) = pretend(vec![cosigned("w", 9), cosigned("w", 11)]);
-    client.ask(&signed(9), prove).unwrap();
-    client.ask(&signed(11), prove).unwrap();
+    let (client, served) = fake_witness(vec![cosigned("w", 9), cosigned("w", 11)]);
+    client.request_cosignature(&signed(9), prove).unwrap();
+    client.request_cosignature(&signed(11), prove).unwrap();
     assert!(served.join().unwrap()[1].contains("\r\n\r\nold 9\n"));
 }
 
 #[test]
-fn it_asks_twice_at_most() {
-    let (asked, _) = ask(vec![http(409, "5\n"), http(409, "6\n")]);
-    assert!(matches!(asked, Err(AskError::Moved(6))), "{asked:?}");
-    let (asked, _) = ask(vec![http(409, "5\n"), http(409, "5\n")]);
-    assert!(matches!(asked, Err(AskError::Contradicted(5))), "{asked:?}");
-    let (asked, _) = ask(vec![http(409, "0\n")]);
-    assert!(matches!(asked, Err(AskError::Contradicted(0))), "{asked:?}");
-    let (asked, _) = ask(vec![http(409, "10\n")]);
-    assert!(matches!(asked, Err(AskError::Ahead(10))), "{asked:?}");
+fn client_sends_at_most_two_requests() {
+    let (result, _) = cosign_with_responses(vec![http(409, "5\n"), http(409, "6\n")]);
+    assert!(matches!(result, Err(CosignRequestError::Moved(6))), "{result:?}");
+    let (result, _) = cosign_with_responses(vec![http(409, "5\n"), http(409, "5\n")]);
+    assert!(
+        matches!(result, Err(CosignRequestError::Contradicted(5))),
+        "{result:?}"
+    );
+    let (result, _) = cosign_with_responses(vec![http(409, "0\n")]);
+    assert!(
+        matches!(result, Err(CosignRequestError::Contradicted(0))),
+        "{result:?}"
+    );
+    let (result, _) = cosign_with_responses(vec![http(409, "10\n")]);
+    assert!(matches!(result, Err(CosignRequestError::Ahead(10))), "{result:?}");
 }
 
 #[test]
-fn only_its_keys_signature_of_this_checkpoint_counts() {
+fn cosignature_must_match_the_key_and_the_checkpoint() {
     let mut wrong_name = cosigned("v", 9);
     for answer in [cosigned("w", 8), std::mem::take(&mut wrong_name)] {
-        let (asked, _) = ask(vec![answer]);
-        assert!(matches!(asked, Err(AskError::NotCosigned)), "{asked:?}");
+        let (result, _) = cosign_with_responses(vec![answer]);
+        assert!(
+            matches!(result, Err(CosignRequestError::NotCosigned)),
+            "{result:?}"
+        );
     }
 }
 
 #[test]
-fn refusals_redirections_and_nonsense_are_told_apart() {
+fn rejections_redirects_and_garbage_give_distinct_errors() {
     for status in [400, 403, 404, 422] {
-        let (asked, _) = ask(vec![http(status, "no")]);
+        let (result, _) = cosign_with_responses(vec![http(status, "no")]);
         assert!(
-            matches!(asked, Err(AskError::Refused(said)) if said == status),
-            "{asked:?}"
+            matches!(result, Err(CosignRequestError::Refused(actual)) if actual == status),
+            "{result:?}"
         );
     }
-    let elsewhere = TcpListener::bind("127.0.0.1:0").unwrap();
+    let redirect_target = TcpListener::bind("127.0.0.1:0").unwrap();
     let redirect = format!(
         "HTTP/1.1 307 X\r\nlocation: http://{}/\r\ncontent-length: 0\r\nconnection: close\r\n\r\n",
-        elsewhere.local_addr().unwrap()
+        redirect_target.local_addr().unwrap()
     );
     let endless = format!(
         "HTTP/1.1 200 X\r\nconnection: close\r\n\r\n{}",
         "x".repeat(300 * 1024)
     );
     for answer in [redirect, endless, http(200, ""), http(500, ""), http(409, "x")] {
-        let (asked, _) = ask(vec![answer]);
-        assert!(matches!(asked, Err(AskError::Answer(_))), "{asked:?}");
+        let (result, _) = cosign_with_responses(vec![answer]);
+        assert!(matches!(result, Err(CosignRequestError::Answer(_))), "{result:?}");
     }
-    elsewhere.set_nonblocking(true).unwrap();
-    assert!(elsewhere.accept().is_err(), "the client followed a redirect");
+    redirect_target.set_nonblocking(true).unwrap();
+    assert!(
+        redirect_target.accept().is_err(),
+        "the client followed a redirect"
+    );
     for answer in [
         "",
         "HTTP/1.1 200 X\r\ncontent-length: 100\r\n\r\nshort",
         "nonsense\r\n\r\n",
     ] {
-        let (asked, _) = ask(vec![answer.to_owned()]);
-        assert!(matches!(asked, Err(AskError::Unreachable(_))), "{asked:?}");
+        let (result, _) = cosign_with_responses(vec![answer.to_owned()]);
+        assert!(
+            matches!(result, Err(CosignRequestError::Unreachable(_))),
+            "{result:?}"
+        );
     }
 }
 
 #[test]
-fn without_a_proof_nothing_is_asked() {
-    let (client, served) = pretend(Vec::new());
-    let asked = client.ask(&signed(9), |_, _| Err(Unprovable));
-    assert!(matches!(asked, Err(AskError::Prove(Unprovable))), "{asked:?}");
+fn no_request_is_sent_without_a_proof() {
+    let (client, served) = fake_witness(Vec::new());
+    let result = client.request_cosignature(&signed(9), |_, _| Err(Unprovable));
+    assert!(
+        matches!(result, Err(CosignRequestError::Prove(Unprovable))),
+        "{result:?}"
+    );
     served.join().unwrap();
 }
 
 #[test]
-fn keys_and_authorities_must_be_what_they_are_for() {
+fn client_requires_a_cosignature_key_and_ca_certificates() {
     let log = LogKey::from_seed(KeyName::new("log").unwrap(), &[1; 32]).unwrap();
     let (http, https) = ("http://w.example", "https://w.example");
     let url = |url| WitnessUrl::new(url).unwrap();
-    let made = WitnessClient::new(&url(http), log.verifier().clone(), None).err();
-    assert!(matches!(made, Some(ClientError::NotACosigner)), "{made:?}");
+    let error = WitnessClient::new(&url(http), log.verifier().clone(), None).err();
+    assert!(matches!(error, Some(ClientError::NotACosigner)), "{error:?}");
     let key = cosigner("w").verifier().clone();
-    let made = WitnessClient::new(&url(https), key.clone(), None).err();
-    assert!(matches!(made, Some(ClientError::NoAuthorities)), "{made:?}");
+    let error = WitnessClient::new(&url(https), key.clone(), None).err();
+    assert!(matches!(error, Some(ClientError::NoAuthorities)), "{error:?}");
     let file = tempfile::NamedTempFile::new().unwrap();
-    let made = WitnessClient::new(&url(https), key, Some(file.path())).err();
+    let error = WitnessClient::new(&url(https), key, Some(file.path())).err();
     assert!(
-        matches!(made, Some(ClientError::NoCertificate { .. })),
-        "{made:?}"
+        matches!(error, Some(ClientError::NoCertificate { .. })),
+        "{error:?}"
     );
 }

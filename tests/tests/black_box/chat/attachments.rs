@@ -22,7 +22,7 @@ fn anna() -> Participant {
     input::participant(ParticipantKind::Visitor, "visitor/anna")
 }
 
-async fn talk(client: &Client) -> String {
+async fn create_conversation(client: &Client) -> String {
     let new = input::support("talk", anna(), PURPOSE);
     client.create_conversation(new).await.unwrap().conversation.id
 }
@@ -82,7 +82,7 @@ fn random(bytes: usize) -> Vec<u8> {
 
 /// Uploads the content three times, killing a different node during each upload. Returns the id of the last
 /// upload.
-async fn upload_over_killed_leaders(
+async fn upload_while_killing_nodes(
     cluster: &mut Cluster,
     client: &Client,
     id: &str,
@@ -99,9 +99,9 @@ async fn upload_over_killed_leaders(
             async move {
                 let progress = |sent| {
                     if sent > 2 << 20
-                        && let Some(told) = half_way.take()
+                        && let Some(sender) = half_way.take()
                     {
-                        told.send(()).unwrap();
+                        sender.send(()).unwrap();
                     }
                 };
                 client
@@ -118,12 +118,12 @@ async fn upload_over_killed_leaders(
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_byte_comes_back_from_every_node_over_killed_leaders() {
+async fn attachment_is_intact_on_every_node_after_leader_kills() {
     let mut cluster = Cluster::start().await;
     let client = cluster.client(TENANT).await;
-    let id = talk(&client).await;
+    let id = create_conversation(&client).await;
     let content = random(5 << 20);
-    let attachment = upload_over_killed_leaders(&mut cluster, &client, &id, &content).await;
+    let attachment = upload_while_killing_nodes(&mut cluster, &client, &id, &content).await;
     // Retrying the request returns the same attachment. Different content under the same request id is
     // rejected.
     assert_eq!(
@@ -178,17 +178,17 @@ async fn every_byte_comes_back_from_every_node_over_killed_leaders() {
     erase(&client, subject("anna", false)).await;
     for node in cluster.nodes() {
         let reader = cluster.client_of(node, TENANT).await;
-        let gone = get(&reader, &id, &attachment, 0).await.err().unwrap();
-        assert_eq!(gone.reason, "ERASED", "node {node}");
+        let result = get(&reader, &id, &attachment, 0).await.err().unwrap();
+        assert_eq!(result.reason, "ERASED", "node {node}");
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make test-all"]
-async fn attachments_are_one_messages_and_go_with_it_or_whom_they_are_about() {
+async fn attachment_belongs_to_one_message_and_is_erased_with_it_or_its_subject() {
     let cluster = Cluster::start().await;
     let client = cluster.client(TENANT).await;
-    let id = talk(&client).await;
+    let id = create_conversation(&client).await;
     for size in [0, 1, CHUNK, CHUNK + 1] {
         let content = random(size);
         let request = format!("of {size}");
@@ -216,8 +216,8 @@ async fn attachments_are_one_messages_and_go_with_it_or_whom_they_are_about() {
         };
         client.redact_message(redaction).await.unwrap();
         for node in cluster.nodes() {
-            let gone = get(&cluster.client_of(node, TENANT).await, &id, &attachment, 0).await;
-            assert_eq!(gone.err().unwrap().code, ErrorCode::NotFound, "node {node}");
+            let result = get(&cluster.client_of(node, TENANT).await, &id, &attachment, 0).await;
+            assert_eq!(result.err().unwrap().code, ErrorCode::NotFound, "node {node}");
         }
         // The retry is deduplicated: the message keeps its sequence number.
         assert_eq!(send(&client, &id, &attachment, &[]).await.unwrap(), seq);
@@ -228,8 +228,8 @@ async fn attachments_are_one_messages_and_go_with_it_or_whom_they_are_about() {
     let attachment = put(&client, header(&id, "of bert", &about), &content)
         .await
         .unwrap();
-    let unsaid = send(&client, &id, &attachment, &[]).await.err().unwrap();
-    assert_eq!(unsaid.field.as_deref(), Some("message.parts[1].about"));
+    let missing_about = send(&client, &id, &attachment, &[]).await.err().unwrap();
+    assert_eq!(missing_about.field.as_deref(), Some("message.parts[1].about"));
     let seq = send(&client, &id, &attachment, &about).await.unwrap();
     assert!(get(&client, &id, &attachment, 0).await.unwrap() == content);
     erase(&client, subject("bert", false)).await;
@@ -246,14 +246,14 @@ async fn attachments_are_one_messages_and_go_with_it_or_whom_they_are_about() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make test-all"]
-async fn what_no_message_takes_is_forgotten_after_a_while() {
+async fn unreferenced_upload_expires() {
     let cluster = Cluster::start_with(Setup {
         limits: "uploads_kept_s = 1",
         ..Setup::default()
     })
     .await;
     let client = cluster.client(TENANT).await;
-    let id = talk(&client).await;
+    let id = create_conversation(&client).await;
     // Different content is accepted under the same request id once the first upload has expired.
     put(&client, header(&id, "left", &[]), b"one").await.unwrap();
     until_true("the unreferenced upload expires", async || {

@@ -37,7 +37,7 @@ struct Page<'a> {
 }
 
 /// A response: the headers, the single message, and the text of the trailer frame.
-struct Answer {
+struct WebResponse {
     headers: HeaderMap,
     message: Bytes,
     trailers: String,
@@ -70,12 +70,12 @@ impl Page<'_> {
                 "authorization,content-type,x-grpc-web",
             )
             .body(Body::empty());
-        let answer = self.send(request.unwrap()).await;
-        assert!(answer.status().is_success());
-        answer.headers().clone()
+        let response = self.send(request.unwrap()).await;
+        assert!(response.status().is_success());
+        response.headers().clone()
     }
 
-    async fn call(&self, method: &str, message: &impl Message) -> Answer {
+    async fn call(&self, method: &str, message: &impl Message) -> WebResponse {
         let body = framed(&message.encode_to_vec()).freeze();
         let mut request = Request::post(format!("{CHAT}/{method}"))
             .header("origin", self.origin)
@@ -85,9 +85,9 @@ impl Page<'_> {
             request = request.header("authorization", format!("Bearer {}", self.token));
         }
         let request = request.body(Body::new(http_body_util::Full::new(body)));
-        let answer = self.send(request.unwrap()).await;
-        let headers = answer.headers().clone();
-        let mut body = answer.into_body().collect().await.unwrap().to_bytes();
+        let response = self.send(request.unwrap()).await;
+        let headers = response.headers().clone();
+        let mut body = response.into_body().collect().await.unwrap().to_bytes();
         let (mut message, mut trailers) = (Bytes::new(), String::new());
         while body.has_remaining() {
             let (flag, length) = (body.get_u8(), body.get_u32());
@@ -97,7 +97,7 @@ impl Page<'_> {
                 _ => message = frame,
             }
         }
-        Answer {
+        WebResponse {
             headers,
             message,
             trailers,
@@ -105,14 +105,14 @@ impl Page<'_> {
     }
 
     async fn ok<A: Message + Default>(&self, method: &str, message: &impl Message) -> (A, HeaderMap) {
-        let answer = self.call(method, message).await;
+        let response = self.call(method, message).await;
         assert!(
-            answer.trailers.contains("grpc-status:0"),
+            response.trailers.contains("grpc-status:0"),
             "{method}: {}",
-            answer.trailers
+            response.trailers
         );
-        assert_eq!(answer.headers["access-control-allow-origin"], PAGE);
-        (A::decode(answer.message).unwrap(), answer.headers)
+        assert_eq!(response.headers["access-control-allow-origin"], PAGE);
+        (A::decode(response.message).unwrap(), response.headers)
     }
 }
 
@@ -126,7 +126,7 @@ async fn start() -> Cluster {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_page_writes_and_reads_over_http_1_and_others_cannot() {
+async fn allowed_origin_writes_and_reads_over_http_1_and_others_cannot() {
     let cluster = start().await;
     let printed = cluster
         .dev(&["token", "--tenant", TENANT, "--role", "platform"])
@@ -160,27 +160,30 @@ async fn a_page_writes_and_reads_over_http_1_and_others_cannot() {
         purpose: PURPOSE.to_owned(),
         ..ListMessagesRequest::default()
     };
-    names_the_leader(&cluster, &[page_of(1), page_of(2)], &id, &list).await;
+    assert_leader_hints(&cluster, &[page_of(1), page_of(2)], &id, &list).await;
     let (listed, _) = page.ok::<ListMessagesResponse>("ListMessages", &list).await;
     assert_eq!(listed.messages.len(), 2);
 
     // A call without a token is rejected, and another origin gets no response that its browser would expose.
-    let nobody = Page {
+    let unauthenticated = Page {
         token: "",
         ..page_of(1)
     }
     .call("ListMessages", &list)
     .await;
     assert_eq!(
-        (&nobody.headers["grpc-status"], nobody.message.len()),
+        (
+            &unauthenticated.headers["grpc-status"],
+            unauthenticated.message.len()
+        ),
         (&"16".parse().unwrap(), 0)
     );
-    let stranger = Page {
+    let other_origin = Page {
         origin: "https://evil.example",
         ..page_of(1)
     };
     assert!(
-        !stranger
+        !other_origin
             .preflight()
             .await
             .contains_key("access-control-allow-origin")
@@ -200,7 +203,7 @@ async fn a_page_writes_and_reads_over_http_1_and_others_cannot() {
 
 /// Asserts that each node other than the leader of the conversation's group names that leader, in its
 /// responses to an append and to `list`.
-async fn names_the_leader(cluster: &Cluster, pages: &[Page<'_>], id: &str, list: &ListMessagesRequest) {
+async fn assert_leader_hints(cluster: &Cluster, pages: &[Page<'_>], id: &str, list: &ListMessagesRequest) {
     let shard = VirtualShard(u8::from_str_radix(&id[..2], 16).unwrap());
     let leader = until("the group has a leader", async || {
         let status = cluster.status_of(1).await;
@@ -219,10 +222,10 @@ async fn names_the_leader(cluster: &Cluster, pages: &[Page<'_>], id: &str, list:
         };
         let (_, appended) = page.ok::<AppendMessageResponse>("AppendMessage", &request).await;
         let (_, listed) = page.ok::<ListMessagesResponse>("ListMessages", list).await;
-        let leads = page.node.endpoint.trim_start_matches("https://") == leader;
+        let is_leader = page.node.endpoint.trim_start_matches("https://") == leader;
         for headers in [appended, listed] {
             let named = headers.get("eunoe-leader").map(|value| value.to_str().unwrap());
-            assert_eq!(named, (!leads).then_some(leader.as_str()));
+            assert_eq!(named, (!is_leader).then_some(leader.as_str()));
         }
     }
 }

@@ -19,15 +19,18 @@ fn anna() -> Participant {
 }
 
 /// A message about Bert with the given request id.
-fn message(conversation: &str, request: &str, said: &str) -> MessageInput {
-    let mut message = input::text_message(conversation, anna(), PURPOSE, said);
+fn message(conversation: &str, request: &str, text: &str) -> MessageInput {
+    let mut message = input::text_message(conversation, anna(), PURPOSE, text);
     message.request_id = request.into();
     message.parts[0].about = vec![BERT.into()];
     message
 }
 
 /// Retries the message on every node and returns the content state of each ack.
-async fn again(cluster: &Cluster, message: &MessageInput) -> Vec<Result<ContentState, ClientError>> {
+async fn retry_on_all_nodes(
+    cluster: &Cluster,
+    message: &MessageInput,
+) -> Vec<Result<ContentState, ClientError>> {
     let mut states = Vec::new();
     for node in cluster.nodes() {
         let client = cluster.client_of(node, TENANT).await;
@@ -40,10 +43,10 @@ async fn again(cluster: &Cluster, message: &MessageInput) -> Vec<Result<ContentS
     states
 }
 
-async fn is_answered(cluster: &Cluster, message: &MessageInput, state: ContentState) {
-    for answer in again(cluster, message).await {
+async fn assert_retry_is_acked(cluster: &Cluster, message: &MessageInput, state: ContentState) {
+    for result in retry_on_all_nodes(cluster, message).await {
         assert!(
-            answer.unwrap() == state,
+            result.unwrap() == state,
             "the retry of {} should be acknowledged as {}",
             message.request_id,
             state.as_str_name()
@@ -51,9 +54,9 @@ async fn is_answered(cluster: &Cluster, message: &MessageInput, state: ContentSt
     }
 }
 
-async fn is_refused(cluster: &Cluster, message: &MessageInput) {
-    for answer in again(cluster, message).await {
-        assert_eq!(answer.err().unwrap().reason, "REQUEST_ID_REUSED");
+async fn assert_retry_is_refused(cluster: &Cluster, message: &MessageInput) {
+    for result in retry_on_all_nodes(cluster, message).await {
+        assert_eq!(result.err().unwrap().reason, "REQUEST_ID_REUSED");
     }
 }
 
@@ -85,27 +88,27 @@ async fn redact(client: &Client, conversation: &str, seq: u64) {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make test-all"]
-async fn another_content_under_a_request_id_is_refused_while_the_first_one_is_there() {
+async fn different_content_for_a_request_id_is_refused_while_the_original_exists() {
     let cluster = Cluster::start().await;
     let client = cluster.client(TENANT).await;
     let new = input::support("talk", anna(), PURPOSE);
     let id = client.create_conversation(new).await.unwrap().conversation.id;
     for request in ["kept", "edited", "redacted"] {
         client.append(message(&id, request, "yes")).await.unwrap();
-        is_answered(&cluster, &message(&id, request, "yes"), ContentState::Ok).await;
-        is_refused(&cluster, &message(&id, request, "no")).await;
+        assert_retry_is_acked(&cluster, &message(&id, request, "yes"), ContentState::Ok).await;
+        assert_retry_is_refused(&cluster, &message(&id, request, "no")).await;
     }
     // Content that was replaced or removed is not compared, because that would require keeping its hash.
     edit(&client, &id, 2).await;
-    is_answered(&cluster, &message(&id, "edited", "no"), ContentState::Ok).await;
+    assert_retry_is_acked(&cluster, &message(&id, "edited", "no"), ContentState::Ok).await;
     redact(&client, &id, 3).await;
-    is_answered(&cluster, &message(&id, "redacted", "no"), ContentState::Redacted).await;
+    assert_retry_is_acked(&cluster, &message(&id, "redacted", "no"), ContentState::Redacted).await;
     erase(&client, subject("bert", false)).await;
-    is_answered(&cluster, &message(&id, "kept", "no"), ContentState::Erased).await;
+    assert_retry_is_acked(&cluster, &message(&id, "kept", "no"), ContentState::Erased).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn whoever_creates_a_conversation_is_told_what_everybody_reads() {
+async fn create_response_equals_the_conversation_read_from_every_node() {
     let cluster = Cluster::start().await;
     for (node, profile) in [(1, Profile::Support), (2, Profile::Peer), (3, Profile::Support)] {
         let mut new = input::support(format!("talk-{node}"), anna(), PURPOSE);
@@ -125,8 +128,8 @@ async fn whoever_creates_a_conversation_is_told_what_everybody_reads() {
                 read == first.conversation,
                 "the conversation that was read differs from the one created"
             );
-            let again = reader.create_conversation(new.clone()).await.unwrap();
-            assert!(!again.created && again.conversation == read);
+            let retried = reader.create_conversation(new.clone()).await.unwrap();
+            assert!(!retried.created && retried.conversation == read);
         }
     }
 }

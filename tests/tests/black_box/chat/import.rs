@@ -16,7 +16,7 @@ const PURPOSE: &str = "support";
 const READERS: usize = 8;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_chat_file_comes_back_byte_for_byte_in_order_both_ways_through_every_node() {
+async fn imported_chats_read_back_exactly_in_both_orders_through_every_node() {
     let file = chats::file();
     let chats = Arc::new(chats::read(&file));
     let messages: usize = chats.iter().map(|chat| chat.turns.len()).sum();
@@ -49,7 +49,7 @@ async fn a_chat_file_comes_back_byte_for_byte_in_order_both_ways_through_every_n
     assert_eq!(count(&second, "messages"), 0);
     assert_eq!(count(&second, "already_stored"), messages);
     read_through_every_node(&cluster, &chats).await;
-    the_command_line_reads_the_same(&cluster, &chats[0]).await;
+    assert_cli_reads_the_same(&cluster, &chats[0]).await;
 }
 
 fn count(printed: &Value, name: &str) -> usize {
@@ -58,7 +58,7 @@ fn count(printed: &Value, name: &str) -> usize {
 }
 
 async fn read_through_every_node(cluster: &Cluster, chats: &Arc<Vec<Chat>>) {
-    let begun = std::time::Instant::now();
+    let started = std::time::Instant::now();
     for node in cluster.nodes() {
         let client = cluster.client_of(node, TENANT).await;
         let mut readers = JoinSet::new();
@@ -76,7 +76,7 @@ async fn read_through_every_node(cluster: &Cluster, chats: &Arc<Vec<Chat>>) {
     }
     eprintln!(
         "read everything twice through every node in {:.1?}",
-        begun.elapsed()
+        started.elapsed()
     );
 }
 
@@ -104,12 +104,12 @@ async fn read(client: &Client, chat: &Chat, order: Order) -> Vec<(u64, String, S
     });
     let mut messages = Vec::new();
     while let Some(page) = pages.next_page().await.expect("read a page") {
-        messages.extend(page.messages.into_iter().map(what_it_says));
+        messages.extend(page.messages.into_iter().map(message_fields));
     }
     messages
 }
 
-fn what_it_says(message: Message) -> (u64, String, String) {
+fn message_fields(message: Message) -> (u64, String, String) {
     let author = message.author.expect("a message has an author");
     let kind = author.kind().as_str_name().to_lowercase();
     let from = kind.trim_start_matches("participant_kind_").to_owned();
@@ -124,7 +124,7 @@ fn what_it_says(message: Message) -> (u64, String, String) {
     (message.seq, from, text)
 }
 
-async fn the_command_line_reads_the_same(cluster: &Cluster, chat: &Chat) {
+async fn assert_cli_reads_the_same(cluster: &Cluster, chat: &Chat) {
     for node in cluster.nodes() {
         let node = node.to_string();
         let read = ["read", "--tenant", TENANT, "--ref", &chat.id, "--node", &node];

@@ -3,18 +3,18 @@
 use eunoe_client::input;
 use eunoe_client::types::ParticipantKind;
 
-use crate::erasure::{PATIENT, PURPOSE, TENANT, start};
+use crate::erasure::{PURPOSE, TENANT, URGENT_REKEYS_ONLY, start};
 
 /// With this many participants, their encrypted references make up most of a conversation's row.
 const PEOPLE: usize = 256;
 const CONVERSATIONS: usize = 100;
 /// Maximum size of a response, including names and framing.
-const ANSWER_BYTES_MAX: usize = 5 << 20;
+const RESPONSE_BYTES_MAX: usize = 5 << 20;
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make test-all"]
-async fn a_page_of_conversations_ends_early_and_the_next_one_goes_on_exactly_there() {
-    let cluster = start(PATIENT).await;
+async fn size_limited_page_of_conversations_resumes_exactly_where_it_ended() {
+    let cluster = start(URGENT_REKEYS_ONLY).await;
     let client = cluster.client(TENANT).await;
     let person = |number: usize| {
         let name = format!("agent/{number:0>120}");
@@ -32,7 +32,7 @@ async fn a_page_of_conversations_ends_early_and_the_next_one_goes_on_exactly_the
     let (mut listed, mut count) = (Vec::new(), 0);
     while let Some(page) = pages.next_page().await.unwrap() {
         let bytes = prost::Message::encoded_len(&page);
-        assert!(bytes <= ANSWER_BYTES_MAX, "{bytes} bytes");
+        assert!(bytes <= RESPONSE_BYTES_MAX, "{bytes} bytes");
         listed.extend(page.conversations.into_iter().map(|conversation| conversation.id));
         count += 1;
     }

@@ -7,7 +7,7 @@ use eunoe_client::types::{
 };
 use eunoe_client::{Client, ErrorCode, Tail, TailEvent, TailStart, input};
 use eunoe_tests::cluster::Cluster;
-use eunoe_tests::wait::PATIENCE;
+use eunoe_tests::wait::WAIT_TIMEOUT;
 
 use crate::erasure::{erase, subject};
 
@@ -53,7 +53,7 @@ async fn get(client: &Client, conversation: &str, seq: u64) -> Message {
 }
 
 async fn next(tail: &mut Tail) -> TailEvent {
-    let event = tokio::time::timeout(PATIENCE, tail.next()).await;
+    let event = tokio::time::timeout(WAIT_TIMEOUT, tail.next()).await;
     event
         .expect("an event arrives")
         .expect("the tail stays open")
@@ -61,26 +61,26 @@ async fn next(tail: &mut Tail) -> TailEvent {
 }
 
 /// Creates a conversation of Anna's with three messages.
-async fn talk(client: &Client) -> String {
+async fn create_chat(client: &Client) -> String {
     let new = input::support("talk", anna(), PURPOSE);
     let id = client.create_conversation(new).await.unwrap().conversation.id;
-    for said in ["one", "two", "three"] {
-        let message = input::text_message(&id, anna(), PURPOSE, said);
+    for content in ["one", "two", "three"] {
+        let message = input::text_message(&id, anna(), PURPOSE, content);
         client.append(message).await.unwrap();
     }
     id
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_changed_message_shows_on_every_node_at_once_and_tails_tell_of_it() {
+async fn changed_message_is_visible_on_every_node_and_delivered_to_tails() {
     let cluster = Cluster::start().await;
     let client = cluster.client(TENANT).await;
-    let id = talk(&client).await;
+    let id = create_chat(&client).await;
     let mut tails = Vec::new();
     for node in cluster.nodes() {
-        let of_node = cluster.client_of(node, TENANT).await;
+        let node_client = cluster.client_of(node, TENANT).await;
         let start = TailStart::AfterSeq(2);
-        let mut tail = of_node.tail(input::by_id(&id), PURPOSE, start).await.unwrap();
+        let mut tail = node_client.tail(input::by_id(&id), PURPOSE, start).await.unwrap();
         assert!(matches!(next(&mut tail).await, TailEvent::Message(message) if message.seq == 3));
         tails.push(tail);
     }
@@ -89,9 +89,9 @@ async fn a_changed_message_shows_on_every_node_at_once_and_tails_tell_of_it() {
         .expect("the tail has delivered an event")
         .to_owned();
 
-    edits_are_told(&cluster, &id, &mut tails).await;
-    repetitions_change_nothing(&client, &id).await;
-    a_redaction_is_told(&cluster, &client, &id, &mut tails).await;
+    assert_edits_are_delivered(&cluster, &id, &mut tails).await;
+    assert_retries_change_nothing(&client, &id).await;
+    assert_redaction_is_delivered(&cluster, &client, &id, &mut tails).await;
 
     // A client that resumes on any node gets the last change of each message, and then the close.
     client.edit_message(edit(&id, 2, "second", "2")).await.unwrap();
@@ -104,9 +104,9 @@ async fn a_changed_message_shows_on_every_node_at_once_and_tails_tell_of_it() {
         .await
         .unwrap();
     for node in cluster.nodes() {
-        let of_node = cluster.client_of(node, TENANT).await;
+        let node_client = cluster.client_of(node, TENANT).await;
         let start = TailStart::Position(position.clone());
-        let mut tail = of_node.tail(input::by_id(&id), PURPOSE, start).await.unwrap();
+        let mut tail = node_client.tail(input::by_id(&id), PURPOSE, start).await.unwrap();
         assert!(matches!(next(&mut tail).await, TailEvent::Redacted(message) if message.seq == 1));
         assert!(matches!(next(&mut tail).await, TailEvent::Edited(message) if text(&message) == Some("2")));
         assert!(matches!(next(&mut tail).await, TailEvent::Redacted(message) if message.seq == 3));
@@ -114,27 +114,30 @@ async fn a_changed_message_shows_on_every_node_at_once_and_tails_tell_of_it() {
     }
 }
 
-async fn edits_are_told(cluster: &Cluster, id: &str, tails: &mut [Tail]) {
+async fn assert_edits_are_delivered(cluster: &Cluster, id: &str, tails: &mut [Tail]) {
     for (number, node) in (1..).zip(cluster.nodes()) {
         let writer = cluster.client_of(node, TENANT).await;
-        let said = format!("edit {number}");
-        let edited = writer.edit_message(edit(id, 1, &said, &said)).await.unwrap();
+        let content = format!("edit {number}");
+        let edited = writer
+            .edit_message(edit(id, 1, &content, &content))
+            .await
+            .unwrap();
         assert_eq!((edited.seq, edited.edit, edited.replayed), (1, number, false));
         for reader in cluster.nodes() {
             let message = get(&cluster.client_of(reader, TENANT).await, id, 1).await;
-            assert_eq!((text(&message), message.edits), (Some(said.as_str()), number));
+            assert_eq!((text(&message), message.edits), (Some(content.as_str()), number));
             assert!(message.edit_time.is_some() && message.state() == ContentState::Ok);
         }
         for tail in tails.iter_mut() {
             let TailEvent::Edited(message) = next(tail).await else {
                 panic!("expected an edit event");
             };
-            assert_eq!((message.seq, text(&message)), (1, Some(said.as_str())));
+            assert_eq!((message.seq, text(&message)), (1, Some(content.as_str())));
         }
     }
 }
 
-async fn repetitions_change_nothing(client: &Client, id: &str) {
+async fn assert_retries_change_nothing(client: &Client, id: &str) {
     // A late retry changes nothing. The same id with a different text is refused while the original text
     // still exists.
     let again = client
@@ -153,7 +156,7 @@ async fn repetitions_change_nothing(client: &Client, id: &str) {
     assert_eq!(text(&get(client, id, 1).await), Some("edit 3"));
 }
 
-async fn a_redaction_is_told(cluster: &Cluster, client: &Client, id: &str, tails: &mut [Tail]) {
+async fn assert_redaction_is_delivered(cluster: &Cluster, client: &Client, id: &str, tails: &mut [Tail]) {
     let redacted = client
         .redact_message(redact(id, 1, RedactionReason::Sensitive))
         .await
@@ -190,26 +193,29 @@ async fn a_redaction_is_told(cluster: &Cluster, client: &Client, id: &str, tails
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make test-all"]
-async fn edits_outlive_leaders_and_go_with_their_owner() {
+async fn edits_survive_leader_kills_and_are_erased_with_their_owner() {
     let mut cluster = Cluster::start().await;
     let client = cluster.client(TENANT).await;
-    let id = talk(&client).await;
+    let id = create_chat(&client).await;
     let mut number = 0;
     for node in cluster.nodes() {
         // Each node is killed once, so the leader of the conversation's group dies between edits.
         cluster.kill(node).await;
         for _ in 0..5 {
             number += 1;
-            let said = format!("edit {number}");
-            let edited = client.edit_message(edit(&id, 2, &said, &said)).await.unwrap();
+            let content = format!("edit {number}");
+            let edited = client
+                .edit_message(edit(&id, 2, &content, &content))
+                .await
+                .unwrap();
             assert_eq!(edited.edit, number, "an edit was lost or applied twice");
         }
         cluster.restart(&[node]).await;
     }
-    let said = format!("edit {number}");
+    let content = format!("edit {number}");
     for node in cluster.nodes() {
         let message = get(&cluster.client_of(node, TENANT).await, &id, 2).await;
-        assert_eq!((text(&message), message.edits), (Some(said.as_str()), number));
+        assert_eq!((text(&message), message.edits), (Some(content.as_str()), number));
     }
     erase(&client, subject("anna", false)).await;
     for node in cluster.nodes() {

@@ -6,7 +6,7 @@ use eunoe_client::types::{Message, Participant, ParticipantKind};
 use eunoe_client::{Client, Tail, TailEvent, TailStart, input};
 use eunoe_tests::cluster::Cluster;
 use eunoe_tests::scan::files_below;
-use eunoe_tests::wait::{PATIENCE, until};
+use eunoe_tests::wait::{WAIT_TIMEOUT, until};
 
 const TENANT: &str = "demo";
 const PURPOSE: &str = "support";
@@ -50,13 +50,13 @@ async fn next_message(tail: &mut Tail) -> Message {
             }
         }
     };
-    tokio::time::timeout(PATIENCE, next)
+    tokio::time::timeout(WAIT_TIMEOUT, next)
         .await
         .expect("a message arrives")
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn typing_is_told_on_every_node_and_kept_on_none() {
+async fn typing_is_delivered_on_every_node_and_stored_on_none() {
     let cluster = Cluster::start().await;
     let writer = cluster.client_of(1, TENANT).await;
     let conversation = create(&writer, "talk").await;
@@ -108,7 +108,7 @@ async fn typing_is_told_on_every_node_and_kept_on_none() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make test-all"]
-async fn a_tail_goes_on_elsewhere_when_its_node_is_asked_to_end() {
+async fn tail_resumes_on_another_node_when_its_node_shuts_down() {
     let mut cluster = Cluster::start().await;
     let client = cluster.client(TENANT).await;
     let conversation = create(&client, "talk").await;

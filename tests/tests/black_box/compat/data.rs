@@ -10,7 +10,7 @@ use super::{Cli, released};
 use crate::erasure::SHORT_LEASE;
 use crate::operations::upgrade::run_from_now_on;
 use crate::restore::to_directory;
-use crate::restore::world::{HandsOver, NewNode};
+use crate::restore::world::{HandOverProcess, NewNode};
 
 /// A stopped cluster of the release, with one conversation kept, one erased, and a backup from before the erasure.
 struct ReleasedData {
@@ -110,7 +110,7 @@ async fn a_released_backup_restores_whole() {
     let mut node = NewNode::configure(&data.cluster, 5, &[]);
     let mut holders = Vec::new();
     for holder in 1..=3 {
-        holders.push(HandsOver::begin(&data.cluster, holder, &node).await);
+        holders.push(HandOverProcess::start(&data.cluster, holder, &node).await);
     }
     node.restore(&[]).await.unwrap();
     for holder in holders {

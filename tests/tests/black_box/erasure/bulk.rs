@@ -9,55 +9,60 @@ use eunoe_client::{Client, input};
 use eunoe_tests::cluster::Cluster;
 use tokio::task::{JoinHandle, JoinSet};
 
-use super::{PATIENT, PURPOSE, TENANT, erase, reason, say, shown, start, subject, talk, visitor, wait_for};
+use super::{
+    PURPOSE, TENANT, URGENT_REKEYS_ONLY, append_text, create_chat, erase, read_conversation, reason, start,
+    subject, visitor, wait_for,
+};
 use crate::load::Load;
 
 /// Number of re-keys, and people erased by each. They lock a large part of the 1,024 pages of a key tree on
 /// these nodes.
 const ROUNDS: usize = 2;
-const CROWD: usize = 120;
+const PEOPLE_PER_ROUND: usize = 120;
 /// Number of people that are processed concurrently.
-const LANES: usize = 8;
+const CONCURRENCY: usize = 8;
 
 /// A conversation and its texts, in order.
-struct Talk {
+struct Transcript {
     conversation: String,
     texts: Vec<String>,
 }
 
 /// Creates a conversation with two messages from one person.
-async fn visit(client: &Client, name: &str, reference: &str) -> Talk {
+async fn visit(client: &Client, name: &str, reference: &str) -> Transcript {
     let request = input::support(reference, visitor(name), PURPOSE);
     let conversation = client.create_conversation(request).await.unwrap().conversation.id;
     let texts: Vec<String> = (0..2)
         .map(|number| format!("{reference} says {number}"))
         .collect();
     for text in &texts {
-        say(client, &conversation, name, text).await.unwrap();
+        append_text(client, &conversation, name, text).await.unwrap();
     }
-    Talk { conversation, texts }
+    Transcript { conversation, texts }
 }
 
 /// Keeps creating new visitors until `ended` is set.
-fn newcomers(client: Client, ended: Arc<AtomicBool>, lane: usize) -> JoinHandle<Vec<Talk>> {
+fn newcomers(client: Client, ended: Arc<AtomicBool>, worker: usize) -> JoinHandle<Vec<Transcript>> {
     tokio::spawn(async move {
-        let mut talks = Vec::new();
+        let mut transcripts = Vec::new();
         while !ended.load(Ordering::Relaxed) {
-            let name = format!("new-{lane}-{}", talks.len());
-            talks.push(visit(&client, &name, &name).await);
+            let name = format!("new-{worker}-{}", transcripts.len());
+            transcripts.push(visit(&client, &name, &name).await);
         }
-        talks
+        transcripts
     })
 }
 
 /// Erases a person while they are writing; the person then returns immediately. Returns the erased
 /// conversation with its message count, and the new conversation.
-async fn erased_while_talking(client: Client, name: String) -> ((String, u64), Talk) {
+async fn erase_while_writing(client: Client, name: String) -> ((String, u64), Transcript) {
     let first = visit(&client, &name, &format!("{name} once")).await;
-    let (talking, conversation, speaker) = (client.clone(), first.conversation.clone(), name.clone());
-    let going_on = tokio::spawn(async move {
+    let (talking, conversation, author) = (client.clone(), first.conversation.clone(), name.clone());
+    let writer = tokio::spawn(async move {
         for number in 0u64.. {
-            if let Err(error) = say(&talking, &conversation, &speaker, &format!("goes on {number}")).await {
+            if let Err(error) =
+                append_text(&talking, &conversation, &author, &format!("goes on {number}")).await
+            {
                 assert_eq!(reason(&error), "ERASED");
                 return number;
             }
@@ -66,39 +71,39 @@ async fn erased_while_talking(client: Client, name: String) -> ((String, u64), T
     });
     erase(&client, subject(&name, false)).await;
     let back = visit(&client, &name, &format!("{name} again")).await;
-    let stored = first.texts.len() as u64 + going_on.await.unwrap();
+    let stored = first.texts.len() as u64 + writer.await.unwrap();
     ((first.conversation, stored), back)
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make test-all"]
-async fn e13_nothing_that_is_made_or_said_during_epochs_is_lost_or_goes_to_an_erased_person() {
-    let cluster = start(PATIENT).await;
+async fn e13_writes_during_re_keys_are_not_lost_or_tied_to_an_erased_person() {
+    let cluster = start(URGENT_REKEYS_ONLY).await;
     let client = cluster.client(TENANT).await;
-    let load = Load::begin(&client).await;
+    let load = Load::start(&client).await;
     let ended = Arc::new(AtomicBool::new(false));
     let arriving: Vec<_> = (0..3)
-        .map(|lane| newcomers(client.clone(), Arc::clone(&ended), lane))
+        .map(|worker| newcomers(client.clone(), Arc::clone(&ended), worker))
         .collect();
-    let (mut dead, mut living) = (Vec::new(), Vec::new());
+    let (mut erased_conversations, mut live) = (Vec::new(), Vec::new());
     for round in 0..ROUNDS {
-        let (mut lanes, mut next) = (JoinSet::new(), 0);
-        while next < CROWD || !lanes.is_empty() {
-            if next < CROWD && lanes.len() < LANES {
-                lanes.spawn(erased_while_talking(
+        let (mut tasks, mut next) = (JoinSet::new(), 0);
+        while next < PEOPLE_PER_ROUND || !tasks.is_empty() {
+            if next < PEOPLE_PER_ROUND && tasks.len() < CONCURRENCY {
+                tasks.spawn(erase_while_writing(
                     client.clone(),
                     format!("crowd-{round}-{next}"),
                 ));
                 next += 1;
                 continue;
             }
-            let (erased, back) = lanes.join_next().await.unwrap().unwrap();
-            dead.push(erased);
-            living.push(back);
+            let (erased, back) = tasks.join_next().await.unwrap().unwrap();
+            erased_conversations.push(erased);
+            live.push(back);
         }
         // One urgent erasure starts a re-key that includes all waiting erasures.
         let last = format!("last-{round}");
-        talk(&client, &last).await;
+        create_chat(&client, &last).await;
         let erasure = erase(&client, subject(&last, true)).await;
         let before = load.progress().acks();
         wait_for(&client, &erasure.id, ErasureState::Destroyed).await;
@@ -108,27 +113,27 @@ async fn e13_nothing_that_is_made_or_said_during_epochs_is_lost_or_goes_to_an_er
         );
     }
     ended.store(true, Ordering::Relaxed);
-    for lane in arriving {
-        living.extend(lane.await.unwrap());
+    for worker in arriving {
+        live.extend(worker.await.unwrap());
     }
     eprintln!(
         "{} conversations are live, {} were erased",
-        living.len(),
-        dead.len()
+        live.len(),
+        erased_conversations.len()
     );
     assert!(
-        living.len() > ROUNDS * CROWD,
+        live.len() > ROUNDS * PEOPLE_PER_ROUND,
         "no new visitor arrived during the re-keys"
     );
-    crowds_are_gone(&client).await;
+    assert_all_destroyed(&client).await;
     for node in cluster.nodes() {
-        are_right(&cluster, node, &living, &dead).await;
+        assert_node_contents(&cluster, node, &live, &erased_conversations).await;
     }
     load.end_and_check(&cluster).await;
 }
 
 /// Asserts that every erasure of the test is destroyed, with all of its keys.
-async fn crowds_are_gone(client: &Client) {
+async fn assert_all_destroyed(client: &Client) {
     let (mut all, mut destroyed) = (client.erasures().list(0), 0);
     while let Some(page) = all.next_page().await.unwrap() {
         for erasure in page {
@@ -136,22 +141,27 @@ async fn crowds_are_gone(client: &Client) {
             destroyed += 1;
         }
     }
-    assert_eq!(destroyed, ROUNDS * (CROWD + 1));
+    assert_eq!(destroyed, ROUNDS * (PEOPLE_PER_ROUND + 1));
 }
 
 /// Asserts that a node shows the live conversations intact and the erased ones as erased.
-async fn are_right(cluster: &Cluster, node: u64, living: &[Talk], dead: &[(String, u64)]) {
+async fn assert_node_contents(
+    cluster: &Cluster,
+    node: u64,
+    live: &[Transcript],
+    erased_conversations: &[(String, u64)],
+) {
     let client = cluster.client_of(node, TENANT).await;
-    for talk in living {
-        let (texts, erased) = shown(&client, &talk.conversation).await;
+    for talk in live {
+        let (texts, erased) = read_conversation(&client, &talk.conversation).await;
         assert!(
             erased == 0 && texts == talk.texts,
             "node {node} shows {texts:?} and {erased} erased"
         );
     }
-    for (conversation, stored) in dead {
+    for (conversation, stored) in erased_conversations {
         assert_eq!(
-            shown(&client, conversation).await,
+            read_conversation(&client, conversation).await,
             (Vec::new(), *stored),
             "on node {node}"
         );

@@ -4,11 +4,11 @@
 use eunoe_client::erasure_types::{Erasure, ErasureState, RequestErasureRequest};
 use eunoe_client::{Client, Waited};
 use eunoe_tests::cluster::{Cluster, connect};
-use eunoe_tests::wait::PATIENCE;
+use eunoe_tests::wait::WAIT_TIMEOUT;
 
 use super::{
-    PATIENT, TENANT, assert_erased, assert_intact, erase, reason, say, shown, start, state, subject, talk,
-    wait_for,
+    TENANT, URGENT_REKEYS_ONLY, append_text, assert_erased, assert_intact, create_chat, erase,
+    read_conversation, reason, start, state, subject, wait_for,
 };
 
 const HOUR: u32 = 3_600;
@@ -32,9 +32,9 @@ async fn refusal(client: &Client, id: &str) -> String {
 }
 
 /// Waits until all keys of a cancelled erasure are reinstated.
-async fn taken_back(client: &Client, id: &str) -> Erasure {
+async fn until_keys_reinstated(client: &Client, id: &str) -> Erasure {
     let mut watch = client.erasures().watch(id);
-    tokio::time::timeout(PATIENCE, async {
+    tokio::time::timeout(WAIT_TIMEOUT, async {
         let mut last = None;
         while let Some(step) = watch.next().await {
             last = Some(step.expect("the watch yields an update"));
@@ -52,10 +52,13 @@ async fn assert_everywhere_intact(cluster: &Cluster, conversation: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn e15_an_erasure_waits_for_its_hold_and_is_taken_back_until_keys_are_destroyed() {
-    let mut cluster = start(PATIENT).await;
+async fn e15_held_erasure_waits_and_can_be_cancelled_until_keys_are_destroyed() {
+    let mut cluster = start(URGENT_REKEYS_ONLY).await;
     let client = cluster.client(TENANT).await;
-    let (anna, bert) = (talk(&client, "anna").await, talk(&client, "bert").await);
+    let (anna, bert) = (
+        create_chat(&client, "anna").await,
+        create_chat(&client, "bert").await,
+    );
     let request = RequestErasureRequest {
         request_id: "thought again".into(),
         ..held("anna")
@@ -79,19 +82,19 @@ async fn e15_an_erasure_waits_for_its_hold_and_is_taken_back_until_keys_are_dest
 
     for node in cluster.nodes() {
         // Cancelling again succeeds, on any node.
-        let of_node = cluster.client_of(node, TENANT).await;
-        let cancelled = of_node.erasures().cancel(&erasure.id).await.unwrap();
+        let node_client = cluster.client_of(node, TENANT).await;
+        let cancelled = node_client.erasures().cancel(&erasure.id).await.unwrap();
         assert_eq!(
             (state(&cancelled), cancelled.keys_left),
             ("ERASURE_STATE_CANCELLED", 0)
         );
         assert!(cancelled.cancel_time.is_some());
-        assert_intact(&of_node, &anna).await;
+        assert_intact(&node_client, &anna).await;
     }
-    assert_eq!(taken_back(&client, &erasure.id).await.keys_left, 0);
+    assert_eq!(until_keys_reinstated(&client, &erasure.id).await.keys_left, 0);
     let waited = client
         .erasures()
-        .wait_for(&erasure.id, ErasureState::Destroyed, PATIENCE)
+        .wait_for(&erasure.id, ErasureState::Destroyed, WAIT_TIMEOUT)
         .await;
     assert!(matches!(waited, Ok(Waited::Cancelled(_))));
     let again = client.erasures().request(request).await.err().unwrap();
@@ -102,8 +105,8 @@ async fn e15_an_erasure_waits_for_its_hold_and_is_taken_back_until_keys_are_dest
     cluster.start_again().await;
     assert_everywhere_intact(&cluster, &anna).await;
     assert_erased(&client, &bert).await;
-    say(&client, &anna, "anna", "still here").await.unwrap();
-    let (texts, erased) = shown(&client, &anna).await;
+    append_text(&client, &anna, "anna", "still here").await.unwrap();
+    let (texts, erased) = read_conversation(&client, &anna).await;
     assert_eq!(
         (texts.last().map(String::as_str), erased),
         (Some("still here"), 0)
@@ -113,18 +116,18 @@ async fn e15_an_erasure_waits_for_its_hold_and_is_taken_back_until_keys_are_dest
     assert_ne!(last.id, erasure.id);
     wait_for(&client, &last.id, ErasureState::Destroyed).await;
     assert_eq!(refusal(&client, &last.id).await, "TOO_LATE");
-    assert!(shown(&client, &anna).await.0.is_empty());
+    assert!(read_conversation(&client, &anna).await.0.is_empty());
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make test-all"]
-async fn e15_an_erasure_stays_while_a_later_one_of_the_same_person_does() {
-    let cluster = start(PATIENT).await;
-    cluster.until_newest_rules(1).await;
+async fn e15_erasure_cannot_be_cancelled_while_a_later_one_supersedes_it() {
+    let cluster = start(URGENT_REKEYS_ONLY).await;
+    cluster.until_newest_version(1).await;
     let client = cluster.client(TENANT).await;
-    let first = talk(&client, "anna").await;
+    let first = create_chat(&client, "anna").await;
     let by_platform = erase(&client, held("anna")).await;
-    let second = talk(&client, "anna").await;
+    let second = create_chat(&client, "anna").await;
     let by_anna = erase(&client, held("anna")).await;
     assert_ne!(by_anna.id, by_platform.id);
     assert_eq!(refusal(&client, &by_platform.id).await, "ASKED_AGAIN");
@@ -139,12 +142,12 @@ async fn e15_an_erasure_stays_while_a_later_one_of_the_same_person_does() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make test-all"]
-async fn e15_a_name_that_came_again_has_both_keys_when_the_first_is_taken_back_and_loses_both_together() {
-    let cluster = start(PATIENT).await;
+async fn e15_reused_name_has_two_keys_after_a_cancel_and_both_are_erased() {
+    let cluster = start(URGENT_REKEYS_ONLY).await;
     let client = cluster.client(TENANT).await;
-    let first = talk(&client, "anna").await;
+    let first = create_chat(&client, "anna").await;
     let erasure = erase(&client, held("anna")).await;
-    let second = talk(&client, "anna").await;
+    let second = create_chat(&client, "anna").await;
     assert_ne!(first, second);
     assert_erased(&client, &first).await;
     assert_everywhere_intact(&cluster, &second).await;
@@ -161,22 +164,25 @@ async fn e15_a_name_that_came_again_has_both_keys_when_the_first_is_taken_back_a
     // Two subject keys for the same name, and one conversation key for each.
     assert_eq!((both.keys, both.keys_left), (4, 0));
     for node in cluster.nodes() {
-        let of_node = cluster.client_of(node, TENANT).await;
+        let node_client = cluster.client_of(node, TENANT).await;
         for conversation in [&first, &second] {
-            assert_erased(&of_node, conversation).await;
+            assert_erased(&node_client, conversation).await;
         }
     }
-    let third = talk(&client, "anna").await;
+    let third = create_chat(&client, "anna").await;
     assert_everywhere_intact(&cluster, &third).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make test-all"]
-async fn a_dpo_takes_back_what_others_asked_for_and_a_platform_only_its_own() {
-    let cluster = start(PATIENT).await;
+async fn dpo_cancels_any_erasure_and_a_platform_only_its_own() {
+    let cluster = start(URGENT_REKEYS_ONLY).await;
     let client = cluster.client(TENANT).await;
     let dpo = connect(cluster.context("dpo", TENANT, None)).await;
-    let (anna, bert) = (talk(&client, "anna").await, talk(&client, "bert").await);
+    let (anna, bert) = (
+        create_chat(&client, "anna").await,
+        create_chat(&client, "bert").await,
+    );
     let by_dpo = erase(&dpo, held("anna")).await;
     let by_platform = erase(&client, held("bert")).await;
     assert_eq!(refusal(&client, &by_dpo.id).await, "ROLE");
@@ -187,6 +193,6 @@ async fn a_dpo_takes_back_what_others_asked_for_and_a_platform_only_its_own() {
         assert_everywhere_intact(&cluster, conversation).await;
     }
     let other = cluster.client("other").await;
-    talk(&other, "anna").await;
+    create_chat(&other, "anna").await;
     assert_eq!(refusal(&other, &by_dpo.id).await, "NOT_FOUND");
 }

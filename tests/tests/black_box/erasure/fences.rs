@@ -6,30 +6,33 @@ use eunoe_client::{MessageQuery, TailStart, input};
 use rustix::process::Signal;
 
 use super::{
-    PATIENT, PURPOSE, SHORT_LEASE, TENANT, assert_erased, assert_intact, erase, in_full, reason, say, start,
-    state, subject, talk, wait_for,
+    PURPOSE, SHORT_LEASE, TENANT, URGENT_REKEYS_ONLY, append_text, assert_erased, assert_intact, create_chat,
+    erase, reason, start, state, subject, until_full_grade, wait_for,
 };
 
 #[tokio::test(flavor = "multi_thread")]
-async fn e14_a_fence_holds_for_every_read_on_every_node_and_for_nobody_else() {
-    let cluster = start(PATIENT).await;
+async fn e14_fence_applies_to_every_read_on_every_node_and_only_to_its_target() {
+    let cluster = start(URGENT_REKEYS_ONLY).await;
     let client = cluster.client(TENANT).await;
-    let (anna, bert) = (talk(&client, "anna").await, talk(&client, "bert").await);
+    let (anna, bert) = (
+        create_chat(&client, "anna").await,
+        create_chat(&client, "bert").await,
+    );
     let mut nodes = Vec::new();
     for node in cluster.nodes() {
-        let of_node = cluster.client_of(node, TENANT).await;
+        let node_client = cluster.client_of(node, TENANT).await;
         // Read the first page before the fence, and use the token for the second page after it.
         let query = MessageQuery {
             page_size: 5,
             ..MessageQuery::all(input::by_id(&anna), PURPOSE)
         };
-        let mut pages = of_node.list_messages(query);
+        let mut pages = node_client.list_messages(query);
         assert_eq!(pages.next_page().await.unwrap().unwrap().messages.len(), 5);
-        let tail = of_node
+        let tail = node_client
             .tail(input::by_id(&anna), PURPOSE, TailStart::AfterSeq(0))
             .await
             .unwrap();
-        nodes.push((of_node, pages, tail));
+        nodes.push((node_client, pages, tail));
     }
 
     let request = RequestErasureRequest {
@@ -41,55 +44,60 @@ async fn e14_a_fence_holds_for_every_read_on_every_node_and_for_nobody_else() {
         (state(&erasure), erasure.keys, erasure.keys_left),
         ("ERASURE_STATE_FENCED", 2, 2)
     );
-    for (of_node, pages, _) in &mut nodes {
-        assert_erased(of_node, &anna).await;
-        assert_intact(of_node, &bert).await;
+    for (node_client, pages, _) in &mut nodes {
+        assert_erased(node_client, &anna).await;
+        assert_intact(node_client, &bert).await;
         for message in pages.next_page().await.unwrap().unwrap().messages {
             assert!(message.state() == ContentState::Erased);
         }
-        let first = of_node
+        let first = node_client
             .get_message_by_seq(input::by_ref("anna"), 1, PURPOSE)
             .await
             .unwrap();
         assert!(first.state() == ContentState::Erased);
-        let whole = of_node
+        let whole = node_client
             .get_conversation(input::by_id(&anna), PURPOSE)
             .await
             .unwrap();
         assert!(whole.content_state() == ContentState::Erased);
         assert!(whole.external_ref.is_empty() && whole.participants[0].subject.is_empty());
-        let refused = say(of_node, &anna, "anna", "too late").await.unwrap_err();
+        let refused = append_text(node_client, &anna, "anna", "too late")
+            .await
+            .unwrap_err();
         assert_eq!(reason(&refused), "ERASED");
         // Repeating the request returns the same erasure.
-        let again = of_node.erasures().request(request.clone()).await.unwrap();
+        let again = node_client.erasures().request(request.clone()).await.unwrap();
         assert_eq!((again.erasure.id, again.created), (erasure.id.clone(), false));
     }
 
     // The person can return immediately as a new subject. The old conversation stays erased.
-    let new = talk(&client, "anna").await;
+    let new = create_chat(&client, "anna").await;
     assert_ne!(new, anna);
-    for (of_node, ..) in &nodes {
-        assert_intact(of_node, &new).await;
-        assert_erased(of_node, &anna).await;
+    for (node_client, ..) in &nodes {
+        assert_intact(node_client, &new).await;
+        assert_erased(node_client, &anna).await;
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make test-all"]
-async fn e19_a_node_that_stood_still_for_longer_than_its_lease_wakes_to_what_was_destroyed_meanwhile() {
+async fn e19_node_paused_beyond_its_lease_serves_nothing_erased_meanwhile() {
     let cluster = start(SHORT_LEASE).await;
     let client = cluster.client(TENANT).await;
-    let (anna, bert) = (talk(&client, "anna").await, talk(&client, "bert").await);
-    for sleeper in cluster.nodes() {
-        let of_sleeper = cluster.client_of(sleeper, TENANT).await;
-        assert_intact(&of_sleeper, &bert).await;
-    }
-    let sleeper = 3;
-    let (awake, of_sleeper) = (
-        cluster.client_of(1, TENANT).await,
-        cluster.client_of(sleeper, TENANT).await,
+    let (anna, bert) = (
+        create_chat(&client, "anna").await,
+        create_chat(&client, "bert").await,
     );
-    cluster.process(sleeper).signal(Signal::STOP);
+    for paused in cluster.nodes() {
+        let paused_client = cluster.client_of(paused, TENANT).await;
+        assert_intact(&paused_client, &bert).await;
+    }
+    let paused = 3;
+    let (awake, paused_client) = (
+        cluster.client_of(1, TENANT).await,
+        cluster.client_of(paused, TENANT).await,
+    );
+    cluster.process(paused).signal(Signal::STOP);
     let erasure = erase(&awake, subject("anna", true)).await;
     assert_erased(&awake, &anna).await;
     // The paused node still has the old root in memory, so destruction relies on its lease expiring.
@@ -98,40 +106,45 @@ async fn e19_a_node_that_stood_still_for_longer_than_its_lease_wakes_to_what_was
         destroyed.grade() == ErasureGrade::Threshold,
         "a paused node attested the destruction"
     );
-    assert_eq!(destroyed.missing_nodes, [sleeper]);
+    assert_eq!(destroyed.missing_nodes, [paused]);
     let reads: Vec<_> = (0..8)
         .map(|_| {
-            let (of_sleeper, anna) = (of_sleeper.clone(), anna.clone());
-            tokio::spawn(async move { assert_erased(&of_sleeper, &anna).await })
+            let (paused_client, anna) = (paused_client.clone(), anna.clone());
+            tokio::spawn(async move { assert_erased(&paused_client, &anna).await })
         })
         .collect();
-    cluster.process(sleeper).signal(Signal::CONT);
+    cluster.process(paused).signal(Signal::CONT);
     for read in reads {
         read.await.unwrap();
     }
-    assert_intact(&of_sleeper, &bert).await;
-    in_full(&awake, &erasure.id).await;
-    let refused = say(&of_sleeper, &anna, "anna", "too late").await.unwrap_err();
+    assert_intact(&paused_client, &bert).await;
+    until_full_grade(&awake, &erasure.id).await;
+    let refused = append_text(&paused_client, &anna, "anna", "too late")
+        .await
+        .unwrap_err();
     assert_eq!(reason(&refused), "ERASED");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make test-all"]
 async fn a_fence_survives_every_kill() {
-    let mut cluster = start(PATIENT).await;
+    let mut cluster = start(URGENT_REKEYS_ONLY).await;
     let client = cluster.client(TENANT).await;
-    let (anna, bert) = (talk(&client, "anna").await, talk(&client, "bert").await);
+    let (anna, bert) = (
+        create_chat(&client, "anna").await,
+        create_chat(&client, "bert").await,
+    );
     erase(&client, subject("anna", false)).await;
     // Nothing is flushed yet, so the state is rebuilt from the Raft log.
     cluster.kill_all().await;
     cluster.start_again().await;
     for node in cluster.nodes() {
-        let of_node = cluster.client_of(node, TENANT).await;
-        assert_erased(&of_node, &anna).await;
-        assert_intact(&of_node, &bert).await;
+        let node_client = cluster.client_of(node, TENANT).await;
+        assert_erased(&node_client, &anna).await;
+        assert_intact(&node_client, &bert).await;
     }
     // The pending erasure also continues.
-    let dora = talk(&client, "dora").await;
+    let dora = create_chat(&client, "dora").await;
     let erasure = erase(&client, subject("dora", true)).await;
     wait_for(&client, &erasure.id, ErasureState::Destroyed).await;
     let (mut all, mut rekeyed) = (client.erasures().list(0), 0);

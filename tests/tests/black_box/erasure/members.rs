@@ -3,19 +3,22 @@
 use eunoe_crypto::OsEntropy;
 use eunoe_vault::{ErasableVault as _, FileVault, FileVaultOptions};
 
-use super::{PATIENT, TENANT, assert_erased, assert_intact, erase, in_full, start, subject, talk};
+use super::{
+    TENANT, URGENT_REKEYS_ONLY, assert_erased, assert_intact, create_chat, erase, start, subject,
+    until_full_grade,
+};
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make test-all"]
-async fn a_node_joins_during_epochs_and_leaves_in_order_and_keeps_nothing_from_being_destroyed() {
-    let mut cluster = start(PATIENT).await;
+async fn joining_during_re_keys_and_graceful_removal_block_no_destruction() {
+    let mut cluster = start(URGENT_REKEYS_ONLY).await;
     let client = cluster.client(TENANT).await;
-    let kept = talk(&client, "kept").await;
+    let kept = create_chat(&client, "kept").await;
     let mut erasures = Vec::new();
     let erasing = async {
         loop {
             let name = format!("visitor-{}", erasures.len());
-            talk(&client, &name).await;
+            create_chat(&client, &name).await;
             erasures.push(erase(&client, subject(&name, true)).await.id);
         }
     };
@@ -25,7 +28,7 @@ async fn a_node_joins_during_epochs_and_leaves_in_order_and_keeps_nothing_from_b
         () = erasing => panic!("the erasure loop ended unexpectedly"),
     };
     for id in &erasures {
-        in_full(&client, id).await;
+        until_full_grade(&client, id).await;
     }
     assert_intact(&cluster.client_of(new, TENANT).await, &kept).await;
 
@@ -36,17 +39,17 @@ async fn a_node_joins_during_epochs_and_leaves_in_order_and_keeps_nothing_from_b
     let options = FileVaultOptions {
         allow_unsafe_medium: true,
     };
-    let folder = cluster.node_dir(new).join("vault");
-    let vault = FileVault::open(&folder, options, Box::new(OsEntropy)).unwrap();
+    let vault_path = cluster.node_dir(new).join("vault");
+    let vault = FileVault::open(&vault_path, options, Box::new(OsEntropy)).unwrap();
     assert_eq!(
         vault.list().unwrap(),
         [],
         "a removed node still has a share in its vault"
     );
-    let talked = talk(&client, "anna").await;
+    let conversation = create_chat(&client, "anna").await;
     let erasure = erase(&client, subject("anna", true)).await;
-    in_full(&client, &erasure.id).await;
-    assert_erased(&client, &talked).await;
+    until_full_grade(&client, &erasure.id).await;
+    assert_erased(&client, &conversation).await;
     assert_intact(&client, &kept).await;
     // Repeat the removal, as after a lost response.
     let removed = cluster.cli(&removal).await;

@@ -17,7 +17,7 @@ use eunoe_client::erasure_types::{
 use eunoe_client::types::{ContentState, Participant, ParticipantKind, part};
 use eunoe_client::{Client, ClientError, MessageQuery, Waited, input};
 use eunoe_tests::cluster::{Cluster, Setup};
-use eunoe_tests::wait::{PATIENCE, until, until_true};
+use eunoe_tests::wait::{WAIT_TIMEOUT, until, until_true};
 
 pub(crate) use shares::until_shared_among;
 
@@ -25,7 +25,7 @@ pub(crate) const TENANT: &str = "demo";
 pub(crate) const PURPOSE: &str = "support";
 pub(crate) const MESSAGES: u64 = 12;
 /// Arguments with which only an urgent erasure starts a re-key.
-pub(crate) const PATIENT: &[&str] = &["--epoch-period", "86400"];
+pub(crate) const URGENT_REKEYS_ONLY: &[&str] = &["--epoch-period", "86400"];
 /// The same, with the shortest lease.
 pub(crate) const SHORT_LEASE: &[&str] = &["--epoch-period", "86400", "--lease", "5"];
 
@@ -34,18 +34,23 @@ pub(crate) fn visitor(name: &str) -> Participant {
 }
 
 /// Creates a conversation with [`MESSAGES`] messages and returns its id.
-pub(crate) async fn talk(client: &Client, name: &str) -> String {
+pub(crate) async fn create_chat(client: &Client, name: &str) -> String {
     let request = input::support(name, visitor(name), PURPOSE);
     let id = client.create_conversation(request).await.unwrap().conversation.id;
     for number in 0..MESSAGES {
-        say(client, &id, name, &format!("{name} says {number}"))
+        append_text(client, &id, name, &format!("{name} says {number}"))
             .await
             .unwrap();
     }
     id
 }
 
-pub(crate) async fn say(client: &Client, id: &str, name: &str, text: &str) -> Result<u64, ClientError> {
+pub(crate) async fn append_text(
+    client: &Client,
+    id: &str,
+    name: &str,
+    text: &str,
+) -> Result<u64, ClientError> {
     let message = input::text_message(id, visitor(name), PURPOSE, text);
     Ok(client.append(message).await?.seq)
 }
@@ -66,7 +71,7 @@ pub(crate) async fn erase(client: &Client, request: RequestErasureRequest) -> Er
 }
 
 /// Reads a conversation. Returns the readable texts and the number of erased messages.
-pub(crate) async fn shown(client: &Client, id: &str) -> (Vec<String>, u64) {
+pub(crate) async fn read_conversation(client: &Client, id: &str) -> (Vec<String>, u64) {
     let mut pages = client.list_messages(MessageQuery::all(input::by_id(id), PURPOSE));
     let (mut texts, mut erased) = (Vec::new(), 0);
     while let Some(page) = pages.next_page().await.unwrap() {
@@ -92,11 +97,11 @@ pub(crate) async fn shown(client: &Client, id: &str) -> (Vec<String>, u64) {
 }
 
 pub(crate) async fn assert_erased(client: &Client, id: &str) {
-    assert_eq!(shown(client, id).await, (Vec::new(), MESSAGES));
+    assert_eq!(read_conversation(client, id).await, (Vec::new(), MESSAGES));
 }
 
 pub(crate) async fn assert_intact(client: &Client, id: &str) {
-    let (texts, erased) = shown(client, id).await;
+    let (texts, erased) = read_conversation(client, id).await;
     assert_eq!((texts.len() as u64, erased), (MESSAGES, 0));
 }
 
@@ -109,7 +114,7 @@ fn state(erasure: &Erasure) -> &'static str {
 }
 
 pub(crate) async fn wait_for(client: &Client, id: &str, state: ErasureState) -> Erasure {
-    match client.erasures().wait_for(id, state, PATIENCE).await.unwrap() {
+    match client.erasures().wait_for(id, state, WAIT_TIMEOUT).await.unwrap() {
         Waited::Reached(erasure) => erasure,
         Waited::Cancelled(_) => panic!("the erasure was cancelled"),
         Waited::TimeOver(_) => panic!("the erasure did not reach {}", state.as_str_name()),
@@ -117,7 +122,7 @@ pub(crate) async fn wait_for(client: &Client, id: &str, state: ErasureState) -> 
 }
 
 /// Returns an erasure's current state, and asserts that no receipt is issued before it is DESTROYED.
-pub(crate) async fn look_at(client: &Client, id: &str) -> Erasure {
+pub(crate) async fn poll_erasure(client: &Client, id: &str) -> Erasure {
     let before = client.erasures().get(id).await.unwrap();
     if before.state() >= ErasureState::Destroyed {
         return before;
@@ -140,7 +145,7 @@ pub(crate) async fn look_at(client: &Client, id: &str) -> Erasure {
 pub(crate) async fn until_destroyed(client: &Client, id: &str) -> (Erasure, u32) {
     let mut rekeyed = 0;
     let erasure = until("the erasure is destroyed", async || {
-        let erasure = look_at(client, id).await;
+        let erasure = poll_erasure(client, id).await;
         rekeyed += u32::from(erasure.state() == ErasureState::Rekeyed);
         (erasure.state() >= ErasureState::Destroyed).then_some(erasure)
     })
@@ -159,17 +164,17 @@ pub(crate) async fn start(arguments: &'static [&'static str]) -> Cluster {
 
 /// Waits until every node is accounted for, by its own attestation or by decommissioning evidence, so that
 /// none can hold anything that was erased.
-pub(crate) async fn by_all(client: &Client, id: &str) -> Erasure {
+pub(crate) async fn until_no_node_missing(client: &Client, id: &str) -> Erasure {
     until("the erasure is destroyed and no node is missing", async || {
         let erasure = client.erasures().get(id).await.unwrap();
-        let is_over = erasure.state() == ErasureState::Destroyed && erasure.missing_nodes.is_empty();
-        is_over.then_some(erasure)
+        let is_complete = erasure.state() == ErasureState::Destroyed && erasure.missing_nodes.is_empty();
+        is_complete.then_some(erasure)
     })
     .await
 }
 
 /// Waits until every node has attested that it holds nothing of what was erased.
-pub(crate) async fn in_full(client: &Client, id: &str) {
+pub(crate) async fn until_full_grade(client: &Client, id: &str) {
     until_true("all nodes attest the destruction", async || {
         let erasure = client.erasures().get(id).await.unwrap();
         erasure.grade() == ErasureGrade::Full && erasure.missing_nodes.is_empty()

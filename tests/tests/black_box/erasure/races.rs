@@ -3,24 +3,25 @@
 use std::collections::BTreeMap;
 
 use eunoe_client::{StreamOptions, TailEvent, TailStart, input};
-use eunoe_tests::wait::{PATIENCE, until_true};
+use eunoe_tests::wait::{WAIT_TIMEOUT, until_true};
 
 use super::{
-    MESSAGES, PATIENT, PURPOSE, TENANT, assert_intact, erase, reason, say, shown, start, subject, talk,
-    visitor,
+    MESSAGES, PURPOSE, TENANT, URGENT_REKEYS_ONLY, append_text, assert_intact, create_chat, erase,
+    read_conversation, reason, start, subject, visitor,
 };
 
 #[tokio::test(flavor = "multi_thread")]
 async fn e14_appends_that_race_with_a_fence_are_erased_or_refused() {
-    let cluster = start(PATIENT).await;
+    let cluster = start(URGENT_REKEYS_ONLY).await;
     let client = cluster.client(TENANT).await;
-    let id = talk(&client, "anna").await;
+    let id = create_chat(&client, "anna").await;
     let mut writers = Vec::new();
     for node in [1, 2, 3, 1, 2, 3] {
-        let (of_node, id) = (cluster.client_of(node, TENANT).await, id.clone());
+        let (node_client, id) = (cluster.client_of(node, TENANT).await, id.clone());
         writers.push(tokio::spawn(async move {
             for number in 0.. {
-                if let Err(error) = say(&of_node, &id, "anna", &format!("racing {number}")).await {
+                if let Err(error) = append_text(&node_client, &id, "anna", &format!("racing {number}")).await
+                {
                     return (number, reason(&error).to_owned());
                 }
             }
@@ -40,8 +41,8 @@ async fn e14_appends_that_race_with_a_fence_are_erased_or_refused() {
         written += number;
     }
     for node in cluster.nodes() {
-        let of_node = cluster.client_of(node, TENANT).await;
-        let (texts, erased) = shown(&of_node, &id).await;
+        let node_client = cluster.client_of(node, TENANT).await;
+        let (texts, erased) = read_conversation(&node_client, &id).await;
         assert_eq!(
             (texts, erased),
             (Vec::new(), written),
@@ -53,11 +54,14 @@ async fn e14_appends_that_race_with_a_fence_are_erased_or_refused() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make test-all"]
 async fn e14_a_stream_that_races_with_a_fence_ends_in_refusals() {
-    let cluster = start(PATIENT).await;
+    let cluster = start(URGENT_REKEYS_ONLY).await;
     let client = cluster.client(TENANT).await;
-    let (anna, bert) = (talk(&client, "anna").await, talk(&client, "bert").await);
-    let of_node = cluster.client_of(2, TENANT).await;
-    let mut stream = of_node.stream_append(StreamOptions::default());
+    let (anna, bert) = (
+        create_chat(&client, "anna").await,
+        create_chat(&client, "bert").await,
+    );
+    let node_client = cluster.client_of(2, TENANT).await;
+    let mut stream = node_client.stream_append(StreamOptions::default());
     let (mut acks, mut erasing) = (Vec::new(), None);
     for number in 0..600 {
         if number == 200 {
@@ -84,32 +88,40 @@ async fn e14_a_stream_that_races_with_a_fence_ends_in_refusals() {
     }
     assert_eq!(stored["bert"], MESSAGES + 600);
     assert_eq!(stored["anna"] + refused, MESSAGES + 600);
-    let again = say(&of_node, &anna, "anna", "too late").await.unwrap_err();
+    let again = append_text(&node_client, &anna, "anna", "too late")
+        .await
+        .unwrap_err();
     assert_eq!(reason(&again), "ERASED");
     for node in cluster.nodes() {
-        let of_node = cluster.client_of(node, TENANT).await;
-        assert_eq!(shown(&of_node, &anna).await, (Vec::new(), stored["anna"]));
-        let (texts, erased) = shown(&of_node, &bert).await;
+        let node_client = cluster.client_of(node, TENANT).await;
+        assert_eq!(
+            read_conversation(&node_client, &anna).await,
+            (Vec::new(), stored["anna"])
+        );
+        let (texts, erased) = read_conversation(&node_client, &bert).await;
         assert_eq!((texts.len() as u64, erased), (stored["bert"], 0));
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make test-all"]
-async fn e14_a_tail_is_reset_by_a_fence_and_told_of_it() {
-    let cluster = start(PATIENT).await;
+async fn e14_fence_resets_a_tail_with_an_erased_event() {
+    let cluster = start(URGENT_REKEYS_ONLY).await;
     let client = cluster.client(TENANT).await;
-    let (anna, bert) = (talk(&client, "anna").await, talk(&client, "bert").await);
+    let (anna, bert) = (
+        create_chat(&client, "anna").await,
+        create_chat(&client, "bert").await,
+    );
     for node in cluster.nodes() {
-        let of_node = cluster.client_of(node, TENANT).await;
+        let node_client = cluster.client_of(node, TENANT).await;
         let name = format!("carl-{node}");
-        let carl = talk(&client, &name).await;
+        let carl = create_chat(&client, &name).await;
         let (mut tail, mut other) = (
-            of_node
+            node_client
                 .tail(input::by_id(&carl), PURPOSE, TailStart::AfterSeq(0))
                 .await
                 .unwrap(),
-            of_node
+            node_client
                 .tail(input::by_id(&bert), PURPOSE, TailStart::AfterSeq(0))
                 .await
                 .unwrap(),
@@ -125,12 +137,12 @@ async fn e14_a_tail_is_reset_by_a_fence_and_told_of_it() {
             ));
         }
         erase(&client, subject(&name, false)).await;
-        let told = tokio::time::timeout(PATIENCE, tail.next()).await.unwrap();
-        assert!(matches!(told.unwrap().unwrap(), TailEvent::Erased));
-        say(&client, &bert, "bert", "one more").await.unwrap();
-        let told = tokio::time::timeout(PATIENCE, other.next()).await.unwrap();
+        let event = tokio::time::timeout(WAIT_TIMEOUT, tail.next()).await.unwrap();
+        assert!(matches!(event.unwrap().unwrap(), TailEvent::Erased));
+        append_text(&client, &bert, "bert", "one more").await.unwrap();
+        let event = tokio::time::timeout(WAIT_TIMEOUT, other.next()).await.unwrap();
         assert!(
-            matches!(told.unwrap().unwrap(), TailEvent::Message(_)),
+            matches!(event.unwrap().unwrap(), TailEvent::Message(_)),
             "another tail was disturbed"
         );
     }

@@ -8,19 +8,21 @@ use eunoe_tests::forensics::copy_dir;
 use eunoe_tests::wait::until_true;
 
 use super::shares::until_shared_among;
-use super::{SHORT_LEASE, TENANT, assert_erased, assert_intact, erase, in_full, start, subject, talk};
-use crate::faults::partition::{impatient, shows_nothing_from_the_first};
+use super::{
+    SHORT_LEASE, TENANT, assert_erased, assert_intact, create_chat, erase, start, subject, until_full_grade,
+};
+use crate::faults::partition::{assert_erased_from_start_up, short_timeout_client};
 use crate::faults::steps::list;
 
 const NODE: u64 = 3;
 /// The process log.
 const LOG: &str = "eunoed.log";
 const VAULT: &str = "vault";
-const PUT_BACK: &str = "the vault was rolled back to a copy";
+const ROLLBACK_NOTICE: &str = "the vault was rolled back to a copy";
 
 /// Which of a node's files are rolled back.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Old {
+enum OldFiles {
     /// The states and snapshots of its groups. The Raft log stays current.
     States,
     /// All files except the vault.
@@ -29,8 +31,8 @@ enum Old {
     Everything,
 }
 
-impl Old {
-    fn is(self, file: &str) -> bool {
+impl OldFiles {
+    fn includes(self, file: &str) -> bool {
         match self {
             Self::States => file == "state",
             Self::AllButVault => file != LOG && file != VAULT,
@@ -39,11 +41,11 @@ impl Old {
     }
 
     /// Replaces the current files with the old ones.
-    fn put_back(self, from: &Path, to: &Path) {
-        let names = |folder: &Path| {
-            let entries = fs::read_dir(folder).unwrap();
+    fn roll_back(self, from: &Path, to: &Path) {
+        let names = |dir: &Path| {
+            let entries = fs::read_dir(dir).unwrap();
             let names = entries.map(|entry| entry.unwrap().file_name().into_string().unwrap());
-            names.filter(|name| self.is(name)).collect::<Vec<String>>()
+            names.filter(|name| self.includes(name)).collect::<Vec<String>>()
         };
         for name in names(to) {
             let path = to.join(&name);
@@ -66,59 +68,63 @@ impl Old {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn e7_a_node_started_from_old_files_shows_nothing_erased_and_ends_as_its_peers_are() {
+async fn e7_node_started_from_old_files_shows_nothing_erased_and_converges() {
     let mut cluster = start(SHORT_LEASE).await;
     let mut client = cluster.client(TENANT).await;
-    let kept = talk(&client, "kept").await;
-    let (mut erased, mut living) = (Vec::new(), vec![kept]);
-    for old in [Old::States, Old::AllButVault, Old::Everything] {
+    let kept = create_chat(&client, "kept").await;
+    let (mut erased, mut live) = (Vec::new(), vec![kept]);
+    for old in [OldFiles::States, OldFiles::AllButVault, OldFiles::Everything] {
         let name = format!("{old:?}");
-        let anna = talk(&client, &name).await;
+        let anna = create_chat(&client, &name).await;
         cluster.terminate(NODE).await;
-        let folder = tempfile::tempdir().unwrap();
-        copy_dir(&cluster.node_dir(NODE), folder.path());
+        let dir = tempfile::tempdir().unwrap();
+        copy_dir(&cluster.node_dir(NODE), dir.path());
         cluster.restart(&[NODE]).await;
-        let of_node = impatient(&cluster, NODE).await;
+        let node_client = short_timeout_client(&cluster, NODE).await;
         // The following changes are in none of the old files.
-        assert_intact(&of_node, &anna).await;
+        assert_intact(&node_client, &anna).await;
         let erasure = erase(&client, subject(&name, true)).await;
-        in_full(&client, &erasure.id).await;
-        living.push(talk(&client, &format!("{name}-later")).await);
+        until_full_grade(&client, &erasure.id).await;
+        live.push(create_chat(&client, &format!("{name}-later")).await);
 
         // The leader must not know the previous position of a Raft log that was rolled back: see
         // docs/adr/0001-openraft-version.md.
         match old {
-            Old::States => cluster.terminate(NODE).await,
-            Old::AllButVault | Old::Everything => {
+            OldFiles::States => cluster.terminate(NODE).await,
+            OldFiles::AllButVault | OldFiles::Everything => {
                 // Stop this node first, so that both others have everything that it acknowledged and is about
                 // to forget.
                 cluster.terminate(NODE).await;
-                living.push(talk(&client, &format!("{name}-last")).await);
+                live.push(create_chat(&client, &format!("{name}-last")).await);
                 cluster.stop().await;
             }
         }
-        let notices = cluster.log(NODE).matches(PUT_BACK).count();
+        let notices = cluster.log(NODE).matches(ROLLBACK_NOTICE).count();
         let current = list(&cluster.node_dir(NODE).join(VAULT));
-        old.put_back(folder.path(), &cluster.node_dir(NODE));
+        old.roll_back(dir.path(), &cluster.node_dir(NODE));
         let before = list(&cluster.node_dir(NODE).join(VAULT));
-        assert_eq!(before != current, old == Old::Everything, "{old:?}: {before:?}");
+        assert_eq!(
+            before != current,
+            old == OldFiles::Everything,
+            "{old:?}: {before:?}"
+        );
         // Read continuously, from before the node is up until it responds.
         let (read, again) = (
-            shows_nothing_from_the_first(&of_node, &anna),
-            shows_nothing_from_the_first(&of_node, &anna),
+            assert_erased_from_start_up(&node_client, &anna),
+            assert_erased_from_start_up(&node_client, &anna),
         );
         let up = async {
             match old {
-                Old::States => cluster.restart(&[NODE]).await,
-                Old::AllButVault | Old::Everything => cluster.start_again().await,
+                OldFiles::States => cluster.restart(&[NODE]).await,
+                OldFiles::AllButVault | OldFiles::Everything => cluster.start_again().await,
             }
         };
         tokio::join!(up, read, again);
         client = cluster.client(TENANT).await;
         erased.push(anna);
-        is_as_its_peers(&mut cluster, &living, &erased).await;
-        let noticed = cluster.log(NODE).matches(PUT_BACK).count() > notices;
-        assert_eq!(noticed, old == Old::Everything, "{old:?}");
+        assert_matches_peers(&mut cluster, &live, &erased).await;
+        let noticed = cluster.log(NODE).matches(ROLLBACK_NOTICE).count() > notices;
+        assert_eq!(noticed, old == OldFiles::Everything, "{old:?}");
     }
     cluster.stop().await;
     for node in cluster.nodes() {
@@ -129,14 +135,14 @@ async fn e7_a_node_started_from_old_files_shows_nothing_erased_and_ends_as_its_p
 
 /// Asserts that the node shows the same data as the others, has applied as much, and holds only a share of
 /// the current root.
-async fn is_as_its_peers(cluster: &mut Cluster, living: &[String], erased: &[String]) {
+async fn assert_matches_peers(cluster: &mut Cluster, live: &[String], erased: &[String]) {
     for node in cluster.nodes() {
-        let of_node = cluster.client_of(node, TENANT).await;
-        for id in living {
-            assert_intact(&of_node, id).await;
+        let node_client = cluster.client_of(node, TENANT).await;
+        for id in live {
+            assert_intact(&node_client, id).await;
         }
         for id in erased {
-            assert_erased(&of_node, id).await;
+            assert_erased(&node_client, id).await;
         }
     }
     until_shared_among(cluster, &[1, 2, 3]).await;

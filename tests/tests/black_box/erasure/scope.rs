@@ -8,17 +8,17 @@ use eunoe_client::{
     input,
 };
 use eunoe_tests::cluster::{Cluster, Setup, connect};
-use eunoe_tests::wait::PATIENCE;
+use eunoe_tests::wait::WAIT_TIMEOUT;
 
 use super::{
-    MESSAGES, PATIENT, PURPOSE, TENANT, assert_intact, erase, reason, say, start, state, subject, talk,
-    visitor, wait_for,
+    MESSAGES, PURPOSE, TENANT, URGENT_REKEYS_ONLY, append_text, assert_intact, create_chat, erase, reason,
+    start, state, subject, visitor, wait_for,
 };
 
 async fn one_node() -> Cluster {
     Cluster::start_with(Setup {
         nodes: 1,
-        arguments: PATIENT,
+        arguments: URGENT_REKEYS_ONLY,
         ..Setup::default()
     })
     .await
@@ -31,8 +31,8 @@ async fn dpo_of(cluster: &Cluster, tenant: &str) -> Client {
 
 async fn by_token(cluster: &Cluster, tenant: &str, role: &str) -> Client {
     let subject = format!("{role}/1");
-    let who = ["token", "--tenant", tenant, "--role", role, "--subject", &subject];
-    let printed = cluster.dev(&who).await;
+    let arguments = ["token", "--tenant", tenant, "--role", role, "--subject", &subject];
+    let printed = cluster.dev(&arguments).await;
     let token = Token::Text(printed["token"].as_str().unwrap().to_owned());
     let any = cluster.context("platform", tenant, None);
     connect(Context::with_token(any.endpoints, any.ca, token, tenant)).await
@@ -40,32 +40,38 @@ async fn by_token(cluster: &Cluster, tenant: &str, role: &str) -> Client {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make test-all"]
-async fn a_tail_is_reset_by_the_fence_of_somebody_whom_a_part_is_about() {
-    let cluster = start(PATIENT).await;
+async fn tail_is_reset_by_the_fence_of_a_person_that_a_part_is_about() {
+    let cluster = start(URGENT_REKEYS_ONLY).await;
     let client = cluster.client(TENANT).await;
-    let (anna, carl) = (talk(&client, "anna").await, talk(&client, "carl").await);
+    let (anna, carl) = (
+        create_chat(&client, "anna").await,
+        create_chat(&client, "carl").await,
+    );
     for node in cluster.nodes() {
-        let of_node = cluster.client_of(node, TENANT).await;
+        let node_client = cluster.client_of(node, TENANT).await;
         let bert = format!("bert-{node}");
         let mut message = input::text_message(&anna, visitor("anna"), PURPOSE, "Bert is ill");
         message.parts[0].about.push(format!("visitor/{bert}"));
-        let told = client.append(message).await.unwrap().seq;
+        let seq = client.append(message).await.unwrap().seq;
         let mut tails = Vec::new();
-        for (id, after) in [(&anna, told - 1), (&carl, MESSAGES - 1)] {
+        for (id, after) in [(&anna, seq - 1), (&carl, MESSAGES - 1)] {
             let start = TailStart::AfterSeq(after);
-            let mut tail = of_node.tail(input::by_id(id), PURPOSE, start).await.unwrap();
-            let first = tokio::time::timeout(PATIENCE, tail.next()).await.unwrap();
+            let mut tail = node_client.tail(input::by_id(id), PURPOSE, start).await.unwrap();
+            let first = tokio::time::timeout(WAIT_TIMEOUT, tail.next()).await.unwrap();
             assert!(matches!(first.unwrap().unwrap(), TailEvent::Message(_)));
             tails.push(tail);
         }
         erase(&client, subject(&bert, false)).await;
-        let next = tokio::time::timeout(PATIENCE, tails[0].next()).await.unwrap();
+        let next = tokio::time::timeout(WAIT_TIMEOUT, tails[0].next()).await.unwrap();
         assert!(matches!(next.unwrap().unwrap(), TailEvent::Erased));
         // The reset tail resumes after the messages that it has delivered. A new tail from before the message
         // shows it as erased.
-        let start = TailStart::AfterSeq(told - 1);
-        let mut again = of_node.tail(input::by_id(&anna), PURPOSE, start).await.unwrap();
-        let first = tokio::time::timeout(PATIENCE, again.next()).await.unwrap();
+        let start = TailStart::AfterSeq(seq - 1);
+        let mut again = node_client
+            .tail(input::by_id(&anna), PURPOSE, start)
+            .await
+            .unwrap();
+        let first = tokio::time::timeout(WAIT_TIMEOUT, again.next()).await.unwrap();
         match first.unwrap().unwrap() {
             TailEvent::Message(message) => assert!(message.state() == ContentState::Erased),
             TailEvent::Erased
@@ -74,8 +80,8 @@ async fn a_tail_is_reset_by_the_fence_of_somebody_whom_a_part_is_about() {
             | TailEvent::Closed(_)
             | TailEvent::Typing(_) => panic!("expected a message"),
         }
-        say(&client, &carl, "carl", "one more").await.unwrap();
-        let next = tokio::time::timeout(PATIENCE, tails[1].next()).await.unwrap();
+        append_text(&client, &carl, "carl", "one more").await.unwrap();
+        let next = tokio::time::timeout(WAIT_TIMEOUT, tails[1].next()).await.unwrap();
         assert!(
             matches!(next.unwrap().unwrap(), TailEvent::Message(_)),
             "another tail was disturbed"
@@ -84,12 +90,12 @@ async fn a_tail_is_reset_by_the_fence_of_somebody_whom_a_part_is_about() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_tail_after_pages_tells_of_what_was_erased_between_them() {
+async fn tail_after_paging_reports_an_erasure_between_the_pages() {
     let cluster = one_node().await;
-    cluster.until_newest_rules(1).await;
+    cluster.until_newest_version(1).await;
     let client = cluster.client(TENANT).await;
-    let id = talk(&client, "anna").await;
-    say(&client, &id, "bert", "hello").await.unwrap();
+    let id = create_chat(&client, "anna").await;
+    append_text(&client, &id, "bert", "hello").await.unwrap();
     let read = async |from: u64, erased: Option<&str>| {
         let mut query = MessageQuery::all(input::by_id(&id), PURPOSE);
         (query.start, query.page_size) = (MessageStart::Seq(from), 5);
@@ -106,8 +112,8 @@ async fn a_tail_after_pages_tells_of_what_was_erased_between_them() {
     let first_after = async |position: String| {
         let start = TailStart::Position(position);
         let mut tail = client.tail(input::by_id(&id), PURPOSE, start).await.unwrap();
-        say(&client, &id, "anna", "one more").await.unwrap();
-        let first = tokio::time::timeout(PATIENCE, tail.next()).await.unwrap();
+        append_text(&client, &id, "anna", "one more").await.unwrap();
+        let first = tokio::time::timeout(WAIT_TIMEOUT, tail.next()).await.unwrap();
         first.unwrap().unwrap()
     };
     assert!(matches!(
@@ -130,7 +136,10 @@ async fn a_tail_after_pages_tells_of_what_was_erased_between_them() {
 async fn a_fenced_subject_has_no_conversations_to_list() {
     let cluster = one_node().await;
     let client = cluster.client(TENANT).await;
-    let (anna, bert) = (talk(&client, "anna").await, talk(&client, "bert").await);
+    let (anna, bert) = (
+        create_chat(&client, "anna").await,
+        create_chat(&client, "bert").await,
+    );
     let list = async |name: &str| {
         let mut pages = client.list_conversations(&format!("visitor/{name}"), PURPOSE, 10);
         let page = pages.next_page().await?.unwrap();
@@ -143,16 +152,19 @@ async fn a_fenced_subject_has_no_conversations_to_list() {
     assert_eq!(reason(&list("anna").await.err().unwrap()), "NOT_FOUND");
     assert_eq!(list("bert").await.unwrap(), [bert]);
     // As a new subject, the person has only the new conversation.
-    let new = talk(&client, "anna").await;
+    let new = create_chat(&client, "anna").await;
     assert_eq!(list("anna").await.unwrap(), [new]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make test-all"]
-async fn a_tenants_erasure_is_nobody_elses_business_and_no_open_stream_holds_it_up() {
+async fn tenant_erasure_is_hidden_from_others_and_not_blocked_by_open_streams() {
     let cluster = one_node().await;
     let (client, other) = (cluster.client(TENANT).await, cluster.client("other").await);
-    let (anna, kept) = (talk(&client, "anna").await, talk(&other, "anna").await);
+    let (anna, kept) = (
+        create_chat(&client, "anna").await,
+        create_chat(&other, "anna").await,
+    );
     let mut stream = client.stream_append(StreamOptions::default());
     let message = input::text_message(&anna, visitor("anna"), PURPOSE, "in a stream");
     stream.send(message).await.unwrap().await.unwrap();
@@ -163,26 +175,26 @@ async fn a_tenants_erasure_is_nobody_elses_business_and_no_open_stream_holds_it_
         request_id: "leaving".into(),
         ..RequestErasureRequest::default()
     };
-    let (own, stranger) = (dpo_of(&cluster, TENANT).await, dpo_of(&cluster, "other").await);
+    let (own, other_dpo) = (dpo_of(&cluster, TENANT).await, dpo_of(&cluster, "other").await);
     own.erasures().request(request.clone()).await.unwrap();
     // A caller with a certificate may be the same person as a caller with a token, so this is not a second
     // approval.
-    let alone = client.erasures().request(request.clone()).await.unwrap();
-    assert_eq!(state(&alone.erasure), "ERASURE_STATE_REQUESTED");
+    let unapproved = client.erasures().request(request.clone()).await.unwrap();
+    assert_eq!(state(&unapproved.erasure), "ERASURE_STATE_REQUESTED");
     let erasure = erase(&by_token(&cluster, TENANT, "platform").await, request).await;
     assert!(own.erasures().get(&erasure.id).await.is_ok());
-    let refused = stranger.erasures().get(&erasure.id).await;
+    let refused = other_dpo.erasures().get(&erasure.id).await;
     assert_eq!(reason(&refused.err().unwrap()), "NOT_FOUND");
 
     // The stream stays open throughout.
     erase(&other, subject("anna", true)).await;
     let erasure = wait_for(&client, &erasure.id, ErasureState::Destroyed).await;
     assert_eq!(erasure.keys_left, 0);
-    let refused = stranger.erasures().get(&erasure.id).await;
+    let refused = other_dpo.erasures().get(&erasure.id).await;
     assert_eq!(reason(&refused.err().unwrap()), "NOT_FOUND");
     let message = input::text_message(&anna, visitor("anna"), PURPOSE, "too late");
     assert!(stream.send(message).await.unwrap().await.is_err());
-    let bert = talk(&other, "bert").await;
+    let bert = create_chat(&other, "bert").await;
     assert_intact(&other, &bert).await;
     assert_ne!(bert, kept);
 }

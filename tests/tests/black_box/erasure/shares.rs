@@ -11,10 +11,10 @@ use eunoe_tests::cluster::Cluster;
 use eunoe_tests::wait::until_true;
 
 use super::{
-    PATIENT, SHORT_LEASE, TENANT, assert_erased, assert_intact, by_all, erase, in_full, say, start, subject,
-    talk, until_destroyed,
+    SHORT_LEASE, TENANT, URGENT_REKEYS_ONLY, append_text, assert_erased, assert_intact, create_chat, erase,
+    start, subject, until_destroyed, until_full_grade, until_no_node_missing,
 };
-use crate::security::attack::removed::opens_nobody;
+use crate::security::attack::removed::assert_reveals_nothing;
 use crate::transparency::log::verify;
 use crate::transparency::receipts::{log_key, path, until_another_log_key};
 
@@ -40,10 +40,10 @@ pub(crate) async fn until_shared_among(cluster: &Cluster, holders: &[u64]) {
 async fn one_vault_alone_unseals_nothing_and_two_of_three_do() {
     let mut cluster = start(SHORT_LEASE).await;
     let client = cluster.client(TENANT).await;
-    let anna = talk(&client, "anna").await;
+    let anna = create_chat(&client, "anna").await;
     cluster.kill_all().await;
     // A single node has neither a lease nor enough shares, so it does not even serve reads.
-    let (mut child, process) = cluster.start_here(1).await;
+    let (mut child, process) = cluster.start_as_child(1).await;
     tokio::time::sleep(Duration::from_secs(3)).await;
     assert!(process.is_alive(), "an isolated node keeps running");
     assert!(!cluster.readiness(1).await.0);
@@ -57,16 +57,19 @@ async fn one_vault_alone_unseals_nothing_and_two_of_three_do() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make test-all"]
-async fn e21_a_vault_put_back_from_a_copy_is_noticed_destroyed_and_given_a_new_share() {
-    let mut cluster = start(PATIENT).await;
+async fn e21_rolled_back_vault_is_detected_destroyed_and_given_a_new_share() {
+    let mut cluster = start(URGENT_REKEYS_ONLY).await;
     let client = cluster.client(TENANT).await;
-    let (anna, bert) = (talk(&client, "anna").await, talk(&client, "bert").await);
+    let (anna, bert) = (
+        create_chat(&client, "anna").await,
+        create_chat(&client, "bert").await,
+    );
     let vault = cluster.node_dir(3).join("vault");
     cluster.terminate(3).await;
     let copy = fs::read(&vault).unwrap();
     cluster.restart(&[3]).await;
     let erasure = erase(&client, subject("anna", true)).await;
-    in_full(&client, &erasure.id).await;
+    until_full_grade(&client, &erasure.id).await;
 
     cluster.terminate(3).await;
     fs::write(&vault, copy).unwrap();
@@ -79,20 +82,23 @@ async fn e21_a_vault_put_back_from_a_copy_is_noticed_destroyed_and_given_a_new_s
     until_shared_among(&cluster, &[1, 2, 3]).await;
     let metrics = cluster.metrics(3).await;
     assert!(metrics.contains("eunoe_root_share_kept 1"), "{metrics}");
-    let back = cluster.client_of(3, TENANT).await;
-    assert_erased(&back, &anna).await;
-    assert_intact(&back, &bert).await;
+    let restarted = cluster.client_of(3, TENANT).await;
+    assert_erased(&restarted, &anna).await;
+    assert_intact(&restarted, &bert).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make test-all"]
-async fn e22_a_lost_node_is_replaced_by_the_others_words_and_evidence_stands_in_for_its_own() {
+async fn e22_lost_node_is_covered_by_other_attestations_and_by_evidence() {
     let mut cluster = start(SHORT_LEASE).await;
     let client = cluster.client(TENANT).await;
-    let (anna, bert) = (talk(&client, "anna").await, talk(&client, "bert").await);
-    let of_lost = cluster.client_of(3, TENANT).await;
+    let (anna, bert) = (
+        create_chat(&client, "anna").await,
+        create_chat(&client, "bert").await,
+    );
+    let lost_client = cluster.client_of(3, TENANT).await;
     for id in [&anna, &bert] {
-        assert_intact(&of_lost, id).await;
+        assert_intact(&lost_client, id).await;
     }
     let policy = cluster.dir().join("policy");
     cluster.cli(&["audit", "policy", "-o", path(&policy)]).await;
@@ -103,7 +109,7 @@ async fn e22_a_lost_node_is_replaced_by_the_others_words_and_evidence_stands_in_
     assert_eq!(removed[0]["state"], "REMOVED", "{removed:?}");
     cluster.forget(3);
     until_shared_among(&cluster, &[1, 2]).await;
-    the_log_has_another_key_and_leads_to_it(&cluster, &policy).await;
+    assert_log_key_is_replaced(&cluster, &policy).await;
     let erasure = erase(&client, subject("anna", true)).await;
     let (destroyed, _) = until_destroyed(&client, &erasure.id).await;
     assert!(destroyed.grade() == ErasureGrade::Threshold);
@@ -115,52 +121,55 @@ async fn e22_a_lost_node_is_replaced_by_the_others_words_and_evidence_stands_in_
     let evidence = evidence.to_str().unwrap();
     let decommission = |node| {
         let of_node = ["cluster", "decommission", node, "--evidence", evidence];
-        let said = ["--kind", "medium-destroyed", "--recorded-by", "acme operations"];
-        [&of_node[..], &said, &["--role", "operator"]].concat()
+        let details = ["--kind", "medium-destroyed", "--recorded-by", "acme operations"];
+        [&of_node[..], &details, &["--role", "operator"]].concat()
     };
     let refused = cluster.cli_refused(&decommission("2")).await;
     assert_eq!(refused["reason"], "NODE_ADMITTED", "{refused}");
     cluster.cli(&decommission("3")).await;
-    let of_all = by_all(&client, &erasure.id).await;
+    let complete = until_no_node_missing(&client, &erasure.id).await;
     assert!(
-        of_all.grade() != ErasureGrade::Full,
+        complete.grade() != ErasureGrade::Full,
         "decommissioning evidence does not count as the node's attestation"
     );
     assert_intact(&client, &bert).await;
-    opens_nobody(&cluster, 3).await;
+    assert_reveals_nothing(&cluster, 3).await;
 }
 
 /// A node that had the root may also have the transparency log's key. Asserts that the key is replaced, and
 /// that an auditor with the old policy can follow the change.
-async fn the_log_has_another_key_and_leads_to_it(cluster: &Cluster, before: &Path) {
+async fn assert_log_key_is_replaced(cluster: &Cluster, before: &Path) {
     let (now, copy) = (cluster.dir().join("policy-now"), cluster.dir().join("copy"));
     until_another_log_key(cluster, &log_key(before), &now).await;
     cluster.cli(&["audit", "fetch", path(&copy)]).await;
-    let (code, said) = verify(cluster, &copy, before).await;
-    assert_eq!(code, Some(0), "{said}");
-    let said: serde_json::Value = serde_json::from_str(&said).unwrap();
-    assert_eq!(said["log_key"], log_key(&now));
-    assert!(said["entries"]["eunoe/log-key@v1"].as_u64() >= Some(1), "{said}");
+    let (code, output) = verify(cluster, &copy, before).await;
+    assert_eq!(code, Some(0), "{output}");
+    let output: serde_json::Value = serde_json::from_str(&output).unwrap();
+    assert_eq!(output["log_key"], log_key(&now));
+    assert!(
+        output["entries"]["eunoe/log-key@v1"].as_u64() >= Some(1),
+        "{output}"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make test-all"]
 async fn a_sealed_cluster_reads_and_writes_nothing_until_it_is_unsealed() {
-    let cluster = start(PATIENT).await;
+    let cluster = start(URGENT_REKEYS_ONLY).await;
     let client = cluster.client(TENANT).await;
-    let anna = talk(&client, "anna").await;
+    let anna = create_chat(&client, "anna").await;
     cluster.cli(&["cluster", "seal", "--role", "operator"]).await;
     for node in cluster.nodes() {
         until_true("the node drops the root", async || {
             let status = cluster.status_of(node).await;
-            let of_it = status.nodes.iter().find(|known| known.id == node);
+            let own_entry = status.nodes.iter().find(|known| known.id == node);
             status.root.is_some_and(|root| root.sealed)
-                && of_it.is_some_and(|node| node.unsealed == Some(false))
+                && own_entry.is_some_and(|node| node.unsealed == Some(false))
         })
         .await;
-        let refused = crate::faults::partition::impatient(&cluster, node).await;
+        let refused = crate::faults::partition::short_timeout_client(&cluster, node).await;
         assert!(
-            crate::faults::partition::shows_nothing(&refused, &anna)
+            crate::faults::partition::check_unreadable(&refused, &anna)
                 .await
                 .is_err()
         );
@@ -169,8 +178,8 @@ async fn a_sealed_cluster_reads_and_writes_nothing_until_it_is_unsealed() {
     for node in cluster.nodes() {
         until_true("the node serves again", async || {
             let status = cluster.status_of(node).await;
-            let of_it = status.nodes.iter().find(|known| known.id == node);
-            of_it.is_some_and(|node| node.unsealed == Some(true))
+            let own_entry = status.nodes.iter().find(|known| known.id == node);
+            own_entry.is_some_and(|node| node.unsealed == Some(true))
         })
         .await;
         assert_intact(&cluster.client_of(node, TENANT).await, &anna).await;
@@ -181,16 +190,16 @@ async fn a_sealed_cluster_reads_and_writes_nothing_until_it_is_unsealed() {
 /// change that.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make test-all"]
-async fn a_sealed_cluster_that_was_restarted_answers_operators_alone_and_is_unsealed() {
-    let mut cluster = start(PATIENT).await;
+async fn restarted_sealed_cluster_serves_only_operators_and_can_be_unsealed() {
+    let mut cluster = start(URGENT_REKEYS_ONLY).await;
     let client = cluster.client(TENANT).await;
-    let anna = talk(&client, "anna").await;
+    let anna = create_chat(&client, "anna").await;
     cluster.cli(&["cluster", "seal", "--role", "operator"]).await;
     let nodes = cluster.nodes();
     for node in &nodes {
         cluster.terminate(*node).await;
     }
-    cluster.restart_waiting(&nodes).await;
+    cluster.restart_without_waiting(&nodes).await;
     for node in &nodes {
         until_true("the node reports that the cluster is sealed", async || {
             let root = cluster.status_of(*node).await.root;
@@ -203,12 +212,14 @@ async fn a_sealed_cluster_that_was_restarted_answers_operators_alone_and_is_unse
             why.contains("eunoe cluster unseal")
         })
         .await;
-        let reader = crate::faults::partition::impatient(&cluster, *node).await;
-        let refused = crate::faults::partition::shows_nothing(&reader, &anna)
+        let reader = crate::faults::partition::short_timeout_client(&cluster, *node).await;
+        let refused = crate::faults::partition::check_unreadable(&reader, &anna)
             .await
             .unwrap_err();
         assert_eq!(refused.reason, "NODE_SEALED", "{refused}");
-        let refused = say(&reader, &anna, "anna", "anyone here?").await.unwrap_err();
+        let refused = append_text(&reader, &anna, "anna", "anyone here?")
+            .await
+            .unwrap_err();
         assert_eq!(
             (&*refused.reason, refused.outcome),
             ("NODE_SEALED", Outcome::NoEffect),

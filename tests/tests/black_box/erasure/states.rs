@@ -5,33 +5,33 @@ use eunoe_client::input;
 use eunoe_tests::cluster::connect;
 use eunoe_tests::wait::until_true;
 
-use super::isolated_copy::stays_sealed;
+use super::isolated_copy::assert_copy_stays_sealed;
 use super::{
-    MESSAGES, PATIENT, PURPOSE, SHORT_LEASE, TENANT, assert_erased, assert_intact, erase, reason, say, start,
-    state, subject, talk, until_destroyed, visitor, wait_for,
+    MESSAGES, PURPOSE, SHORT_LEASE, TENANT, URGENT_REKEYS_ONLY, append_text, assert_erased, assert_intact,
+    create_chat, erase, reason, start, state, subject, until_destroyed, visitor, wait_for,
 };
 
 #[tokio::test(flavor = "multi_thread")]
-async fn e8_a_silent_node_is_named_does_not_stop_destruction_and_makes_it_full_when_it_spoke() {
+async fn e8_unresponsive_node_is_listed_as_missing_until_it_attests() {
     // Destruction waits for an unresponsive node's lease to expire, because its memory may still hold keys.
     let mut cluster = start(SHORT_LEASE).await;
     let client = cluster.client(TENANT).await;
     let (anna, bert, carl) = (
-        talk(&client, "anna").await,
-        talk(&client, "bert").await,
-        talk(&client, "carl").await,
+        create_chat(&client, "anna").await,
+        create_chat(&client, "bert").await,
+        create_chat(&client, "carl").await,
     );
     let erasure = erase(&client, subject("anna", true)).await;
     let erasure = wait_for(&client, &erasure.id, ErasureState::Destroyed).await;
     assert!(erasure.grade() == ErasureGrade::Full && erasure.keys_left == 0);
     for node in cluster.nodes() {
-        let of_node = cluster.client_of(node, TENANT).await;
-        assert_erased(&of_node, &anna).await;
-        assert_intact(&of_node, &bert).await;
-        let gone = of_node.get_conversation(input::by_ref("anna"), PURPOSE).await;
-        assert_eq!(reason(&gone.err().unwrap()), "NOT_FOUND");
+        let node_client = cluster.client_of(node, TENANT).await;
+        assert_erased(&node_client, &anna).await;
+        assert_intact(&node_client, &bert).await;
+        let lookup = node_client.get_conversation(input::by_ref("anna"), PURPOSE).await;
+        assert_eq!(reason(&lookup.err().unwrap()), "NOT_FOUND");
         assert!(
-            of_node
+            node_client
                 .get_conversation(input::by_ref("bert"), PURPOSE)
                 .await
                 .is_ok()
@@ -47,7 +47,7 @@ async fn e8_a_silent_node_is_named_does_not_stop_destruction_and_makes_it_full_w
     );
     assert_eq!(destroyed.missing_nodes, [3]);
     assert_erased(&client, &bert).await;
-    stays_sealed(&mut cluster, 3, &carl).await;
+    assert_copy_stays_sealed(&mut cluster, 3, &carl).await;
     cluster.restart(&[3]).await;
     until_true("the restarted node attests the destruction too", async || {
         let erasure = client.erasures().get(&erasure.id).await.unwrap();
@@ -55,18 +55,18 @@ async fn e8_a_silent_node_is_named_does_not_stop_destruction_and_makes_it_full_w
         erasure.grade() == ErasureGrade::Full && erasure.missing_nodes.is_empty()
     })
     .await;
-    let back = cluster.client_of(3, TENANT).await;
-    assert_erased(&back, &anna).await;
-    assert_erased(&back, &bert).await;
-    assert_intact(&back, &carl).await;
+    let restarted = cluster.client_of(3, TENANT).await;
+    assert_erased(&restarted, &anna).await;
+    assert_erased(&restarted, &bert).await;
+    assert_intact(&restarted, &carl).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make test-all"]
-async fn a_conversation_is_erased_alone() {
-    let cluster = start(PATIENT).await;
+async fn erasing_a_conversation_leaves_the_persons_other_conversations() {
+    let cluster = start(URGENT_REKEYS_ONLY).await;
     let client = cluster.client(TENANT).await;
-    let first = talk(&client, "anna").await;
+    let first = create_chat(&client, "anna").await;
     let second = client
         .create_conversation(input::support("anna again", visitor("anna"), PURPOSE))
         .await
@@ -74,7 +74,7 @@ async fn a_conversation_is_erased_alone() {
         .conversation
         .id;
     for _ in 0..MESSAGES {
-        say(&client, &second, "anna", "kept").await.unwrap();
+        append_text(&client, &second, "anna", "kept").await.unwrap();
     }
     let request = RequestErasureRequest {
         target: Some(Target::ConversationExternalRef("anna".into())),
@@ -83,24 +83,27 @@ async fn a_conversation_is_erased_alone() {
     let erasure = erase(&client, request).await;
     wait_for(&client, &erasure.id, ErasureState::Destroyed).await;
     for node in cluster.nodes() {
-        let of_node = cluster.client_of(node, TENANT).await;
-        assert_erased(&of_node, &first).await;
-        assert_intact(&of_node, &second).await;
+        let node_client = cluster.client_of(node, TENANT).await;
+        assert_erased(&node_client, &first).await;
+        assert_intact(&node_client, &second).await;
         assert_eq!(
-            reason(&say(&of_node, &first, "anna", "no").await.unwrap_err()),
+            reason(&append_text(&node_client, &first, "anna", "no").await.unwrap_err()),
             "ERASED"
         );
     }
     // The conversation's external reference can be reused.
-    assert_ne!(talk(&client, "anna").await, first);
+    assert_ne!(create_chat(&client, "anna").await, first);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make test-all"]
-async fn a_tenant_goes_when_two_people_ask_and_leaves_the_others_alone() {
-    let cluster = start(PATIENT).await;
+async fn tenant_erasure_needs_two_requesters_and_spares_other_tenants() {
+    let cluster = start(URGENT_REKEYS_ONLY).await;
     let (client, other) = (cluster.client(TENANT).await, cluster.client("other").await);
-    let (anna, kept) = (talk(&client, "anna").await, talk(&other, "anna").await);
+    let (anna, kept) = (
+        create_chat(&client, "anna").await,
+        create_chat(&other, "anna").await,
+    );
     let request = RequestErasureRequest {
         target: Some(Target::WholeTenant(true)),
         reason: ErasureReason::ContractEnded.into(),
@@ -108,13 +111,13 @@ async fn a_tenant_goes_when_two_people_ask_and_leaves_the_others_alone() {
         urgent: true,
         ..RequestErasureRequest::default()
     };
-    let alone = client.erasures().request(request.clone()).await;
-    assert_eq!(reason(&alone.err().unwrap()), "ROLE");
+    let single_request = client.erasures().request(request.clone()).await;
+    assert_eq!(reason(&single_request.err().unwrap()), "ROLE");
     let dpo = connect(cluster.context("dpo", TENANT, None)).await;
     for _ in 0..2 {
         // Two requests from the same person count as one approval.
-        let asked = dpo.erasures().request(request.clone()).await.unwrap().erasure;
-        assert_eq!(state(&asked), "ERASURE_STATE_REQUESTED");
+        let requested = dpo.erasures().request(request.clone()).await.unwrap().erasure;
+        assert_eq!(state(&requested), "ERASURE_STATE_REQUESTED");
     }
     assert_intact(&client, &anna).await;
     let erasure = erase(&client, request).await;
@@ -122,9 +125,9 @@ async fn a_tenant_goes_when_two_people_ask_and_leaves_the_others_alone() {
     // Tenant, subject, conversation, day.
     assert_eq!((erasure.keys, erasure.keys_left), (4, 0));
     for node in cluster.nodes() {
-        let of_node = cluster.client_of(node, TENANT).await;
-        let gone = of_node.get_conversation(input::by_id(&anna), PURPOSE).await;
-        assert_eq!(reason(&gone.err().unwrap()), "NOT_FOUND");
+        let node_client = cluster.client_of(node, TENANT).await;
+        let lookup = node_client.get_conversation(input::by_id(&anna), PURPOSE).await;
+        assert_eq!(reason(&lookup.err().unwrap()), "NOT_FOUND");
         assert_intact(&cluster.client_of(node, "other").await, &kept).await;
     }
 }

@@ -12,48 +12,48 @@ use eunoe_tests::wait::until_true;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
-use super::partition::{impatient, read_erased};
-use crate::erasure::{PATIENT, TENANT, assert_erased, erase, start, subject, talk};
-use crate::load::{Amiss, Load, Progress};
+use super::partition::{read_erased, short_timeout_client};
+use crate::erasure::{TENANT, URGENT_REKEYS_ONLY, assert_erased, create_chat, erase, start, subject};
+use crate::load::{Anomalies, Load, Progress};
 
 /// Number of kills. `EUNOE_KILLS` overrides it.
 const KILLS_DEFAULT: u64 = 6;
 /// Number of acknowledged messages that count as evidence of recovery.
 const ADVANCE: u64 = 200;
 /// Number of most recently erased people that are read in each round.
-const READ_AGAIN: usize = 8;
+const RECENT_ERASURES: usize = 8;
 /// Delay between rounds.
-const PAUSE: Duration = Duration::from_millis(50);
+const ROUND_DELAY: Duration = Duration::from_millis(50);
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make test-all"]
-async fn nothing_acknowledged_is_lost_doubled_or_moved_by_kills() {
+async fn kills_never_lose_duplicate_or_move_an_acked_message() {
     let mut cluster = Cluster::start().await;
     let client = cluster.client(TENANT).await;
-    let load = Load::begin(&client).await;
+    let load = Load::start(&client).await;
     kill_many(&mut cluster, &load).await;
     load.end_and_check(&cluster).await;
-    all_files_are_sound(&cluster).await;
+    assert_files_intact(&cluster).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make test-all"]
-async fn nothing_fenced_is_readable_and_nothing_acknowledged_lost_by_kills_between_erasures() {
-    let mut cluster = start(PATIENT).await;
+async fn kills_during_erasures_expose_nothing_fenced_and_lose_nothing_acked() {
+    let mut cluster = start(URGENT_REKEYS_ONLY).await;
     let client = cluster.client(TENANT).await;
-    let load = Load::begin(&client).await;
-    let erasing = Erasing::begin(&cluster, "person").await;
+    let load = Load::start(&client).await;
+    let erasing = ErasureLoad::start(&cluster, "person").await;
     kill_many(&mut cluster, &load).await;
-    let (fenced, amiss) = erasing.end().await;
-    assert!(amiss.is_nothing(), "{amiss}");
+    let (fenced, anomalies) = erasing.end().await;
+    assert!(anomalies.is_empty(), "{anomalies}");
     for node in cluster.nodes() {
-        let of_node = cluster.client_of(node, TENANT).await;
+        let node_client = cluster.client_of(node, TENANT).await;
         for id in &fenced {
-            assert_erased(&of_node, id).await;
+            assert_erased(&node_client, id).await;
         }
     }
     load.end_and_check(&cluster).await;
-    all_files_are_sound(&cluster).await;
+    assert_files_intact(&cluster).await;
 }
 
 async fn kill_many(cluster: &mut Cluster, load: &Load) {
@@ -70,23 +70,28 @@ async fn kill_many(cluster: &mut Cluster, load: &Load) {
 
 /// A task that erases one person after another, and one reader per node that tries to read their
 /// conversations.
-pub(crate) struct Erasing {
+pub(crate) struct ErasureLoad {
     ended: Arc<AtomicBool>,
     /// Number of completed reads of erased conversations.
-    answers: Arc<AtomicU64>,
+    completed_reads: Arc<AtomicU64>,
     eraser: JoinHandle<Vec<String>>,
-    readers: Vec<JoinHandle<Amiss>>,
+    readers: Vec<JoinHandle<Anomalies>>,
 }
 
-impl Erasing {
+impl ErasureLoad {
     /// Starts the tasks. `name` is the prefix of all the people's names.
-    pub(crate) async fn begin(cluster: &Cluster, name: &str) -> Self {
-        let (ended, answers) = (Arc::new(AtomicBool::new(false)), Arc::new(AtomicU64::new(0)));
-        let (fenced, seen) = watch::channel(Vec::new());
+    pub(crate) async fn start(cluster: &Cluster, name: &str) -> Self {
+        let (ended, completed_reads) = (Arc::new(AtomicBool::new(false)), Arc::new(AtomicU64::new(0)));
+        let (fenced, fenced_receiver) = watch::channel(Vec::new());
         let mut readers = Vec::new();
         for node in cluster.nodes() {
-            let client = impatient(cluster, node).await;
-            let reader = read_fenced(client, seen.clone(), Arc::clone(&ended), Arc::clone(&answers));
+            let client = short_timeout_client(cluster, node).await;
+            let reader = read_fenced(
+                client,
+                fenced_receiver.clone(),
+                Arc::clone(&ended),
+                Arc::clone(&completed_reads),
+            );
             readers.push(tokio::spawn(reader));
         }
         let eraser = erase_people(
@@ -97,7 +102,7 @@ impl Erasing {
         );
         Self {
             ended,
-            answers,
+            completed_reads,
             eraser: tokio::spawn(eraser),
             readers,
         }
@@ -105,20 +110,23 @@ impl Erasing {
 
     /// Stops the tasks, once at least one person was erased and read. Returns the erased conversations and
     /// any anomalies found in them.
-    pub(crate) async fn end(self) -> (Vec<String>, Amiss) {
+    pub(crate) async fn end(self) -> (Vec<String>, Anomalies) {
         until_true("a person is erased and a node reports it", async || {
             // The eraser finishes early only if it fails, which is reported below.
-            self.eraser.is_finished() || self.answers.load(Ordering::Relaxed) > 0
+            self.eraser.is_finished() || self.completed_reads.load(Ordering::Relaxed) > 0
         })
         .await;
         self.ended.store(true, Ordering::Relaxed);
-        let (fenced, mut amiss) = (self.eraser.await.unwrap(), Amiss::default());
+        let (fenced, mut anomalies) = (self.eraser.await.unwrap(), Anomalies::default());
         for reader in self.readers {
-            amiss.include(reader.await.unwrap());
+            anomalies.merge(reader.await.unwrap());
         }
-        let answers = self.answers.load(Ordering::Relaxed);
-        eprintln!("{} people were erased and read {answers} times", fenced.len());
-        (fenced, amiss)
+        let completed_reads = self.completed_reads.load(Ordering::Relaxed);
+        eprintln!(
+            "{} people were erased and read {completed_reads} times",
+            fenced.len()
+        );
+        (fenced, anomalies)
     }
 }
 
@@ -134,7 +142,7 @@ async fn erase_people(
             break;
         }
         let name = format!("{names}-{number}");
-        let id = talk(&client, &name).await;
+        let id = create_chat(&client, &name).await;
         erase(&client, subject(&name, number % 2 == 0)).await;
         fenced.send_modify(|fenced| fenced.push(id));
     }
@@ -147,25 +155,25 @@ async fn read_fenced(
     client: Client,
     mut fenced: watch::Receiver<Vec<String>>,
     ended: Arc<AtomicBool>,
-    answers: Arc<AtomicU64>,
-) -> Amiss {
-    let mut amiss = Amiss::default();
+    completed_reads: Arc<AtomicU64>,
+) -> Anomalies {
+    let mut anomalies = Anomalies::default();
     while !ended.load(Ordering::Relaxed) {
-        let known = fenced.borrow_and_update().clone();
-        for id in known.iter().rev().take(READ_AGAIN) {
-            let (is_readable, answered) = read_erased(&client, id).await;
+        let erased = fenced.borrow_and_update().clone();
+        for id in erased.iter().rev().take(RECENT_ERASURES) {
+            let (is_readable, result) = read_erased(&client, id).await;
             if is_readable {
-                amiss.read_again.insert(id.clone());
+                anomalies.read_again.insert(id.clone());
             }
-            answers.fetch_add(u64::from(answered.is_ok()), Ordering::Relaxed);
+            completed_reads.fetch_add(u64::from(result.is_ok()), Ordering::Relaxed);
         }
-        tokio::time::sleep(PAUSE).await;
+        tokio::time::sleep(ROUND_DELAY).await;
     }
-    amiss
+    anomalies
 }
 
 /// Stops the nodes and runs `fsck` on each.
-pub(crate) async fn all_files_are_sound(cluster: &Cluster) {
+pub(crate) async fn assert_files_intact(cluster: &Cluster) {
     cluster.stop().await;
     for node in cluster.nodes() {
         let (sound, findings) = cluster.fsck(node).await;

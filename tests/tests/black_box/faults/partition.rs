@@ -7,12 +7,13 @@ use eunoe_client::{
     Client, ClientError, ErrorCode, MessagePages, MessageQuery, Tail, TailEvent, TailStart, input,
 };
 use eunoe_tests::cluster::{Cluster, Setup, connect};
-use eunoe_tests::forensics::Carried;
-use eunoe_tests::wait::{PATIENCE, until_true};
+use eunoe_tests::forensics::NodeCopy;
+use eunoe_tests::wait::{WAIT_TIMEOUT, until_true};
 use futures::future::join_all;
 
 use crate::erasure::{
-    MESSAGES, PURPOSE, SHORT_LEASE, TENANT, assert_erased, assert_intact, erase, reason, say, subject, talk,
+    MESSAGES, PURPOSE, SHORT_LEASE, TENANT, append_text, assert_erased, assert_intact, create_chat, erase,
+    reason, subject,
 };
 use crate::security::forensics::kid;
 
@@ -21,7 +22,7 @@ const CALL_TIME: Duration = Duration::from_secs(4);
 const CONTROL: u32 = 0;
 
 /// A client for one node, with a short timeout.
-pub(crate) async fn impatient(cluster: &Cluster, node: u64) -> Client {
+pub(crate) async fn short_timeout_client(cluster: &Cluster, node: u64) -> Client {
     let mut context = cluster.context("platform", TENANT, Some(node));
     context.timeouts.call = CALL_TIME;
     connect(context).await
@@ -29,10 +30,10 @@ pub(crate) async fn impatient(cluster: &Cluster, node: u64) -> Client {
 
 /// Reads an erased conversation and asserts that nothing in it is readable. Returns an error if the node does
 /// not serve the read.
-pub(crate) async fn shows_nothing(client: &Client, id: &str) -> Result<(), ClientError> {
-    let (is_readable, answered) = read_erased(client, id).await;
+pub(crate) async fn check_unreadable(client: &Client, id: &str) -> Result<(), ClientError> {
+    let (is_readable, result) = read_erased(client, id).await;
     assert!(!is_readable, "a message is readable");
-    answered
+    result
 }
 
 /// Reads an erased conversation. Returns whether anything was readable, and whether the read completed.
@@ -52,7 +53,7 @@ pub(crate) async fn read_erased(client: &Client, id: &str) -> (bool, Result<(), 
 }
 
 /// Reads the first of several pages.
-async fn begin_reading(client: &Client, id: &str) -> MessagePages {
+async fn start_reading(client: &Client, id: &str) -> MessagePages {
     let mut pages = client.list_messages(MessageQuery {
         page_size: 5,
         ..MessageQuery::all(input::by_id(id), PURPOSE)
@@ -62,9 +63,9 @@ async fn begin_reading(client: &Client, id: &str) -> MessagePages {
 }
 
 /// Opens a tail and consumes the conversation's existing messages.
-async fn begin_tail(client: &Client, id: &str) -> Tail {
-    let begun = client.tail(input::by_id(id), PURPOSE, TailStart::AfterSeq(0));
-    let mut tail = begun.await.unwrap();
+async fn start_tail(client: &Client, id: &str) -> Tail {
+    let started = client.tail(input::by_id(id), PURPOSE, TailStart::AfterSeq(0));
+    let mut tail = started.await.unwrap();
     for _ in 0..MESSAGES {
         assert!(matches!(
             tail.next().await.unwrap().unwrap(),
@@ -81,7 +82,7 @@ pub(crate) async fn until_it_holds_no_keys(cluster: &Cluster, node: u64, client:
         // Stagger the reads, so that some are in flight at the moment the lease expires.
         let reads = (0..4).map(async |turn| {
             tokio::time::sleep(turn * Duration::from_millis(400)).await;
-            assert_does_not_answer(client, id).await;
+            assert_unavailable(client, id).await;
         });
         join_all(reads).await;
         let nodes = cluster.status_of(node).await.nodes;
@@ -93,8 +94,8 @@ pub(crate) async fn until_it_holds_no_keys(cluster: &Cluster, node: u64, client:
 
 /// Asserts that a read fails as unavailable or times out, as it must on a node that cannot know what was
 /// fenced.
-pub(crate) async fn assert_does_not_answer(client: &Client, id: &str) {
-    let refused = shows_nothing(client, id).await.unwrap_err();
+pub(crate) async fn assert_unavailable(client: &Client, id: &str) {
+    let refused = check_unreadable(client, id).await.unwrap_err();
     let unanswered = [ErrorCode::Unavailable, ErrorCode::DeadlineExceeded];
     assert!(unanswered.contains(&refused.code), "{refused}");
 }
@@ -108,7 +109,7 @@ pub(crate) async fn leader(cluster: &Cluster, node: u64) -> Option<u64> {
 
 /// Partitions the node that `is_cut` selects (the control group's leader or another node) and erases a person
 /// in the meantime.
-async fn erase_behind_the_back_of(is_cut: impl Fn(u64, u64) -> bool) {
+async fn erase_while_partitioned(is_cut: impl Fn(u64, u64) -> bool) {
     let cluster = Cluster::start_with(Setup {
         arguments: SHORT_LEASE,
         cuttable: true,
@@ -116,21 +117,24 @@ async fn erase_behind_the_back_of(is_cut: impl Fn(u64, u64) -> bool) {
     })
     .await;
     let client = cluster.client(TENANT).await;
-    let (anna, bert) = (talk(&client, "anna").await, talk(&client, "bert").await);
-    let leads = leader(&cluster, 1).await.unwrap();
+    let (anna, bert) = (
+        create_chat(&client, "anna").await,
+        create_chat(&client, "bert").await,
+    );
+    let leader_id = leader(&cluster, 1).await.unwrap();
     let mut nodes = cluster.nodes();
-    let at = nodes.iter().position(|node| is_cut(*node, leads)).unwrap();
+    let at = nodes.iter().position(|node| is_cut(*node, leader_id)).unwrap();
     let cut = nodes.remove(at);
-    let of_cut = impatient(&cluster, cut).await;
+    let cut_client = short_timeout_client(&cluster, cut).await;
     // Warm the node's caches with both conversations.
     for id in [&anna, &bert] {
-        assert_intact(&of_cut, id).await;
+        assert_intact(&cut_client, id).await;
     }
-    let mut begun = [
-        begin_reading(&of_cut, &anna).await,
-        begin_reading(&of_cut, &anna).await,
+    let mut started = [
+        start_reading(&cut_client, &anna).await,
+        start_reading(&cut_client, &anna).await,
     ];
-    let mut tail = begin_tail(&cluster.client_of(cut, TENANT).await, &anna).await;
+    let mut tail = start_tail(&cluster.client_of(cut, TENANT).await, &anna).await;
 
     cluster.cut_off(cut);
     let mut others = Vec::new();
@@ -138,50 +142,52 @@ async fn erase_behind_the_back_of(is_cut: impl Fn(u64, u64) -> bool) {
         others.push(cluster.client_of(*node, TENANT).await);
     }
     erase(&others[0], subject("anna", false)).await;
-    for of_node in &others {
-        assert_erased(of_node, &anna).await;
-        assert_intact(of_node, &bert).await;
+    for node_client in &others {
+        assert_erased(node_client, &anna).await;
+        assert_intact(node_client, &bert).await;
     }
-    assert_does_not_answer(&of_cut, &anna).await;
-    until_it_holds_no_keys(&cluster, cut, &of_cut, &anna).await;
+    assert_unavailable(&cut_client, &anna).await;
+    until_it_holds_no_keys(&cluster, cut, &cut_client, &anna).await;
     for id in [&anna, &bert] {
-        assert_does_not_answer(&of_cut, id).await;
+        assert_unavailable(&cut_client, id).await;
     }
     assert!(
-        begun[0].next_page().await.is_err(),
+        started[0].next_page().await.is_err(),
         "an earlier page token bypassed the partition check"
     );
 
     cluster.heal();
     until_true("the node responds again", async || {
-        shows_nothing(&of_cut, &anna).await.is_ok()
+        check_unreadable(&cut_client, &anna).await.is_ok()
     })
     .await;
-    let page = begun[1].next_page().await.unwrap().unwrap();
+    let page = started[1].next_page().await.unwrap().unwrap();
     assert!(
         page.messages
             .iter()
             .all(|message| message.state() == ContentState::Erased)
     );
-    let told = tokio::time::timeout(PATIENCE, tail.next()).await.unwrap();
-    assert!(matches!(told.unwrap().unwrap(), TailEvent::Erased));
-    let back = cluster.client_of(cut, TENANT).await;
-    assert_erased(&back, &anna).await;
-    assert_intact(&back, &bert).await;
-    let refused = say(&back, &anna, "anna", "too late").await.unwrap_err();
+    let event = tokio::time::timeout(WAIT_TIMEOUT, tail.next()).await.unwrap();
+    assert!(matches!(event.unwrap().unwrap(), TailEvent::Erased));
+    let recovered = cluster.client_of(cut, TENANT).await;
+    assert_erased(&recovered, &anna).await;
+    assert_intact(&recovered, &bert).await;
+    let refused = append_text(&recovered, &anna, "anna", "too late")
+        .await
+        .unwrap_err();
     assert_eq!(reason(&refused), "ERASED");
-    say(&back, &bert, "bert", "in time").await.unwrap();
+    append_text(&recovered, &bert, "bert", "in time").await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_that_is_cut_off_shows_nothing_that_was_erased_meanwhile() {
-    erase_behind_the_back_of(|node, leader| node != leader).await;
+    erase_while_partitioned(|node, leader| node != leader).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make test-all"]
 async fn a_leader_that_is_cut_off_shows_nothing_that_was_erased_meanwhile() {
-    erase_behind_the_back_of(|node, leader| node == leader).await;
+    erase_while_partitioned(|node, leader| node == leader).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -194,49 +200,52 @@ async fn a_node_that_falls_back_to_an_older_state_shows_nothing_that_was_erased_
     .await;
     let client = cluster.client(TENANT).await;
     // Data written before this restart is flushed. Later data is only in the Raft log.
-    let kept = talk(&client, "bert").await;
+    let kept = create_chat(&client, "bert").await;
     cluster.stop().await;
     cluster.start_again().await;
     let client = cluster.client(TENANT).await;
-    let (anna, carl) = (talk(&client, "anna").await, talk(&client, "carl").await);
+    let (anna, carl) = (
+        create_chat(&client, "anna").await,
+        create_chat(&client, "carl").await,
+    );
     let killed = 3;
-    let of_killed = impatient(&cluster, killed).await;
+    let killed_client = short_timeout_client(&cluster, killed).await;
     for id in [&anna, &carl, &kept] {
-        assert_intact(&of_killed, id).await;
+        assert_intact(&killed_client, id).await;
     }
     // One fence that the node has applied but not flushed, and one that it never received.
     erase(&client, subject("anna", false)).await;
-    assert_erased(&of_killed, &anna).await;
+    assert_erased(&killed_client, &anna).await;
     cluster.kill(killed).await;
-    let fallen = Carried::from(&cluster.node_dir(killed));
+    let copy = NodeCopy::from(&cluster.node_dir(killed));
     assert!(
-        !fallen.keys().contains_key(&kid(&anna)),
+        !copy.keys().contains_key(&kid(&anna)),
         "the state was flushed, so the node does not fall back"
     );
-    drop(fallen);
+    drop(copy);
     let awake = cluster.client_of(1, TENANT).await;
     erase(&awake, subject("carl", false)).await;
 
-    let read = |id| shows_nothing_from_the_first(&of_killed, id);
-    let alone = [killed];
+    let read = |id| assert_erased_from_start_up(&killed_client, id);
+    let to_restart = [killed];
     tokio::join!(
-        cluster.restart(&alone),
+        cluster.restart(&to_restart),
         read(&anna),
         read(&carl),
         read(&anna),
         read(&carl)
     );
-    let back = cluster.client_of(killed, TENANT).await;
+    let recovered = cluster.client_of(killed, TENANT).await;
     for id in [&anna, &carl] {
-        assert_erased(&back, id).await;
+        assert_erased(&recovered, id).await;
     }
-    assert_intact(&back, &kept).await;
+    assert_intact(&recovered, &kept).await;
 }
 
 /// Reads continuously from before a node is up until it responds, asserting that nothing erased is readable.
-pub(crate) async fn shows_nothing_from_the_first(client: &Client, id: &str) {
+pub(crate) async fn assert_erased_from_start_up(client: &Client, id: &str) {
     until_true("the node responds", async || {
-        shows_nothing(client, id).await.is_ok()
+        check_unreadable(client, id).await.is_ok()
     })
     .await;
 }

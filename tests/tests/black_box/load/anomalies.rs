@@ -8,24 +8,24 @@ use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 
 use eunoe_client::types::{Message, Timestamp};
 
-use super::{Followed, text_of};
+use super::{TailRecord, text_of};
 use crate::erasure::MESSAGES;
 
 /// Number of examples that are printed for each kind of anomaly.
-const NAMED: usize = 5;
+const EXAMPLES: usize = 5;
 
 /// The positions of a conversation's acknowledged messages, keyed by their texts, which are unique.
-pub(super) type Places = BTreeMap<String, Place>;
+pub(super) type AckedPositions = BTreeMap<String, AckedPosition>;
 
 /// A message's sequence number in its conversation, and a digest of its other immutable fields.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) struct Place {
+pub(super) struct AckedPosition {
     seq: u64,
     /// Hash of its id and its time.
     digest: u64,
 }
 
-impl Place {
+impl AckedPosition {
     pub(super) fn new(seq: u64, id: &str, time: Option<Timestamp>) -> Self {
         let mut hasher = DefaultHasher::new();
         (id, time).hash(&mut hasher);
@@ -38,7 +38,7 @@ impl Place {
 
 /// Violations of the guarantees, with the names of the affected messages or conversations.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(crate) struct Amiss {
+pub(crate) struct Anomalies {
     /// Acknowledged but missing.
     pub(crate) lost: BTreeSet<String>,
     /// Present more than once.
@@ -51,13 +51,13 @@ pub(crate) struct Amiss {
     pub(crate) other: Vec<String>,
 }
 
-impl Amiss {
-    pub(crate) fn is_nothing(&self) -> bool {
+impl Anomalies {
+    pub(crate) fn is_empty(&self) -> bool {
         *self == Self::default()
     }
 
     /// Merges in other anomalies.
-    pub(crate) fn include(&mut self, more: Self) {
+    pub(crate) fn merge(&mut self, more: Self) {
         self.lost.extend(more.lost);
         self.doubled.extend(more.doubled);
         self.out_of_order.extend(more.out_of_order);
@@ -66,9 +66,9 @@ impl Amiss {
     }
 
     /// Checks a conversation as a reader saw it. It must contain exactly the messages in `positions`.
-    pub(super) fn look(&mut self, conversation: &str, places: &Places, shown: &[Message]) {
+    pub(super) fn check(&mut self, conversation: &str, positions: &AckedPositions, shown: &[Message]) {
         let name = |text: &str| format!("{text} in {conversation}");
-        let (mut known, mut newest, mut last) = (BTreeSet::new(), BTreeMap::new(), 0u64);
+        let (mut present, mut newest, mut last) = (BTreeSet::new(), BTreeMap::new(), 0u64);
         for message in shown {
             let is_behind = message.seq <= last;
             last = last.max(message.seq);
@@ -76,21 +76,21 @@ impl Amiss {
             let Some(text) = text_of(&message.parts) else {
                 continue;
             };
-            if !known.insert(text) {
+            if !present.insert(text) {
                 self.doubled.insert(name(text));
                 continue;
             }
-            let (writer, number) = sent_as(text);
+            let (writer, number) = parse_text(text);
             let newest = newest.entry(writer).or_insert(number);
             let is_late = number < *newest;
             *newest = number.max(*newest);
-            let (told, place) = (
-                places.get(text),
-                Place::new(message.seq, &message.id, message.time),
+            let (acked, position) = (
+                positions.get(text),
+                AckedPosition::new(message.seq, &message.id, message.time),
             );
-            if is_behind || is_late || told.is_some_and(|told| told.seq != place.seq) {
+            if is_behind || is_late || acked.is_some_and(|acked| acked.seq != position.seq) {
                 self.out_of_order.insert(name(text));
-            } else if told != Some(&place) {
+            } else if acked != Some(&position) {
                 let what = "is present but was not acknowledged, or has a different id or time";
                 self.other.push(format!("{} {what}", name(text)));
             }
@@ -99,7 +99,7 @@ impl Amiss {
         // Count it only as a duplicate.
         let doubled = &self.doubled;
         self.out_of_order.retain(|name| !doubled.contains(name));
-        let lost = places.keys().filter(|text| !known.contains(text.as_str()));
+        let lost = positions.keys().filter(|text| !present.contains(text.as_str()));
         self.lost.extend(lost.map(|text| name(text)));
         if shown.len() as u64 != last {
             let count = shown.len();
@@ -111,39 +111,40 @@ impl Amiss {
 
     /// Checks the messages that a subscriber received against the stored ones. If the subscriber stopped
     /// early, the remaining messages count as late, not as lost.
-    pub(super) fn look_at_told(
+    pub(super) fn check_tail(
         &mut self,
         conversation: &str,
-        places: &Places,
+        positions: &AckedPositions,
         stored: &[Message],
-        told: &Followed,
+        received: &TailRecord,
     ) {
-        if told.broken_off.is_none() && told.messages == stored {
+        if received.abort_reason.is_none() && received.messages == stored {
             return;
         }
-        let pairs = told.messages.iter().zip(stored);
-        let same = pairs.take_while(|(told, stored)| told == stored).count();
+        let pairs = received.messages.iter().zip(stored);
+        let same = pairs.take_while(|(received, stored)| received == stored).count();
         let missing = stored.get(same).and_then(|message| text_of(&message.parts));
         self.other.push(format!(
             "a subscriber of {conversation} received {} of {} messages; the first missing one is {}: {}",
-            told.messages.len(),
+            received.messages.len(),
             stored.len(),
             missing.unwrap_or("none"),
-            told.broken_off
+            received
+                .abort_reason
                 .as_deref()
                 .unwrap_or("it received different messages"),
         ));
-        let came = told.messages.last().map_or(0, |message| message.seq);
-        let due = places
+        let last_received = received.messages.last().map_or(0, |message| message.seq);
+        let due = positions
             .iter()
-            .filter(|(_, place)| told.broken_off.is_none() || place.seq <= came);
-        let due = due.map(|(text, place)| (text.clone(), *place)).collect();
-        self.look(conversation, &due, &told.messages);
+            .filter(|(_, position)| received.abort_reason.is_none() || position.seq <= last_received);
+        let due = due.map(|(text, position)| (text.clone(), *position)).collect();
+        self.check(conversation, &due, &received.messages);
     }
 
     /// Checks an erased conversation as a node shows it, given the readable texts and the number of erased
     /// messages.
-    pub(crate) fn look_at_erased(&mut self, conversation: &str, shown: &(Vec<String>, u64)) {
+    pub(crate) fn check_erased(&mut self, conversation: &str, shown: &(Vec<String>, u64)) {
         let (texts, erased) = shown;
         if !texts.is_empty() {
             self.read_again.insert(conversation.to_owned());
@@ -158,7 +159,7 @@ impl Amiss {
     }
 }
 
-impl Display for Amiss {
+impl Display for Anomalies {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         for (what, names) in [
             ("lost", &self.lost),
@@ -166,16 +167,16 @@ impl Display for Amiss {
             ("out of order", &self.out_of_order),
             ("read after FENCED", &self.read_again),
         ] {
-            let some: Vec<&str> = names.iter().take(NAMED).map(String::as_str).collect();
-            writeln!(f, "{what}: {} {some:?}", names.len())?;
+            let examples: Vec<&str> = names.iter().take(EXAMPLES).map(String::as_str).collect();
+            writeln!(f, "{what}: {} {examples:?}", names.len())?;
         }
-        let some: Vec<&String> = self.other.iter().take(NAMED).collect();
-        write!(f, "other: {} {some:?}", self.other.len())
+        let examples: Vec<&String> = self.other.iter().take(EXAMPLES).collect();
+        write!(f, "other: {} {examples:?}", self.other.len())
     }
 }
 
 /// Parses a text into its writer and that writer's message number.
-fn sent_as(text: &str) -> (&str, u64) {
+fn parse_text(text: &str) -> (&str, u64) {
     let parts = text.rsplit_once(':');
     let sent = parts.and_then(|(writer, number)| Some((writer, number.parse().ok()?)));
     sent.unwrap_or((text, 0))

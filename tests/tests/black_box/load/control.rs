@@ -6,11 +6,11 @@ use std::collections::BTreeSet;
 use eunoe_client::input;
 use eunoe_client::types::{Ack, Message};
 
-use super::anomalies::{Amiss, Places};
-use super::{Followed, Sent, acknowledged, text_of};
+use super::anomalies::{AckedPositions, Anomalies};
+use super::{SentMessage, TailRecord, acknowledged, text_of};
 use crate::erasure::MESSAGES;
 
-const TALK: &str = "talk";
+const CONVERSATION: &str = "talk";
 
 /// Four messages of one writer, as they are stored.
 fn stored() -> Vec<Message> {
@@ -24,9 +24,9 @@ fn stored() -> Vec<Message> {
 }
 
 /// The positions that their writer's acks reported.
-fn places(stored: &[Message]) -> Places {
-    let sent = stored.iter().map(|message| Sent {
-        conversation: TALK.to_owned(),
+fn positions(stored: &[Message]) -> AckedPositions {
+    let sent = stored.iter().map(|message| SentMessage {
+        conversation: CONVERSATION.to_owned(),
         text: text_of(&message.parts).unwrap().to_owned(),
         result: Ok(Ack {
             message_id: message.id.clone(),
@@ -34,39 +34,39 @@ fn places(stored: &[Message]) -> Places {
             ..Ack::default()
         }),
     });
-    let sent: Vec<Sent> = sent.collect();
-    acknowledged(&sent).remove(TALK).unwrap()
+    let sent: Vec<SentMessage> = sent.collect();
+    acknowledged(&sent).remove(CONVERSATION).unwrap()
 }
 
 /// Applies a change to the messages and returns the counts: lost, duplicated, out of order, read after a
 /// fence.
-fn found_after(happen: impl FnOnce(&mut Vec<Message>)) -> [usize; 4] {
-    let (mut shown, mut amiss) = (stored(), Amiss::default());
-    happen(&mut shown);
-    amiss.look(TALK, &places(&stored()), &shown);
-    counts(&amiss)
+fn found_after(change: impl FnOnce(&mut Vec<Message>)) -> [usize; 4] {
+    let (mut shown, mut anomalies) = (stored(), Anomalies::default());
+    change(&mut shown);
+    anomalies.check(CONVERSATION, &positions(&stored()), &shown);
+    counts(&anomalies)
 }
 
-fn counts(amiss: &Amiss) -> [usize; 4] {
+fn counts(anomalies: &Anomalies) -> [usize; 4] {
     [
-        &amiss.lost,
-        &amiss.doubled,
-        &amiss.out_of_order,
-        &amiss.read_again,
+        &anomalies.lost,
+        &anomalies.doubled,
+        &anomalies.out_of_order,
+        &anomalies.read_again,
     ]
     .map(BTreeSet::len)
 }
 
 #[test]
-fn what_was_acknowledged_is_as_it_was() {
-    let mut amiss = Amiss::default();
-    amiss.look(TALK, &places(&stored()), &stored());
-    amiss.look_at_erased(TALK, &(Vec::new(), MESSAGES));
-    assert!(amiss.is_nothing(), "{amiss}");
+fn unchanged_messages_have_no_anomalies() {
+    let mut anomalies = Anomalies::default();
+    anomalies.check(CONVERSATION, &positions(&stored()), &stored());
+    anomalies.check_erased(CONVERSATION, &(Vec::new(), MESSAGES));
+    assert!(anomalies.is_empty(), "{anomalies}");
 }
 
 #[test]
-fn a_missing_a_doubled_and_a_swapped_message_are_counted_each_as_what_it_is() {
+fn missing_duplicated_and_swapped_messages_are_counted_separately() {
     assert_eq!(found_after(|shown| drop(shown.remove(1))), [1, 0, 0, 0]);
     assert_eq!(found_after(|shown| drop(shown.pop())), [1, 0, 0, 0]);
     assert_eq!(found_after(|shown| shown[2].parts.clear()), [1, 0, 0, 0]);
@@ -95,8 +95,8 @@ fn a_missing_a_doubled_and_a_swapped_message_are_counted_each_as_what_it_is() {
 }
 
 #[test]
-fn a_message_that_was_acknowledged_where_it_was_stored_again_is_doubled_and_not_out_of_order() {
-    let (mut shown, mut amiss) = (stored(), Amiss::default());
+fn duplicate_acked_at_its_second_position_is_not_out_of_order() {
+    let (mut shown, mut anomalies) = (stored(), Anomalies::default());
     let first = Message {
         id: "another".to_owned(),
         ..shown[1].clone()
@@ -104,34 +104,49 @@ fn a_message_that_was_acknowledged_where_it_was_stored_again_is_doubled_and_not_
     for message in &mut shown[1..] {
         message.seq += 1;
     }
-    let places = places(&shown);
+    let positions = positions(&shown);
     shown.insert(1, first);
-    amiss.look(TALK, &places, &shown);
-    assert_eq!((counts(&amiss), amiss.other.len()), ([0, 1, 0, 0], 0), "{amiss}");
+    anomalies.check(CONVERSATION, &positions, &shown);
+    assert_eq!(
+        (counts(&anomalies), anomalies.other.len()),
+        ([0, 1, 0, 0], 0),
+        "{anomalies}"
+    );
 }
 
 #[test]
-fn what_nobody_was_told_of_is_noticed_and_is_none_of_the_four() {
-    let (mut shown, mut amiss) = (stored(), Amiss::default());
+fn unacknowledged_message_is_reported_as_another_anomaly() {
+    let (mut shown, mut anomalies) = (stored(), Anomalies::default());
     shown[3].id = "another".to_owned();
-    amiss.look(TALK, &places(&stored()), &shown);
-    assert_eq!((counts(&amiss), amiss.other.len()), ([0; 4], 1), "{amiss}");
-    let mut unknown = places(&stored());
+    anomalies.check(CONVERSATION, &positions(&stored()), &shown);
+    assert_eq!(
+        (counts(&anomalies), anomalies.other.len()),
+        ([0; 4], 1),
+        "{anomalies}"
+    );
+    let mut unknown = positions(&stored());
     unknown.remove("Unary-0:2");
-    let mut amiss = Amiss::default();
-    amiss.look(TALK, &unknown, &stored());
-    assert_eq!((counts(&amiss), amiss.other.len()), ([0; 4], 1), "{amiss}");
+    let mut anomalies = Anomalies::default();
+    anomalies.check(CONVERSATION, &unknown, &stored());
+    assert_eq!(
+        (counts(&anomalies), anomalies.other.len()),
+        ([0; 4], 1),
+        "{anomalies}"
+    );
 }
 
 #[test]
-fn a_subscriber_that_waits_in_vain_has_lost_nothing_but_what_it_was_never_told() {
-    let found = |messages: Vec<Message>, broken_off: Option<&str>| {
-        let (mut amiss, broken_off) = (Amiss::default(), broken_off.map(str::to_owned));
-        let told = Followed { messages, broken_off };
-        amiss.look_at_told(TALK, &places(&stored()), &stored(), &told);
-        amiss
+fn timed_out_subscriber_counts_only_skipped_messages_as_lost() {
+    let found = |messages: Vec<Message>, abort_reason: Option<&str>| {
+        let (mut anomalies, abort_reason) = (Anomalies::default(), abort_reason.map(str::to_owned));
+        let received = TailRecord {
+            messages,
+            abort_reason,
+        };
+        anomalies.check_tail(CONVERSATION, &positions(&stored()), &stored(), &received);
+        anomalies
     };
-    assert!(found(stored(), None).is_nothing());
+    assert!(found(stored(), None).is_empty());
     let late = found(stored()[..2].to_vec(), Some("nothing more came"));
     assert_eq!((counts(&late), late.other.len()), ([0; 4], 1), "{late}");
     assert!(late.other[0].contains("2 of 4 messages") && late.other[0].contains("Unary-0:2"));
@@ -144,12 +159,12 @@ fn a_subscriber_that_waits_in_vain_has_lost_nothing_but_what_it_was_never_told()
 }
 
 #[test]
-fn whoever_can_be_read_after_a_fence_is_counted_once() {
-    let mut amiss = Amiss::default();
+fn conversation_readable_after_a_fence_is_counted_once() {
+    let mut anomalies = Anomalies::default();
     let shown = (vec!["some text".to_owned(), "another".to_owned()], MESSAGES - 2);
-    amiss.look_at_erased(TALK, &shown);
-    amiss.look_at_erased(TALK, &shown);
-    assert_eq!(counts(&amiss), [0, 0, 0, 1]);
-    amiss.look_at_erased("another talk", &(Vec::new(), MESSAGES - 1));
-    assert_eq!(counts(&amiss), [1, 0, 0, 1]);
+    anomalies.check_erased(CONVERSATION, &shown);
+    anomalies.check_erased(CONVERSATION, &shown);
+    assert_eq!(counts(&anomalies), [0, 0, 0, 1]);
+    anomalies.check_erased("another talk", &(Vec::new(), MESSAGES - 1));
+    assert_eq!(counts(&anomalies), [1, 0, 0, 1]);
 }

@@ -10,15 +10,15 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-pub(crate) use anomalies::Amiss;
-use anomalies::{Place, Places};
+pub(crate) use anomalies::Anomalies;
+use anomalies::{AckedPosition, AckedPositions};
 use eunoe_client::types::{Message, Part, Participant, ParticipantKind, part};
 use eunoe_client::{Client, MessageQuery, Tail, TailEvent, TailStart, input};
 use eunoe_tests::cluster::Cluster;
-use eunoe_tests::wait::{PATIENCE, until_true};
+use eunoe_tests::wait::{WAIT_TIMEOUT, until_true};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
-use writer::{Sent, WRITERS, Writer};
+use writer::{SentMessage, WRITERS, Writer};
 
 const PURPOSE: &str = "support";
 const TENANT: &str = "demo";
@@ -26,25 +26,25 @@ const TENANT: &str = "demo";
 const LATE_MAX: Duration = Duration::from_millis(100);
 /// Far more messages than are needed to trigger every effect of writing, such as log purges and filling a
 /// small disk.
-const ENOUGH: u64 = 50_000;
+const MESSAGES_MAX: u64 = 50_000;
 /// Upper bound on the duration of a writer's call, whatever its outcome.
-const LAST_CALLS: Duration = Duration::from_secs(3 * PATIENCE.as_secs());
+const LAST_CALL_TIMEOUT: Duration = Duration::from_secs(3 * WAIT_TIMEOUT.as_secs());
 
 /// Number of loads started by this process. Each has its own conversations.
 static LOADS: AtomicU64 = AtomicU64::new(0);
 
 /// The messages that a subscriber received.
-struct Followed {
+struct TailRecord {
     messages: Vec<Message>,
     /// The reason, if the subscriber stopped before the end.
-    broken_off: Option<String>,
+    abort_reason: Option<String>,
 }
 
 /// A load that runs until it is stopped.
 pub(crate) struct Load {
     progress: Progress,
-    writers: Vec<JoinHandle<Vec<Sent>>>,
-    subscribers: Vec<(String, JoinHandle<Followed>)>,
+    writers: Vec<JoinHandle<Vec<SentMessage>>>,
+    subscribers: Vec<(String, JoinHandle<TailRecord>)>,
     heads: watch::Sender<Option<BTreeMap<String, u64>>>,
 }
 
@@ -76,18 +76,18 @@ impl Progress {
 
     /// Waits for a condition that only further writes can make true. A slow load gets as much time as it
     /// needs.
-    pub(crate) async fn bring_about(&self, what: &str, mut holds: impl AsyncFnMut() -> bool) {
-        let (begun, enough) = (Instant::now(), self.acks() + ENOUGH);
+    pub(crate) async fn advance_until(&self, what: &str, mut holds: impl AsyncFnMut() -> bool) {
+        let (started, enough) = (Instant::now(), self.acks() + MESSAGES_MAX);
         while !holds().await {
-            let is_overdue = begun.elapsed() > PATIENCE && self.acks() > enough;
-            assert!(!is_overdue, "not within {ENOUGH} messages: {what}");
+            let is_overdue = started.elapsed() > WAIT_TIMEOUT && self.acks() > enough;
+            assert!(!is_overdue, "not within {MESSAGES_MAX} messages: {what}");
             self.advance(1).await;
         }
     }
 
     /// Limits all writers together to `per_second` messages per second. By default they write as fast as they
     /// can.
-    pub(crate) fn hold_to(&self, per_second: u64) {
+    pub(crate) fn limit_rate(&self, per_second: u64) {
         let per_second = u32::try_from(per_second.max(1)).expect("the rate fits in u32");
         *self.pace.lock().unwrap() = Some(Pace {
             every: Duration::from_secs(1) / per_second,
@@ -96,7 +96,7 @@ impl Progress {
     }
 
     /// Waits until the rate limit allows `messages` more messages.
-    async fn turn(&self, messages: usize) {
+    async fn wait_for_rate_limit(&self, messages: usize) {
         let messages = u32::try_from(messages).expect("the batch size fits in u32");
         let at = self.pace.lock().unwrap().as_mut().map(|pace| {
             let at = pace.next.max(Instant::now() - LATE_MAX);
@@ -113,12 +113,12 @@ impl Progress {
     }
 
     /// Stops the writers and returns what they sent.
-    async fn end(&self, writers: Vec<JoinHandle<Vec<Sent>>>) -> Vec<Sent> {
+    async fn end(&self, writers: Vec<JoinHandle<Vec<SentMessage>>>) -> Vec<SentMessage> {
         self.ended.store(true, Ordering::Relaxed);
         let mut sent = Vec::new();
-        for (writer, way) in writers.into_iter().zip(WRITERS) {
-            let ended = tokio::time::timeout(LAST_CALLS, writer).await;
-            let ended = ended.unwrap_or_else(|_| panic!("a writer hangs in its last call: {way:?}"));
+        for (writer, method) in writers.into_iter().zip(WRITERS) {
+            let ended = tokio::time::timeout(LAST_CALL_TIMEOUT, writer).await;
+            let ended = ended.unwrap_or_else(|_| panic!("a writer hangs in its last call: {method:?}"));
             sent.extend(ended.expect("the writer task finishes"));
         }
         sent
@@ -128,21 +128,21 @@ impl Progress {
 impl Load {
     /// Starts the load. Each writer has its own conversation and all share one more. Each conversation has a
     /// subscriber.
-    pub(crate) async fn begin(client: &Client) -> Self {
+    pub(crate) async fn start(client: &Client) -> Self {
         let progress = Progress::default();
         let load = LOADS.fetch_add(1, Ordering::Relaxed);
         let shared = create(client, &format!("{load}-shared")).await;
         let (mut writers, mut conversations) = (Vec::new(), vec![shared.clone()]);
-        for (number, way) in WRITERS.iter().enumerate() {
+        for (number, method) in WRITERS.iter().enumerate() {
             let own = create(client, &format!("{load}-own-{number}")).await;
             conversations.push(own.clone());
             let writer = Writer::new(
                 client,
                 &progress,
-                format!("{way:?}-{number}"),
+                format!("{method:?}-{number}"),
                 [own, shared.clone()],
             );
-            writers.push(tokio::spawn(writer.run(*way)));
+            writers.push(tokio::spawn(writer.run(*method)));
         }
         let (heads, _) = watch::channel(None);
         let mut subscribers = Vec::new();
@@ -167,80 +167,80 @@ impl Load {
 
     /// Stops the load and runs `event`. Returns the acknowledged messages that the resulting client cannot
     /// find.
-    pub(crate) async fn end_and_find_lost(self, happen: impl AsyncFnOnce() -> Client) -> BTreeSet<String> {
+    pub(crate) async fn end_and_find_lost(self, event: impl AsyncFnOnce() -> Client) -> BTreeSet<String> {
         let sent = self.progress.end(self.writers).await;
         for (_, subscriber) in &self.subscribers {
             subscriber.abort();
         }
-        let client = happen().await;
-        let mut amiss = Amiss::default();
-        for (conversation, places) in acknowledged(&sent) {
-            amiss.look(&conversation, &places, &read(&client, &conversation).await);
+        let client = event().await;
+        let mut anomalies = Anomalies::default();
+        for (conversation, positions) in acknowledged(&sent) {
+            anomalies.check(&conversation, &positions, &read(&client, &conversation).await);
         }
-        amiss.lost
+        anomalies.lost
     }
 
     /// Stops the load and asserts that the records of all writers and subscribers match the data on every
     /// node. Returns the acknowledged messages.
-    pub(crate) async fn end_and_check(self, cluster: &Cluster) -> Kept {
-        let (kept, amiss) = self.end_and_compare(cluster).await;
-        assert!(amiss.is_nothing(), "{amiss}");
-        kept
+    pub(crate) async fn end_and_check(self, cluster: &Cluster) -> StoredMessages {
+        let (retained, anomalies) = self.end_and_compare(cluster).await;
+        assert!(anomalies.is_empty(), "{anomalies}");
+        retained
     }
 
     /// Like [`Self::end_and_check`], but returns the anomalies instead of asserting.
-    pub(crate) async fn end_and_compare(self, cluster: &Cluster) -> (Kept, Amiss) {
+    pub(crate) async fn end_and_compare(self, cluster: &Cluster) -> (StoredMessages, Anomalies) {
         let sent = self.progress.end(self.writers).await;
         print_outcomes(&sent);
-        let (mut acknowledged, mut amiss) = (acknowledged(&sent), Amiss::default());
+        let (mut acknowledged, mut anomalies) = (acknowledged(&sent), Anomalies::default());
         // A majority always recovered within the call timeout, so every call must have succeeded.
         let failed = sent.iter().filter_map(|sent| sent.result.as_ref().err());
-        amiss
+        anomalies
             .other
             .extend(failed.map(|error| format!("a call failed: {error}")));
-        let (mut stored, mut kept) = (BTreeMap::new(), BTreeMap::new());
+        let (mut stored, mut retained) = (BTreeMap::new(), BTreeMap::new());
         for (conversation, _) in &self.subscribers {
-            let places = acknowledged.remove(conversation).unwrap_or_default();
-            let messages = compare_nodes(cluster, conversation, &places, &mut amiss).await;
+            let positions = acknowledged.remove(conversation).unwrap_or_default();
+            let messages = compare_nodes(cluster, conversation, &positions, &mut anomalies).await;
             stored.insert(conversation.clone(), messages);
-            kept.insert(conversation.clone(), places);
+            retained.insert(conversation.clone(), positions);
         }
         let heads = stored
             .iter()
             .map(|(id, messages)| (id.clone(), messages.len() as u64));
         self.heads.send_replace(Some(heads.collect()));
         for (conversation, subscriber) in self.subscribers {
-            let told = subscriber.await.expect("the subscriber task finishes");
-            let (places, stored) = (&kept[&conversation], &stored[&conversation]);
-            amiss.look_at_told(&conversation, places, stored, &told);
+            let received = subscriber.await.expect("the subscriber task finishes");
+            let (positions, stored) = (&retained[&conversation], &stored[&conversation]);
+            anomalies.check_tail(&conversation, positions, stored, &received);
         }
-        let kept = Kept {
+        let retained = StoredMessages {
             messages: sent.len(),
-            places: kept,
+            positions: retained,
         };
-        (kept, amiss)
+        (retained, anomalies)
     }
 }
 
 /// The messages that a load stored, which must remain unchanged.
-pub(crate) struct Kept {
+pub(crate) struct StoredMessages {
     pub(crate) messages: usize,
-    places: BTreeMap<String, Places>,
+    positions: BTreeMap<String, AckedPositions>,
 }
 
-impl Kept {
+impl StoredMessages {
     /// Whether a client reads exactly these messages.
-    pub(crate) async fn is_there(&self, client: &Client) -> bool {
-        self.compare(client).await.is_nothing()
+    pub(crate) async fn is_intact(&self, client: &Client) -> bool {
+        self.compare(client).await.is_empty()
     }
 
     /// Compares these messages with what a client reads.
-    pub(crate) async fn compare(&self, client: &Client) -> Amiss {
-        let mut amiss = Amiss::default();
-        for (conversation, places) in &self.places {
-            amiss.look(conversation, places, &read(client, conversation).await);
+    pub(crate) async fn compare(&self, client: &Client) -> Anomalies {
+        let mut anomalies = Anomalies::default();
+        for (conversation, positions) in &self.positions {
+            anomalies.check(conversation, positions, &read(client, conversation).await);
         }
-        amiss
+        anomalies
     }
 }
 
@@ -248,8 +248,8 @@ impl Kept {
 async fn compare_nodes(
     cluster: &Cluster,
     conversation: &str,
-    places: &Places,
-    amiss: &mut Amiss,
+    positions: &AckedPositions,
+    anomalies: &mut Anomalies,
 ) -> Vec<Message> {
     let mut first: Option<Vec<Message>> = None;
     for node in cluster.nodes() {
@@ -259,10 +259,10 @@ async fn compare_nodes(
         if first.as_ref() == Some(&messages) {
             continue;
         }
-        amiss.look(conversation, places, &messages);
+        anomalies.check(conversation, positions, &messages);
         if first.is_some() {
             let other = format!("node {node} differs from another node in {conversation}");
-            amiss.other.push(other);
+            anomalies.other.push(other);
         } else {
             first = Some(messages);
         }
@@ -271,20 +271,20 @@ async fn compare_nodes(
 }
 
 /// The positions of all acknowledged messages, by conversation.
-fn acknowledged(sent: &[Sent]) -> BTreeMap<String, Places> {
-    let mut acknowledged: BTreeMap<String, Places> = BTreeMap::new();
+fn acknowledged(sent: &[SentMessage]) -> BTreeMap<String, AckedPositions> {
+    let mut acknowledged: BTreeMap<String, AckedPositions> = BTreeMap::new();
     for sent in sent {
         if let Ok(ack) = &sent.result {
-            let places = acknowledged.entry(sent.conversation.clone()).or_default();
-            let place = Place::new(ack.seq, &ack.message_id, ack.time);
-            places.insert(sent.text.clone(), place);
+            let positions = acknowledged.entry(sent.conversation.clone()).or_default();
+            let position = AckedPosition::new(ack.seq, &ack.message_id, ack.time);
+            positions.insert(sent.text.clone(), position);
         }
     }
     acknowledged
 }
 
 /// Prints the outcome counts of all sent messages.
-fn print_outcomes(sent: &[Sent]) {
+fn print_outcomes(sent: &[SentMessage]) {
     let unclear = sent.iter().filter(|sent| sent.result.is_err()).count();
     let replayed = sent
         .iter()
@@ -321,9 +321,9 @@ async fn subscribe(
     mut tail: Tail,
     conversation: String,
     mut heads: watch::Receiver<Option<BTreeMap<String, u64>>>,
-) -> Followed {
+) -> TailRecord {
     let mut messages = Vec::new();
-    let broken_off = loop {
+    let abort_reason = loop {
         let head = heads
             .borrow_and_update()
             .as_ref()
@@ -345,12 +345,15 @@ async fn subscribe(
                 // The test has failed and reports the cause elsewhere.
                 break None;
             },
-            () = tokio::time::sleep(PATIENCE), if head.is_some() => {
-                break Some(format!("no message arrived for {} s", PATIENCE.as_secs()));
+            () = tokio::time::sleep(WAIT_TIMEOUT), if head.is_some() => {
+                break Some(format!("no message arrived for {} s", WAIT_TIMEOUT.as_secs()));
             }
         }
     };
-    Followed { messages, broken_off }
+    TailRecord {
+        messages,
+        abort_reason,
+    }
 }
 
 async fn read(client: &Client, conversation: &str) -> Vec<Message> {

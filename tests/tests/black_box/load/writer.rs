@@ -15,24 +15,24 @@ const WINDOW: usize = 32;
 
 /// The append method that a writer uses.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Way {
+pub(super) enum AppendMethod {
     Unary,
     Stream,
     Batch,
 }
 
-pub(super) const WRITERS: &[Way] = &[
-    Way::Unary,
-    Way::Unary,
-    Way::Unary,
-    Way::Stream,
-    Way::Stream,
-    Way::Batch,
-    Way::Batch,
+pub(super) const WRITERS: &[AppendMethod] = &[
+    AppendMethod::Unary,
+    AppendMethod::Unary,
+    AppendMethod::Unary,
+    AppendMethod::Stream,
+    AppendMethod::Stream,
+    AppendMethod::Batch,
+    AppendMethod::Batch,
 ];
 
 /// A message that a writer sent, and its result.
-pub(super) struct Sent {
+pub(super) struct SentMessage {
     pub(super) conversation: String,
     pub(super) text: String,
     pub(super) result: Result<Ack, ClientError>,
@@ -45,7 +45,7 @@ pub(super) struct Writer {
     name: String,
     conversations: [String; 2],
     next: usize,
-    sent: Vec<Sent>,
+    sent: Vec<SentMessage>,
 }
 
 impl Writer {
@@ -66,11 +66,11 @@ impl Writer {
         }
     }
 
-    pub(super) async fn run(mut self, way: Way) -> Vec<Sent> {
-        match way {
-            Way::Unary => self.unary().await,
-            Way::Stream => self.stream().await,
-            Way::Batch => self.batch().await,
+    pub(super) async fn run(mut self, method: AppendMethod) -> Vec<SentMessage> {
+        match method {
+            AppendMethod::Unary => self.unary().await,
+            AppendMethod::Stream => self.stream().await,
+            AppendMethod::Batch => self.batch().await,
         }
         self.sent
     }
@@ -83,12 +83,12 @@ impl Writer {
         input::text_message(conversation, visitor(), PURPOSE, text)
     }
 
-    fn told(&mut self, message: &MessageInput, result: Result<Ack, ClientError>) {
+    fn record(&mut self, message: &MessageInput, result: Result<Ack, ClientError>) {
         if result.is_ok() {
             self.progress.acks.fetch_add(1, Ordering::Relaxed);
         }
         let text = text_of(&message.parts).expect("the sent part is text");
-        self.sent.push(Sent {
+        self.sent.push(SentMessage {
             conversation: message.conversation_id.clone(),
             text: text.to_owned(),
             result,
@@ -97,20 +97,20 @@ impl Writer {
 
     async fn unary(&mut self) {
         while !self.progress.is_ended() {
-            self.progress.turn(1).await;
+            self.progress.wait_for_rate_limit(1).await;
             let message = self.message();
             let result = self.client.append(message.clone()).await;
-            self.told(&message, result);
+            self.record(&message, result);
         }
     }
 
     async fn batch(&mut self) {
         while !self.progress.is_ended() {
-            self.progress.turn(BATCH).await;
+            self.progress.wait_for_rate_limit(BATCH).await;
             let messages: Vec<_> = (0..BATCH).map(|_| self.message()).collect();
             let results = self.client.append_many(messages.clone()).await;
             for (message, result) in messages.iter().zip(results) {
-                self.told(message, result);
+                self.record(message, result);
             }
         }
     }
@@ -123,7 +123,7 @@ impl Writer {
         let mut stream = self.client.stream_append(options);
         let mut waiting = VecDeque::new();
         while !self.progress.is_ended() {
-            self.progress.turn(1).await;
+            self.progress.wait_for_rate_limit(1).await;
             let message = self.message();
             let pending = stream
                 .send(message.clone())
@@ -134,12 +134,12 @@ impl Writer {
                 && let Some((message, pending)) = waiting.pop_front()
             {
                 let result = pending.await;
-                self.told(&message, result);
+                self.record(&message, result);
             }
         }
         for (message, pending) in waiting {
             let result = pending.await;
-            self.told(&message, result);
+            self.record(&message, result);
         }
         stream.finish().await;
     }

@@ -21,11 +21,11 @@ async fn certified(cluster: &Cluster, authority: &Issuer<'_, KeyPair>, id: u64) 
 
 /// The operator command that adds a node. The node never runs.
 fn add(certificate: &str) -> Vec<&str> {
-    let order = "cluster add --role operator --client 127.0.0.1:1 --peer 127.0.0.1:2 --certificate";
-    order.split(' ').chain([certificate]).collect()
+    let command = "cluster add --role operator --client 127.0.0.1:1 --peer 127.0.0.1:2 --certificate";
+    command.split(' ').chain([certificate]).collect()
 }
 
-fn assert_not_judged(refused: &Value, why: &str) {
+fn assert_not_approved(refused: &Value, why: &str) {
     let message = refused["message"].as_str().unwrap();
     assert!(
         refused["reason"] == "NOT_JUDGED" && message.contains(why),
@@ -34,14 +34,14 @@ fn assert_not_judged(refused: &Value, why: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_comes_in_if_most_others_find_its_certificate_right() {
+async fn node_is_admitted_if_a_majority_approves_its_certificate() {
     let mut cluster = Cluster::start().await;
-    cluster.until_newest_rules(1).await;
-    let stranger = Issuer::new(CertificateParams::default(), KeyPair::generate().unwrap());
-    let forged = certified(&cluster, &stranger, 4).await;
+    cluster.until_newest_version(1).await;
+    let foreign_ca = Issuer::new(CertificateParams::default(), KeyPair::generate().unwrap());
+    let forged = certified(&cluster, &foreign_ca, 4).await;
     let refused = cluster.cli_refused(&add(&forged)).await;
-    assert_not_judged(&refused, "0 of 3 nodes approve the certificate");
-    assert_not_judged(&refused, "does not chain to an authority");
+    assert_not_approved(&refused, "0 of 3 nodes approve the certificate");
+    assert_not_approved(&refused, "does not chain to an authority");
 
     let own = authority(&cluster);
     let [fourth, fifth] = [
@@ -52,12 +52,12 @@ async fn a_node_comes_in_if_most_others_find_its_certificate_right() {
     cluster.cli(&add(&fourth)).await;
     // Two of the four nodes are now unresponsive.
     let refused = cluster.cli_refused(&add(&fifth)).await;
-    assert_not_judged(
+    assert_not_approved(
         &refused,
         "2 of 4 nodes approve the certificate, but the required number is 3",
     );
-    let known = cluster.status_of(1).await.nodes.into_iter();
-    assert_eq!(known.map(|node| node.id).collect::<Vec<_>>(), [1, 2, 3, 4]);
+    let members = cluster.status_of(1).await.nodes.into_iter();
+    assert_eq!(members.map(|node| node.id).collect::<Vec<_>>(), [1, 2, 3, 4]);
     cluster.restart(&[3]).await;
     until_true("the node is admitted once three members respond", async || {
         let added = cluster.eunoe(&add(&fifth)).output().await;
@@ -65,13 +65,13 @@ async fn a_node_comes_in_if_most_others_find_its_certificate_right() {
     })
     .await;
 
-    let said = report(&cluster).await;
-    let judged: Vec<_> = [0, 3, 4]
-        .map(|at| &said["nodes"][at])
+    let verified = report(&cluster).await;
+    let approvals: Vec<_> = [0, 3, 4]
+        .map(|at| &verified["nodes"][at])
         .map(|node| json!([node["id"], node["judged_by"], node["judges"]]))
         .into();
     assert_eq!(
-        judged,
+        approvals,
         [
             json!([1, null, null]),
             json!([4, [1, 2], 3]),

@@ -26,8 +26,8 @@ const TEXT_BYTES: usize = 512;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_catches_up_by_snapshot_and_a_lost_one_is_replaced() {
-    let wanted = std::env::var("EUNOE_CATCH_UP_MESSAGES");
-    let messages = wanted.map_or(MESSAGES_DEFAULT, |count| count.parse().unwrap());
+    let configured = std::env::var("EUNOE_CATCH_UP_MESSAGES");
+    let messages = configured.map_or(MESSAGES_DEFAULT, |count| count.parse().unwrap());
     let mut cluster = Cluster::start_with(Setup {
         limits: LIMITS,
         ..Setup::default()
@@ -35,27 +35,27 @@ async fn a_node_catches_up_by_snapshot_and_a_lost_one_is_replaced() {
     .await;
     let client = cluster.client(TENANT).await;
     let conversations = create(&client).await;
-    let mut written = Written::default();
-    written.write(&client, &conversations, CONVERSATIONS).await;
+    let mut writer_state = MessageWriter::default();
+    writer_state.write(&client, &conversations, CONVERSATIONS).await;
 
     let applied_before = applied(&cluster, 3).await;
     cluster.kill(3).await;
-    written.write(&client, &conversations, messages).await;
+    writer_state.write(&client, &conversations, messages).await;
     until_true("the log is purged past the stopped node's position", async || {
         is_purged_behind(&cluster, &applied_before).await
     })
     .await;
     cluster.restart(&[3]).await;
     wait_until_caught_up(&cluster, 3, 1).await;
-    let jumped = came_by_snapshot(&cluster, 3, &applied_before).await;
+    let jumped = groups_caught_up_by_snapshot(&cluster, 3, &applied_before).await;
     eprintln!("{jumped} groups caught up by snapshot");
     assert!(jumped > 0, "no group caught up by snapshot");
-    the_log_is_bounded(&cluster).await;
-    written.is_complete_on(&cluster, 3, &conversations).await;
+    assert_log_is_bounded(&cluster).await;
+    writer_state.assert_complete_on(&cluster, 3, &conversations).await;
 
     cluster.kill(2).await;
     fs::remove_dir_all(cluster.node_dir(2)).unwrap();
-    a_blank_disk_is_refused(&cluster, 2).await;
+    assert_blank_disk_is_refused(&cluster, 2).await;
     let new = cluster.add_node().await;
     assert_eq!(new, 4);
     let removal = ["cluster", "remove", "2", "--role", "operator"];
@@ -64,7 +64,9 @@ async fn a_node_catches_up_by_snapshot_and_a_lost_one_is_replaced() {
     let removed = cluster.cli(&[&removal[..], &["--lost"]].concat()).await;
     assert_eq!(removed[0]["state"], "REMOVED", "{removed:?}");
     wait_until_caught_up(&cluster, new, 1).await;
-    written.is_complete_on(&cluster, new, &conversations).await;
+    writer_state
+        .assert_complete_on(&cluster, new, &conversations)
+        .await;
     let groups = cluster.status_of(1).await.groups;
     assert!(
         groups
@@ -74,27 +76,29 @@ async fn a_node_catches_up_by_snapshot_and_a_lost_one_is_replaced() {
 
     // The new node counts towards the quorum: it forms a majority with one old node.
     cluster.kill(3).await;
-    written.write(&client, &conversations, CONVERSATIONS).await;
-    written.is_complete_on(&cluster, new, &conversations).await;
+    writer_state.write(&client, &conversations, CONVERSATIONS).await;
+    writer_state
+        .assert_complete_on(&cluster, new, &conversations)
+        .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make test-all"]
-async fn a_node_that_joined_later_is_bound_to_its_disk_like_the_first_ones() {
+async fn added_node_is_bound_to_its_disk_like_the_initial_nodes() {
     let mut cluster = Cluster::start().await;
     let new = cluster.add_node().await;
     cluster.kill(new).await;
     fs::remove_dir_all(cluster.node_dir(new)).unwrap();
-    a_blank_disk_is_refused(&cluster, new).await;
+    assert_blank_disk_is_refused(&cluster, new).await;
 }
 
 /// Counts the messages written to the conversations.
 #[derive(Default)]
-struct Written {
+struct MessageWriter {
     total: usize,
 }
 
-impl Written {
+impl MessageWriter {
     fn text(number: usize) -> String {
         format!("message number {number:>TEXT_BYTES$}")
     }
@@ -128,7 +132,7 @@ impl Written {
         }
     }
 
-    async fn is_complete_on(&self, cluster: &Cluster, node: u64, conversations: &Arc<Vec<String>>) {
+    async fn assert_complete_on(&self, cluster: &Cluster, node: u64, conversations: &Arc<Vec<String>>) {
         let client = cluster.client_of(node, TENANT).await;
         for (index, conversation) in conversations.iter().enumerate() {
             let mut query = MessageQuery::all(input::by_id(conversation), PURPOSE);
@@ -174,16 +178,16 @@ pub(crate) async fn applied(cluster: &Cluster, node: u64) -> Vec<(u32, u64)> {
 /// Whether, in some group, all running nodes have purged the entries that follow `applied`. That group's
 /// leader can then only send a snapshot.
 pub(crate) async fn is_purged_behind(cluster: &Cluster, applied: &[(u32, u64)]) -> bool {
-    let mut gone = applied.to_vec();
+    let mut purged = applied.to_vec();
     for node in cluster.alive() {
         let groups = cluster.status_of(node).await.groups;
-        gone.retain(|(id, applied)| {
+        purged.retain(|(id, applied)| {
             groups
                 .iter()
                 .any(|group| group.id == *id && group.purged > *applied)
         });
     }
-    !gone.is_empty()
+    !purged.is_empty()
 }
 
 async fn wait_until_caught_up(cluster: &Cluster, node: u64, other: u64) {
@@ -197,7 +201,11 @@ async fn wait_until_caught_up(cluster: &Cluster, node: u64, other: u64) {
 /// Counts the groups in which a node installed a snapshot. A node that caught up by entries alone has purged
 /// no further than its own snapshots. This node restarted behind the others' purge point, so its log starts
 /// with another node's snapshot.
-pub(crate) async fn came_by_snapshot(cluster: &Cluster, node: u64, applied_before: &[(u32, u64)]) -> usize {
+pub(crate) async fn groups_caught_up_by_snapshot(
+    cluster: &Cluster,
+    node: u64,
+    applied_before: &[(u32, u64)],
+) -> usize {
     let groups = cluster.status_of(node).await.groups;
     let jumped = applied_before.iter().filter(|(id, applied)| {
         groups
@@ -207,7 +215,7 @@ pub(crate) async fn came_by_snapshot(cluster: &Cluster, node: u64, applied_befor
     jumped.count()
 }
 
-async fn the_log_is_bounded(cluster: &Cluster) {
+async fn assert_log_is_bounded(cluster: &Cluster) {
     for node in cluster.alive() {
         let bytes = cluster.status_of(node).await.log_disk_bytes;
         eprintln!("node {node}: the Raft log uses {bytes} bytes");
@@ -217,7 +225,7 @@ async fn the_log_is_bounded(cluster: &Cluster) {
 
 /// Asserts that starting a node without its data fails with an error that gives the cause, and leaves nothing
 /// running.
-async fn a_blank_disk_is_refused(cluster: &Cluster, node: u64) {
+async fn assert_blank_disk_is_refused(cluster: &Cluster, node: u64) {
     let id = node.to_string();
     let mut command = cluster.eunoe(&["dev", "start-node", &id, "--timeout", "60", "--dir"]);
     let output = command.arg(cluster.dir()).output().await.unwrap();

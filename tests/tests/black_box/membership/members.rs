@@ -3,11 +3,13 @@
 
 use eunoe_client::input;
 use eunoe_tests::cluster::{Cluster, Setup};
-use eunoe_tests::wait::{PATIENCE, until, until_true};
+use eunoe_tests::wait::{WAIT_TIMEOUT, until, until_true};
 use rustix::process::Signal;
 use serde_json::Value;
 
-use crate::erasure::{PATIENT, SHORT_LEASE, TENANT, assert_intact, say, start, talk};
+use crate::erasure::{
+    SHORT_LEASE, TENANT, URGENT_REKEYS_ONLY, append_text, assert_intact, create_chat, start,
+};
 use crate::faults::partition::leader;
 
 /// The exit code of a node that was removed.
@@ -23,8 +25,8 @@ async fn refused(cluster: &Cluster, node: &str, more: &[&str]) -> String {
 }
 
 /// The voters, which must be the same in all groups.
-async fn voters(cluster: &Cluster, asked: u64) -> Vec<u64> {
-    let groups = cluster.status_of(asked).await.groups;
+async fn voters(cluster: &Cluster, queried: u64) -> Vec<u64> {
+    let groups = cluster.status_of(queried).await.groups;
     assert!(
         groups
             .iter()
@@ -33,15 +35,15 @@ async fn voters(cluster: &Cluster, asked: u64) -> Vec<u64> {
     groups[0].voters.clone()
 }
 
-fn state(answer: &[Value]) -> &str {
-    answer[0]["state"].as_str().expect("a state")
+fn state(output: &[Value]) -> &str {
+    output[0]["state"].as_str().expect("a state")
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_removal_that_the_others_could_not_do_without_is_refused_and_a_removed_node_learns_of_it() {
+async fn unsafe_removal_is_refused_and_a_removed_node_learns_of_its_removal() {
     let mut cluster = start(SHORT_LEASE).await;
     let client = cluster.client(TENANT).await;
-    let id = talk(&client, "anna").await;
+    let id = create_chat(&client, "anna").await;
     assert_eq!(refused(&cluster, "2", &[]).await, "NO_SPARE");
     cluster.kill(3).await;
     // Nodes 1 and 3 would have no responsive majority, whatever the operator allows.
@@ -63,10 +65,10 @@ async fn a_removal_that_the_others_could_not_do_without_is_refused_and_a_removed
 
     // On the first start it learns of its removal from the others. On the second it already knows.
     for _ in 0..2 {
-        let (mut child, _) = cluster.start_here(3).await;
-        let ended = tokio::time::timeout(PATIENCE, child.wait()).await;
+        let (mut child, _) = cluster.start_as_child(3).await;
+        let status = tokio::time::timeout(WAIT_TIMEOUT, child.wait()).await;
         assert_eq!(
-            ended.expect("the removed node exits").unwrap().code(),
+            status.expect("the removed node exits").unwrap().code(),
             Some(REMOVED)
         );
         assert!(
@@ -89,25 +91,25 @@ async fn a_removal_that_the_others_could_not_do_without_is_refused_and_a_removed
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make test-all"]
-async fn a_removal_that_stopped_halfway_keeps_others_from_leaving_until_it_is_finished() {
+async fn interrupted_removal_blocks_other_removals_until_it_is_finished() {
     let cluster = Cluster::start_with(Setup {
         nodes: 4,
-        arguments: PATIENT,
+        arguments: URGENT_REKEYS_ONLY,
         ..Setup::default()
     })
     .await;
     let client = cluster.client(TENANT).await;
-    let id = talk(&client, "anna").await;
+    let id = create_chat(&client, "anna").await;
     // Remove the control group's leader, so that another node takes over during the removal.
     let leaving = until("the control group has a leader", async || {
         leader(&cluster, 1).await
     })
     .await;
-    let asked = if leaving == 1 { 2 } else { 1 };
+    let queried = if leaving == 1 { 2 } else { 1 };
     let name = leaving.to_string();
     let mut first = cluster.eunoe(&removal(&name, &[])).spawn().expect("start eunoe");
     until_true("the node is marked as leaving", async || {
-        let nodes = cluster.status_of(asked).await.nodes;
+        let nodes = cluster.status_of(queried).await.nodes;
         let node = nodes.iter().find(|node| node.id == leaving);
         node.is_some_and(|node| node.state().as_str_name() == "NODE_STATE_LEAVING")
     })
@@ -119,11 +121,11 @@ async fn a_removal_that_stopped_halfway_keeps_others_from_leaving_until_it_is_fi
     let other = cluster
         .nodes()
         .into_iter()
-        .find(|node| ![leaving, asked].contains(node));
+        .find(|node| ![leaving, queried].contains(node));
     let other = other.expect("the cluster has four nodes").to_string();
     let reason = refused(&cluster, &other, &["--allow-no-spare"]).await;
     assert_eq!(reason, "REMOVAL_UNDER_WAY");
-    say(&client, &id, "anna", "still here").await.unwrap();
+    append_text(&client, &id, "anna", "still here").await.unwrap();
 
     process.signal(Signal::CONT);
     let removed = until("the removal is finished", async || {
@@ -141,7 +143,7 @@ async fn a_removal_that_stopped_halfway_keeps_others_from_leaving_until_it_is_fi
         .into_iter()
         .filter(|node| *node != leaving)
         .collect();
-    assert_eq!(voters(&cluster, asked).await, left);
+    assert_eq!(voters(&cluster, queried).await, left);
     let page = client
         .get_conversation(input::by_id(&id), crate::erasure::PURPOSE)
         .await
@@ -152,9 +154,9 @@ async fn a_removal_that_stopped_halfway_keeps_others_from_leaving_until_it_is_fi
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make test-all"]
 async fn the_root_is_replaced_on_demand_and_once() {
-    let cluster = start(PATIENT).await;
+    let cluster = start(URGENT_REKEYS_ONLY).await;
     let client = cluster.client(TENANT).await;
-    let id = talk(&client, "anna").await;
+    let id = create_chat(&client, "anna").await;
     let before = cluster.status_of(1).await.epoch;
     let rotate = ["cluster", "rotate-root", "--role", "operator"];
     let rotated = cluster.cli(&rotate).await;
@@ -166,9 +168,11 @@ async fn the_root_is_replaced_on_demand_and_once() {
     assert_eq!(rotated[0]["pages_left"], 0);
     let epoch = rotated[0]["epoch"].as_u64().unwrap();
     assert!(epoch > before + 1);
-    let named = before.to_string();
+    let old_epoch = before.to_string();
     for _ in 0..2 {
-        let again = cluster.cli(&[&rotate[..], &["--epoch", &named]].concat()).await;
+        let again = cluster
+            .cli(&[&rotate[..], &["--epoch", &old_epoch]].concat())
+            .await;
         assert_eq!(again[0]["epoch"], epoch, "the root was replaced twice");
     }
     // No vault keeps a share of the old root.

@@ -8,17 +8,20 @@ use eunoe_client::{ClientError, Outcome, input};
 use eunoe_proto::chat::chat_service_client::ChatServiceClient;
 use eunoe_proto::chat::{AppendMessageRequest, ListMessagesRequest};
 use eunoe_tests::cluster::Cluster;
-use eunoe_tests::wait::PATIENCE;
+use eunoe_tests::wait::WAIT_TIMEOUT;
 use tonic::codegen::http::Uri;
 use tonic::{Response, Status};
 
-use crate::erasure::{MESSAGES, PATIENT, PURPOSE, TENANT, shown, start, talk, until_shared_among, visitor};
-use crate::faults::partition::{impatient, until_it_holds_no_keys};
+use crate::erasure::{
+    MESSAGES, PURPOSE, TENANT, URGENT_REKEYS_ONLY, create_chat, read_conversation, start, until_shared_among,
+    visitor,
+};
+use crate::faults::partition::{short_timeout_client, until_it_holds_no_keys};
 use crate::load::{Load, Progress};
 use crate::security::bad_calls::caller::{Address, Caller, Http, Identity};
 
 /// The one node of three that keeps running.
-const LEFT: u64 = 1;
+const SURVIVOR: u64 = 1;
 /// Number of acknowledged messages that count as evidence of progress.
 const ADVANCE: u64 = 1_000;
 
@@ -38,8 +41,8 @@ fn calls_to(cluster: &Cluster, node: u64) -> ChatServiceClient<Http> {
 
 /// The error that a call fails with.
 async fn refusal<T>(call: impl Future<Output = Result<Response<T>, Status>>) -> ClientError {
-    let answered = tokio::time::timeout(PATIENCE, call).await;
-    let refused = answered.expect("the node responds").err();
+    let result = tokio::time::timeout(WAIT_TIMEOUT, call).await;
+    let refused = result.expect("the node responds").err();
     refused
         .expect("an isolated node serves no reads or writes")
         .into()
@@ -47,8 +50,8 @@ async fn refusal<T>(call: impl Future<Output = Result<Response<T>, Status>>) -> 
 
 /// Asserts that the remaining node rejects reads and writes with the right reasons, first while it has its
 /// keys and then without them. Returns the error of the write made while it had them.
-async fn refuses(cluster: &Cluster, progress: &Progress, message: &MessageInput) -> ClientError {
-    let mut node = calls_to(cluster, LEFT);
+async fn assert_rejects_calls(cluster: &Cluster, progress: &Progress, message: &MessageInput) -> ClientError {
+    let mut node = calls_to(cluster, SURVIVOR);
     let id = &message.conversation_id;
     let read = ListMessagesRequest {
         tenant: TENANT.to_owned(),
@@ -68,7 +71,13 @@ async fn refuses(cluster: &Cluster, progress: &Progress, message: &MessageInput)
     let is_named = matches!(&*unwritten.reason, "NO_LEADER" | "OUTCOME_UNKNOWN");
     assert!(is_named, "{unwritten}");
 
-    until_it_holds_no_keys(cluster, LEFT, &impatient(cluster, LEFT).await, id).await;
+    until_it_holds_no_keys(
+        cluster,
+        SURVIVOR,
+        &short_timeout_client(cluster, SURVIVOR).await,
+        id,
+    )
+    .await;
     let sealed = [
         refusal(node.list_messages(read)).await,
         refusal(node.append_message(write)).await,
@@ -82,22 +91,22 @@ async fn refuses(cluster: &Cluster, progress: &Progress, message: &MessageInput)
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make test-all"]
-async fn a_node_alone_acknowledges_nothing_and_with_the_others_back_nothing_acknowledged_is_missing() {
-    let mut cluster = start(PATIENT).await;
+async fn minority_acks_nothing_and_no_acked_message_is_lost_after_recovery() {
+    let mut cluster = start(URGENT_REKEYS_ONLY).await;
     until_shared_among(&cluster, &[1, 2, 3]).await;
     let client = cluster.client(TENANT).await;
-    let anna = talk(&client, "anna").await;
+    let anna = create_chat(&client, "anna").await;
     let message = MessageInput {
         request_id: "anyone".to_owned(),
         ..input::text_message(&anna, visitor("anna"), PURPOSE, "Is anyone there?")
     };
-    let load = Load::begin(&client).await;
+    let load = Load::start(&client).await;
     let progress = load.progress();
     progress.advance(ADVANCE).await;
     for node in [2, 3] {
         cluster.kill(node).await;
     }
-    let refused = refuses(&cluster, &progress, &message).await;
+    let refused = assert_rejects_calls(&cluster, &progress, &message).await;
 
     // Restart the nodes on their own disks, in any order. Two of three are enough.
     for node in [3, 2] {
@@ -112,5 +121,8 @@ async fn a_node_alone_acknowledges_nothing_and_with_the_others_back_nothing_ackn
         "a message was stored although it was rejected as having no effect"
     );
     assert_eq!(ack.seq, MESSAGES + 1);
-    assert_eq!(shown(&client, &anna).await.0.len() as u64, MESSAGES + 1);
+    assert_eq!(
+        read_conversation(&client, &anna).await.0.len() as u64,
+        MESSAGES + 1
+    );
 }

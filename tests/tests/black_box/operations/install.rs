@@ -7,17 +7,17 @@ use tokio::process::Command;
 
 #[tokio::test]
 #[ignore = "for make test-all"]
-async fn three_machines_are_installed_extended_and_upgraded_as_the_page_says() {
+async fn three_machines_are_installed_extended_and_upgraded_as_documented() {
     let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scripts/rehearse-install.sh");
     let output = Command::new(script)
-        .arg(programs::folder())
+        .arg(programs::dir())
         .kill_on_drop(true)
         .output()
         .await;
     let output = output.expect("run the script");
-    let (said, errors) = (
+    let (stdout, errors) = (
         String::from_utf8_lossy(&output.stdout),
         String::from_utf8_lossy(&output.stderr),
     );
-    assert!(output.status.success(), "{said}\n{errors}");
+    assert!(output.status.success(), "{stdout}\n{errors}");
 }

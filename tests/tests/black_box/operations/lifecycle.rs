@@ -5,7 +5,7 @@ use std::fs;
 use eunoe_client::types::{MessageInput, ParticipantKind};
 use eunoe_client::{Client, ClientError, ErrorCode, Retry, Tail, TailStart, input};
 use eunoe_tests::cluster::{Cluster, Setup, connect};
-use eunoe_tests::wait::{PATIENCE, until, until_true};
+use eunoe_tests::wait::{WAIT_TIMEOUT, until, until_true};
 use rustix::process::Signal;
 
 use crate::load::Load;
@@ -52,23 +52,23 @@ async fn one_node_is_a_whole_cluster_and_survives_a_kill() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_that_is_asked_to_end_hands_over_its_groups_and_exits_with_0() {
+async fn terminated_node_transfers_leadership_and_exits_with_0() {
     let mut cluster = Cluster::start().await;
     let client = cluster.client(TENANT).await;
-    let load = Load::begin(&client).await;
+    let load = Load::start(&client).await;
     for node in cluster.nodes() {
         cluster.terminate(node).await;
-        let (mut child, process) = cluster.start_here(node).await;
+        let (mut child, process) = cluster.start_as_child(node).await;
         let led = until("a node leads a group", async || {
-            let leads = leads(&cluster, node).await;
-            (!leads.is_empty()).then_some(leads)
+            let led_groups = led_groups(&cluster, node).await;
+            (!led_groups.is_empty()).then_some(led_groups)
         })
         .await;
         load.progress().advance(100).await;
 
         process.signal(Signal::TERM);
-        let ended = tokio::time::timeout(PATIENCE, child.wait()).await;
-        let status = ended.expect("the node exits after SIGTERM").unwrap();
+        let exit = tokio::time::timeout(WAIT_TIMEOUT, child.wait()).await;
+        let status = exit.expect("the node exits after SIGTERM").unwrap();
         assert_eq!(status.code(), Some(0), "{status}");
         let other = cluster.alive()[0];
         let groups = cluster.status_of(other).await.groups;
@@ -86,7 +86,7 @@ async fn a_node_that_is_asked_to_end_hands_over_its_groups_and_exits_with_0() {
 }
 
 /// The groups that the node reports that it leads. Empty while it does not respond.
-async fn leads(cluster: &Cluster, node: u64) -> Vec<u32> {
+async fn led_groups(cluster: &Cluster, node: u64) -> Vec<u32> {
     let operator = connect(cluster.context("operator", "", Some(node))).await;
     let Ok(status) = operator.cluster().status().await else {
         return Vec::new();
@@ -97,7 +97,7 @@ async fn leads(cluster: &Cluster, node: u64) -> Vec<u32> {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make test-all"]
-async fn a_node_that_knows_no_majority_is_not_ready_until_it_does() {
+async fn node_is_not_ready_without_a_quorum() {
     let mut cluster = Cluster::start().await;
     assert!(cluster.readiness(1).await.0);
     for node in [2, 3] {
@@ -121,26 +121,26 @@ async fn a_node_that_knows_no_majority_is_not_ready_until_it_does() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make test-all"]
-async fn a_node_that_starts_alone_calls_no_share_lost_and_nobody_who_is_gone_a_leader() {
+async fn isolated_node_reports_no_lost_shares_and_no_stale_leaders() {
     let cluster = Cluster::start().await;
     // A graceful shutdown transfers leadership, so the node last knew the others as leaders.
     cluster.terminate(1).await;
     for node in [2, 3] {
         cluster.kill(node).await;
     }
-    let (_alone, _) = cluster.start_here(1).await;
+    let (_child, _) = cluster.start_as_child(1).await;
     let operator = cluster.operator_of(1).await;
     let status = until("the node has replayed its Raft log", async || {
         let status = operator.cluster().status().await.ok()?;
         (status.nodes.len() == 3 && status.root.is_some()).then_some(status)
     })
     .await;
-    let kept: Vec<_> = status
+    let shares: Vec<_> = status
         .nodes
         .iter()
         .map(|node| (node.reachable, node.share_kept))
         .collect();
-    assert_eq!(kept, [(true, None), (false, None), (false, None)]);
+    assert_eq!(shares, [(true, None), (false, None), (false, None)]);
     let leaders: Vec<_> = status.groups.iter().map(|group| group.leader).collect();
     assert!(
         !leaders.contains(&Some(2)) && !leaders.contains(&Some(3)),
@@ -152,7 +152,7 @@ async fn a_node_that_starts_alone_calls_no_share_lost_and_nobody_who_is_gone_a_l
 async fn tail(client: &Client, conversation: &str) -> Result<Tail, ClientError> {
     let name = input::by_id(conversation);
     let mut tail = client.tail(name, PURPOSE, TailStart::AfterSeq(0)).await?;
-    let first = tokio::time::timeout(PATIENCE, tail.next()).await;
+    let first = tokio::time::timeout(WAIT_TIMEOUT, tail.next()).await;
     first
         .expect("the tail yields an event")
         .expect("the tail stays open")?;
@@ -161,7 +161,7 @@ async fn tail(client: &Client, conversation: &str) -> Result<Tail, ClientError> 
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make test-all"]
-async fn a_caller_has_so_many_tails_and_gives_their_places_back() {
+async fn tails_are_limited_per_tenant_and_closing_one_frees_its_permit() {
     let cluster = Cluster::start_with(Setup {
         nodes: 1,
         limits: "tails_per_tenant = 2",
@@ -200,7 +200,7 @@ async fn a_caller_has_so_many_tails_and_gives_their_places_back() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make test-all"]
-async fn more_than_the_quota_is_refused_with_a_time_to_come_back() {
+async fn calls_above_the_quota_are_refused_with_a_retry_delay() {
     let cluster = Cluster::start_with(Setup {
         limits: "tenant_messages_per_second = 2",
         ..Setup::default()
@@ -253,9 +253,9 @@ async fn a_node_that_lost_its_log_does_not_start() {
         if is_there {
             fs::create_dir(&log).unwrap();
         }
-        let (mut child, _process) = cluster.start_here(2).await;
-        let ended = tokio::time::timeout(PATIENCE, child.wait()).await;
-        assert!(!ended.expect("the node exits").unwrap().success());
+        let (mut child, _process) = cluster.start_as_child(2).await;
+        let exit = tokio::time::timeout(WAIT_TIMEOUT, child.wait()).await;
+        assert!(!exit.expect("the node exits").unwrap().success());
         assert!(
             cluster.log(2).contains("this node has run before"),
             "{}",

@@ -55,12 +55,12 @@ async fn traces_cross_nodes_and_metrics_are_as_documented() {
     let file = file.to_str().unwrap();
     let imported = cluster.cli(&["import", file, "--tenant", TENANT]).await.remove(0);
     let conversation = conversation(&cluster.client(TENANT).await).await;
-    let (quiet, mut appended) = (
+    let (unsampled, mut appended) = (
         "ffffffffffffffffffffffffffffff01",
         imported["messages"].as_f64().unwrap(),
     );
     for node in cluster.nodes() {
-        append(&in_trace(&cluster, node, quiet, "00").await, &conversation).await;
+        append(&in_trace(&cluster, node, unsampled, "00").await, &conversation).await;
         append(
             &in_trace(&cluster, node, &trace_id(node), "01").await,
             &conversation,
@@ -78,15 +78,15 @@ async fn traces_cross_nodes_and_metrics_are_as_documented() {
 
     let mut forwarded = 0;
     for node in cluster.nodes() {
-        forwarded += usize::from(the_trace_is_whole(&collector, node).await);
+        forwarded += usize::from(assert_trace_is_complete(&collector, node).await);
     }
     assert!(
         forwarded >= 2,
         "one node of three leads the group, the others forward"
     );
-    the_error_is_traced(&collector, error.code).await;
+    assert_error_is_traced(&collector, error.code).await;
     assert!(
-        collector.trace(quiet).is_empty(),
+        collector.trace(unsampled).is_empty(),
         "a trace was exported although its caller did not sample it"
     );
     assert!(
@@ -98,15 +98,15 @@ async fn traces_cross_nodes_and_metrics_are_as_documented() {
     );
 
     for node in cluster.nodes() {
-        all_metrics_arrive(&collector, &documented(), node).await;
+        assert_all_metrics_arrive(&collector, &documented(), node).await;
     }
-    prometheus_reads_the_same(&cluster, appended).await;
+    assert_prometheus_metrics(&cluster, appended).await;
     drop(client);
     cluster.stop().await;
 }
 
 /// Checks the spans of an append through `node`. Returns whether another node was the leader.
-async fn the_trace_is_whole(collector: &Collector, node: u64) -> bool {
+async fn assert_trace_is_complete(collector: &Collector, node: u64) -> bool {
     let id = trace_id(node);
     let find = |spans: &[SentSpan], name: &str| spans.iter().find(|sent| sent.span.name == name).cloned();
     let (spans, call, propose) = until("the spans of an append arrive", async || {
@@ -134,8 +134,8 @@ async fn the_trace_is_whole(collector: &Collector, node: u64) -> bool {
     );
     // The forwarded span ends before the span that waits for it, but is exported by another node and may
     // arrive later.
-    let leads = leader_of_traced_group(collector, &propose).await;
-    let Some(leader) = leads.filter(|leader| *leader != node.to_string()) else {
+    let group_leader = leader_of_traced_group(collector, &propose).await;
+    let Some(leader) = group_leader.filter(|leader| *leader != node.to_string()) else {
         return false;
     };
     let forwarded = until("the leader's span arrives", async || {
@@ -160,7 +160,7 @@ async fn leader_of_traced_group(collector: &Collector, propose: &SentSpan) -> Op
     .await
 }
 
-async fn the_error_is_traced(collector: &Collector, code: ErrorCode) {
+async fn assert_error_is_traced(collector: &Collector, code: ErrorCode) {
     assert_eq!(code, ErrorCode::InvalidArgument);
     let id = trace_id(99);
     until_true("the span of a refused call arrives", async || {
@@ -181,29 +181,29 @@ async fn the_error_is_traced(collector: &Collector, code: ErrorCode) {
 }
 
 /// A row of the metrics documentation.
-struct Documented {
+struct DocumentedMetric {
     name: String,
     kind: String,
     labels: BTreeSet<String>,
 }
 
-fn documented() -> Vec<Documented> {
+fn documented() -> Vec<DocumentedMetric> {
     let file = eunoe_tests::workspace_root().join("docs/operations/metrics.md");
     let text = fs::read_to_string(file).unwrap();
     let rows = text.lines().filter(|line| line.starts_with("| `eunoe_"));
     let rows: Vec<_> = rows
         .map(|row| {
             let cells: Vec<&str> = row.trim_matches('|').split('|').map(str::trim).collect();
-            let words = |cell: &str| {
+            let tokens = |cell: &str| {
                 cell.split([',', ' ', '`'])
-                    .filter(|word| !word.is_empty())
+                    .filter(|token| !token.is_empty())
                     .map(str::to_owned)
                     .collect()
             };
-            Documented {
+            DocumentedMetric {
                 name: cells[0].trim_matches('`').to_owned(),
                 kind: cells[1].to_owned(),
-                labels: words(cells[3]),
+                labels: tokens(cells[3]),
             }
         })
         .collect();
@@ -234,7 +234,7 @@ const ONLY_ON_SOME: [&str; 3] = [
     "eunoe_read_barrier_duration_seconds",
 ];
 
-async fn all_metrics_arrive(collector: &Collector, documented: &[Documented], node: u64) {
+async fn assert_all_metrics_arrive(collector: &Collector, documented: &[DocumentedMetric], node: u64) {
     let node = node.to_string();
     let expected = documented.iter().map(|row| row.name.as_str());
     let expected: BTreeSet<&str> = expected
@@ -259,7 +259,7 @@ async fn all_metrics_arrive(collector: &Collector, documented: &[Documented], no
     }
 }
 
-async fn prometheus_reads_the_same(cluster: &Cluster, appended: f64) {
+async fn assert_prometheus_metrics(cluster: &Cluster, appended: f64) {
     let documented = documented();
     let (mut leaders, mut messages, mut calls, mut refusals, mut barriers) = (0.0, 0.0, 0.0, 0.0, 0.0);
     for node in cluster.nodes() {
@@ -303,7 +303,7 @@ async fn prometheus_reads_the_same(cluster: &Cluster, appended: f64) {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make test-all"]
-async fn a_collector_that_is_gone_stalls_nothing() {
+async fn unavailable_collector_stalls_nothing() {
     let collector = Collector::start();
     let cluster = Cluster::start_with(Setup {
         nodes: 1,

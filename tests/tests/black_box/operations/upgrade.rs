@@ -8,7 +8,9 @@ use eunoe_client::erasure_types::ErasureState;
 use eunoe_tests::cluster::{Cluster, Setup};
 use eunoe_tests::wait::until_true;
 
-use crate::erasure::{TENANT, assert_erased, assert_intact, by_all, erase, subject, talk};
+use crate::erasure::{
+    TENANT, assert_erased, assert_intact, create_chat, erase, subject, until_no_node_missing,
+};
 use crate::load::Load;
 
 /// The variable that names the previous release's `eunoed`, which `scripts/upgrade.sh` builds. If it is
@@ -24,11 +26,11 @@ pub(crate) fn run_from_now_on(link: &Path, program: &Path) {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make test-all"]
-async fn nodes_of_the_next_release_take_over_under_load_and_then_its_commands_are_used() {
-    let present = Setup::default().eunoed;
-    let folder = tempfile::tempdir().unwrap();
-    let link = folder.path().join("eunoed");
-    let before = env::var_os(BEFORE).map_or_else(|| present.clone(), PathBuf::from);
+async fn rolling_upgrade_under_load_enables_the_new_cluster_version() {
+    let current = Setup::default().eunoed;
+    let dir = tempfile::tempdir().unwrap();
+    let link = dir.path().join("eunoed");
+    let before = env::var_os(BEFORE).map_or_else(|| current.clone(), PathBuf::from);
     run_from_now_on(&link, &before);
     let mut cluster = Cluster::start_with(Setup {
         eunoed: link.clone(),
@@ -36,16 +38,19 @@ async fn nodes_of_the_next_release_take_over_under_load_and_then_its_commands_ar
     })
     .await;
     let client = cluster.client(TENANT).await;
-    let (anna, bert) = (talk(&client, "anna").await, talk(&client, "bert").await);
+    let (anna, bert) = (
+        create_chat(&client, "anna").await,
+        create_chat(&client, "bert").await,
+    );
     let erased = erase(&client, subject("anna", true)).await;
     // Commands that replicas of the new release must still be able to apply.
     let other = erase(&client, subject("bert", false)).await;
     client.erasures().cancel(&other.id).await.unwrap();
-    by_all(&client, &erased.id).await;
+    until_no_node_missing(&client, &erased.id).await;
 
-    let load = Load::begin(&client).await;
+    let load = Load::start(&client).await;
     load.progress().advance(1_000).await;
-    run_from_now_on(&link, &present);
+    run_from_now_on(&link, &current);
     for node in 1..=3 {
         cluster.terminate(node).await;
         load.progress().advance(1_000).await;
@@ -61,7 +66,7 @@ async fn nodes_of_the_next_release_take_over_under_load_and_then_its_commands_ar
     load.end_and_check(&cluster).await;
     let again = erase(&client, subject("bert", true)).await;
     assert!(again.state() >= ErasureState::Fenced);
-    by_all(&client, &again.id).await;
+    until_no_node_missing(&client, &again.id).await;
     for node in 1..=3 {
         assert_erased(&cluster.client_of(node, TENANT).await, &bert).await;
     }

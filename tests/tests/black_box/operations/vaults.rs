@@ -15,11 +15,11 @@ use std::fs;
 
 use eunoe_client::cluster_types::NodeState;
 use eunoe_tests::cluster::{Cluster, Setup};
-use eunoe_tests::wait::{PATIENCE, until_true};
+use eunoe_tests::wait::{WAIT_TIMEOUT, until_true};
 
 use crate::erasure::{
-    PATIENT, TENANT, assert_erased, assert_intact, erase, in_full, shown, start, subject, talk,
-    until_shared_among,
+    TENANT, URGENT_REKEYS_ONLY, assert_erased, assert_intact, create_chat, erase, read_conversation, start,
+    subject, until_full_grade, until_shared_among,
 };
 use crate::load::Load;
 use openbao::OpenBao;
@@ -35,11 +35,11 @@ const PACE: u64 = 200;
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make test-all"]
 async fn a_cluster_with_vaults_of_all_kinds_destroys_starts_cold_and_survives_the_loss_of_one() {
-    let place = tempfile::tempdir().unwrap();
-    let (token, mut server) = (Token::new(place.path().to_owned()), OpenBao::start());
+    let temp_dir = tempfile::tempdir().unwrap();
+    let (token, mut server) = (Token::new(temp_dir.path().to_owned()), OpenBao::start());
     let mut cluster = Cluster::start_with(Setup {
-        arguments: PATIENT,
-        tables_of: BTreeMap::from([(TOKEN, of_token(&token)), (SERVER, of_server(&server))]),
+        arguments: URGENT_REKEYS_ONLY,
+        tables_of: BTreeMap::from([(TOKEN, token_config(&token)), (SERVER, server_config(&server))]),
         environment: vec![("SOFTHSM2_CONF", token.settings())],
         ..Setup::default()
     })
@@ -48,13 +48,19 @@ async fn a_cluster_with_vaults_of_all_kinds_destroys_starts_cold_and_survives_th
         let nodes = cluster.status_of(3).await.nodes.into_iter();
         nodes.map(|node| (node.id, node.vault_class)).collect::<Vec<_>>()
     };
-    let said = classes(&cluster).await;
-    assert_eq!(said[..2], [(1, "delegated".to_owned()), (2, "test".to_owned())]);
+    let reported = classes(&cluster).await;
+    assert_eq!(
+        reported[..2],
+        [(1, "delegated".to_owned()), (2, "test".to_owned())]
+    );
 
     let client = cluster.client(TENANT).await;
-    let (anna, bert) = (talk(&client, "anna").await, talk(&client, "bert").await);
+    let (anna, bert) = (
+        create_chat(&client, "anna").await,
+        create_chat(&client, "bert").await,
+    );
     let erasure = erase(&client, subject("anna", true)).await;
-    in_full(&client, &erasure.id).await;
+    until_full_grade(&client, &erasure.id).await;
     assert_eq!(
         server.keys().len(),
         1,
@@ -65,9 +71,9 @@ async fn a_cluster_with_vaults_of_all_kinds_destroys_starts_cold_and_survives_th
     cluster.kill_all().await;
     cluster.restart(&nodes).await;
     for node in nodes {
-        let of_node = cluster.client_of(node, TENANT).await;
-        assert_erased(&of_node, &anna).await;
-        assert_intact(&of_node, &bert).await;
+        let node_client = cluster.client_of(node, TENANT).await;
+        assert_erased(&node_client, &anna).await;
+        assert_intact(&node_client, &bert).await;
     }
 
     // The shares of the other two nodes are enough, even for a node that is starting.
@@ -81,15 +87,18 @@ async fn a_cluster_with_vaults_of_all_kinds_destroys_starts_cold_and_survives_th
         (&refused["reason"], &refused["outcome"]),
         (&"TOO_FEW_SHARES".into(), &"no_effect".into())
     );
-    let said = refused["message"].as_str().expect("a message");
-    assert!(said.contains("vaults of nodes 1, 2 do not"), "{said}");
+    let reported = refused["message"].as_str().expect("a message");
+    assert!(reported.contains("vaults of nodes 1, 2 do not"), "{reported}");
     cluster.restart(&[TOKEN]).await;
-    let of_node = cluster.client_of(TOKEN, TENANT).await;
-    assert_eq!(shown(&of_node, &anna).await.0, Vec::<String>::new());
-    assert_intact(&of_node, &bert).await;
+    let node_client = cluster.client_of(TOKEN, TENANT).await;
+    assert_eq!(
+        read_conversation(&node_client, &anna).await.0,
+        Vec::<String>::new()
+    );
+    assert_intact(&node_client, &bert).await;
 }
 
-fn of_token(token: &Token) -> String {
+fn token_config(token: &Token) -> String {
     let options = token.options();
     format!(
         "[vault]\nkind = \"pkcs11\"\nmodule = \"{}\"\ntoken_label = \"{}\"\npin_file = \"{}\"\n",
@@ -99,7 +108,7 @@ fn of_token(token: &Token) -> String {
     )
 }
 
-fn of_server(server: &OpenBao) -> String {
+fn server_config(server: &OpenBao) -> String {
     format!(
         "[vault]\nkind = \"transit\"\naddress = \"{}\"\ntoken_file = \"{}\"\n",
         server.address,
@@ -116,9 +125,9 @@ async fn losses_left(cluster: &Cluster) -> Option<u64> {
 
 /// Asserts that a node that lost its vault exits at start-up instead of creating an empty vault unnoticed.
 async fn assert_does_not_start(cluster: &Cluster, node: u64) {
-    let (mut child, _process) = cluster.start_here(node).await;
-    let ended = tokio::time::timeout(PATIENCE, child.wait()).await;
-    assert!(!ended.expect("the node exits").unwrap().success());
+    let (mut child, _process) = cluster.start_as_child(node).await;
+    let exit = tokio::time::timeout(WAIT_TIMEOUT, child.wait()).await;
+    assert!(!exit.expect("the node exits").unwrap().success());
     let log = cluster.log(node);
     assert!(log.contains("there is no vault at"), "{log}");
 }
@@ -141,11 +150,11 @@ async fn assert_does_not_leave(cluster: &Cluster, id: &str) {
 /// Deletes the vaults of running nodes and follows "A vault is lost" in docs/operations/vaults.md, under
 /// write load. `left` is the number of further tolerated losses that the procedure's first step must show.
 async fn lose_and_replace(lost: &[u64], left: Option<u64>) {
-    let mut cluster = start(PATIENT).await;
+    let mut cluster = start(URGENT_REKEYS_ONLY).await;
     until_shared_among(&cluster, &[1, 2, 3]).await;
-    let load = Load::begin(&cluster.client(TENANT).await).await;
+    let load = Load::start(&cluster.client(TENANT).await).await;
     let progress = load.progress();
-    progress.hold_to(PACE);
+    progress.limit_rate(PACE);
     for node in lost {
         fs::remove_file(cluster.data_dir(*node).join("vault")).unwrap();
     }
@@ -177,27 +186,27 @@ async fn lose_and_replace(lost: &[u64], left: Option<u64>) {
     })
     .await;
     progress.advance(PACE).await;
-    let kept = load.end_and_check(&cluster).await;
+    let stored = load.end_and_check(&cluster).await;
 
     // Restarting is safe now. With the root in no node's memory, reading the data back requires the vaults.
     let nodes = cluster.nodes();
     cluster.kill_all().await;
     cluster.restart(&nodes).await;
     for node in nodes {
-        let of_node = cluster.client_of(node, TENANT).await;
+        let node_client = cluster.client_of(node, TENANT).await;
         assert!(
-            kept.is_there(&of_node).await,
+            stored.is_intact(&node_client).await,
             "node {node} has different messages"
         );
     }
     let client = cluster.client(TENANT).await;
-    let anna = talk(&client, "anna").await;
+    let anna = create_chat(&client, "anna").await;
     assert_intact(&client, &anna).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make test-all"]
-async fn a_node_whose_vault_is_lost_is_replaced_as_the_page_says_and_nothing_is_missing() {
+async fn node_with_a_lost_vault_is_replaced_as_documented_without_data_loss() {
     lose_and_replace(&[3], Some(0)).await;
 }
 
@@ -205,6 +214,6 @@ async fn a_node_whose_vault_is_lost_is_replaced_as_the_page_says_and_nothing_is_
 /// in memory.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make test-all"]
-async fn two_lost_vaults_of_three_are_made_up_for_as_the_page_says_and_nothing_is_missing() {
+async fn two_lost_vaults_of_three_are_replaced_as_documented_without_data_loss() {
     lose_and_replace(&[2, 3], None).await;
 }

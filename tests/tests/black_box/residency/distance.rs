@@ -9,8 +9,8 @@ use eunoe_tests::cluster::{Cluster, Setup};
 use eunoe_tests::wait::until_true;
 use serde_json::Value;
 
-use super::suspension::{order, until_dark};
-use crate::erasure::{SHORT_LEASE, TENANT, assert_intact, talk, until_shared_among};
+use super::suspension::{run_node_command, until_keys_dropped};
+use crate::erasure::{SHORT_LEASE, TENANT, assert_intact, create_chat, until_shared_among};
 
 /// The last site claims to be 9,000 km from the others, a round trip of 60 ms at the speed of light.
 const SITES: &[&str] = &["de/fra/fra1", "de/fra/fra2", "re/run/run1"];
@@ -25,9 +25,9 @@ async fn record(cluster: &Cluster, site: &str, at: &str) -> Value {
     let evidence = cluster.dir().join("site-record.txt");
     fs::write(&evidence, "signed by two people").unwrap();
     let evidence = evidence.to_str().unwrap();
-    let order = ["cluster", "site", site, "--role", "operator", "--at", at];
+    let arguments = ["cluster", "site", site, "--role", "operator", "--at", at];
     let recorded = cluster
-        .cli(&[&order[..], &["--evidence", evidence]].concat())
+        .cli(&[&arguments[..], &["--evidence", evidence]].concat())
         .await;
     recorded[0]["nodes"].clone()
 }
@@ -41,9 +41,9 @@ pub(crate) async fn report(cluster: &Cluster) -> [String; 5] {
     until_true("the policy is unchanged while a report is fetched", async || {
         cluster.cli(&["audit", "policy", "-o", policy]).await;
         cluster.cli(&["residency", "report", "-o", file]).await;
-        let known = fs::read(policy).unwrap();
+        let before = fs::read(policy).unwrap();
         cluster.cli(&["audit", "policy", "-o", policy]).await;
-        known == fs::read(policy).unwrap()
+        before == fs::read(policy).unwrap()
     })
     .await;
     ["verify", "residency", file, "--policy", policy].map(str::to_owned)
@@ -53,8 +53,8 @@ pub(crate) async fn report(cluster: &Cluster) -> [String; 5] {
 async fn distances(cluster: &Cluster) -> Vec<Value> {
     let verify = report(cluster).await;
     let verify = verify.each_ref().map(String::as_str);
-    let said = cluster.cli(&verify).await.remove(0);
-    said["distances"].as_array().unwrap().clone()
+    let verified = cluster.cli(&verify).await.remove(0);
+    verified["distances"].as_array().unwrap().clone()
 }
 
 /// The reason why the report does not prove that all nodes are within the distance limit.
@@ -67,7 +67,7 @@ async fn refusal(cluster: &Cluster) -> String {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make test-all"]
-async fn r1_and_r3_an_answer_convicts_a_false_claim_and_a_node_that_moves_away_is_not_shown_to_be_near() {
+async fn r1_and_r3_round_trip_times_expose_a_false_location_and_a_moved_node() {
     let cluster = Cluster::start_with(Setup {
         sites: SITES,
         cuttable: true,
@@ -75,55 +75,55 @@ async fn r1_and_r3_an_answer_convicts_a_false_claim_and_a_node_that_moves_away_i
     })
     .await;
     assert_eq!(distances(&cluster).await, Vec::<Value>::new());
-    let nothing = refusal(&cluster).await;
-    assert!(nothing.contains("node 1 is within 3000 km"), "{nothing}");
+    let unproven = refusal(&cluster).await;
+    assert!(unproven.contains("node 1 is within 3000 km"), "{unproven}");
 
     for ((site, at), node) in SITES.iter().zip([FRANKFURT, NEARBY, REUNION]).zip(1..) {
         assert_eq!(record(&cluster, site, at).await, serde_json::json!([node]));
     }
-    let nobody = record(&cluster, "de/fra/frq1", FRANKFURT).await;
-    assert_eq!(nobody, serde_json::json!([]));
+    let no_nodes = record(&cluster, "de/fra/frq1", FRANKFURT).await;
+    assert_eq!(no_nodes, serde_json::json!([]));
     until_true("both other nodes disprove the location of node 3", async || {
-        let known = distances(&cluster).await;
-        let of_it = known.iter().filter(|one| one["node"] == 3);
-        of_it.filter(|one| one["too_near"] == true).count() == 2
+        let measured = distances(&cluster).await;
+        let of_node = measured.iter().filter(|one| one["node"] == 3);
+        of_node.filter(|one| one["too_near"] == true).count() == 2
     })
     .await;
-    let convicted = refusal(&cluster).await;
-    assert!(convicted.contains("faster than light travels"), "{convicted}");
+    let disproved = refusal(&cluster).await;
+    assert!(disproved.contains("faster than light travels"), "{disproved}");
 
     // Correct the site record.
     record(&cluster, SITES[2], NEARBY).await;
     until_true("all nodes are within the distance limit", async || {
-        let known = distances(&cluster).await;
+        let measured = distances(&cluster).await;
         let is_near = |one: &Value| {
             let data_km = one["data_within_km"].as_u64();
             one["too_near"] == false
                 && one["within_km"].as_u64() < Some(3_000)
                 && data_km.is_some_and(|km| km < 3_000)
         };
-        known.len() == 6 && known.iter().all(is_near)
+        measured.len() == 6 && measured.iter().all(is_near)
     })
     .await;
     let verify = report(&cluster).await;
     let verify = verify.each_ref().map(String::as_str);
     cluster.cli(&[&verify[..], &WITHIN].concat()).await;
 
-    cluster.move_away(2, Duration::from_millis(30));
+    cluster.add_latency(2, Duration::from_millis(30));
     // Nodes probe latency again when a record changes, and every ten minutes.
     record(&cluster, SITES[2], FRANKFURT).await;
     until_true("node 2 is far from both others", async || {
-        let known = distances(&cluster).await;
-        let mut of_it = known.iter().filter(|one| one["node"] == 2);
-        of_it.all(|one| one["within_km"].as_u64() > Some(8_000))
+        let measured = distances(&cluster).await;
+        let mut of_node = measured.iter().filter(|one| one["node"] == 2);
+        of_node.all(|one| one["within_km"].as_u64() > Some(8_000))
     })
     .await;
     let moved = refusal(&cluster).await;
     assert!(moved.contains("node 2 is within 3000 km"), "{moved}");
 
     // The operator decides what to do. With the node suspended, the others are within the limit.
-    order(&cluster, &["suspend", "--reason", "no-evidence"], 2).await;
-    until_dark(&cluster, 1, 2, true).await;
+    run_node_command(&cluster, &["suspend", "--reason", "no-evidence"], 2).await;
+    until_keys_dropped(&cluster, 1, 2, true).await;
     until_shared_among(&cluster, &[1, 3]).await;
     let verify = report(&cluster).await;
     let verify = verify.each_ref().map(String::as_str);
@@ -133,7 +133,7 @@ async fn r1_and_r3_an_answer_convicts_a_false_claim_and_a_node_that_moves_away_i
 /// If the operator sets a distance limit, a node that moves away is detected and suspended automatically.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make test-all"]
-async fn r3_a_node_that_moves_away_is_suspended_after_three_looks_and_back_when_it_is() {
+async fn r3_moved_node_is_suspended_after_three_probes_and_can_be_readmitted() {
     let cluster = Cluster::start_with(Setup {
         sites: &["de/fra/fra1", "de/fra/fra2", "de/fra/fra3"],
         arguments: SHORT_LEASE,
@@ -159,10 +159,10 @@ async fn r3_a_node_that_moves_away_is_suspended_after_three_looks_and_back_when_
     })
     .await;
     let client = cluster.client(TENANT).await;
-    let anna = talk(&client, "anna").await;
+    let anna = create_chat(&client, "anna").await;
 
-    cluster.move_away(2, Duration::from_millis(30));
-    until_dark(&cluster, 1, 2, true).await;
+    cluster.add_latency(2, Duration::from_millis(30));
+    until_keys_dropped(&cluster, 1, 2, true).await;
     until_shared_among(&cluster, &[1, 3]).await;
     let status = cluster.status_of(1).await;
     let moved = status.nodes.iter().find(|node| node.id == 2).unwrap();
@@ -174,7 +174,7 @@ async fn r3_a_node_that_moves_away_is_suspended_after_three_looks_and_back_when_
     let refused = cluster.cli_refused(&admit).await;
     assert_eq!(refused["reason"], "TOO_FAR", "{refused}");
 
-    cluster.move_away(2, Duration::ZERO);
+    cluster.add_latency(2, Duration::ZERO);
     until_true(
         "the node is admitted once it is within the limit again",
         async || cluster.eunoe(&admit).status().await.unwrap().success(),

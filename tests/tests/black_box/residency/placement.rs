@@ -11,7 +11,7 @@ use serde_json::Value;
 use tokio::process::Command;
 
 /// Sites that policy EU27 refuses, each with the expected message.
-const OUTSIDE: &[(&str, &str)] = &[
+const REFUSED_SITES: &[(&str, &str)] = &[
     (
         "ch/zrh/zrh1",
         "country CH) is not allowed by placement policy EU27: the country is outside the permitted area (rule COUNTRY_OUTSIDE)",
@@ -37,7 +37,7 @@ const OUTSIDE: &[(&str, &str)] = &[
 const REGION: &str = "eu-central-2";
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_cluster_of_eu27_refuses_what_is_outside_and_takes_its_territories() {
+async fn eu27_policy_refuses_third_countries_and_accepts_eu_territories() {
     let cluster = Cluster::start_with(Setup {
         nodes: 2,
         sites: &["gp/bt/bt1", "ax/mhq/mhq1"],
@@ -50,8 +50,8 @@ async fn a_cluster_of_eu27_refuses_what_is_outside_and_takes_its_territories() {
     assert_eq!(sites, ["gp/bt/bt1", "ax/mhq/mhq1"]);
 
     let mut id = 3;
-    for (site, expected) in OUTSIDE {
-        does_not_start(&cluster, id, site, expected).await;
+    for (site, expected) in REFUSED_SITES {
+        assert_does_not_start(&cluster, id, site, expected).await;
         let error = add(&cluster, id).await;
         assert_eq!(error["code"], "FAILED_PRECONDITION", "{error}");
         assert_eq!(
@@ -61,7 +61,7 @@ async fn a_cluster_of_eu27_refuses_what_is_outside_and_takes_its_territories() {
         assert!(message(&error).contains(expected), "{error}");
         id += 1;
     }
-    does_not_start(&cluster, id, REGION, "site must be <country>/<place>/<facility>").await;
+    assert_does_not_start(&cluster, id, REGION, "site must be <country>/<place>/<facility>").await;
     let error = add(&cluster, id).await;
     assert_eq!(
         (&error["code"], &error["field"]),
@@ -75,12 +75,12 @@ async fn a_cluster_of_eu27_refuses_what_is_outside_and_takes_its_territories() {
     assert_eq!(ids, [1, 2, id + 1], "a refused node is a member");
 
     // The node in Norway.
-    who_allows_itself_more_gets_no_byte(&cluster, 6).await;
+    assert_wider_local_policy_gets_no_data(&cluster, 6).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make test-all"]
-async fn a_cluster_by_an_adequacy_decision_takes_the_eea_and_its_country_alone() {
+async fn adequacy_policy_accepts_only_the_eea_and_the_decisions_country() {
     const POLICY: &str = "EEA+ADEQUATE(2000/518/EC)";
     let cluster = Cluster::start_with(Setup {
         nodes: 1,
@@ -91,7 +91,7 @@ async fn a_cluster_by_an_adequacy_decision_takes_the_eea_and_its_country_alone()
     .await;
     assert_eq!(cluster.status_of(1).await.placement_policy, POLICY);
     let expected = format!("country GB) is not allowed by placement policy {POLICY}");
-    does_not_start(&cluster, 2, "gb/lon/lon1", &expected).await;
+    assert_does_not_start(&cluster, 2, "gb/lon/lon1", &expected).await;
     let error = add(&cluster, 2).await;
     assert_eq!(error["reason"], "PLACEMENT", "{error}");
     let joined = cluster.dev(&["add-node", "--site", "ch/zrh/zrh1"]).await;
@@ -100,14 +100,14 @@ async fn a_cluster_by_an_adequacy_decision_takes_the_eea_and_its_country_alone()
 
 /// Asserts that node `id` at `site`, with a valid certificate, exits immediately and logs the cause. The
 /// configuration check must fail in the same way.
-async fn does_not_start(cluster: &Cluster, id: u64, site: &str, expected: &str) {
+async fn assert_does_not_start(cluster: &Cluster, id: u64, site: &str, expected: &str) {
     let error = cluster.dev_refused(&["add-node", "--site", site]).await;
-    let said = message(&error);
+    let output = message(&error);
     assert!(
-        said.contains(&format!("node {id} ")) && said.contains("exit status: 1"),
+        output.contains(&format!("node {id} ")) && output.contains("exit status: 1"),
         "{error}"
     );
-    assert!(said.contains(expected), "{site}: {error}");
+    assert!(output.contains(expected), "{site}: {error}");
     assert!(
         !cluster.node_dir(id).join("node").exists(),
         "the node claimed its data directory"
@@ -117,18 +117,18 @@ async fn does_not_start(cluster: &Cluster, id: u64, site: &str, expected: &str) 
         .await
         .unwrap();
     assert_eq!(checked.status.code(), Some(1), "{site}");
-    let said = String::from_utf8_lossy(&checked.stderr).into_owned();
-    assert!(said.contains(expected), "{site}: {said}");
+    let output = String::from_utf8_lossy(&checked.stderr).into_owned();
+    assert!(output.contains(expected), "{site}: {output}");
 }
 
 /// Configures a non-compliant node with the wider EEA policy, and asserts that the other nodes still enforce
 /// their own policy.
-async fn who_allows_itself_more_gets_no_byte(cluster: &Cluster, id: u64) {
+async fn assert_wider_local_policy_gets_no_data(cluster: &Cluster, id: u64) {
     let path = config(cluster, id);
     let text = fs::read_to_string(&path).unwrap();
-    let bold = text.replace("policy = \"EU27\"", "policy = \"EEA\"");
-    assert_ne!(bold, text);
-    fs::write(&path, &bold).unwrap();
+    let widened = text.replace("policy = \"EU27\"", "policy = \"EEA\"");
+    assert_ne!(widened, text);
+    fs::write(&path, &widened).unwrap();
     let mut child = eunoed(&[], &path).stderr(Stdio::null()).spawn().unwrap();
 
     // The node connects to the others, which validate its certificate.
@@ -157,8 +157,8 @@ async fn add(cluster: &Cluster, id: u64) -> Value {
     let certificate = cluster.dir().join(format!("tls/node-{id}.pem"));
     let certificate = certificate.to_str().unwrap();
     let node = ["--certificate", certificate, "--client", "127.0.0.1:1"];
-    let order = ["cluster", "add", "--role", "operator", "--peer", "127.0.0.1:2"];
-    cluster.cli_refused(&[&order[..], &node].concat()).await
+    let arguments = ["cluster", "add", "--role", "operator", "--peer", "127.0.0.1:2"];
+    cluster.cli_refused(&[&arguments[..], &node].concat()).await
 }
 
 fn message(error: &Value) -> &str {

@@ -19,14 +19,14 @@ use tonic::Code;
 use tonic::codegen::http::Uri;
 
 use super::distance;
-use crate::erasure::{SHORT_LEASE, TENANT, assert_intact, say, start, talk};
+use crate::erasure::{SHORT_LEASE, TENANT, append_text, assert_intact, create_chat, start};
 use crate::security::bad_calls::caller::{Address, Caller, Identity};
 
 /// A handshake may take five seconds, and a removed node gets five more to learn of its removal. The rest
 /// allows for late polling.
-const STRANGER_MAX: Duration = Duration::from_secs(15);
+const UNADMITTED_CONNECTION_MAX: Duration = Duration::from_secs(15);
 /// Interval between polls of the connections.
-const LOOK_PAUSE: Duration = Duration::from_millis(250);
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// The verified contents of a residency report, as checked offline.
 pub(crate) async fn report(cluster: &Cluster) -> Value {
@@ -39,8 +39,8 @@ pub(crate) async fn report(cluster: &Cluster) -> Value {
 
 /// All ordered pairs of distinct nodes that the transparency log shows as admitted.
 async fn admitted(cluster: &Cluster) -> BTreeSet<(Option<u64>, u64)> {
-    let said = report(cluster).await;
-    let nodes = said["nodes"].as_array().unwrap().iter();
+    let verified = report(cluster).await;
+    let nodes = verified["nodes"].as_array().unwrap().iter();
     let nodes = nodes.filter(|node| node["removed"] == false);
     let nodes: Vec<u64> = nodes.map(|node| node["id"].as_u64().unwrap()).collect();
     let pairs = nodes
@@ -64,25 +64,25 @@ async fn until_connected_as_admitted(cluster: &Cluster, pairs: usize) {
 
 /// Panics if a caller that is not an admitted node stays connected to a node.
 async fn watch(cluster: &Cluster, admitted: &RefCell<BTreeSet<u64>>) -> Infallible {
-    let mut strangers: BTreeMap<SocketAddr, Instant> = BTreeMap::new();
+    let mut unadmitted: BTreeMap<SocketAddr, Instant> = BTreeMap::new();
     loop {
         let mut open = cluster.peer_connections();
-        let known = admitted.borrow().clone();
-        open.retain(|_, (caller, _)| caller.is_none_or(|caller| !known.contains(&caller)));
-        strangers.retain(|from, _| open.contains_key(from));
+        let admitted_ids = admitted.borrow().clone();
+        open.retain(|_, (caller, _)| caller.is_none_or(|caller| !admitted_ids.contains(&caller)));
+        unadmitted.retain(|from, _| open.contains_key(from));
         for (from, (caller, node)) in open {
-            let since = strangers.entry(from).or_insert_with(Instant::now);
+            let since = unadmitted.entry(from).or_insert_with(Instant::now);
             assert!(
-                since.elapsed() < STRANGER_MAX,
+                since.elapsed() < UNADMITTED_CONNECTION_MAX,
                 "{caller:?} stays connected to node {node}"
             );
         }
-        tokio::time::sleep(LOOK_PAUSE).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }
 
 /// The address of a node's peer listener.
-fn door(cluster: &Cluster, node: u64) -> Address {
+fn peer_address(cluster: &Cluster, node: u64) -> Address {
     Address {
         endpoint: format!("https://{}", cluster.peer_listener(node)),
         ca: fs::read(cluster.dir().join("tls/ca.pem")).unwrap(),
@@ -98,16 +98,19 @@ fn with(identity: Identity) -> Caller {
 
 /// Asserts that peer listeners accept a node's certificate, and reject one with the same name from another
 /// CA.
-async fn a_forger_is_refused(cluster: &Cluster) {
+async fn assert_forged_certificates_are_refused(cluster: &Cluster) {
     let status = cluster.status_of(1).await;
     let own = with(Identity::of_cluster(&cluster.dir().join("tls"), "node-1"));
-    own.handshake(&door(cluster, 2)).await.unwrap();
+    own.handshake(&peer_address(cluster, 2)).await.unwrap();
     let authority = Issuer::new(CertificateParams::default(), KeyPair::generate().unwrap());
     for node in &status.nodes {
         let uri = format!("spiffe://{}/site/{}/node/{}", status.realm, node.site, node.id);
         let forger = with(issue(&authority, &uri));
         for other in cluster.nodes() {
-            assert!(forger.handshake(&door(cluster, other)).await.is_err(), "{uri}");
+            assert!(
+                forger.handshake(&peer_address(cluster, other)).await.is_err(),
+                "{uri}"
+            );
         }
     }
 }
@@ -117,16 +120,16 @@ async fn a_forger_is_refused(cluster: &Cluster) {
 async fn r7_nodes_are_connected_to_exactly_those_that_the_log_admitted() {
     let cluster = start(SHORT_LEASE).await;
     let nodes = RefCell::new(BTreeSet::from([1, 2, 3]));
-    let life = async {
+    let scenario = async {
         until_connected_as_admitted(&cluster, 6).await;
-        a_forger_is_refused(&cluster).await;
+        assert_forged_certificates_are_refused(&cluster).await;
         let removal = ["cluster", "remove", "3", "--role", "operator", "--allow-no-spare"];
         cluster.cli(&removal).await;
         nodes.borrow_mut().remove(&3);
         until_true("the removed node exits", async || !cluster.process(3).is_alive()).await;
         // A caller with the removed node's certificate gets an error and does not disconnect by itself.
         let removed = with(Identity::of_cluster(&cluster.dir().join("tls"), "node-3"));
-        let removed = removed.connect(&door(&cluster, 1));
+        let removed = removed.connect(&peer_address(&cluster, 1));
         let mut calls = PeerServiceClient::with_origin(removed, Uri::from_static("https://localhost"));
         let refused = calls.ping(PingRequest {}).await.err().unwrap();
         assert_eq!(refused.code(), Code::PermissionDenied, "{refused}");
@@ -134,7 +137,7 @@ async fn r7_nodes_are_connected_to_exactly_those_that_the_log_admitted() {
         drop(calls);
     };
     tokio::select! {
-        () = life => {}
+        () = scenario => {}
         never = watch(&cluster, &nodes) => match never {}
     }
 }
@@ -176,16 +179,16 @@ async fn front_end(cluster: &Cluster, country: &str) -> Client {
 async fn record(cluster: &Cluster, instrument: &str) {
     let evidence = cluster.dir().join("clauses.txt");
     fs::write(&evidence, "signed by both").unwrap();
-    let order = [
+    let arguments = [
         "cluster", "readers", "us", "--role", "operator", "--on", instrument,
     ];
     let evidence = ["--evidence", evidence.to_str().unwrap()];
-    cluster.cli(&[&order[..], &evidence].concat()).await;
+    cluster.cli(&[&arguments[..], &evidence].concat()).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make test-all"]
-async fn r6_clients_elsewhere_read_on_an_instrument_alone_and_the_log_has_it_and_where_telemetry_goes() {
+async fn r6_third_country_access_needs_an_instrument_and_egress_is_logged() {
     let cluster = Cluster::start_with(Setup {
         nodes: 1,
         // Nothing listens at this endpoint.
@@ -194,28 +197,28 @@ async fn r6_clients_elsewhere_read_on_an_instrument_alone_and_the_log_has_it_and
         ..Setup::default()
     })
     .await;
-    let anna = talk(&cluster.client(TENANT).await, "anna").await;
+    let anna = create_chat(&cluster.client(TENANT).await, "anna").await;
     assert_intact(&front_end(&cluster, "ch").await, &anna).await;
     let abroad = front_end(&cluster, "us").await;
-    let refused = say(&abroad, &anna, "anna", "Hello?").await.unwrap_err();
+    let refused = append_text(&abroad, &anna, "anna", "Hello?").await.unwrap_err();
     assert_eq!(refused.reason, "TRANSFER");
 
     record(&cluster, "scc").await;
     until_true("standard contractual clauses admit the clients", async || {
-        say(&abroad, &anna, "anna", "Hello!").await.is_ok()
+        append_text(&abroad, &anna, "anna", "Hello!").await.is_ok()
     })
     .await;
     record(&cluster, "none").await;
     until_true("clients are refused without an instrument", async || {
-        say(&abroad, &anna, "anna", "Hello?").await.is_err()
+        append_text(&abroad, &anna, "anna", "Hello?").await.is_err()
     })
     .await;
 
     until_true("the transparency log records the telemetry sink", async || {
-        let said = report(&cluster).await;
-        let transfers = said["transfers"].as_array().unwrap().iter();
+        let verified = report(&cluster).await;
+        let transfers = verified["transfers"].as_array().unwrap().iter();
         let instruments: Vec<_> = transfers.map(|one| one["instrument"].clone()).collect();
-        let sink = &said["sinks"][0];
+        let sink = &verified["sinks"][0];
         instruments == ["scc", "none"] && sink["kind"] == "telemetry" && sink["site"] == "nl/ams/ams1"
     })
     .await;

@@ -9,19 +9,21 @@ use eunoe_tests::cluster::{Cluster, connect};
 use eunoe_tests::wait::{until, until_true};
 use serde_json::Value;
 
-use crate::erasure::{SHORT_LEASE, TENANT, assert_intact, say, start, talk, until_shared_among};
-use crate::faults::partition::{impatient, leader};
+use crate::erasure::{
+    SHORT_LEASE, TENANT, append_text, assert_intact, create_chat, start, until_shared_among,
+};
+use crate::faults::partition::{leader, short_timeout_client};
 
 /// The lease set by [`SHORT_LEASE`].
 const LEASE: Duration = Duration::from_secs(5);
 
 /// Runs an operator command about a node, with an evidence file.
-pub(crate) async fn order(cluster: &Cluster, order: &[&str], node: u64) -> Value {
+pub(crate) async fn run_node_command(cluster: &Cluster, command: &[&str], node: u64) -> Value {
     let evidence = cluster.dir().join("survey.txt");
     fs::write(&evidence, "the rack is empty").unwrap();
     let node = node.to_string();
-    let given = ["cluster", order[0], &node, "--role", "operator", "--evidence"];
-    let arguments = [&given[..], &[evidence.to_str().unwrap()], &order[1..]].concat();
+    let prefix = ["cluster", command[0], &node, "--role", "operator", "--evidence"];
+    let arguments = [&prefix[..], &[evidence.to_str().unwrap()], &command[1..]].concat();
     cluster.cli(&arguments).await.remove(0)
 }
 
@@ -34,21 +36,21 @@ async fn applied(cluster: &Cluster, node: u64) -> u64 {
 
 /// Waits until `queried` reports that `node` has no keys. With `replaced`, for when the others can elect
 /// leaders without it, also waits until it leads no group.
-pub(crate) async fn until_dark(cluster: &Cluster, asked: u64, node: u64, replaced: bool) {
+pub(crate) async fn until_keys_dropped(cluster: &Cluster, queried: u64, node: u64, replaced: bool) {
     until_true("the suspended node has no keys and leads no group", async || {
-        let status = cluster.status_of(asked).await;
-        let found = status.nodes.into_iter().find(|known| known.id == node);
+        let status = cluster.status_of(queried).await;
+        let found = status.nodes.into_iter().find(|entry| entry.id == node);
         found.is_some_and(|found| found.unsealed == Some(false) && (!replaced || found.leader_of.is_empty()))
     })
     .await;
 }
 
 /// Asserts that a node that was just suspended reports that it has no keys before its lease can have expired.
-async fn assert_dark_within_lease(operator: &Client, node: u64) {
+async fn assert_keys_dropped_within_lease(operator: &Client, node: u64) {
     let suspended = Instant::now();
     until_true("the suspended node reports that it has no keys", async || {
         let status = operator.cluster().status().await.unwrap();
-        let own = status.nodes.into_iter().find(|known| known.id == node);
+        let own = status.nodes.into_iter().find(|entry| entry.id == node);
         own.is_some_and(|own| own.unsealed == Some(false))
     })
     .await;
@@ -70,10 +72,10 @@ async fn readmit_by_itself(cluster: &Cluster, node: u64) -> ClientError {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn r5_a_suspended_leader_gets_no_data_no_keys_and_no_lead_and_with_two_the_cluster_stops() {
+async fn r5_suspended_leader_gets_nothing_and_two_suspensions_stop_the_cluster() {
     let cluster = start(SHORT_LEASE).await;
     let client = cluster.client(TENANT).await;
-    let anna = talk(&client, "anna").await;
+    let anna = create_chat(&client, "anna").await;
     // Suspend the control group's leader, which grants the others their leases.
     let moved = until("the control group has a leader", async || {
         leader(&cluster, 1).await
@@ -81,19 +83,19 @@ async fn r5_a_suspended_leader_gets_no_data_no_keys_and_no_lead_and_with_two_the
     .await;
     let left: Vec<u64> = (1..=3).filter(|node| *node != moved).collect();
 
-    let of_moved = cluster.operator_of(moved).await;
-    let suspended = order(&cluster, &["suspend", "--reason", "moved"], moved).await;
+    let moved_operator = cluster.operator_of(moved).await;
+    let suspended = run_node_command(&cluster, &["suspend", "--reason", "moved"], moved).await;
     assert_eq!(suspended["suspended"], "MOVED", "{suspended}");
-    assert_dark_within_lease(&of_moved, moved).await;
-    until_dark(&cluster, left[0], moved, true).await;
+    assert_keys_dropped_within_lease(&moved_operator, moved).await;
+    until_keys_dropped(&cluster, left[0], moved, true).await;
     until_shared_among(&cluster, &left).await;
     until_true("its readiness probe reports the suspension", async || {
         let (ready, why) = cluster.readiness(moved).await;
         !ready && why.contains("suspended")
     })
     .await;
-    let through_it = impatient(&cluster, moved).await;
-    let refused = say(&through_it, &anna, "anna", "who is there?")
+    let moved_client = short_timeout_client(&cluster, moved).await;
+    let refused = append_text(&moved_client, &anna, "anna", "who is there?")
         .await
         .unwrap_err();
     assert_eq!(refused.reason, "NODE_SEALED");
@@ -101,33 +103,38 @@ async fn r5_a_suspended_leader_gets_no_data_no_keys_and_no_lead_and_with_two_the
     assert_eq!(refused.reason, "ASK_ANOTHER_NODE", "{refused}");
 
     // The others continue, and the suspended node receives none of their writes.
-    let (heard, before) = (applied(&cluster, moved).await, applied(&cluster, left[0]).await);
-    let of_another = cluster.client_of(left[0], TENANT).await;
-    let (bert, carl) = (talk(&of_another, "bert").await, talk(&of_another, "carl").await);
+    let (applied_before, before) = (applied(&cluster, moved).await, applied(&cluster, left[0]).await);
+    let other_client = cluster.client_of(left[0], TENANT).await;
+    let (bert, carl) = (
+        create_chat(&other_client, "bert").await,
+        create_chat(&other_client, "carl").await,
+    );
     assert!(applied(&cluster, left[0]).await > before);
     assert_eq!(
         applied(&cluster, moved).await,
-        heard,
+        applied_before,
         "the suspended node received messages"
     );
 
     // With two nodes suspended, neither is asked to vote. The cluster stops, reports the cause, and can be
     // resumed.
-    order(&cluster, &["suspend", "--reason", "no-evidence"], left[1]).await;
-    until_dark(&cluster, left[0], left[1], false).await;
-    let alone = impatient(&cluster, left[0]).await;
+    run_node_command(&cluster, &["suspend", "--reason", "no-evidence"], left[1]).await;
+    until_keys_dropped(&cluster, left[0], left[1], false).await;
+    let remaining_client = short_timeout_client(&cluster, left[0]).await;
     // Messages that were in flight when the others learned of the suspension may still arrive.
     let why = until(
         "the remaining node rejects messages and reports the cause",
         async || {
-            let refused = say(&alone, &carl, "carl", "anyone?").await.err()?;
+            let refused = append_text(&remaining_client, &carl, "carl", "anyone?")
+                .await
+                .err()?;
             (refused.reason == "VOTERS_SUSPENDED").then(|| refused.to_string())
         },
     )
     .await;
     assert!(why.contains("2 of 3 voters are suspended"), "{why}");
     for node in [moved, left[1]] {
-        let admitted = order(&cluster, &["admit"], node).await;
+        let admitted = run_node_command(&cluster, &["admit"], node).await;
         assert!(admitted.get("suspended").is_none(), "{admitted}");
     }
     until_shared_among(&cluster, &[1, 2, 3]).await;
@@ -137,25 +144,25 @@ async fn r5_a_suspended_leader_gets_no_data_no_keys_and_no_lead_and_with_two_the
         // This was written while one of the nodes was suspended.
         assert_intact(&client, &bert).await;
     }
-    the_report_says_so(&cluster, moved).await;
+    assert_report_shows_suspension(&cluster, moved).await;
 }
 
 /// Asserts that an auditor can verify offline, from the policy and the report, which node was suspended and
 /// why, and that a report with one flipped bit is rejected.
-async fn the_report_says_so(cluster: &Cluster, moved: u64) {
-    let recorded = order(cluster, &["document", "--of", "hardware"], moved).await;
+async fn assert_report_shows_suspension(cluster: &Cluster, moved: u64) {
+    let recorded = run_node_command(cluster, &["document", "--of", "hardware"], moved).await;
     assert_eq!(recorded["recorded"], true);
     let [policy, report] = ["policy", "places.eunoe-residency"].map(|name| cluster.dir().join(name));
     let [policy, file] = [&policy, &report].map(|path| path.to_str().unwrap());
     cluster.cli(&["audit", "policy", "-o", policy]).await;
     cluster.cli(&["residency", "report", "-o", file]).await;
     let verify = ["verify", "residency", file, "--policy", policy];
-    let said = cluster.cli(&verify).await.remove(0);
+    let verified = cluster.cli(&verify).await.remove(0);
     assert_eq!(
-        (&said["valid"], &said["placement_policy"]),
+        (&verified["valid"], &verified["placement_policy"]),
         (&true.into(), &"EU27".into())
     );
-    let nodes = said["nodes"].as_array().unwrap();
+    let nodes = verified["nodes"].as_array().unwrap();
     assert_eq!(nodes.len(), 3);
     let node = nodes.iter().find(|node| node["id"] == moved).unwrap();
     let suspension = &node["suspensions"][0];

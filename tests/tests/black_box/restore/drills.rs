@@ -11,10 +11,10 @@ use eunoe_tests::scan::files_below;
 use eunoe_tests::wait::until_true;
 
 use super::World;
-use crate::erasure::{MESSAGES, assert_intact, erase, in_full, reason, subject, talk};
+use crate::erasure::{MESSAGES, assert_intact, create_chat, erase, reason, subject, until_full_grade};
 
 /// A table file of the newest data backup set.
-async fn a_table(world: &World) -> PathBuf {
+async fn newest_table(world: &World) -> PathBuf {
     let newest = world.operate(&["backups"]).await["sets"][0]["name"]
         .as_str()
         .unwrap()
@@ -29,12 +29,12 @@ async fn a_table(world: &World) -> PathBuf {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make test-all"]
-async fn a_drill_reads_the_newest_backup_and_finds_what_is_wrong_with_it() {
-    let world = World::begin(&[]).await;
+async fn drill_reads_the_newest_backup_and_detects_damage() {
+    let world = World::start(&[]).await;
     let client = world.client().await;
-    talk(&client, "anna").await;
-    let bert = talk(&client, "bert").await;
-    let refused = world.operate_in_vain(&["drill", "restore"]).await;
+    create_chat(&client, "anna").await;
+    let bert = create_chat(&client, "bert").await;
+    let refused = world.operate_refused(&["drill", "restore"]).await;
     assert_eq!(refused["reason"], "NO_BACKUP", "{refused}");
     world.operate(&["backup"]).await;
     let drilled = world.operate(&["drill", "restore"]).await;
@@ -48,7 +48,7 @@ async fn a_drill_reads_the_newest_backup_and_finds_what_is_wrong_with_it() {
     }
     // The newest data backup still has the erased ciphertext, but the newest key backup has no key for it.
     let erasure = erase(&client, subject("anna", true)).await;
-    in_full(&client, &erasure.id).await;
+    until_full_grade(&client, &erasure.id).await;
     let drilled = world.operate(&["drill", "restore"]).await;
     assert_eq!(
         (&drilled["keys_opened"], &drilled["erased_conversations"]),
@@ -56,23 +56,23 @@ async fn a_drill_reads_the_newest_backup_and_finds_what_is_wrong_with_it() {
         "{drilled}"
     );
 
-    let table = a_table(&world).await;
+    let table = newest_table(&world).await;
     let mut bytes = fs::read(&table).unwrap();
     let middle = bytes.len() / 2;
     bytes[middle] ^= 1;
     fs::write(&table, bytes).unwrap();
-    let refused = world.operate_in_vain(&["drill", "restore"]).await;
+    let refused = world.operate_refused(&["drill", "restore"]).await;
     assert_eq!(refused["reason"], "BACKUP_DAMAGED", "{refused}");
     assert_intact(&client, &bert).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make test-all"]
-async fn a_drill_that_cannot_work_harms_nobody() {
+async fn failing_drill_does_not_disturb_the_cluster() {
     let mut disk = Disk::mount();
-    let mut world = World::begin_on(&[], BTreeMap::from([(1, disk.path())])).await;
+    let mut world = World::start_on(&[], BTreeMap::from([(1, disk.path())])).await;
     let client = world.client().await;
-    let anna = talk(&client, "anna").await;
+    let anna = create_chat(&client, "anna").await;
     world.operate(&["backup"]).await;
     let operator = world.cluster.operator_of(1).await;
     let refused = async || -> ClientError { operator.cluster().drill_restore(|_| {}).await.err().unwrap() };
@@ -81,16 +81,16 @@ async fn a_drill_that_cannot_work_harms_nobody() {
     disk.leave_free(512 << 20);
     assert_eq!(reason(&refused().await), "NO_SPACE");
     disk.make_space();
-    let in_the_way = world.cluster.data_dir(1).join("drill");
-    fs::write(&in_the_way, "no directory").unwrap();
+    let drill_path = world.cluster.data_dir(1).join("drill");
+    fs::write(&drill_path, "no directory").unwrap();
     assert_eq!(reason(&refused().await), "DRILL_BROKE");
-    fs::remove_file(&in_the_way).unwrap();
+    fs::remove_file(&drill_path).unwrap();
     assert_intact(&client, &anna).await;
 
     // The backup destination hangs while the node's lease expires. The drill must not hold any key.
-    never_answers(&a_table(&world).await);
+    replace_with_fifo(&newest_table(&world).await);
     let drilling = tokio::spawn(async move { operator.cluster().drill_restore(|_| {}).await });
-    until_true("the drill starts fetching", async || in_the_way.exists()).await;
+    until_true("the drill starts fetching", async || drill_path.exists()).await;
     for node in [2, 3] {
         world.cluster.kill(node).await;
     }
@@ -113,7 +113,7 @@ async fn a_drill_that_cannot_work_harms_nobody() {
 }
 
 /// Replaces a file with a FIFO, so that opening it blocks until a writer appears.
-fn never_answers(file: &Path) {
+fn replace_with_fifo(file: &Path) {
     fs::remove_file(file).unwrap();
     assert!(Command::new("mkfifo").arg(file).status().unwrap().success());
 }

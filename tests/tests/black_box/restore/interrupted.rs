@@ -6,32 +6,32 @@ use std::path::PathBuf;
 use eunoe_tests::wait::until_true;
 
 use super::World;
-use super::world::{Gate, HandsOver, NewNode};
-use crate::erasure::{TENANT, assert_intact, talk};
+use super::world::{Gate, HandOverProcess, NewNode};
+use crate::erasure::{TENANT, assert_intact, create_chat};
 use crate::faults::steps::list;
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make test-all"]
-async fn a_restore_that_breaks_after_a_share_was_destroyed_is_run_again_and_loses_nothing() {
-    let world = World::begin(&[]).await;
+async fn restore_interrupted_after_a_share_was_destroyed_can_be_rerun() {
+    let world = World::start(&[]).await;
     let client = world.client().await;
-    let anna = talk(&client, "anna").await;
+    let anna = create_chat(&client, "anna").await;
     world.operate(&["backup"]).await;
     world.cluster.stop().await;
 
     let mut new = NewNode::configure(&world.cluster, 4, &[]);
     let vault = |node| -> PathBuf { world.cluster.node_dir(node).join("vault") };
-    let first = HandsOver::begin(&world.cluster, 1, &new).await;
+    let first = HandOverProcess::start(&world.cluster, 1, &new).await;
     // The request to destroy its share reaches the second node only after the first has done so, and the gate
     // blocks it.
     let log = first.log.clone();
     let has_destroyed = move || {
-        let said = fs::read_to_string(&log).unwrap();
-        said.contains("all shares of this node are destroyed")
+        let logged = fs::read_to_string(&log).unwrap();
+        logged.contains("all shares of this node are destroyed")
     };
     let gate = Gate::new(has_destroyed.clone());
-    let second = HandsOver::behind(&world.cluster, 2, &new, &gate).await;
-    let mut restoring = new.begin_restore(&[]);
+    let second = HandOverProcess::behind(&world.cluster, 2, &new, &gate).await;
+    let mut restoring = new.spawn_restore(&[]);
     until_true("the first old-cluster node destroys its share", async || {
         has_destroyed()
     })
@@ -39,7 +39,7 @@ async fn a_restore_that_breaks_after_a_share_was_destroyed_is_run_again_and_lose
     restoring.kill().await.unwrap();
     assert_eq!((list(&vault(1)).len(), list(&vault(2)).len()), (0, 1));
 
-    assert!(!new.start_in_vain().await.success());
+    assert!(!new.start_expecting_exit().await.success());
     assert!(new.log().contains("run `eunoed restore` again"), "{}", new.log());
     let refused = new.restore(&["--data", "tomorrow"]).await.unwrap_err();
     assert!(refused.contains("is restored from data backup set"), "{refused}");

@@ -22,12 +22,12 @@ use serde_json::Value;
 use tempfile::TempDir;
 
 use crate::erasure::{
-    MESSAGES, PURPOSE, SHORT_LEASE, TENANT, assert_erased, assert_intact, erase, in_full, reason, say, shown,
-    subject, talk, wait_for,
+    MESSAGES, PURPOSE, SHORT_LEASE, TENANT, append_text, assert_erased, assert_intact, create_chat, erase,
+    read_conversation, reason, subject, until_full_grade, wait_for,
 };
 use crate::faults::steps::list;
 use crate::transparency::receipts::offline;
-use world::{HandsOver, NewNode};
+use world::{HandOverProcess, NewNode};
 
 fn operator<'a>(arguments: &[&'a str]) -> Vec<&'a str> {
     [&["cluster"][..], arguments, &["--role", "operator"]].concat()
@@ -43,27 +43,27 @@ pub(crate) fn to_directory(directory: &Path) -> String {
 
 struct World {
     cluster: Cluster,
-    place: TempDir,
+    temp_dir: TempDir,
 }
 
 impl World {
     /// Starts three nodes at these sites, which back up to a directory.
-    async fn begin(sites: &'static [&'static str]) -> Self {
-        Self::begin_on(sites, BTreeMap::new()).await
+    async fn start(sites: &'static [&'static str]) -> Self {
+        Self::start_on(sites, BTreeMap::new()).await
     }
 
     /// Like [`Self::start`], with custom data directories for some nodes.
-    async fn begin_on(sites: &'static [&'static str], data: BTreeMap<u64, PathBuf>) -> Self {
-        let place = tempfile::tempdir().unwrap();
+    async fn start_on(sites: &'static [&'static str], data: BTreeMap<u64, PathBuf>) -> Self {
+        let temp_dir = tempfile::tempdir().unwrap();
         let cluster = Cluster::start_with(Setup {
             arguments: SHORT_LEASE,
-            tables: to_directory(&place.path().join("sets")),
+            tables: to_directory(&temp_dir.path().join("sets")),
             sites,
             data,
             ..Setup::default()
         })
         .await;
-        Self { cluster, place }
+        Self { cluster, temp_dir }
     }
 
     async fn client(&self) -> Client {
@@ -76,12 +76,12 @@ impl World {
     }
 
     /// Like [`Self::operate`], for a command that must fail.
-    async fn operate_in_vain(&self, arguments: &[&str]) -> Value {
+    async fn operate_refused(&self, arguments: &[&str]) -> Value {
         self.cluster.cli_refused(&operator(arguments)).await
     }
 
     fn sets(&self) -> PathBuf {
-        self.place.path().join("sets")
+        self.temp_dir.path().join("sets")
     }
 
     /// Configures a node to restore into, with `directory` as its backup destination.
@@ -100,10 +100,13 @@ async fn position(client: &Client, conversation: &str) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn e6_a_backup_from_before_an_erasure_brings_nobody_back_and_loses_nobody_else() {
-    let world = World::begin(&[]).await;
+async fn e6_backup_from_before_an_erasure_restores_all_but_the_erased_person() {
+    let world = World::start(&[]).await;
     let client = world.client().await;
-    let (anna, bert) = (talk(&client, "anna").await, talk(&client, "bert").await);
+    let (anna, bert) = (
+        create_chat(&client, "anna").await,
+        create_chat(&client, "bert").await,
+    );
     let backup = world.operate(&["backup"]).await;
     let kinds: Vec<_> = backup["sets"]
         .as_array()
@@ -114,19 +117,21 @@ async fn e6_a_backup_from_before_an_erasure_brings_nobody_back_and_loses_nobody_
     assert_eq!(kinds, ["data", "keys"], "{backup}");
     let data = backup["sets"][0]["name"].as_str().unwrap().to_owned();
     // Keep a copy of the old backup, as an attacker or a restore from an outdated tape would have it.
-    let before = world.place.path().join("before");
+    let before = world.temp_dir.path().join("before");
     copy_dir(&world.sets(), &before);
 
-    let seen = position(&client, &bert).await;
+    let old_position = position(&client, &bert).await;
     let erasure = erase(&client, subject("anna", true)).await;
-    in_full(&client, &erasure.id).await;
-    say(&client, &bert, "bert", "after the backup").await.unwrap();
-    let carl = talk(&client, "carl").await;
+    until_full_grade(&client, &erasure.id).await;
+    append_text(&client, &bert, "bert", "after the backup")
+        .await
+        .unwrap();
+    let carl = create_chat(&client, "carl").await;
     let auditor = Auditor::of(&world).await;
     world.cluster.stop().await;
 
-    old_key_trees_open_nothing(&world, &before).await;
-    let mut new = two_vaults_are_enough(&world, &data).await;
+    assert_old_key_trees_are_useless(&world, &before).await;
+    let mut new = restore_from_two_vaults(&world, &data).await;
     new.start();
     let client = new.client(&world.cluster, "platform", TENANT).await;
     assert_erased(&client, &anna).await;
@@ -140,19 +145,19 @@ async fn e6_a_backup_from_before_an_erasure_brings_nobody_back_and_loses_nobody_
             .is_err()
     );
     assert_eq!(
-        say(&client, &bert, "bert", "in the new incarnation")
+        append_text(&client, &bert, "bert", "in the new incarnation")
             .await
             .unwrap(),
         MESSAGES + 1
     );
     let tail = client
-        .tail(input::by_id(&bert), PURPOSE, TailStart::Position(seen))
+        .tail(input::by_id(&bert), PURPOSE, TailStart::Position(old_position))
         .await;
     let refused = tail.unwrap().next().await.unwrap().err().unwrap();
     assert_eq!(reason(&refused), "OTHER_INCARNATION");
 
-    auditor.follows(&world, &new).await;
-    others_join(&world, &new, &client, (&anna, &bert)).await;
+    auditor.assert_follows_restore(&world, &new).await;
+    assert_nodes_can_join(&world, &new, &client, (&anna, &bert)).await;
 }
 
 /// An auditor who monitors the transparency log across a restore.
@@ -160,12 +165,12 @@ struct Auditor(PathBuf);
 
 impl Auditor {
     async fn of(world: &World) -> Self {
-        let desk = world.place.path().join("auditor");
-        fs::create_dir(&desk).unwrap();
-        let auditor = Self(desk);
+        let dir = world.temp_dir.path().join("auditor");
+        fs::create_dir(&dir).unwrap();
+        let auditor = Self(dir);
         auditor.fetch(world, &[], "copy", "policy").await;
-        let (code, said) = auditor.watch(world, "copy", "policy", &[]).await;
-        assert_eq!(code, Some(0), "{said}");
+        let (code, output) = auditor.watch(world, "copy", "policy", &[]).await;
+        assert_eq!(code, Some(0), "{output}");
         auditor
     }
 
@@ -184,7 +189,7 @@ impl Auditor {
     }
 
     async fn watch(&self, world: &World, copy: &str, policy: &str, more: &[&str]) -> (Option<i32>, String) {
-        let (copy, policy, memory) = (self.file(copy), self.file(policy), self.file("memory"));
+        let (copy, policy, monitor_state) = (self.file(copy), self.file(policy), self.file("memory"));
         let watch = [
             "audit",
             "monitor",
@@ -192,14 +197,14 @@ impl Auditor {
             "--policy",
             &policy,
             "--remember",
-            &memory,
+            &monitor_state,
         ];
         offline(&world.cluster, &[&watch[..], more].concat()).await
     }
 
     /// Asserts that the new transparency log continues the backed-up part of the old one and records this,
     /// and that it is signed by a key that the old log named.
-    async fn follows(&self, world: &World, new: &NewNode) {
+    async fn assert_follows_restore(&self, world: &World, new: &NewNode) {
         let endpoint = new.endpoint();
         let from = ["--endpoint", &endpoint];
         let copy = self.file("copy");
@@ -207,28 +212,28 @@ impl Auditor {
         let refused = world.cluster.cli_refused(&mixed).await;
         assert!(refused["message"].as_str().unwrap().contains("/2"), "{refused}");
         self.fetch(world, &from, "copy-2", "policy-2").await;
-        let (code, said) = self.watch(world, "copy-2", "policy-2", &[]).await;
+        let (code, output) = self.watch(world, "copy-2", "policy-2", &[]).await;
         // Carl was created after the key trees were backed up.
         assert!(
-            code == Some(3) && said.contains("life 2 of the data goes on"),
-            "{said}"
+            code == Some(3) && output.contains("life 2 of the data goes on"),
+            "{output}"
         );
         assert_eq!(
-            said.matches("entry ").count(),
+            output.matches("entry ").count(),
             2,
-            "unexpected additional alarm: {said}"
+            "unexpected additional alarm: {output}"
         );
-        let (code, said) = self.watch(world, "copy-2", "policy-2", &["--acknowledge"]).await;
-        assert_eq!(code, Some(0), "{said}");
+        let (code, output) = self.watch(world, "copy-2", "policy-2", &["--acknowledge"]).await;
+        assert_eq!(code, Some(0), "{output}");
     }
 }
 
 /// Asserts that key trees from before an erasure cannot be decrypted with the shares that the nodes still
 /// have.
-async fn old_key_trees_open_nothing(world: &World, before: &Path) {
+async fn assert_old_key_trees_are_useless(world: &World, before: &Path) {
     let old = world.with_destination(4, before);
-    let first = HandsOver::begin(&world.cluster, 1, &old).await;
-    let second = HandsOver::begin(&world.cluster, 2, &old).await;
+    let first = HandOverProcess::start(&world.cluster, 1, &old).await;
+    let second = HandOverProcess::start(&world.cluster, 2, &old).await;
     let refused = old.restore(&[]).await.unwrap_err();
     assert!(refused.contains("older key trees is destroyed"), "{refused}");
     assert!(!old.data_dir.join("node").exists());
@@ -237,10 +242,10 @@ async fn old_key_trees_open_nothing(world: &World, before: &Path) {
 }
 
 /// Asserts that a restore fails with one of three vaults and succeeds with two.
-async fn two_vaults_are_enough(world: &World, data: &str) -> NewNode {
+async fn restore_from_two_vaults(world: &World, data: &str) -> NewNode {
     // One vault is not enough, and the attempt changes nothing.
     let new = NewNode::configure(&world.cluster, 5, &[]);
-    let first = HandsOver::begin(&world.cluster, 1, &new).await;
+    let first = HandOverProcess::start(&world.cluster, 1, &new).await;
     let refused = new.restore(&["--data", data]).await.unwrap_err();
     assert!(
         refused.contains("requires the shares of 2 old-cluster nodes"),
@@ -250,7 +255,7 @@ async fn two_vaults_are_enough(world: &World, data: &str) -> NewNode {
         refused.contains("nodes 1 offer theirs, and nodes 2, 3 do not respond"),
         "{refused}"
     );
-    let second = HandsOver::begin(&world.cluster, 2, &new).await;
+    let second = HandOverProcess::start(&world.cluster, 2, &new).await;
     let restored = new.restore(&["--data", data]).await.unwrap();
     assert!(restored.contains("incarnation 2 of the realm"), "{restored}");
     assert!(restored.contains("destroyed by their nodes: 1, 2"), "{restored}");
@@ -258,7 +263,7 @@ async fn two_vaults_are_enough(world: &World, data: &str) -> NewNode {
     second.done().await;
     for node in [1, 2] {
         assert!(list(&world.cluster.node_dir(node).join("vault")).is_empty());
-        let (mut child, _) = world.cluster.start_here(node).await;
+        let (mut child, _) = world.cluster.start_as_child(node).await;
         assert!(!child.wait().await.unwrap().success());
         assert!(
             world
@@ -271,7 +276,7 @@ async fn two_vaults_are_enough(world: &World, data: &str) -> NewNode {
 }
 
 /// Asserts that nodes can join a restored cluster and that erasures reach DESTROYED there, as in any cluster.
-async fn others_join(world: &World, new: &NewNode, client: &Client, (anna, bert): (&str, &str)) {
+async fn assert_nodes_can_join(world: &World, new: &NewNode, client: &Client, (anna, bert): (&str, &str)) {
     let operator = new.client(&world.cluster, "operator", "").await;
     let mut others = [6, 7].map(|id| NewNode::configure(&world.cluster, id, &[new]));
     for other in &mut others {
@@ -285,12 +290,12 @@ async fn others_join(world: &World, new: &NewNode, client: &Client, (anna, bert)
     let erasure = erase(client, subject("bert", true)).await;
     wait_for(client, &erasure.id, ErasureState::Destroyed).await;
     let client = others[1].client(&world.cluster, "platform", TENANT).await;
-    assert_eq!(shown(&client, bert).await, (Vec::new(), MESSAGES + 1));
+    assert_eq!(read_conversation(&client, bert).await, (Vec::new(), MESSAGES + 1));
     assert_erased(&client, anna).await;
 }
 
 /// Counts the occurrences of `what` in the logs of all nodes.
-fn said(cluster: &Cluster, what: &str) -> usize {
+fn count_in_logs(cluster: &Cluster, what: &str) -> usize {
     let nodes = cluster.nodes().into_iter();
     nodes.map(|node| cluster.log(node).matches(what).count()).sum()
 }
@@ -298,9 +303,9 @@ fn said(cluster: &Cluster, what: &str) -> usize {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make test-all"]
 async fn no_share_is_destroyed_before_the_key_trees_that_follow_are_exported() {
-    let world = World::begin(&[]).await;
+    let world = World::start(&[]).await;
     let (client, sets) = (world.client().await, world.sets());
-    let anna = talk(&client, "anna").await;
+    let anna = create_chat(&client, "anna").await;
     until_true("the first key trees are exported", async || {
         world.operate(&["backups"]).await["survival"]["exported_epoch"].is_u64()
     })
@@ -308,7 +313,7 @@ async fn no_share_is_destroyed_before_the_key_trees_that_follow_are_exported() {
     // Make the destination unavailable, with a file that prevents it from being recreated.
     fs::rename(&sets, sets.with_extension("away")).unwrap();
     fs::write(&sets, "no directory").unwrap();
-    let refused = world.operate_in_vain(&["backup"]).await;
+    let refused = world.operate_refused(&["backup"]).await;
     assert_eq!(refused["reason"], "BACKUP_DESTINATION", "{refused}");
 
     let vault = |node| list(&world.cluster.node_dir(node).join("vault"));
@@ -317,7 +322,10 @@ async fn no_share_is_destroyed_before_the_key_trees_that_follow_are_exported() {
     let rekeyed = wait_for(&client, &erasure.id, ErasureState::Rekeyed).await;
     assert!(rekeyed.awaits_export);
     let failed = "failed to export this epoch's key trees: a request to the backup destination failed";
-    until_true("the export is retried", async || said(&world.cluster, failed) > 1).await;
+    until_true("the export is retried", async || {
+        count_in_logs(&world.cluster, failed) > 1
+    })
+    .await;
     let waiting = client.erasures().get(&erasure.id).await.unwrap();
     assert!(waiting.state() == ErasureState::Rekeyed && waiting.awaits_export);
     for node in world.cluster.nodes() {
@@ -333,11 +341,11 @@ async fn no_share_is_destroyed_before_the_key_trees_that_follow_are_exported() {
     }
     // Nothing else is blocked: Anna is unreadable, and other people can write.
     assert_erased(&client, &anna).await;
-    let bert = talk(&client, "bert").await;
+    let bert = create_chat(&client, "bert").await;
 
     fs::remove_file(&sets).unwrap();
     fs::rename(sets.with_extension("away"), &sets).unwrap();
-    in_full(&client, &erasure.id).await;
+    until_full_grade(&client, &erasure.id).await;
     let after = vault(1);
     assert!(after.len() == 1 && after != before, "{after:?}");
     assert_intact(&client, &bert).await;
@@ -345,10 +353,10 @@ async fn no_share_is_destroyed_before_the_key_trees_that_follow_are_exported() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make test-all"]
-async fn a_lost_site_with_too_many_vaults_is_told_before_and_ends_all_data() {
-    let world = World::begin(&["de/fra/fra1", "de/fra/fra1", "fr/par/par1"]).await;
+async fn site_with_too_many_vaults_is_reported_and_losing_it_loses_all_data() {
+    let world = World::start(&["de/fra/fra1", "de/fra/fra1", "fr/par/par1"]).await;
     let client = world.client().await;
-    talk(&client, "anna").await;
+    create_chat(&client, "anna").await;
     until_true("the root is shared among all", async || {
         let root = world.cluster.status_of(1).await.root;
         root.is_some_and(|root| root.present.len() == 3)
@@ -365,7 +373,7 @@ async fn a_lost_site_with_too_many_vaults_is_told_before_and_ends_all_data() {
         fs::remove_dir_all(world.cluster.node_dir(node)).unwrap();
     }
     let new = NewNode::configure(&world.cluster, 4, &[]);
-    let third = HandsOver::begin(&world.cluster, 3, &new).await;
+    let third = HandOverProcess::start(&world.cluster, 3, &new).await;
     let refused = new.restore(&[]).await.unwrap_err();
     assert!(
         refused.contains("nodes 3 offer theirs, and nodes 1, 2 do not respond"),
@@ -380,10 +388,10 @@ async fn a_lost_site_with_too_many_vaults_is_told_before_and_ends_all_data() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make test-all"]
-async fn a_restore_refuses_what_would_not_be_safe_and_leaves_no_trace() {
-    let world = World::begin(&[]).await;
+async fn unsafe_restore_is_refused_and_leaves_no_trace() {
+    let world = World::start(&[]).await;
     let client = world.client().await;
-    let anna = talk(&client, "anna").await;
+    let anna = create_chat(&client, "anna").await;
     world.operate(&["backup"]).await;
     let new = NewNode::configure(&world.cluster, 4, &[]);
     // The old cluster is still running and must be unaffected.
@@ -395,8 +403,8 @@ async fn a_restore_refuses_what_would_not_be_safe_and_leaves_no_trace() {
     let refused = |what: &'static str, change: fn(&mut toml::Table), expected: &'static str| {
         let node = NewNode::configure_with(&world.cluster, 5, &[], change);
         async move {
-            let said = node.restore(&[]).await.unwrap_err();
-            assert!(said.contains(expected), "{what}: {said}");
+            let output = node.restore(&[]).await.unwrap_err();
+            assert!(output.contains(expected), "{what}: {output}");
         }
     };
     let other_groups = |config: &mut toml::Table| {
@@ -408,10 +416,10 @@ async fn a_restore_refuses_what_would_not_be_safe_and_leaves_no_trace() {
         "the realm has 4 data groups",
     )
     .await;
-    let nowhere = |config: &mut toml::Table| {
+    let no_destination = |config: &mut toml::Table| {
         config.remove("backup");
     };
-    refused("no destination", nowhere, "no backup destination").await;
+    refused("no destination", no_destination, "no backup destination").await;
     let outside = |config: &mut toml::Table| {
         let backup = config["backup"].as_table_mut().unwrap();
         backup.insert("site".to_owned(), "us/iad/iad1".into());

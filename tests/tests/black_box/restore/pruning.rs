@@ -3,11 +3,11 @@
 use serde_json::Value;
 
 use super::World;
-use crate::erasure::{erase, in_full, subject, talk};
+use crate::erasure::{create_chat, erase, subject, until_full_grade};
 
 /// The names of the backup sets of one kind, newest first.
-fn names(answer: &Value, kind: &str) -> Vec<String> {
-    let sets = answer["sets"].as_array().unwrap().iter();
+fn names(output: &Value, kind: &str) -> Vec<String> {
+    let sets = output["sets"].as_array().unwrap().iter();
     let of_kind = sets.filter(|set| set["kind"] == kind);
     of_kind
         .map(|set| set["name"].as_str().unwrap().to_owned())
@@ -16,17 +16,17 @@ fn names(answer: &Value, kind: &str) -> Vec<String> {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make test-all"]
-async fn old_sets_are_removed_and_what_a_restore_would_take_stays() {
-    let world = World::begin(&[]).await;
+async fn pruning_removes_old_backup_sets_and_keeps_what_a_restore_needs() {
+    let world = World::start(&[]).await;
     let client = world.client().await;
-    talk(&client, "anna").await;
+    create_chat(&client, "anna").await;
     let prune = ["backups", "prune", "--keep", "1"];
     // There is no data backup yet.
-    assert_eq!(world.operate_in_vain(&prune).await["reason"], "NO_BACKUP");
+    assert_eq!(world.operate_refused(&prune).await["reason"], "NO_BACKUP");
     world.operate(&["backup"]).await;
     let erasure = erase(&client, subject("anna", true)).await;
-    in_full(&client, &erasure.id).await;
-    talk(&client, "bert").await;
+    until_full_grade(&client, &erasure.id).await;
+    create_chat(&client, "bert").await;
     let newest = world.operate(&["backup"]).await;
 
     let before = world.operate(&["backups"]).await;

@@ -7,25 +7,25 @@ use eunoe_client::types::{MessageInput, part};
 use eunoe_client::{Client, MessageQuery, input};
 
 use super::World;
-use super::world::{HandsOver, NewNode};
+use super::world::{HandOverProcess, NewNode};
 use crate::erasure::{PURPOSE, TENANT, visitor};
 
 const CONVERSATIONS: u64 = 50;
 /// Messages per call.
 const BATCH: u64 = 1_000;
 
-fn wanted() -> u64 {
-    let wanted = std::env::var("EUNOE_RESTORE_MESSAGES").ok();
-    wanted.map_or(5_000, |wanted| {
-        wanted.parse().expect("EUNOE_RESTORE_MESSAGES is a number")
+fn message_count() -> u64 {
+    let message_count = std::env::var("EUNOE_RESTORE_MESSAGES").ok();
+    message_count.map_or(5_000, |message_count| {
+        message_count.parse().expect("EUNOE_RESTORE_MESSAGES is a number")
     })
 }
 
 /// The text of message `number` of a conversation, which is unique.
 fn text(conversation: u64, number: u64) -> String {
     let length = 40 + (conversation * 31 + number * 17) % 200;
-    let word = format!("{conversation}/{number} ");
-    word.chars().cycle().take(length as usize).collect()
+    let pattern = format!("{conversation}/{number} ");
+    pattern.chars().cycle().take(length as usize).collect()
 }
 
 fn name(conversation: u64) -> String {
@@ -57,14 +57,14 @@ async fn compare(client: &Client, conversation: u64, id: &str, messages: u64) ->
     while let Some(page) = pages.next_page().await.unwrap() {
         for message in page.messages {
             assert_eq!(message.seq, number + 1);
-            let Some(part::Content::Text(said)) = &message.parts[0].content else {
+            let Some(part::Content::Text(actual)) = &message.parts[0].content else {
                 panic!("message {number} of {conversation} is not readable");
             };
             assert!(
-                *said == text(conversation, number),
+                *actual == text(conversation, number),
                 "message {number} of {conversation} differs"
             );
-            bytes += said.len() as u64;
+            bytes += actual.len() as u64;
             number += 1;
         }
     }
@@ -74,32 +74,32 @@ async fn compare(client: &Client, conversation: u64, id: &str, messages: u64) ->
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make test-all"]
-async fn every_byte_of_every_message_comes_back() {
-    let world = World::begin(&[]).await;
+async fn every_byte_of_every_message_is_restored() {
+    let world = World::start(&[]).await;
     let client = world.client().await;
-    let (messages, begun) = (wanted().div_ceil(CONVERSATIONS), Instant::now());
+    let (messages, started) = (message_count().div_ceil(CONVERSATIONS), Instant::now());
     let mut ids = Vec::new();
     for conversation in 0..CONVERSATIONS {
         ids.push(fill(&client, conversation, messages).await);
     }
-    let filled = begun.elapsed();
+    let filled = started.elapsed();
     let backup = world.operate(&["backup"]).await;
-    let saved = begun.elapsed() - filled;
+    let saved = started.elapsed() - filled;
     world.cluster.stop().await;
 
     let mut new = NewNode::configure(&world.cluster, 4, &[]);
     let (second, third) = (
-        HandsOver::begin(&world.cluster, 2, &new).await,
-        HandsOver::begin(&world.cluster, 3, &new).await,
+        HandOverProcess::start(&world.cluster, 2, &new).await,
+        HandOverProcess::start(&world.cluster, 3, &new).await,
     );
-    let begun = Instant::now();
+    let started = Instant::now();
     new.restore(&[]).await.unwrap();
-    let restored = begun.elapsed();
+    let restored = started.elapsed();
     second.done().await;
     third.done().await;
     new.start();
     let client = new.client(&world.cluster, "platform", TENANT).await;
-    let up = begun.elapsed();
+    let up = started.elapsed();
     let mut bytes = 0;
     for (conversation, id) in (0..).zip(&ids) {
         bytes += compare(&client, conversation, id, messages).await;
@@ -114,6 +114,6 @@ async fn every_byte_of_every_message_comes_back() {
             .iter()
             .map(|set| set["bytes"].as_u64().unwrap())
             .sum::<u64>(),
-        begun.elapsed()
+        started.elapsed()
     );
 }

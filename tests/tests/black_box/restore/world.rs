@@ -10,7 +10,7 @@ use std::sync::Arc;
 use eunoe_client::cluster_types::AddNodeRequest;
 use eunoe_client::{Client, Context};
 use eunoe_tests::cluster::{Cluster, connect, programs};
-use eunoe_tests::wait::{PATIENCE, until_true};
+use eunoe_tests::wait::{WAIT_TIMEOUT, until_true};
 use rcgen::{
     CertificateParams, ExtendedKeyUsagePurpose, Issuer, KeyPair, PublicKeyData as _, SanType, date_time_ymd,
 };
@@ -97,12 +97,12 @@ impl NewNode {
     /// Configures and starts a recovery holder, and adds it to `cluster`.
     pub(crate) async fn recovery(cluster: &Cluster, id: u64) -> Self {
         let text = fs::read_to_string(cluster.config(1)).unwrap();
-        let known: Table = toml::from_str(&text).unwrap();
-        let known = known["members"].as_array().unwrap().clone();
+        let existing: Table = toml::from_str(&text).unwrap();
+        let existing = existing["members"].as_array().unwrap().clone();
         let mut holder = Self::configure_with(cluster, id, &[], |config| {
             config.insert("join".to_owned(), true.into());
             config.insert("recovery".to_owned(), true.into());
-            config["members"].as_array_mut().unwrap().extend(known);
+            config["members"].as_array_mut().unwrap().extend(existing);
         });
         holder.start();
         until_listening(&holder.of_member("peer")).await;
@@ -133,7 +133,7 @@ impl NewNode {
         self.configured()["tls"]["cert"].as_str().unwrap().to_owned()
     }
 
-    fn restoring(&self, arguments: &[&str]) -> Command {
+    fn restore_command(&self, arguments: &[&str]) -> Command {
         let mut command = Command::new(programs::eunoed());
         command
             .args(["restore", "--config"])
@@ -144,8 +144,8 @@ impl NewNode {
     }
 
     /// Spawns `eunoed restore`, so that the test can kill it.
-    pub(crate) fn begin_restore(&self, arguments: &[&str]) -> Child {
-        let mut command = self.restoring(arguments);
+    pub(crate) fn spawn_restore(&self, arguments: &[&str]) -> Child {
+        let mut command = self.restore_command(arguments);
         command
             .stdout(Stdio::null())
             .stderr(Stdio::null())
@@ -155,16 +155,16 @@ impl NewNode {
 
     /// Runs `eunoed restore` with extra arguments. Returns its output, as `Ok` if it succeeds.
     pub(crate) async fn restore(&self, arguments: &[&str]) -> Result<String, String> {
-        let output = self.restoring(arguments).output().await.unwrap();
-        let said = format!(
+        let output = self.restore_command(arguments).output().await.unwrap();
+        let printed = format!(
             "{}{}",
             String::from_utf8_lossy(&output.stdout),
             String::from_utf8_lossy(&output.stderr)
         );
         if output.status.success() {
-            Ok(said)
+            Ok(printed)
         } else {
-            Err(said)
+            Err(printed)
         }
     }
 
@@ -189,11 +189,11 @@ impl NewNode {
     }
 
     /// Starts a node that must refuse to run, and returns its exit status.
-    pub(crate) async fn start_in_vain(&mut self) -> ExitStatus {
+    pub(crate) async fn start_expecting_exit(&mut self) -> ExitStatus {
         self.start();
         let mut process = self.process.take().unwrap();
-        let ended = tokio::time::timeout(PATIENCE, process.wait()).await;
-        ended.expect("the node exits").unwrap()
+        let exit = tokio::time::timeout(WAIT_TIMEOUT, process.wait()).await;
+        exit.expect("the node exits").unwrap()
     }
 
     /// Fetches its Prometheus metrics.
@@ -202,9 +202,9 @@ impl NewNode {
         let address = config["listen"]["admin"].as_str().unwrap();
         let mut admin = TcpStream::connect(address).await.unwrap();
         admin.write_all(b"GET /metrics HTTP/1.0\r\n\r\n").await.unwrap();
-        let mut answer = String::new();
-        admin.read_to_string(&mut answer).await.unwrap();
-        answer
+        let mut response = String::new();
+        admin.read_to_string(&mut response).await.unwrap();
+        response
     }
 
     /// Its process log.
@@ -246,14 +246,14 @@ impl NewNode {
 }
 
 /// An `eunoed hand-over` process, which waits to release a stopped node's share. It is killed on drop.
-pub(crate) struct HandsOver {
+pub(crate) struct HandOverProcess {
     process: Child,
     pub(crate) log: PathBuf,
 }
 
-impl HandsOver {
+impl HandOverProcess {
     /// Runs `eunoed hand-over` on a stopped node of `cluster` and waits until it listens.
-    pub(crate) async fn begin(cluster: &Cluster, node: u64, to: &NewNode) -> Self {
+    pub(crate) async fn start(cluster: &Cluster, node: u64, to: &NewNode) -> Self {
         let config = cluster.config(node);
         let address = peer_address(&config);
         Self::run(cluster, node, to, &config, &address).await
@@ -264,7 +264,7 @@ impl HandsOver {
         let text = fs::read_to_string(cluster.config(node)).unwrap();
         let mut config: Table = toml::from_str(&text).unwrap();
         let [behind, ..] = free_addresses();
-        gate.stand(&peer_address(&cluster.config(node)), &behind).await;
+        gate.listen(&peer_address(&cluster.config(node)), &behind).await;
         let listen = config["listen"].as_table_mut().unwrap();
         listen.insert("peer".to_owned(), behind.clone().into());
         let path = cluster.dir().join(format!("conf/gated-{node}.toml"));
@@ -296,11 +296,11 @@ impl HandsOver {
 
     /// Waits until it has destroyed its shares and exited.
     pub(crate) async fn done(mut self) {
-        let ended = tokio::time::timeout(PATIENCE, self.process.wait()).await;
-        let ended = ended
+        let exit = tokio::time::timeout(WAIT_TIMEOUT, self.process.wait()).await;
+        let exit = exit
             .expect("the process exits after releasing its share")
             .unwrap();
-        assert!(ended.success(), "{}", fs::read_to_string(&self.log).unwrap());
+        assert!(exit.success(), "{}", fs::read_to_string(&self.log).unwrap());
     }
 
     /// Kills the process.
@@ -331,22 +331,22 @@ impl Gate {
     }
 
     /// Forwards connections from `address` to `behind` for the rest of the test.
-    async fn stand(&self, address: &str, behind: &str) {
+    async fn listen(&self, address: &str, behind: &str) {
         let listener = tokio::net::TcpListener::bind(address).await.unwrap();
         let (gate, behind) = (self.clone(), behind.to_owned());
         tokio::spawn(async move {
             while let Ok((caller, _)) = listener.accept().await {
-                let Ok(called) = TcpStream::connect(&behind).await else {
+                let Ok(upstream) = TcpStream::connect(&behind).await else {
                     continue;
                 };
-                tokio::spawn(gate.clone().pass(caller, called));
+                tokio::spawn(gate.clone().pass(caller, upstream));
             }
         });
     }
 
-    async fn pass(self, caller: TcpStream, called: TcpStream) {
-        let ((mut from, mut back), (mut answers, mut to)) = (caller.into_split(), called.into_split());
-        let answered = tokio::spawn(async move { tokio::io::copy(&mut answers, &mut back).await });
+    async fn pass(self, caller: TcpStream, upstream: TcpStream) {
+        let ((mut from, mut back), (mut responses, mut to)) = (caller.into_split(), upstream.into_split());
+        let relay = tokio::spawn(async move { tokio::io::copy(&mut responses, &mut back).await });
         let mut bytes = vec![0; 16 << 10];
         while let Ok(read @ 1..) = from.read(&mut bytes).await {
             let mut opened = self.opened.subscribe();
@@ -358,7 +358,7 @@ impl Gate {
             }
         }
         drop(to);
-        let _answered = answered.await;
+        let _relayed = relay.await;
     }
 }
 

@@ -15,7 +15,7 @@ use eunoe_client::{Client, ClientError, ErrorCode, StreamOptions, TailStart, inp
 use eunoe_tests::cluster::{Cluster, Setup, connect, instrumented, keys};
 use eunoe_tests::collector::{self, Collector};
 use eunoe_tests::random::Random;
-use eunoe_tests::scan::{Finding, Words, files_below};
+use eunoe_tests::scan::{Finding, Needles, files_below};
 use eunoe_tests::wait::until_true;
 
 const TENANT: &str = "demo";
@@ -28,28 +28,28 @@ const TEXT_BYTES: usize = 8 << 20;
 /// Generates and records unique canary strings.
 struct Canaries {
     random: Random,
-    words: Vec<String>,
+    strings: Vec<String>,
 }
 
 impl Canaries {
-    fn word(&mut self, kind: &str) -> String {
-        let word = format!("{kind}{}", self.random.letters(16));
-        self.words.push(word.clone());
-        word
+    fn canary(&mut self, kind: &str) -> String {
+        let canary = format!("{kind}{}", self.random.letters(16));
+        self.strings.push(canary.clone());
+        canary
     }
 
     fn visitor(&mut self) -> Participant {
-        input::participant(ParticipantKind::Visitor, self.word("visitor"))
+        input::participant(ParticipantKind::Visitor, self.canary("visitor"))
     }
 
     fn message(&mut self, conversation: &str, author: &Participant) -> MessageInput {
-        let text = self.word("text");
+        let text = self.canary("text");
         let mut message = input::text_message(conversation, author.clone(), PURPOSE, text);
-        message.request_id = self.word("request");
-        message.parts[0].about = vec![self.word("about")];
+        message.request_id = self.canary("request");
+        message.parts[0].about = vec![self.canary("about")];
         let data = Data {
             content_type: "text/plain".to_owned(),
-            value: self.word("data").into_bytes().into(),
+            value: self.canary("data").into_bytes().into(),
         };
         message.parts.push(Part {
             content: Some(part::Content::Data(data)),
@@ -59,10 +59,10 @@ impl Canaries {
     }
 
     fn conversation(&mut self, principal: &Participant) -> CreateConversationRequest {
-        let mut request = input::support(self.word("reference"), principal.clone(), PURPOSE);
-        request.title = self.word("title");
-        request.request_id = self.word("request");
-        let agent = self.word("agent");
+        let mut request = input::support(self.canary("reference"), principal.clone(), PURPOSE);
+        request.title = self.canary("title");
+        request.request_id = self.canary("request");
+        let agent = self.canary("agent");
         request
             .participants
             .push(input::participant(ParticipantKind::Agent, agent));
@@ -72,7 +72,7 @@ impl Canaries {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make test-all"]
-async fn e1_no_word_and_no_key_is_in_any_file() {
+async fn e1_no_plaintext_and_no_key_is_in_any_file() {
     let exported = tempfile::tempdir().unwrap();
     let exported = exported.path().join("keys");
     let collector = Collector::start();
@@ -86,7 +86,7 @@ async fn e1_no_word_and_no_key_is_in_any_file() {
     .await;
     let mut canaries = Canaries {
         random: Random::new(),
-        words: Vec::new(),
+        strings: Vec::new(),
     };
     let client = cluster.client(TENANT).await;
     let visitor = canaries.visitor();
@@ -112,28 +112,28 @@ async fn e1_no_word_and_no_key_is_in_any_file() {
     })
     .await;
     for node in cluster.nodes() {
-        the_words_are_stored(&cluster.client_of(node, TENANT).await, &reference, &canaries).await;
+        assert_canaries_are_stored(&cluster.client_of(node, TENANT).await, &reference, &canaries).await;
     }
-    let told = told(&cluster, &collector).await;
+    let telemetry = telemetry(&cluster, &collector).await;
     drop(client);
     cluster.stop().await;
-    nothing_is_found(&cluster, &canaries.words, "word");
+    assert_files_are_clean(&cluster, &canaries.strings, "word");
     let keys = keys::read(&exported);
-    let folders: Vec<_> = cluster
+    let dirs: Vec<_> = cluster
         .nodes()
         .into_iter()
         .map(|node| cluster.node_dir(node))
         .collect();
-    let folders: Vec<_> = folders.iter().map(AsRef::as_ref).collect();
-    assert!(keys.contains(&keys::root(&folders)), "the root was not exported");
-    nothing_is_found(&cluster, &keys, "key");
-    nothing_is_told(
-        [told, collector.bytes()].concat(),
-        &canaries.words,
+    let dirs: Vec<_> = dirs.iter().map(AsRef::as_ref).collect();
+    assert!(keys.contains(&keys::root(&dirs)), "the root was not exported");
+    assert_files_are_clean(&cluster, &keys, "key");
+    assert_telemetry_is_clean(
+        [telemetry, collector.bytes()].concat(),
+        &canaries.strings,
         &keys,
         &conversation,
     );
-    what_is_there_is_found(&cluster, &canaries.words, &keys);
+    assert_planted_secrets_are_found(&cluster, &canaries.strings, &keys);
 }
 
 async fn write_in_every_way(
@@ -174,10 +174,10 @@ async fn change_in_every_way(
     visitor: &Participant,
 ) {
     // Two chunks, each filled with a canary.
-    let content = canaries.word("file").repeat(20_000);
+    let content = canaries.canary("file").repeat(20_000);
     let header = AttachmentHeader {
         conversation_id: conversation.into(),
-        request_id: canaries.word("request"),
+        request_id: canaries.canary("request"),
         author: Some(visitor.clone()),
         purpose: PURPOSE.into(),
         ..AttachmentHeader::default()
@@ -185,7 +185,7 @@ async fn change_in_every_way(
     let mut content = Cursor::new(content.into_bytes());
     let id = client.put_attachment(header, &mut content, |_| {}).await.unwrap();
     let mut message = canaries.message(conversation, visitor);
-    let name = canaries.word("name");
+    let name = canaries.canary("name");
     message.parts.push(input::attachment(id, name, "text/plain"));
     client.append(message).await.unwrap();
 
@@ -207,7 +207,7 @@ async fn change_in_every_way(
     let redaction = RedactMessageRequest {
         conversation: Some(input::by_id(conversation)),
         message: Some(redact_message_request::Message::Seq(ack.seq)),
-        request_id: canaries.word("request"),
+        request_id: canaries.canary("request"),
         reason: RedactionReason::Other.into(),
         purpose: PURPOSE.into(),
         ..RedactMessageRequest::default()
@@ -225,20 +225,20 @@ async fn fail_in_every_way(
 ) {
     let mut message = canaries.message(conversation, visitor);
     client.append(message.clone()).await.unwrap();
-    message.parts = vec![input::text(canaries.word("text"))];
+    message.parts = vec![input::text(canaries.canary("text"))];
     refused(client.append(message).await, ErrorCode::AlreadyExists);
 
     let mut message = canaries.message(conversation, visitor);
     message.author = Some(Participant {
-        subject: canaries.word("visitor").repeat(20),
+        subject: canaries.canary("visitor").repeat(20),
         ..visitor.clone()
     });
     refused(client.append(message).await, ErrorCode::InvalidArgument);
     let mut message = canaries.message(conversation, visitor);
-    message.parts = vec![input::text(canaries.word("text").repeat(20_000))];
+    message.parts = vec![input::text(canaries.canary("text").repeat(20_000))];
     refused(client.append(message).await, ErrorCode::InvalidArgument);
     let mut message = canaries.message(conversation, visitor);
-    message.purpose = canaries.word("purpose");
+    message.purpose = canaries.canary("purpose");
     let error = client
         .append(message)
         .await
@@ -246,32 +246,32 @@ async fn fail_in_every_way(
         .expect("a foreign purpose is refused");
     assert!(!error.is_retryable(), "{error}");
 
-    let unknown = canaries.word("conversation");
+    let unknown = canaries.canary("conversation");
     let unknown = canaries.message(&unknown, visitor);
     refused(client.append(unknown).await, ErrorCode::InvalidArgument);
     let unknown = canaries.message(&"0f".repeat(16), visitor);
     refused(client.append(unknown).await, ErrorCode::NotFound);
-    let unknown = input::by_ref(canaries.word("reference"));
+    let unknown = input::by_ref(canaries.canary("reference"));
     refused(
         client.get_conversation(unknown, PURPOSE).await,
         ErrorCode::NotFound,
     );
-    let position = TailStart::Position(canaries.word("position"));
+    let position = TailStart::Position(canaries.canary("position"));
     let tail = client.tail(input::by_id(conversation), PURPOSE, position).await;
     let first = tail.unwrap().next().await.expect("the tail responds");
     refused(first, ErrorCode::InvalidArgument);
 
-    let stranger = cluster.client(&canaries.word("tenant")).await;
-    let error = stranger.append(canaries.message(conversation, visitor)).await;
+    let outsider = cluster.client(&canaries.canary("tenant")).await;
+    let error = outsider.append(canaries.message(conversation, visitor)).await;
     refused(error, ErrorCode::NotFound);
     let auditor = connect(cluster.context("auditor", TENANT, None)).await;
     refused(
         auditor.append(canaries.message(conversation, visitor)).await,
         ErrorCode::PermissionDenied,
     );
-    let stranger = input::participant(ParticipantKind::Visitor, canaries.word("visitor"));
+    let outsider = input::participant(ParticipantKind::Visitor, canaries.canary("visitor"));
     refused(
-        client.typing(conversation, stranger, true).await,
+        client.typing(conversation, outsider, true).await,
         ErrorCode::InvalidArgument,
     );
 }
@@ -283,7 +283,7 @@ fn refused<T>(result: Result<T, ClientError>, code: ErrorCode) {
 
 /// Writes enough canary text for the state to be flushed and snapshots to be taken.
 async fn fill(client: &Client, canaries: &mut Canaries, conversation: &str, visitor: &Participant) {
-    let text = canaries.word("text").repeat(2_000);
+    let text = canaries.canary("text").repeat(2_000);
     let messages = (0..TEXT_BYTES / text.len())
         .map(|_| input::text_message(conversation, visitor.clone(), PURPOSE, &text))
         .collect();
@@ -293,20 +293,20 @@ async fn fill(client: &Client, canaries: &mut Canaries, conversation: &str, visi
 }
 
 /// Asserts that the canaries can be read back. Otherwise a store that keeps nothing would pass.
-async fn the_words_are_stored(client: &Client, reference: &str, canaries: &Canaries) {
+async fn assert_canaries_are_stored(client: &Client, reference: &str, canaries: &Canaries) {
     let name = || input::by_ref(reference);
     let conversation = client.get_conversation(name(), PURPOSE).await.unwrap();
-    assert!(canaries.words.contains(&conversation.title));
+    assert!(canaries.strings.contains(&conversation.title));
     let message = client.get_message_by_seq(name(), 1, PURPOSE).await.unwrap();
     let Some(part::Content::Text(text)) = &message.parts[0].content else {
         panic!("the first part is text");
     };
-    assert!(canaries.words.contains(text));
+    assert!(canaries.strings.contains(text));
 }
 
 /// Returns the nodes' Prometheus output, once the collector has spans and metrics from all nodes, including
 /// those of rejected calls.
-async fn told(cluster: &Cluster, collector: &Collector) -> Vec<u8> {
+async fn telemetry(cluster: &Cluster, collector: &Collector) -> Vec<u8> {
     let refused = ("code".to_owned(), "INVALID_ARGUMENT".to_owned());
     until_true("spans of refused calls arrive", async || {
         let spans = collector.spans();
@@ -320,7 +320,7 @@ async fn told(cluster: &Cluster, collector: &Collector) -> Vec<u8> {
         series.iter().any(|series| series.labels.contains(&refused))
     })
     .await;
-    let mut shown = Vec::new();
+    let mut exposition = Vec::new();
     for node in cluster.nodes() {
         let text = cluster.metrics(node).await;
         until_true("a node's spans and metrics arrive", async || {
@@ -329,49 +329,58 @@ async fn told(cluster: &Cluster, collector: &Collector) -> Vec<u8> {
                 && collector.series().iter().any(|series| series.node == node)
         })
         .await;
-        shown.extend(text.into_bytes());
+        exposition.extend(text.into_bytes());
     }
-    shown
+    exposition
 }
 
 /// Asserts that the telemetry contains no canary, no key and no conversation id, which represents all ids
 /// here. Also checks that the search finds what is present.
-fn nothing_is_told(mut told: Vec<u8>, words: &[String], keys: &[[u8; keys::KEY_BYTES]], conversation: &str) {
+fn assert_telemetry_is_clean(
+    mut telemetry: Vec<u8>,
+    strings: &[String],
+    keys: &[[u8; keys::KEY_BYTES]],
+    conversation: &str,
+) {
     let id: Vec<u8> = (0..conversation.len())
         .step_by(2)
         .map(|at| u8::from_str_radix(&conversation[at..at + 2], 16).unwrap())
         .collect();
-    let (words, keys, ids) = (Words::new(words), Words::new(keys), Words::new(&[id.as_slice()]));
-    let names = Words::new(&["ChatService/AppendMessage"]);
-    let find = |looked_for: &Words, told: &[u8]| looked_for.find_in(Path::new("telemetry"), told);
-    eprintln!("searching {} bytes of traces and metrics", told.len());
-    for looked_for in [&words, &keys, &ids] {
-        let found = find(looked_for, &told);
+    let (strings, keys, ids) = (
+        Needles::new(strings),
+        Needles::new(keys),
+        Needles::new(&[id.as_slice()]),
+    );
+    let names = Needles::new(&["ChatService/AppendMessage"]);
+    let find = |needles: &Needles, telemetry: &[u8]| needles.find_in(Path::new("telemetry"), telemetry);
+    eprintln!("searching {} bytes of traces and metrics", telemetry.len());
+    for needles in [&strings, &keys, &ids] {
+        let found = find(needles, &telemetry);
         assert!(found.is_empty(), "leaked in telemetry: {found:?}");
     }
     assert!(
-        !find(&names, &told).is_empty(),
+        !find(&names, &telemetry).is_empty(),
         "the search missed a method name in the telemetry"
     );
-    told.extend_from_slice(conversation.as_bytes());
-    assert_eq!(find(&ids, &told).len(), 1);
+    telemetry.extend_from_slice(conversation.as_bytes());
+    assert_eq!(find(&ids, &telemetry).len(), 1);
 }
 
 /// Searches a directory, except for the signing key. That is the only secret that a node stores in plaintext,
 /// and it decrypts nothing.
-fn find_below(words: &Words, folder: &Path) -> (Vec<Finding>, usize) {
-    let (mut found, bytes) = words.find_below(folder);
+fn find_below(strings: &Needles, dir: &Path) -> (Vec<Finding>, usize) {
+    let (mut found, bytes) = strings.find_below(dir);
     found.retain(|finding| !finding.path.ends_with("signing.key"));
     (found, bytes)
 }
 
-fn nothing_is_found<Word: AsRef<[u8]>>(cluster: &Cluster, words: &[Word], what: &str) {
-    let looked_for = Words::new(words);
+fn assert_files_are_clean<Needle: AsRef<[u8]>>(cluster: &Cluster, strings: &[Needle], what: &str) {
+    let needles = Needles::new(strings);
     for node in cluster.nodes() {
-        let (found, bytes) = find_below(&looked_for, &cluster.node_dir(node));
+        let (found, bytes) = find_below(&needles, &cluster.node_dir(node));
         eprintln!(
             "node {node}: searched for {} {what}s in {bytes} bytes of {} files",
-            words.len(),
+            strings.len(),
             files_below(&cluster.node_dir(node)).len()
         );
         assert!(bytes > TEXT_BYTES, "the files are smaller than the text written");
@@ -380,19 +389,15 @@ fn nothing_is_found<Word: AsRef<[u8]>>(cluster: &Cluster, words: &[Word], what: 
 }
 
 /// Control: the same search finds a canary and a key that are planted in a file.
-fn what_is_there_is_found(cluster: &Cluster, words: &[String], keys: &[[u8; keys::KEY_BYTES]]) {
-    let folder = cluster.node_dir(1);
+fn assert_planted_secrets_are_found(cluster: &Cluster, strings: &[String], keys: &[[u8; keys::KEY_BYTES]]) {
+    let dir = cluster.node_dir(1);
     let plant = |path: &str, text: &[u8]| {
-        fs::write(
-            folder.join(path),
-            [b"before ".as_slice(), text, b" after"].concat(),
-        )
-        .unwrap();
+        fs::write(dir.join(path), [b"before ".as_slice(), text, b" after"].concat()).unwrap();
     };
-    plant("state/group-1/planted", words[0].as_bytes());
-    let (found, _) = Words::new(words).find_below(&folder);
+    plant("state/group-1/planted", strings[0].as_bytes());
+    let (found, _) = Needles::new(strings).find_below(&dir);
     assert_eq!(found.len(), 1);
     plant("log/planted", &keys[keys.len() - 1]);
-    let (found, _) = find_below(&Words::new(keys), &folder);
+    let (found, _) = find_below(&Needles::new(keys), &dir);
     assert_eq!(found.len(), 1);
 }

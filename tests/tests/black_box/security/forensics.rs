@@ -8,11 +8,13 @@ use eunoe_client::{Client, input};
 use eunoe_core::control::KeyState;
 use eunoe_crypto::{KeyKind, SecretKey};
 use eunoe_tests::cluster::{Cluster, Setup, connect};
-use eunoe_tests::forensics::{Carried, roots};
-use eunoe_tests::scan::Words;
+use eunoe_tests::forensics::{NodeCopy, roots};
+use eunoe_tests::scan::Needles;
 use eunoe_types::Kid;
 
-use crate::erasure::{PATIENT, PURPOSE, TENANT, assert_intact, erase, subject, talk, wait_for};
+use crate::erasure::{
+    PURPOSE, TENANT, URGENT_REKEYS_ONLY, assert_intact, create_chat, erase, subject, wait_for,
+};
 
 /// The tenant that is erased as a whole.
 const LEAVING: &str = "leaving";
@@ -22,7 +24,7 @@ const PAGE_BITS: u32 = 10;
 const PEOPLE_MAX: usize = 400;
 /// A subject's conversation ids share their first byte, so they fall on four pages. Two of any five share a
 /// page.
-const OF_ONE: usize = 5;
+const CONVERSATIONS_OF_ONE_SUBJECT: usize = 5;
 
 /// The test's conversations, grouped by their expected outcome.
 struct World {
@@ -31,7 +33,7 @@ struct World {
     person: (String, String, String),
     /// The reference and id of a conversation that is erased individually, and another conversation of the
     /// same person on the same page.
-    alone: (String, String, String),
+    single: (String, String, String),
     /// All other conversations, which must stay readable.
     kept: Vec<String>,
 }
@@ -48,7 +50,7 @@ fn page(id: &str) -> u16 {
 }
 
 /// Creates a conversation for a person under the given reference and returns its id.
-async fn another(client: &Client, name: &str, reference: &str) -> String {
+async fn create_with_reference(client: &Client, name: &str, reference: &str) -> String {
     let person = input::participant(ParticipantKind::Visitor, format!("visitor/{name}"));
     let request = input::support(reference, person, PURPOSE);
     client.create_conversation(request).await.unwrap().conversation.id
@@ -60,7 +62,7 @@ async fn populate(cluster: &Cluster) -> World {
     let mut person = None;
     for number in 0..PEOPLE_MAX {
         let name = format!("person-{number}");
-        let id = another(&client, &name, &name).await;
+        let id = create_with_reference(&client, &name, &name).await;
         if let Some(other) = by_page.insert(page(&id), id.clone()) {
             person = Some((name, id, other));
             break;
@@ -68,21 +70,21 @@ async fn populate(cluster: &Cluster) -> World {
     }
     let person = person.expect("two conversations of two people are on one page");
     let mut by_page = BTreeMap::new();
-    let mut alone = None;
-    for number in 0..OF_ONE {
+    let mut single = None;
+    for number in 0..CONVERSATIONS_OF_ONE_SUBJECT {
         let reference = format!("of-one-{number}");
-        let id = another(&client, "one", &reference).await;
+        let id = create_with_reference(&client, "one", &reference).await;
         if let Some(other) = by_page.insert(page(&id), id.clone()) {
-            alone = Some((reference, id, other));
+            single = Some((reference, id, other));
         }
     }
-    let alone = alone.expect("two of five are on one of four pages");
-    let mut kept = vec![talk(&client, "anna").await];
+    let single = single.expect("two of five are on one of four pages");
+    let mut kept = vec![create_chat(&client, "anna").await];
     for name in ["anna", "bert", "carl"] {
-        talk(&leaving, name).await;
-        kept.push(talk(&cluster.client("other").await, name).await);
+        create_chat(&leaving, name).await;
+        kept.push(create_chat(&cluster.client("other").await, name).await);
     }
-    World { person, alone, kept }
+    World { person, single, kept }
 }
 
 /// Erases the person, the conversation and the tenant, and waits until every node has destroyed the old
@@ -91,7 +93,7 @@ async fn erase_them(cluster: &Cluster, world: &World) {
     let client = cluster.client(TENANT).await;
     let person = subject(&world.person.0, true);
     let conversation = RequestErasureRequest {
-        target: Some(Target::ConversationExternalRef(world.alone.0.clone())),
+        target: Some(Target::ConversationExternalRef(world.single.0.clone())),
         ..subject("", true)
     };
     let tenant = RequestErasureRequest {
@@ -111,66 +113,66 @@ async fn erase_them(cluster: &Cluster, world: &World) {
         (&client, erase(&client, conversation).await),
         (&first, erase(&second, tenant).await),
     ];
-    for (asks, erasure) in erasures {
-        wait_for(asks, &erasure.id, ErasureState::Destroyed).await;
+    for (requester, erasure) in erasures {
+        wait_for(requester, &erasure.id, ErasureState::Destroyed).await;
     }
 }
 
 /// Stops the nodes, copies their files and restarts them.
-async fn carry(cluster: &mut Cluster) -> Vec<Carried> {
+async fn copy_nodes(cluster: &mut Cluster) -> Vec<NodeCopy> {
     cluster.stop().await;
     let nodes = cluster.nodes();
-    let carried = nodes.iter().map(|node| Carried::from(&cluster.node_dir(*node)));
-    let carried = carried.collect();
+    let copy = nodes.iter().map(|node| NodeCopy::from(&cluster.node_dir(*node)));
+    let copy = copy.collect();
     cluster.start_again().await;
-    carried
+    copy
 }
 
-fn kids(carried: &Carried, of: impl Fn(&KeyState) -> bool) -> BTreeSet<Kid> {
-    let keys = carried.keys().iter().filter(|(_, key)| of(&key.state));
+fn kids(copy: &NodeCopy, of: impl Fn(&KeyState) -> bool) -> BTreeSet<Kid> {
+    let keys = copy.keys().iter().filter(|(_, key)| of(&key.state));
     keys.map(|(kid, _)| *kid).collect()
 }
 
 /// Asserts that before any erasure the files reveal every key, through its record and through its index row.
-fn assert_all_reached(carried: &Carried, roots: &[SecretKey]) {
-    let reached = carried.reach(roots);
-    let all = kids(carried, |state| *state == KeyState::Active);
-    assert_eq!(all.len(), carried.keys().len());
-    assert!(reached.meta > 0 && reached.records() == all && reached.indexed == all);
+fn assert_all_keys_recovered(copy: &NodeCopy, roots: &[SecretKey]) {
+    let recovered = copy.decrypt_with(roots);
+    let all = kids(copy, |state| *state == KeyState::Active);
+    assert_eq!(all.len(), copy.keys().len());
+    assert!(recovered.meta > 0 && recovered.records() == all && recovered.indexed == all);
 }
 
 /// Asserts that after the erasures the files reveal every live key and no erased key.
-fn assert_only_living_reached(carried: &Carried, before: &Carried, old: &[SecretKey], new: &[SecretKey]) {
-    let living = kids(carried, |state| *state == KeyState::Active);
-    let erased = kids(carried, |state| matches!(state, KeyState::Erased { .. }));
-    assert_eq!(living.len() + erased.len(), carried.keys().len());
-    assert!(carried.keys().keys().eq(before.keys().keys()));
+fn assert_only_live_keys_recovered(copy: &NodeCopy, before: &NodeCopy, old: &[SecretKey], new: &[SecretKey]) {
+    let live = kids(copy, |state| *state == KeyState::Active);
+    let erased = kids(copy, |state| matches!(state, KeyState::Erased { .. }));
+    assert_eq!(live.len() + erased.len(), copy.keys().len());
+    assert!(copy.keys().keys().eq(before.keys().keys()));
 
-    let reached = carried.reach(new);
+    let recovered = copy.decrypt_with(new);
     assert!(
-        reached.records().is_disjoint(&erased),
+        recovered.records().is_disjoint(&erased),
         "a record of an erased key was decrypted"
     );
     assert!(
-        reached.indexed.is_disjoint(&erased),
+        recovered.indexed.is_disjoint(&erased),
         "an index row of an erased key was decrypted"
     );
-    assert!(reached.meta > 0 && reached.records() == living && reached.indexed == living);
+    assert!(recovered.meta > 0 && recovered.records() == live && recovered.indexed == live);
 
     // All the ciphertext is still present. Only the root is gone.
-    assert!(carried.sealed().includes(before.sealed()));
-    let with_old_root = carried.reach(old);
+    assert!(copy.sealed().includes(before.sealed()));
+    let with_old_root = copy.decrypt_with(old);
     assert!(with_old_root.records().is_superset(&erased) && with_old_root.indexed.is_superset(&erased));
     let both: Vec<_> = old.iter().chain(new).map(SecretKey::duplicate).collect();
-    assert!(carried.reach(&both).records().is_superset(&living));
+    assert!(copy.decrypt_with(&both).records().is_superset(&live));
 }
 
-fn assert_as_meant(carried: &Carried, world: &World) {
-    let keys = carried.keys();
+fn assert_expected_keys_erased(copy: &NodeCopy, world: &World) {
+    let keys = copy.keys();
     let is_erased = |id: &str| matches!(keys[&kid(id)].state, KeyState::Erased { .. });
     for (erased, neighbour) in [
         (&world.person.1, &world.person.2),
-        (&world.alone.1, &world.alone.2),
+        (&world.single.1, &world.single.2),
     ] {
         assert!(is_erased(erased) && !is_erased(neighbour));
         assert_eq!(keys[&kid(erased)].page, keys[&kid(neighbour)].page);
@@ -189,27 +191,27 @@ fn assert_as_meant(carried: &Carried, world: &World) {
 }
 
 /// Asserts that no file contains the old root in plaintext.
-fn assert_forgotten(carried: &Carried, old_root: &[u8]) {
-    let (found, bytes) = Words::new(&[old_root]).find_below(carried.folder());
+fn assert_forgotten(copy: &NodeCopy, old_root: &[u8]) {
+    let (found, bytes) = Needles::new(&[old_root]).find_below(copy.dir());
     assert!(bytes > 0 && found.is_empty(), "the old root is in {found:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn no_file_of_any_node_leads_from_the_current_root_to_an_erased_key() {
     let mut cluster = Cluster::start_with(Setup {
-        arguments: PATIENT,
+        arguments: URGENT_REKEYS_ONLY,
         ..Setup::default()
     })
     .await;
     let world = populate(&cluster).await;
-    let before = carry(&mut cluster).await;
+    let before = copy_nodes(&mut cluster).await;
     let old = roots(&before);
     before
         .iter()
-        .for_each(|carried| assert_all_reached(carried, &old));
+        .for_each(|copy| assert_all_keys_recovered(copy, &old));
 
     erase_them(&cluster, &world).await;
-    let after = carry(&mut cluster).await;
+    let after = copy_nodes(&mut cluster).await;
     let new = roots(&after);
     assert_eq!(
         (old.len(), new.len()),
@@ -217,17 +219,17 @@ async fn no_file_of_any_node_leads_from_the_current_root_to_an_erased_key() {
         "the vaults yield a root other than the current one"
     );
     for (after, before) in after.iter().zip(&before) {
-        assert_only_living_reached(after, before, &old, &new);
-        assert_as_meant(after, &world);
+        assert_only_live_keys_recovered(after, before, &old, &new);
+        assert_expected_keys_erased(after, &world);
         assert_forgotten(after, old[0].expose());
     }
 
     for node in cluster.nodes() {
-        let (of_node, other) = (
+        let (node_client, other) = (
             cluster.client_of(node, TENANT).await,
             cluster.client_of(node, "other").await,
         );
-        assert_intact(&of_node, &world.kept[0]).await;
+        assert_intact(&node_client, &world.kept[0]).await;
         for id in &world.kept[1..] {
             assert_intact(&other, id).await;
         }

@@ -4,7 +4,7 @@ use eunoe_client::erasure_types::{Erasure, ErasureReason, ErasureState, RequestE
 use eunoe_client::types::{Participant, ParticipantKind};
 use eunoe_client::{Client, ClientError, Context, ErrorCode, MessageQuery, Token, Waited, input};
 use eunoe_tests::cluster::{Cluster, Setup, connect};
-use eunoe_tests::wait::PATIENCE;
+use eunoe_tests::wait::WAIT_TIMEOUT;
 
 const TENANT: &str = "demo";
 const PURPOSE: &str = "support";
@@ -15,15 +15,15 @@ fn visitor(name: &str) -> Participant {
 
 /// A client with a token from the cluster's issuer and no certificate.
 async fn person(cluster: &Cluster, role: &str, subject: &str) -> Client {
-    let who = ["--tenant", TENANT, "--role", role, "--subject", subject];
-    let printed = cluster.dev(&[["token"].as_slice(), &who].concat()).await;
+    let arguments = ["--tenant", TENANT, "--role", role, "--subject", subject];
+    let printed = cluster.dev(&[["token"].as_slice(), &arguments].concat()).await;
     let token = Token::Text(printed["token"].as_str().unwrap().to_owned());
     let any = cluster.context("platform", TENANT, None);
     connect(Context::with_token(any.endpoints, any.ca, token, TENANT)).await
 }
 
 /// Creates a conversation between a visitor and an agent, with one message, and returns its id.
-async fn talk(platform: &Client, name: &str, agent: &str) -> String {
+async fn create_chat(platform: &Client, name: &str, agent: &str) -> String {
     let mut request = input::support(name, visitor(name), PURPOSE);
     let agent = input::participant(ParticipantKind::Agent, agent);
     request.participants.push(agent);
@@ -64,11 +64,11 @@ async fn one_node() -> Cluster {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make test-all"]
-async fn a_person_erases_itself_and_sees_that_erasure_only() {
+async fn subject_can_erase_and_see_only_their_own_erasure() {
     let cluster = one_node().await;
     let platform = cluster.client(TENANT).await;
     for name in ["anna", "bert", "carl"] {
-        talk(&platform, name, "agent/tom").await;
+        create_chat(&platform, name, "agent/tom").await;
     }
     let of_carl = erase(&platform, "carl").await.unwrap().id;
     let anna = person(&cluster, "subject", "visitor/anna").await;
@@ -88,19 +88,19 @@ async fn a_person_erases_itself_and_sees_that_erasure_only() {
     );
     assert_eq!(anna.erasures().get(&of_anna).await.unwrap().id, of_anna);
     // Another person's erasure is indistinguishable from a nonexistent one.
-    let nothing = anna.erasures().get(&"0".repeat(32)).await.err().unwrap();
-    assert_eq!(nothing.code, ErrorCode::NotFound);
+    let not_found = anna.erasures().get(&"0".repeat(32)).await.err().unwrap();
+    assert_eq!(not_found.code, ErrorCode::NotFound);
     for (client, id) in [(&bert, &of_anna), (&anna, &of_carl)] {
-        assert_eq!(client.erasures().get(id).await.err().unwrap(), nothing);
+        assert_eq!(client.erasures().get(id).await.err().unwrap(), not_found);
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make test-all"]
-async fn who_asked_is_forgotten_with_the_key_and_shown_by_the_ticket() {
+async fn requester_is_erased_with_the_key_and_the_ticket_still_gives_access() {
     let cluster = one_node().await;
     let platform = cluster.client(TENANT).await;
-    talk(&platform, "anna", "agent/tom").await;
+    create_chat(&platform, "anna", "agent/tom").await;
     let anna = person(&cluster, "subject", "visitor/anna").await;
     let request = RequestErasureRequest {
         target: Some(Target::Subject("visitor/anna".into())),
@@ -112,7 +112,7 @@ async fn who_asked_is_forgotten_with_the_key_and_shown_by_the_ticket() {
     let requested = anna.erasures().request(request).await.unwrap();
     let (id, ticket) = (requested.erasure.id, requested.ticket.unwrap());
     let mine = || anna.erasures().with_ticket(ticket.clone());
-    let waited = mine().wait_for(&id, ErasureState::Destroyed, PATIENCE).await;
+    let waited = mine().wait_for(&id, ErasureState::Destroyed, WAIT_TIMEOUT).await;
     assert!(matches!(waited, Ok(Waited::Reached(_))));
     // Nothing remains that a name could be matched against, so even the cluster cannot identify the
     // requester.
@@ -124,18 +124,18 @@ async fn who_asked_is_forgotten_with_the_key_and_shown_by_the_ticket() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_agent_reads_where_he_takes_part_and_a_token_is_needed_for_that() {
+async fn agent_needs_a_token_and_reads_only_their_own_conversations() {
     let cluster = one_node().await;
     let platform = cluster.client(TENANT).await;
-    let with_tom = talk(&platform, "anna", "agent/tom").await;
-    let with_ute = talk(&platform, "bert", "agent/ute").await;
+    let with_tom = create_chat(&platform, "anna", "agent/tom").await;
+    let with_ute = create_chat(&platform, "bert", "agent/ute").await;
     let tom = person(&cluster, "agent", "agent/tom").await;
     let anna = person(&cluster, "subject", "visitor/anna").await;
-    let nothing = read(&tom, &"0".repeat(32)).await.unwrap_err();
-    assert_eq!(nothing.code, ErrorCode::NotFound);
+    let not_found = read(&tom, &"0".repeat(32)).await.unwrap_err();
+    assert_eq!(not_found.code, ErrorCode::NotFound);
     for reader in [&tom, &anna] {
         assert_eq!(read(reader, &with_tom).await.unwrap(), 1);
-        assert_eq!(read(reader, &with_ute).await.unwrap_err(), nothing);
+        assert_eq!(read(reader, &with_ute).await.unwrap_err(), not_found);
     }
     let certificate = connect(cluster.context("agent", TENANT, None)).await;
     let refused = read(&certificate, &with_tom).await.unwrap_err();

@@ -20,13 +20,13 @@ pub(crate) struct ConvictArgs {
     #[arg(long, value_name = "FILE")]
     policy: PathBuf,
     #[command(flatten)]
-    against: Against,
+    against: ClaimSource,
 }
 
 /// The source of the destruction claim. Exactly one of the two must be given.
 #[derive(Args)]
 #[group(required = true, multiple = false)]
-struct Against {
+struct ClaimSource {
     /// Receipt file
     #[arg(long, value_name = "FILE")]
     receipt: Option<PathBuf>,
@@ -37,27 +37,27 @@ struct Against {
 
 /// Searches for the destruction claim that a leaked key disproves.
 pub(crate) fn convict(global: &Global, args: &ConvictArgs) -> Result<(), Failure> {
-    let surfaced = files::read_secret(&args.surfaced)?;
-    let mut suspicion = Suspicion::new(&surfaced);
-    let look_at = |suspicion: &mut Suspicion, index: u64, entry: &[u8]| {
-        let looked = suspicion.look_at(index, entry);
-        looked.map_err(|error| unproved("entries", &format!("entry {index}: {error}")))
+    let leaked = files::read_secret(&args.surfaced)?;
+    let mut scanner = Suspicion::new(&leaked);
+    let scan_entry = |scanner: &mut Suspicion, index: u64, entry: &[u8]| {
+        let result = scanner.look_at(index, entry);
+        result.map_err(|error| unproved("entries", &format!("entry {index}: {error}")))
     };
     if let Some(path) = &args.against.receipt {
         let (receipt, _) = read_receipt(path, &args.policy, (None, None))?;
         for entry in receipt.entries() {
-            look_at(&mut suspicion, entry.proof().index(), entry.leaf())?;
+            scan_entry(&mut scanner, entry.proof().index(), entry.leaf())?;
         }
     }
-    if let Some(folder) = &args.against.log {
-        let signed = read_checkpoint(folder)?;
-        read_log((folder, &args.policy), &signed, |index, _, entry| {
-            look_at(&mut suspicion, index, entry)
+    if let Some(dir) = &args.against.log {
+        let signed = read_checkpoint(dir)?;
+        read_log((dir, &args.policy), &signed, |index, _, entry| {
+            scan_entry(&mut scanner, index, entry)
         })?;
     }
-    let is_known = suspicion.is_known();
-    match suspicion.finish() {
-        Some(conviction) => tell_conviction(global, &conviction),
+    let is_known = scanner.is_known();
+    match scanner.finish() {
+        Some(disproof) => print_disproof(global, &disproof),
         None if is_known => Err(unproved(
             "conviction",
             &"an entry commits to this key, but no entry claims that it is destroyed",
@@ -66,26 +66,26 @@ pub(crate) fn convict(global: &Global, args: &ConvictArgs) -> Result<(), Failure
     }
 }
 
-fn tell_conviction(global: &Global, conviction: &Conviction) -> Result<(), Failure> {
-    let what = match conviction.surfaced {
+fn print_disproof(global: &Global, disproof: &Conviction) -> Result<(), Failure> {
+    let what = match disproof.surfaced {
         Surfaced::Key => "key",
         Surfaced::Root => "root",
     };
     // An entry that parsed successfully is ASCII.
-    let leaf = String::from_utf8_lossy(&conviction.leaf);
+    let leaf = String::from_utf8_lossy(&disproof.leaf);
     let json = json!({
         "convicted": true,
         "surfaced": what,
-        "epoch": conviction.epoch,
-        "index": conviction.index,
+        "epoch": disproof.epoch,
+        "index": disproof.index,
         "entry": leaf,
-        "destroyed_index": conviction.destroyed_index,
+        "destroyed_index": disproof.destroyed_index,
     });
     output::result(global.output, &json, || {
         format!(
             "destruction claim disproved: this is the {what} that entry {} commits to, and entry {} claims \
              that it is destroyed\n{leaf}",
-            conviction.index, conviction.destroyed_index
+            disproof.index, disproof.destroyed_index
         )
     })
 }

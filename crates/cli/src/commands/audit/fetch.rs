@@ -19,34 +19,29 @@ use crate::common::options::Global;
 use crate::common::output;
 
 /// Staging directory for tiles that are fetched but not yet verified.
-const NEW_FOLDER: &str = ".eunoe-fetch";
+const STAGING_DIR: &str = ".eunoe-fetch";
 
 /// Fetches the new entries. Fails if there are more than `new_max`, because a node could serve an endless
 /// log.
-pub(super) async fn fetch(
-    global: &Global,
-    client: &Client,
-    folder: &Path,
-    new_max: u64,
-) -> Result<(), Failure> {
+pub(super) async fn fetch(global: &Global, client: &Client, dir: &Path, new_max: u64) -> Result<(), Failure> {
     let checkpoint = client.audit().checkpoint().await?;
     let signed = SignedCheckpoint::parse(checkpoint.as_bytes())
         .map_err(|error| Failure::local(format!("the cluster returned an invalid checkpoint: {error}")))?;
-    let shown = signed.checkpoint();
-    let known = known_log(folder, shown.origin())?;
-    let known = known.as_ref().map(SignedCheckpoint::checkpoint);
-    let before = known.map_or(0, Checkpoint::size);
-    let new = shown.size().saturating_sub(before);
+    let remote = signed.checkpoint();
+    let local = local_checkpoint(dir, remote.origin())?;
+    let local = local.as_ref().map(SignedCheckpoint::checkpoint);
+    let before = local.map_or(0, Checkpoint::size);
+    let new = remote.size().saturating_sub(before);
     if new > new_max {
         return Err(Failure::usage(format!(
             "the cluster's log has {new} more entries than {}: raise --new-max to fetch them",
-            folder.display()
+            dir.display()
         )));
     }
 
     // A lagging node may serve a shorter log than the local copy.
-    let size = shown.size().max(before);
-    let mut copy = Copy::of(client, folder)?;
+    let size = remote.size().max(before);
+    let mut copy = LogMirror::of(client, dir)?;
     let mut leaves: Vec<Hash> = Vec::new();
     let (bundles, hashes): (Vec<_>, Vec<_>) =
         tiles_between(0, size).partition(|tile| tile.kind() == TileKind::Entries);
@@ -60,7 +55,7 @@ pub(super) async fn fetch(
     let has_entries_of = |checkpoint: &Checkpoint| {
         root_at(&leaves[..], checkpoint.size()).is_ok_and(|root| root == *checkpoint.root())
     };
-    if !(has_entries_of(shown) && known.is_none_or(has_entries_of)) {
+    if !(has_entries_of(remote) && local.is_none_or(has_entries_of)) {
         return copy.refuse(&signed);
     }
     for tile in hashes {
@@ -69,11 +64,11 @@ pub(super) async fn fetch(
             return copy.refuse(&signed);
         }
     }
-    let fetched = copy.keep()?;
-    if shown.size() >= before {
-        files::write(&folder.join("checkpoint"), &checkpoint, Access::Public)?;
+    let fetched = copy.commit()?;
+    if remote.size() >= before {
+        files::write(&dir.join("checkpoint"), &checkpoint, Access::Public)?;
     }
-    let json = json!({"origin": shown.origin(), "size": size, "fetched": fetched});
+    let json = json!({"origin": remote.origin(), "size": size, "fetched": fetched});
     output::result(global.output, &json, || {
         format!("the local copy has {size} entries; fetched {fetched} new files")
     })
@@ -81,37 +76,37 @@ pub(super) async fn fetch(
 
 /// Returns the checkpoint of the local copy, if there is one. Fails if its origin differs: a restored cluster
 /// has a new log whose tiles have the same paths, so one directory would mix the two.
-fn known_log(folder: &Path, origin: &str) -> Result<Option<SignedCheckpoint>, Failure> {
-    if !folder.join("checkpoint").exists() {
+fn local_checkpoint(dir: &Path, origin: &str) -> Result<Option<SignedCheckpoint>, Failure> {
+    if !dir.join("checkpoint").exists() {
         return Ok(None);
     }
-    let known = read_checkpoint(folder)?;
-    let other = known.checkpoint().origin();
+    let local = read_checkpoint(dir)?;
+    let other = local.checkpoint().origin();
     if other == origin {
-        return Ok(Some(known));
+        return Ok(Some(local));
     }
     Err(Failure::usage(format!(
         "{} contains the log {other}, but the cluster's log is {origin}: fetch it into another directory",
-        folder.display()
+        dir.display()
     )))
 }
 
 /// A local directory of tiles, and the tiles staged for it.
-struct Copy<'a> {
+struct LogMirror<'a> {
     client: &'a Client,
-    folder: &'a Path,
+    dir: &'a Path,
     new: PathBuf,
     fetched: Vec<TileId>,
 }
 
-impl<'a> Copy<'a> {
-    fn of(client: &'a Client, folder: &'a Path) -> Result<Self, Failure> {
-        let new = folder.join(NEW_FOLDER);
+impl<'a> LogMirror<'a> {
+    fn of(client: &'a Client, dir: &'a Path) -> Result<Self, Failure> {
+        let new = dir.join(STAGING_DIR);
         // Remove the leftovers of an interrupted run.
-        files::remove_folder(&new)?;
+        files::remove_dir(&new)?;
         Ok(Self {
             client,
-            folder,
+            dir,
             new,
             fetched: Vec::new(),
         })
@@ -120,9 +115,9 @@ impl<'a> Copy<'a> {
     /// Returns a tile from the local copy, or fetches and stages it.
     async fn tile(&mut self, tile: &TileId) -> Result<Vec<u8>, Failure> {
         let path = tile.to_string();
-        let known = self.folder.join(&path);
-        if known.exists() {
-            return files::read_bytes(&known);
+        let local = self.dir.join(&path);
+        if local.exists() {
+            return files::read_bytes(&local);
         }
         let content = self.client.audit().tile(&path).await?;
         write(&self.new.join(path), &content)?;
@@ -131,27 +126,24 @@ impl<'a> Copy<'a> {
     }
 
     /// Moves the staged tiles into the local copy, and returns their number.
-    fn keep(self) -> Result<usize, Failure> {
+    fn commit(self) -> Result<usize, Failure> {
         for tile in &self.fetched {
-            let (new, place) = (
-                self.new.join(tile.to_string()),
-                self.folder.join(tile.to_string()),
-            );
-            make_folder_of(&place)?;
-            fs::rename(&new, &place).map_err(|error| Failure::file("write", &place, &error))?;
+            let (new, target) = (self.new.join(tile.to_string()), self.dir.join(tile.to_string()));
+            create_parent_dir(&target)?;
+            fs::rename(&new, &target).map_err(|error| Failure::file("write", &target, &error))?;
         }
-        files::remove_folder(&self.new)?;
+        files::remove_dir(&self.new)?;
         Ok(self.fetched.len())
     }
 
     /// Discards the staged tiles and saves the cluster's checkpoint next to the unchanged local copy.
     /// Together they may prove a fork.
     fn refuse(self, signed: &SignedCheckpoint) -> Result<(), Failure> {
-        files::remove_folder(&self.new)?;
-        let refused = saved_checkpoints::refuse(self.folder, signed)?;
-        let (folder, refused) = (self.folder.display(), refused.display());
+        files::remove_dir(&self.new)?;
+        let refused = saved_checkpoints::store_rejected(self.dir, signed)?;
+        let (dir, refused) = (self.dir.display(), refused.display());
         let problem = format!(
-            "the entries in {folder} and those from the cluster do not match the cluster's checkpoint: the \
+            "the entries in {dir} and those from the cluster do not match the cluster's checkpoint: the \
              log has forked, or a file is corrupt. The local copy is unchanged, and the checkpoint is \
              saved in {refused} for the monitor. Also fetch the cluster's log into another directory"
         );
@@ -160,10 +152,10 @@ impl<'a> Copy<'a> {
 }
 
 fn write(path: &Path, content: &[u8]) -> Result<(), Failure> {
-    make_folder_of(path)?;
+    create_parent_dir(path)?;
     files::write_bytes(path, content, Access::Public)
 }
 
-fn make_folder_of(path: &Path) -> Result<(), Failure> {
-    path.parent().map_or(Ok(()), files::make_folder)
+fn create_parent_dir(path: &Path) -> Result<(), Failure> {
+    path.parent().map_or(Ok(()), files::create_dir)
 }

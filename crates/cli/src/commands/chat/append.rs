@@ -9,7 +9,7 @@ use super::show::content_state;
 use super::{kind_of, name_of};
 use crate::common::context::tenant_client;
 use crate::common::failure::Failure;
-use crate::common::options::{Global, Which};
+use crate::common::options::{ConversationSelector, Global};
 use crate::common::output;
 
 /// Appends the message and prints its sequence number and id.
@@ -37,7 +37,7 @@ pub(crate) async fn run(global: &Global, arguments: AppendArgs) -> Result<(), Fa
 pub(super) async fn resolve(
     client: &Client,
     global: &Global,
-    which: Which,
+    which: ConversationSelector,
     kind: ParticipantKind,
     author: Option<String>,
 ) -> Result<(String, Participant), Failure> {
@@ -53,8 +53,8 @@ pub(super) async fn resolve(
 }
 
 fn first_of_kind(conversation: &Conversation, kind: ParticipantKind) -> Result<String, Failure> {
-    let mut known = conversation.participants.iter();
-    known
+    let mut participants = conversation.participants.iter();
+    participants
         .find(|participant| participant.kind() == kind && !participant.subject.is_empty())
         .map(|participant| participant.subject.clone())
         .ok_or_else(|| {

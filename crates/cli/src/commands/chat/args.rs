@@ -5,11 +5,11 @@ use std::path::PathBuf;
 use clap::{Args, Subcommand, ValueEnum};
 
 use crate::commands::erasure::args::EraseConversation;
-use crate::common::options::Which;
+use crate::common::options::ConversationSelector;
 
 /// Roles in a conversation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub(crate) enum Writer {
+pub(crate) enum AuthorRole {
     /// The person being served
     Visitor,
     /// A person who serves visitors
@@ -33,7 +33,7 @@ pub(crate) enum ConversationCommand {
     /// Create a conversation. With --ref, repeating the command has no effect
     Create(CreateArgs),
     /// Show a conversation without its messages
-    Show(Which),
+    Show(ConversationSelector),
     /// List the conversations that a data subject takes part in
     List {
         /// The tenant's reference for the person
@@ -44,7 +44,7 @@ pub(crate) enum ConversationCommand {
         limit: Option<usize>,
     },
     /// Close a conversation. It stays readable but accepts no messages
-    Close(Which),
+    Close(ConversationSelector),
     /// Erase a conversation. Its entry remains, but all its content becomes unreadable
     Erase(EraseConversation),
 }
@@ -79,10 +79,10 @@ pub(crate) struct CreateArgs {
 #[derive(Args)]
 pub(crate) struct AppendArgs {
     #[command(flatten)]
-    pub(crate) which: Which,
+    pub(crate) which: ConversationSelector,
     /// Role of the author
     #[arg(long, value_enum)]
-    pub(crate) from: Writer,
+    pub(crate) from: AuthorRole,
     /// The author's reference. Defaults to the first participant with that role
     #[arg(long, value_name = "SUBJECT")]
     pub(crate) author: Option<String>,
@@ -97,7 +97,7 @@ pub(crate) struct AppendArgs {
 /// Identifies a message by exactly one of its sequence number and its id.
 #[derive(Args)]
 #[group(required = true, multiple = false)]
-pub(crate) struct WhichMessage {
+pub(crate) struct MessageSelector {
     /// The message's sequence number
     #[arg(long)]
     pub(crate) seq: Option<u64>,
@@ -110,9 +110,9 @@ pub(crate) struct WhichMessage {
 #[derive(Args)]
 pub(crate) struct EditArgs {
     #[command(flatten)]
-    pub(crate) which: Which,
+    pub(crate) which: ConversationSelector,
     #[command(flatten)]
-    pub(crate) message: WhichMessage,
+    pub(crate) message: MessageSelector,
     /// New text, which replaces all the message's content
     #[arg(long, allow_hyphen_values = true)]
     pub(crate) text: String,
@@ -149,9 +149,9 @@ pub(crate) enum Reason {
 #[derive(Args)]
 pub(crate) struct RedactArgs {
     #[command(flatten)]
-    pub(crate) which: Which,
+    pub(crate) which: ConversationSelector,
     #[command(flatten)]
-    pub(crate) message: WhichMessage,
+    pub(crate) message: MessageSelector,
     /// Reason for the redaction, which is stored unencrypted
     #[arg(long, value_enum)]
     pub(crate) reason: Reason,
@@ -170,10 +170,10 @@ pub(crate) enum AttachCommand {
 #[derive(Args)]
 pub(crate) struct AttachPut {
     #[command(flatten)]
-    pub(crate) which: Which,
+    pub(crate) which: ConversationSelector,
     /// Role of the author
     #[arg(long, value_enum)]
-    pub(crate) from: Writer,
+    pub(crate) from: AuthorRole,
     /// The author's reference. Defaults to the first participant with that role
     #[arg(long, value_name = "SUBJECT")]
     pub(crate) author: Option<String>,
@@ -198,7 +198,7 @@ pub(crate) struct AttachPut {
 #[derive(Args)]
 pub(crate) struct AttachGet {
     #[command(flatten)]
-    pub(crate) which: Which,
+    pub(crate) which: ConversationSelector,
     /// The attachment's id, as shown by `eunoe read --output json`
     pub(crate) attachment: String,
     /// Output file. Defaults to standard output
@@ -210,7 +210,7 @@ pub(crate) struct AttachGet {
 #[derive(Args)]
 pub(crate) struct ReadArgs {
     #[command(flatten)]
-    pub(crate) which: Which,
+    pub(crate) which: ConversationSelector,
     /// Read the newest messages first
     #[arg(long)]
     pub(crate) backward: bool,
@@ -226,7 +226,7 @@ pub(crate) struct ReadArgs {
 #[derive(Args)]
 pub(crate) struct TailArgs {
     #[command(flatten)]
-    pub(crate) which: Which,
+    pub(crate) which: ConversationSelector,
     /// Start at this sequence number. By default, start after the current last message
     #[arg(long, value_name = "SEQ", conflicts_with = "position")]
     pub(crate) from_seq: Option<u64>,

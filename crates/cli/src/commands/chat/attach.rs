@@ -28,7 +28,7 @@ pub(crate) async fn run(global: &Global, command: AttachCommand) -> Result<(), F
 async fn put(global: &Global, arguments: AttachPut) -> Result<(), Failure> {
     let name = match &arguments.name {
         Some(name) => name.clone(),
-        None => own_name(&arguments.file)?,
+        None => attachment_name(&arguments.file)?,
     };
     let client = tenant_client(global).await?;
     let kind = kind_of(arguments.from);
@@ -83,7 +83,7 @@ pub(super) async fn upload(
     Ok((uploaded?, size))
 }
 
-pub(super) fn own_name(file: &Path) -> Result<String, Failure> {
+pub(super) fn attachment_name(file: &Path) -> Result<String, Failure> {
     let name = file.file_name().and_then(|name| name.to_str());
     name.map(str::to_owned)
         .ok_or_else(|| Failure::usage("the file name is missing or not valid UTF-8: specify one with --name"))

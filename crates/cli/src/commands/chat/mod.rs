@@ -12,21 +12,21 @@ pub(crate) mod tail;
 use eunoe_client::input;
 use eunoe_client::types::{ConversationName, ParticipantKind};
 
-use crate::common::options::Which;
-use args::Writer;
+use crate::common::options::ConversationSelector;
+use args::AuthorRole;
 
 /// Converts the command line's selector to the API's conversation name.
-fn name_of(which: Which) -> ConversationName {
+fn name_of(which: ConversationSelector) -> ConversationName {
     match (which.id, which.r#ref) {
         (Some(id), _) => input::by_id(id),
         (None, reference) => input::by_ref(reference.unwrap_or_default()),
     }
 }
 
-fn kind_of(writer: Writer) -> ParticipantKind {
+fn kind_of(writer: AuthorRole) -> ParticipantKind {
     match writer {
-        Writer::Visitor => ParticipantKind::Visitor,
-        Writer::Agent => ParticipantKind::Agent,
-        Writer::Bot => ParticipantKind::Bot,
+        AuthorRole::Visitor => ParticipantKind::Visitor,
+        AuthorRole::Agent => ParticipantKind::Agent,
+        AuthorRole::Bot => ParticipantKind::Bot,
     }
 }

@@ -7,8 +7,8 @@ use eunoe_client::types::{
 use eunoe_client::{Client, input};
 use serde_json::{Map, Value, json};
 
-use super::args::{EditArgs, Reason, RedactArgs, WhichMessage};
-use super::attach::{own_name, upload};
+use super::args::{EditArgs, MessageSelector, Reason, RedactArgs};
+use super::attach::{attachment_name, upload};
 use super::name_of;
 use super::show::{content_state, redaction_reason};
 use crate::common::context::tenant_client;
@@ -25,7 +25,7 @@ pub(crate) async fn edit(global: &Global, arguments: EditArgs) -> Result<(), Fai
     let author = author(&message)?;
     let mut parts = vec![input::text(arguments.text)];
     if let Some(path) = &arguments.file {
-        let name = own_name(path)?;
+        let name = attachment_name(path)?;
         let header = AttachmentHeader {
             conversation_id: client
                 .get_conversation(conversation.clone(), &global.purpose)
@@ -51,7 +51,7 @@ pub(crate) async fn edit(global: &Global, arguments: EditArgs) -> Result<(), Fai
             ..Default::default()
         })
         .await?;
-    let mut json = place(edited.seq, &edited.message_id, edited.replayed);
+    let mut json = result_json(edited.seq, &edited.message_id, edited.replayed);
     json.insert("edit".to_owned(), edited.edit.into());
     json.insert("state".to_owned(), content_state(edited.state()).into());
     insert_time(&mut json, "time_ms", edited.time.as_ref());
@@ -83,7 +83,7 @@ pub(crate) async fn redact(global: &Global, arguments: RedactArgs) -> Result<(),
         })
         .await?;
     let redaction = redacted.redaction.unwrap_or_default();
-    let mut json = place(redacted.seq, &redacted.message_id, redacted.replayed);
+    let mut json = result_json(redacted.seq, &redacted.message_id, redacted.replayed);
     json.insert("reason".to_owned(), redaction_reason(&redaction).into());
     insert_time(&mut json, "time_ms", redaction.time.as_ref());
     output::result(global.output, &json.into(), || {
@@ -96,7 +96,7 @@ pub(crate) async fn redact(global: &Global, arguments: RedactArgs) -> Result<(),
     })
 }
 
-fn place(seq: u64, id: &str, replayed: bool) -> Map<String, Value> {
+fn result_json(seq: u64, id: &str, replayed: bool) -> Map<String, Value> {
     let fields = [
         ("seq", json!(seq)),
         ("message_id", json!(id)),
@@ -113,7 +113,7 @@ pub(super) async fn find(
     client: &Client,
     global: &Global,
     conversation: &eunoe_client::types::ConversationName,
-    which: &WhichMessage,
+    which: &MessageSelector,
 ) -> Result<Message, Failure> {
     let (conversation, purpose) = (conversation.clone(), &global.purpose);
     Ok(match (&which.message_id, which.seq) {

@@ -68,7 +68,7 @@ pub(super) fn conversation_text(conversation: &Conversation) -> String {
     let participants: Vec<String> = conversation
         .participants
         .iter()
-        .map(|participant| named(participant, &participant.subject))
+        .map(|participant| participant_text(participant, &participant.subject))
         .collect();
     let reference = match conversation.external_ref.as_str() {
         "" => "-".to_owned(),
@@ -83,7 +83,7 @@ pub(super) fn conversation_text(conversation: &Conversation) -> String {
     )
 }
 
-fn named(participant: &Participant, subject: &str) -> String {
+fn participant_text(participant: &Participant, subject: &str) -> String {
     match subject {
         "" => kind(participant),
         subject => format!("{} ({})", printable(subject), kind(participant)),
@@ -176,7 +176,7 @@ pub(super) fn message_text(message: &Message) -> String {
     } else {
         format!("[{}]", content_state(message.state()))
     };
-    let author = named(&author, &author.subject);
+    let author = participant_text(&author, &author.subject);
     let edited = if message.edits > 0 { "  (edited)" } else { "" };
     format!("{:>6}  {time}  {author}: {content}{edited}", message.seq)
 }
@@ -222,7 +222,7 @@ mod tests {
     }
 
     #[test]
-    fn an_erased_message_keeps_its_place_and_has_no_text() {
+    fn an_erased_message_keeps_its_position_and_has_no_text() {
         let mut message = message();
         message.set_state(ContentState::Erased);
         message.author = Some(input::participant(ParticipantKind::Visitor, ""));
@@ -238,7 +238,7 @@ mod tests {
     }
 
     #[test]
-    fn an_edited_message_says_so_and_a_redacted_one_says_why() {
+    fn edits_are_marked_and_redactions_show_their_reason() {
         let time = Timestamp { seconds: 2, nanos: 0 };
         let edited = Message {
             edits: 2,
@@ -264,7 +264,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_left_of_a_partly_erased_message_is_not_shown_as_its_text() {
+    fn a_partly_erased_message_has_no_text_field() {
         let mut message = message();
         message.set_state(ContentState::PartlyErased);
         assert!(!line(&message).contains("parcel"));

@@ -29,16 +29,16 @@ fn progress(what: &'static str) -> ProgressBar {
 /// `eunoe cluster backup`
 pub(crate) async fn create(global: &Global, cluster: &Cluster<'_>) -> Result<(), Failure> {
     let bar = progress("written:");
-    let made = cluster.create_backup(|bytes| bar.set_position(bytes)).await;
+    let created = cluster.create_backup(|bytes| bar.set_position(bytes)).await;
     bar.finish_and_clear();
-    let made = made?;
-    show(global, &made.sets, made.survival.as_ref())
+    let created = created?;
+    show(global, &created.sets, created.survival.as_ref())
 }
 
 /// `eunoe cluster backups`
 pub(crate) async fn list_all(global: &Global, cluster: &Cluster<'_>) -> Result<(), Failure> {
-    let found = cluster.backups().await?;
-    show(global, &found.sets, found.survival.as_ref())
+    let listed = cluster.backups().await?;
+    show(global, &listed.sets, listed.survival.as_ref())
 }
 
 /// `eunoe cluster backups prune`
@@ -62,20 +62,20 @@ pub(crate) async fn prune(global: &Global, cluster: &Cluster<'_>, keep: u32) -> 
 /// `eunoe cluster drill restore`
 pub(crate) async fn drill(global: &Global, cluster: &Cluster<'_>) -> Result<(), Failure> {
     let bar = progress("checked:");
-    let drilled = cluster.drill_restore(|bytes| bar.set_position(bytes)).await;
+    let result = cluster.drill_restore(|bytes| bar.set_position(bytes)).await;
     bar.finish_and_clear();
-    let drilled = drilled?;
+    let result = result?;
     let json = json!({
-        "sets": drilled.sets.iter().map(set_json).collect::<Vec<_>>(),
-        "rows": drilled.rows,
-        "keys_opened": drilled.keys_opened,
-        "conversations": drilled.conversations,
-        "messages": drilled.messages,
-        "erased_conversations": drilled.erased_conversations,
-        "took_ms": drilled.took_ms,
-        "survival": drilled.survival.as_ref().map(survival_json),
+        "sets": result.sets.iter().map(set_json).collect::<Vec<_>>(),
+        "rows": result.rows,
+        "keys_opened": result.keys_opened,
+        "conversations": result.conversations,
+        "messages": result.messages,
+        "erased_conversations": result.erased_conversations,
+        "took_ms": result.took_ms,
+        "survival": result.survival.as_ref().map(survival_json),
     });
-    output::result(global.output, &json, || drill_text(&drilled))
+    output::result(global.output, &json, || drill_text(&result))
 }
 
 fn show(global: &Global, sets: &[BackupSet], survival: Option<&Survival>) -> Result<(), Failure> {
@@ -179,24 +179,24 @@ fn survival_text(survival: &Survival) -> Vec<String> {
     vec![exported, vaults, sites]
 }
 
-fn drill_text(drilled: &DrillResult) -> String {
-    let mut lines: Vec<String> = drilled.sets.iter().map(set_text).collect();
+fn drill_text(result: &DrillResult) -> String {
+    let mut lines: Vec<String> = result.sets.iter().map(set_text).collect();
     lines.push(format!(
         "verified in {} s: every byte is intact, {} rows satisfy all invariants, and the current root key \
          unwraps the keys of {} of {} conversations with {} messages; {} were erased after the backup",
-        drilled.took_ms.div_ceil(1_000),
-        drilled.rows,
-        drilled.keys_opened,
-        drilled.conversations,
-        drilled.messages,
-        drilled.erased_conversations
+        result.took_ms.div_ceil(1_000),
+        result.rows,
+        result.keys_opened,
+        result.conversations,
+        result.messages,
+        result.erased_conversations
     ));
     lines.push(
         "not verified: that the old cluster's nodes can hand over their shares, that new machines are \
          available, and the content of any message"
             .to_owned(),
     );
-    lines.extend(drilled.survival.iter().flat_map(survival_text));
+    lines.extend(result.survival.iter().flat_map(survival_text));
     lines.join("\n")
 }
 
@@ -224,7 +224,7 @@ mod tests {
     }
 
     #[test]
-    fn people_read_what_ends_all_data() {
+    fn text_output_describes_what_would_lose_all_data() {
         let good = survival(Some(4), Some(1), &[]);
         assert!(
             good.contains("1 of the 3 responding vaults can be lost; losing 2 loses all data"),
@@ -238,7 +238,7 @@ mod tests {
     }
 
     #[test]
-    fn scripts_find_sets_and_what_they_are_worth() {
+    fn backup_sets_are_formatted_as_json_and_text() {
         let set = BackupSet {
             name: "001-1".to_owned(),
             kind: BackupKind::Keys.into(),

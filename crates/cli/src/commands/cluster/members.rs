@@ -9,11 +9,12 @@ use crate::common::options::Global;
 use crate::common::output::{self, Output};
 
 /// Advice for a change that may be incomplete.
-const AGAIN: &str = "next: run the same command again. It resumes where this one stopped and repeats nothing";
+const RETRY_ADVICE: &str =
+    "next: run the same command again. It resumes where this one stopped and repeats nothing";
 
 pub(super) async fn add(global: &Global, cluster: &Cluster<'_>, node: AddNodeRequest) -> Result<(), Failure> {
     let added = cluster.add_node(node).await;
-    tell(global, added, |node| match node.state() {
+    report_change(global, added, |node| match node.state() {
         NodeState::Voter => "the node is already a voter and stays in the cluster".to_owned(),
         NodeState::Unspecified | NodeState::Learner | NodeState::Leaving | NodeState::Removed => {
             format!(
@@ -25,7 +26,7 @@ pub(super) async fn add(global: &Global, cluster: &Cluster<'_>, node: AddNodeReq
 }
 
 pub(super) async fn promote(global: &Global, cluster: &Cluster<'_>, id: u64) -> Result<(), Failure> {
-    tell(global, cluster.promote_node(id).await, |node| {
+    report_change(global, cluster.promote_node(id).await, |node| {
         format!(
             "next: run `eunoe cluster status --output json` until `share_kept` of node {} is true. That \
              normally takes a few seconds. If vaults were lost, it happens only once the same number of \
@@ -41,7 +42,7 @@ pub(super) async fn remove(
     request: RemoveNodeRequest,
 ) -> Result<(), Failure> {
     let was_lost = request.lost;
-    tell(global, cluster.remove_node(request).await, |node| {
+    report_change(global, cluster.remove_node(request).await, |node| {
         if was_lost {
             let id = node.id;
             return format!(
@@ -56,7 +57,7 @@ pub(super) async fn remove(
 }
 
 /// Prints the node and, in text mode, the next step.
-fn tell(
+fn report_change(
     global: &Global,
     changed: Result<Node, ClientError>,
     next: impl FnOnce(&Node) -> String,
@@ -68,7 +69,7 @@ fn tell(
     };
     let node = changed.inspect_err(|error| match error.outcome {
         Outcome::NoEffect => {}
-        Outcome::Partial | Outcome::Unknown => note(AGAIN),
+        Outcome::Partial | Outcome::Unknown => note(RETRY_ADVICE),
     })?;
     output::result(global.output, &node_json(&node), || node_text(&node))?;
     note(&next(&node));

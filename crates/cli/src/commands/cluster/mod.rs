@@ -20,7 +20,7 @@ use crate::common::files::{self, digest_of};
 use crate::common::options::Global;
 use crate::common::output::{self, list};
 pub(crate) use show::root_json;
-use show::{node_json, node_text, or_nobody, print_node, status_json, status_text};
+use show::{leader_text, node_json, node_text, print_node, status_json, status_text};
 
 /// The kind of evidence that a node's vault and memory are gone.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -34,7 +34,7 @@ pub(crate) enum Evidence {
 }
 
 impl Evidence {
-    fn of_api(self) -> EvidenceKind {
+    fn to_api(self) -> EvidenceKind {
         match self {
             Self::MediumDestroyed => EvidenceKind::MediumDestroyed,
             Self::VaultReset => EvidenceKind::VaultReset,
@@ -175,7 +175,7 @@ pub(crate) struct AddArgs {
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(240);
 
 /// Returns the timeout for commands that take longer than usual.
-fn patience(command: &ClusterCommand) -> Option<Duration> {
+fn timeout_for(command: &ClusterCommand) -> Option<Duration> {
     let is_long = matches!(
         command,
         ClusterCommand::Add(_)
@@ -190,12 +190,12 @@ async fn transfer(global: &Global, cluster: &Cluster<'_>, group: u32, to: u64) -
     let leader = cluster.transfer_leader(group, to).await?;
     let json = json!({"group": group, "leader": leader});
     output::result(global.output, &json, || {
-        format!("group {group} is led by {}", or_nobody(leader))
+        format!("group {group} is led by {}", leader_text(leader))
     })?;
     if leader == Some(to) {
         return Ok(());
     }
-    let now = or_nobody(leader);
+    let now = leader_text(leader);
     Err(Failure::local(format!(
         "group {group} is led by {now}, not by {to}"
     )))
@@ -217,7 +217,7 @@ async fn drain(global: &Global, cluster: &Cluster<'_>, id: u64) -> Result<(), Fa
 
 /// Runs the command.
 pub(crate) async fn run(global: &Global, command: ClusterCommand) -> Result<(), Failure> {
-    let client = operator_client(global, patience(&command)).await?;
+    let client = operator_client(global, timeout_for(&command)).await?;
     let cluster = client.cluster();
     match command {
         ClusterCommand::Status => {
@@ -247,18 +247,18 @@ pub(crate) async fn run(global: &Global, command: ClusterCommand) -> Result<(), 
             let request = DecommissionNodeRequest {
                 node_id: id,
                 evidence_sha256: digest_of(&evidence)?.to_vec().into(),
-                kind: kind.of_api().into(),
+                kind: kind.to_api().into(),
                 recorded_by,
             };
             print_node(global, &cluster.decommission_node(request).await?)
         }
-        ClusterCommand::Suspend(asked) => controls::suspend(global, &cluster, &asked).await,
-        ClusterCommand::Admit(asked) => controls::admit(global, &cluster, &asked).await,
-        ClusterCommand::Declare(said) => controls::declare(global, &cluster, said).await,
-        ClusterCommand::Document(said) => controls::record_document(global, &cluster, &said).await,
-        ClusterCommand::Site(said) => controls::record_site(global, &cluster, said).await,
+        ClusterCommand::Suspend(node_args) => controls::suspend(global, &cluster, &node_args).await,
+        ClusterCommand::Admit(node_args) => controls::admit(global, &cluster, &node_args).await,
+        ClusterCommand::Declare(args) => controls::declare(global, &cluster, args).await,
+        ClusterCommand::Document(args) => controls::record_document(global, &cluster, &args).await,
+        ClusterCommand::Site(args) => controls::record_site(global, &cluster, args).await,
         ClusterCommand::Within(limit) => controls::limit_distance(global, &cluster, &limit).await,
-        ClusterCommand::Readers(said) => controls::record_transfer(global, &cluster, said).await,
+        ClusterCommand::Readers(args) => controls::record_transfer(global, &cluster, args).await,
         ClusterCommand::Seal => {
             cluster.seal().await?;
             output::result(global.output, &json!({"sealed": true}), || {

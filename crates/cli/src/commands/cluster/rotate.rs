@@ -13,7 +13,7 @@ use crate::common::options::{Global, seconds};
 use crate::common::output;
 
 /// Interval between progress checks.
-const PAUSE: Duration = Duration::from_millis(250);
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// `eunoe cluster rotate-root`
 #[derive(Args)]
@@ -42,8 +42,8 @@ pub(super) async fn run(
     };
     let until = Instant::now() + arguments.timeout;
     let mut rotated = cluster.rotate_root(replaced).await?;
-    let is_over = |rotated: &RotateRootResponse| rotated.current && rotated.pages_left == 0;
-    while !arguments.no_wait && !is_over(&rotated) {
+    let is_complete = |rotated: &RotateRootResponse| rotated.current && rotated.pages_left == 0;
+    while !arguments.no_wait && !is_complete(&rotated) {
         if Instant::now() >= until {
             return Err(Failure::local(format!(
                 "the root of epoch {replaced} and the keys that depend on it are not yet fully replaced: \
@@ -52,7 +52,7 @@ pub(super) async fn run(
                 rotated.pages_left
             )));
         }
-        sleep(PAUSE).await;
+        sleep(POLL_INTERVAL).await;
         rotated = cluster.rotate_root(replaced).await?;
     }
     let (epoch, current, left) = (rotated.epoch, rotated.current, rotated.pages_left);

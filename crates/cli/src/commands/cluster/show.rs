@@ -32,8 +32,8 @@ pub(super) fn node_json(node: &Node) -> Value {
     if let Some(unsealed) = node.unsealed {
         insert("unsealed", unsealed.into());
     }
-    if let Some(kept) = node.share_kept {
-        insert("share_kept", kept.into());
+    if let Some(has_share) = node.share_kept {
+        insert("share_kept", has_share.into());
     }
     if !node.vault_class.is_empty() {
         insert("vault_class", node.vault_class.clone().into());
@@ -82,11 +82,11 @@ pub(crate) fn root_json(root: &Root) -> Value {
 
 /// Returns the holders that respond but have not yet checked their vault, because they have just started.
 fn starting(root: &Root, nodes: &[Node]) -> Vec<u64> {
-    let has_not_looked = |id: &u64| {
-        let mut answering = nodes.iter().filter(|node| node.id == *id && node.reachable);
-        answering.any(|node| node.share_kept.is_none())
+    let is_unchecked = |id: &u64| {
+        let mut reachable_nodes = nodes.iter().filter(|node| node.id == *id && node.reachable);
+        reachable_nodes.any(|node| node.share_kept.is_none())
     };
-    root.holders.iter().copied().filter(has_not_looked).collect()
+    root.holders.iter().copied().filter(is_unchecked).collect()
 }
 
 /// Describes in one line how well the root key is protected against loss.
@@ -228,7 +228,7 @@ fn joint_text(joint: &[Voters]) -> String {
     }
 }
 
-pub(super) fn or_nobody(leader: Option<u64>) -> String {
+pub(super) fn leader_text(leader: Option<u64>) -> String {
     leader.map_or_else(|| "no node".to_owned(), |leader| leader.to_string())
 }
 
@@ -277,7 +277,7 @@ mod tests {
     }
 
     #[test]
-    fn scripts_find_nodes_groups_and_epoch() {
+    fn json_output_has_nodes_groups_and_epoch() {
         let json = status_json(&status());
         assert_eq!(
             json["nodes"][0].to_string(),
@@ -291,7 +291,7 @@ mod tests {
     }
 
     #[test]
-    fn people_read_a_line_a_thing() {
+    fn text_output_has_one_line_per_item() {
         let text = status_text(&status());
         let lines: Vec<_> = text.lines().skip(1).collect();
         assert_eq!(
@@ -312,8 +312,8 @@ mod tests {
             ..Default::default()
         };
         let text = |nodes: [(u64, bool, Option<bool>); 3]| {
-            let kept = nodes.iter().filter(|(_, _, kept)| *kept == Some(true));
-            let present: Vec<u64> = kept.map(|(id, ..)| *id).collect();
+            let has_share = nodes.iter().filter(|(_, _, has_share)| *has_share == Some(true));
+            let present: Vec<u64> = has_share.map(|(id, ..)| *id).collect();
             let root = Root {
                 holders: vec![1, 2, 3],
                 threshold: 2,
@@ -347,7 +347,7 @@ mod tests {
     }
 
     #[test]
-    fn nobody_leads_who_does_not_answer() {
+    fn an_unreachable_node_is_not_shown_as_leader() {
         let mut status = status();
         status.groups[0].leader = None;
         (status.nodes[0].reachable, status.nodes[0].leader_of) = (false, Vec::new());
@@ -364,7 +364,7 @@ mod tests {
 
     #[test]
     fn a_recovery_holder_has_a_share_or_not_and_is_never_sealed() {
-        for (kept, said) in [
+        for (has_share, args) in [
             (Some(true), "reachable, holds a share,"),
             (Some(false), "reachable, HOLDS NO SHARE,"),
             (None, "reachable, share unknown,"),
@@ -373,16 +373,16 @@ mod tests {
                 reachable: true,
                 recovery: true,
                 unsealed: Some(false),
-                share_kept: kept,
+                share_kept: has_share,
                 ..Default::default()
             };
             let text = node_text(&node);
-            assert!(text.contains(said) && !text.contains("sealed"), "{text}");
+            assert!(text.contains(args) && !text.contains("sealed"), "{text}");
         }
     }
 
     #[test]
-    fn a_change_of_voters_under_way_is_shown() {
+    fn a_voter_change_in_progress_is_shown() {
         let mut status = status();
         let side = |voters: &[u64]| Voters {
             node_ids: voters.to_vec(),

@@ -20,28 +20,28 @@ const CA_CERT: &str = "ca.pem";
 const CA_KEY: &str = "ca.key";
 /// Validity period of certificates, in years.
 const VALID_YEARS: i32 = 10;
-const SECONDS_A_YEAR: u64 = 31_556_952;
+const SECONDS_PER_YEAR: u64 = 31_556_952;
 
 /// Signs the certificates of one cluster (EC P-256).
 pub(super) struct Authority {
-    folder: PathBuf,
+    dir: PathBuf,
     realm: String,
     issuer: Issuer<'static, KeyPair>,
 }
 
 impl Authority {
     /// Creates an authority and issues a certificate for each role.
-    pub(super) fn make(folder: &Path, realm: &str) -> Result<Self, Failure> {
-        files::make_folder(folder)?;
+    pub(super) fn create(dir: &Path, realm: &str) -> Result<Self, Failure> {
+        files::create_dir(dir)?;
         let mut params = params("Eunoe development CA");
         params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
         params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
-        let key = KeyPair::generate().map_err(unmade)?;
-        let cert = params.self_signed(&key).map_err(unmade)?;
-        files::write(&folder.join(CA_KEY), &key.serialize_pem(), Access::Private)?;
-        files::write(&folder.join(CA_CERT), &cert.pem(), Access::Public)?;
+        let key = KeyPair::generate().map_err(certificate_error)?;
+        let cert = params.self_signed(&key).map_err(certificate_error)?;
+        files::write(&dir.join(CA_KEY), &key.serialize_pem(), Access::Private)?;
+        files::write(&dir.join(CA_CERT), &cert.pem(), Access::Public)?;
         let authority = Self {
-            folder: folder.to_owned(),
+            dir: dir.to_owned(),
             realm: realm.to_owned(),
             issuer: Issuer::new(params, key),
         };
@@ -52,13 +52,13 @@ impl Authority {
     }
 
     /// Opens the authority that was created in `dir`.
-    pub(super) fn open(folder: &Path, realm: &str) -> Result<Self, Failure> {
-        let key = KeyPair::from_pem(&files::read(&folder.join(CA_KEY))?).map_err(unmade)?;
-        let cert = files::read(&folder.join(CA_CERT))?;
+    pub(super) fn open(dir: &Path, realm: &str) -> Result<Self, Failure> {
+        let key = KeyPair::from_pem(&files::read(&dir.join(CA_KEY))?).map_err(certificate_error)?;
+        let cert = files::read(&dir.join(CA_CERT))?;
         Ok(Self {
-            folder: folder.to_owned(),
+            dir: dir.to_owned(),
             realm: realm.to_owned(),
-            issuer: Issuer::from_ca_cert_pem(&cert, key).map_err(unmade)?,
+            issuer: Issuer::from_ca_cert_pem(&cert, key).map_err(certificate_error)?,
         })
     }
 
@@ -67,7 +67,7 @@ impl Authority {
     pub(super) fn issue_node(&self, id: u64, site: &str) -> Result<String, Failure> {
         let mut params = params(&format!("node {id}"));
         params.subject_alt_names = vec![
-            SanType::DnsName("localhost".try_into().map_err(unmade)?),
+            SanType::DnsName("localhost".try_into().map_err(certificate_error)?),
             SanType::IpAddress(IpAddr::V4(Ipv4Addr::LOCALHOST)),
             self.uri(&format!("site/{site}/node/{id}"))?,
         ];
@@ -90,16 +90,13 @@ impl Authority {
 
     fn uri(&self, path: &str) -> Result<SanType, Failure> {
         let uri = format!("spiffe://{}/{path}", self.realm);
-        Ok(SanType::URI(uri.try_into().map_err(unmade)?))
+        Ok(SanType::URI(uri.try_into().map_err(certificate_error)?))
     }
 
     fn issue(&self, name: &str, params: &CertificateParams) -> Result<KeyPair, Failure> {
-        let key = KeyPair::generate().map_err(unmade)?;
-        let cert = params.signed_by(&key, &self.issuer).map_err(unmade)?;
-        let (cert_path, key_path) = (
-            self.folder.join(cert_name(name)),
-            self.folder.join(key_name(name)),
-        );
+        let key = KeyPair::generate().map_err(certificate_error)?;
+        let cert = params.signed_by(&key, &self.issuer).map_err(certificate_error)?;
+        let (cert_path, key_path) = (self.dir.join(cert_name(name)), self.dir.join(key_name(name)));
         files::write(&key_path, &key.serialize_pem(), Access::Private)?;
         files::write(&cert_path, &cert.pem(), Access::Public)?;
         Ok(key)
@@ -127,14 +124,14 @@ fn params(common_name: &str) -> CertificateParams {
     params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
     params.use_authority_key_identifier_extension = true;
     let since_epoch = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    let year = 1970 + i32::try_from(since_epoch.as_secs() / SECONDS_A_YEAR).unwrap_or_default();
+    let year = 1970 + i32::try_from(since_epoch.as_secs() / SECONDS_PER_YEAR).unwrap_or_default();
     params.not_before = date_time_ymd(year - 1, 1, 1);
     params.not_after = date_time_ymd(year + VALID_YEARS, 1, 1);
     params
 }
 
 #[expect(clippy::needless_pass_by_value, reason = "map_err passes the error by value")]
-fn unmade(error: rcgen::Error) -> Failure {
+fn certificate_error(error: rcgen::Error) -> Failure {
     Failure::io("create certificates", &error)
 }
 
@@ -147,21 +144,21 @@ mod tests {
 
     use super::*;
 
-    fn pem_of(folder: &Path, name: &str) -> x509_parser::pem::Pem {
-        let text = std::fs::read(folder.join(cert_name(name))).unwrap();
+    fn pem_of(dir: &Path, name: &str) -> x509_parser::pem::Pem {
+        let text = std::fs::read(dir.join(cert_name(name))).unwrap();
         parse_x509_pem(&text).unwrap().1
     }
 
     #[test]
-    fn a_node_is_known_by_name_address_uri_and_key() {
-        let folder = tempfile::tempdir().unwrap();
+    fn a_node_certificate_has_its_name_address_uri_and_key() {
+        let dir = tempfile::tempdir().unwrap();
         let realm = "ab".repeat(16);
-        Authority::make(folder.path(), &realm).unwrap();
-        let pin = Authority::open(folder.path(), &realm)
+        Authority::create(dir.path(), &realm).unwrap();
+        let pin = Authority::open(dir.path(), &realm)
             .unwrap()
             .issue_node(2, "de/fra/fra1")
             .unwrap();
-        let (node, ca) = (pem_of(folder.path(), "node-2"), pem_of(folder.path(), "ca"));
+        let (node, ca) = (pem_of(dir.path(), "node-2"), pem_of(dir.path(), "ca"));
         let (node, ca) = (node.parse_x509().unwrap(), ca.parse_x509().unwrap());
         assert!(ca.is_ca());
         assert_eq!(node.issuer(), ca.subject());
@@ -182,10 +179,10 @@ mod tests {
 
     #[test]
     fn each_role_has_a_certificate_for_clients_only() {
-        let folder = tempfile::tempdir().unwrap();
-        Authority::make(folder.path(), "00").unwrap();
+        let dir = tempfile::tempdir().unwrap();
+        Authority::create(dir.path(), "00").unwrap();
         for role in ["platform", "agent", "subject", "dpo", "auditor", "operator"] {
-            let pem = pem_of(folder.path(), role);
+            let pem = pem_of(dir.path(), role);
             let cert = pem.parse_x509().unwrap();
             let uri = format!("spiffe://00/tenant/*/role/{role}");
             let names = cert.subject_alternative_name().unwrap().unwrap();
@@ -198,10 +195,10 @@ mod tests {
 
     #[test]
     fn keys_are_for_their_owner_only() {
-        let folder = tempfile::tempdir().unwrap();
-        Authority::make(folder.path(), "00").unwrap();
+        let dir = tempfile::tempdir().unwrap();
+        Authority::create(dir.path(), "00").unwrap();
         let mode = |name: &str| {
-            let metadata = std::fs::metadata(folder.path().join(name)).unwrap();
+            let metadata = std::fs::metadata(dir.path().join(name)).unwrap();
             metadata.permissions().mode() & 0o777
         };
         assert_eq!(mode("ca.key"), 0o600);

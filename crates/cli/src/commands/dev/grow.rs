@@ -22,13 +22,13 @@ use crate::common::files;
 use crate::common::output::{self, Output};
 
 /// Delay between attempts to promote a node that is still catching up.
-const PAUSE: Duration = Duration::from_millis(250);
+const RETRY_DELAY: Duration = Duration::from_millis(250);
 
 /// Starts the node and leaves it running.
 pub(super) async fn run(
     output: Output,
     dir: &Path,
-    place: (Option<String>, Option<Ipv4Addr>),
+    location: (Option<String>, Option<Ipv4Addr>),
     timeout: Duration,
 ) -> Result<(), Failure> {
     let (layout, mut cluster) = Layout::existing(dir)?;
@@ -36,7 +36,7 @@ pub(super) async fn run(
         return Err(Failure::local("no node is running that could admit the new one"));
     }
     let client = operator(&layout, &cluster).await?;
-    let node = cluster.prepare_node(&layout, place)?;
+    let node = cluster.prepare_node(&layout, location)?;
     let mut children = Children::default();
     children.start(&layout, &cluster, &node).await?;
     let admitted = admit(&layout, &client, &mut children, &node, timeout).await;
@@ -92,11 +92,11 @@ async fn admit(
         Ok(_) => Ok(()),
         // The response may have been lost, so check the node list to see whether the call took effect.
         Err(error) => {
-            let known = client.cluster().nodes().await?;
-            let taken_in = known
+            let listed = client.cluster().nodes().await?;
+            let is_admitted = listed
                 .iter()
-                .any(|known| known.id == node.id && known.spki_sha256 == node.spki_sha256);
-            if taken_in { Ok(()) } else { Err(error.into()) }
+                .any(|listed| listed.id == node.id && listed.spki_sha256 == node.spki_sha256);
+            if is_admitted { Ok(()) } else { Err(error.into()) }
         }
     }
 }
@@ -107,17 +107,19 @@ async fn promote(client: &Client, id: u64, timeout: Duration) -> Result<(), Fail
     loop {
         match client.cluster().promote_node(id).await {
             Ok(_) => return Ok(()),
-            Err(error) if may_pass(&error) && Instant::now() < until => tokio::time::sleep(PAUSE).await,
+            Err(error) if is_transient(&error) && Instant::now() < until => {
+                tokio::time::sleep(RETRY_DELAY).await
+            }
             Err(error) => {
-                let place =
+                let prefix =
                     format!("node {id} is still a learner; retry with `eunoe cluster promote {id}`: ");
-                return Err(Failure::Client { place, error });
+                return Err(Failure::Client { prefix, error });
             }
         }
     }
 }
 
-fn may_pass(error: &ClientError) -> bool {
+fn is_transient(error: &ClientError) -> bool {
     let catching_up = matches!(error.code, ErrorCode::FailedPrecondition | ErrorCode::Aborted);
     catching_up || error.is_retryable()
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
+const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 const STATUS_OK: &[u8] = b" 200";
 /// Length of `HTTP/1.1 200`, the part of the status line that is read.
 const STATUS_LINE_BYTES: usize = 12;
@@ -25,11 +25,11 @@ pub(super) async fn passes(admin: &str, probe: Probe) -> bool {
         Probe::Live => "/livez",
         Probe::Ready => "/readyz",
     };
-    let asked = tokio::time::timeout(ANSWER_TIMEOUT, ask(admin, path)).await;
-    matches!(asked, Ok(Ok(true)))
+    let result = tokio::time::timeout(PROBE_TIMEOUT, get_is_ok(admin, path)).await;
+    matches!(result, Ok(Ok(true)))
 }
 
-async fn ask(admin: &str, path: &str) -> std::io::Result<bool> {
+async fn get_is_ok(admin: &str, path: &str) -> std::io::Result<bool> {
     let mut stream = TcpStream::connect(admin).await?;
     let request = format!("GET {path} HTTP/1.1\r\nHost: {admin}\r\nConnection: close\r\n\r\n");
     stream.write_all(request.as_bytes()).await?;

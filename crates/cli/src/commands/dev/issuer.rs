@@ -56,17 +56,17 @@ fn private_key(layout: &Layout) -> PathBuf {
 }
 
 /// Generates the issuer's key and publishes the public key, unless that is already done.
-pub(super) fn make_once(layout: &Layout) -> Result<(), Failure> {
+pub(super) fn ensure_created(layout: &Layout) -> Result<(), Failure> {
     let published = key_set(layout);
     if published.is_file() {
         return Ok(());
     }
-    files::make_folder(&layout.oidc())?;
-    let key = KeyPair::generate().map_err(|error| unmade(&error))?;
+    files::create_dir(&layout.oidc())?;
+    let key = KeyPair::generate().map_err(|error| token_error(&error))?;
     let signing = EncodingKey::from_ec_der(key.serialized_der());
-    let mut public = Jwk::from_encoding_key(&signing, ALGORITHM).map_err(|error| unmade(&error))?;
+    let mut public = Jwk::from_encoding_key(&signing, ALGORITHM).map_err(|error| token_error(&error))?;
     public.common.key_id = Some(KEY_ID.to_owned());
-    let text = serde_json::to_string(&JwkSet { keys: vec![public] }).map_err(|error| unmade(&error))?;
+    let text = serde_json::to_string(&JwkSet { keys: vec![public] }).map_err(|error| token_error(&error))?;
     files::write(&private_key(layout), &key.serialize_pem(), Access::Private)?;
     // Write the key set last, because its presence marks the issuer as complete.
     files::write(&published, &text, Access::Public)
@@ -95,23 +95,23 @@ fn token(layout: &Layout, global: &Global, arguments: &TokenArgs) -> Result<Stri
             "--subject is missing: role {role} identifies a person"
         )));
     }
-    let ends = SystemTime::now() + arguments.ttl;
+    let expiry = SystemTime::now() + arguments.ttl;
     let claims = Claims {
         iss: ISSUER,
         aud: AUDIENCE,
-        exp: ends.duration_since(UNIX_EPOCH).unwrap_or_default().as_secs(),
+        exp: expiry.duration_since(UNIX_EPOCH).unwrap_or_default().as_secs(),
         tenant,
         role: role.name(),
         sub: subject,
     };
-    let key = KeyPair::from_pem(&files::read(&private_key(layout))?).map_err(|error| unmade(&error))?;
+    let key = KeyPair::from_pem(&files::read(&private_key(layout))?).map_err(|error| token_error(&error))?;
     let mut header = Header::new(ALGORITHM);
     header.kid = Some(KEY_ID.to_owned());
     let signing = EncodingKey::from_ec_der(key.serialized_der());
-    jsonwebtoken::encode(&header, &claims, &signing).map_err(|error| unmade(&error))
+    jsonwebtoken::encode(&header, &claims, &signing).map_err(|error| token_error(&error))
 }
 
-fn unmade(error: &dyn std::fmt::Display) -> Failure {
+fn token_error(error: &dyn std::fmt::Display) -> Failure {
     Failure::io("create tokens", error)
 }
 
@@ -138,12 +138,12 @@ mod tests {
     }
 
     #[test]
-    fn a_token_says_who_calls_and_is_signed_by_the_published_key() {
-        let folder = tempfile::tempdir().unwrap();
-        let layout = Layout::at(folder.path()).unwrap();
-        make_once(&layout).unwrap();
+    fn a_token_identifies_the_caller_and_is_signed_by_the_published_key() {
+        let dir = tempfile::tempdir().unwrap();
+        let layout = Layout::at(dir.path()).unwrap();
+        ensure_created(&layout).unwrap();
         let published = files::read(&key_set(&layout)).unwrap();
-        make_once(&layout).unwrap();
+        ensure_created(&layout).unwrap();
         assert_eq!(files::read(&key_set(&layout)).unwrap(), published);
 
         let global = global(&["--tenant", "acme", "--role", "subject"]);
@@ -163,10 +163,10 @@ mod tests {
     }
 
     #[test]
-    fn a_token_that_would_name_nobody_is_not_made() {
-        let folder = tempfile::tempdir().unwrap();
-        let layout = Layout::at(folder.path()).unwrap();
-        make_once(&layout).unwrap();
+    fn a_token_without_a_complete_identity_is_not_issued() {
+        let dir = tempfile::tempdir().unwrap();
+        let layout = Layout::at(dir.path()).unwrap();
+        ensure_created(&layout).unwrap();
         for (arguments, field) in [
             (["--tenant", "acme"].as_slice(), "--role"),
             (&["--role", "dpo"], "--tenant"),

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use super::NODES_DEFAULT;
 use super::authority::Authority;
-use super::ports::{at, free_addresses};
+use super::ports::{free_addresses, with_host};
 use crate::common::encoding::{hex, random};
 use crate::common::failure::Failure;
 use crate::common::files;
@@ -29,7 +29,7 @@ pub(super) struct Layout {
 impl Layout {
     /// Opens `dir`, creating it if necessary.
     pub(super) fn at(dir: &Path) -> Result<Self, Failure> {
-        files::make_folder(dir)?;
+        files::create_dir(dir)?;
         let root = dir
             .canonicalize()
             .map_err(|error| Failure::file("enter", dir, &error))?;
@@ -103,7 +103,7 @@ impl Layout {
 
 /// The cluster options given on the command line.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(super) struct Wanted {
+pub(super) struct ClusterOptions {
     pub(super) nodes: Option<u64>,
     /// One site per node, or empty.
     pub(super) sites: Vec<String>,
@@ -123,7 +123,7 @@ fn default_site(id: u64) -> String {
 /// Erasure timing, which is the same in every node's configuration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(super) struct Pace {
+pub(super) struct ErasureTiming {
     /// Seconds between re-keys.
     pub(super) epoch_period_s: u32,
     /// Seconds for which a node may use keys without contact with the others.
@@ -137,7 +137,7 @@ fn purge_deadline_s() -> u32 {
     7 * 86_400
 }
 
-impl Default for Pace {
+impl Default for ErasureTiming {
     fn default() -> Self {
         Self {
             epoch_period_s: 60,
@@ -157,7 +157,7 @@ pub(super) struct Cluster {
     /// Name of the placement policy, which limits where nodes may be located.
     pub(super) policy: String,
     #[serde(default)]
-    pub(super) erasure: Pace,
+    pub(super) erasure: ErasureTiming,
     /// Nodes ordered by id. Ids are never reused.
     pub(super) nodes: Vec<Node>,
 }
@@ -200,16 +200,16 @@ impl Cluster {
 
     /// Opens the cluster in this directory, or creates one. The options must be compatible with an existing
     /// cluster.
-    pub(super) fn open_or_make(layout: &Layout, wanted: &Wanted) -> Result<Self, Failure> {
+    pub(super) fn open_or_create(layout: &Layout, options: &ClusterOptions) -> Result<Self, Failure> {
         if layout.cluster_file().is_file() {
             let cluster = Self::read(layout)?;
-            if !(wanted.sites.is_empty() && wanted.hosts.is_empty()) || wanted.policy.is_some() {
+            if !(options.sites.is_empty() && options.hosts.is_empty()) || options.policy.is_some() {
                 return Err(Failure::usage(
                     "--site, --host and --policy apply only when a cluster is created",
                 ));
             }
             let present = cluster.admitted().count();
-            return match wanted.nodes {
+            return match options.nodes {
                 Some(nodes) if usize::try_from(nodes).ok() != Some(present) => Err(Failure::usage(format!(
                     "the cluster in {} has {present} nodes, not {nodes}",
                     layout.root().display()
@@ -217,12 +217,12 @@ impl Cluster {
                 _ => Ok(cluster),
             };
         }
-        Self::make(layout, wanted)
+        Self::create(layout, options)
     }
 
-    fn make(layout: &Layout, wanted: &Wanted) -> Result<Self, Failure> {
-        let count = wanted.nodes.unwrap_or(NODES_DEFAULT);
-        for (named, what) in [(wanted.sites.len(), "site"), (wanted.hosts.len(), "host")] {
+    fn create(layout: &Layout, options: &ClusterOptions) -> Result<Self, Failure> {
+        let count = options.nodes.unwrap_or(NODES_DEFAULT);
+        for (named, what) in [(options.sites.len(), "site"), (options.hosts.len(), "host")] {
             if named != 0 && u64::try_from(named).ok() != Some(count) {
                 return Err(Failure::usage(format!(
                     "there are {count} nodes and {named} {what}s: give a {what} for each node, or none"
@@ -237,23 +237,26 @@ impl Cluster {
             )));
         }
         let realm = hex(&random::<16>()?);
-        let authority = Authority::make(&layout.tls(), &realm)?;
+        let authority = Authority::create(&layout.tls(), &realm)?;
         let ids: Vec<u64> = (1..=count).collect();
         let addresses = free_addresses(ids.len() * 3)?;
-        let (mut named, mut hosts) = (wanted.sites.iter(), wanted.hosts.iter().copied());
+        let (mut named, mut hosts) = (options.sites.iter(), options.hosts.iter().copied());
         let nodes = ids.iter().zip(addresses.chunks_exact(3));
         let nodes = nodes
             .map(|(id, addresses)| {
                 let site = named.next().cloned().unwrap_or_else(|| default_site(*id));
-                let addresses = at(hosts.next(), addresses);
-                Node::make(&authority, (*id, site), &addresses, false, ids.clone())
+                let addresses = with_host(hosts.next(), addresses);
+                Node::create(&authority, (*id, site), &addresses, false, ids.clone())
             })
             .collect::<Result<_, _>>()?;
         let cluster = Self {
             realm,
             data_groups: DATA_GROUPS,
-            policy: wanted.policy.clone().unwrap_or_else(|| POLICY_DEFAULT.to_owned()),
-            erasure: Pace::default(),
+            policy: options
+                .policy
+                .clone()
+                .unwrap_or_else(|| POLICY_DEFAULT.to_owned()),
+            erasure: ErasureTiming::default(),
             nodes,
         };
         cluster.write(layout)?;
@@ -261,16 +264,16 @@ impl Cluster {
     }
 
     /// Applies the timing options that were given. Nodes use them from their next start.
-    pub(super) fn set_pace(&mut self, layout: &Layout, wanted: &Wanted) -> Result<(), Failure> {
-        let pace = Pace {
-            epoch_period_s: wanted.epoch_period_s.unwrap_or(self.erasure.epoch_period_s),
-            lease_s: wanted.lease_s.unwrap_or(self.erasure.lease_s),
-            purge_deadline_s: wanted.purge_deadline_s.unwrap_or(self.erasure.purge_deadline_s),
+    pub(super) fn set_timing(&mut self, layout: &Layout, options: &ClusterOptions) -> Result<(), Failure> {
+        let timing = ErasureTiming {
+            epoch_period_s: options.epoch_period_s.unwrap_or(self.erasure.epoch_period_s),
+            lease_s: options.lease_s.unwrap_or(self.erasure.lease_s),
+            purge_deadline_s: options.purge_deadline_s.unwrap_or(self.erasure.purge_deadline_s),
         };
-        if pace == self.erasure {
+        if timing == self.erasure {
             return Ok(());
         }
-        self.erasure = pace;
+        self.erasure = timing;
         self.write(layout)
     }
 
@@ -283,11 +286,11 @@ impl Cluster {
     ) -> Result<Node, Failure> {
         let id = self.nodes.iter().map(|node| node.id).max().unwrap_or(0) + 1;
         let authority = Authority::open(&layout.tls(), &self.realm)?;
-        let addresses = at(host, &free_addresses(3)?);
+        let addresses = with_host(host, &free_addresses(3)?);
         let mut knows: Vec<u64> = self.admitted().map(|node| node.id).collect();
         knows.push(id);
         let site = site.unwrap_or_else(|| default_site(id));
-        let node = Node::make(&authority, (id, site), &addresses, true, knows)?;
+        let node = Node::create(&authority, (id, site), &addresses, true, knows)?;
         self.nodes.push(node.clone());
         self.write(layout)?;
         Ok(node)
@@ -316,7 +319,7 @@ impl Cluster {
 }
 
 impl Node {
-    fn make(
+    fn create(
         authority: &Authority,
         (id, site): (u64, String),
         addresses: &[String],
@@ -344,25 +347,25 @@ impl Node {
 mod tests {
     use super::*;
 
-    fn nodes(count: u64) -> Wanted {
-        Wanted {
+    fn nodes(count: u64) -> ClusterOptions {
+        ClusterOptions {
             nodes: Some(count),
-            ..Wanted::default()
+            ..ClusterOptions::default()
         }
     }
 
     #[test]
-    fn nodes_stand_where_they_were_put() {
-        let folder = tempfile::tempdir().unwrap();
-        let layout = Layout::at(folder.path()).unwrap();
-        let mut wanted = nodes(2);
-        wanted.sites = vec!["gp/bt/bt1".to_owned()];
-        wanted.policy = Some("EEA".to_owned());
-        let error = Cluster::open_or_make(&layout, &wanted).unwrap_err();
+    fn nodes_get_the_requested_sites() {
+        let dir = tempfile::tempdir().unwrap();
+        let layout = Layout::at(dir.path()).unwrap();
+        let mut options = nodes(2);
+        options.sites = vec!["gp/bt/bt1".to_owned()];
+        options.policy = Some("EEA".to_owned());
+        let error = Cluster::open_or_create(&layout, &options).unwrap_err();
         assert_eq!(error.exit_code(), 2);
         assert!(error.to_string().contains("2 nodes and 1 sites"), "{error}");
-        wanted.sites.push("no/osl/osl1".to_owned());
-        let mut cluster = Cluster::open_or_make(&layout, &wanted).unwrap();
+        options.sites.push("no/osl/osl1".to_owned());
+        let mut cluster = Cluster::open_or_create(&layout, &options).unwrap();
         assert_eq!(cluster.policy, "EEA");
         assert_eq!(cluster.nodes[1].site, "no/osl/osl1");
         let later = cluster
@@ -370,20 +373,20 @@ mod tests {
             .unwrap();
         assert_eq!(later.site, "ax/mhq/mhq1");
         // The sites of an existing cluster cannot be changed.
-        let error = Cluster::open_or_make(&layout, &wanted).unwrap_err();
+        let error = Cluster::open_or_create(&layout, &options).unwrap_err();
         assert_eq!(error.exit_code(), 2);
     }
 
     #[test]
-    fn nodes_listen_where_they_were_told_to() {
-        let folder = tempfile::tempdir().unwrap();
-        let layout = Layout::at(folder.path()).unwrap();
-        let mut wanted = nodes(2);
-        wanted.hosts = vec![Ipv4Addr::new(10, 0, 0, 1)];
-        let error = Cluster::open_or_make(&layout, &wanted).unwrap_err();
+    fn nodes_listen_on_the_requested_hosts() {
+        let dir = tempfile::tempdir().unwrap();
+        let layout = Layout::at(dir.path()).unwrap();
+        let mut options = nodes(2);
+        options.hosts = vec![Ipv4Addr::new(10, 0, 0, 1)];
+        let error = Cluster::open_or_create(&layout, &options).unwrap_err();
         assert!(error.to_string().contains("2 nodes and 1 hosts"), "{error}");
-        wanted.hosts.push(Ipv4Addr::new(10, 0, 0, 2));
-        let mut cluster = Cluster::open_or_make(&layout, &wanted).unwrap();
+        options.hosts.push(Ipv4Addr::new(10, 0, 0, 2));
+        let mut cluster = Cluster::open_or_create(&layout, &options).unwrap();
         let host = Some(Ipv4Addr::new(10, 0, 0, 3));
         cluster.prepare_node(&layout, (None, host)).unwrap();
         for (node, id) in cluster.nodes.iter().zip(1..) {
@@ -394,67 +397,70 @@ mod tests {
     }
 
     #[test]
-    fn a_cluster_is_made_once_and_found_again_with_its_addresses() {
-        let folder = tempfile::tempdir().unwrap();
-        let layout = Layout::at(folder.path()).unwrap();
-        let made = Cluster::open_or_make(&layout, &nodes(3)).unwrap();
-        let ids: Vec<_> = made.admitted().map(|node| node.id).collect();
+    fn a_cluster_is_created_once_and_reopened_with_its_addresses() {
+        let dir = tempfile::tempdir().unwrap();
+        let layout = Layout::at(dir.path()).unwrap();
+        let created = Cluster::open_or_create(&layout, &nodes(3)).unwrap();
+        let ids: Vec<_> = created.admitted().map(|node| node.id).collect();
         assert_eq!(ids, [1, 2, 3]);
-        assert!(made.nodes.iter().all(|node| node.knows == ids && !node.join));
-        assert_eq!(Cluster::open_or_make(&layout, &Wanted::default()).unwrap(), made);
-        let error = Cluster::open_or_make(&layout, &nodes(5)).unwrap_err();
+        assert!(created.nodes.iter().all(|node| node.knows == ids && !node.join));
+        assert_eq!(
+            Cluster::open_or_create(&layout, &ClusterOptions::default()).unwrap(),
+            created
+        );
+        let error = Cluster::open_or_create(&layout, &nodes(5)).unwrap_err();
         assert_eq!(error.exit_code(), 2);
     }
 
     #[test]
-    fn a_pace_that_was_given_is_kept_until_another_is_given() {
-        let folder = tempfile::tempdir().unwrap();
-        let layout = Layout::at(folder.path()).unwrap();
-        let mut cluster = Cluster::open_or_make(&layout, &nodes(1)).unwrap();
-        let pace = |cluster: &Cluster| (cluster.erasure.epoch_period_s, cluster.erasure.lease_s);
-        assert_eq!(pace(&cluster), (60, 30));
+    fn timing_options_persist_until_they_are_overridden() {
+        let dir = tempfile::tempdir().unwrap();
+        let layout = Layout::at(dir.path()).unwrap();
+        let mut cluster = Cluster::open_or_create(&layout, &nodes(1)).unwrap();
+        let timing = |cluster: &Cluster| (cluster.erasure.epoch_period_s, cluster.erasure.lease_s);
+        assert_eq!(timing(&cluster), (60, 30));
         let (period, lease) = (
-            Wanted {
+            ClusterOptions {
                 epoch_period_s: Some(3_600),
-                ..Wanted::default()
+                ..ClusterOptions::default()
             },
-            Wanted {
+            ClusterOptions {
                 lease_s: Some(5),
-                ..Wanted::default()
+                ..ClusterOptions::default()
             },
         );
-        cluster.set_pace(&layout, &period).unwrap();
-        cluster.set_pace(&layout, &lease).unwrap();
-        let (_, mut cluster) = Layout::existing(folder.path()).unwrap();
-        assert_eq!(pace(&cluster), (3_600, 5));
-        cluster.set_pace(&layout, &Wanted::default()).unwrap();
-        assert_eq!(pace(&cluster), (3_600, 5));
+        cluster.set_timing(&layout, &period).unwrap();
+        cluster.set_timing(&layout, &lease).unwrap();
+        let (_, mut cluster) = Layout::existing(dir.path()).unwrap();
+        assert_eq!(timing(&cluster), (3_600, 5));
+        cluster.set_timing(&layout, &ClusterOptions::default()).unwrap();
+        assert_eq!(timing(&cluster), (3_600, 5));
     }
 
     #[test]
-    fn data_without_a_cluster_file_is_left_alone() {
-        let folder = tempfile::tempdir().unwrap();
-        let layout = Layout::at(folder.path()).unwrap();
+    fn data_without_a_cluster_file_is_not_touched() {
+        let dir = tempfile::tempdir().unwrap();
+        let layout = Layout::at(dir.path()).unwrap();
         std::fs::create_dir(layout.data_dir(2)).unwrap();
-        let error = Cluster::open_or_make(&layout, &nodes(3)).unwrap_err();
+        let error = Cluster::open_or_create(&layout, &nodes(3)).unwrap_err();
         assert!(error.to_string().contains("node-2 holds data"), "{error}");
         assert!(!layout.cluster_file().exists());
     }
 
     #[test]
     fn a_new_node_joins_under_an_id_of_its_own_and_counts_once_admitted() {
-        let folder = tempfile::tempdir().unwrap();
-        let layout = Layout::at(folder.path()).unwrap();
-        let mut cluster = Cluster::open_or_make(&layout, &nodes(1)).unwrap();
+        let dir = tempfile::tempdir().unwrap();
+        let layout = Layout::at(dir.path()).unwrap();
+        let mut cluster = Cluster::open_or_create(&layout, &nodes(1)).unwrap();
         let abandoned = cluster.prepare_node(&layout, (None, None)).unwrap();
-        let (_, mut cluster) = Layout::existing(folder.path()).unwrap();
+        let (_, mut cluster) = Layout::existing(dir.path()).unwrap();
         let node = cluster.prepare_node(&layout, (None, None)).unwrap();
         assert_eq!((abandoned.id, node.id), (2, 3));
         assert_eq!((node.join, node.admitted), (true, false));
         assert_eq!(node.knows, [1, 3]);
         assert!(cluster.node(3).is_err());
         cluster.admit(&layout, 3).unwrap();
-        let (_, cluster) = Layout::existing(folder.path()).unwrap();
+        let (_, cluster) = Layout::existing(dir.path()).unwrap();
         assert_eq!(cluster.admitted().map(|node| node.id).collect::<Vec<_>>(), [1, 3]);
     }
 }

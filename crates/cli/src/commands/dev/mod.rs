@@ -25,7 +25,7 @@ use clap::{Args, Subcommand};
 
 use crate::common::failure::Failure;
 use crate::common::options::{Global, seconds};
-use layout::Wanted;
+use layout::ClusterOptions;
 
 /// Default number of nodes in a new cluster.
 const NODES_DEFAULT: u64 = 3;
@@ -112,7 +112,7 @@ pub(crate) async fn run(global: &Global, arguments: DevArgs) -> Result<(), Failu
         detach,
         command,
     } = arguments;
-    let wanted = Wanted {
+    let options = ClusterOptions {
         nodes,
         sites,
         hosts,
@@ -121,18 +121,18 @@ pub(crate) async fn run(global: &Global, arguments: DevArgs) -> Result<(), Failu
         lease_s: lease,
         purge_deadline_s: purge_deadline,
     };
-    if command.is_some() && (wanted != Wanted::default() || detach) {
+    if command.is_some() && (options != ClusterOptions::default() || detach) {
         return Err(Failure::usage(
             "--nodes, --site, --host, --policy, --epoch-period, --lease, --purge-deadline and --detach \
              apply only to `eunoe dev` itself and cannot precede a subcommand",
         ));
     }
     match command {
-        None => run::run(global.output, &dir, &wanted, detach, timeout).await,
+        None => run::run(global.output, &dir, &options, detach, timeout).await,
         Some(DevCommand::Stop) => stop::run(global.output, &dir).await,
         Some(DevCommand::StartNode { ids, no_wait }) => {
-            let patience = (!no_wait).then_some(timeout);
-            start_node::run(global.output, &dir, &ids, patience).await
+            let ready_timeout = (!no_wait).then_some(timeout);
+            start_node::run(global.output, &dir, &ids, ready_timeout).await
         }
         Some(DevCommand::Token(token)) => issuer::run(global, &dir, &token),
         Some(DevCommand::AddNode { site, host }) => {

@@ -6,7 +6,7 @@ use serde::Serialize;
 
 use super::authority::{ca_name, cert_name, key_name};
 use super::issuer::{self, AUDIENCE, ISSUER};
-use super::layout::{Cluster, Layout, Node, Pace};
+use super::layout::{Cluster, ErasureTiming, Layout, Node};
 use crate::common::failure::Failure;
 use crate::common::files;
 
@@ -29,7 +29,7 @@ struct Config<'a> {
     identity: Identity,
     members: Vec<Member<'a>>,
     log: Log,
-    erasure: Pace,
+    erasure: ErasureTiming,
 }
 
 #[derive(Serialize)]
@@ -81,10 +81,10 @@ struct Log {
 /// Writes a node's configuration, first creating the token issuer's keys if necessary. A node gets the same
 /// configuration at every start.
 pub(super) fn write(layout: &Layout, cluster: &Cluster, node: &Node) -> Result<(), Failure> {
-    issuer::make_once(layout)?;
+    issuer::ensure_created(layout)?;
     let path = layout.config_file(node.id);
-    if let Some(folder) = path.parent() {
-        files::make_folder(folder)?;
+    if let Some(dir) = path.parent() {
+        files::create_dir(dir)?;
     }
     let text = toml::to_string(&config(layout, cluster, node))
         .map_err(|error| Failure::file("write", &path, &error))?;
@@ -148,8 +148,8 @@ mod tests {
 
     #[test]
     fn the_configuration_is_what_eunoed_reads() {
-        let folder = tempfile::tempdir().unwrap();
-        let layout = Layout::at(folder.path()).unwrap();
+        let dir = tempfile::tempdir().unwrap();
+        let layout = Layout::at(dir.path()).unwrap();
         let node = |id: u64, join: bool, knows: &[u64]| Node {
             id,
             client: format!("127.0.0.1:{id}1"),
@@ -165,7 +165,7 @@ mod tests {
             realm: "0f".repeat(16),
             data_groups: 4,
             policy: "EU27".to_owned(),
-            erasure: Pace {
+            erasure: ErasureTiming {
                 epoch_period_s: 60,
                 lease_s: 30,
                 purge_deadline_s: 604_800,

@@ -33,7 +33,7 @@ pub(super) fn free_addresses(count: usize) -> Result<Vec<String>, Failure> {
 }
 
 /// Returns the same ports on `host`, if one is given.
-pub(super) fn at(host: Option<Ipv4Addr>, addresses: &[String]) -> Vec<String> {
+pub(super) fn with_host(host: Option<Ipv4Addr>, addresses: &[String]) -> Vec<String> {
     let host = host.unwrap_or(Ipv4Addr::LOCALHOST).to_string();
     let here = Ipv4Addr::LOCALHOST.to_string();
     let moved = addresses.iter().map(|address| address.replace(&here, &host));

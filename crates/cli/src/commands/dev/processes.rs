@@ -111,7 +111,7 @@ impl Processes {
     }
 
     /// Records the process that runs a node.
-    pub(super) async fn note(layout: &Layout, id: u64, process: &Process) -> Result<(), Failure> {
+    pub(super) async fn record(layout: &Layout, id: u64, process: &Process) -> Result<(), Failure> {
         Self::update(layout, |processes| {
             processes.nodes.insert(id, process.clone());
             Ok(())
@@ -127,7 +127,7 @@ impl Processes {
 }
 
 /// Waits until all the processes have exited. Returns those that are still running at the timeout.
-pub(super) async fn wait_ended(mut processes: Vec<(u64, Process)>, time: Duration) -> Vec<(u64, Process)> {
+pub(super) async fn wait_for_exit(mut processes: Vec<(u64, Process)>, time: Duration) -> Vec<(u64, Process)> {
     let until = Instant::now() + time;
     loop {
         processes.retain(|(_, process)| process.is_alive());
@@ -168,13 +168,13 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_process_is_ours_until_it_ends() {
+    async fn a_process_is_alive_until_it_exits() {
         let mut child = sleeper();
         let process = Process::of(child.id()).unwrap();
         assert!(process.is_alive());
         process.signal(Signal::TERM).unwrap();
         // The process is a zombie that still holds its pid, and it counts as exited.
-        let left = wait_ended(vec![(1, process.clone())], Duration::from_secs(60)).await;
+        let left = wait_for_exit(vec![(1, process.clone())], Duration::from_secs(60)).await;
         assert_eq!(left, []);
         child.wait().unwrap();
         assert!(!process.is_alive());
@@ -182,7 +182,7 @@ mod tests {
     }
 
     #[test]
-    fn a_process_with_the_same_id_and_another_start_is_left_alone() {
+    fn a_process_that_reuses_the_pid_is_not_signalled() {
         let mut child = sleeper();
         let ours = Process::of(child.id()).unwrap();
         let other_start = Process {
@@ -193,9 +193,9 @@ mod tests {
             boot: "another".to_owned(),
             ..ours
         };
-        for stranger in [other_start, other_boot] {
-            assert!(!stranger.is_alive());
-            stranger.signal(Signal::KILL).unwrap();
+        for unrelated in [other_start, other_boot] {
+            assert!(!unrelated.is_alive());
+            unrelated.signal(Signal::KILL).unwrap();
         }
         assert!(ours.is_alive());
         child.kill().unwrap();
@@ -203,13 +203,13 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn the_file_survives_and_can_be_changed_by_many() {
-        let folder = tempfile::tempdir().unwrap();
-        let layout = Layout::at(folder.path()).unwrap();
+    async fn concurrent_updates_to_the_file_are_all_kept() {
+        let dir = tempfile::tempdir().unwrap();
+        let layout = Layout::at(dir.path()).unwrap();
         let me = Process::of(std::process::id()).unwrap();
         let changes = (1..=8).map(|id| {
             let (layout, me) = (layout.clone(), me.clone());
-            tokio::spawn(async move { Processes::note(&layout, id, &me).await.unwrap() })
+            tokio::spawn(async move { Processes::record(&layout, id, &me).await.unwrap() })
         });
         for change in changes.collect::<Vec<_>>() {
             change.await.unwrap();

@@ -82,22 +82,22 @@ fn context(cluster: &Cluster) -> ContextFile {
 
 #[cfg(test)]
 mod tests {
-    use super::super::layout::Wanted;
+    use super::super::layout::ClusterOptions;
     use super::super::processes::Process;
     use super::*;
 
     #[tokio::test]
     async fn scripts_find_endpoints_pids_and_certificates() {
-        let folder = tempfile::tempdir().unwrap();
-        let layout = Layout::at(folder.path()).unwrap();
-        let wanted = Wanted {
+        let dir = tempfile::tempdir().unwrap();
+        let layout = Layout::at(dir.path()).unwrap();
+        let options = ClusterOptions {
             nodes: Some(2),
-            ..Wanted::default()
+            ..ClusterOptions::default()
         };
-        let cluster = Cluster::open_or_make(&layout, &wanted).unwrap();
+        let cluster = Cluster::open_or_create(&layout, &options).unwrap();
         let me = Process::of(std::process::id()).unwrap();
         for id in [1, 2] {
-            Processes::note(&layout, id, &me).await.unwrap();
+            Processes::record(&layout, id, &me).await.unwrap();
         }
         write(&layout, &cluster).unwrap();
 

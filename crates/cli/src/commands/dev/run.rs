@@ -7,7 +7,7 @@ use serde_json::to_value;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use super::health::Probe;
-use super::layout::{Cluster, Layout, Node, Wanted};
+use super::layout::{Cluster, ClusterOptions, Layout, Node};
 use super::processes::{Process, Processes};
 use super::published::{self, Ready};
 use super::spawn::Children;
@@ -20,13 +20,13 @@ use crate::common::output::{self, Output};
 pub(super) async fn run(
     output: Output,
     dir: &Path,
-    wanted: &Wanted,
+    options: &ClusterOptions,
     detach: bool,
     timeout: Duration,
 ) -> Result<(), Failure> {
     let layout = Layout::at(dir)?;
-    claim(&layout).await?;
-    let outcome = start_and_serve(output, &layout, wanted, detach, timeout).await;
+    become_supervisor(&layout).await?;
+    let outcome = start_and_serve(output, &layout, options, detach, timeout).await;
     if detach && outcome.is_ok() {
         return Processes::update(&layout, |processes| {
             processes.supervisor = None;
@@ -41,17 +41,17 @@ pub(super) async fn run(
 async fn start_and_serve(
     output: Output,
     layout: &Layout,
-    wanted: &Wanted,
+    options: &ClusterOptions,
     detach: bool,
     timeout: Duration,
 ) -> Result<(), Failure> {
-    let mut stop_asked = StopSignals::new()?;
-    let mut cluster = Cluster::open_or_make(layout, wanted)?;
-    cluster.set_pace(layout, wanted)?;
+    let mut stop_signals = StopSignals::new()?;
+    let mut cluster = Cluster::open_or_create(layout, options)?;
+    cluster.set_timing(layout, options)?;
     let mut children = Children::default();
     tokio::select! {
         started = start(layout, &cluster, &mut children, timeout) => started?,
-        () = stop_asked.next() => return Err(Failure::local("stopped before the nodes were ready")),
+        () = stop_signals.next() => return Err(Failure::local("stopped before the nodes were ready")),
     }
     // Reload, because some nodes may have learned on start-up that they were removed.
     let (_, cluster) = Layout::existing(layout.root())?;
@@ -72,13 +72,13 @@ async fn start_and_serve(
                 exit.id,
                 layout.root().display()
             ))},
-            () = stop_asked.next() => return Ok(()),
+            () = stop_signals.next() => return Ok(()),
         }
     }
 }
 
 /// Registers this process as the supervisor of the directory's nodes.
-async fn claim(layout: &Layout) -> Result<(), Failure> {
+async fn become_supervisor(layout: &Layout) -> Result<(), Failure> {
     let me = Process::of(std::process::id())?;
     Processes::update(layout, |processes| {
         let supervised = processes.supervisor.as_ref().is_some_and(Process::is_alive);

@@ -67,12 +67,12 @@ impl Children {
         node: &Node,
     ) -> Result<(), Failure> {
         node_config::write(layout, cluster, node)?;
-        files::make_folder(&layout.data_dir(node.id))?;
+        files::create_dir(&layout.data_dir(node.id))?;
         let mut child = spawn(layout, node.id)?;
         let pid = child
             .id()
             .ok_or_else(|| Failure::local("a node exited immediately"))?;
-        Processes::note(layout, node.id, &Process::of(pid)?).await?;
+        Processes::record(layout, node.id, &Process::of(pid)?).await?;
         let id = node.id;
         self.exits.spawn(async move {
             let status = child.wait().await.ok();
@@ -191,8 +191,8 @@ mod tests {
 
     #[test]
     fn an_error_shows_the_end_of_the_log() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("log");
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("log");
         let lines: Vec<_> = (1..=9).map(|n| format!("line {n}")).collect();
         std::fs::write(&path, lines.join("\n")).unwrap();
         let expected = format!(

@@ -18,7 +18,7 @@ pub(super) async fn run(
     output: Output,
     dir: &Path,
     ids: &[u64],
-    patience: Option<Duration>,
+    ready_timeout: Option<Duration>,
 ) -> Result<(), Failure> {
     let (layout, cluster) = Layout::existing(dir)?;
     let nodes: Vec<Node> = ids
@@ -34,9 +34,9 @@ pub(super) async fn run(
     for node in &nodes {
         children.start(&layout, &cluster, node).await?;
     }
-    if let Some(patience) = patience {
+    if let Some(ready_timeout) = ready_timeout {
         children
-            .wait_until(&layout, &nodes, Probe::Ready, patience)
+            .wait_until(&layout, &nodes, Probe::Ready, ready_timeout)
             .await?;
     }
     let ready = published::write(&layout, &cluster)?;

@@ -7,7 +7,7 @@ use rustix::process::Signal;
 use serde_json::json;
 
 use super::layout::Layout;
-use super::processes::{Process, Processes, wait_ended};
+use super::processes::{Process, Processes, wait_for_exit};
 use crate::common::failure::Failure;
 use crate::common::files;
 use crate::common::output::{self, Output};
@@ -26,7 +26,7 @@ pub(super) async fn run(output: Output, dir: &Path) -> Result<(), Failure> {
         supervisor.signal(Signal::TERM)?;
         // The supervisor stops the nodes itself, within this time.
         let time = DRAIN_TIME + KILL_TIME + KILL_TIME;
-        for (_, supervisor) in wait_ended(vec![(0, supervisor)], time).await {
+        for (_, supervisor) in wait_for_exit(vec![(0, supervisor)], time).await {
             output::note(&format!(
                 "eunoe dev (pid {}) did not stop in time",
                 supervisor.pid
@@ -57,7 +57,7 @@ pub(super) async fn stop_processes(nodes: Vec<(u64, Process)>) -> Result<(), Fai
     for (_, process) in &nodes {
         process.signal(Signal::TERM)?;
     }
-    let late = wait_ended(nodes, DRAIN_TIME).await;
+    let late = wait_for_exit(nodes, DRAIN_TIME).await;
     for (id, process) in &late {
         output::note(&format!(
             "node {id} (pid {}) did not stop within {} s; killing it",
@@ -66,7 +66,7 @@ pub(super) async fn stop_processes(nodes: Vec<(u64, Process)>) -> Result<(), Fai
         ));
         process.signal(Signal::KILL)?;
     }
-    match wait_ended(late, KILL_TIME).await.first() {
+    match wait_for_exit(late, KILL_TIME).await.first() {
         Some((id, process)) => Err(Failure::local(format!(
             "node {id} (pid {}) cannot be stopped",
             process.pid

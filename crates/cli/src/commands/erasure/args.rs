@@ -7,7 +7,7 @@ use clap::{Args, Subcommand, ValueEnum};
 use eunoe_client::erasure_types::{ErasureReason, ErasureState};
 use eunoe_types::limits;
 
-use crate::common::options::{Which, seconds};
+use crate::common::options::{ConversationSelector, seconds};
 
 /// `eunoe subject …`
 #[derive(Subcommand)]
@@ -25,7 +25,7 @@ pub(crate) enum SubjectCommand {
 #[derive(Args)]
 pub(crate) struct EraseConversation {
     #[command(flatten)]
-    pub(crate) which: Which,
+    pub(crate) which: ConversationSelector,
     #[command(flatten)]
     pub(crate) options: EraseOptions,
 }
@@ -126,7 +126,7 @@ impl From<Reason> for ErasureReason {
 
 /// Identifies an erasure to read.
 #[derive(Args)]
-pub(crate) struct Looked {
+pub(crate) struct ErasureSelector {
     /// The erasure's id, 32 hex digits
     pub(crate) request: String,
     /// File with the erasure's ticket. A subject needs it to read their own erasure from REKEYED onwards,
@@ -141,17 +141,17 @@ pub(crate) enum ErasureCommand {
     /// Show the state of an erasure
     Show {
         #[command(flatten)]
-        which: Looked,
+        which: ErasureSelector,
     },
     /// Print an erasure's state and every change to it, until all holders have destroyed their shares
     Watch {
         #[command(flatten)]
-        which: Looked,
+        which: ErasureSelector,
     },
     /// Print or save the receipt for a DESTROYED erasure. Verify it with `eunoe verify receipt`
     Receipt {
         #[command(flatten)]
-        which: Looked,
+        which: ErasureSelector,
         /// Output file. Defaults to standard output
         #[arg(short = 'o', long = "out", value_name = "FILE")]
         file: Option<PathBuf>,
@@ -182,7 +182,7 @@ mod tests {
     }
 
     #[test]
-    fn a_person_is_erased_with_what_the_options_say() {
+    fn subject_erase_parses_all_options() {
         let line = "eunoe subject erase --tenant acme visitor/1 --wait destroyed --urgent --hold 2592000 --reason purpose-ended --timeout 5 --request-id r";
         let Ok(Command::Subject(SubjectCommand::Erase { subject, options })) = parse(line) else {
             panic!("the command line must parse")
@@ -210,7 +210,7 @@ mod tests {
     }
 
     #[test]
-    fn without_options_the_wait_is_a_quarter_of_an_hour() {
+    fn the_default_timeout_is_15_minutes() {
         let Ok(Command::Tenant(TenantCommand::Erase(options))) = parse("eunoe tenant erase --tenant acme")
         else {
             panic!("the command line must parse")
@@ -222,7 +222,7 @@ mod tests {
     }
 
     #[test]
-    fn an_erasure_is_looked_at_with_its_ticket_or_without() {
+    fn the_ticket_is_optional_when_reading_an_erasure() {
         for (line, file) in [
             ("eunoe erasure show 0e --ticket t", Some("t")),
             ("eunoe erasure watch 0e", None),

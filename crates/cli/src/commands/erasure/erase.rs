@@ -28,8 +28,16 @@ pub(super) async fn subject(
     options: EraseOptions,
 ) -> Result<(), Failure> {
     let reason = options.reason.unwrap_or(Reason::SubjectRequest);
-    let wanted = options.wait.unwrap_or(Wait::Fenced).state();
-    run(global, client, Target::Subject(subject), reason, wanted, &options).await
+    let target_state = options.wait.unwrap_or(Wait::Fenced).state();
+    run(
+        global,
+        client,
+        Target::Subject(subject),
+        reason,
+        target_state,
+        &options,
+    )
+    .await
 }
 
 /// Erases a conversation.
@@ -44,21 +52,21 @@ pub(crate) async fn conversation(
         (None, reference) => Target::ConversationExternalRef(reference.unwrap_or_default()),
     };
     let reason = options.reason.unwrap_or(Reason::SubjectRequest);
-    let wanted = options.wait.unwrap_or(Wait::Fenced).state();
-    run(global, client, target, reason, wanted, &options).await
+    let target_state = options.wait.unwrap_or(Wait::Fenced).state();
+    run(global, client, target, reason, target_state, &options).await
 }
 
 /// Erases the tenant. The first requester is shown the command for the second person, and waits only if
 /// `--wait` was given.
 pub(super) async fn tenant(global: &Global, client: &Client, options: EraseOptions) -> Result<(), Failure> {
     let reason = options.reason.unwrap_or(Reason::ContractEnded);
-    let wanted = options.wait.map_or(ErasureState::Requested, Wait::state);
+    let target_state = options.wait.map_or(ErasureState::Requested, Wait::state);
     run(
         global,
         client,
         Target::WholeTenant(true),
         reason,
-        wanted,
+        target_state,
         &options,
     )
     .await
@@ -69,7 +77,7 @@ async fn run(
     client: &Client,
     target: Target,
     reason: Reason,
-    wanted: ErasureState,
+    target_state: ErasureState,
     options: &EraseOptions,
 ) -> Result<(), Failure> {
     let nonce = options.nonce.as_deref().map(nonce).transpose()?;
@@ -87,7 +95,7 @@ async fn run(
         return Err(Failure::local(message));
     }
     let requested = client.erasures().request(request).await?;
-    let kept = keep_ticket(
+    let saved = save_ticket(
         options.ticket.as_deref(),
         requested.ticket.as_deref(),
         (client.tenant(), &target, &requested.erasure.id),
@@ -95,18 +103,18 @@ async fn run(
     let erasures = client
         .erasures()
         .with_ticket(requested.ticket.unwrap_or_default());
-    let mut result = Requested {
+    let mut result = EraseResult {
         erasure: requested.erasure,
         request_id: requested.request_id,
-        next: next_person(global, client.tenant(), options),
+        next: confirmation_command(global, client.tenant(), options),
     };
-    let done = match kept {
-        Ok(()) if result.erasure.state() < wanted => {
-            result.announce(global.output, wanted);
-            wait(&erasures, &mut result.erasure, wanted, options).await
+    let done = match saved {
+        Ok(()) if result.erasure.state() < target_state => {
+            result.announce(global.output, target_state);
+            wait(&erasures, &mut result.erasure, target_state, options).await
         }
         // Do not wait if the ticket is missing or wrong.
-        kept => kept,
+        saved => saved,
     };
     // Print the result even after a failure, because the user needs the id to follow the erasure.
     result.print(global.output)?;
@@ -125,16 +133,16 @@ fn nonce(path: &Path) -> Result<[u8; 32], Failure> {
 
 /// Saves the ticket before anything else happens, because the cluster returns it only while the key exists. A
 /// wrong ticket is saved too, as evidence of the cluster's response.
-fn keep_ticket(
+fn save_ticket(
     file: Option<&Path>,
     ticket: Option<&str>,
-    asked: (&str, &Target, &str),
+    expected: (&str, &Target, &str),
 ) -> Result<(), Failure> {
     match (file, ticket) {
         (None, _) => Ok(()),
         (Some(path), Some(ticket)) => {
             files::write(path, ticket, Access::Private)?;
-            check_ticket(ticket, asked)
+            check_ticket(ticket, expected)
         }
         (Some(_), None) => Err(Failure::local(
             "the erasure is in progress, but there is no ticket: its key is already gone, or the \
@@ -157,12 +165,12 @@ fn check_ticket(ticket: &str, (tenant, target, erasure): (&str, &Target, &str)) 
         // A request by server-assigned id has no name to compare.
         Target::ConversationId(_) => true,
     };
-    let said = [
+    let checks = [
         ("erasure", hex(ticket.request()) == erasure),
         ("tenant", ticket.tenant() == tenant),
         ("person or conversation", is_of_target),
     ];
-    match said.into_iter().find(|(_, is_same)| !is_same) {
+    match checks.into_iter().find(|(_, is_same)| !is_same) {
         Some((what, _)) => {
             let problem =
                 format!("the ticket was saved, but belongs to a different {what} than the one requested");
@@ -176,10 +184,13 @@ fn check_ticket(ticket: &str, (tenant, target, erasure): (&str, &Target, &str)) 
 async fn wait(
     erasures: &Erasures<'_>,
     erasure: &mut Erasure,
-    wanted: ErasureState,
+    target_state: ErasureState,
     options: &EraseOptions,
 ) -> Result<(), Failure> {
-    match erasures.wait_for(&erasure.id, wanted, options.timeout).await? {
+    match erasures
+        .wait_for(&erasure.id, target_state, options.timeout)
+        .await?
+    {
         Waited::Reached(reached) => {
             *erasure = reached;
             Ok(())
@@ -188,19 +199,19 @@ async fn wait(
             *erasure = cancelled;
             Err(Failure::local(format!(
                 "the erasure was cancelled before it was {}",
-                status(wanted)
+                status(target_state)
             )))
         }
         Waited::TimeOver(last) => {
             if let Some(last) = last {
                 *erasure = last;
             }
-            Err(Failure::local(time_over(erasure, wanted)))
+            Err(Failure::local(timeout_message(erasure, target_state)))
         }
     }
 }
 
-fn time_over(erasure: &Erasure, wanted: ErasureState) -> String {
+fn timeout_message(erasure: &Erasure, target_state: ErasureState) -> String {
     let missing = match erasure.missing_nodes.as_slice() {
         [] => String::new(),
         nodes => format!(", missing nodes {}", list(nodes)),
@@ -208,13 +219,13 @@ fn time_over(erasure: &Erasure, wanted: ErasureState) -> String {
     format!(
         "timed out while the erasure is {}, not {}{missing}; follow it with `eunoe erasure watch {}`",
         status(erasure.state()),
-        status(wanted),
+        status(target_state),
         erasure.id
     )
 }
 
 /// Builds the second person's command, except for the request id at its end.
-fn next_person(global: &Global, tenant: &str, options: &EraseOptions) -> String {
+fn confirmation_command(global: &Global, tenant: &str, options: &EraseOptions) -> String {
     // One of the two people must be a dpo.
     let role = match global.role {
         None | Some(Role::Dpo) => Role::Platform,
@@ -235,21 +246,21 @@ fn next_person(global: &Global, tenant: &str, options: &EraseOptions) -> String 
 }
 
 /// The result that the command prints.
-struct Requested {
+struct EraseResult {
     erasure: Erasure,
     request_id: String,
     next: String,
 }
 
-impl Requested {
+impl EraseResult {
     /// Reports the pending state before waiting. In JSON mode it reports only what the second person needs in
     /// the meantime.
-    fn announce(&self, output: Output, wanted: ErasureState) {
+    fn announce(&self, output: Output, target_state: ErasureState) {
         if output == Output::Text || self.waits_for_second() {
             output::note(&self.text());
         }
         if output == Output::Text {
-            output::note(&format!("waiting until the erasure is {}", status(wanted)));
+            output::note(&format!("waiting until the erasure is {}", status(target_state)));
         }
     }
 
@@ -294,13 +305,13 @@ mod tests {
     }
 
     #[test]
-    fn a_ticket_of_somebody_else_is_kept_and_refused() {
-        let folder = tempfile::tempdir().unwrap();
-        let file = folder.path().join("ticket");
+    fn a_ticket_for_another_target_is_saved_but_rejected() {
+        let dir = tempfile::tempdir().unwrap();
+        let file = dir.path().join("ticket");
         let person = Target::Subject("visitor/7".to_owned());
         let conversation = Target::ConversationExternalRef("t-1".to_owned());
         let tenant = Target::WholeTenant(true);
-        for (target, id, given, code) in [
+        for (target, id, received, code) in [
             (&person, ID, ticket("acme", b"visitor/7"), None),
             (&person, ID, ticket("acme", b"visitor/70"), Some(3)),
             (&person, ID, ticket("other", b"visitor/7"), Some(3)),
@@ -311,9 +322,9 @@ mod tests {
             (&tenant, ID, ticket("acme", b""), None),
             (&tenant, ID, ticket("acme", b"visitor/7"), Some(3)),
         ] {
-            let kept = keep_ticket(Some(&file), Some(&given), ("acme", target, id));
-            assert_eq!(kept.err().map(|failure| failure.exit_code()), code, "{given}");
-            assert_eq!(files::read(&file).unwrap(), given);
+            let saved = save_ticket(Some(&file), Some(&received), ("acme", target, id));
+            assert_eq!(saved.err().map(|failure| failure.exit_code()), code, "{received}");
+            assert_eq!(files::read(&file).unwrap(), received);
         }
     }
 }

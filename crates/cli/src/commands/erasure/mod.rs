@@ -12,7 +12,7 @@ use crate::common::failure::Failure;
 use crate::common::files::{self, Access};
 use crate::common::options::Global;
 use crate::common::output;
-use args::{ErasureCommand, Looked, SubjectCommand, TenantCommand};
+use args::{ErasureCommand, ErasureSelector, SubjectCommand, TenantCommand};
 
 pub(crate) use erase::conversation;
 
@@ -55,7 +55,7 @@ pub(crate) async fn run(global: &Global, command: ErasureCommand) -> Result<(), 
     }
 }
 
-impl Looked {
+impl ErasureSelector {
     /// Returns the erasure API, with the ticket attached if one was given.
     fn erasures<'a>(&self, client: &'a Client) -> Result<Erasures<'a>, Failure> {
         let erasures = client.erasures();
@@ -66,7 +66,7 @@ impl Looked {
     }
 }
 
-async fn watch(global: &Global, client: &Client, which: &Looked) -> Result<(), Failure> {
+async fn watch(global: &Global, client: &Client, which: &ErasureSelector) -> Result<(), Failure> {
     let mut watch = which.erasures(client)?.watch(&which.request);
     loop {
         let step = tokio::select! {

@@ -32,12 +32,12 @@ fn grade(erasure: &Erasure) -> Option<&'static str> {
 
 /// Returns the status of each erasure stage. It claims nothing about access, keys and roots beyond what the
 /// state guarantees.
-fn legs(erasure: &Erasure) -> Value {
+fn stages(erasure: &Erasure) -> Value {
     let state = erasure.state();
-    let is_taken_back = matches!(state, ErasureState::Cancelling | ErasureState::Cancelled);
-    let leg = |name: &str, done: ErasureState| {
+    let is_cancelled = matches!(state, ErasureState::Cancelling | ErasureState::Cancelled);
+    let stage = |name: &str, done: ErasureState| {
         let state = match state >= done {
-            _ if is_taken_back => "CANCELLED",
+            _ if is_cancelled => "CANCELLED",
             true => "DONE",
             false => "PENDING",
         };
@@ -45,15 +45,15 @@ fn legs(erasure: &Erasure) -> Value {
     };
     // Unreadable ciphertext is purged on its own schedule, independently of the other stages.
     let purged = match erasure.purge_time {
-        _ if is_taken_back => "CANCELLED",
+        _ if is_cancelled => "CANCELLED",
         Some(_) => "DONE",
         None => "PENDING",
     };
     let files = json!({"leg": "FILES", "state": purged, "missing": erasure.unpurged_nodes});
     json!([
-        leg("ACCESS", ErasureState::Fenced),
-        leg("KEYS", ErasureState::Rekeyed),
-        leg("ROOTS", ErasureState::Destroyed),
+        stage("ACCESS", ErasureState::Fenced),
+        stage("KEYS", ErasureState::Rekeyed),
+        stage("ROOTS", ErasureState::Destroyed),
         files,
     ])
 }
@@ -70,7 +70,7 @@ pub(super) fn erasure_json(erasure: &Erasure) -> Map<String, Value> {
     }
     let reason = short(erasure.reason().as_str_name(), "ERASURE_REASON_");
     insert("reason", reason.into());
-    insert("legs", legs(erasure));
+    insert("legs", stages(erasure));
     insert("missing", erasure.missing_nodes.clone().into());
     insert("keys", erasure.keys.into());
     insert("keys_left", erasure.keys_left.into());
@@ -163,7 +163,7 @@ mod tests {
     }
 
     #[test]
-    fn scripts_find_what_is_done_and_nothing_that_is_not() {
+    fn json_reports_only_completed_stages_as_done() {
         assert_eq!(
             json_of(ErasureState::Requested),
             r#"{"commitment":"c0c0","keys":5,"keys_left":5,"kind":"SUBJECT","legs":[{"leg":"ACCESS","state":"PENDING"},{"leg":"KEYS","state":"PENDING"},{"leg":"ROOTS","state":"PENDING"},{"leg":"FILES","missing":[],"state":"PENDING"}],"missing":[],"reason":"SUBJECT_REQUEST","request":"0e0e0e0e0e0e0e0e0e0e0e0e0e0e0e0e","requested_at_ms":1000,"status":"REQUESTED"}"#
@@ -175,12 +175,12 @@ mod tests {
     }
 
     #[test]
-    fn each_state_finishes_one_leg() {
+    fn each_state_completes_one_stage() {
         let done = |state| {
-            let legs = erasure_json(&erasure(state))["legs"].clone();
-            let legs = legs.as_array().unwrap().clone();
-            let done = legs.iter().filter(|leg| leg["state"] == "DONE");
-            done.map(|leg| leg["leg"].as_str().unwrap().to_owned())
+            let stages = erasure_json(&erasure(state))["legs"].clone();
+            let stages = stages.as_array().unwrap().clone();
+            let done = stages.iter().filter(|stage| stage["state"] == "DONE");
+            done.map(|stage| stage["leg"].as_str().unwrap().to_owned())
                 .collect::<Vec<_>>()
         };
         assert!(done(ErasureState::Unspecified).is_empty());
@@ -189,7 +189,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_held_or_taken_back_says_until_and_since_when() {
+    fn holds_and_cancellations_show_their_times() {
         let at = |seconds| Some(Timestamp { seconds, nanos: 0 });
         let mut shown = erasure(ErasureState::Fenced);
         shown.hold_end_time = at(9);
@@ -209,12 +209,12 @@ mod tests {
             (&json["cancelled_at_ms"], &json["status"]),
             (&5_000.into(), &"CANCELLED".into())
         );
-        let legs = json["legs"].as_array().unwrap();
-        assert!(legs.iter().all(|leg| leg["state"] == "CANCELLED"));
+        let stages = json["legs"].as_array().unwrap();
+        assert!(stages.iter().all(|stage| stage["state"] == "CANCELLED"));
     }
 
     #[test]
-    fn people_read_a_line() {
+    fn text_output_is_one_line() {
         assert_eq!(
             erasure_text(&erasure(ErasureState::Fenced)),
             "0e0e0e0e0e0e0e0e0e0e0e0e0e0e0e0e  SUBJECT  FENCED  1970-01-01T00:00:02Z  5 of 5 keys left"

@@ -226,7 +226,7 @@ mod tests {
     }
 
     #[test]
-    fn the_request_ids_of_today_are_those_of_every_later_version() {
+    fn request_ids_are_stable_across_versions() {
         assert_eq!(
             request_id_prefix("t-1"),
             "import-1d08702eabf1f9e7192a10562eccccb2"
@@ -308,16 +308,16 @@ mod tests {
 
     proptest! {
         #[test]
-        fn no_bytes_make_the_parser_fall_over(bytes in proptest::collection::vec(any::<u8>(), 0..200)) {
+        fn the_parser_never_panics(bytes in proptest::collection::vec(any::<u8>(), 0..200)) {
             let _ = Chat::parse(1, &bytes);
         }
 
         #[test]
-        fn a_refusal_does_not_repeat_the_text(secret in "[a-z]{12}") {
+        fn an_error_does_not_quote_the_line(secret in "[a-z]{12}") {
             let text = format!(r#"{{"id":"t","turns":[{{"from":"{secret}","text":"{secret}"}}]}}"#);
             let malformed = Chat::parse(1, text.as_bytes()).unwrap_err();
-            let said = format!("{malformed:?}");
-            prop_assert!(!said.contains(&secret));
+            let debug_text = format!("{malformed:?}");
+            prop_assert!(!debug_text.contains(&secret));
         }
     }
 }

@@ -2,11 +2,11 @@
 
 use eunoe_types::fuzzing::Bytes;
 
-use super::source::{Lines, plain};
+use super::source::{Lines, decompressed};
 
 /// Reads the whole file like an import that skips malformed lines. Returns whether every line was valid.
 pub(crate) fn is_good(file: &Bytes) -> bool {
-    let Ok(mut reader) = plain(Box::new(std::io::Cursor::new(file.clone()))) else {
+    let Ok(mut reader) = decompressed(Box::new(std::io::Cursor::new(file.clone()))) else {
         return false;
     };
     let mut lines = Lines::default();

@@ -39,8 +39,8 @@ pub(crate) async fn run(global: &Global, arguments: ImportArgs) -> Result<(), Fa
     let (sender, lines) = tokio::sync::mpsc::channel(LINES_AHEAD);
     let reading = {
         let (tally, bar) = (Arc::clone(&tally), bar.clone());
-        let most = arguments.conversations.unwrap_or(u64::MAX);
-        tokio::task::spawn_blocking(move || source.feed(&sender, most, &tally, &bar))
+        let limit = arguments.conversations.unwrap_or(u64::MAX);
+        tokio::task::spawn_blocking(move || source.feed(&sender, limit, &tally, &bar))
     };
     let pipeline = Pipeline::new(client, global.purpose.clone(), Arc::clone(&tally));
     // All lines before a malformed one are fully imported before its error is returned.

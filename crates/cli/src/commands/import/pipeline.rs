@@ -29,13 +29,13 @@ pub(super) struct Pipeline {
     client: Client,
     purpose: Arc<str>,
     tally: Arc<Tally>,
-    opening: JoinSet<Result<Opened, Failure>>,
+    opening: JoinSet<Result<CreatedChat, Failure>>,
     sending: JoinSet<Result<(), Failure>>,
     filling: Batch,
 }
 
 /// A created conversation and its messages.
-struct Opened {
+struct CreatedChat {
     line: u64,
     messages: Vec<MessageInput>,
 }
@@ -112,7 +112,7 @@ impl Pipeline {
                 tally.conversation_created();
             }
             let messages = chat.into_messages(&created.conversation.id, &purpose);
-            Ok(Opened { line, messages })
+            Ok(CreatedChat { line, messages })
         });
     }
 
@@ -142,7 +142,7 @@ impl Pipeline {
 }
 
 impl Batch {
-    fn add(&mut self, opened: Opened) {
+    fn add(&mut self, opened: CreatedChat) {
         self.lines.extend(opened.messages.iter().map(|_| opened.line));
         self.bytes += opened.messages.iter().map(size).sum::<usize>();
         self.messages.extend(opened.messages);
@@ -165,8 +165,8 @@ fn size(message: &MessageInput) -> usize {
 }
 
 fn at_line(line: u64, error: ClientError) -> Failure {
-    let place = format!("line {line}: ");
-    Failure::Client { place, error }
+    let prefix = format!("line {line}: ");
+    Failure::Client { prefix, error }
 }
 
 fn joined<T>(result: Result<Result<T, Failure>, JoinError>) -> Result<T, Failure> {
@@ -177,13 +177,13 @@ fn joined<T>(result: Result<Result<T, Failure>, JoinError>) -> Result<T, Failure
 mod tests {
     use super::*;
 
-    fn opened(line: u64, turns: usize, bytes: usize) -> Opened {
+    fn opened(line: u64, turns: usize, bytes: usize) -> CreatedChat {
         let turn = format!(r#"{{"from":"visitor","text":"{}"}}"#, "x".repeat(bytes));
         let turns = vec![turn; turns].join(",");
         let text = format!(r#"{{"id":"t-{line}","turns":[{turns}]}}"#);
         let chat = Chat::parse(line, text.as_bytes()).unwrap();
         let messages = chat.into_messages("c", "support");
-        Opened { line, messages }
+        CreatedChat { line, messages }
     }
 
     #[test]

@@ -58,17 +58,17 @@ impl Source {
     pub(super) fn feed(
         self,
         sender: &Sender<Chat>,
-        most: u64,
+        limit: u64,
         tally: &Tally,
         bar: &ProgressBar,
     ) -> Result<(), Failure> {
         let (path, skip_bad) = (self.path, self.skip_bad);
         let unreadable = |error: std::io::Error| Failure::file("read", &path, &error);
         let raw = BufReader::with_capacity(BUFFER_BYTES, bar.wrap_read(self.file));
-        let mut reader = plain(Box::new(raw)).map_err(unreadable)?;
+        let mut reader = decompressed(Box::new(raw)).map_err(unreadable)?;
         let mut lines = Lines::default();
         let mut taken = 0;
-        while taken < most
+        while taken < limit
             && let Some(next) = lines.next(&mut reader).map_err(unreadable)?
         {
             match next {
@@ -90,7 +90,7 @@ impl Source {
 }
 
 /// Wraps the reader in a decompressor if the content is gzip.
-pub(super) fn plain(mut raw: Box<dyn BufRead>) -> std::io::Result<Box<dyn BufRead>> {
+pub(super) fn decompressed(mut raw: Box<dyn BufRead>) -> std::io::Result<Box<dyn BufRead>> {
     if !raw.fill_buf()?.starts_with(&GZIP_MAGIC) {
         return Ok(raw);
     }
@@ -105,7 +105,7 @@ pub(super) struct Lines {
     buffer: Vec<u8>,
     /// Maps the digest of each reference to its line. Two conversations with the same reference would be
     /// merged.
-    seen: HashMap<[u8; 16], u64>,
+    first_lines: HashMap<[u8; 16], u64>,
 }
 
 impl Lines {
@@ -135,10 +135,10 @@ impl Lines {
         let digest = Sha256::digest(chat.external_ref.as_bytes());
         let mut key = [0; 16];
         key.copy_from_slice(&digest[..16]);
-        match self.seen.insert(key, self.number) {
+        match self.first_lines.insert(key, self.number) {
             None => Ok(chat),
             Some(earlier) => {
-                self.seen.insert(key, earlier);
+                self.first_lines.insert(key, earlier);
                 Err(Malformed {
                     field: "id".to_owned(),
                     problem: format!("duplicates the id in line {earlier}"),
@@ -149,8 +149,8 @@ impl Lines {
 
     fn read_line(&mut self, reader: &mut dyn BufRead) -> std::io::Result<Line> {
         self.buffer.clear();
-        let most = LINE_BYTES_MAX as u64 + 1;
-        if reader.take(most).read_until(b'\n', &mut self.buffer)? == 0 {
+        let limit = LINE_BYTES_MAX as u64 + 1;
+        if reader.take(limit).read_until(b'\n', &mut self.buffer)? == 0 {
             return Ok(Line::EndOfFile);
         }
         if self.buffer.len() <= LINE_BYTES_MAX || self.buffer.ends_with(b"\n") {
@@ -191,14 +191,14 @@ mod tests {
     }
 
     /// Returns the references that were sent, the result of reading, and the number of skipped lines.
-    fn feed(content: &[u8], skip_bad: bool, most: u64) -> (Vec<String>, Result<(), String>, u64) {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("chats");
+    fn feed(content: &[u8], skip_bad: bool, limit: u64) -> (Vec<String>, Result<(), String>, u64) {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("chats");
         std::fs::write(&path, content).unwrap();
         let (sender, mut receiver) = tokio::sync::mpsc::channel(100);
         let tally = Tally::default();
         let source = Source::open(&path, skip_bad).unwrap();
-        let fed = source.feed(&sender, most, &tally, &ProgressBar::hidden());
+        let fed = source.feed(&sender, limit, &tally, &ProgressBar::hidden());
         let mut references = Vec::new();
         while let Ok(chat) = receiver.try_recv() {
             references.push(format!("{}:{}", chat.line, chat.external_ref));

@@ -175,34 +175,34 @@ impl From<Reason> for SuspensionReason {
 pub(crate) async fn suspend(
     global: &Global,
     cluster: &Cluster<'_>,
-    asked: &SuspendArgs,
+    args: &SuspendArgs,
 ) -> Result<(), Failure> {
-    let evidence = digest_of(&asked.evidence)?;
-    let node = cluster.suspend_node(asked.id, asked.reason.into(), evidence);
+    let evidence = digest_of(&args.evidence)?;
+    let node = cluster.suspend_node(args.id, args.reason.into(), evidence);
     print_node(global, &node.await?)
 }
 
-pub(crate) async fn admit(global: &Global, cluster: &Cluster<'_>, asked: &AdmitArgs) -> Result<(), Failure> {
-    let evidence = digest_of(&asked.evidence)?;
-    print_node(global, &cluster.readmit_node(asked.id, evidence).await?)
+pub(crate) async fn admit(global: &Global, cluster: &Cluster<'_>, args: &AdmitArgs) -> Result<(), Failure> {
+    let evidence = digest_of(&args.evidence)?;
+    print_node(global, &cluster.readmit_node(args.id, evidence).await?)
 }
 
 pub(crate) async fn declare(
     global: &Global,
     cluster: &Cluster<'_>,
-    said: DeclareArgs,
+    args: DeclareArgs,
 ) -> Result<(), Failure> {
     let request = DeclareNodeRequest {
-        node_id: said.id,
-        operator_country: said.operator,
-        provider_country: said.provider,
-        evidence_sha256: digest_of(&said.evidence)?.to_vec().into(),
+        node_id: args.id,
+        operator_country: args.operator,
+        provider_country: args.provider,
+        evidence_sha256: digest_of(&args.evidence)?.to_vec().into(),
     };
     cluster.declare_node(request).await?;
-    output::result(global.output, &json!({"id": said.id, "declared": true}), || {
+    output::result(global.output, &json!({"id": args.id, "declared": true}), || {
         format!(
             "recorded the declaration for node {} in the transparency log",
-            said.id
+            args.id
         )
     })
 }
@@ -210,10 +210,10 @@ pub(crate) async fn declare(
 pub(crate) async fn record_document(
     global: &Global,
     cluster: &Cluster<'_>,
-    said: &DocumentArgs,
+    args: &DocumentArgs,
 ) -> Result<(), Failure> {
-    let (id, evidence) = (said.id, digest_of(&said.evidence)?);
-    cluster.record_document(id, said.of.into(), evidence).await?;
+    let (id, evidence) = (args.id, digest_of(&args.evidence)?);
+    cluster.record_document(id, args.of.into(), evidence).await?;
     output::result(global.output, &json!({"id": id, "recorded": true}), || {
         format!("recorded the document for node {id} in the transparency log")
     })
@@ -222,18 +222,18 @@ pub(crate) async fn record_document(
 pub(crate) async fn record_site(
     global: &Global,
     cluster: &Cluster<'_>,
-    said: SiteArgs,
+    args: SiteArgs,
 ) -> Result<(), Failure> {
     let request = RecordSiteRequest {
-        site: said.site.clone(),
-        coordinates: said.at,
-        evidence_sha256: digest_of(&said.evidence)?.to_vec().into(),
+        site: args.site.clone(),
+        coordinates: args.at,
+        evidence_sha256: digest_of(&args.evidence)?.to_vec().into(),
     };
     let nodes = cluster.record_site(request).await?;
     output::result(
         global.output,
-        &json!({"site": said.site, "recorded": true, "nodes": nodes}),
-        || site_text(&said.site, &nodes),
+        &json!({"site": args.site, "recorded": true, "nodes": nodes}),
+        || site_text(&args.site, &nodes),
     )
 }
 
@@ -267,15 +267,15 @@ pub(crate) async fn limit_distance(
 pub(crate) async fn record_transfer(
     global: &Global,
     cluster: &Cluster<'_>,
-    said: ReadersArgs,
+    args: ReadersArgs,
 ) -> Result<(), Failure> {
     let request = RecordTransferRequest {
-        country: said.country.clone(),
-        instrument: TransferInstrument::from(said.on).into(),
-        evidence_sha256: digest_of(&said.evidence)?.to_vec().into(),
+        country: args.country.clone(),
+        instrument: TransferInstrument::from(args.on).into(),
+        evidence_sha256: digest_of(&args.evidence)?.to_vec().into(),
     };
     cluster.record_transfer(request).await?;
-    let (country, allowed) = (said.country, said.on != Instrument::None);
+    let (country, allowed) = (args.country, args.on != Instrument::None);
     output::result(
         global.output,
         &json!({"country": country, "may_read": allowed}),
@@ -293,12 +293,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_site_where_no_node_stands_is_recorded_with_a_warning() {
-        let said = |nodes: &[u64]| site_text("de/fra/fra1", nodes);
+    fn a_site_without_nodes_is_recorded_with_a_warning() {
+        let text_for = |nodes: &[u64]| site_text("de/fra/fra1", nodes);
         assert_eq!(
-            said(&[1, 2]),
+            text_for(&[1, 2]),
             "recorded the location of de/fra/fra1 in the transparency log"
         );
-        assert!(said(&[]).contains("in the transparency log; NO ADMITTED NODE"));
+        assert!(text_for(&[]).contains("in the transparency log; NO ADMITTED NODE"));
     }
 }

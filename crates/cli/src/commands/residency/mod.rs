@@ -161,7 +161,7 @@ fn transfer_json(one: &Transfer) -> Value {
 }
 
 /// Describes the transfer instruments and the read counts by country.
-fn readers_text(residency: &Residency) -> impl Iterator<Item = String> {
+fn transfers_text(residency: &Residency) -> impl Iterator<Item = String> {
     let transfers = residency.transfers.iter().map(|one| {
         let (country, instrument) = (printable(&one.country), printable(&one.instrument));
         let (since, evidence) = (time(one.time_ms), hex(&one.evidence));
@@ -191,7 +191,7 @@ fn distance_json(one: &Distance) -> Value {
 }
 
 /// Describes the site coordinates and the measured distance bounds between nodes.
-fn measured_text(residency: &Residency) -> impl Iterator<Item = String> {
+fn distances_text(residency: &Residency) -> impl Iterator<Item = String> {
     let sites = residency.sites.iter().map(|(name, record)| {
         let (name, evidence) = (printable(name), hex(&record.evidence));
         format!("site {name}  at {}, evidence {evidence}", record.coordinates)
@@ -282,7 +282,7 @@ fn as_text(origin: &str, residency: &Residency, agreement: &Agreement) -> String
             )
         }));
     }
-    lines.extend(measured_text(residency));
+    lines.extend(distances_text(residency));
     if residency.distances.is_empty() {
         lines.push("no distances were measured: that requires two nodes at recorded sites".to_owned());
     }
@@ -297,7 +297,7 @@ fn as_text(origin: &str, residency: &Residency, agreement: &Agreement) -> String
         let (kind, site) = (printable(&sink.kind), printable(&sink.site));
         format!("{kind}  {site}  since {}", time(sink.time_ms))
     }));
-    lines.extend(readers_text(residency));
+    lines.extend(transfers_text(residency));
     for layer in &LAYERS {
         lines.push(format!(
             "{} shows {}; it does not show {}",

@@ -64,19 +64,19 @@ struct Machine {
 }
 
 /// Verifies a token and prints the machine that it identifies.
-pub(crate) fn verify(global: &Global, asked: &MachineArgs) -> Result<(), Failure> {
-    let (token, keys) = (files::read(&asked.token)?, files::read(&asked.keys)?);
+pub(crate) fn verify(global: &Global, args: &MachineArgs) -> Result<(), Failure> {
+    let (token, keys) = (files::read(&args.token)?, files::read(&args.keys)?);
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    let machine = checked(token.trim(), &keys, (&asked.nonce, &asked.region), now);
+    let machine = verify_token(token.trim(), &keys, (&args.nonce, &args.region), now);
     let machine = machine.map_err(|problem| unproved("machine", &problem))?;
-    let said = json!({
+    let result = json!({
         "valid": true,
         "provider": "gcp",
         "zone": machine.zone,
         "instance": machine.instance_id,
         "project": machine.project_id,
     });
-    output::result(global.output, &said, || {
+    output::result(global.output, &result, || {
         let [zone, instance, project] =
             [&machine.zone, &machine.instance_id, &machine.project_id].map(|text| printable(text));
         format!("valid: the provider attests that machine {instance} of project {project} runs in {zone}")
@@ -85,7 +85,7 @@ pub(crate) fn verify(global: &Global, asked: &MachineArgs) -> Result<(), Failure
 
 /// Returns the machine that a token identifies, if the token matches the nonce and the machine is in the
 /// region.
-fn checked(
+fn verify_token(
     token: &str,
     keys: &str,
     (nonce, region): (&str, &str),
@@ -153,7 +153,7 @@ mod tests {
     }
 
     #[test]
-    fn r2_a_provider_is_believed_about_the_machine_that_was_asked_and_now() {
+    fn r2_only_a_fresh_token_for_the_nonce_and_region_is_accepted() {
         let (key, keys) = provider();
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap();
         let seconds = now.as_secs();
@@ -163,7 +163,7 @@ mod tests {
                 "zone": "europe-west3-a", "instance_id": "42", "project_id": "eunoe", "instance_name": "one",
             }},
         });
-        let check = |token: &str| checked(token, &keys, (NONCE, REGION), now);
+        let check = |token: &str| verify_token(token, &keys, (NONCE, REGION), now);
         let machine = check(&signed(&key, &good)).unwrap();
         assert_eq!((&*machine.zone, &*machine.instance_id), ("europe-west3-a", "42"));
 
@@ -190,9 +190,9 @@ mod tests {
             let refused = check(&signed(&key, &other));
             assert_eq!(refused, Err("the machine is in another region"), "{zone}");
         }
-        let (stranger, _) = provider();
-        assert!(check(&signed(&stranger, &good)).is_err());
-        let short = checked(&signed(&key, &good), &keys, ("short", REGION), now);
+        let (untrusted_key, _) = provider();
+        assert!(check(&signed(&untrusted_key, &good)).is_err());
+        let short = verify_token(&signed(&key, &good), &keys, ("short", REGION), now);
         assert!(short.is_err());
         // An AWS identity document and an Azure attestation. Neither binds a nonce to a location.
         for document in [

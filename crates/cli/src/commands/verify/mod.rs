@@ -79,7 +79,7 @@ pub(crate) fn run(global: &Global, command: VerifyCommand) -> Result<(), Failure
             policy,
             within,
         } => residency::verify(global, &report, &policy, within),
-        VerifyCommand::Machine(asked) => machine::verify(global, &asked),
+        VerifyCommand::Machine(args) => machine::verify(global, &args),
         VerifyCommand::Receipt {
             receipt,
             policy,
@@ -90,10 +90,10 @@ pub(crate) fn run(global: &Global, command: VerifyCommand) -> Result<(), Failure
             let ticket = ticket.as_deref().map(read_ticket).transpose()?;
             let (receipt, verdict) = read_receipt(&receipt, &policy, (ticket.as_ref(), nonce.as_deref()))?;
             if purged {
-                let said = verdict.require_purged();
-                said.map_err(|failed| unproved(failed.clause().name(), &failed))?;
+                let purge_check = verdict.require_purged();
+                purge_check.map_err(|failed| unproved(failed.clause().name(), &failed))?;
             }
-            tell(global, &receipt, &verdict, ticket.as_ref())?;
+            print_verdict(global, &receipt, &verdict, ticket.as_ref())?;
             match verdict.facts.grade {
                 Grade::Full | Grade::Threshold => Ok(()),
                 Grade::Evidence => Err(Failure::OnEvidence),
@@ -104,7 +104,7 @@ pub(crate) fn run(global: &Global, command: VerifyCommand) -> Result<(), Failure
 
 /// Returns the tenant's name for the ticket's subject or conversation; empty if the ticket is for the tenant
 /// itself.
-fn name_in(ticket: &Ticket, kind: Kind) -> String {
+fn ticket_reference(ticket: &Ticket, kind: Kind) -> String {
     let reference = ticket.reference();
     let name = match kind {
         // The cluster prefixes a conversation's name with a zero byte.
@@ -116,8 +116,8 @@ fn name_in(ticket: &Ticket, kind: Kind) -> String {
 
 /// Describes the ticket's target for text output. Names are quoted, so that a control character or an
 /// invisible one cannot make one name look like another.
-fn named(ticket: &Ticket, kind: Kind) -> String {
-    let (name, tenant) = (name_in(ticket, kind), ticket.tenant());
+fn describe_target(ticket: &Ticket, kind: Kind) -> String {
+    let (name, tenant) = (ticket_reference(ticket, kind), ticket.tenant());
     match name.is_empty() {
         true => format!("the tenant {tenant:?}"),
         false => format!("{name:?} of the tenant {tenant:?}"),
@@ -126,7 +126,7 @@ fn named(ticket: &Ticket, kind: Kind) -> String {
 
 /// Prints the verdict and the target that the ticket names, because a genuine ticket may belong to another
 /// person.
-fn tell(
+fn print_verdict(
     global: &Global,
     receipt: &Receipt,
     verdict: &Verdict,
@@ -160,17 +160,17 @@ fn tell(
         "purged": verdict.purged,
         "opened": verdict.is_opened,
         "tenant": ticket.map(Ticket::tenant),
-        "reference": ticket.map(|ticket| name_in(ticket, facts.kind)),
+        "reference": ticket.map(|ticket| ticket_reference(ticket, facts.kind)),
         "claimed": verdict.is_claimed,
         "cosigners": cosignatures::names(&verdict.agreement),
         "cosigned_at_ms": cosignatures::times_ms(&verdict.agreement),
         "not_proved": assumptions,
     });
-    output::result(global.output, &json, || told(verdict, ticket))
+    output::result(global.output, &json, || format_verdict(verdict, ticket))
 }
 
 /// Formats the verdict for text output.
-fn told(verdict: &Verdict, ticket: Option<&Ticket>) -> String {
+fn format_verdict(verdict: &Verdict, ticket: Option<&Ticket>) -> String {
     let facts = &verdict.facts;
     let mut lines = vec![
         format!(
@@ -215,14 +215,14 @@ fn told(verdict: &Verdict, ticket: Option<&Ticket>) -> String {
     lines.push(match ticket {
         Some(ticket) => format!(
             "the ticket identifies the erased data: {}",
-            named(ticket, facts.kind)
+            describe_target(ticket, facts.kind)
         ),
         None => "the target of the erasure was not checked: no ticket was given".to_owned(),
     });
     if verdict.is_claimed {
         lines.push("the requester of the erasure had this nonce".to_owned());
     }
-    lines.push(cosignatures::told(&verdict.agreement));
+    lines.push(cosignatures::format_cosigners(&verdict.agreement));
     lines.push("assumed, not proved:".to_owned());
     lines.extend(
         verdict
@@ -233,18 +233,18 @@ fn told(verdict: &Verdict, ticket: Option<&Ticket>) -> String {
     lines.join("\n")
 }
 
-fn log(global: &Global, folder: &Path, policy: &Path, age: &MaxAge) -> Result<(), Failure> {
-    let signed = read_checkpoint(folder)?;
+fn log(global: &Global, dir: &Path, policy: &Path, age: &MaxAge) -> Result<(), Failure> {
+    let signed = read_checkpoint(dir)?;
     let checkpoint = signed.checkpoint();
     let mut types: BTreeMap<String, u64> = BTreeMap::new();
-    let (log, agreement) = read_log((folder, policy), &signed, |_, kind, _| {
+    let (log, agreement) = read_log((dir, policy), &signed, |_, kind, _| {
         *types.entry(kind.to_owned()).or_default() += 1;
         Ok(())
     })?;
     let key = agreement.log.to_string();
-    let is_of_hashes = |kind| matches!(kind, TileKind::Hashes { .. });
-    for tile in tiles_between(0, checkpoint.size()).filter(|tile| is_of_hashes(tile.kind())) {
-        let content = files::read_bytes(&folder.join(tile.to_string()))?;
+    let is_hash_tile = |kind| matches!(kind, TileKind::Hashes { .. });
+    for tile in tiles_between(0, checkpoint.size()).filter(|tile| is_hash_tile(tile.kind())) {
+        let content = files::read_bytes(&dir.join(tile.to_string()))?;
         log.check(&tile, &content)
             .map_err(|error| unproved("tiles", &error))?;
     }
@@ -265,7 +265,7 @@ fn log(global: &Global, folder: &Path, policy: &Path, age: &MaxAge) -> Result<()
             "valid: {} entries of {}\n{}\nthe log's key is {key}\nnot checked: {}",
             checkpoint.size(),
             checkpoint.origin(),
-            cosignatures::told(&agreement),
+            cosignatures::format_cosigners(&agreement),
             NOT_CHECKED.join("; ")
         )
     })

@@ -17,7 +17,7 @@ use tokio::runtime::Runtime;
 
 use crate::support::authority::Authority;
 use crate::support::context;
-use service::{Erasures, Ladder, Step, at, to};
+use service::{ErasureScript, Erasures, Step, erasure_in_state, to};
 
 /// The first id that the fake node assigns.
 const FIRST: &str = "00000000000000000000000000000001";
@@ -25,19 +25,19 @@ const FIRST: &str = "00000000000000000000000000000001";
 /// A running fake node and a directory with contexts for it. `context.toml` has certificates for the roles
 /// platform and dpo; `platform.toml` and `dpo.toml` have one each.
 struct Cluster {
-    ladder: Arc<Ladder>,
-    folder: TempDir,
+    service_state: Arc<ErasureScript>,
+    dir: TempDir,
     _runtime: Runtime,
 }
 
 impl Cluster {
     fn start() -> Self {
-        let (runtime, ladder) = (Runtime::new().unwrap(), Arc::new(Ladder::default()));
-        let (folder, authority) = (tempfile::tempdir().unwrap(), Authority::new());
+        let (runtime, service_state) = (Runtime::new().unwrap(), Arc::new(ErasureScript::default()));
+        let (dir, authority) = (tempfile::tempdir().unwrap(), Authority::new());
         let (address, incoming) = runtime.block_on(authority.listen());
         runtime.spawn(
             tonic::transport::Server::builder()
-                .add_service(ErasureServiceServer::new(Erasures(Arc::clone(&ladder))))
+                .add_service(ErasureServiceServer::new(Erasures(Arc::clone(&service_state))))
                 .serve_with_incoming(incoming),
         );
         let contexts: [(&str, &[&str]); 3] = [
@@ -45,10 +45,10 @@ impl Cluster {
             ("platform.toml", &["platform"]),
             ("dpo.toml", &["dpo"]),
         ];
-        context::write(folder.path(), &authority, &address, &contexts);
+        context::write(dir.path(), &authority, &address, &contexts);
         Self {
-            ladder,
-            folder,
+            service_state,
+            dir,
             _runtime: runtime,
         }
     }
@@ -57,7 +57,7 @@ impl Cluster {
         Command::new(env!("CARGO_BIN_EXE_eunoe"))
             .args(["--output", output, "--tenant", "acme"])
             .args(arguments)
-            .env("EUNOE_CONTEXT", self.folder.path().join(context))
+            .env("EUNOE_CONTEXT", self.dir.path().join(context))
             .output()
             .unwrap()
     }
@@ -71,7 +71,7 @@ impl Cluster {
     }
 
     fn targets(&self) -> Vec<Target> {
-        let requests = self.ladder.requests.lock().unwrap();
+        let requests = self.service_state.requests.lock().unwrap();
         requests
             .iter()
             .map(|request| request.target.clone().unwrap())
@@ -85,19 +85,19 @@ fn lines(output: &Output) -> Vec<Value> {
 }
 
 fn first(state: ErasureState) -> Erasure {
-    at(FIRST, state, ErasureKind::Subject)
+    erasure_in_state(FIRST, state, ErasureKind::Subject)
 }
 
 #[test]
-fn a_person_is_erased_by_the_platform_and_fenced_when_the_command_returns() {
+fn subject_is_fenced_when_the_erase_command_returns() {
     let cluster = Cluster::start();
     let printed = cluster.lines("platform.toml", &["subject", "erase", "visitor/1"]);
     assert_eq!(
         printed,
         [json!({"request": FIRST, "status": "FENCED", "fenced_at_ms": 1_001_000})]
     );
-    assert_eq!(*cluster.ladder.watches.lock().unwrap(), 0);
-    let requests = cluster.ladder.requests.lock().unwrap();
+    assert_eq!(*cluster.service_state.watches.lock().unwrap(), 0);
+    let requests = cluster.service_state.requests.lock().unwrap();
     let [request] = requests.as_slice() else {
         panic!("expected exactly one request")
     };
@@ -107,9 +107,9 @@ fn a_person_is_erased_by_the_platform_and_fenced_when_the_command_returns() {
 }
 
 #[test]
-fn waiting_for_destruction_outlives_broken_streams() {
+fn waiting_for_destruction_survives_broken_streams() {
     let cluster = Cluster::start();
-    cluster.ladder.climb([
+    cluster.service_state.push_steps([
         Step::Break,
         to(first(ErasureState::Rekeyed)),
         Step::End,
@@ -121,13 +121,15 @@ fn waiting_for_destruction_outlives_broken_streams() {
         printed,
         [json!({"request": FIRST, "status": "DESTROYED", "fenced_at_ms": 1_001_000})]
     );
-    assert!(cluster.ladder.requests.lock().unwrap()[0].urgent);
+    assert!(cluster.service_state.requests.lock().unwrap()[0].urgent);
 }
 
 #[test]
-fn when_the_time_is_over_the_command_fails_and_names_the_missing_nodes() {
+fn timeout_fails_the_command_and_lists_the_missing_nodes() {
     let cluster = Cluster::start();
-    cluster.ladder.climb([to(first(ErasureState::Rekeyed))]);
+    cluster
+        .service_state
+        .push_steps([to(first(ErasureState::Rekeyed))]);
     let erase = ["subject", "erase", "v", "--wait", "destroyed", "--timeout", "3"];
     let output = cluster.run("platform.toml", "json", &erase);
     assert_eq!(output.status.code(), Some(1));
@@ -147,7 +149,7 @@ fn when_the_time_is_over_the_command_fails_and_names_the_missing_nodes() {
 #[test]
 fn with_a_wrong_ticket_the_command_fails_and_names_the_erasure() {
     let cluster = Cluster::start();
-    let ticket = cluster.folder.path().join("ticket");
+    let ticket = cluster.dir.path().join("ticket");
     let erase = ["subject", "erase", "v", "--ticket", ticket.to_str().unwrap()];
     let output = cluster.run("platform.toml", "json", &erase);
     assert_eq!(output.status.code(), Some(3));
@@ -156,7 +158,7 @@ fn with_a_wrong_ticket_the_command_fails_and_names_the_erasure() {
 }
 
 #[test]
-fn a_receipt_is_shown_with_the_name_that_its_ticket_has() {
+fn receipt_output_includes_the_name_from_the_ticket() {
     let golden = concat!(env!("CARGO_MANIFEST_DIR"), "/../evidence/tests/it/golden");
     let verify = |output: &str| {
         let output = Command::new(env!("CARGO_BIN_EXE_eunoe"))
@@ -168,9 +170,9 @@ fn a_receipt_is_shown_with_the_name_that_its_ticket_has() {
         assert!(output.status.success(), "{output:?}");
         output
     };
-    let said = &lines(&verify("json"))[0];
+    let verdict = &lines(&verify("json"))[0];
     assert_eq!(
-        (&said["tenant"], &said["reference"]),
+        (&verdict["tenant"], &verdict["reference"]),
         (&json!("acme"), &json!("visitor 4711"))
     );
     let text = String::from_utf8(verify("text").stdout).unwrap();
@@ -209,7 +211,7 @@ fn a_tenant_is_requested_by_the_dpo_and_fenced_by_a_second_person() {
         [json!({"request": FIRST, "status": "FENCED", "fenced_at_ms": 1_001_000})]
     );
     assert!(cluster.targets() == [Target::WholeTenant(true), Target::WholeTenant(true)]);
-    let requests = cluster.ladder.requests.lock().unwrap();
+    let requests = cluster.service_state.requests.lock().unwrap();
     assert!(
         requests
             .iter()
@@ -218,7 +220,7 @@ fn a_tenant_is_requested_by_the_dpo_and_fenced_by_a_second_person() {
 }
 
 #[test]
-fn the_first_person_is_told_what_the_second_has_to_do() {
+fn first_requester_gets_the_command_for_the_second() {
     let cluster = Cluster::start();
     let erase = [
         "tenant",
@@ -242,9 +244,11 @@ fn the_first_person_is_told_what_the_second_has_to_do() {
 fn erasures_are_shown_listed_and_followed() {
     let cluster = Cluster::start();
     for id in ["a", "b", "c"] {
-        cluster
-            .ladder
-            .put(at(id, ErasureState::Rekeyed, ErasureKind::Conversation));
+        cluster.service_state.put(erasure_in_state(
+            id,
+            ErasureState::Rekeyed,
+            ErasureKind::Conversation,
+        ));
     }
     let shown = cluster.lines("platform.toml", &["erasure", "show", "b"]);
     assert_eq!(
@@ -259,18 +263,18 @@ fn erasures_are_shown_listed_and_followed() {
         let ids: Vec<_> = listed.iter().map(|line| &line["request"]).collect();
         assert_eq!(ids, expected);
     }
-    let destroyed = at("b", ErasureState::Destroyed, ErasureKind::Conversation);
-    cluster.ladder.climb([to(destroyed)]);
+    let destroyed = erasure_in_state("b", ErasureState::Destroyed, ErasureKind::Conversation);
+    cluster.service_state.push_steps([to(destroyed)]);
     let watched = cluster.lines("platform.toml", &["erasure", "watch", "b"]);
     let steps: Vec<_> = watched.iter().map(|line| &line["status"]).collect();
     assert_eq!(steps, ["REKEYED", "DESTROYED"]);
 }
 
 #[test]
-fn an_erasure_that_is_not_there_is_a_failure() {
+fn unknown_erasure_fails_with_not_found() {
     let cluster = Cluster::start();
-    for look in ["show", "watch"] {
-        let output = cluster.run("platform.toml", "json", &["erasure", look, "d"]);
+    for subcommand in ["show", "watch"] {
+        let output = cluster.run("platform.toml", "json", &["erasure", subcommand, "d"]);
         assert_eq!(output.status.code(), Some(1));
         let error: Value = serde_json::from_slice(&output.stderr).unwrap();
         assert_eq!(error["error"]["code"], "NOT_FOUND");

@@ -20,14 +20,14 @@ use service::{Chat, Store};
 /// A running fake node and a directory with a context for it.
 struct Cluster {
     store: Arc<Store>,
-    folder: TempDir,
+    dir: TempDir,
     _runtime: Runtime,
 }
 
 impl Cluster {
     fn start() -> Self {
         let (runtime, store) = (Runtime::new().unwrap(), Arc::new(Store::default()));
-        let (folder, authority) = (tempfile::tempdir().unwrap(), Authority::new());
+        let (dir, authority) = (tempfile::tempdir().unwrap(), Authority::new());
         let (address, incoming) = runtime.block_on(authority.listen());
         let service =
             ChatServiceServer::new(Chat(Arc::clone(&store))).max_decoding_message_size(8 * 1024 * 1024);
@@ -37,16 +37,16 @@ impl Cluster {
                 .serve_with_incoming(incoming),
         );
         let contexts: [(&str, &[&str]); 1] = [("context.toml", &["platform"])];
-        context::write(folder.path(), &authority, &address, &contexts);
+        context::write(dir.path(), &authority, &address, &contexts);
         Self {
             store,
-            folder,
+            dir,
             _runtime: runtime,
         }
     }
 
     fn file(&self, content: &str) -> PathBuf {
-        let path = self.folder.path().join("chats.jsonl");
+        let path = self.dir.path().join("chats.jsonl");
         fs::write(&path, content).unwrap();
         path
     }
@@ -56,7 +56,7 @@ impl Cluster {
             .args(["--output", "json", "--tenant", "acme", "import"])
             .arg(file)
             .args(extra)
-            .env("EUNOE_CONTEXT", self.folder.path().join("context.toml"))
+            .env("EUNOE_CONTEXT", self.dir.path().join("context.toml"))
             .output()
             .unwrap()
     }
@@ -81,7 +81,7 @@ fn chat(id: &str, turns: usize) -> String {
 }
 
 /// 150 conversations, one of them larger than a batch; 3,692 messages.
-fn many() -> String {
+fn large_import() -> String {
     let sizes = (0..150).map(|n| if n == 70 { 2_500 } else { 8 });
     let chats = sizes.enumerate().map(|(n, turns)| chat(&format!("c{n}"), turns));
     chats.collect()
@@ -90,7 +90,7 @@ fn many() -> String {
 #[test]
 fn every_conversation_keeps_its_order_and_a_second_import_adds_nothing() {
     let cluster = Cluster::start();
-    let file = cluster.file(&many());
+    let file = cluster.file(&large_import());
     assert_eq!(cluster.counts(&file, &[]), [150, 3_692, 0, 0]);
     cluster.store.assert_in_order(3_692);
     assert_eq!(cluster.counts(&file, &[]), [0, 0, 3_692, 0]);
@@ -98,10 +98,10 @@ fn every_conversation_keeps_its_order_and_a_second_import_adds_nothing() {
 }
 
 #[test]
-fn lost_answers_neither_repeat_nor_reorder() {
+fn lost_responses_cause_no_duplicates_or_reordering() {
     let cluster = Cluster::start();
-    cluster.store.lose_answers(2);
-    let file = cluster.file(&many());
+    cluster.store.drop_responses(2);
+    let file = cluster.file(&large_import());
     let [conversations, messages, already, skipped] = cluster.counts(&file, &[]);
     assert_eq!((conversations, messages + already, skipped), (150, 3_692, 0));
     assert!(
@@ -112,7 +112,7 @@ fn lost_answers_neither_repeat_nor_reorder() {
 }
 
 #[test]
-fn a_malformed_line_stops_the_import_after_what_stands_before_it() {
+fn malformed_line_stops_the_import_after_the_preceding_lines() {
     let cluster = Cluster::start();
     let text = format!(
         "{}{{\"id\":\"x\",\"turns\":[{{\"from\":\"me\"}}]}}\n{}",
@@ -133,7 +133,7 @@ fn a_malformed_line_stops_the_import_after_what_stands_before_it() {
 }
 
 #[test]
-fn a_refusal_names_the_line_and_the_reason() {
+fn rejection_reports_the_line_and_the_reason() {
     let cluster = Cluster::start();
     cluster.store.refuse("b 1");
     let file = cluster.file(&format!("{}{}", chat("a", 3), chat("b", 2)));

@@ -12,25 +12,25 @@ use tonic_types::{ErrorDetails, StatusExt as _};
 
 /// The fake node's data.
 #[derive(Default)]
-pub(crate) struct Store(Mutex<Holdings>);
+pub(crate) struct Store(Mutex<StoreData>);
 
 #[derive(Default)]
-struct Holdings {
+struct StoreData {
     /// Conversation ids by external reference.
     conversations: HashMap<String, String>,
     /// Texts by conversation, in order.
     messages: HashMap<String, Vec<String>>,
     /// Message positions by conversation and request id.
-    places: HashMap<(String, String), u64>,
+    positions: HashMap<(String, String), u64>,
     calls: u64,
-    lose_every: Option<u64>,
+    drop_every: Option<u64>,
     refused_text: Option<String>,
 }
 
 impl Store {
     /// Drops the response to every n-th batch after storing the batch.
-    pub(crate) fn lose_answers(&self, every: u64) {
-        self.0.lock().unwrap().lose_every = Some(every);
+    pub(crate) fn drop_responses(&self, every: u64) {
+        self.0.lock().unwrap().drop_every = Some(every);
     }
 
     /// Rejects messages with this text.
@@ -52,7 +52,7 @@ impl Store {
     }
 }
 
-impl Holdings {
+impl StoreData {
     fn append(&mut self, message: MessageInput) -> Result<Ack, Status> {
         let [part] = message.parts.as_slice() else {
             panic!("expected exactly one part")
@@ -64,12 +64,12 @@ impl Holdings {
             return Err(status(Code::FailedPrecondition, "CONVERSATION_CLOSED"));
         }
         let messages = self.messages.entry(message.conversation_id.clone()).or_default();
-        let place = (message.conversation_id, message.request_id);
-        let known = self.places.get(&place).copied();
+        let key = (message.conversation_id, message.request_id);
+        let known = self.positions.get(&key).copied();
         let seq = known.unwrap_or_else(|| {
             messages.push(text.clone());
             let seq = messages.len() as u64;
-            self.places.insert(place, seq);
+            self.positions.insert(key, seq);
             seq
         });
         let replayed = known.is_some();
@@ -100,9 +100,9 @@ fn result_of(appended: Result<Ack, Status>) -> AppendResult {
 
 pub(crate) struct Chat(pub(crate) Arc<Store>);
 
-type Answer<T> = Result<Response<T>, Status>;
+type RpcResult<T> = Result<Response<T>, Status>;
 
-fn unused<T>() -> Answer<T> {
+fn unused<T>() -> RpcResult<T> {
     Err(Status::unimplemented("not used by an import"))
 }
 
@@ -111,7 +111,7 @@ impl ChatService for Chat {
     async fn create_conversation(
         &self,
         request: Request<CreateConversationRequest>,
-    ) -> Answer<CreateConversationResponse> {
+    ) -> RpcResult<CreateConversationResponse> {
         let request = request.into_inner();
         assert!(request.profile() == Profile::Support);
         assert_eq!(request.tenant, "acme");
@@ -133,13 +133,13 @@ impl ChatService for Chat {
     async fn append_messages(
         &self,
         request: Request<AppendMessagesRequest>,
-    ) -> Answer<AppendMessagesResponse> {
+    ) -> RpcResult<AppendMessagesResponse> {
         let messages = request.into_inner().messages;
         assert!((1..=1_000).contains(&messages.len()), "{}", messages.len());
         let mut content = self.0.0.lock().unwrap();
         content.calls += 1;
         let lost = content
-            .lose_every
+            .drop_every
             .is_some_and(|every| content.calls.is_multiple_of(every));
         let mut refused: Vec<String> = Vec::new();
         let results = messages.into_iter().map(|message| {
@@ -167,67 +167,70 @@ impl ChatService for Chat {
     async fn stream_append(
         &self,
         _: Request<Streaming<StreamAppendRequest>>,
-    ) -> Answer<Self::StreamAppendStream> {
+    ) -> RpcResult<Self::StreamAppendStream> {
         unused()
     }
 
     async fn tail_conversation(
         &self,
         _: Request<TailConversationRequest>,
-    ) -> Answer<Self::TailConversationStream> {
+    ) -> RpcResult<Self::TailConversationStream> {
         unused()
     }
 
-    async fn get_conversation(&self, _: Request<GetConversationRequest>) -> Answer<GetConversationResponse> {
+    async fn get_conversation(
+        &self,
+        _: Request<GetConversationRequest>,
+    ) -> RpcResult<GetConversationResponse> {
         unused()
     }
 
     async fn list_conversations(
         &self,
         _: Request<ListConversationsRequest>,
-    ) -> Answer<ListConversationsResponse> {
+    ) -> RpcResult<ListConversationsResponse> {
         unused()
     }
 
     async fn close_conversation(
         &self,
         _: Request<CloseConversationRequest>,
-    ) -> Answer<CloseConversationResponse> {
+    ) -> RpcResult<CloseConversationResponse> {
         unused()
     }
 
-    async fn append_message(&self, _: Request<AppendMessageRequest>) -> Answer<AppendMessageResponse> {
+    async fn append_message(&self, _: Request<AppendMessageRequest>) -> RpcResult<AppendMessageResponse> {
         unused()
     }
 
-    async fn edit_message(&self, _: Request<EditMessageRequest>) -> Answer<EditMessageResponse> {
+    async fn edit_message(&self, _: Request<EditMessageRequest>) -> RpcResult<EditMessageResponse> {
         unused()
     }
 
-    async fn redact_message(&self, _: Request<RedactMessageRequest>) -> Answer<RedactMessageResponse> {
+    async fn redact_message(&self, _: Request<RedactMessageRequest>) -> RpcResult<RedactMessageResponse> {
         unused()
     }
 
     async fn put_attachment(
         &self,
         _: Request<Streaming<PutAttachmentRequest>>,
-    ) -> Answer<PutAttachmentResponse> {
+    ) -> RpcResult<PutAttachmentResponse> {
         unused()
     }
 
-    async fn get_attachment(&self, _: Request<GetAttachmentRequest>) -> Answer<Self::GetAttachmentStream> {
+    async fn get_attachment(&self, _: Request<GetAttachmentRequest>) -> RpcResult<Self::GetAttachmentStream> {
         unused()
     }
 
-    async fn get_message(&self, _: Request<GetMessageRequest>) -> Answer<GetMessageResponse> {
+    async fn get_message(&self, _: Request<GetMessageRequest>) -> RpcResult<GetMessageResponse> {
         unused()
     }
 
-    async fn list_messages(&self, _: Request<ListMessagesRequest>) -> Answer<ListMessagesResponse> {
+    async fn list_messages(&self, _: Request<ListMessagesRequest>) -> RpcResult<ListMessagesResponse> {
         unused()
     }
 
-    async fn typing(&self, _: Request<TypingRequest>) -> Answer<TypingResponse> {
+    async fn typing(&self, _: Request<TypingRequest>) -> RpcResult<TypingResponse> {
         unused()
     }
 }

@@ -9,14 +9,14 @@ use super::authority::Authority;
 
 /// Writes a certificate to a directory, and contexts that use it to call the node at `address`. Each context
 /// is given as a file name and its roles.
-pub(crate) fn write(folder: &Path, authority: &Authority, address: &str, contexts: &[(&str, &[&str])]) {
+pub(crate) fn write(dir: &Path, authority: &Authority, address: &str, contexts: &[(&str, &[&str])]) {
     let context = authority.context(&[address.to_owned()]);
     let own = context.certificate.unwrap();
     for (name, pem) in [("ca", context.ca), ("cert", own.cert), ("key", own.key)] {
         let Pem::Bytes(bytes) = pem else {
             panic!("expected PEM bytes, not a file path")
         };
-        fs::write(folder.join(name), bytes).unwrap();
+        fs::write(dir.join(name), bytes).unwrap();
     }
     for (file, roles) in contexts {
         let roles = roles
@@ -24,6 +24,6 @@ pub(crate) fn write(folder: &Path, authority: &Authority, address: &str, context
             .map(|role| format!("[roles.{role}]\ncert = \"cert\"\nkey = \"key\"\n"));
         let roles: String = roles.collect();
         let text = format!("endpoints = [\"{address}\"]\nca = \"ca\"\n{roles}");
-        fs::write(folder.join(file), text).unwrap();
+        fs::write(dir.join(file), text).unwrap();
     }
 }

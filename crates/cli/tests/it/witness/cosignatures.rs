@@ -3,52 +3,52 @@
 use std::os::unix::fs::PermissionsExt as _;
 
 use eunoe_evidence::{KeyName, Policy, SignatureType, VerifierKey};
-use eunoe_witness::AskError;
+use eunoe_witness::CosignRequestError;
 use signed_note::{StandardVerifier, Verifier as _};
 
 use super::world::{Log, NAME, ORIGIN, Witness};
 
 #[test]
-fn growth_is_cosigned_and_counts_for_a_policy() {
-    let folder = tempfile::tempdir().unwrap();
+fn growth_is_cosigned_and_satisfies_a_policy() {
+    let temp_dir = tempfile::tempdir().unwrap();
     let log = Log::new(ORIGIN);
-    let witness = Witness::start(&folder.path().join("w"), &[&log]);
+    let witness = Witness::start(&temp_dir.path().join("w"), &[&log]);
     let client = witness.client();
     let text = format!("log {}\nwitness w {}\nquorum w\n", log.vkey(), witness.key);
     let policy = Policy::parse(text.as_bytes()).unwrap();
     for size in [0, 1, 1, 5, 256, 257, 1_000] {
         let mut signed = log.signed(size);
         assert!(policy.verify(&signed).is_err());
-        let cosignature = log.ask(&client, size).unwrap();
+        let cosignature = log.request_cosignature(&client, size).unwrap();
         signed.add(cosignature.line).unwrap();
         let agreement = policy.verify(&signed).unwrap();
         assert_eq!(agreement.cosigners[0].time_s, cosignature.time_s);
     }
     // A new client starts at size 0 and learns the witness's size from the response.
-    log.ask(&witness.client(), 1_000).unwrap();
-    let behind = log.ask(&witness.client(), 257).unwrap_err();
-    assert!(matches!(behind, AskError::Ahead(1_000)), "{behind}");
+    log.request_cosignature(&witness.client(), 1_000).unwrap();
+    let behind = log.request_cosignature(&witness.client(), 257).unwrap_err();
+    assert!(matches!(behind, CosignRequestError::Ahead(1_000)), "{behind}");
     assert!(witness.terminate().status.success());
 }
 
 #[test]
-fn logs_do_not_get_in_each_others_way() {
-    let folder = tempfile::tempdir().unwrap();
+fn logs_are_witnessed_independently() {
+    let temp_dir = tempfile::tempdir().unwrap();
     let logs = [Log::new("a.example"), Log::new("b.example")];
-    let witness = Witness::start(folder.path(), &[&logs[0], &logs[1]]);
+    let witness = Witness::start(temp_dir.path(), &[&logs[0], &logs[1]]);
     let clients = [witness.client(), witness.client()];
     for size in [3, 9, 10] {
         for (log, client) in logs.iter().zip(&clients) {
-            log.ask(client, size).unwrap();
+            log.request_cosignature(client, size).unwrap();
         }
     }
 }
 
 #[test]
 fn other_programs_verify_its_cosignature() {
-    let folder = tempfile::tempdir().unwrap();
+    let temp_dir = tempfile::tempdir().unwrap();
     let log = Log::new(ORIGIN);
-    let witness = Witness::start(folder.path(), &[&log]);
+    let witness = Witness::start(temp_dir.path(), &[&log]);
     let answer = witness.post(&log.request(0, 300).to_string());
     assert_eq!(answer.status, 200, "{answer:?}");
 
@@ -76,9 +76,9 @@ fn other_programs_verify_its_cosignature() {
 }
 
 #[test]
-fn it_shows_its_key_and_hides_the_secret_half() {
-    let folder = tempfile::tempdir().unwrap();
-    let dir = folder.path().join("w");
+fn public_key_is_served_and_secret_key_is_owner_only() {
+    let temp_dir = tempfile::tempdir().unwrap();
+    let dir = temp_dir.path().join("w");
     let log = Log::new(ORIGIN);
     let witness = Witness::start(&dir, &[&log]);
     let answer = witness.call("GET", "/key", "");

@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::Arc;
 
-use eunoe_witness::{AskError, WitnessClient, WitnessUrl};
+use eunoe_witness::{CosignRequestError, WitnessClient, WitnessUrl};
 use rcgen::CertifiedKey;
 use rustls::ServerConfig;
 use rustls::crypto::aws_lc_rs::default_provider;
@@ -35,8 +35,8 @@ async fn proxy(certified: &CertifiedKey<rcgen::KeyPair>, witness: SocketAddr) ->
             let Ok(mut tls) = acceptor.accept(tcp).await else {
                 continue;
             };
-            let mut behind = TcpStream::connect(witness).await.unwrap();
-            let _ = copy_bidirectional(&mut tls, &mut behind).await;
+            let mut upstream = TcpStream::connect(witness).await.unwrap();
+            let _ = copy_bidirectional(&mut tls, &mut upstream).await;
         }
     });
     address
@@ -48,22 +48,25 @@ fn client(witness: &Witness, proxy: SocketAddr, authorities: &Path) -> WitnessCl
 }
 
 #[test]
-fn a_witness_over_https_is_asked_if_its_certificate_leads_to_an_authority() {
-    let folder = tempfile::tempdir().unwrap();
+fn https_witness_needs_a_certificate_from_a_trusted_ca() {
+    let dir = tempfile::tempdir().unwrap();
     let log = Log::new(ORIGIN);
-    let witness = Witness::start(&folder.path().join("w"), &[&log]);
-    let [certified, stranger] =
+    let witness = Witness::start(&dir.path().join("w"), &[&log]);
+    let [certified, untrusted] =
         [(); 2].map(|()| rcgen::generate_simple_self_signed(vec!["localhost".to_owned()]).unwrap());
     let runtime = Runtime::new().unwrap();
     let proxy = runtime.block_on(proxy(&certified, witness.address));
     let file = |name: &str, pem: String| {
-        let path = folder.path().join(name);
+        let path = dir.path().join(name);
         std::fs::write(&path, pem).unwrap();
         path
     };
     let known = file("known.pem", certified.cert.pem());
-    log.ask(&client(&witness, proxy, &known), 5).unwrap();
-    let unknown = file("unknown.pem", stranger.cert.pem());
-    let refused = log.ask(&client(&witness, proxy, &unknown), 6).unwrap_err();
-    assert!(matches!(refused, AskError::Unreachable(_)), "{refused}");
+    log.request_cosignature(&client(&witness, proxy, &known), 5)
+        .unwrap();
+    let unknown = file("unknown.pem", untrusted.cert.pem());
+    let refused = log
+        .request_cosignature(&client(&witness, proxy, &unknown), 6)
+        .unwrap_err();
+    assert!(matches!(refused, CosignRequestError::Unreachable(_)), "{refused}");
 }

@@ -4,17 +4,17 @@ use std::io::{ErrorKind, Read as _, Write as _};
 use std::time::Duration;
 
 use eunoe_evidence::{ADD_CHECKPOINT_BYTES_MAX, AddCheckpoint, LogKey, SignedCheckpoint};
-use eunoe_witness::AskError;
+use eunoe_witness::CosignRequestError;
 
-use super::world::{Answer, Log, ORIGIN, Witness};
+use super::world::{HttpResponse, Log, ORIGIN, Witness};
 
 #[test]
 fn p4_a_fork_is_not_cosigned_and_both_trees_are_shown() {
-    let folder = tempfile::tempdir().unwrap();
+    let dir = tempfile::tempdir().unwrap();
     let log = Log::new(ORIGIN);
     let fork = Log::forked(ORIGIN, "fork", 299);
-    let witness = Witness::start(folder.path(), &[&log]);
-    log.ask(&witness.client(), 300).unwrap();
+    let witness = Witness::start(dir.path(), &[&log]);
+    log.request_cosignature(&witness.client(), 300).unwrap();
 
     // A different tree of the same size, signed with the log's key, submitted from the current size and from
     // earlier ones.
@@ -26,8 +26,11 @@ fn p4_a_fork_is_not_cosigned_and_both_trees_are_shown() {
             "{answer:?}"
         );
     }
-    let refused = fork.ask(&witness.client(), 300).unwrap_err();
-    assert!(matches!(refused, AskError::Contradicted(300)), "{refused}");
+    let refused = fork.request_cosignature(&witness.client(), 300).unwrap_err();
+    assert!(
+        matches!(refused, CosignRequestError::Contradicted(300)),
+        "{refused}"
+    );
     // A larger fork, with the only consistency proof that it can offer.
     let answer = witness.post(&fork.request(300, 400).to_string());
     assert_eq!(
@@ -35,20 +38,20 @@ fn p4_a_fork_is_not_cosigned_and_both_trees_are_shown() {
         (422, false),
         "{answer:?}"
     );
-    let refused = fork.ask(&witness.client(), 400).unwrap_err();
-    assert!(matches!(refused, AskError::Refused(422)), "{refused}");
+    let refused = fork.request_cosignature(&witness.client(), 400).unwrap_err();
+    assert!(matches!(refused, CosignRequestError::Refused(422)), "{refused}");
 
     // The original log is unaffected.
-    log.ask(&witness.client(), 400).unwrap();
-    let told = String::from_utf8(witness.terminate().stderr).unwrap();
-    assert_eq!(told.matches("FORKED").count(), 1, "{told}");
-    assert!(told.contains(&log.checkpoint(300).to_string()), "{told}");
-    assert!(told.contains(&fork.signed(300).to_string()), "{told}");
+    log.request_cosignature(&witness.client(), 400).unwrap();
+    let stderr = String::from_utf8(witness.terminate().stderr).unwrap();
+    assert_eq!(stderr.matches("FORKED").count(), 1, "{stderr}");
+    assert!(stderr.contains(&log.checkpoint(300).to_string()), "{stderr}");
+    assert!(stderr.contains(&fork.signed(300).to_string()), "{stderr}");
 }
 
 #[test]
-fn p4_of_two_forks_at_the_same_moment_one_is_cosigned() {
-    let folder = tempfile::tempdir().unwrap();
+fn p4_only_one_of_two_concurrent_forks_is_cosigned() {
+    let dir = tempfile::tempdir().unwrap();
     let forks: Vec<[Log; 2]> = (0..20)
         .map(|index| {
             let origin = format!("log{index}.example");
@@ -56,10 +59,10 @@ fn p4_of_two_forks_at_the_same_moment_one_is_cosigned() {
         })
         .collect();
     let logs: Vec<&Log> = forks.iter().map(|[log, _]| log).collect();
-    let witness = Witness::start(folder.path(), &logs);
+    let witness = Witness::start(dir.path(), &logs);
     for forks in &forks {
         let requests = forks.each_ref().map(|fork| fork.request(0, 3).to_string());
-        let mut asked = std::thread::scope(|scope| {
+        let mut statuses = std::thread::scope(|scope| {
             let ask = |request: &String| {
                 let request = request.clone();
                 scope.spawn(|| witness.post(&{ request }).status)
@@ -67,17 +70,17 @@ fn p4_of_two_forks_at_the_same_moment_one_is_cosigned() {
             let threads = requests.each_ref().map(ask);
             threads.map(|thread| thread.join().unwrap())
         });
-        asked.sort_unstable();
-        assert_eq!(asked, [200, 409]);
+        statuses.sort_unstable();
+        assert_eq!(statuses, [200, 409]);
     }
 }
 
 #[test]
-fn what_is_smaller_unknown_or_forged_is_refused_with_its_status() {
-    let folder = tempfile::tempdir().unwrap();
+fn smaller_unknown_or_forged_checkpoints_get_the_right_status() {
+    let dir = tempfile::tempdir().unwrap();
     let log = Log::new(ORIGIN);
-    let witness = Witness::start(folder.path(), &[&log]);
-    log.ask(&witness.client(), 300).unwrap();
+    let witness = Witness::start(dir.path(), &[&log]);
+    log.request_cosignature(&witness.client(), 300).unwrap();
 
     let conflict = |request: AddCheckpoint| {
         let answer = witness.post(&request.to_string());
@@ -116,10 +119,10 @@ fn what_is_smaller_unknown_or_forged_is_refused_with_its_status() {
 }
 
 #[test]
-fn what_is_no_request_is_refused() {
-    let folder = tempfile::tempdir().unwrap();
+fn malformed_requests_are_rejected() {
+    let dir = tempfile::tempdir().unwrap();
     let log = Log::new(ORIGIN);
-    let witness = Witness::start(folder.path(), &[&log]);
+    let witness = Witness::start(dir.path(), &[&log]);
     let good = log.request(0, 5).to_string();
     for bad in [
         "",
@@ -144,10 +147,10 @@ fn what_is_no_request_is_refused() {
 }
 
 #[test]
-fn there_are_only_so_many_connections() {
-    let folder = tempfile::tempdir().unwrap();
+fn connection_count_is_limited() {
+    let dir = tempfile::tempdir().unwrap();
     let log = Log::new(ORIGIN);
-    let witness = Witness::start(folder.path(), &[&log]);
+    let witness = Witness::start(dir.path(), &[&log]);
     let mut idle: Vec<_> = (0..64).map(|_| witness.connect()).collect();
     let mut late = witness.connect();
     write!(late, "GET /key HTTP/1.1\r\nhost: w\r\nconnection: close\r\n\r\n").unwrap();
@@ -156,5 +159,5 @@ fn there_are_only_so_many_connections() {
     assert_eq!(error.kind(), ErrorKind::WouldBlock);
     idle.pop();
     late.set_read_timeout(Some(Duration::from_secs(60))).unwrap();
-    assert_eq!(Answer::read(late).status, 200);
+    assert_eq!(HttpResponse::read(late).status, 200);
 }

@@ -10,13 +10,13 @@ use eunoe_evidence::merkle::{Hash, MissingLeaf, ProveError, leaf_hash, root_at};
 use eunoe_evidence::{
     AddCheckpoint, Checkpoint, KeyName, LogKey, SignedCheckpoint, VerifierKey, prove_consistency,
 };
-use eunoe_witness::{AskError, Cosignature, WitnessClient, WitnessUrl};
+use eunoe_witness::{CosignRequestError, Cosignature, WitnessClient, WitnessUrl};
 use serde_json::Value;
 
 pub(crate) const ORIGIN: &str = "eunoe/0001";
 pub(crate) const NAME: &str = "witness.example/w1";
 /// Longer than any step takes on a busy machine; only a failing test waits for it.
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// An in-memory log. Logs on different branches share a name and key, and have different leaves from
 /// `fork_at` on.
@@ -67,12 +67,12 @@ impl Log {
         AddCheckpoint::new(old, proof, self.signed(new)).unwrap()
     }
 
-    pub(crate) fn ask(
+    pub(crate) fn request_cosignature(
         &self,
         witness: &WitnessClient,
         size: u64,
-    ) -> Result<Cosignature, AskError<ProveError<MissingLeaf>>> {
-        witness.ask(&self.signed(size), |old, new| self.prove(old, new))
+    ) -> Result<Cosignature, CosignRequestError<ProveError<MissingLeaf>>> {
+        witness.request_cosignature(&self.signed(size), |old, new| self.prove(old, new))
     }
 }
 
@@ -105,17 +105,17 @@ pub(crate) fn command(dir: &Path, name: &str, logs: &[&Log]) -> Command {
 }
 
 /// Returns the standard error of a witness that is expected to fail at start-up.
-pub(crate) fn refused_to_start(dir: &Path, name: &str, logs: &[&Log]) -> String {
+pub(crate) fn startup_error(dir: &Path, name: &str, logs: &[&Log]) -> String {
     let mut child = command(dir, name, logs).spawn().unwrap();
-    let mut said = String::new();
+    let mut stdout_line = String::new();
     BufReader::new(child.stdout.take().unwrap())
-        .read_line(&mut said)
+        .read_line(&mut stdout_line)
         .unwrap();
-    if !said.is_empty() {
+    if !stdout_line.is_empty() {
         child.kill().unwrap();
     }
     let output = child.wait_with_output().unwrap();
-    assert_eq!((said.as_str(), output.status.code()), ("", Some(1)));
+    assert_eq!((stdout_line.as_str(), output.status.code()), ("", Some(1)));
     String::from_utf8(output.stderr).unwrap()
 }
 
@@ -126,14 +126,14 @@ impl Witness {
         BufReader::new(child.stdout.as_mut().unwrap())
             .read_line(&mut line)
             .unwrap();
-        let said: Value = serde_json::from_str(&line).unwrap_or_else(|_| {
+        let startup: Value = serde_json::from_str(&line).unwrap_or_else(|_| {
             let mut errors = String::new();
             let _ = child.stderr.take().unwrap().read_to_string(&mut errors);
             panic!("the witness failed to start: {errors}")
         });
         Self {
-            address: said["listen"].as_str().unwrap().parse().unwrap(),
-            key: said["key"].as_str().unwrap().parse().unwrap(),
+            address: startup["listen"].as_str().unwrap().parse().unwrap(),
+            key: startup["key"].as_str().unwrap().parse().unwrap(),
             child,
         }
     }
@@ -143,11 +143,11 @@ impl Witness {
         WitnessClient::new(&url, self.key.clone(), None).unwrap()
     }
 
-    pub(crate) fn post(&self, body: &str) -> Answer {
+    pub(crate) fn post(&self, body: &str) -> HttpResponse {
         self.call("POST", "/add-checkpoint", body)
     }
 
-    pub(crate) fn call(&self, method: &str, path: &str, body: &str) -> Answer {
+    pub(crate) fn call(&self, method: &str, path: &str, body: &str) -> HttpResponse {
         let mut stream = self.connect();
         write!(
             stream,
@@ -155,30 +155,30 @@ impl Witness {
             body.len()
         )
         .unwrap();
-        Answer::read(stream)
+        HttpResponse::read(stream)
     }
 
     pub(crate) fn connect(&self) -> TcpStream {
         let stream = TcpStream::connect(self.address).unwrap();
-        stream.set_read_timeout(Some(PATIENCE)).unwrap();
-        stream.set_write_timeout(Some(PATIENCE)).unwrap();
+        stream.set_read_timeout(Some(TIMEOUT)).unwrap();
+        stream.set_write_timeout(Some(TIMEOUT)).unwrap();
         stream
     }
 
     /// `kill -9`.
     pub(crate) fn kill(mut self) -> Output {
         self.child.kill().unwrap();
-        self.end()
+        self.wait_for_exit()
     }
 
     /// Stops the witness with SIGTERM, as an operator would.
     pub(crate) fn terminate(self) -> Output {
         let pid = rustix::process::Pid::from_child(&self.child);
         rustix::process::kill_process(pid, rustix::process::Signal::TERM).unwrap();
-        self.end()
+        self.wait_for_exit()
     }
 
-    fn end(mut self) -> Output {
+    fn wait_for_exit(mut self) -> Output {
         let mut stderr = Vec::new();
         self.child
             .stderr
@@ -204,13 +204,13 @@ impl Drop for Witness {
 
 /// An HTTP response.
 #[derive(Debug)]
-pub(crate) struct Answer {
+pub(crate) struct HttpResponse {
     pub(crate) status: u16,
     pub(crate) head: String,
     pub(crate) body: String,
 }
 
-impl Answer {
+impl HttpResponse {
     pub(crate) fn read(mut stream: TcpStream) -> Self {
         let mut text = String::new();
         stream.read_to_string(&mut text).unwrap();

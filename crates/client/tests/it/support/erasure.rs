@@ -29,7 +29,7 @@ pub(crate) fn to(erasure: Erasure) -> Step {
 
 /// The erasure state that all mock nodes share.
 #[derive(Default)]
-pub(crate) struct Ladder {
+pub(crate) struct ErasureScript {
     /// Erasures with their request ids, oldest first.
     pub(crate) erasures: Mutex<Vec<(String, Erasure)>>,
     /// Requests in order of arrival.
@@ -37,12 +37,12 @@ pub(crate) struct Ladder {
     /// The scripted steps. Once they run out, watches send nothing more.
     pub(crate) steps: Mutex<VecDeque<Step>>,
     /// Errors to return for the next requests. The requests still take effect.
-    pub(crate) lost: Mutex<VecDeque<Status>>,
+    pub(crate) lost_responses: Mutex<VecDeque<Status>>,
     pub(crate) watches: Mutex<usize>,
 }
 
-impl Ladder {
-    pub(crate) fn climb(&self, steps: impl IntoIterator<Item = Step>) {
+impl ErasureScript {
+    pub(crate) fn push_steps(&self, steps: impl IntoIterator<Item = Step>) {
         self.steps.lock().unwrap().extend(steps);
     }
 
@@ -55,14 +55,16 @@ impl Ladder {
     /// Updates an erasure without notifying watches.
     pub(crate) fn replace(&self, erasure: Erasure) {
         let mut erasures = self.erasures.lock().unwrap();
-        let known = erasures.iter_mut().find(|(_, known)| known.id == erasure.id);
-        known.unwrap().1 = erasure;
+        let existing = erasures
+            .iter_mut()
+            .find(|(_, existing)| existing.id == erasure.id);
+        existing.unwrap().1 = erasure;
     }
 
     fn find(&self, id: &str) -> Result<Erasure, Status> {
         let erasures = self.erasures.lock().unwrap();
-        let known = erasures.iter().find(|(_, erasure)| erasure.id == id);
-        known
+        let existing = erasures.iter().find(|(_, erasure)| erasure.id == id);
+        existing
             .map(|(_, erasure)| erasure.clone())
             .ok_or_else(|| Status::not_found(""))
     }
@@ -70,11 +72,11 @@ impl Ladder {
     fn record(&self, request: &RequestErasureRequest) -> RequestErasureResponse {
         let whole_tenant = matches!(request.target, Some(Target::WholeTenant(true)));
         let mut erasures = self.erasures.lock().unwrap();
-        let known = erasures.iter_mut().find(|(id, _)| *id == request.request_id);
-        if let Some((_, erasure)) = known {
+        let existing = erasures.iter_mut().find(|(id, _)| *id == request.request_id);
+        if let Some((_, erasure)) = existing {
             // The second person has confirmed the request.
             if whole_tenant {
-                *erasure = at(&erasure.id, ErasureState::Fenced, ErasureKind::Tenant);
+                *erasure = erasure_in_state(&erasure.id, ErasureState::Fenced, ErasureKind::Tenant);
             }
             let erasure = Some(erasure.clone());
             let created = false;
@@ -93,7 +95,7 @@ impl Ladder {
                 (ErasureState::Fenced, ErasureKind::Conversation)
             }
         };
-        let erasure = at(&id, state, kind);
+        let erasure = erasure_in_state(&id, state, kind);
         erasures.push((request.request_id.clone(), erasure.clone()));
         RequestErasureResponse {
             erasure: Some(erasure),
@@ -105,7 +107,7 @@ impl Ladder {
 
 /// Creates an erasure in `state`, with the times and counts that a node would report. It is requested at
 /// 1,000 s and reaches each later state 1 s after the previous one. Its grade is `FULL` once it is destroyed.
-pub(crate) fn at(id: &str, state: ErasureState, kind: ErasureKind) -> Erasure {
+pub(crate) fn erasure_in_state(id: &str, state: ErasureState, kind: ErasureKind) -> Erasure {
     let since = |reached: ErasureState| {
         let seconds = 999 + i64::from(i32::from(reached));
         (state >= reached).then_some(Timestamp { seconds, nanos: 0 })
@@ -158,7 +160,7 @@ pub(crate) fn cancelled(erasure: &Erasure) -> Erasure {
     cancelled
 }
 
-pub(crate) struct Erasures(pub(crate) Arc<Ladder>);
+pub(crate) struct Erasures(pub(crate) Arc<ErasureScript>);
 
 #[tonic::async_trait]
 impl ErasureService for Erasures {
@@ -169,7 +171,7 @@ impl ErasureService for Erasures {
         let request = request.into_inner();
         let answer = self.0.record(&request);
         self.0.requests.lock().unwrap().push(request);
-        match self.0.lost.lock().unwrap().pop_front() {
+        match self.0.lost_responses.lock().unwrap().pop_front() {
             Some(status) => Err(status),
             None => Ok(Response::new(answer)),
         }
@@ -181,14 +183,14 @@ impl ErasureService for Erasures {
     ) -> Result<Response<CancelErasureResponse>, Status> {
         let request = request.into_inner();
         assert_eq!(request.tenant, "acme");
-        let known = self.0.find(&request.erasure_id)?;
-        let state = known.state();
+        let existing = self.0.find(&request.erasure_id)?;
+        let state = existing.state();
         if state >= ErasureState::Rekeyed && state != ErasureState::Cancelled {
             return Err(Status::failed_precondition(""));
         }
-        let erasure = cancelled(&known);
+        let erasure = cancelled(&existing);
         self.0.replace(erasure.clone());
-        match self.0.lost.lock().unwrap().pop_front() {
+        match self.0.lost_responses.lock().unwrap().pop_front() {
             Some(status) => Err(status),
             None => Ok(Response::new(CancelErasureResponse {
                 erasure: Some(erasure),
@@ -254,7 +256,7 @@ impl ErasureService for Erasures {
     ) -> Result<Response<Self::WatchErasureStream>, Status> {
         let mut now = self.0.find(&request.into_inner().erasure_id)?;
         *self.0.watches.lock().unwrap() += 1;
-        let ladder = Arc::clone(&self.0);
+        let script = Arc::clone(&self.0);
         let (sender, receiver) = mpsc::channel(1);
         tokio::spawn(async move {
             loop {
@@ -264,11 +266,11 @@ impl ErasureService for Erasures {
                 if last || sent.is_err() {
                     return;
                 }
-                let step = ladder.steps.lock().unwrap().pop_front();
+                let step = script.steps.lock().unwrap().pop_front();
                 match step {
                     Some(Step::To(next)) => {
                         now = *next;
-                        ladder.replace(now.clone());
+                        script.replace(now.clone());
                     }
                     Some(Step::Break) => {
                         let _ = sender.send(Err(Status::unavailable("broken"))).await;

@@ -30,7 +30,7 @@ pub(crate) enum Fault {
     /// Store the message, then end the stream with a transport error.
     StoreThenBreak,
     /// Store the message, then never respond if the call is unary.
-    StoreThenSilence,
+    StoreThenHang,
     /// No fault.
     None,
 }
@@ -40,7 +40,7 @@ pub(crate) enum Fault {
 pub(crate) struct State {
     pub(crate) stored: Mutex<Vec<MessageInput>>,
     /// Request ids in order of arrival, each with the number of the call or stream that carried it.
-    pub(crate) seen: Mutex<Vec<(usize, String)>>,
+    pub(crate) received: Mutex<Vec<(usize, String)>>,
     pub(crate) faults: Mutex<VecDeque<Fault>>,
     pub(crate) calls: Mutex<usize>,
     /// Number of successful handshakes across all nodes.
@@ -53,7 +53,7 @@ pub(crate) struct State {
     /// The leader's address. The other nodes return it as a hint, and the leader returns none.
     pub(crate) leader: Mutex<Option<String>>,
     /// The nodes that served an append or a page, in order.
-    pub(crate) asked: Mutex<Vec<String>>,
+    pub(crate) served_by: Mutex<Vec<String>>,
     /// The caller of each call and stream, including rejected ones.
     pub(crate) callers: Mutex<Vec<Caller>>,
     /// The only accepted authorization header. If unset, every caller is accepted.
@@ -79,8 +79,8 @@ impl State {
                 .map(|value| value.to_str().unwrap().to_owned()),
         };
         self.callers.lock().unwrap().push(caller.clone());
-        let taken = self.authorization.lock().unwrap();
-        if taken.is_some() && *taken != caller.authorization {
+        let accepted = self.authorization.lock().unwrap();
+        if accepted.is_some() && *accepted != caller.authorization {
             return Err(status(Code::Unauthenticated, "TOKEN_EXPIRED", "no_effect", None));
         }
         Ok(request)
@@ -99,13 +99,16 @@ impl State {
     }
 
     /// Handles a message that arrived on the call or stream numbered `call`.
-    pub(crate) fn take(&self, call: usize, message: MessageInput) -> Result<Ack, (Status, bool)> {
-        self.seen.lock().unwrap().push((call, message.request_id.clone()));
+    pub(crate) fn handle_message(&self, call: usize, message: MessageInput) -> Result<Ack, (Status, bool)> {
+        self.received
+            .lock()
+            .unwrap()
+            .push((call, message.request_id.clone()));
         let fault = self.faults.lock().unwrap().pop_front().unwrap_or(Fault::None);
         match fault {
             Fault::Refuse(status) => Err((status, false)),
             // `Chat::append_message` withholds the response.
-            Fault::None | Fault::StoreThenSilence => Ok(self.store(message)),
+            Fault::None | Fault::StoreThenHang => Ok(self.store(message)),
             Fault::StoreThenFail(status) => {
                 self.store(message);
                 Err((status, false))
@@ -148,8 +151,8 @@ impl State {
             .collect()
     }
 
-    pub(crate) fn seen_ids(&self) -> Vec<String> {
-        self.seen
+    pub(crate) fn received_ids(&self) -> Vec<String> {
+        self.received
             .lock()
             .unwrap()
             .iter()
@@ -189,7 +192,7 @@ pub(crate) fn message(conversation: &str, text: &str) -> MessageInput {
 /// The running mock nodes, with their endpoints and CA.
 pub(crate) struct Cluster {
     pub(crate) state: Arc<State>,
-    pub(crate) ladder: Arc<erasure::Ladder>,
+    pub(crate) erasure_script: Arc<erasure::ErasureScript>,
     pub(crate) authority: Authority,
     pub(crate) endpoints: Vec<String>,
 }
@@ -197,7 +200,7 @@ pub(crate) struct Cluster {
 impl Cluster {
     pub(crate) async fn start(nodes: usize) -> Self {
         let (state, authority) = (Arc::new(State::default()), Authority::new());
-        let ladder = Arc::new(erasure::Ladder::default());
+        let erasure_script = Arc::new(erasure::ErasureScript::default());
         let mut endpoints = Vec::new();
         for _ in 0..nodes {
             let (address, incoming) = authority.listen().await;
@@ -205,7 +208,7 @@ impl Cluster {
                 state: Arc::clone(&state),
                 address: address.clone(),
             });
-            let erasures = ErasureServiceServer::new(erasure::Erasures(Arc::clone(&ladder)));
+            let erasures = ErasureServiceServer::new(erasure::Erasures(Arc::clone(&erasure_script)));
             let (gate, counted) = (Arc::clone(&state), Arc::clone(&state));
             let incoming = incoming.inspect(move |_| *counted.connections.lock().unwrap() += 1);
             tokio::spawn(
@@ -219,7 +222,7 @@ impl Cluster {
         }
         Self {
             state,
-            ladder,
+            erasure_script,
             authority,
             endpoints,
         }

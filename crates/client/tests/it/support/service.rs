@@ -46,13 +46,13 @@ fn refused_earlier() -> Status {
 
 /// Applies the ordering rule of one call or stream: after a rejected message, later messages of its
 /// conversation are rejected too.
-struct Order {
+struct OrderGuard {
     state: Arc<State>,
     call: usize,
     refused: HashSet<String>,
 }
 
-impl Order {
+impl OrderGuard {
     fn new(state: &Arc<State>) -> Self {
         Self {
             state: Arc::clone(state),
@@ -62,12 +62,12 @@ impl Order {
     }
 
     /// Handles one message. `Err` fails the stream.
-    fn take(&mut self, message: MessageInput) -> Result<AppendResult, Status> {
+    fn handle_message(&mut self, message: MessageInput) -> Result<AppendResult, Status> {
         let conversation = message.conversation_id.clone();
         if self.refused.contains(&conversation) {
             return Ok(error_result(&refused_earlier()));
         }
-        match self.state.take(self.call, message) {
+        match self.state.handle_message(self.call, message) {
             Ok(ack) => Ok(ack_result(ack)),
             Err((status, true)) => Err(status),
             Err((status, false)) => {
@@ -80,8 +80,8 @@ impl Order {
 
 impl Chat {
     /// Records that this node served a call. Returns the leader's address, unless this node is the leader.
-    fn asked(&self) -> Option<String> {
-        self.state.asked.lock().unwrap().push(self.address.clone());
+    fn record_served(&self) -> Option<String> {
+        self.state.served_by.lock().unwrap().push(self.address.clone());
         let leader = self.state.leader.lock().unwrap().clone();
         leader.filter(|leader| *leader != self.address)
     }
@@ -89,7 +89,7 @@ impl Chat {
     /// Builds a response with a leader hint, unless this node is the leader.
     fn answer<T>(&self, answer: T) -> Response<T> {
         let mut response = Response::new(answer);
-        if let Some(leader) = self.asked() {
+        if let Some(leader) = self.record_served() {
             response
                 .metadata_mut()
                 .insert("eunoe-leader", leader.parse().unwrap());
@@ -111,12 +111,15 @@ impl ChatService for Chat {
             .push(request.metadata().contains_key("grpc-timeout"));
         let message = request.into_inner().message.unwrap();
         let call = self.state.next_call();
-        let is_silent = matches!(
+        let should_hang = matches!(
             self.state.faults.lock().unwrap().front(),
-            Some(Fault::StoreThenSilence)
+            Some(Fault::StoreThenHang)
         );
-        let ack = self.state.take(call, message).map_err(|(status, _)| status)?;
-        if is_silent {
+        let ack = self
+            .state
+            .handle_message(call, message)
+            .map_err(|(status, _)| status)?;
+        if should_hang {
             return std::future::pending().await;
         }
         Ok(self.answer(AppendMessageResponse { ack: Some(ack) }))
@@ -126,11 +129,11 @@ impl ChatService for Chat {
         &self,
         request: Request<AppendMessagesRequest>,
     ) -> Result<Response<AppendMessagesResponse>, Status> {
-        let mut order = Order::new(&self.state);
+        let mut order = OrderGuard::new(&self.state);
         let messages = request.into_inner().messages;
         let results = messages
             .into_iter()
-            .map(|message| order.take(message))
+            .map(|message| order.handle_message(message))
             .collect::<Result<_, _>>()?;
         Ok(Response::new(AppendMessagesResponse { results }))
     }
@@ -141,15 +144,19 @@ impl ChatService for Chat {
         &self,
         request: Request<Streaming<StreamAppendRequest>>,
     ) -> Result<Response<Self::StreamAppendStream>, Status> {
-        let state = (self.clone(), Order::new(&self.state), Some(request.into_inner()));
+        let state = (
+            self.clone(),
+            OrderGuard::new(&self.state),
+            Some(request.into_inner()),
+        );
         let answers = stream::unfold(state, |(chat, mut order, requests)| async move {
             let mut requests = requests?;
             let message = requests.message().await.ok()??.message.unwrap();
-            Some(match order.take(message) {
+            Some(match order.handle_message(message) {
                 Ok(result) => {
                     let answer = StreamAppendResponse {
                         result: Some(result),
-                        leader: chat.asked().unwrap_or_default(),
+                        leader: chat.record_served().unwrap_or_default(),
                     };
                     (Ok(answer), (chat, order, Some(requests)))
                 }

@@ -13,7 +13,7 @@ const SITE_BYTES_MAX: usize = 256;
 
 /// The contents of a backup set.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum SetKind {
+pub enum BackupSetKind {
     /// The data groups' state: ciphertext, usable at any age.
     Data,
     /// The control group's state, including the key trees. Usable only while its epoch is the current one.
@@ -24,7 +24,7 @@ pub enum SetKind {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RecordBackup {
     /// The contents of the backup set.
-    pub kind: SetKind,
+    pub kind: BackupSetKind,
     /// SHA-256 of the manifest, which contains the hash of every file.
     pub manifest: [u8; 32],
     /// Where it is stored: a [`Site`](crate::placement::Site) in canonical form.
@@ -51,7 +51,7 @@ pub struct ExportRow {
 /// Starts a new incarnation from restored state. Applied before any Raft log exists; never proposed to a
 /// cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct BeginIncarnation {
+pub struct StartIncarnation {
     /// The first node, with a previously unused id.
     pub node: NodeRow,
     /// SHA-256 of the key backup set's manifest.
@@ -64,7 +64,7 @@ pub struct BeginIncarnation {
     pub is_behind: bool,
 }
 
-impl SetKind {
+impl BackupSetKind {
     /// All kinds.
     pub const ALL: [Self; 2] = [Self::Data, Self::Keys];
 
@@ -99,7 +99,7 @@ impl RecordBackup {
 
     pub(crate) fn decode(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
         Ok(Self {
-            kind: SetKind::from_tag(d.u8()?)?,
+            kind: BackupSetKind::from_tag(d.u8()?)?,
             manifest: d.array()?,
             site: match d.text()? {
                 site if site.len() <= SITE_BYTES_MAX => site.to_owned(),
@@ -112,7 +112,7 @@ impl RecordBackup {
     }
 }
 
-impl BeginIncarnation {
+impl StartIncarnation {
     pub(crate) fn encode(&self, e: &mut Encoder) {
         self.node.encode_into(e);
         e.fixed(&self.keys).fixed(&self.data).varint(self.time.0);

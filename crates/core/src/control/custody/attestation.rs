@@ -7,9 +7,9 @@ use super::row::HOLDS_NONE;
 use crate::control::transparency::event::Event;
 
 /// A statement that counts only if its node signed it.
-pub trait Word {
+pub trait NodeAttestation {
     /// The node that signs.
-    fn speaker(&self) -> NodeId;
+    fn signer(&self) -> NodeId;
 
     /// The statement type.
     fn statement(&self) -> Statement;
@@ -73,7 +73,7 @@ pub struct RegisterKeys {
 /// The leader's attestation that, by its clock, the lease of a process has expired, so that the process holds
 /// no keys.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct LeaseOver {
+pub struct LeaseExpired {
     /// The node.
     pub node: NodeId,
     /// The boot id of the node's last process that received a root.
@@ -119,10 +119,10 @@ macro_rules! signature {
 }
 pub(crate) use signature;
 
-impl Word for AttestDestroyed {
+impl NodeAttestation for AttestDestroyed {
     signature!();
 
-    fn speaker(&self) -> NodeId {
+    fn signer(&self) -> NodeId {
         self.node
     }
 
@@ -139,17 +139,19 @@ impl Word for AttestDestroyed {
             event = event.number("epoch", self.epoch);
         }
         let event = event.number("node", self.node.0).signed(signature);
-        let event = event.of(self.statement()).text("vault", self.vault.as_str());
+        let event = event
+            .statement_type(self.statement())
+            .text("vault", self.vault.as_str());
         event.finish()
     }
 }
 
 /// This leaf is never appended to the transparency log, because an epoch switch implies that the attempt was
 /// verified.
-impl Word for VerifyEpoch {
+impl NodeAttestation for VerifyEpoch {
     signature!();
 
-    fn speaker(&self) -> NodeId {
+    fn signer(&self) -> NodeId {
         self.node
     }
 
@@ -163,14 +165,14 @@ impl Word for VerifyEpoch {
             .bytes("digest", &self.digest)
             .number("node", self.node.0)
             .bytes("root_commit", &self.root_commit);
-        event.signed(signature).of(self.statement()).finish()
+        event.signed(signature).statement_type(self.statement()).finish()
     }
 }
 
-impl Word for RegisterKeys {
+impl NodeAttestation for RegisterKeys {
     signature!();
 
-    fn speaker(&self) -> NodeId {
+    fn signer(&self) -> NodeId {
         self.node
     }
 
@@ -183,14 +185,14 @@ impl Word for RegisterKeys {
             .bytes("attest", &self.attest)
             .bytes("cosign", &self.cosign)
             .number("node", self.node.0);
-        event.signed(signature).of(self.statement()).finish()
+        event.signed(signature).statement_type(self.statement()).finish()
     }
 }
 
-impl Word for LeaseOver {
+impl NodeAttestation for LeaseExpired {
     signature!();
 
-    fn speaker(&self) -> NodeId {
+    fn signer(&self) -> NodeId {
         self.by
     }
 
@@ -204,15 +206,15 @@ impl Word for LeaseOver {
             .number("by", self.by.0)
             .number("epoch", self.epoch)
             .number("node", self.node.0);
-        let event = event.signed(signature).of(self.statement());
+        let event = event.signed(signature).statement_type(self.statement());
         event.number("waited_ms", self.waited_ms).finish()
     }
 }
 
-impl Word for VaultRolledBack {
+impl NodeAttestation for VaultRolledBack {
     signature!();
 
-    fn speaker(&self) -> NodeId {
+    fn signer(&self) -> NodeId {
         self.node
     }
 
@@ -226,7 +228,7 @@ impl Word for VaultRolledBack {
             .bytes("boot", self.boot.as_bytes())
             .number("epoch", self.epoch)
             .number("node", self.node.0);
-        event.signed(signature).of(self.statement()).finish()
+        event.signed(signature).statement_type(self.statement()).finish()
     }
 }
 
@@ -285,7 +287,7 @@ impl RegisterKeys {
     }
 }
 
-impl LeaseOver {
+impl LeaseExpired {
     pub(crate) fn encode(&self, e: &mut Encoder) {
         e.varint(self.node.0).fixed(self.boot.as_bytes());
         e.varint(self.epoch).varint(self.waited_ms).varint(self.time.0);

@@ -21,27 +21,29 @@ const ROOTS_MAX: usize = 100_000;
 
 /// All roots of which shares may still exist, and all nodes that may still hold a share or a root.
 #[derive(Clone, Debug)]
-pub struct Standing {
+pub struct DestructionStatus {
     holders: Vec<(NodeId, HolderRow)>,
     roots: Vec<(Vec<u8>, RootRow)>,
     /// For each decommissioned node, the epoch from which no new key is wrapped by a root that it left
     /// unattested. `None` in cluster version 1, which assumes this of all later keys even though pages keep
     /// their keys.
-    free_of: Option<Vec<(NodeId, u64)>>,
+    safe_from: Option<Vec<(NodeId, u64)>>,
 }
 
-impl Standing {
+impl DestructionStatus {
     /// Reads the status from the state.
     pub fn read(view: &dyn StateView) -> Result<Self, Fault> {
         let holders = prefixed(view, &[table::HOLDER], 10 * limits::HOLDERS_MAX)?;
         let roots = prefixed(view, &[table::ROOT], ROOTS_MAX)?;
         let holder = |(key, row): &Row| Ok((HolderRow::node_of(key)?, HolderRow::decode(row)?));
         let root = |(key, row): Row| Ok((key, RootRow::decode(&row)?));
-        let has_free = cluster_version(view)? >= Some(VERSION_2);
+        let tracks_safe_from = cluster_version(view)? >= Some(VERSION_2);
         Ok(Self {
             holders: holders.iter().map(holder).collect::<Result<_, DecodeError>>()?,
             roots: roots.into_iter().map(root).collect::<Result<_, DecodeError>>()?,
-            free_of: has_free.then(|| full_rekey::free_of(view)).transpose()?,
+            safe_from: tracks_safe_from
+                .then(|| full_rekey::safe_from(view))
+                .transpose()?,
         })
     }
 
@@ -53,14 +55,17 @@ impl Standing {
     }
 
     /// Returns the holders of a root that have not attested the destruction of their shares.
-    fn keeping<'a>(&'a self, root: &'a RootRow) -> impl Iterator<Item = NodeId> + 'a {
-        let may_have = |node: &NodeId| self.holder(*node).is_some_and(|row| row.share <= root.leads_to);
+    fn remaining_holders<'a>(&'a self, root: &'a RootRow) -> impl Iterator<Item = NodeId> + 'a {
+        let may_have = |node: &NodeId| {
+            self.holder(*node)
+                .is_some_and(|row| row.share <= root.unwraps_epoch)
+        };
         root.sharing.holders.iter().copied().filter(may_have)
     }
 
     /// Whether too few shares of a root remain to reconstruct it.
-    fn is_closed(&self, root: &RootRow) -> bool {
-        self.keeping(root).count() < usize::from(root.sharing.threshold)
+    fn is_unrecoverable(&self, root: &RootRow) -> bool {
+        self.remaining_holders(root).count() < usize::from(root.sharing.threshold)
     }
 
     /// Returns the epoch before which keys are destroyed, going by their last epoch. For such keys, too few
@@ -68,73 +73,74 @@ impl Standing {
     /// attestation or by lease expiry.
     pub fn destroyed_before(&self) -> u64 {
         if sabotage::is(Sabotage::DestroyedEarly) {
-            let words = self.holders.iter().map(|(_, holder)| holder.oldest());
-            return words.max().unwrap_or_default();
+            let attested = self.holders.iter().map(|(_, holder)| holder.oldest());
+            return attested.max().unwrap_or_default();
         }
-        let open = self.roots.iter().filter(|(_, root)| !self.is_closed(root));
-        let open = open.map(|(_, root)| root.leads_to);
+        let recoverable = self.roots.iter().filter(|(_, root)| !self.is_unrecoverable(root));
+        let recoverable = recoverable.map(|(_, root)| root.unwraps_epoch);
         let memories = self.holders.iter().map(|(_, holder)| holder.in_memory());
-        open.chain(memories).min().unwrap_or_default()
+        recoverable.chain(memories).min().unwrap_or_default()
     }
 
     /// Returns the epoch before which keys are destroyed, going by their last epoch, with attestations from
     /// every node that ever held a share or a root.
     pub fn full_before(&self) -> u64 {
-        let words = self.holders.iter().map(|(_, holder)| holder.oldest());
-        words.min().unwrap_or_default()
+        let attested = self.holders.iter().map(|(_, holder)| holder.oldest());
+        attested.min().unwrap_or_default()
     }
 
     /// Whether the other nodes' attestations are insufficient for a root of which `node` may hold a share:
     /// counting `node`, a threshold of its holders are covered only by evidence.
-    pub(crate) fn takes_evidence(&self, node: NodeId) -> bool {
-        let is_silent =
-            |id: &&NodeId| **id == node || self.holder(**id).is_some_and(|row| row.silent_before > 0);
+    pub(crate) fn needs_evidence(&self, node: NodeId) -> bool {
+        let is_unattested =
+            |id: &&NodeId| **id == node || self.holder(**id).is_some_and(|row| row.unattested_before > 0);
         self.roots.iter().any(|(_, root)| {
-            let silent = root.sharing.holders.iter().filter(is_silent).count();
-            silent >= usize::from(root.sharing.threshold) && self.keeping(root).any(|id| id == node)
+            let unattested = root.sharing.holders.iter().filter(is_unattested).count();
+            unattested >= usize::from(root.sharing.threshold)
+                && self.remaining_holders(root).any(|id| id == node)
         })
     }
 
     /// Returns the epoch before which new keys may be wrapped by a root that a node left unattested. Its
     /// roots could unwrap page keys, which also encrypt later records until all pages have new keys.
-    fn silent_before(&self, node: NodeId, row: &HolderRow) -> u64 {
-        let Some(known) = self.free_of.as_ref().filter(|_| row.silent_before > 0) else {
-            return row.silent_before;
+    fn unattested_before(&self, node: NodeId, row: &HolderRow) -> u64 {
+        let Some(known) = self.safe_from.as_ref().filter(|_| row.unattested_before > 0) else {
+            return row.unattested_before;
         };
-        let free = known.iter().find(|(free, _)| *free == node);
-        free.map_or(u64::MAX, |(_, epoch)| *epoch)
+        let entry = known.iter().find(|(entry, _)| *entry == node);
+        entry.map_or(u64::MAX, |(_, epoch)| *epoch)
     }
 
     /// Returns two epochs. Keys created before the first may be wrapped by a root that some node left
     /// unattested. Keys created before the second may be wrapped by a root whose destruction is supported
     /// only by evidence.
-    pub(crate) fn unsaid_before(&self) -> (u64, u64) {
+    pub(crate) fn unattested_bounds(&self) -> (u64, u64) {
         self.holders
             .iter()
-            .fold((0, 0), |(silent, evidence), (node, row)| {
-                let before = self.silent_before(*node, row);
+            .fold((0, 0), |(unattested, evidence), (node, row)| {
+                let before = self.unattested_before(*node, row);
                 let needed = if row.evidence_before > 0 { before } else { 0 };
-                (silent.max(before), evidence.max(needed))
+                (unattested.max(before), evidence.max(needed))
             })
     }
 
     /// Returns the leaf indexes of the evidence that replaces the attestations of nodes whose roots may wrap
     /// a key created in this epoch.
     pub fn evidence_for(&self, created: u64) -> Vec<u64> {
-        let silent = self
+        let unattested = self
             .holders
             .iter()
-            .filter(|(node, row)| self.silent_before(*node, row) > created);
-        silent.map(|(_, row)| row.evidence_leaf).collect()
+            .filter(|(node, row)| self.unattested_before(*node, row) > created);
+        unattested.map(|(_, row)| row.evidence_leaf).collect()
     }
 
     /// Returns the nodes that block the destruction of keys wrapped by the roots of `epoch` and earlier.
-    pub fn in_the_way(&self, epoch: u64) -> Vec<NodeId> {
+    pub fn blocking_nodes(&self, epoch: u64) -> Vec<NodeId> {
         let memories = self
             .holders
             .iter()
             .filter(|(_, holder)| holder.in_memory() <= epoch);
-        let mut nodes = self.keepers(epoch);
+        let mut nodes = self.blocking_holders(epoch);
         nodes.extend(memories.map(|(node, _)| *node));
         nodes.sort_unstable();
         nodes.dedup();
@@ -142,27 +148,30 @@ impl Standing {
     }
 
     /// Returns the blocking nodes that may hold a share. Lease expiry does not remove a share.
-    pub fn keepers(&self, epoch: u64) -> Vec<NodeId> {
-        let open = self.roots.iter().map(|(_, root)| root);
-        let open = open.filter(|root| root.leads_to <= epoch && !self.is_closed(root));
-        let mut nodes: Vec<NodeId> = open.flat_map(|root| self.keeping(root)).collect();
+    pub fn blocking_holders(&self, epoch: u64) -> Vec<NodeId> {
+        let recoverable = self.roots.iter().map(|(_, root)| root);
+        let recoverable =
+            recoverable.filter(|root| root.unwraps_epoch <= epoch && !self.is_unrecoverable(root));
+        let mut nodes: Vec<NodeId> = recoverable
+            .flat_map(|root| self.remaining_holders(root))
+            .collect();
         nodes.sort_unstable();
         nodes.dedup();
         nodes
     }
 
     /// Returns the nodes that have not attested that they hold nothing from `epoch` or earlier.
-    pub fn silent(&self, epoch: u64) -> Vec<NodeId> {
-        let silent = self.holders.iter().filter(|(_, holder)| holder.oldest() <= epoch);
-        silent.map(|(node, _)| *node).collect()
+    pub fn unattested_nodes(&self, epoch: u64) -> Vec<NodeId> {
+        let unattested_nodes = self.holders.iter().filter(|(_, holder)| holder.oldest() <= epoch);
+        unattested_nodes.map(|(node, _)| *node).collect()
     }
 
     /// Returns the row keys of roots of which no shares remain.
-    pub(crate) fn forgotten(&self) -> impl Iterator<Item = &Vec<u8>> {
-        let forgotten = self
+    pub(crate) fn obsolete_roots(&self) -> impl Iterator<Item = &Vec<u8>> {
+        let obsolete_roots = self
             .roots
             .iter()
-            .filter(|(_, root)| self.keeping(root).next().is_none());
-        forgotten.map(|(key, _)| key)
+            .filter(|(_, root)| self.remaining_holders(root).next().is_none());
+        obsolete_roots.map(|(key, _)| key)
     }
 }

@@ -40,11 +40,11 @@ pub fn rotation_is_due(view: &dyn StateView) -> Result<bool, Fault> {
     if pages_to_replace(view)? > 0 {
         return Ok(true);
     }
-    let wanted = decoded(view, &RotationRow::key(), RotationRow::decode)?;
+    let requested = decoded(view, &RotationRow::key(), RotationRow::decode)?;
     let now = epoch(view)?;
-    Ok(wanted
+    Ok(requested
         .zip(now)
-        .is_some_and(|(wanted, now)| wanted.epoch == now.epoch))
+        .is_some_and(|(requested, now)| requested.epoch == now.epoch))
 }
 
 #[cfg(test)]
@@ -52,7 +52,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_row_has_its_bytes() {
+    fn row_matches_golden_bytes() {
         let row = RotationRow { epoch: 300 };
         assert_eq!(row.encode(), [1, 0xac, 2]);
         assert_eq!(RotationRow::decode(&[1, 0xac, 2]), Ok(row));

@@ -36,24 +36,24 @@ pub struct Process {
 
 /// The commitments to a root, and the holders whose vaults store their shares of it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct MadeRoot {
+pub struct RootCommitments {
     /// Public commitment to the root.
     pub root_commit: [u8; 32],
     /// Public commitments to its sub-keys, in order.
     pub sub_keys: Vec<[u8; 32]>,
     /// Holders that stored their share durably and read it back.
-    pub kept: Vec<NodeId>,
+    pub stored_by: Vec<NodeId>,
 }
 
 /// A root of which holders may still have shares.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RootRow {
     /// The latest epoch whose keys it can unwrap: its own or, if it never became current, the previous one.
-    pub leads_to: u64,
+    pub unwraps_epoch: u64,
     /// How it is shared.
     pub sharing: Sharing,
     /// Its commitments, or `None` until it is generated.
-    pub made: Option<MadeRoot>,
+    pub commitments: Option<RootCommitments>,
     /// Nodes that reconstructed it from vaults and verified the key trees under it.
     pub verified: Vec<NodeId>,
 }
@@ -66,7 +66,7 @@ pub struct HolderRow {
     /// The oldest epoch whose keys a root still in its memory could unwrap, by its own attestation.
     pub memory: u64,
     /// Like `memory`, but inferred from lease expiry.
-    pub dark: u64,
+    pub memory_by_lease: u64,
     /// The boot id of the process that last attested or received a root.
     pub boot: BootId,
     /// The maximum lease length of the process that last received a root.
@@ -76,7 +76,7 @@ pub struct HolderRow {
     pub retired: bool,
     /// Keys created before this epoch may be wrapped by roots whose destruction the node never attested, so
     /// that only evidence covers it. 0 if the node attested itself.
-    pub silent_before: u64,
+    pub unattested_before: u64,
     /// Like `unattested_before`, but set only if the other nodes' attestations are insufficient without the
     /// evidence.
     pub evidence_before: u64,
@@ -125,7 +125,7 @@ impl SummaryRow {
 impl Sharing {
     /// Whether the sharing is valid: the holders are distinct, sorted and within the limit, and the threshold
     /// is a majority, so that two disjoint groups cannot both reconstruct the root.
-    pub(crate) fn is_sound(&self) -> bool {
+    pub(crate) fn is_valid(&self) -> bool {
         let count = self.holders.len();
         let ordered = self.holders.windows(2).all(|pair| pair[0] < pair[1]);
         let threshold = usize::from(self.threshold);
@@ -156,7 +156,7 @@ impl Sharing {
 
 impl Process {
     /// Whether the lease length is within the allowed range.
-    pub fn has_lease(&self) -> bool {
+    pub fn has_valid_lease(&self) -> bool {
         (1..=u64::from(limits::LEASE_S_MAX) * 1_000).contains(&self.lease_ms)
     }
 
@@ -186,20 +186,20 @@ fn decode_nodes(d: &mut Decoder<'_>) -> Result<Vec<NodeId>, DecodeError> {
     d.list(limits::ROOT_HOLDERS_MAX, |d| Ok(NodeId(d.varint()?)))
 }
 
-impl MadeRoot {
+impl RootCommitments {
     pub(crate) fn encode(&self, e: &mut Encoder) {
         e.fixed(&self.root_commit).varint(self.sub_keys.len() as u64);
         self.sub_keys.iter().for_each(|commitment| {
             e.fixed(commitment);
         });
-        encode_nodes(e, &self.kept);
+        encode_nodes(e, &self.stored_by);
     }
 
     pub(crate) fn decode(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
         Ok(Self {
             root_commit: d.array()?,
             sub_keys: d.list(SUB_KEYS_MAX, |d| d.array())?,
-            kept: decode_nodes(d)?,
+            stored_by: decode_nodes(d)?,
         })
     }
 }
@@ -207,11 +207,11 @@ impl MadeRoot {
 impl RootRow {
     /// Whether enough holders have verified the root.
     pub fn is_verified(&self) -> bool {
-        self.verified.len() >= self.looks_needed()
+        self.verified.len() >= self.verifications_needed()
     }
 
     /// Returns the number of holders that must verify the root.
-    pub fn looks_needed(&self) -> usize {
+    pub fn verifications_needed(&self) -> usize {
         self.sharing.holders.len().min(VERIFIERS)
     }
 
@@ -229,12 +229,12 @@ impl RootRow {
 
     pub(crate) fn encode(&self) -> Vec<u8> {
         let mut e = Encoder::with_capacity(256);
-        self.sharing.encode(e.u8(FORMAT).varint(self.leads_to));
-        match &self.made {
+        self.sharing.encode(e.u8(FORMAT).varint(self.unwraps_epoch));
+        match &self.commitments {
             None => {
                 e.u8(0);
             }
-            Some(made) => made.encode(e.u8(1)),
+            Some(commitments) => commitments.encode(e.u8(1)),
         }
         encode_nodes(&mut e, &self.verified);
         e.finish()
@@ -244,11 +244,11 @@ impl RootRow {
         let mut d = Decoder::new(bytes);
         known_format(&mut d)?;
         let row = Self {
-            leads_to: d.varint()?,
+            unwraps_epoch: d.varint()?,
             sharing: Sharing::decode(&mut d)?,
-            made: match d.flag()? {
+            commitments: match d.flag()? {
                 false => None,
-                true => Some(MadeRoot::decode(&mut d)?),
+                true => Some(RootCommitments::decode(&mut d)?),
             },
             verified: decode_nodes(&mut d)?,
         };
@@ -262,11 +262,11 @@ impl HolderRow {
     pub(crate) const NONE: Self = Self {
         share: HOLDS_NONE,
         memory: HOLDS_NONE,
-        dark: HOLDS_NONE,
+        memory_by_lease: HOLDS_NONE,
         boot: BootId([0; 16]),
         lease_ms: 0,
         retired: false,
-        silent_before: 0,
+        unattested_before: 0,
         evidence_before: 0,
         evidence_leaf: 0,
     };
@@ -279,11 +279,11 @@ impl HolderRow {
     /// Returns the oldest epoch whose keys a root still in its memory could unwrap, by its attestation or by
     /// lease expiry.
     pub fn in_memory(&self) -> u64 {
-        self.memory.max(self.dark)
+        self.memory.max(self.memory_by_lease)
     }
 
     /// Returns how long after its last possible lease grant the process certainly holds no keys.
-    pub fn dark_after_ms(&self) -> u64 {
+    pub fn lease_expiry_ms(&self) -> u64 {
         eunoe_evidence::dark_after_ms(self.lease_ms)
     }
 
@@ -302,10 +302,10 @@ impl HolderRow {
         e.u8(FORMAT)
             .varint(self.share)
             .varint(self.memory)
-            .varint(self.dark);
+            .varint(self.memory_by_lease);
         e.fixed(self.boot.as_bytes()).varint(self.lease_ms);
         e.u8(u8::from(self.retired))
-            .varint(self.silent_before)
+            .varint(self.unattested_before)
             .varint(self.evidence_before)
             .varint(self.evidence_leaf);
         e.finish()
@@ -317,11 +317,11 @@ impl HolderRow {
         let row = Self {
             share: d.varint()?,
             memory: d.varint()?,
-            dark: d.varint()?,
+            memory_by_lease: d.varint()?,
             boot: BootId(d.array()?),
             lease_ms: d.varint()?,
             retired: d.flag()?,
-            silent_before: d.varint()?,
+            unattested_before: d.varint()?,
             evidence_before: d.varint()?,
             evidence_leaf: d.varint()?,
         };

@@ -40,7 +40,7 @@ pub struct RequestErasure {
     pub hold_s: u32,
     /// Other active keys with the target's name. They exist if an erasure of the name was cancelled after the
     /// name had been reused.
-    pub namesakes: Vec<Kid>,
+    pub same_name_keys: Vec<Kid>,
     /// Commitment, for the transparency log, to a nonce that only the requester knows.
     pub nonce: Option<[u8; 32]>,
     /// Time on the edge's clock.
@@ -50,7 +50,7 @@ pub struct RequestErasure {
 /// The tag of [`CancelErasure`] without the newest tenant.
 pub(crate) const CANCEL: u8 = 16;
 /// The tag of [`CancelErasure`] with the newest tenant.
-pub(crate) const CANCEL_KNOWING: u8 = 18;
+pub(crate) const CANCEL_WITH_NEWEST_TENANT: u8 = 18;
 
 /// Cancels an erasure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -72,8 +72,8 @@ impl RequestErasure {
             .u8(self.reason)
             .u8(u8::from(self.urgent));
         e.varint(u64::from(self.hold_s))
-            .varint(self.namesakes.len() as u64);
-        self.namesakes.iter().for_each(|kid| {
+            .varint(self.same_name_keys.len() as u64);
+        self.same_name_keys.iter().for_each(|kid| {
             e.fixed(kid.as_bytes());
         });
         match &self.nonce {
@@ -96,7 +96,7 @@ impl RequestErasure {
                 hold_s if hold_s <= limits::HOLD_S_MAX => hold_s,
                 _ => return Err(DecodeError::Range),
             },
-            namesakes: d.list(limits::INCARNATIONS_MAX as usize, |d| Ok(Kid(d.array()?)))?,
+            same_name_keys: d.list(limits::NAME_SLOTS_MAX as usize, |d| Ok(Kid(d.array()?)))?,
             nonce: d.flag()?.then(|| d.array()).transpose()?,
             time: TimeMs(d.varint()?),
         })
@@ -107,7 +107,10 @@ impl CancelErasure {
     pub(crate) fn encode(&self, e: &mut Encoder) {
         match self.newest_tenant {
             None => e.u8(CANCEL).fixed(self.id.as_bytes()),
-            Some(newest) => e.u8(CANCEL_KNOWING).fixed(self.id.as_bytes()).varint(newest),
+            Some(newest) => e
+                .u8(CANCEL_WITH_NEWEST_TENANT)
+                .fixed(self.id.as_bytes())
+                .varint(newest),
         };
         e.varint(self.time.0);
     }
@@ -115,7 +118,9 @@ impl CancelErasure {
     pub(crate) fn decode(d: &mut Decoder<'_>, tag: u8) -> Result<Self, DecodeError> {
         Ok(Self {
             id: ErasureId(d.array()?),
-            newest_tenant: (tag == CANCEL_KNOWING).then(|| d.varint()).transpose()?,
+            newest_tenant: (tag == CANCEL_WITH_NEWEST_TENANT)
+                .then(|| d.varint())
+                .transpose()?,
             time: TimeMs(d.varint()?),
         })
     }

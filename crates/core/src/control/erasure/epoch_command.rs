@@ -4,7 +4,7 @@ use eunoe_merkle::{leaf_hash, node_hash};
 use eunoe_types::{DecodeError, Decoder, Encoder, Kid, NodeId, TimeMs, limits};
 
 use super::row::{decode_pending, encode_pending};
-use crate::control::custody::row::{MadeRoot, Process, Sharing};
+use crate::control::custody::row::{Process, RootCommitments, Sharing};
 use crate::control::keys::command::Page;
 use crate::control::transparency::log_key::{NextLogKey, decode_next, encode_next};
 
@@ -17,7 +17,7 @@ const RECORDED_BY_BYTES_MAX: usize = 64;
 
 /// Starts a re-key attempt.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct BeginEpoch {
+pub struct StartEpoch {
     /// The new epoch: the current one plus 1.
     pub epoch: u64,
     /// The attempt number: the last one plus 1.
@@ -42,12 +42,12 @@ pub struct EpochChunk<'a> {
     /// Interior pages, including the one that the trees share.
     pub pages: Vec<Page<'a>>,
     /// Rows of the replaced leaf pages.
-    pub rows: Vec<EpochRowOf<'a>>,
+    pub rows: Vec<EpochLeafRow<'a>>,
 }
 
 /// A row of a replaced leaf page.
 #[derive(Clone, Debug, PartialEq)]
-pub struct EpochRowOf<'a> {
+pub struct EpochLeafRow<'a> {
     /// The tree, as numbered by the crypto crate.
     pub tree: u8,
     /// Leaf page.
@@ -64,7 +64,7 @@ pub struct ShareEpoch {
     /// The attempt.
     pub attempt: u32,
     /// Public commitments to the root.
-    pub made: MadeRoot,
+    pub commitments: RootCommitments,
     /// The key that signs the transparency log from this epoch on, if it changes.
     pub log_key: Option<NextLogKey>,
 }
@@ -107,7 +107,7 @@ pub struct Decommission {
     pub time: TimeMs,
 }
 
-impl BeginEpoch {
+impl StartEpoch {
     pub(crate) fn encode(&self, e: &mut Encoder) {
         e.varint(self.epoch).varint(u64::from(self.attempt));
         encode_pending(e, &self.keys, &self.pages);
@@ -151,7 +151,7 @@ impl<'a> EpochChunk<'a> {
             number: d.varint_u32()?,
             pages: d.list(PAGES_MAX, Page::decode)?,
             rows: d.list(ROWS_MAX, |d| {
-                Ok(EpochRowOf {
+                Ok(EpochLeafRow {
                     tree: d.u8()?,
                     page: d.varint_u32()?,
                     tag: d.array()?,
@@ -164,14 +164,14 @@ impl<'a> EpochChunk<'a> {
 
 impl ShareEpoch {
     pub(crate) fn encode(&self, e: &mut Encoder) {
-        self.made.encode(e.varint(u64::from(self.attempt)));
+        self.commitments.encode(e.varint(u64::from(self.attempt)));
         encode_next(self.log_key, e);
     }
 
     pub(crate) fn decode(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
         Ok(Self {
             attempt: d.varint_u32()?,
-            made: MadeRoot::decode(d)?,
+            commitments: RootCommitments::decode(d)?,
             log_key: decode_next(d)?,
         })
     }
@@ -221,8 +221,8 @@ impl EvidenceKind {
 
 /// Whether a name can appear in the transparency log unchanged.
 pub fn is_plain(name: &str) -> bool {
-    let is_fit = |byte: u8| matches!(byte, b' '..=b'~') && byte != b'"' && byte != b'\\';
-    (1..=RECORDED_BY_BYTES_MAX).contains(&name.len()) && name.bytes().all(is_fit)
+    let is_allowed = |byte: u8| matches!(byte, b' '..=b'~') && byte != b'"' && byte != b'\\';
+    (1..=RECORDED_BY_BYTES_MAX).contains(&name.len()) && name.bytes().all(is_allowed)
 }
 
 impl Decommission {

@@ -25,12 +25,12 @@ pub(crate) fn is_in_use(txn: &Txn<'_>, kid: Kid) -> Result<bool, Fault> {
 pub(super) fn lineage_is(
     txn: &Txn<'_>,
     mut next: Option<Kid>,
-    like: impl Fn(&KeyStateRow) -> Result<bool, Fault>,
+    predicate: impl Fn(&KeyStateRow) -> Result<bool, Fault>,
 ) -> Result<bool, Fault> {
     for _ in 0..DEPTH {
         let Some(kid) = next else { return Ok(true) };
         match key_state(txn, &kid)? {
-            Some(key) if like(&key)? => next = key.parent,
+            Some(key) if predicate(&key)? => next = key.parent,
             Some(_) | None => return Ok(false),
         }
     }

@@ -12,7 +12,7 @@ use eunoe_evidence::Statement;
 use eunoe_types::{DecodeError, Decoder, Encoder, ErasureId, Fault, Kid, NodeId, TimeMs};
 
 use super::row::{ErasureRow, ErasureState, kid_of};
-use crate::control::custody::attestation::{Word, signature};
+use crate::control::custody::attestation::{NodeAttestation, signature};
 use crate::control::query::admitted;
 use crate::control::scan::range;
 use crate::control::transparency::event::Event;
@@ -21,7 +21,7 @@ use crate::{FORMAT, Row, ScanRange, StateView, known_format, table};
 
 /// The number of erased keys that a node's files are purged of.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct FilesRow {
+pub struct PurgeStatusRow {
     /// Purged locally. Peers may still send ciphertext of these keys.
     pub clean: u64,
     /// Purged permanently, including transfers in flight.
@@ -30,20 +30,20 @@ pub struct FilesRow {
 
 /// A node's attestation that its files are purged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct CleanFiles {
+pub struct AttestPurged {
     /// The node.
     pub node: NodeId,
     /// The attested counts. A key counts as settled only once it is clean on all nodes.
-    pub files: FilesRow,
+    pub files: PurgeStatusRow,
     /// Time on the node's clock.
     pub time: TimeMs,
     /// The node's signature.
     pub signature: [u8; 64],
 }
 
-impl FilesRow {
+impl PurgeStatusRow {
     pub(crate) fn key(node: NodeId) -> Vec<u8> {
-        table::key(table::FILES, &[&node.0.to_be_bytes()])
+        table::key(table::PURGE_STATUS, &[&node.0.to_be_bytes()])
     }
 
     pub(crate) fn encode(&self) -> Vec<u8> {
@@ -64,7 +64,7 @@ impl FilesRow {
     }
 }
 
-impl CleanFiles {
+impl AttestPurged {
     pub(crate) fn encode(&self, e: &mut Encoder) {
         e.varint(self.node.0)
             .varint(self.files.clean)
@@ -76,7 +76,7 @@ impl CleanFiles {
     pub(crate) fn decode(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
         Ok(Self {
             node: NodeId(d.varint()?),
-            files: FilesRow {
+            files: PurgeStatusRow {
                 clean: d.varint()?,
                 settled: d.varint()?,
             },
@@ -86,10 +86,10 @@ impl CleanFiles {
     }
 }
 
-impl Word for CleanFiles {
+impl NodeAttestation for AttestPurged {
     signature!();
 
-    fn speaker(&self) -> NodeId {
+    fn signer(&self) -> NodeId {
         self.node
     }
 
@@ -102,12 +102,12 @@ impl Word for CleanFiles {
             .number("clean", self.files.clean)
             .number("node", self.node.0)
             .number("settled", self.files.settled);
-        event.signed(signature).of(self.statement()).finish()
+        event.signed(signature).statement_type(self.statement()).finish()
     }
 }
 
-pub(crate) fn dead_key(number: u64) -> Vec<u8> {
-    table::key(table::DEAD, &[&number.to_be_bytes()])
+pub(crate) fn erased_seq_key(number: u64) -> Vec<u8> {
+    table::key(table::ERASED_SEQ, &[&number.to_be_bytes()])
 }
 
 pub(crate) fn unpurged_key(number: u64, erasure: &ErasureId) -> Vec<u8> {
@@ -122,10 +122,10 @@ pub(super) fn number_of(key: &[u8]) -> Result<u64, Fault> {
 }
 
 /// Returns the number of erased keys.
-pub fn dead_count(view: &dyn StateView) -> Result<u64, Fault> {
+pub fn erased_count(view: &dyn StateView) -> Result<u64, Fault> {
     let last = view.scan(&ScanRange {
-        from: &[table::DEAD],
-        to: &table::after_prefix(&[table::DEAD]),
+        from: &[table::ERASED_SEQ],
+        to: &table::after_prefix(&[table::ERASED_SEQ]),
         backward: true,
         rows_max: 1,
         bytes_max: usize::MAX,
@@ -134,10 +134,10 @@ pub fn dead_count(view: &dyn StateView) -> Result<u64, Fault> {
 }
 
 /// Returns erased keys in sequence order, starting at number `after` + 1.
-pub fn dead_keys(view: &dyn StateView, after: u64, rows_max: usize) -> Result<Vec<Kid>, Fault> {
+pub fn erased_keys(view: &dyn StateView, after: u64, rows_max: usize) -> Result<Vec<Kid>, Fault> {
     let rows = view.scan(&ScanRange {
-        from: &dead_key(after.saturating_add(1)),
-        to: &table::after_prefix(&[table::DEAD]),
+        from: &erased_seq_key(after.saturating_add(1)),
+        to: &table::after_prefix(&[table::ERASED_SEQ]),
         backward: false,
         rows_max,
         bytes_max: usize::MAX,
@@ -146,20 +146,20 @@ pub fn dead_keys(view: &dyn StateView, after: u64, rows_max: usize) -> Result<Ve
 }
 
 /// Returns the purge counts that a node has attested.
-pub fn files(view: &dyn StateView, node: NodeId) -> Result<FilesRow, Fault> {
-    Ok(decoded(view, &FilesRow::key(node), FilesRow::decode)?.unwrap_or_default())
+pub fn files(view: &dyn StateView, node: NodeId) -> Result<PurgeStatusRow, Fault> {
+    Ok(decoded(view, &PurgeStatusRow::key(node), PurgeStatusRow::decode)?.unwrap_or_default())
 }
 
 /// Returns the minimum of the purge counts of all admitted nodes.
-pub fn files_of_all(view: &dyn StateView) -> Result<FilesRow, Fault> {
-    let mut least = FilesRow {
+pub fn min_purge_status(view: &dyn StateView) -> Result<PurgeStatusRow, Fault> {
+    let mut least = PurgeStatusRow {
         clean: u64::MAX,
         settled: u64::MAX,
     };
     for node in admitted(view)? {
-        let said = files(view, node)?;
-        least.clean = least.clean.min(said.clean);
-        least.settled = least.settled.min(said.settled);
+        let status = files(view, node)?;
+        least.clean = least.clean.min(status.clean);
+        least.settled = least.settled.min(status.settled);
     }
     Ok(least)
 }
@@ -194,17 +194,17 @@ pub fn purged_erasures(
 }
 
 /// Returns the first unpurged erasure that has keys beyond the first `erased` erased keys.
-fn first_unpurged(view: &dyn StateView, dead: u64) -> Result<Option<Row>, Fault> {
-    let from = table::key(table::UNPURGED, &[&dead.saturating_add(1).to_be_bytes()]);
+fn first_unpurged(view: &dyn StateView, erased: u64) -> Result<Option<Row>, Fault> {
+    let from = table::key(table::UNPURGED, &[&erased.saturating_add(1).to_be_bytes()]);
     let to = table::after_prefix(&[table::UNPURGED]);
     Ok(range(view, (&from, &to), false, 1)?.pop())
 }
 
 /// Whether all erasures of the first `erased` keys are purged. A node admitted later may not have attested
 /// this, but it never received their ciphertext.
-pub fn is_purged(view: &dyn StateView, dead: u64) -> Result<bool, Fault> {
+pub fn is_purged(view: &dyn StateView, erased: u64) -> Result<bool, Fault> {
     match first_unpurged(view, 0)? {
-        Some((key, _)) => Ok(number_of(&key)? > dead),
+        Some((key, _)) => Ok(number_of(&key)? > erased),
         None => Ok(true),
     }
 }
@@ -213,7 +213,7 @@ pub fn is_purged(view: &dyn StateView, dead: u64) -> Result<bool, Fault> {
 /// advances a limited number of erasures, and a removed node sends none.
 pub fn purge_is_due(view: &dyn StateView) -> Result<bool, Fault> {
     match first_unpurged(view, 0)? {
-        Some((key, _)) => Ok(number_of(&key)? <= files_of_all(view)?.settled),
+        Some((key, _)) => Ok(number_of(&key)? <= min_purge_status(view)?.settled),
         None => Ok(false),
     }
 }
@@ -222,9 +222,9 @@ pub fn purge_is_due(view: &dyn StateView) -> Result<bool, Fault> {
 /// REKEYED.
 pub fn unpurged_nodes(view: &dyn StateView, row: &ErasureRow) -> Result<Vec<NodeId>, Fault> {
     let mut found = Vec::new();
-    if row.purged.is_none() && row.dead > 0 {
+    if row.purged.is_none() && row.last_erased > 0 {
         for node in admitted(view)? {
-            if files(view, node)?.settled < row.dead {
+            if files(view, node)?.settled < row.last_erased {
                 found.push(node);
             }
         }
@@ -235,8 +235,8 @@ pub fn unpurged_nodes(view: &dyn StateView, row: &ErasureRow) -> Result<Vec<Node
 /// Returns the age in milliseconds of the oldest unpurged ciphertext, counted from its re-key, or 0 if there
 /// is none. A node whose files are purged of the first `erased` keys passes that number to consider only
 /// later keys.
-pub fn oldest_dead_ms(view: &dyn StateView, dead: u64, now: TimeMs) -> Result<u64, Fault> {
-    let Some((key, _)) = first_unpurged(view, dead)? else {
+pub fn oldest_unpurged_ms(view: &dyn StateView, erased: u64, now: TimeMs) -> Result<u64, Fault> {
+    let Some((key, _)) = first_unpurged(view, erased)? else {
         return Ok(0);
     };
     let erasure = decoded(

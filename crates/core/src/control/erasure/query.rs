@@ -3,10 +3,10 @@
 use eunoe_types::{ErasureId, Fault, Kid, NodeId, limits};
 
 use super::row::{
-    EpochRow, ErasureRow, ErasureState, PendingRow, ReturnedRow, Stage, erasure_of_key,
-    keys_of_erasure_prefix, kid_of, under_way_key, under_way_prefix,
+    EpochRow, ErasureRow, ErasureState, PendingRow, ReinstatedRow, Stage, erasure_of_key, in_progress_key,
+    in_progress_prefix, keys_of_erasure_prefix, kid_of,
 };
-use crate::control::custody::destruction::Standing;
+use crate::control::custody::destruction::DestructionStatus;
 use crate::control::custody::row::{HolderRow, RootRow};
 use crate::control::query::{epoch, index_of};
 use crate::control::row::leaf_rows_prefix;
@@ -89,22 +89,22 @@ pub fn expanding(view: &dyn StateView) -> Result<Option<ErasureId>, Fault> {
     if let Some(id) = rows.first().map(id).transpose()? {
         return Ok(Some(id));
     }
-    let returning = under_way(view, Stage::Returning, None, 1)?;
-    Ok(returning.first().map(|(_, id)| *id))
+    let reinstating = erasures_in_progress(view, Stage::Reinstating, None, 1)?;
+    Ok(reinstating.first().map(|(_, id)| *id))
 }
 
 /// Returns the erasures in `stage` that have fenced keys, each with the Raft log index of its fence. They are
 /// in fence order, starting after `after`.
-pub fn under_way(
+pub fn erasures_in_progress(
     view: &dyn StateView,
     stage: Stage,
     after: Option<&(u64, ErasureId)>,
     rows_max: usize,
 ) -> Result<Vec<(u64, ErasureId)>, Fault> {
-    let prefix = under_way_prefix(stage);
+    let prefix = in_progress_prefix(stage);
     let from = match after {
         None => prefix.clone(),
-        Some((fence, id)) => [&under_way_key(stage, *fence, id)[..], &[0]].concat(),
+        Some((fence, id)) => [&in_progress_key(stage, *fence, id)[..], &[0]].concat(),
     };
     let rows = range(view, (&from, &table::after_prefix(&prefix)), false, rows_max)?;
     let read = |(key, _): &Row| {
@@ -124,8 +124,8 @@ pub fn keys_of_erasure(view: &dyn StateView, id: &ErasureId, rows_max: usize) ->
 }
 
 /// Returns the most recently reinstated keys.
-pub fn returned(view: &dyn StateView) -> Result<ReturnedRow, Fault> {
-    Ok(decoded(view, &ReturnedRow::key(), ReturnedRow::decode)?.unwrap_or_default())
+pub fn reinstated(view: &dyn StateView) -> Result<ReinstatedRow, Fault> {
+    Ok(decoded(view, &ReinstatedRow::key(), ReinstatedRow::decode)?.unwrap_or_default())
 }
 
 /// Returns the transparency log leaf that records the creation of the newest tenant's key, or 0 if there is
@@ -192,10 +192,10 @@ pub fn roots(view: &dyn StateView) -> Result<Vec<(u64, u64, RootRow)>, Fault> {
 /// once the keys are destroyed, those that have not attested it themselves.
 pub fn missing_holders(view: &dyn StateView, row: &ErasureRow) -> Result<Vec<NodeId>, Fault> {
     match row.state {
-        ErasureState::Rekeyed { epoch, .. } => Ok(Standing::read(view)?.in_the_way(epoch)),
+        ErasureState::Rekeyed { epoch, .. } => Ok(DestructionStatus::read(view)?.blocking_nodes(epoch)),
         ErasureState::Destroyed {
             epoch, full: None, ..
-        } => Ok(Standing::read(view)?.silent(epoch)),
+        } => Ok(DestructionStatus::read(view)?.unattested_nodes(epoch)),
         ErasureState::Requested
         | ErasureState::Fenced
         | ErasureState::Destroyed { .. }
@@ -222,9 +222,9 @@ pub fn destruction_is_due(view: &dyn StateView) -> Result<bool, Fault> {
     if rekeyed.is_none() && destroyed.is_none() {
         return Ok(false);
     }
-    let standing = Standing::read(view)?;
-    let is_over = |epoch: Option<u64>, before| epoch.is_some_and(|epoch| epoch < before);
-    Ok(is_over(rekeyed, standing.destroyed_before()) || is_over(destroyed, standing.full_before()))
+    let status = DestructionStatus::read(view)?;
+    let is_before = |epoch: Option<u64>, before| epoch.is_some_and(|epoch| epoch < before);
+    Ok(is_before(rekeyed, status.destroyed_before()) || is_before(destroyed, status.full_before()))
 }
 
 /// Returns the encrypted rows of one generation of a leaf page, starting after the tag `after`.

@@ -54,12 +54,12 @@ pub enum Stage {
     /// Waiting for its hold to end.
     Held = 1,
     /// Waiting for its keys to be reinstated.
-    Returning = 2,
+    Reinstating = 2,
 }
 
 /// The most recently reinstated keys, and the reinstatement count.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct ReturnedRow {
+pub struct ReinstatedRow {
     /// Number of commands that have reinstated keys.
     pub number: u64,
     /// The keys reinstated by the last such command.
@@ -101,7 +101,7 @@ pub struct ErasureRow {
     /// Number of fenced keys whose children are not fenced yet.
     pub expanding: u64,
     /// Sequence number of the last erased key that may belong to this erasure; 0 until it is REKEYED.
-    pub dead: u64,
+    pub last_erased: u64,
     /// When all admitted nodes had attested that their files are purged of its data. `None` until then.
     pub purged: Option<TimeMs>,
 }
@@ -157,14 +157,14 @@ impl ErasureRow {
     /// Returns the stage. Meaningful only while the erasure has fenced keys.
     pub(crate) fn stage(&self) -> Stage {
         if matches!(self.state, ErasureState::Cancelling { .. }) {
-            return Stage::Returning;
+            return Stage::Reinstating;
         }
         if self.hold_s > 0 { Stage::Held } else { Stage::Due }
     }
 
     /// Row key under which the erasure is listed while it has fenced keys.
-    pub(crate) fn under_way_key(&self, id: &ErasureId) -> Vec<u8> {
-        under_way_key(self.stage(), self.fenced.1, id)
+    pub(crate) fn in_progress_key(&self, id: &ErasureId) -> Vec<u8> {
+        in_progress_key(self.stage(), self.fenced.1, id)
     }
 
     /// Whether the current root can unwrap none of its keys.
@@ -208,7 +208,7 @@ impl ErasureRow {
             .varint(self.fenced.0.0)
             .varint(self.fenced.1);
         e.varint(self.keys).varint(self.left).varint(self.expanding);
-        e.varint(self.dead);
+        e.varint(self.last_erased);
         match self.purged {
             None => e.u8(0),
             Some(time) => e.u8(1).varint(time.0),
@@ -264,7 +264,7 @@ impl ErasureRow {
             keys: d.varint()?,
             left: d.varint()?,
             expanding: d.varint()?,
-            dead: d.varint()?,
+            last_erased: d.varint()?,
             purged: match d.flag()? {
                 false => None,
                 true => Some(TimeMs(d.varint()?)),
@@ -358,9 +358,9 @@ pub(super) fn decode_pending(d: &mut Decoder<'_>) -> Result<Pending, DecodeError
     Ok((keys, pages))
 }
 
-impl ReturnedRow {
+impl ReinstatedRow {
     pub(crate) fn key() -> Vec<u8> {
-        table::key(table::RETURNED, &[])
+        table::key(table::REINSTATED, &[])
     }
 
     pub(crate) fn encode(&self) -> Vec<u8> {
@@ -442,14 +442,14 @@ pub(super) fn keys_of_erasure_prefix(erasure: &ErasureId) -> Vec<u8> {
 }
 
 /// Row key under which an erasure refers to a later erasure of the same name.
-pub(super) fn asked_again_key(erasure: &ErasureId) -> Vec<u8> {
-    table::key(table::ASKED_AGAIN, &[erasure.as_bytes()])
+pub(super) fn superseded_key(erasure: &ErasureId) -> Vec<u8> {
+    table::key(table::SUPERSEDED, &[erasure.as_bytes()])
 }
 
 /// Row key of an erasure in progress. Sorts in fence order.
-pub(super) fn under_way_key(stage: Stage, fence: u64, erasure: &ErasureId) -> Vec<u8> {
+pub(super) fn in_progress_key(stage: Stage, fence: u64, erasure: &ErasureId) -> Vec<u8> {
     [
-        &under_way_prefix(stage),
+        &in_progress_prefix(stage),
         &fence.to_be_bytes()[..],
         &erasure.as_bytes()[..],
     ]
@@ -457,6 +457,6 @@ pub(super) fn under_way_key(stage: Stage, fence: u64, erasure: &ErasureId) -> Ve
 }
 
 /// Row key prefix of the erasures in one stage.
-pub(super) fn under_way_prefix(stage: Stage) -> Vec<u8> {
-    table::key(table::UNDER_WAY, &[&[stage as u8]])
+pub(super) fn in_progress_prefix(stage: Stage) -> Vec<u8> {
+    table::key(table::IN_PROGRESS, &[&[stage as u8]])
 }

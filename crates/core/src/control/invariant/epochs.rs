@@ -6,10 +6,10 @@ use super::super::row::{KeyState, KeyStateRow, NodeRow, page_generation_key};
 use super::epoch_row;
 use crate::StateView;
 use crate::control::backup::sets::ExportRow;
-use crate::control::custody::row::{HOLDS_NONE, HolderRow, MadeRoot, RootRow};
+use crate::control::custody::row::{HOLDS_NONE, HolderRow, RootCommitments, RootRow};
 use crate::control::erasure::row::{EpochRow, ErasureRow, ErasureState, PendingRow, frozen_key, sweep_key};
 use crate::invariant::Invariant as Rule;
-use crate::invariant::checks::{Pass, Unchecked, beside, is_there, part};
+use crate::invariant::checks::{Pass, Unchecked, part, related_row, row_exists};
 
 /// A leaf page: its tree and its index.
 type Leaf = (u8, u32);
@@ -18,13 +18,13 @@ pub(super) fn epoch(pass: &mut Pass, view: &dyn StateView, value: &[u8]) -> Resu
     let row = EpochRow::decode(value)?;
     let last = u64::from(row.last_attempt);
     // Genesis attempts are numbered separately.
-    let could_be = row.epoch == 0 || (row.epoch <= last && row.attempt <= last);
+    let is_plausible = row.epoch == 0 || (row.epoch <= last && row.attempt <= last);
     let is_new = row.pending.is_none() || (last > 0 && (row.epoch == 0 || row.attempt < last));
-    pass.expect(could_be && is_new, Rule::EpochNumbers);
-    let listed = is_there(view, &PendingRow::key())?;
+    pass.expect(is_plausible && is_new, Rule::EpochNumbers);
+    let listed = row_exists(view, &PendingRow::key())?;
     pass.expect(listed == row.pending.is_some(), Rule::EpochUnderPreparation);
-    let current = is_there(view, &RootRow::key(row.epoch, row.attempt))?;
-    let next = is_there(view, &RootRow::key(row.epoch + 1, last))?;
+    let current = row_exists(view, &RootRow::key(row.epoch, row.attempt))?;
+    let next = row_exists(view, &RootRow::key(row.epoch + 1, last))?;
     pass.expect(current && (next || row.pending.is_none()), Rule::RootsShared);
     Ok(())
 }
@@ -32,29 +32,29 @@ pub(super) fn epoch(pass: &mut Pass, view: &dyn StateView, value: &[u8]) -> Resu
 /// Checks that the exported epoch is not in the future.
 pub(super) fn export(pass: &mut Pass, view: &dyn StateView, value: &[u8]) -> Result<(), Unchecked> {
     let row = ExportRow::decode(value)?;
-    let has_come = epoch_row(view)?.is_some_and(|now| row.epoch <= now.epoch);
-    pass.expect(has_come, Rule::EpochNumbers);
+    let is_reached = epoch_row(view)?.is_some_and(|now| row.epoch <= now.epoch);
+    pass.expect(is_reached, Rule::EpochNumbers);
     Ok(())
 }
 
 pub(super) fn pending(pass: &mut Pass, view: &dyn StateView, value: &[u8]) -> Result<(), Unchecked> {
     let list = PendingRow::decode(value)?;
-    let under_way = epoch_row(view)?.is_some_and(|row| row.pending.is_some());
-    pass.expect(under_way, Rule::EpochUnderPreparation);
+    let in_progress = epoch_row(view)?.is_some_and(|row| row.pending.is_some());
+    pass.expect(in_progress, Rule::EpochUnderPreparation);
     for kid in &list.keys {
-        let key = beside(view, &KeyStateRow::key(kid), KeyStateRow::decode)?;
-        let ripe = match key.map(|key| key.state) {
+        let key = related_row(view, &KeyStateRow::key(kid), KeyStateRow::decode)?;
+        let is_erasable = match key.map(|key| key.state) {
             Some(KeyState::Fenced { erasure, .. }) => {
-                let erasure = beside(view, &ErasureRow::key(&erasure), ErasureRow::decode)?;
+                let erasure = related_row(view, &ErasureRow::key(&erasure), ErasureRow::decode)?;
                 erasure.is_some_and(|row| row.state == ErasureState::Fenced && row.expanding == 0)
             }
             Some(KeyState::Active | KeyState::Erased { .. }) | None => false,
         };
-        pass.expect(ripe, Rule::EpochUnderPreparation);
+        pass.expect(is_erasable, Rule::EpochUnderPreparation);
     }
     for (tree, page) in &list.pages {
         pass.expect(
-            is_there(view, &frozen_key(*tree, *page))?,
+            row_exists(view, &frozen_key(*tree, *page))?,
             Rule::EpochUnderPreparation,
         );
     }
@@ -63,7 +63,7 @@ pub(super) fn pending(pass: &mut Pass, view: &dyn StateView, value: &[u8]) -> Re
 
 pub(super) fn frozen(pass: &mut Pass, view: &dyn StateView, key: &[u8]) -> Result<(), Unchecked> {
     let leaf = leaf_of(key)?;
-    let list = beside(view, &PendingRow::key(), PendingRow::decode)?;
+    let list = related_row(view, &PendingRow::key(), PendingRow::decode)?;
     let named = list.is_some_and(|list| list.pages.contains(&leaf));
     pass.expect(named, Rule::EpochUnderPreparation);
     Ok(())
@@ -94,9 +94,9 @@ fn generation_of(view: &dyn StateView, (tree, page): Leaf) -> Result<u32, Unchec
 
 /// Whether this generation of a page belongs to the pending epoch.
 fn is_prepared(view: &dyn StateView, (tree, page): Leaf, generation: u32) -> Result<bool, Unchecked> {
-    let under_way =
+    let in_progress =
         epoch_row(view)?.is_some_and(|row| row.pending.is_some() && row.last_attempt == generation);
-    Ok(under_way && is_there(view, &frozen_key(tree, page))?)
+    Ok(in_progress && row_exists(view, &frozen_key(tree, page))?)
 }
 
 pub(super) fn generation(pass: &mut Pass, view: &dyn StateView, value: &[u8]) -> Result<(), Unchecked> {
@@ -118,7 +118,7 @@ pub(super) fn leaf_row(pass: &mut Pass, view: &dyn StateView, key: &[u8]) -> Res
     let (leaf, generation) = (leaf_of(key)?, u32::from_be_bytes(part(key, 5)?));
     let known = generation == generation_of(view, leaf)?
         || is_prepared(view, leaf, generation)?
-        || is_there(view, &sweep_key(leaf.0, leaf.1, generation))?;
+        || row_exists(view, &sweep_key(leaf.0, leaf.1, generation))?;
     pass.expect(known, Rule::PageGenerations);
     Ok(())
 }
@@ -126,9 +126,9 @@ pub(super) fn leaf_row(pass: &mut Pass, view: &dyn StateView, key: &[u8]) -> Res
 pub(super) fn grant(pass: &mut Pass, view: &dyn StateView, key: &[u8]) -> Result<(), Unchecked> {
     let node = NodeId(u64::from_be_bytes(part(key, 8)?));
     let epoch = u64::from_be_bytes(part(key, 0)?);
-    let could_be = epoch_row(view)?.is_some_and(|row| epoch <= row.epoch + 1);
-    let known = is_there(view, &HolderRow::key(node))?;
-    pass.expect(could_be && known, Rule::HoldersKnown);
+    let is_plausible = epoch_row(view)?.is_some_and(|row| epoch <= row.epoch + 1);
+    let known = row_exists(view, &HolderRow::key(node))?;
+    pass.expect(is_plausible && known, Rule::HoldersKnown);
     Ok(())
 }
 
@@ -141,11 +141,11 @@ pub(super) fn holder(
     let row = HolderRow::decode(value)?;
     // A retired node permanently holds nothing. An attempt's root counts from the epoch in which the attempt
     // started.
-    let could_be =
+    let is_plausible =
         row.oldest() == HOLDS_NONE || epoch_row(view)?.is_some_and(|epoch| row.oldest() <= epoch.epoch);
-    let is_node = is_there(view, &NodeRow::key(HolderRow::node_of(key)?))?;
+    let is_node = row_exists(view, &NodeRow::key(HolderRow::node_of(key)?))?;
     pass.expect(
-        could_be && is_node && (!row.retired || row.oldest() == HOLDS_NONE),
+        is_plausible && is_node && (!row.retired || row.oldest() == HOLDS_NONE),
         Rule::HoldersKnown,
     );
     Ok(())
@@ -161,24 +161,27 @@ pub(super) fn root(pass: &mut Pass, view: &dyn StateView, key: &[u8], value: &[u
         return Ok(());
     };
     let is_current = (epoch, attempt) == (now.epoch, now.attempt);
-    let leads = row.leads_to == epoch || (!is_current && row.leads_to + 1 == epoch);
+    let unwraps_valid_epoch = row.unwraps_epoch == epoch || (!is_current && row.unwraps_epoch + 1 == epoch);
     let in_time = epoch <= now.epoch + 1;
-    let enough = |made: &MadeRoot| {
-        let own = made.kept.iter().all(|node| row.sharing.holders.contains(node));
-        own && made.kept.len() >= usize::from(row.sharing.threshold)
+    let enough = |commitments: &RootCommitments| {
+        let own = commitments
+            .stored_by
+            .iter()
+            .all(|node| row.sharing.holders.contains(node));
+        own && commitments.stored_by.len() >= usize::from(row.sharing.threshold)
     };
-    let made = row.made.as_ref().map_or(row.leads_to < epoch, enough);
+    let commitments = row.commitments.as_ref().map_or(row.unwraps_epoch < epoch, enough);
     let committed = !is_current
         || row
-            .made
+            .commitments
             .as_ref()
-            .is_some_and(|made| made.root_commit == now.root_commit);
+            .is_some_and(|commitments| commitments.root_commit == now.root_commit);
     pass.expect(
-        row.sharing.is_sound() && leads && in_time && made && committed,
+        row.sharing.is_valid() && unwraps_valid_epoch && in_time && commitments && committed,
         Rule::RootsShared,
     );
     for node in &row.sharing.holders {
-        pass.expect(is_there(view, &HolderRow::key(*node))?, Rule::HoldersKnown);
+        pass.expect(row_exists(view, &HolderRow::key(*node))?, Rule::HoldersKnown);
     }
     Ok(())
 }

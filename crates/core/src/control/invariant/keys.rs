@@ -5,7 +5,7 @@ use eunoe_types::{DecodeError, ErasureId, Kid, limits};
 use super::super::retention::bucket_key;
 use super::super::row::{KeyState, KeyStateRow};
 use super::epoch_row;
-use crate::control::custody::destruction::Standing;
+use crate::control::custody::destruction::DestructionStatus;
 use crate::control::erasure::purge::unpurged_key;
 use crate::control::erasure::row::{
     ErasureRow, ErasureState, child_key, destroyed_key, erasure_of_key, expand_key, fenced_key,
@@ -13,15 +13,15 @@ use crate::control::erasure::row::{
 };
 use crate::control::scan::prefixed;
 use crate::invariant::Invariant as Rule;
-use crate::invariant::checks::{Pass, Unchecked, beside, is_there, part};
+use crate::invariant::checks::{Pass, Unchecked, part, related_row, row_exists};
 use crate::{StateView, table};
 
 fn key_row(view: &dyn StateView, kid: &Kid) -> Result<Option<KeyStateRow>, Unchecked> {
-    Ok(beside(view, &KeyStateRow::key(kid), KeyStateRow::decode)?)
+    Ok(related_row(view, &KeyStateRow::key(kid), KeyStateRow::decode)?)
 }
 
 fn erasure_row(view: &dyn StateView, id: &ErasureId) -> Result<Option<ErasureRow>, Unchecked> {
-    Ok(beside(view, &ErasureRow::key(id), ErasureRow::decode)?)
+    Ok(related_row(view, &ErasureRow::key(id), ErasureRow::decode)?)
 }
 
 pub(super) fn key_state(
@@ -31,25 +31,25 @@ pub(super) fn key_state(
     value: &[u8],
 ) -> Result<(), Unchecked> {
     let key = KeyStateRow::decode(value)?;
-    let right = match &key.state {
+    let is_valid = match &key.state {
         KeyState::Active => true,
         KeyState::Fenced { erasure, index } => {
             let row = erasure_row(view, erasure)?;
             row.is_some_and(|row| has_fenced_keys(&row) && row.left > 0)
-                && is_there(view, &fenced_key(*index, kid))?
-                && is_there(view, &key_of_erasure(erasure, kid))?
+                && row_exists(view, &fenced_key(*index, kid))?
+                && row_exists(view, &key_of_erasure(erasure, kid))?
         }
         KeyState::Erased { epoch } => {
-            let over = epoch_row(view)?.is_some_and(|row| *epoch < row.epoch);
-            over && key.parent.is_none()
+            let is_past_epoch = epoch_row(view)?.is_some_and(|row| *epoch < row.epoch);
+            is_past_epoch && key.parent.is_none()
         }
     };
-    pass.expect(right, Rule::KeyStates);
+    pass.expect(is_valid, Rule::KeyStates);
     if let Some(parent) = &key.parent {
-        let known = is_there(view, &child_key(parent, kid))?;
-        pass.expect(known && has_place_below(view, &key, parent)?, Rule::KeyParents);
+        let known = row_exists(view, &child_key(parent, kid))?;
+        pass.expect(known && has_valid_parent(view, &key, parent)?, Rule::KeyParents);
         if let Some(bucket) = key.bucket {
-            let listed = is_there(view, &bucket_key(parent, bucket, kid))?;
+            let listed = row_exists(view, &bucket_key(parent, bucket, kid))?;
             pass.expect(listed, Rule::BucketsListed);
         }
     }
@@ -62,7 +62,7 @@ fn has_fenced_keys(row: &ErasureRow) -> bool {
 }
 
 /// Checks that an active key's parent is active, still has children to fence, or is being reinstated.
-fn has_place_below(view: &dyn StateView, key: &KeyStateRow, parent: &Kid) -> Result<bool, Unchecked> {
+fn has_valid_parent(view: &dyn StateView, key: &KeyStateRow, parent: &Kid) -> Result<bool, Unchecked> {
     let Some(above) = key_row(view, parent)? else {
         return Ok(false);
     };
@@ -71,8 +71,8 @@ fn has_place_below(view: &dyn StateView, key: &KeyStateRow, parent: &Kid) -> Res
         (KeyState::Active, KeyState::Erased { .. }) => false,
         (KeyState::Active, KeyState::Fenced { erasure, .. }) => {
             let row = erasure_row(view, &erasure)?;
-            let is_returning = row.is_some_and(|row| matches!(row.state, ErasureState::Cancelling { .. }));
-            is_returning || is_there(view, &expand_key(&erasure, parent))?
+            let is_reinstating = row.is_some_and(|row| matches!(row.state, ErasureState::Cancelling { .. }));
+            is_reinstating || row_exists(view, &expand_key(&erasure, parent))?
         }
     })
 }
@@ -102,7 +102,7 @@ pub(super) fn erasure(
     let listed = view.get(&erasure_of_key(&row.tenant, row.number))?;
     pass.expect(listed.is_some_and(|listed| listed == id.0), Rule::ErasuresListed);
     let target = key_row(view, &row.target)?.map(|key| key.state);
-    let taken = match (row.state, target) {
+    let target_matches = match (row.state, target) {
         (_, None) => false,
         (
             ErasureState::Requested | ErasureState::Cancelling { .. } | ErasureState::Cancelled { .. },
@@ -112,29 +112,32 @@ pub(super) fn erasure(
         (_, Some(KeyState::Fenced { erasure, .. })) => erasure == *id,
         (_, Some(KeyState::Active)) => false,
     };
-    let is_over = row.is_rekeyed();
+    let is_rekeyed = row.is_rekeyed();
     let counts = match row.state {
-        ErasureState::Requested => is_over && row.keys == 0 && row.fenced.1 == 0,
+        ErasureState::Requested => is_rekeyed && row.keys == 0 && row.fenced.1 == 0,
         ErasureState::Fenced | ErasureState::Cancelling { .. } => {
-            let could_be = row.left > 0 && row.left <= row.keys && row.fenced.1 > 0;
-            could_be && is_there(view, &row.under_way_key(id))?
+            let is_plausible = row.left > 0 && row.left <= row.keys && row.fenced.1 > 0;
+            is_plausible && row_exists(view, &row.in_progress_key(id))?
         }
-        ErasureState::Cancelled { .. } => is_over,
+        ErasureState::Cancelled { .. } => is_rekeyed,
         ErasureState::Rekeyed { epoch, .. } => {
-            is_over && is_past(view, epoch)? && is_there(view, &rekeyed_key(epoch, id))?
+            is_rekeyed && is_past(view, epoch)? && row_exists(view, &rekeyed_key(epoch, id))?
         }
         ErasureState::Destroyed { epoch, full, .. } => {
-            let waits = is_there(view, &destroyed_key(epoch, id))?;
-            is_over && is_past(view, epoch)? && waits == full.is_none()
+            let waits = row_exists(view, &destroyed_key(epoch, id))?;
+            is_rekeyed && is_past(view, epoch)? && waits == full.is_none()
         }
     };
-    pass.expect(taken && counts && expands(view, id, &row)?, Rule::ErasureLadder);
-    let waits = row.dead > 0 && row.purged.is_none();
-    let listed = is_there(view, &unpurged_key(row.dead, id))?;
-    pass.expect(waits == listed, Rule::DeadListed);
+    pass.expect(
+        target_matches && counts && expands(view, id, &row)?,
+        Rule::ErasureStates,
+    );
+    let waits = row.last_erased > 0 && row.purged.is_none();
+    let listed = row_exists(view, &unpurged_key(row.last_erased, id))?;
+    pass.expect(waits == listed, Rule::ErasedListed);
     if let ErasureState::Destroyed { epoch, .. } = row.state {
-        let free = epoch < Standing::read(view)?.destroyed_before();
-        pass.expect(free, Rule::DestroyedByAll);
+        let is_destroyed = epoch < DestructionStatus::read(view)?.destroyed_before();
+        pass.expect(is_destroyed, Rule::DestroyedByAll);
     }
     Ok(())
 }
@@ -162,7 +165,7 @@ pub(super) fn erasure_of(
     let row = erasure_row(view, &id)?;
     let named = row.is_some_and(|row| (row.tenant, row.number) == (tenant, number));
     let follows = match number.checked_sub(1) {
-        Some(before) => is_there(view, &erasure_of_key(&tenant, before))?,
+        Some(before) => row_exists(view, &erasure_of_key(&tenant, before))?,
         None => true,
     };
     pass.expect(named && follows, Rule::ErasuresListed);
@@ -173,29 +176,29 @@ pub(super) fn expand(pass: &mut Pass, view: &dyn StateView, key: &[u8]) -> Resul
     let (id, parent) = (ErasureId(part(key, 0)?), Kid(part(key, 16)?));
     let expanding = erasure_row(view, &id)?.is_some_and(|row| row.expanding > 0);
     let state = key_row(view, &parent)?.map(|row| row.state);
-    let is_its = matches!(state, Some(KeyState::Fenced { erasure, .. }) if erasure == id);
-    pass.expect(expanding && is_its, Rule::ErasureLadder);
+    let belongs = matches!(state, Some(KeyState::Fenced { erasure, .. }) if erasure == id);
+    pass.expect(expanding && belongs, Rule::ErasureStates);
     Ok(())
 }
 
 pub(super) fn of_erasure(pass: &mut Pass, view: &dyn StateView, key: &[u8]) -> Result<(), Unchecked> {
     let (id, kid) = (ErasureId(part(key, 0)?), Kid(part(key, 16)?));
     let state = key_row(view, &kid)?.map(|row| row.state);
-    let is_its = matches!(state, Some(KeyState::Fenced { erasure, .. }) if erasure == id);
-    pass.expect(is_its, Rule::KeyStates);
+    let belongs = matches!(state, Some(KeyState::Fenced { erasure, .. }) if erasure == id);
+    pass.expect(belongs, Rule::KeyStates);
     Ok(())
 }
 
-pub(super) fn under_way(pass: &mut Pass, view: &dyn StateView, key: &[u8]) -> Result<(), Unchecked> {
+pub(super) fn in_progress(pass: &mut Pass, view: &dyn StateView, key: &[u8]) -> Result<(), Unchecked> {
     let id = ErasureId(part(key, 9)?);
     let row = erasure_row(view, &id)?;
-    let waits = row.is_some_and(|row| has_fenced_keys(&row) && row.under_way_key(&id) == key);
-    pass.expect(waits, Rule::ErasureLadder);
+    let waits = row.is_some_and(|row| has_fenced_keys(&row) && row.in_progress_key(&id) == key);
+    pass.expect(waits, Rule::ErasureStates);
     Ok(())
 }
 
 /// Checks that both erasures exist, and that only the later one prevents cancelling the earlier one.
-pub(super) fn asked_again(
+pub(super) fn superseded(
     pass: &mut Pass,
     view: &dyn StateView,
     key: &[u8],
@@ -206,7 +209,7 @@ pub(super) fn asked_again(
     let is_fenced = earlier.is_some_and(|row| row.state == ErasureState::Fenced);
     pass.expect(
         is_fenced && erasure_row(view, &later)?.is_some(),
-        Rule::ErasureLadder,
+        Rule::ErasureStates,
     );
     Ok(())
 }
@@ -215,7 +218,7 @@ pub(super) fn rekeyed(pass: &mut Pass, view: &dyn StateView, key: &[u8]) -> Resu
     let (last, id) = (u64::from_be_bytes(part(key, 0)?), ErasureId(part(key, 8)?));
     let state = erasure_row(view, &id)?.map(|row| row.state);
     let waits = matches!(state, Some(ErasureState::Rekeyed { epoch, .. }) if epoch == last);
-    pass.expect(waits, Rule::ErasureLadder);
+    pass.expect(waits, Rule::ErasureStates);
     Ok(())
 }
 
@@ -223,6 +226,6 @@ pub(super) fn destroyed(pass: &mut Pass, view: &dyn StateView, key: &[u8]) -> Re
     let (last, id) = (u64::from_be_bytes(part(key, 0)?), ErasureId(part(key, 8)?));
     let state = erasure_row(view, &id)?.map(|row| row.state);
     let waits = matches!(state, Some(ErasureState::Destroyed { epoch, full: None, .. }) if epoch == last);
-    pass.expect(waits, Rule::ErasureLadder);
+    pass.expect(waits, Rule::ErasureStates);
     Ok(())
 }

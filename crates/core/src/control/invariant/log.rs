@@ -6,16 +6,16 @@ use eunoe_types::{DecodeError, ErasureId, NodeId};
 use super::super::row::{NodeRow, event_key, frontier_key};
 use super::epoch_row;
 use crate::StateView;
-use crate::control::custody::destruction::Standing;
+use crate::control::custody::destruction::DestructionStatus;
 use crate::control::custody::node_keys::NodeKeys;
 use crate::control::custody::row::SummaryRow;
 use crate::control::erasure::row::ErasureRow;
 use crate::control::query::index_of;
-use crate::control::residency::entries::{PlacesRow, place_event_key};
-use crate::control::transparency::event::{append_leaf, is_kept_level};
+use crate::control::residency::entries::{ResidencyRow, residency_entry_key};
+use crate::control::transparency::event::{append_leaf, is_stored_level};
 use crate::control::transparency::log_key::LogKeyRow;
 use crate::invariant::Invariant as Rule;
-use crate::invariant::checks::{Pass, Unchecked, beside, is_there, part};
+use crate::invariant::checks::{Pass, Unchecked, part, related_row, row_exists};
 
 /// Maximum number of leaves appended during a pass that one step catches up on.
 const LATE_LEAVES_MAX: u64 = 4_096;
@@ -37,11 +37,11 @@ pub(super) fn leaf(pass: &mut Pass, view: &dyn StateView, index: u64, value: &[u
 
 /// Appends a leaf to the pass's tree and checks that the subtree hashes that it completes are stored.
 fn append(pass: &mut Pass, view: &dyn StateView, leaf: &[u8]) -> Result<(), Unchecked> {
-    let mut kept = Vec::new();
-    append_leaf(&mut pass.leaves, leaf, |key, hash| kept.push((key, *hash)));
-    for (key, hash) in kept {
-        let is_kept = view.get(&key)?.is_some_and(|stored| stored == hash);
-        pass.expect(is_kept, Rule::TransparencyLog);
+    let mut hashes = Vec::new();
+    append_leaf(&mut pass.leaves, leaf, |key, hash| hashes.push((key, *hash)));
+    for (key, hash) in hashes {
+        let is_stored = view.get(&key)?.is_some_and(|stored| stored == hash);
+        pass.expect(is_stored, Rule::TransparencyLog);
     }
     Ok(())
 }
@@ -77,24 +77,24 @@ pub(super) fn subtree(
     Hash::try_from(value).map_err(|_| DecodeError::Truncated)?;
     let size = stored_frontier(view)?.map_or(0, |frontier| frontier.size());
     let whole = size.checked_shr(level).unwrap_or_default();
-    pass.expect(is_kept_level(level) && index < whole, Rule::TransparencyLog);
+    pass.expect(is_stored_level(level) && index < whole, Rule::TransparencyLog);
     Ok(())
 }
 
 /// Checks that a leaf that another row refers to exists.
 pub(super) fn named_leaf(pass: &mut Pass, view: &dyn StateView, index: u64) -> Result<(), Unchecked> {
-    pass.expect(is_there(view, &event_key(index))?, Rule::TransparencyLog);
+    pass.expect(row_exists(view, &event_key(index))?, Rule::TransparencyLog);
     Ok(())
 }
 
 /// Checks that residency entries are numbered without gaps.
-pub(super) fn place_event(
+pub(super) fn residency_entry(
     pass: &mut Pass,
     view: &dyn StateView,
     key: &[u8],
     value: &[u8],
 ) -> Result<(), Unchecked> {
-    let row = beside(view, &PlacesRow::key(), PlacesRow::decode)?;
+    let row = related_row(view, &ResidencyRow::key(), ResidencyRow::decode)?;
     let number = u64::from_be_bytes(part(key, 0)?);
     let is_counted = row.is_some_and(|row| number < row.tree.size());
     pass.expect(is_counted, Rule::TransparencyLog);
@@ -102,22 +102,22 @@ pub(super) fn place_event(
 }
 
 /// Checks that a node with round-trip measurements is admitted.
-pub(super) fn measured(
+pub(super) fn round_trips(
     pass: &mut Pass,
     view: &dyn StateView,
     key: &[u8],
     value: &[u8],
 ) -> Result<(), Unchecked> {
     let node = NodeId(u64::from_be_bytes(part(key, 0)?));
-    let row = beside(view, &NodeRow::key(node), NodeRow::decode)?;
+    let row = related_row(view, &NodeRow::key(node), NodeRow::decode)?;
     let is_admitted = row.is_some_and(|row| row.state.is_admitted());
-    pass.expect(is_admitted, Rule::NodesFiled);
+    pass.expect(is_admitted, Rule::NodesStored);
     named_leaf(pass, view, index_of(value)?)
 }
 
-pub(super) fn places(pass: &mut Pass, view: &dyn StateView, value: &[u8]) -> Result<(), Unchecked> {
-    let last = PlacesRow::decode(value)?.tree.size().saturating_sub(1);
-    let is_there = is_there(view, &place_event_key(last))?;
+pub(super) fn residency(pass: &mut Pass, view: &dyn StateView, value: &[u8]) -> Result<(), Unchecked> {
+    let last = ResidencyRow::decode(value)?.tree.size().saturating_sub(1);
+    let is_there = row_exists(view, &residency_entry_key(last))?;
     pass.expect(is_there, Rule::TransparencyLog);
     Ok(())
 }
@@ -129,8 +129,8 @@ pub(super) fn epoch_event(
     value: &[u8],
 ) -> Result<(), Unchecked> {
     let epoch = u64::from_be_bytes(part(key, 0)?);
-    let began = epoch_row(view)?.is_some_and(|now| epoch <= now.epoch);
-    pass.expect(began, Rule::EpochNumbers);
+    let has_started = epoch_row(view)?.is_some_and(|now| epoch <= now.epoch);
+    pass.expect(has_started, Rule::EpochNumbers);
     let index = value.try_into().map_err(|_| DecodeError::Truncated)?;
     named_leaf(pass, view, u64::from_be_bytes(index))
 }
@@ -142,8 +142,11 @@ pub(super) fn node_keys(
     value: &[u8],
 ) -> Result<(), Unchecked> {
     let keys = NodeKeys::decode(value)?;
-    pass.expect(keys.node.0 == u64::from_be_bytes(part(key, 0)?), Rule::NodesFiled);
-    pass.expect(is_there(view, &NodeRow::key(keys.node))?, Rule::NodesFiled);
+    pass.expect(
+        keys.node.0 == u64::from_be_bytes(part(key, 0)?),
+        Rule::NodesStored,
+    );
+    pass.expect(row_exists(view, &NodeRow::key(keys.node))?, Rule::NodesStored);
     named_leaf(pass, view, keys.leaf)
 }
 
@@ -154,7 +157,7 @@ pub(super) fn fence_event(
     value: &[u8],
 ) -> Result<(), Unchecked> {
     let erasure = ErasureRow::key(&ErasureId(part(key, 0)?));
-    pass.expect(is_there(view, &erasure)?, Rule::ErasuresListed);
+    pass.expect(row_exists(view, &erasure)?, Rule::ErasuresListed);
     let index = value.try_into().map_err(|_| DecodeError::Truncated)?;
     named_leaf(pass, view, u64::from_be_bytes(index))
 }
@@ -162,19 +165,19 @@ pub(super) fn fence_event(
 /// Checks that a next log key exists only while a re-key attempt is in progress.
 pub(super) fn key(pass: &mut Pass, view: &dyn StateView, row: &LogKeyRow) -> Result<(), Unchecked> {
     let epoch = epoch_row(view)?;
-    let is_under_way = epoch.as_ref().is_some_and(|epoch| epoch.pending.is_some());
-    pass.expect(row.next.is_none() || is_under_way, Rule::EpochUnderPreparation);
+    let is_in_progress = epoch.as_ref().is_some_and(|epoch| epoch.pending.is_some());
+    pass.expect(row.next.is_none() || is_in_progress, Rule::EpochUnderPreparation);
     let last_attempt = epoch.map(|epoch| epoch.last_attempt);
-    pass.expect(row.known_since <= last_attempt, Rule::EpochNumbers);
+    pass.expect(row.exposed_since <= last_attempt, Rule::EpochNumbers);
     Ok(())
 }
 
 /// Checks that the transparency log claims no more destruction than the state supports.
 pub(super) fn summary(pass: &mut Pass, view: &dyn StateView, value: &[u8]) -> Result<(), Unchecked> {
-    let said = SummaryRow::decode(value)?;
-    let standing = Standing::read(view)?;
-    let (destroyed, full) = (standing.destroyed_before(), standing.full_before());
-    let is_so = said.destroyed_before <= destroyed && said.full_before <= full;
-    pass.expect(is_so, Rule::DestroyedByAll);
+    let logged = SummaryRow::decode(value)?;
+    let status = DestructionStatus::read(view)?;
+    let (destroyed, full) = (status.destroyed_before(), status.full_before());
+    let is_supported = logged.destroyed_before <= destroyed && logged.full_before <= full;
+    pass.expect(is_supported, Rule::DestroyedByAll);
     Ok(())
 }

@@ -9,17 +9,17 @@ mod retention;
 use eunoe_types::{Decoder, ErasureId, Kid, NodeId};
 
 use super::custody::rotation::RotationRow;
-use super::erasure::full_rekey::ReplacingRow;
-use super::membership::approval::VerdictRow;
+use super::erasure::full_rekey::FullRekeyRow;
+use super::membership::approval::ApprovalRow;
 use super::query::index_of;
 use super::residency::latency::coordinates_of;
 use super::residency::placement;
 use super::retention::passed_of;
 use super::row::{GenesisRow, NodeRow, frontier_key, version_key};
 use super::transparency::log_key::LogKeyRow;
-use super::{EpochRow, ReturnedRow, SuspensionRow};
+use super::{EpochRow, ReinstatedRow, SuspensionRow};
 use crate::invariant::Invariant as Rule;
-use crate::invariant::checks::{Pass, Unchecked, beside, is_there, part};
+use crate::invariant::checks::{Pass, Unchecked, part, related_row, row_exists};
 use crate::{CLUSTER_VERSION, StateView, table};
 
 /// Two country codes and a hash.
@@ -36,15 +36,15 @@ pub(crate) fn check_row(
     match table {
         table::GENESIS => genesis(pass, view, value)?,
         table::NODE => node(pass, key, value)?,
-        table::PLACE_EVENT => log::place_event(pass, view, key, value)?,
-        table::PLACES => log::places(pass, view, value)?,
+        table::RESIDENCY_ENTRY => log::residency_entry(pass, view, key, value)?,
+        table::RESIDENCY => log::residency(pass, view, value)?,
         table::CLAIMS if value.len() != CLAIMS_BYTES => return Err(Unchecked::Malformed),
         table::SUSPENSION => suspension(pass, view, key, value)?,
-        table::VERDICT => verdict(pass, view, key, value)?,
+        table::APPROVAL => approval(pass, view, key, value)?,
         table::SITE => drop(coordinates_of(value)?),
-        table::MEASURED => log::measured(pass, view, key, value)?,
+        table::ROUND_TRIPS => log::round_trips(pass, view, key, value)?,
         table::READS | table::NEWEST_TENANT => drop(index_of(value)?),
-        table::DISTANCE_LIMIT | table::FREE_OF => drop(index_of(value)?),
+        table::DISTANCE_LIMIT | table::SAFE_FROM => drop(index_of(value)?),
         table::VERSION => version(pass, value)?,
         table::PLACEMENT => drop(placement::decode(value)?),
         table::EVENT => log::leaf(pass, view, u64::from_be_bytes(part(key, 0)?), value)?,
@@ -73,11 +73,11 @@ pub(crate) fn check_row(
         table::EXPAND => keys::expand(pass, view, key)?,
         table::REKEYED => keys::rekeyed(pass, view, key)?,
         table::KEY_OF_ERASURE => keys::of_erasure(pass, view, key)?,
-        table::UNDER_WAY => keys::under_way(pass, view, key)?,
-        table::ASKED_AGAIN => keys::asked_again(pass, view, key, value)?,
-        table::RETURNED => drop(ReturnedRow::decode(value)?),
+        table::IN_PROGRESS => keys::in_progress(pass, view, key)?,
+        table::SUPERSEDED => keys::superseded(pass, view, key, value)?,
+        table::REINSTATED => drop(ReinstatedRow::decode(value)?),
         table::ROTATION => drop(RotationRow::decode(value)?),
-        table::REPLACING => drop(ReplacingRow::decode(value)?),
+        table::FULL_REKEY => drop(FullRekeyRow::decode(value)?),
         table::DESTROYED => keys::destroyed(pass, view, key)?,
         table::ROOT => epochs::root(pass, view, key, value)?,
         table::EXPORT => epochs::export(pass, view, value)?,
@@ -85,28 +85,28 @@ pub(crate) fn check_row(
         table::RECOVERY => recovery(pass, view, key)?,
         table::RETENTION => retention::rule(pass, view, key, value)?,
         table::BUCKET => retention::bucket(pass, view, key)?,
-        table::PASSED => drop(passed_of(value)?),
-        table::DEAD => purging::dead(pass, view, key, value)?,
+        table::TIME_PASSED => drop(passed_of(value)?),
+        table::ERASED_SEQ => purging::erased(pass, view, key, value)?,
         table::UNPURGED => purging::unpurged(pass, view, key)?,
-        table::FILES => purging::files(pass, view, key, value)?,
+        table::PURGE_STATUS => purging::files(pass, view, key, value)?,
         // Encrypted pages cannot be checked. The other tables have empty or unstructured values.
         table::PAGE | table::SEAL | table::DOCUMENT | table::SINK | table::CLAIMS | table::TRANSFER => {}
         _ => return Err(Unchecked::Malformed),
     }
     // Only staged pages can exist before genesis.
     if table != table::STAGED_PAGE {
-        pass.expect(is_there(view, &GenesisRow::key())?, Rule::GenesisWhole);
+        pass.expect(row_exists(view, &GenesisRow::key())?, Rule::GenesisWhole);
     }
     Ok(())
 }
 
 fn genesis(pass: &mut Pass, view: &dyn StateView, value: &[u8]) -> Result<(), Unchecked> {
     GenesisRow::decode(value)?;
-    let whole = is_there(view, &EpochRow::key())?
-        && is_there(view, &version_key())?
-        && is_there(view, &placement::policy_key())?
-        && is_there(view, &frontier_key())?;
-    pass.expect(whole, Rule::GenesisWhole);
+    let is_complete = row_exists(view, &EpochRow::key())?
+        && row_exists(view, &version_key())?
+        && row_exists(view, &placement::policy_key())?
+        && row_exists(view, &frontier_key())?;
+    pass.expect(is_complete, Rule::GenesisWhole);
     Ok(())
 }
 
@@ -114,37 +114,37 @@ fn node(pass: &mut Pass, key: &[u8], value: &[u8]) -> Result<(), Unchecked> {
     let row = NodeRow::decode(value)?;
     pass.expect(
         row.id == NodeId(u64::from_be_bytes(part(key, 0)?)),
-        Rule::NodesFiled,
+        Rule::NodesStored,
     );
     Ok(())
 }
 
 fn suspension(pass: &mut Pass, view: &dyn StateView, key: &[u8], value: &[u8]) -> Result<(), Unchecked> {
     SuspensionRow::decode(value)?;
-    let node = beside(view, &NodeRow::key(SuspensionRow::node_of(key)?), NodeRow::decode)?;
+    let node = related_row(view, &NodeRow::key(SuspensionRow::node_of(key)?), NodeRow::decode)?;
     pass.expect(
         node.is_some_and(|node| node.state.is_admitted()),
-        Rule::NodesFiled,
+        Rule::NodesStored,
     );
     Ok(())
 }
 
 /// Checks that the approver is admitted and the candidate is not yet a node.
-fn verdict(pass: &mut Pass, view: &dyn StateView, key: &[u8], value: &[u8]) -> Result<(), Unchecked> {
-    VerdictRow::decode(value)?;
+fn approval(pass: &mut Pass, view: &dyn StateView, key: &[u8], value: &[u8]) -> Result<(), Unchecked> {
+    ApprovalRow::decode(value)?;
     let row = |at| {
         let node = NodeId(u64::from_be_bytes(part(key, at)?));
-        Ok::<_, Unchecked>(beside(view, &NodeRow::key(node), NodeRow::decode)?)
+        Ok::<_, Unchecked>(related_row(view, &NodeRow::key(node), NodeRow::decode)?)
     };
-    let (judge, candidate) = (row(0)?, row(8)?);
-    let is_judge = judge.is_some_and(|judge| judge.state.is_admitted());
-    pass.expect(is_judge && candidate.is_none(), Rule::NodesFiled);
+    let (approver, candidate) = (row(0)?, row(8)?);
+    let is_approver = approver.is_some_and(|approver| approver.state.is_admitted());
+    pass.expect(is_approver && candidate.is_none(), Rule::NodesStored);
     Ok(())
 }
 
 fn recovery(pass: &mut Pass, view: &dyn StateView, key: &[u8]) -> Result<(), Unchecked> {
     let node = NodeId(u64::from_be_bytes(part(key, 0)?));
-    pass.expect(is_there(view, &NodeRow::key(node))?, Rule::NodesFiled);
+    pass.expect(row_exists(view, &NodeRow::key(node))?, Rule::NodesStored);
     Ok(())
 }
 
@@ -157,5 +157,5 @@ fn version(pass: &mut Pass, value: &[u8]) -> Result<(), Unchecked> {
 }
 
 fn epoch_row(view: &dyn StateView) -> Result<Option<EpochRow>, Unchecked> {
-    Ok(beside(view, &EpochRow::key(), EpochRow::decode)?)
+    Ok(related_row(view, &EpochRow::key(), EpochRow::decode)?)
 }

@@ -4,27 +4,32 @@ use eunoe_types::{ErasureId, NodeId};
 
 use super::super::row::{KeyState, KeyStateRow, NodeRow};
 use crate::StateView;
-use crate::control::erasure::purge::{FilesRow, dead_count, dead_key};
+use crate::control::erasure::purge::{PurgeStatusRow, erased_count, erased_seq_key};
 use crate::control::erasure::row::{ErasureRow, kid_of};
 use crate::invariant::Invariant as Rule;
-use crate::invariant::checks::{Pass, Unchecked, beside, is_there, part};
+use crate::invariant::checks::{Pass, Unchecked, part, related_row, row_exists};
 
-pub(super) fn dead(pass: &mut Pass, view: &dyn StateView, key: &[u8], value: &[u8]) -> Result<(), Unchecked> {
+pub(super) fn erased(
+    pass: &mut Pass,
+    view: &dyn StateView,
+    key: &[u8],
+    value: &[u8],
+) -> Result<(), Unchecked> {
     let (number, kid) = (u64::from_be_bytes(part(key, 0)?), kid_of(value)?);
-    let state = beside(view, &KeyStateRow::key(&kid), KeyStateRow::decode)?.map(|row| row.state);
-    let follows = number == 1 || is_there(view, &dead_key(number.wrapping_sub(1)))?;
+    let state = related_row(view, &KeyStateRow::key(&kid), KeyStateRow::decode)?.map(|row| row.state);
+    let follows = number == 1 || row_exists(view, &erased_seq_key(number.wrapping_sub(1)))?;
     pass.expect(
         follows && matches!(state, Some(KeyState::Erased { .. })),
-        Rule::DeadListed,
+        Rule::ErasedListed,
     );
     Ok(())
 }
 
 pub(super) fn unpurged(pass: &mut Pass, view: &dyn StateView, key: &[u8]) -> Result<(), Unchecked> {
     let (number, id) = (u64::from_be_bytes(part(key, 0)?), ErasureId(part(key, 8)?));
-    let row = beside(view, &ErasureRow::key(&id), ErasureRow::decode)?;
-    let waits = row.is_some_and(|row| row.dead == number && row.purged.is_none() && row.is_rekeyed());
-    pass.expect(waits, Rule::DeadListed);
+    let row = related_row(view, &ErasureRow::key(&id), ErasureRow::decode)?;
+    let waits = row.is_some_and(|row| row.last_erased == number && row.purged.is_none() && row.is_rekeyed());
+    pass.expect(waits, Rule::ErasedListed);
     Ok(())
 }
 
@@ -34,9 +39,9 @@ pub(super) fn files(
     key: &[u8],
     value: &[u8],
 ) -> Result<(), Unchecked> {
-    let row = FilesRow::decode(value)?;
-    let known = is_there(view, &NodeRow::key(NodeId(u64::from_be_bytes(part(key, 0)?))))?;
-    let could_be = row.settled <= row.clean && row.clean <= dead_count(view)?;
-    pass.expect(known && could_be, Rule::DeadListed);
+    let row = PurgeStatusRow::decode(value)?;
+    let known = row_exists(view, &NodeRow::key(NodeId(u64::from_be_bytes(part(key, 0)?))))?;
+    let is_plausible = row.settled <= row.clean && row.clean <= erased_count(view)?;
+    pass.expect(known && is_plausible, Rule::ErasedListed);
     Ok(())
 }

@@ -33,7 +33,7 @@ pub struct NewKey<'a> {
     /// which could give two keys the same name.
     pub epoch: u64,
     /// The reinstatement count when it was prepared. A key reinstated since then may have the same name.
-    pub returns: u64,
+    pub reinstatements: u64,
     /// For a bucket key: the bucket's class and day.
     pub bucket: Option<Bucket>,
     /// Its encrypted record and index row.
@@ -78,7 +78,7 @@ impl<'a> NewKey<'a> {
             Some(parent) => e.u8(1).fixed(parent.as_bytes()),
         };
         e.fixed(&self.commit).fixed(&self.key_commit);
-        e.varint(self.epoch).varint(self.returns);
+        e.varint(self.epoch).varint(self.reinstatements);
         encode_bucket(e, self.bucket);
         e.varint(self.rows.len() as u64);
         self.rows.iter().for_each(|row| {
@@ -97,7 +97,7 @@ impl<'a> NewKey<'a> {
             commit: d.array()?,
             key_commit: d.array()?,
             epoch: d.varint()?,
-            returns: d.varint()?,
+            reinstatements: d.varint()?,
             bucket: optional_bucket(d)?,
             rows: d.list(ROWS_OF_KEY_MAX, |d| {
                 Ok(NewRow {

@@ -8,7 +8,7 @@ use eunoe_evidence::Statement;
 use eunoe_types::{DecodeError, Decoder, Encoder, Fault, NodeId, TimeMs};
 
 use super::recovery::recovery_holders;
-use crate::control::custody::attestation::{Word, signature};
+use crate::control::custody::attestation::{NodeAttestation, signature};
 use crate::control::query::{admitted, cluster_version, node};
 use crate::control::transparency::event::Event;
 use crate::placement::SITE_BYTES_MAX;
@@ -16,7 +16,7 @@ use crate::{FORMAT, StateView, VERSION_4, known_format, table};
 
 /// A node's attestation that the certificate of a joining node is valid.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Judged {
+pub struct NodeApproval {
     /// The approver.
     pub node: NodeId,
     /// The node id in the certificate.
@@ -35,7 +35,7 @@ pub struct Judged {
 
 /// A stored approval of a joining node.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct VerdictRow {
+pub(crate) struct ApprovalRow {
     pub(crate) spki_sha256: [u8; 32],
     pub(crate) site: String,
     pub(crate) time: TimeMs,
@@ -48,7 +48,7 @@ fn site(d: &mut Decoder<'_>) -> Result<String, DecodeError> {
     }
 }
 
-impl Judged {
+impl NodeApproval {
     pub(crate) fn encode(&self, e: &mut Encoder) {
         e.varint(self.node.0).varint(self.candidate.0);
         e.fixed(&self.certificate).fixed(&self.spki_sha256);
@@ -68,10 +68,10 @@ impl Judged {
     }
 }
 
-impl Word for Judged {
+impl NodeAttestation for NodeApproval {
     signature!();
 
-    fn speaker(&self) -> NodeId {
+    fn signer(&self) -> NodeId {
         self.node
     }
 
@@ -86,23 +86,26 @@ impl Word for Judged {
             .number("node", self.node.0);
         let event = event.signed(signature).text("site", &self.site);
         let event = event.bytes("spki_sha256", &self.spki_sha256);
-        event.of(self.statement()).number("time", self.time.0).finish()
+        event
+            .statement_type(self.statement())
+            .number("time", self.time.0)
+            .finish()
     }
 }
 
-impl VerdictRow {
-    pub(crate) fn key(judge: NodeId, candidate: NodeId) -> Vec<u8> {
+impl ApprovalRow {
+    pub(crate) fn key(approver: NodeId, candidate: NodeId) -> Vec<u8> {
         table::key(
-            table::VERDICT,
-            &[&judge.0.to_be_bytes(), &candidate.0.to_be_bytes()],
+            table::APPROVAL,
+            &[&approver.0.to_be_bytes(), &candidate.0.to_be_bytes()],
         )
     }
 
     /// Whether the approval is for this key and site, and at most `max_age_ms` old. An approval that a wrong
     /// clock dated in the future is treated like an old one.
-    pub(crate) fn is_of(&self, (key, site): (&[u8; 32], &str), time: TimeMs, most_ms: u64) -> bool {
-        let is_young = time.0.abs_diff(self.time.0) <= most_ms;
-        is_young && (&self.spki_sha256, &*self.site) == (key, site)
+    pub(crate) fn matches(&self, (key, site): (&[u8; 32], &str), time: TimeMs, max_age_ms: u64) -> bool {
+        let is_recent = time.0.abs_diff(self.time.0) <= max_age_ms;
+        is_recent && (&self.spki_sha256, &*self.site) == (key, site)
     }
 
     pub(crate) fn encode(&self) -> Vec<u8> {
@@ -127,7 +130,7 @@ impl VerdictRow {
 
 /// Returns the nodes, including suspended ones, of which a majority must approve a new node's certificate.
 /// Returns `None` if no approval is required: before [`VERSION_4`], or for a known node.
-pub fn judges(view: &dyn StateView, candidate: NodeId) -> Result<Option<Vec<NodeId>>, Fault> {
+pub fn approvers(view: &dyn StateView, candidate: NodeId) -> Result<Option<Vec<NodeId>>, Fault> {
     if cluster_version(view)? < Some(VERSION_4) || node(view, candidate)?.is_some() {
         return Ok(None);
     }

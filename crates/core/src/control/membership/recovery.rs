@@ -14,7 +14,7 @@ pub(super) fn key(node: NodeId) -> Vec<u8> {
 }
 
 /// Whether a node is a recovery holder.
-pub(crate) fn is_one(txn: &Txn<'_>, node: NodeId) -> Result<bool, Fault> {
+pub(crate) fn is_recovery_holder(txn: &Txn<'_>, node: NodeId) -> Result<bool, Fault> {
     txn.contains(&key(node))
 }
 

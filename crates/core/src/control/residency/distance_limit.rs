@@ -8,7 +8,7 @@
 use eunoe_evidence::reach_km;
 use eunoe_types::{DecodeError, Decoder, Encoder, Fault, TimeMs};
 
-use super::latency::Answered;
+use super::latency::PeerLatency;
 use crate::control::query::index_of;
 use crate::state_view::decoded;
 use crate::{StateView, table};
@@ -35,7 +35,7 @@ impl LimitDistance {
     }
 }
 
-impl Answered {
+impl PeerLatency {
     /// Whether this shows that the peer's data is within `km` kilometres. A proof of its key alone is not
     /// enough, because the key could be anywhere.
     pub fn shows_within(&self, km: u64) -> bool {

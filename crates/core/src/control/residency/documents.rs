@@ -17,7 +17,7 @@ pub enum DocumentKind {
 
 /// Records a document about a node's location.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Vouch {
+pub struct RecordDocument {
     /// The node.
     pub node: NodeId,
     /// The document's source.
@@ -35,15 +35,15 @@ impl DocumentKind {
         (3, "hardware", Self::Hardware),
     ];
 
-    pub(crate) fn known(self) -> (u8, &'static str) {
+    pub(crate) fn tag_and_name(self) -> (u8, &'static str) {
         let found = Self::ALL.iter().find(|(_, _, kind)| *kind == self);
         found.map_or((0, ""), |(tag, name, _)| (*tag, *name))
     }
 }
 
-impl Vouch {
+impl RecordDocument {
     pub(crate) fn encode(&self, e: &mut Encoder) {
-        e.varint(self.node.0).u8(self.kind.known().0);
+        e.varint(self.node.0).u8(self.kind.tag_and_name().0);
         e.fixed(&self.evidence).varint(self.time.0);
     }
 

@@ -15,15 +15,15 @@ use crate::{StateView, table};
 const COUNTRIES_MAX: usize = 300;
 /// Read counts are published in multiples of this. A smaller count, or a smaller difference between two
 /// summaries, could belong to one person.
-const READS_TOLD: u64 = 100;
+const READS_GRANULARITY: u64 = 100;
 /// Placeholder for reads whose client named no country.
 pub(super) const UNNAMED: &str = "none";
 
 /// A command about egress from the cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Outside {
+pub enum EgressCommand {
     /// Records an external sink.
-    Sink(NoteSink),
+    Sink(RecordSink),
     /// Records the legal basis for reads from a country that the placement policy does not allow.
     Transfer(RecordTransfer),
     /// Adds read counts by country.
@@ -41,7 +41,7 @@ pub enum SinkKind {
 
 /// Records that a node sends data to an external sink.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct NoteSink {
+pub struct RecordSink {
     /// The kind of sink.
     pub kind: SinkKind,
     /// The sink's site.
@@ -105,7 +105,7 @@ pub(super) fn code(country: Option<Country>) -> &'static str {
     country.map_or("", Country::code)
 }
 
-impl Outside {
+impl EgressCommand {
     pub(crate) fn encode(&self, e: &mut Encoder) {
         match self {
             Self::Sink(new) => {
@@ -124,9 +124,9 @@ impl Outside {
                 e.u8(2).text(new.country.code()).u8(instrument);
                 e.fixed(&new.evidence).varint(new.time.0);
             }
-            Self::Reads(said) => {
-                e.u8(3).varint(said.node.0).varint(said.reads.len() as u64);
-                for (country, count) in &said.reads {
+            Self::Reads(report) => {
+                e.u8(3).varint(report.node.0).varint(report.reads.len() as u64);
+                for (country, count) in &report.reads {
                     e.text(code(*country)).varint(*count);
                 }
             }
@@ -135,7 +135,7 @@ impl Outside {
 
     pub(crate) fn decode(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
         Ok(match d.u8()? {
-            1 => Self::Sink(NoteSink {
+            1 => Self::Sink(RecordSink {
                 kind: match d.u8()? {
                     1 => SinkKind::Vault,
                     2 => SinkKind::Telemetry,
@@ -160,7 +160,7 @@ impl Outside {
             }),
             3 => Self::Reads(CountReads {
                 node: NodeId(d.varint()?),
-                reads: d.list(COUNTRIES_MAX, |d| Ok((named(d.text()?)?, d.varint()?)))?,
+                reads: d.list(COUNTRIES_MAX, |d| Ok((parse_country(d.text()?)?, d.varint()?)))?,
             }),
             unknown => return Err(DecodeError::UnknownTag(unknown)),
         })
@@ -168,7 +168,7 @@ impl Outside {
 }
 
 /// Parses a country code. The empty string is `None`.
-fn named(code: &str) -> Result<Option<Country>, DecodeError> {
+fn parse_country(code: &str) -> Result<Option<Country>, DecodeError> {
     match code {
         "" => Ok(None),
         code => Country::from_code(code).map(Some).ok_or(DecodeError::Range),
@@ -176,7 +176,7 @@ fn named(code: &str) -> Result<Option<Country>, DecodeError> {
 }
 
 /// Whether the transparency log records a sink of this kind at a site.
-pub fn knows_sink(view: &dyn StateView, kind: SinkKind, site: &str) -> Result<bool, Fault> {
+pub fn is_sink_recorded(view: &dyn StateView, kind: SinkKind, site: &str) -> Result<bool, Fault> {
     Ok(view.get(&sink_key(kind.name(), site))?.is_some())
 }
 
@@ -191,7 +191,7 @@ pub fn transfers(view: &dyn StateView) -> Result<Vec<Country>, Fault> {
 /// Extracts the country from the row key of a per-country table.
 fn country_of(key: &[u8]) -> Result<Option<Country>, DecodeError> {
     let code = key.get(1..).and_then(|code| std::str::from_utf8(code).ok());
-    named(code.ok_or(DecodeError::Range)?)
+    parse_country(code.ok_or(DecodeError::Range)?)
 }
 
 /// Returns the read counts by country, rounded down to hundreds.
@@ -199,9 +199,9 @@ pub(super) fn reads(view: &dyn StateView) -> Result<Vec<(&'static str, u64)>, Fa
     let mut reads = Vec::new();
     for (key, value) in prefixed(view, &[table::READS], COUNTRIES_MAX)? {
         let (country, count) = (country_of(&key)?, index_of(&value)?);
-        let told = count - count % READS_TOLD;
-        if told > 0 {
-            reads.push((country.map_or(UNNAMED, Country::code), told));
+        let rounded = count - count % READS_GRANULARITY;
+        if rounded > 0 {
+            reads.push((country.map_or(UNNAMED, Country::code), rounded));
         }
     }
     Ok(reads)

@@ -13,7 +13,7 @@ use crate::{FORMAT, StateView, known_format, table};
 
 /// Maximum number of residency entries in a report, which must contain all of them. Nothing stops the
 /// transparency log from exceeding this, so operators are warned in advance.
-pub const PLACES_MAX: usize = RESIDENCY_ENTRIES_MAX;
+pub const RESIDENCY_REPORT_ENTRIES_MAX: usize = RESIDENCY_ENTRIES_MAX;
 
 /// Declares the jurisdictions of a node, in addition to its site.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -62,7 +62,7 @@ pub(super) fn country(d: &mut Decoder<'_>) -> Result<Country, DecodeError> {
 
 /// The Merkle tree of residency entries, and its latest summary.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct PlacesRow {
+pub(crate) struct ResidencyRow {
     pub(crate) tree: Frontier,
     pub(crate) summary: Option<Summary>,
 }
@@ -79,9 +79,9 @@ pub(crate) struct Summary {
     pub(crate) measured: Vec<u64>,
 }
 
-impl PlacesRow {
+impl ResidencyRow {
     pub(crate) fn key() -> Vec<u8> {
-        table::key(table::PLACES, &[])
+        table::key(table::RESIDENCY, &[])
     }
 
     pub(crate) fn encode(&self) -> Vec<u8> {
@@ -118,8 +118,8 @@ impl PlacesRow {
     }
 }
 
-pub(crate) fn place_event_key(number: u64) -> Vec<u8> {
-    table::key(table::PLACE_EVENT, &[&number.to_be_bytes()])
+pub(crate) fn residency_entry_key(number: u64) -> Vec<u8> {
+    table::key(table::RESIDENCY_ENTRY, &[&number.to_be_bytes()])
 }
 
 pub(super) fn sink_key(kind: &str, site: &str) -> Vec<u8> {
@@ -128,7 +128,7 @@ pub(super) fn sink_key(kind: &str, site: &str) -> Vec<u8> {
 
 /// The residency entries and their summary.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Places {
+pub struct ResidencyEntries {
     /// Total number of entries.
     pub count: u64,
     /// Leaf indexes of the first [`RESIDENCY_REPORT_ENTRIES_MAX`] entries, in log order.
@@ -140,23 +140,23 @@ pub struct Places {
 }
 
 /// Returns the number of residency entries.
-pub fn place_count(view: &dyn StateView) -> Result<u64, Fault> {
-    let row = decoded(view, &PlacesRow::key(), PlacesRow::decode)?;
+pub fn residency_entry_count(view: &dyn StateView) -> Result<u64, Fault> {
+    let row = decoded(view, &ResidencyRow::key(), ResidencyRow::decode)?;
     Ok(row.map_or(0, |row| row.tree.size()))
 }
 
 /// Returns the entries covered by the latest summary, or `None` if there is no summary yet.
-pub fn summed_places(view: &dyn StateView) -> Result<Option<Places>, Fault> {
-    let row = decoded(view, &PlacesRow::key(), PlacesRow::decode)?;
+pub fn summarised_residency(view: &dyn StateView) -> Result<Option<ResidencyEntries>, Fault> {
+    let row = decoded(view, &ResidencyRow::key(), ResidencyRow::decode)?;
     let Some(summary) = row.and_then(|row| row.summary) else {
         return Ok(None);
     };
     let count = usize::try_from(summary.size)
         .unwrap_or(usize::MAX)
-        .min(PLACES_MAX);
-    let rows = crate::control::scan::prefixed(view, &[table::PLACE_EVENT], count)?;
+        .min(RESIDENCY_REPORT_ENTRIES_MAX);
+    let rows = crate::control::scan::prefixed(view, &[table::RESIDENCY_ENTRY], count)?;
     let entries = rows.iter().map(|(_, index)| index_of(index));
-    Ok(Some(Places {
+    Ok(Some(ResidencyEntries {
         count: summary.size,
         entries: entries.collect::<Result<_, DecodeError>>()?,
         measured: summary.measured,

@@ -9,7 +9,7 @@ use eunoe_evidence::{Coordinates, Object, Statement};
 use eunoe_merkle::{Hash, leaf_hash, root_of};
 use eunoe_types::{DecodeError, Decoder, Encoder, Fault, NodeId, TimeMs, limits};
 
-use crate::control::custody::attestation::{Word, signature};
+use crate::control::custody::attestation::{NodeAttestation, signature};
 use crate::control::query::index_of;
 use crate::control::transparency::event::Event;
 use crate::control::transparency::query::event;
@@ -35,7 +35,7 @@ pub struct RecordSite {
 
 /// Round-trip times to one peer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Answered {
+pub struct PeerLatency {
     /// The peer.
     pub peer: NodeId,
     /// Microseconds until the peer proved possession of its key.
@@ -50,7 +50,7 @@ pub struct RoundTrips {
     /// The measuring node.
     pub node: NodeId,
     /// The peers that replied, with their round-trip times.
-    pub answers: Vec<Answered>,
+    pub answers: Vec<PeerLatency>,
     /// Time on the node's clock.
     pub time: TimeMs,
     /// The node's signature.
@@ -80,7 +80,7 @@ impl RecordSite {
     }
 }
 
-impl Answered {
+impl PeerLatency {
     fn data_us(&self) -> u64 {
         self.data_micros.map_or(0, NonZeroU64::get)
     }
@@ -107,17 +107,17 @@ impl RoundTrips {
     pub(crate) fn decode(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
         Ok(Self {
             node: NodeId(d.varint()?),
-            answers: d.list(limits::HOLDERS_MAX, Answered::decode)?,
+            answers: d.list(limits::HOLDERS_MAX, PeerLatency::decode)?,
             time: TimeMs(d.varint()?),
             signature: d.array()?,
         })
     }
 }
 
-impl Word for RoundTrips {
+impl NodeAttestation for RoundTrips {
     signature!();
 
-    fn speaker(&self) -> NodeId {
+    fn signer(&self) -> NodeId {
         self.node
     }
 
@@ -126,13 +126,13 @@ impl Word for RoundTrips {
     }
 
     fn leaf(&self, signature: Option<&[u8; 64]>) -> Vec<u8> {
-        let numbers = |of: fn(&Answered) -> u64| self.answers.iter().map(of).collect::<Vec<u64>>();
+        let numbers = |of: fn(&PeerLatency) -> u64| self.answers.iter().map(of).collect::<Vec<u64>>();
         let event = Event::new()
-            .numbers("data", &numbers(Answered::data_us))
+            .numbers("data", &numbers(PeerLatency::data_us))
             .numbers("micros", &numbers(|answer| answer.micros))
             .number("node", self.node.0)
             .numbers("peers", &numbers(|answer| answer.peer.0));
-        let event = event.signed(signature).of(self.statement());
+        let event = event.signed(signature).statement_type(self.statement());
         event.number("time", self.time.0).finish()
     }
 }
@@ -152,38 +152,41 @@ pub fn coordinates(view: &dyn StateView, site: &str) -> Result<Option<Coordinate
     decoded(view, &site_key(site), coordinates_of)
 }
 
-pub(super) fn measured_key(node: NodeId) -> Vec<u8> {
-    table::key(table::MEASURED, &[&node.0.to_be_bytes()])
+pub(super) fn round_trips_key(node: NodeId) -> Vec<u8> {
+    table::key(table::ROUND_TRIPS, &[&node.0.to_be_bytes()])
 }
 
 /// Returns the leaf index of each node's latest attestation, ordered by node id.
-pub(super) fn words(view: &dyn StateView) -> Result<Vec<u64>, Fault> {
-    let rows = crate::control::scan::prefixed(view, &[table::MEASURED], limits::HOLDERS_MAX)?;
+pub(super) fn attestation_indexes(view: &dyn StateView) -> Result<Vec<u64>, Fault> {
+    let rows = crate::control::scan::prefixed(view, &[table::ROUND_TRIPS], limits::HOLDERS_MAX)?;
     let indexes = rows.iter().map(|(_, index)| index_of(index));
     Ok(indexes.collect::<Result<_, DecodeError>>()?)
 }
 
 /// Parses the attestation at a leaf index.
-pub(super) fn word(view: &dyn StateView, index: u64) -> Result<(NodeId, Vec<Answered>), Fault> {
+pub(super) fn attestation_at(view: &dyn StateView, index: u64) -> Result<(NodeId, Vec<PeerLatency>), Fault> {
     let malformed = |_| Fault::broken("a node's attestation in the transparency log is malformed");
     let leaf = event(view, index)?.ok_or_else(|| Fault::broken(MISSING))?;
-    let said = Object::parse(&leaf).map_err(malformed)?;
-    let numbers = |name| said.numbers(name).map_err(malformed);
+    let object = Object::parse(&leaf).map_err(malformed)?;
+    let numbers = |name| object.numbers(name).map_err(malformed);
     let answers = (numbers("peers")?.into_iter())
         .zip(numbers("micros")?)
         .zip(numbers("data")?);
-    let answers = answers.map(|((peer, micros), data)| Answered {
+    let answers = answers.map(|((peer, micros), data)| PeerLatency {
         peer: NodeId(peer),
         micros,
         data_micros: NonZeroU64::new(data),
     });
-    Ok((NodeId(said.number("node").map_err(malformed)?), answers.collect()))
+    Ok((
+        NodeId(object.number("node").map_err(malformed)?),
+        answers.collect(),
+    ))
 }
 
 /// Returns the root of a Merkle tree over only these attestations.
-pub(super) fn root(view: &dyn StateView, words: &[u64]) -> Result<Hash, Fault> {
+pub(super) fn root(view: &dyn StateView, indexes: &[u64]) -> Result<Hash, Fault> {
     let missing = || Fault::broken(MISSING);
     let hash = |index: &u64| Ok(leaf_hash(&event(view, *index)?.ok_or_else(missing)?));
-    let hashes = words.iter().map(hash).collect::<Result<Vec<_>, Fault>>()?;
+    let hashes = indexes.iter().map(hash).collect::<Result<Vec<_>, Fault>>()?;
     Ok(root_of(hashes))
 }

@@ -32,21 +32,25 @@ pub fn placement_policy(view: &dyn StateView) -> Result<Option<Policy>, Fault> {
 }
 
 /// Checks that the cluster's policy allows a site, either of a node or of external storage.
-pub(crate) fn judge_place(txn: &Txn<'_>, site: &str, time: TimeMs) -> Result<Result<(), Rejection>, Fault> {
-    let Some(begun) = genesis(txn)? else {
+pub(crate) fn check_site(txn: &Txn<'_>, site: &str, time: TimeMs) -> Result<Result<(), Rejection>, Fault> {
+    let Some(genesis_row) = genesis(txn)? else {
         return Ok(Err(Rejection::NoGenesis));
     };
     let Some(policy) = txn.get(&policy_key())? else {
         return Err(Fault::broken("the realm has no placement policy"));
     };
-    Ok(judge(decode(&policy)?, site, time.max(begun.created)))
+    Ok(check_policy(
+        decode(&policy)?,
+        site,
+        time.max(genesis_row.created),
+    ))
 }
 
-pub(crate) fn judge(policy: Policy, place: &str, time: TimeMs) -> Result<(), Rejection> {
-    match Site::parse(place) {
-        Ok(site) if site.as_str() == place => {
+pub(crate) fn check_policy(policy: Policy, text: &str, time: TimeMs) -> Result<(), Rejection> {
+    match Site::parse(text) {
+        Ok(site) if site.as_str() == text => {
             let is_allowed = allows_in_apply(policy, &site, time.day());
-            is_allowed.then_some(()).ok_or(Rejection::SiteOutside)
+            is_allowed.then_some(()).ok_or(Rejection::SiteNotAllowed)
         }
         Ok(_) | Err(_) => Err(Rejection::SiteMalformed),
     }

@@ -2,7 +2,7 @@
 
 use eunoe_types::{Fault, KeyKind, Kid, LogPosition, NodeId, RequesterMac, RetentionClass, TimeMs, limits};
 
-use super::command::{Expire, Expired, PutRetention};
+use super::command::{Expire, KeyToExpire, PutRetention};
 use super::query::time_passed;
 use super::query::{newest_time, retention, retention_periods};
 use super::row::{DEFAULT_CLASS, RetentionRow, passed_key};
@@ -23,20 +23,20 @@ pub(crate) fn put(txn: &mut Txn<'_>, new: &PutRetention<'_>) -> Result<Answer, F
     if !lookup::is_in_use(txn, new.tenant)? {
         return Ok(Err(Rejection::NoSuchKey));
     }
-    let Some((class, version, present)) = find(txn, &new.tenant, new.name)? else {
+    let Some((class, version, current)) = find(txn, &new.tenant, new.name)? else {
         return Ok(Err(Rejection::TooManyRules));
     };
-    if version > 0 && present.as_ref().is_some_and(|row| row.periods == new.periods) {
+    if version > 0 && current.as_ref().is_some_and(|row| row.periods == new.periods) {
         // A retry after a lost reply.
         return Ok(Ok(Reply::Done));
     }
     if new.after.is_some_and(|after| after != version) {
-        return Ok(Err(Rejection::OtherVersion));
+        return Ok(Err(Rejection::RuleVersionMismatch));
     }
     if version == limits::RETENTION_VERSIONS_MAX {
         return Ok(Err(Rejection::TooManyRules));
     }
-    if note_passed(txn, &new.clocks)?.is_none() {
+    if advance_time(txn, &new.clocks)?.is_none() {
         return Ok(Err(Rejection::TooFewClocks));
     }
     // Clocks may have gone back since the last command. The one-day grace period counts from the later time.
@@ -46,7 +46,7 @@ pub(crate) fn put(txn: &mut Txn<'_>, new: &PutRetention<'_>) -> Result<Answer, F
         name: new.name.to_owned(),
         periods: new.periods,
         // A new class has no data that its first rule could expire too early.
-        former: present.map_or(new.periods, |row| row.periods_at(now)),
+        former: current.map_or(new.periods, |row| row.periods_at(now)),
         time: now,
         leaf,
     };
@@ -72,20 +72,20 @@ fn record(
         .number("message_days", new.periods.message_days.into())
         .text("t", "eunoe/retention@v1")
         .number("version", version.into())
-        .record_of_key(txn)
+        .record_key_event(txn)
 }
 
 /// A class, the version of its rule, and the rule itself unless the class is new.
-type Found = (RetentionClass, u32, Option<RetentionRow>);
+type ClassLookup = (RetentionClass, u32, Option<RetentionRow>);
 
 /// Returns the class with this name, or else an unused one. Returns `None` if all are in use.
-fn find(txn: &Txn<'_>, tenant: &Kid, name: &str) -> Result<Option<Found>, Fault> {
+fn find(txn: &Txn<'_>, tenant: &Kid, name: &str) -> Result<Option<ClassLookup>, Fault> {
     for class in (0..limits::RETENTION_CLASSES_MAX).map(RetentionClass) {
         let is_default = class == RetentionClass::default();
         match retention(txn, tenant, class)? {
             Some((version, row)) if row.name == name => return Ok(Some((class, version, Some(row)))),
             None if is_default && name == DEFAULT_CLASS => {
-                return Ok(Some((class, 0, Some(RetentionRow::of_no_rule(txn)?))));
+                return Ok(Some((class, 0, Some(RetentionRow::default_rule(txn)?))));
             }
             None if !is_default => return Ok(Some((class, 0, None))),
             Some(_) | None => {}
@@ -95,12 +95,12 @@ fn find(txn: &Txn<'_>, tenant: &Kid, name: &str) -> Result<Option<Found>, Fault>
 }
 
 /// Starts erasures of expired keys.
-pub(crate) fn expire(txn: &mut Txn<'_>, at: LogPosition, said: &Expire) -> Result<Answer, Fault> {
-    let Some(now) = note_passed(txn, &said.clocks)? else {
+pub(crate) fn expire(txn: &mut Txn<'_>, at: LogPosition, command: &Expire) -> Result<Answer, Fault> {
+    let Some(now) = advance_time(txn, &command.clocks)? else {
         return Ok(Err(Rejection::TooFewClocks));
     };
-    for key in &said.keys {
-        if let Some((tenant, class)) = whose_time_is_over(txn, key, now)? {
+    for key in &command.keys {
+        if let Some((tenant, class)) = expired_key_class(txn, key, now)? {
             let request = RequestErasure {
                 id: key.id,
                 target: key.target,
@@ -110,7 +110,7 @@ pub(crate) fn expire(txn: &mut Txn<'_>, at: LogPosition, said: &Expire) -> Resul
                 reason: REASON_RETENTION,
                 urgent: false,
                 hold_s: 0,
-                namesakes: Vec::new(),
+                same_name_keys: Vec::new(),
                 nonce: None,
                 time: now,
             };
@@ -124,7 +124,7 @@ pub(crate) fn expire(txn: &mut Txn<'_>, at: LogPosition, said: &Expire) -> Resul
 
 /// Returns the latest time that a majority of the admitted nodes' clocks have reached, and stores it if it is
 /// newer.
-fn note_passed(txn: &mut Txn<'_>, clocks: &[(NodeId, TimeMs)]) -> Result<Option<TimeMs>, Fault> {
+fn advance_time(txn: &mut Txn<'_>, clocks: &[(NodeId, TimeMs)]) -> Result<Option<TimeMs>, Fault> {
     let now = passed(txn, clocks)?;
     if let Some(now) = now
         && newest_time(txn)? < now
@@ -143,9 +143,9 @@ fn passed(txn: &Txn<'_>, clocks: &[(NodeId, TimeMs)]) -> Result<Option<TimeMs>, 
 }
 
 /// Returns the tenant and class of a key if it is active and has expired.
-fn whose_time_is_over(
+fn expired_key_class(
     txn: &Txn<'_>,
-    key: &Expired,
+    key: &KeyToExpire,
     now: TimeMs,
 ) -> Result<Option<(Kid, RetentionClass)>, Fault> {
     let row = key_state(txn, &key.target)?.filter(|row| row.state == KeyState::Active);

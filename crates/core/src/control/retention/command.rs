@@ -29,12 +29,12 @@ pub struct Expire {
     /// Clock readings of nodes. A time has passed when a majority of the admitted nodes have reached it.
     pub clocks: Vec<(NodeId, TimeMs)>,
     /// The keys.
-    pub keys: Vec<Expired>,
+    pub keys: Vec<KeyToExpire>,
 }
 
 /// An expired key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Expired {
+pub struct KeyToExpire {
     /// The id of the erasure to start.
     pub id: ErasureId,
     /// The key of a bucket, or of a conversation.
@@ -91,12 +91,12 @@ impl Expire {
     pub(in super::super) fn decode(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
         Ok(Self {
             clocks: decode_clocks(d)?,
-            keys: d.list(limits::EXPIRE_KEYS_MAX, Expired::decode)?,
+            keys: d.list(limits::EXPIRE_KEYS_MAX, KeyToExpire::decode)?,
         })
     }
 }
 
-impl Expired {
+impl KeyToExpire {
     fn encode(&self, e: &mut Encoder) {
         e.fixed(self.id.as_bytes()).fixed(self.target.as_bytes());
         match self.closed {

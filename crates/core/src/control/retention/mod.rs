@@ -9,10 +9,10 @@ mod command;
 pub(crate) mod query;
 mod row;
 
-pub use command::{Expire, Expired, PutRetention};
+pub use command::{Expire, KeyToExpire, PutRetention};
 pub(super) use query::bucket_of;
 pub use query::{
-    BucketKey, buckets, is_day_over, newest_time, next_bucket_class, retention, retention_class,
+    BucketKey, buckets, is_day_expired, newest_time, next_bucket_class, retention, retention_class,
     retention_periods, retentions,
 };
 pub use row::{DEFAULT_CLASS, RetentionRow};

@@ -48,7 +48,7 @@ pub fn newest_time(view: &dyn StateView) -> Result<TimeMs, Fault> {
 }
 
 /// Whether a tenant's bucket has expired as of [`newest_time`], even if its key still exists.
-pub fn is_day_over(view: &dyn StateView, tenant: &Kid, bucket: Bucket) -> Result<bool, Fault> {
+pub fn is_day_expired(view: &dyn StateView, tenant: &Kid, bucket: Bucket) -> Result<bool, Fault> {
     let now = newest_time(view)?;
     // The default message retention is the same in all cluster versions. This runs for every message, so it
     // avoids reading the version.
@@ -66,7 +66,7 @@ pub fn retention_periods(
 ) -> Result<RetentionPeriods, Fault> {
     let rule = match retention(view, tenant, class)? {
         Some((_, rule)) => rule,
-        None => RetentionRow::of_no_rule(view)?,
+        None => RetentionRow::default_rule(view)?,
     };
     Ok(rule.periods_at(now))
 }
@@ -82,7 +82,7 @@ pub fn retentions(
         match retention(view, tenant, class)? {
             Some((version, row)) => found.push((class, version, row)),
             None if class == RetentionClass::default() => {
-                found.push((class, 0, RetentionRow::of_no_rule(view)?));
+                found.push((class, 0, RetentionRow::default_rule(view)?));
             }
             // Class numbers have no gaps.
             None => break,

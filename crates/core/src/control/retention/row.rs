@@ -28,7 +28,7 @@ pub struct RetentionRow {
 
 impl RetentionRow {
     /// Returns the rule that applies to a class for which none was set.
-    pub fn of_no_rule(view: &dyn StateView) -> Result<Self, Fault> {
+    pub fn default_rule(view: &dyn StateView) -> Result<Self, Fault> {
         let mut periods = RetentionPeriods::DEFAULT;
         if cluster_version(view)? < Some(VERSION_3) {
             // Earlier cluster versions keep closed conversations indefinitely, and all replicas must expire
@@ -120,7 +120,7 @@ pub(crate) fn bucket_prefix(tenant: &Kid, bucket: Bucket) -> Vec<u8> {
 
 /// Row key of the latest time known to have passed.
 pub(crate) fn passed_key() -> Vec<u8> {
-    table::key(table::PASSED, &[])
+    table::key(table::TIME_PASSED, &[])
 }
 
 pub(crate) fn passed_of(value: &[u8]) -> Result<TimeMs, DecodeError> {

@@ -101,7 +101,7 @@ impl Event {
     }
 
     /// Adds the type of a signed statement.
-    pub(crate) fn of(self, statement: Statement) -> Self {
+    pub(crate) fn statement_type(self, statement: Statement) -> Self {
         self.text("t", &format!("eunoe/{}@v1", statement.role()))
     }
 
@@ -127,45 +127,45 @@ impl Event {
 
     /// Appends a cluster event, which any receipt may need, and returns its leaf index.
     pub(crate) fn record(self, txn: &mut Txn<'_>) -> Result<u64, Fault> {
-        record_of_cluster(txn, self.finish())
+        record_cluster_event(txn, self.finish())
     }
 
     /// Appends a residency entry: a cluster event about where nodes or copies of the data are, or may be,
     /// located.
-    pub(crate) fn record_of_place(self, txn: &mut Txn<'_>) -> Result<(), Fault> {
+    pub(crate) fn record_residency(self, txn: &mut Txn<'_>) -> Result<(), Fault> {
         let leaf = self.finish();
-        let index = record_of_cluster(txn, leaf.clone())?;
-        index::note(txn, index, &leaf)
+        let index = record_cluster_event(txn, leaf.clone())?;
+        index::add_entry(txn, index, &leaf)
     }
 
     /// Appends an event about one key and returns its leaf index.
-    pub(crate) fn record_of_key(self, txn: &mut Txn<'_>) -> Result<u64, Fault> {
+    pub(crate) fn record_key_event(self, txn: &mut Txn<'_>) -> Result<u64, Fault> {
         record(txn, self.finish())
     }
 }
 
-pub(crate) fn record_of_cluster(txn: &mut Txn<'_>, leaf: Vec<u8>) -> Result<u64, Fault> {
+pub(crate) fn record_cluster_event(txn: &mut Txn<'_>, leaf: Vec<u8>) -> Result<u64, Fault> {
     let index = record(txn, leaf)?;
     txn.put(cluster_event_key(index), Vec::new());
     Ok(index)
 }
 
 fn record(txn: &mut Txn<'_>, leaf: Vec<u8>) -> Result<u64, Fault> {
-    let mut appending = Appending::default();
-    let index = appending.append(txn, leaf)?;
-    appending.finish(txn);
+    let mut appender = LeafAppender::default();
+    let index = appender.append(txn, leaf)?;
+    appender.finish(txn);
     Ok(index)
 }
 
 /// Appends many leaves while reading and writing the frontier only once. No other code may append until it is
 /// finished.
 #[derive(Default)]
-pub(crate) struct Appending {
+pub(crate) struct LeafAppender {
     /// `None` before the first leaf.
     frontier: Option<Frontier>,
 }
 
-impl Appending {
+impl LeafAppender {
     /// Appends a leaf and returns its index.
     pub(crate) fn append(&mut self, txn: &mut Txn<'_>, leaf: Vec<u8>) -> Result<u64, Fault> {
         let mut frontier = match self.frontier.take() {
@@ -189,16 +189,16 @@ impl Appending {
 
 /// Whether subtree hashes of this level are stored. They are for subtrees that form a complete tile of the
 /// level below.
-pub(crate) fn is_kept_level(level: u32) -> bool {
+pub(crate) fn is_stored_level(level: u32) -> bool {
     level > 0 && level.is_multiple_of(TILE_HEIGHT)
 }
 
 /// Appends a leaf to the tree and calls `store` with the row of each subtree hash to store. These hashes let
 /// a large log serve tiles and build proofs without scanning its leaves.
-pub(crate) fn append_leaf(tree: &mut Frontier, leaf: &[u8], mut keep: impl FnMut(Vec<u8>, &Hash)) {
+pub(crate) fn append_leaf(tree: &mut Frontier, leaf: &[u8], mut store: impl FnMut(Vec<u8>, &Hash)) {
     tree.append_and_tell(leaf_hash(leaf), |level, index, hash| {
-        if is_kept_level(level) {
-            keep(log_tree_key(level, index), hash);
+        if is_stored_level(level) {
+            store(log_tree_key(level, index), hash);
         }
     });
 }
@@ -208,7 +208,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_json_would_escape_is_replaced() {
+    fn characters_that_need_escaping_are_replaced() {
         let event = Event::new().text("site", "Paris \u{e9} \"x\"\\\n");
         assert_eq!(event.json, r#"{"site":"Paris _ _x___""#);
     }

@@ -28,7 +28,7 @@ pub struct LogKeyRow {
     pub key: Option<[u8; 32]>,
     /// Set if a party has the key that should not have it. The key must then be replaced by an attempt later
     /// than this one.
-    pub known_since: Option<u32>,
+    pub exposed_since: Option<u32>,
     /// The key that the attempt in progress introduces, if any.
     pub next: Option<NextLogKey>,
 }
@@ -59,7 +59,7 @@ impl LogKeyRow {
 
     /// Whether an attempt must replace the key.
     pub fn is_due(&self, attempt: u32) -> bool {
-        self.known_since.is_some_and(|since| since < attempt)
+        self.exposed_since.is_some_and(|since| since < attempt)
     }
 
     pub(crate) fn encode(&self) -> Vec<u8> {
@@ -69,7 +69,7 @@ impl LogKeyRow {
             None => e.u8(0),
             Some(key) => e.u8(1).fixed(key),
         };
-        match self.known_since {
+        match self.exposed_since {
             None => e.u8(0),
             Some(attempt) => e.u8(1).varint(attempt.into()),
         };
@@ -82,7 +82,7 @@ impl LogKeyRow {
         known_format(&mut d)?;
         let row = Self {
             key: d.flag()?.then(|| d.array()).transpose()?,
-            known_since: d.flag()?.then(|| d.varint_u32()).transpose()?,
+            exposed_since: d.flag()?.then(|| d.varint_u32()).transpose()?,
             next: decode_next(&mut d)?,
         };
         d.finish()?;

@@ -37,8 +37,8 @@ impl HashSource for LogTree<'_> {
     }
 
     fn subtree(&self, level: u32, index: u64) -> Result<Option<Hash>, Fault> {
-        let kept = self.0.get(&log_tree_key(level, index))?;
-        let hash = kept.map(|hash| hash.as_slice().try_into());
+        let stored = self.0.get(&log_tree_key(level, index))?;
+        let hash = stored.map(|hash| hash.as_slice().try_into());
         hash.transpose()
             .map_err(|_| Fault::broken("a hash of the transparency log is malformed"))
     }

@@ -1,32 +1,33 @@
 //! Backup records in the control group, and the initial state of a new incarnation.
 
 use eunoe_core::control::{
-    self, BeginIncarnation, Command, ErasureState, RecordBackup, Rejection, Reply, SetKind, Standing,
+    self, BackupSetKind, Command, DestructionStatus, ErasureState, RecordBackup, Rejection, Reply,
+    StartIncarnation,
 };
 use eunoe_core::{VERSION_4, VERSION_5};
 use eunoe_types::{Incarnation, NodeId, TimeMs};
 
-use super::group::{BEGUN, Group, erasure_id, kid, node, request};
+use super::group::{GENESIS_TIME, Group, erasure_id, kid, node, request};
 
-fn backup(kind: SetKind, epoch: u64, index: u64) -> RecordBackup {
+fn backup(kind: BackupSetKind, epoch: u64, index: u64) -> RecordBackup {
     RecordBackup {
         kind,
         manifest: [index as u8; 32],
         site: "fr/par/par1".to_owned(),
         epoch,
         index,
-        time: BEGUN,
+        time: GENESIS_TIME,
     }
 }
 
 /// Builds the command that starts a new incarnation. With `is_behind`, old-cluster nodes may have shares of
 /// roots that the restored state does not know.
-fn begin(id: u64, is_behind: bool) -> Command<'static> {
-    Command::BeginIncarnation(BeginIncarnation {
+fn start_incarnation(id: u64, is_behind: bool) -> Command<'static> {
+    Command::StartIncarnation(StartIncarnation {
         node: node(id),
         keys: [0x4e; 32],
         data: [0xda; 32],
-        time: TimeMs(BEGUN.0 + 1),
+        time: TimeMs(GENESIS_TIME.0 + 1),
         is_behind,
     })
 }
@@ -45,24 +46,30 @@ fn admitted(group: &Group) -> Vec<u64> {
 }
 
 #[test]
-fn the_newest_export_counts_whoever_records_it_last_and_data_is_none() {
+fn newest_key_export_counts_in_any_order_and_data_backups_do_not() {
     let mut group = Group::with_subjects(1);
     let record = |group: &mut Group, backup| group.propose(&Command::RecordBackup(backup));
-    assert_eq!(record(&mut group, backup(SetKind::Data, 0, 50)), Reply::Done);
+    assert_eq!(
+        record(&mut group, backup(BackupSetKind::Data, 0, 50)),
+        Reply::Done
+    );
     assert_eq!(exported(&group), None);
     for index in [7, 9, 8] {
-        assert_eq!(record(&mut group, backup(SetKind::Keys, 0, index)), Reply::Done);
+        assert_eq!(
+            record(&mut group, backup(BackupSetKind::Keys, 0, index)),
+            Reply::Done
+        );
     }
     assert_eq!(exported(&group), Some((0, 9)));
-    let early = record(&mut group, backup(SetKind::Keys, 1, 9));
+    let early = record(&mut group, backup(BackupSetKind::Keys, 1, 9));
     assert_eq!(early, Reply::Rejected(Rejection::WrongEpoch));
     for (site, why) in [
-        ("us/iad/iad1", Rejection::SiteOutside),
+        ("us/iad/iad1", Rejection::SiteNotAllowed),
         ("anywhere", Rejection::SiteMalformed),
     ] {
         let outside = RecordBackup {
             site: site.to_owned(),
-            ..backup(SetKind::Keys, 0, 10)
+            ..backup(BackupSetKind::Keys, 0, 10)
         };
         assert_eq!(record(&mut group, outside), Reply::Rejected(why));
     }
@@ -70,44 +77,46 @@ fn the_newest_export_counts_whoever_records_it_last_and_data_is_none() {
 }
 
 #[test]
-fn key_trees_that_are_saved_after_their_epoch_do_not_count() {
+fn key_export_recorded_after_its_epoch_does_not_count() {
     for version in [VERSION_4, VERSION_5] {
         let mut group = Group::with_subjects(1);
         assert_eq!(group.propose(&Command::RaiseVersion(version)), Reply::Done);
-        group.propose(&Command::RecordBackup(backup(SetKind::Keys, 0, 9)));
+        group.propose(&Command::RecordBackup(backup(BackupSetKind::Keys, 0, 9)));
         for _ in 0..2 {
-            assert_eq!(group.begin_for(1..=3, Vec::new(), Vec::new()), Reply::Done);
+            assert_eq!(group.start_rekey_for(1..=3, Vec::new(), Vec::new()), Reply::Done);
             group.switch();
         }
-        let late = Command::RecordBackup(backup(SetKind::Keys, 1, 19));
+        let late = Command::RecordBackup(backup(BackupSetKind::Keys, 1, 19));
         assert_eq!(group.propose(&late), Reply::Done);
         let counts = if version < VERSION_5 { (1, 19) } else { (0, 9) };
         assert_eq!(exported(&group), Some(counts));
-        group.propose(&Command::RecordBackup(backup(SetKind::Keys, 2, 29)));
+        group.propose(&Command::RecordBackup(backup(BackupSetKind::Keys, 2, 29)));
         assert_eq!(exported(&group), Some((2, 29)));
     }
 }
 
 #[test]
-fn a_new_life_has_one_node_and_what_former_ones_hold_counts_on() {
+fn new_incarnation_has_one_node_and_old_holders_still_count() {
     let mut group = Group::with_subjects(2);
     group.grant_all();
     group.propose(&request(erasure_id(0), kid(0), 1, false));
-    assert_eq!(group.begin(vec![kid(0)], Vec::new()), Reply::Done);
-    group.propose(&Command::RecordBackup(backup(SetKind::Keys, 0, 9)));
+    assert_eq!(group.start_rekey(vec![kid(0)], Vec::new()), Reply::Done);
+    group.propose(&Command::RecordBackup(backup(BackupSetKind::Keys, 0, 9)));
     group.propose(&Command::Seal(true));
 
-    let used = group.propose(&begin(2, false));
+    let used = group.propose(&start_incarnation(2, false));
     assert_eq!(used, Reply::Rejected(Rejection::NodeIdUsed));
     assert_eq!(admitted(&group), [1, 2, 3]);
-    assert_eq!(group.propose(&begin(4, false)), Reply::Done);
+    assert_eq!(group.propose(&start_incarnation(4, false)), Reply::Done);
     assert_eq!(admitted(&group), [4]);
     let genesis = control::genesis(&group.rows).expect("decodes").expect("exists");
     assert_eq!(genesis.incarnation, Incarnation(2));
     // The new incarnation does not include what the previous one did after the key trees were exported.
     let last = genesis.former[0].last;
-    assert!(genesis.knows(Incarnation(1), last) && !genesis.knows(Incarnation(1), last + 1));
-    assert!(genesis.knows(Incarnation(2), u64::MAX) && !genesis.knows(Incarnation(3), 0));
+    assert!(
+        genesis.includes_entry(Incarnation(1), last) && !genesis.includes_entry(Incarnation(1), last + 1)
+    );
+    assert!(genesis.includes_entry(Incarnation(2), u64::MAX) && !genesis.includes_entry(Incarnation(3), 0));
     assert!(!control::is_sealed(&group.rows).expect("reads"));
     assert!(group.epoch().pending.is_none());
     assert_eq!(exported(&group), None);
@@ -119,7 +128,10 @@ fn a_new_life_has_one_node_and_what_former_ones_hold_counts_on() {
     // The erasure continues, and the old-cluster nodes block it until enough of them have attested.
     group.register(4);
     assert_eq!(group.grant(4), Reply::Done);
-    assert_eq!(group.begin_for(4..=4, vec![kid(0)], Vec::new()), Reply::Done);
+    assert_eq!(
+        group.start_rekey_for(4..=4, vec![kid(0)], Vec::new()),
+        Reply::Done
+    );
     group.switch();
     assert_eq!(group.attest(4, 1), Reply::Done);
     assert_eq!(group.missing(erasure_id(0)), [1, 2, 3].map(NodeId));
@@ -130,15 +142,17 @@ fn a_new_life_has_one_node_and_what_former_ones_hold_counts_on() {
 }
 
 #[test]
-fn who_knows_no_destination_waits_for_exports_once_there_was_one() {
+fn node_without_destination_awaits_exports_after_the_first_one() {
     let mut group = Group::with_subjects(1);
-    let awaits =
-        |group: &Group| [true, false].map(|told| control::awaits_export(&group.rows, told).expect("decodes"));
+    let awaits = |group: &Group| {
+        [true, false]
+            .map(|has_destination| control::awaits_export(&group.rows, has_destination).expect("decodes"))
+    };
     assert_eq!(awaits(&group), [true, false]);
-    let saved = Command::RecordBackup(backup(SetKind::Keys, 0, 9));
+    let saved = Command::RecordBackup(backup(BackupSetKind::Keys, 0, 9));
     assert_eq!(group.propose(&saved), Reply::Done);
     assert_eq!(awaits(&group), [false, false]);
-    assert_eq!(group.begin_for(1..=3, Vec::new(), Vec::new()), Reply::Done);
+    assert_eq!(group.start_rekey_for(1..=3, Vec::new(), Vec::new()), Reply::Done);
     group.switch();
     assert_eq!(awaits(&group), [true, true]);
 }
@@ -146,15 +160,18 @@ fn who_knows_no_destination_waits_for_exports_once_there_was_one() {
 /// Attestations from two of three nodes make every root in the restored log unrecoverable. That log does not
 /// record who holds shares of later roots.
 #[test]
-fn a_former_node_is_waited_for_if_it_may_have_a_share_of_a_root_that_came_after_the_restored_key_trees() {
+fn old_node_blocks_if_it_may_hold_a_share_newer_than_the_backup() {
     for is_behind in [false, true] {
         let mut group = Group::with_subjects(1);
-        assert_eq!(group.propose(&begin(4, is_behind)), Reply::Done);
+        assert_eq!(group.propose(&start_incarnation(4, is_behind)), Reply::Done);
         group.register(4);
-        assert_eq!(group.begin_for(4..=4, Vec::new(), Vec::new()), Reply::Done);
+        assert_eq!(group.start_rekey_for(4..=4, Vec::new(), Vec::new()), Reply::Done);
         group.switch();
         group.propose(&request(erasure_id(0), kid(0), 1, false));
-        assert_eq!(group.begin_for(4..=4, vec![kid(0)], Vec::new()), Reply::Done);
+        assert_eq!(
+            group.start_rekey_for(4..=4, vec![kid(0)], Vec::new()),
+            Reply::Done
+        );
         group.switch();
         assert_eq!(group.attest(4, 2), Reply::Done);
         for node in 1..=2 {
@@ -165,8 +182,10 @@ fn a_former_node_is_waited_for_if_it_may_have_a_share_of_a_root_that_came_after_
             matches!(state, ErasureState::Destroyed { .. })
         };
         assert_eq!(is_destroyed(&group), !is_behind);
-        let keepers = Standing::read(&group.rows).expect("decodes").keepers(1);
-        assert_eq!(keepers, Vec::from_iter(is_behind.then_some(NodeId(3))));
+        let blocking_holders = DestructionStatus::read(&group.rows)
+            .expect("decodes")
+            .blocking_holders(1);
+        assert_eq!(blocking_holders, Vec::from_iter(is_behind.then_some(NodeId(3))));
         assert_eq!(group.missing(erasure_id(0)), [NodeId(3)]);
         // An attestation about an epoch of the previous incarnation does not count for the current epoch with
         // the same number.

@@ -2,16 +2,16 @@
 
 use eunoe_core::CLUSTER_VERSION;
 use eunoe_core::control::{
-    Command, Genesis, Judged, MadeRoot, NewKey, NewRow, NodeRow, NodeState, Page, PageName, Readmit, Sharing,
-    Suspend, SuspensionReason,
+    Command, Genesis, NewKey, NewRow, NodeApproval, NodeRow, NodeState, Page, PageName, Readmit,
+    RootCommitments, Sharing, Suspend, SuspensionReason,
 };
 use eunoe_core::placement::Policy;
 use eunoe_types::{BootId, Kid, NodeId, Realm, TimeMs};
 use proptest::prelude::*;
 use proptest::sample::{select, subsequence};
 
-use super::erasure::requests::{self, Step, resolved};
-use super::group::{among, made, process};
+use super::erasure::requests::{self, Step, resolve_steps};
+use super::group::{among, process, root_commitments};
 use crate::support::signatures::UNSIGNED;
 
 /// The node ids that histories use. Some are never admitted.
@@ -94,8 +94,8 @@ fn genesis() -> impl Strategy<Value = Genesis> {
             attempt,
             pages,
             levels: 2,
-            made: made(&sharing, [attempt as u8; 32]),
-            founder: process(
+            commitments: root_commitments(&sharing, [attempt as u8; 32]),
+            bootstrap_process: process(
                 sharing.holders.first().copied().unwrap_or(NodeId(1)),
                 BootId([boot; 16]),
             ),
@@ -107,14 +107,14 @@ fn genesis() -> impl Strategy<Value = Genesis> {
             log_key: [0x4b; 32],
         };
         if let Some(flaw) = flaw {
-            flaw(&mut genesis.sharing, &mut genesis.made);
+            flaw(&mut genesis.sharing, &mut genesis.commitments);
         }
         genesis
     })
 }
 
 /// A mutation that makes the sharing of a root invalid.
-pub(crate) type Flaw = fn(&mut Sharing, &mut MadeRoot);
+pub(crate) type Flaw = fn(&mut Sharing, &mut RootCommitments);
 
 pub(crate) const FLAWS: &[Flaw] = &[
     |sharing, _| sharing.threshold = 0,
@@ -123,12 +123,20 @@ pub(crate) const FLAWS: &[Flaw] = &[
     |sharing, _| sharing.holders.clear(),
     |sharing, _| sharing.holders.extend(sharing.holders.last().copied()),
     |sharing, _| sharing.holders.push(NodeId(7)),
-    |_, made| made.sub_keys.clear(),
-    |_, made| made.sub_keys.push([7; 32]),
-    |_, made| made.kept.clear(),
-    |_, made| made.kept.truncate(made.kept.len().saturating_sub(1)),
-    |_, made| made.kept.push(NodeId(7)),
-    |_, made| made.kept.extend(made.kept.last().copied()),
+    |_, commitments| commitments.sub_keys.clear(),
+    |_, commitments| commitments.sub_keys.push([7; 32]),
+    |_, commitments| commitments.stored_by.clear(),
+    |_, commitments| {
+        commitments
+            .stored_by
+            .truncate(commitments.stored_by.len().saturating_sub(1))
+    },
+    |_, commitments| commitments.stored_by.push(NodeId(7)),
+    |_, commitments| {
+        commitments
+            .stored_by
+            .extend(commitments.stored_by.last().copied())
+    },
 ];
 
 fn new_key() -> impl Strategy<Value = NewKey<'static>> {
@@ -156,7 +164,7 @@ fn new_key() -> impl Strategy<Value = NewKey<'static>> {
         commit: [commit; 32],
         key_commit: [!kid; 32],
         epoch,
-        returns: 0,
+        reinstatements: 0,
         bucket: None,
         rows,
     })
@@ -185,7 +193,7 @@ fn command() -> impl Strategy<Value = Command<'static>> {
         4 => create_keys(),
         2 => node().prop_map(|node| Command::AdmitNode { time: NOW, node }),
         1 => NODES.prop_map(|node| Command::RemoveNode(NodeId(node))),
-        1 => NODES.prop_map(|node| Command::LetLeave(NodeId(node))),
+        1 => NODES.prop_map(|node| Command::MarkLeaving(NodeId(node))),
         3 => grant(),
         1 => NODES.prop_map(|node| Command::Suspend(Suspend {
             node: NodeId(node),
@@ -204,9 +212,9 @@ fn command() -> impl Strategy<Value = Command<'static>> {
 }
 
 /// Builds a node's approval of a joining node's certificate.
-fn judged(judge: NodeId, new: &NodeRow) -> Judged {
-    Judged {
-        node: judge,
+fn approval(approver: NodeId, new: &NodeRow) -> NodeApproval {
+    NodeApproval {
+        node: approver,
         candidate: new.id,
         certificate: [0xce; 32],
         spki_sha256: new.spki_sha256,
@@ -218,19 +226,25 @@ fn judged(judge: NodeId, new: &NodeRow) -> Judged {
 
 /// Some nodes approve a joining node, which is admitted if there are enough approvals.
 fn admission() -> impl Strategy<Value = Vec<Step>> {
-    let judges = subsequence(NODES.collect::<Vec<_>>(), 3..=7);
-    (judges, node()).prop_map(|(judges, node)| {
-        let words = judges.into_iter().map(|judge| judged(NodeId(judge), &node));
-        let words: Vec<_> = words.map(Command::JudgeNode).collect();
+    let approvers = subsequence(NODES.collect::<Vec<_>>(), 3..=7);
+    (approvers, node()).prop_map(|(approvers, node)| {
+        let approvals = approvers
+            .into_iter()
+            .map(|approver| approval(NodeId(approver), &node));
+        let approvals: Vec<_> = approvals.map(Command::ApproveNode).collect();
         let admitted = Command::AdmitNode { time: NOW, node };
-        words.into_iter().chain([admitted]).map(Step::Is).collect()
+        approvals
+            .into_iter()
+            .chain([admitted])
+            .map(Step::Verbatim)
+            .collect()
     })
 }
 
 fn steps() -> impl Strategy<Value = Vec<Step>> {
     prop_oneof![
         1 => admission(),
-        3 => command().prop_map(|command| vec![Step::Is(command)]),
+        3 => command().prop_map(|command| vec![Step::Verbatim(command)]),
         3 => create_keys().prop_map(|command| vec![Step::Create(command)]),
         6 => requests::steps(),
     ]
@@ -245,15 +259,15 @@ pub(crate) fn history() -> impl Strategy<Value = Vec<Command<'static>>> {
         prop::collection::vec(steps(), 0..80),
     );
     parts.prop_map(|(before, staged, genesis, after)| {
-        let begun = staged
+        let bootstrap = staged
             .into_iter()
             .chain([Command::Genesis(genesis)])
-            .map(Step::Is);
-        resolved(
+            .map(Step::Verbatim);
+        resolve_steps(
             before
                 .into_iter()
                 .flatten()
-                .chain(begun)
+                .chain(bootstrap)
                 .chain(after.into_iter().flatten())
                 .collect(),
         )

@@ -1,10 +1,10 @@
 //! Test fixture: a three-node control group, with helpers that propose erasures and re-keys as a driver does.
 
 use eunoe_core::control::{
-    self, AttestDestroyed, BeginEpoch, CancelErasure, Command, ControlMachine, Decommission, EpochChunk,
-    EpochRowOf, EvidenceKind, Genesis, KeyOutcome, KeyState, LeaseOver, MadeRoot, NewKey, NewRow, NextLogKey,
-    NodeRow, NodeState, Page, PageName, Process, Reply, RequestErasure, ShareEpoch, Sharing, SwitchEpoch,
-    VerifyEpoch,
+    self, AttestDestroyed, CancelErasure, Command, ControlMachine, Decommission, EpochChunk, EpochLeafRow,
+    EvidenceKind, Genesis, KeyOutcome, KeyState, LeaseExpired, NewKey, NewRow, NextLogKey, NodeRow,
+    NodeState, Page, PageName, Process, Reply, RequestErasure, RootCommitments, ShareEpoch, Sharing,
+    StartEpoch, SwitchEpoch, VerifyEpoch,
 };
 use eunoe_core::placement::Policy;
 use eunoe_types::{BootId, ErasureId, Kid, NodeId, Realm, RequesterMac, TimeMs, VaultClass};
@@ -19,7 +19,7 @@ pub(crate) const PAGE: PageName = PageName {
     level: 1,
     index: 3,
 };
-pub(crate) const BEGUN: TimeMs = TimeMs(1_700_000_000_000);
+pub(crate) const GENESIS_TIME: TimeMs = TimeMs(1_700_000_000_000);
 pub(crate) const CANCELLED: TimeMs = TimeMs(7);
 pub(crate) const BOOT: BootId = BootId([0xb0; 16]);
 
@@ -56,11 +56,14 @@ pub(crate) fn among(nodes: impl IntoIterator<Item = u64>) -> Sharing {
 }
 
 /// Returns the commitments for a root with this sharing, with every holder storing its share.
-pub(crate) fn made(sharing: &Sharing, root_commit: [u8; 32]) -> MadeRoot {
-    MadeRoot {
+pub(crate) fn root_commitments(sharing: &Sharing, root_commit: [u8; 32]) -> RootCommitments {
+    RootCommitments {
         root_commit,
-        sub_keys: vec![[8; 32]; groups_of(sharing.holders.len(), sharing.threshold.saturating_sub(1).into())],
-        kept: sharing.holders.clone(),
+        sub_keys: vec![
+            [8; 32];
+            combinations(sharing.holders.len(), sharing.threshold.saturating_sub(1).into())
+        ],
+        stored_by: sharing.holders.clone(),
     }
 }
 
@@ -72,9 +75,9 @@ pub(crate) fn genesis_of(nodes: Vec<NodeRow>, policy: Policy, time: TimeMs) -> G
         attempt: 1,
         pages: Vec::new(),
         levels: 2,
-        made: made(&sharing, [2; 32]),
+        commitments: root_commitments(&sharing, [2; 32]),
         sharing,
-        founder: process(NodeId(1), BOOT),
+        bootstrap_process: process(NodeId(1), BOOT),
         data_groups: 1,
         time,
         nodes,
@@ -84,11 +87,11 @@ pub(crate) fn genesis_of(nodes: Vec<NodeRow>, policy: Policy, time: TimeMs) -> G
 }
 
 /// Returns the number of ways to choose `size` items from `count`.
-fn groups_of(count: usize, size: usize) -> usize {
+fn combinations(count: usize, size: usize) -> usize {
     match (count, size) {
         (_, 0) => 1,
         (0, _) => 0,
-        (count, size) => groups_of(count - 1, size - 1) + groups_of(count - 1, size),
+        (count, size) => combinations(count - 1, size - 1) + combinations(count - 1, size),
     }
 }
 
@@ -99,7 +102,7 @@ pub(crate) struct Group {
 }
 
 impl Group {
-    pub(crate) fn begun() -> Self {
+    pub(crate) fn bootstrapped() -> Self {
         let mut group = Self {
             rows: Rows::default(),
             index: 0,
@@ -114,7 +117,7 @@ impl Group {
             pages: vec![page],
         };
         let nodes = (1..=3).map(node).collect();
-        let genesis = Command::Genesis(genesis_of(nodes, Policy::Eu27, BEGUN));
+        let genesis = Command::Genesis(genesis_of(nodes, Policy::Eu27, GENESIS_TIME));
         for command in [staged, genesis] {
             assert_eq!(group.propose(&command), Reply::Done);
         }
@@ -142,11 +145,11 @@ impl Group {
 
     pub(crate) fn create(&mut self, kid: Kid, parent: Option<Kid>, rows: Vec<NewRow<'_>>) -> KeyOutcome {
         let epoch = control::epoch(&self.rows).expect("decodes");
-        self.create_of(epoch.map_or(0, |row| row.epoch), kid, parent, rows)
+        self.create_in_epoch(epoch.map_or(0, |row| row.epoch), kid, parent, rows)
     }
 
     /// Creates a key that was prepared in `epoch`.
-    pub(crate) fn create_of(
+    pub(crate) fn create_in_epoch(
         &mut self,
         epoch: u64,
         kid: Kid,
@@ -171,7 +174,7 @@ impl Group {
             commit: [3; 32],
             key_commit: [4; 32],
             epoch: epoch.map_or(0, |row| row.epoch),
-            returns: control::returned(&self.rows).expect("decodes").number,
+            reinstatements: control::reinstated(&self.rows).expect("decodes").number,
             bucket: None,
             rows: Vec::new(),
         }
@@ -192,7 +195,7 @@ impl Group {
 
     /// Returns a group with one tenant that has `count` subjects.
     pub(crate) fn with_subjects(count: u32) -> Self {
-        let mut group = Self::begun();
+        let mut group = Self::bootstrapped();
         assert_eq!(group.create(TENANT, None, Vec::new()), KeyOutcome::Created);
         for subject in 0..count {
             assert_eq!(
@@ -209,24 +212,29 @@ impl Group {
             .expect("the genesis is applied")
     }
 
-    pub(crate) fn begin(&mut self, keys: Vec<Kid>, pages: Vec<(u8, u32)>) -> Reply {
-        self.begin_for(1..=3, keys, pages)
+    pub(crate) fn start_rekey(&mut self, keys: Vec<Kid>, pages: Vec<(u8, u32)>) -> Reply {
+        self.start_rekey_for(1..=3, keys, pages)
     }
 
     /// Starts a re-key attempt whose root will be shared among `holders`.
-    pub(crate) fn begin_for(
+    pub(crate) fn start_rekey_for(
         &mut self,
         holders: impl IntoIterator<Item = u64>,
         keys: Vec<Kid>,
         pages: Vec<(u8, u32)>,
     ) -> Reply {
-        self.begin_shared(among(holders), keys, pages)
+        self.start_rekey_with(among(holders), keys, pages)
     }
 
     /// Starts a re-key attempt whose root will be shared as `sharing` specifies.
-    pub(crate) fn begin_shared(&mut self, sharing: Sharing, keys: Vec<Kid>, pages: Vec<(u8, u32)>) -> Reply {
+    pub(crate) fn start_rekey_with(
+        &mut self,
+        sharing: Sharing,
+        keys: Vec<Kid>,
+        pages: Vec<(u8, u32)>,
+    ) -> Reply {
         let row = self.epoch();
-        self.propose(&Command::BeginEpoch(BeginEpoch {
+        self.propose(&Command::StartEpoch(StartEpoch {
             epoch: row.epoch + 1,
             attempt: row.last_attempt + 1,
             keys,
@@ -236,7 +244,7 @@ impl Group {
         }))
     }
 
-    pub(crate) fn chunk(&mut self, pages: Vec<Page<'_>>, rows: Vec<EpochRowOf<'_>>) -> Reply {
+    pub(crate) fn chunk(&mut self, pages: Vec<Page<'_>>, rows: Vec<EpochLeafRow<'_>>) -> Reply {
         let row = self.epoch();
         self.propose(&Command::EpochChunk(EpochChunk {
             attempt: row.last_attempt,
@@ -254,24 +262,24 @@ impl Group {
 
     /// Records the commitments of the attempt's root, and that the nodes in `stored_by` have stored their
     /// shares.
-    pub(crate) fn share(&mut self, kept: &[u64]) -> Reply {
-        let made = MadeRoot {
-            kept: kept.iter().map(|node| NodeId(*node)).collect(),
-            ..made(&self.sharing(), ROOT)
+    pub(crate) fn share(&mut self, stored_by: &[u64]) -> Reply {
+        let commitments = RootCommitments {
+            stored_by: stored_by.iter().map(|node| NodeId(*node)).collect(),
+            ..root_commitments(&self.sharing(), ROOT)
         };
-        self.share_as(made)
+        self.share_as(commitments)
     }
 
-    pub(crate) fn share_as(&mut self, made: MadeRoot) -> Reply {
-        self.share_with(made, None)
+    pub(crate) fn share_as(&mut self, commitments: RootCommitments) -> Reply {
+        self.share_with(commitments, None)
     }
 
     /// Like `share_as`, but can also change the transparency log's signing key.
-    pub(crate) fn share_with(&mut self, made: MadeRoot, log_key: Option<NextLogKey>) -> Reply {
+    pub(crate) fn share_with(&mut self, commitments: RootCommitments, log_key: Option<NextLogKey>) -> Reply {
         let attempt = self.epoch().last_attempt;
         self.propose(&Command::ShareEpoch(ShareEpoch {
             attempt,
-            made,
+            commitments,
             log_key,
         }))
     }
@@ -284,14 +292,14 @@ impl Group {
 
     pub(crate) fn verify_as(&mut self, node: u64, digest: [u8; 32], root_commit: [u8; 32]) -> Reply {
         let attempt = self.epoch().last_attempt;
-        let said = VerifyEpoch {
+        let attestation = VerifyEpoch {
             attempt,
             node: NodeId(node),
             digest,
             root_commit,
             signature: UNSIGNED,
         };
-        self.propose(&Command::VerifyEpoch(signed(REALM, said)))
+        self.propose(&Command::VerifyEpoch(signed(REALM, attestation)))
     }
 
     /// Returns the digest of the pending attempt's chunks, or zeros if no attempt is pending.
@@ -321,22 +329,22 @@ impl Group {
     }
 
     /// Attests that the lease of a node's process has expired.
-    pub(crate) fn lease_over(&mut self, node: u64) -> Reply {
+    pub(crate) fn expire_lease(&mut self, node: u64) -> Reply {
         let epoch = self.epoch().epoch;
-        self.lease_over_of(node, BOOT, epoch)
+        self.expire_lease_of(node, BOOT, epoch)
     }
 
-    pub(crate) fn lease_over_of(&mut self, node: u64, boot: BootId, epoch: u64) -> Reply {
-        self.lease_over_after(node, (boot, epoch), 32_300)
+    pub(crate) fn expire_lease_of(&mut self, node: u64, boot: BootId, epoch: u64) -> Reply {
+        self.expire_lease_after(node, (boot, epoch), 32_300)
     }
 
-    pub(crate) fn lease_over_after(
+    pub(crate) fn expire_lease_after(
         &mut self,
         node: u64,
         (boot, epoch): (BootId, u64),
         waited_ms: u64,
     ) -> Reply {
-        let said = LeaseOver {
+        let attestation = LeaseExpired {
             node: NodeId(node),
             boot,
             epoch,
@@ -345,7 +353,7 @@ impl Group {
             by: NodeId(1),
             signature: UNSIGNED,
         };
-        self.propose(&Command::LeaseOver(signed(REALM, said)))
+        self.propose(&Command::LeaseExpired(signed(REALM, attestation)))
     }
 
     pub(crate) fn decommission(&mut self, node: u64) -> Reply {
@@ -360,11 +368,11 @@ impl Group {
 
     pub(crate) fn cancel(&mut self, id: ErasureId) -> Reply {
         let newest_tenant = control::newest_tenant(&self.rows).expect("decodes");
-        self.cancel_knowing(id, newest_tenant)
+        self.cancel_with_newest_tenant(id, newest_tenant)
     }
 
     /// Cancels an erasure as a caller that last read the state when `newest_tenant` was the newest tenant.
-    pub(crate) fn cancel_knowing(&mut self, id: ErasureId, newest_tenant: u64) -> Reply {
+    pub(crate) fn cancel_with_newest_tenant(&mut self, id: ErasureId, newest_tenant: u64) -> Reply {
         self.propose(&Command::CancelErasure(CancelErasure {
             id,
             newest_tenant: Some(newest_tenant),
@@ -373,7 +381,7 @@ impl Group {
     }
 
     pub(crate) fn attest(&mut self, node: u64, epoch: u64) -> Reply {
-        self.propose(&Command::AttestDestroyed(word(node, epoch)))
+        self.propose(&Command::AttestDestroyed(destruction_attestation(node, epoch)))
     }
 
     /// Grants the first root to every node.
@@ -422,8 +430,8 @@ impl Group {
 }
 
 /// Returns a node's signed attestation that it holds nothing older than `epoch`.
-pub(crate) fn word(node: u64, epoch: u64) -> AttestDestroyed {
-    let said = AttestDestroyed {
+pub(crate) fn destruction_attestation(node: u64, epoch: u64) -> AttestDestroyed {
+    let attestation = AttestDestroyed {
         node: NodeId(node),
         boot: BOOT,
         epoch,
@@ -431,7 +439,7 @@ pub(crate) fn word(node: u64, epoch: u64) -> AttestDestroyed {
         vault: VaultClass::Test,
         signature: UNSIGNED,
     };
-    signed(REALM, said)
+    signed(REALM, attestation)
 }
 
 pub(crate) fn kid(number: u32) -> Kid {
@@ -454,17 +462,17 @@ pub(crate) fn request(id: ErasureId, target: Kid, requester: u8, two_people: boo
         reason: 1,
         urgent: false,
         hold_s: 0,
-        namesakes: Vec::new(),
+        same_name_keys: Vec::new(),
         nonce: None,
         time: TimeMs(4),
     })
 }
 
-pub(crate) fn begun(id: ErasureId) -> Reply {
+pub(crate) fn erasure_created(id: ErasureId) -> Reply {
     Reply::Erasure { id, created: true }
 }
 
-pub(crate) fn known(id: ErasureId) -> Reply {
+pub(crate) fn erasure_exists(id: ErasureId) -> Reply {
     Reply::Erasure { id, created: false }
 }
 

@@ -4,7 +4,7 @@
 use eunoe_core::control::{self, Command, NextLogKey, Reply};
 use eunoe_types::NodeId;
 
-use super::group::{Group, made};
+use super::group::{Group, root_commitments};
 
 fn next(key: u8) -> Option<NextLogKey> {
     Some(NextLogKey {
@@ -16,8 +16,11 @@ fn next(key: u8) -> Option<NextLogKey> {
 /// Starts and shares an attempt among nodes `1..=nodes` that introduces `log_key`, and stops before the
 /// switch.
 fn share(group: &mut Group, nodes: u64, log_key: Option<NextLogKey>) {
-    assert_eq!(group.begin_for(1..=nodes, Vec::new(), Vec::new()), Reply::Done);
-    let root = made(&group.sharing(), super::group::ROOT);
+    assert_eq!(
+        group.start_rekey_for(1..=nodes, Vec::new(), Vec::new()),
+        Reply::Done
+    );
+    let root = root_commitments(&group.sharing(), super::group::ROOT);
     assert_eq!(group.share_with(root, log_key), Reply::Done);
 }
 
@@ -30,7 +33,7 @@ fn switch(group: &mut Group) {
 }
 
 /// Returns the current signing key, and whether the next attempt must replace it.
-fn stands(group: &Group) -> ([u8; 32], bool) {
+fn key_status(group: &Group) -> ([u8; 32], bool) {
     let row = control::log_key_row(&group.rows).expect("decodes");
     let key = control::log_key(&group.rows)
         .expect("decodes")
@@ -45,22 +48,22 @@ fn last_leaf(group: &Group) -> String {
 }
 
 #[test]
-fn it_changes_with_the_next_root_after_a_node_is_removed() {
+fn log_key_changes_with_the_next_root_after_a_node_is_removed() {
     let mut group = Group::with_subjects(0);
-    let first = stands(&group).0;
+    let first = key_status(&group).0;
 
-    assert_eq!(stands(&group), (first, false));
+    assert_eq!(key_status(&group), (first, false));
     // The removed node also knows the key of an attempt that started before its removal.
     share(&mut group, 3, next(0x61));
-    assert_eq!(group.propose(&Command::LetLeave(NodeId(3))), Reply::Done);
-    assert_eq!(stands(&group), (first, false));
+    assert_eq!(group.propose(&Command::MarkLeaving(NodeId(3))), Reply::Done);
+    assert_eq!(key_status(&group), (first, false));
     assert_eq!(group.propose(&Command::RemoveNode(NodeId(3))), Reply::Done);
-    assert_eq!(stands(&group), (first, true));
+    assert_eq!(key_status(&group), (first, true));
     switch(&mut group);
-    assert_eq!(stands(&group), ([0x61; 32], true));
+    assert_eq!(key_status(&group), ([0x61; 32], true));
     share(&mut group, 2, next(0x62));
     switch(&mut group);
-    assert_eq!(stands(&group), ([0x62; 32], false));
+    assert_eq!(key_status(&group), ([0x62; 32], false));
     let key = r#"{"epoch":2,"key":"YmJiYmJiYmJiYmJiYmJiYmJiYmJiYmJiYmJiYmJiYmI=","sig":"U1NT"#;
     let leaf = last_leaf(&group);
     assert!(
@@ -69,20 +72,20 @@ fn it_changes_with_the_next_root_after_a_node_is_removed() {
     );
     // Removing the same node again exposes nothing new, so no change is due.
     assert_eq!(group.propose(&Command::RemoveNode(NodeId(3))), Reply::Done);
-    assert_eq!(stands(&group), ([0x62; 32], false));
+    assert_eq!(key_status(&group), ([0x62; 32], false));
 }
 
 #[test]
-fn it_stays_where_no_attempt_that_counts_brings_another_one() {
+fn log_key_is_unchanged_unless_a_completed_attempt_replaces_it() {
     let mut group = Group::with_subjects(0);
-    let first = stands(&group).0;
+    let first = key_status(&group).0;
     share(&mut group, 3, next(0x61));
     let attempt = group.epoch().last_attempt;
     assert_eq!(group.propose(&Command::AbortEpoch { attempt }), Reply::Done);
     assert_eq!(group.propose(&Command::ReplaceLogKey), Reply::Done);
-    assert_eq!(stands(&group), (first, true));
+    assert_eq!(key_status(&group), (first, true));
     share(&mut group, 3, None);
     switch(&mut group);
-    assert_eq!(stands(&group), (first, true));
+    assert_eq!(key_status(&group), (first, true));
     assert!(last_leaf(&group).contains("eunoe/epoch-switch@v1"));
 }

@@ -5,10 +5,10 @@ use proptest::prelude::*;
 use proptest::sample::Index;
 
 use super::generate::{encoded, history};
-use super::group::{BOOT, among, made, node, process};
+use super::group::{BOOT, among, node, process, root_commitments};
 use crate::support::{Rows, attempt, run};
 
-fn same_answer_everywhere(rows: &Rows, bytes: &[u8]) -> Result<(), TestCaseError> {
+fn check_deterministic(rows: &Rows, bytes: &[u8]) -> Result<(), TestCaseError> {
     let (changes, outcome) = attempt(&ControlMachine, rows, bytes);
     if outcome.is_err() {
         prop_assert!(changes.is_empty(), "a command that faulted wrote to the state");
@@ -19,10 +19,10 @@ fn same_answer_everywhere(rows: &Rows, bytes: &[u8]) -> Result<(), TestCaseError
 
 proptest! {
     #[test]
-    fn anything_gets_a_deterministic_answer(bytes in prop::collection::vec(any::<u8>(), 0..120), tag in 0u8..27) {
+    fn arbitrary_bytes_get_a_deterministic_answer(bytes in prop::collection::vec(any::<u8>(), 0..120), tag in 0u8..27) {
         let rows = Rows::default();
-        same_answer_everywhere(&rows, &bytes)?;
-        same_answer_everywhere(&rows, &[&[1, tag][..], &bytes].concat())?;
+        check_deterministic(&rows, &bytes)?;
+        check_deterministic(&rows, &[&[1, tag][..], &bytes].concat())?;
     }
 
     #[test]
@@ -39,12 +39,12 @@ proptest! {
             prop_assert!(Command::decode(&bytes[..cut]).is_err(), "a truncated command was accepted");
             let at = at.index(bytes.len());
             bytes[at] ^= flip;
-            same_answer_everywhere(&rows, &bytes)?;
+            check_deterministic(&rows, &bytes)?;
         }
     }
 
     #[test]
-    fn a_decoded_command_is_the_only_form_of_itself(
+    fn decodable_command_is_canonical(
         commands in history(),
         at in any::<Index>(),
         flip in 1u8..,
@@ -77,9 +77,9 @@ fn a_version_that_this_release_does_not_know_stops_the_node() {
         attempt: 1,
         pages: Vec::new(),
         levels: 2,
-        made: made(&sharing, [2; 32]),
+        commitments: root_commitments(&sharing, [2; 32]),
         sharing,
-        founder: process(eunoe_types::NodeId(1), BOOT),
+        bootstrap_process: process(eunoe_types::NodeId(1), BOOT),
         data_groups: 1,
         time: eunoe_types::TimeMs(1),
         nodes: vec![node(1)],

@@ -6,9 +6,9 @@ use eunoe_types::NodeId;
 use proptest::prelude::*;
 
 use super::generate::{NODES, encoded, history};
-use crate::support::{Answered, Rows, run};
+use crate::support::{CommandOutput, Rows, run};
 
-fn reply(answer: &Answered) -> Reply {
+fn reply(answer: &CommandOutput) -> Reply {
     Reply::decode(&answer.reply).expect("a reply decodes")
 }
 
@@ -23,7 +23,7 @@ proptest! {
     }
 
     #[test]
-    fn a_command_decodes_to_what_was_encoded(commands in history()) {
+    fn commands_round_trip(commands in history()) {
         for command in &commands {
             let bytes = command.encode();
             prop_assert_eq!(&Command::decode(&bytes), &Ok(command.clone()));
@@ -31,7 +31,7 @@ proptest! {
     }
 
     #[test]
-    fn a_rejection_writes_nothing_and_wakes_nobody(commands in history()) {
+    fn rejection_writes_nothing_and_has_no_effects(commands in history()) {
         let mut rows = Rows::default();
         for command in encoded(&commands) {
             let before = rows.clone();
@@ -44,18 +44,18 @@ proptest! {
     }
 
     #[test]
-    fn whatever_is_done_wakes_those_who_watch_but_new_keys_do_not(commands in history()) {
+    fn accepted_commands_notify_watchers_except_key_creation(commands in history()) {
         let mut rows = Rows::default();
         for command in &commands {
             let answer = run(&ControlMachine, &mut rows, &encoded(std::slice::from_ref(command)), 1).remove(0);
             let is_done = !matches!(reply(&answer), Reply::Rejected(_));
-            let makes_keys = matches!(command, Command::CreateKeys { .. });
-            prop_assert_eq!(!answer.effects.is_empty(), is_done && !makes_keys);
+            let creates_keys = matches!(command, Command::CreateKeys { .. });
+            prop_assert_eq!(!answer.effects.is_empty(), is_done && !creates_keys);
         }
     }
 
     #[test]
-    fn keys_of_one_command_are_made_as_if_each_had_its_own(commands in history()) {
+    fn creating_keys_in_a_batch_equals_creating_them_one_by_one(commands in history()) {
         let mut rows = Rows::default();
         for command in &commands {
             let mut one_by_one = rows.clone();
@@ -63,8 +63,8 @@ proptest! {
             let (Command::CreateKeys { time, keys }, Reply::Keys(outcomes)) = (command, reply(&answer)) else {
                 continue;
             };
-            let alone = |key: &NewKey<'static>| Command::CreateKeys { time: *time, keys: vec![key.clone()] };
-            let each: Vec<_> = keys.iter().map(alone).collect();
+            let single_key_command = |key: &NewKey<'static>| Command::CreateKeys { time: *time, keys: vec![key.clone()] };
+            let each: Vec<_> = keys.iter().map(single_key_command).collect();
             let answers = run(&ControlMachine, &mut one_by_one, &encoded(&each), 1);
             let replies: Vec<_> = answers.iter().map(reply).collect();
             let expected: Vec<_> = outcomes.iter().map(|outcome| Reply::Keys(vec![*outcome])).collect();
@@ -74,7 +74,7 @@ proptest! {
     }
 
     #[test]
-    fn a_command_repeated_at_once_adds_nothing(commands in history()) {
+    fn immediately_repeated_command_changes_nothing(commands in history()) {
         let mut rows = Rows::default();
         for command in &commands {
             let bytes = encoded(std::slice::from_ref(command));
@@ -106,10 +106,10 @@ proptest! {
                 (Command::RequestErasure(_), Reply::Erasure { id, .. }, again) => {
                     prop_assert_eq!(again, Reply::Erasure { id, created: false });
                 }
-                (Command::BeginIncarnation(_), Reply::Done, again) => {
+                (Command::StartIncarnation(_), Reply::Done, again) => {
                     prop_assert_eq!(again, Reply::Rejected(control::Rejection::NodeIdUsed));
                 }
-                (Command::BeginEpoch(_), Reply::Done, again) => {
+                (Command::StartEpoch(_), Reply::Done, again) => {
                     prop_assert_eq!(again, Reply::Rejected(control::Rejection::WrongAttempt));
                 }
                 (Command::EpochChunk(_), Reply::Done, again) => {
@@ -125,7 +125,7 @@ proptest! {
     }
 
     #[test]
-    fn what_was_fixed_stays_fixed(commands in history()) {
+    fn committed_facts_are_never_undone(commands in history()) {
         let mut rows = Rows::default();
         for command in &commands {
             let before = rows.clone();
@@ -133,7 +133,7 @@ proptest! {
             if let Some(mut genesis) = control::genesis(&before).expect("decodes") {
                 let now = control::genesis(&rows).expect("decodes").expect("the genesis row is never removed");
                 // A restore starts a new incarnation.
-                if matches!(command, Command::BeginIncarnation(_)) && now.incarnation != genesis.incarnation {
+                if matches!(command, Command::StartIncarnation(_)) && now.incarnation != genesis.incarnation {
                     genesis.incarnation.0 += 1;
                     genesis.former.extend(now.former.last());
                 }
@@ -142,10 +142,10 @@ proptest! {
             prop_assert!(control::cluster_version(&rows).expect("decodes")
                 >= control::cluster_version(&before).expect("decodes"));
             for id in NODES.map(NodeId) {
-                let Some(known) = control::node(&before, id).expect("decodes") else { continue };
+                let Some(previous) = control::node(&before, id).expect("decodes") else { continue };
                 let now = control::node(&rows, id).expect("decodes").expect("a node id is never forgotten");
-                prop_assert_eq!(now.spki_sha256, known.spki_sha256);
-                prop_assert!(known.state.is_admitted() || now.state == NodeState::Removed);
+                prop_assert_eq!(now.spki_sha256, previous.spki_sha256);
+                prop_assert!(previous.state.is_admitted() || now.state == NodeState::Removed);
             }
         }
     }

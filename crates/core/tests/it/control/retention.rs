@@ -2,8 +2,8 @@
 
 use eunoe_core::VERSION_3;
 use eunoe_core::control::{
-    self, Command, Expire, Expired, KeyOutcome, KeyState, NewKey, PutRetention, REASON_RETENTION, Rejection,
-    Reply,
+    self, Command, Expire, KeyOutcome, KeyState, KeyToExpire, NewKey, PutRetention, REASON_RETENTION,
+    Rejection, Reply,
 };
 use eunoe_types::{
     Bucket, Day, ErasureId, KeyKind, Kid, NodeId, RetentionClass, RetentionPeriods, TimeMs, limits,
@@ -20,7 +20,7 @@ fn day(number: u64) -> TimeMs {
 }
 
 fn group() -> Group {
-    let mut group = Group::begun();
+    let mut group = Group::bootstrapped();
     assert_eq!(group.create(TENANT, None, Vec::new()), KeyOutcome::Created);
     group
 }
@@ -53,7 +53,7 @@ fn create_bucket(group: &mut Group, kid: u8, class: RetentionClass, day: u32) ->
 }
 
 /// Creates the keys of one person and one conversation.
-fn talk(group: &mut Group) -> (Kid, Kid) {
+fn create_person_and_chat(group: &mut Group) -> (Kid, Kid) {
     let (person, chat) = (Kid([0x51; 16]), Kid([0x52; 16]));
     group.create(person, Some(TENANT), Vec::new());
     let key = NewKey {
@@ -67,7 +67,7 @@ fn talk(group: &mut Group) -> (Kid, Kid) {
 /// Builds an `Expire` command from the clock readings of nodes 1 to 3 and the keys to expire.
 fn expire(clocks: &[TimeMs], kids: &[u8]) -> Command<'static> {
     let clocks = (1..).map(NodeId).zip(clocks.iter().copied()).collect();
-    let expired = |kid: &u8| Expired {
+    let expired = |kid: &u8| KeyToExpire {
         id: ErasureId([*kid; 16]),
         target: Kid([*kid; 16]),
         closed: None,
@@ -84,7 +84,7 @@ fn is_fenced(group: &Group, kid: u8) -> bool {
 }
 
 #[test]
-fn a_day_ends_when_its_days_are_over_by_more_than_half_of_the_clocks() {
+fn day_expires_when_a_majority_of_clocks_pass_its_period() {
     let mut group = group();
     group.propose(&Command::PutRetention(put("default", 30, None, day(0))));
     assert_eq!(create_bucket(&mut group, 0xb1, CLASS, 100), KeyOutcome::Created);
@@ -95,8 +95,8 @@ fn a_day_ends_when_its_days_are_over_by_more_than_half_of_the_clocks() {
         assert_eq!(group.propose(&expire(&clocks, &[0xb1])), Reply::Done);
         assert!(!is_fenced(&group, 0xb1));
     }
-    let alone = group.propose(&expire(&[day(9_999)], &[0xb1]));
-    assert_eq!(alone, Reply::Rejected(Rejection::TooFewClocks));
+    let single_clock = group.propose(&expire(&[day(9_999)], &[0xb1]));
+    assert_eq!(single_clock, Reply::Rejected(Rejection::TooFewClocks));
     assert_eq!(
         group.propose(&expire(&[late, TimeMs(0), late], &[0xb1])),
         Reply::Done
@@ -115,33 +115,33 @@ fn a_day_ends_when_its_days_are_over_by_more_than_half_of_the_clocks() {
 
 /// The leaves contain neither the tenant's name nor its name for the class.
 #[test]
-fn the_log_says_which_rule_ended_a_day() {
+fn log_records_which_rule_expired_a_day() {
     let mut group = group();
     assert_eq!(create_bucket(&mut group, 0xb1, CLASS, 100), KeyOutcome::Created);
     group.propose(&Command::PutRetention(put("sales", 3, None, day(0))));
     let first = events(&group).len();
     group.propose(&Command::PutRetention(put("default", 30, Some(7), day(0))));
-    let said = events(&group);
-    assert_eq!(said.len(), first + 1);
+    let leaves = events(&group);
+    assert_eq!(leaves.len(), first + 1);
     assert!(
-        said[first].ends_with(
+        leaves[first].ends_with(
             r#""class":0,"closed_days":7,"message_days":30,"t":"eunoe/retention@v1","version":1}"#
         ),
         "{}",
-        said[first]
+        leaves[first]
     );
     // Setting the same rule again appends no leaf.
     group.propose(&Command::PutRetention(put("default", 30, Some(7), day(1))));
     assert_eq!(events(&group).len(), first + 1);
     group.propose(&expire(&[day(9_999); 3], &[0xb1]));
-    let ended = events(&group).pop().expect("a leaf exists");
+    let expired = events(&group).pop().expect("a leaf exists");
     let by_rule = format!(r#""rule":{first},"t":"eunoe/erase-fenced@v1"}}"#);
-    assert!(ended.ends_with(&by_rule), "{ended}");
+    assert!(expired.ends_with(&by_rule), "{expired}");
     assert!(events(&group).iter().all(|leaf| !leaf.contains("sales")));
 }
 
 #[test]
-fn a_clock_counts_once_and_only_of_a_node_that_is_admitted() {
+fn only_admitted_nodes_clocks_count_and_each_once() {
     let mut group = group();
     create_bucket(&mut group, 0xb1, CLASS, 1);
     let far = day(9_999);
@@ -167,7 +167,7 @@ fn without_a_rule_messages_are_kept_for_a_year() {
 }
 
 #[test]
-fn a_shorter_rule_leaves_a_day_to_mend_it_and_a_longer_one_none_to_wait() {
+fn shorter_rule_applies_after_a_day_and_longer_rule_immediately() {
     let mut group = group();
     create_bucket(&mut group, 0xb1, CLASS, 100);
     create_bucket(&mut group, 0xb2, CLASS, 101);
@@ -188,10 +188,10 @@ fn a_shorter_rule_leaves_a_day_to_mend_it_and_a_longer_one_none_to_wait() {
 }
 
 #[test]
-fn the_day_of_grace_counts_by_most_clocks_and_never_from_a_time_that_is_past() {
+fn grace_day_starts_at_the_majority_time_and_is_never_backdated() {
     let mut group = group();
     create_bucket(&mut group, 0xb1, CLASS, 100);
-    let ask = |clocks: [TimeMs; 3]| {
+    let put_with_clocks = |clocks: [TimeMs; 3]| {
         Command::PutRetention(PutRetention {
             clocks: (1..).map(NodeId).zip(clocks).collect(),
             ..put("default", 10, None, TimeMs(0))
@@ -201,23 +201,26 @@ fn the_day_of_grace_counts_by_most_clocks_and_never_from_a_time_that_is_past() {
         let rule = control::retention(&group.rows, &TENANT, CLASS).expect("decodes");
         rule.expect("the rule was set").1.time
     };
-    let alone = Command::PutRetention(PutRetention {
+    let single_clock = Command::PutRetention(PutRetention {
         clocks: vec![(NodeId(1), day(200))],
         ..put("default", 10, None, TimeMs(0))
     });
-    assert_eq!(group.propose(&alone), Reply::Rejected(Rejection::TooFewClocks));
+    assert_eq!(
+        group.propose(&single_clock),
+        Reply::Rejected(Rejection::TooFewClocks)
+    );
     // One clock is days behind, or years ahead.
-    group.propose(&ask([day(1), day(200), day(200)]));
+    group.propose(&put_with_clocks([day(1), day(200), day(200)]));
     assert_eq!(set_at(&group), day(200));
-    let mut other = Group::begun();
+    let mut other = Group::bootstrapped();
     other.create(TENANT, None, Vec::new());
-    other.propose(&ask([day(9_999), day(200), day(200)]));
+    other.propose(&put_with_clocks([day(9_999), day(200), day(200)]));
     assert_eq!(set_at(&other), day(200));
     // A majority of the clocks is behind the newest recorded time.
-    let mut late = Group::begun();
+    let mut late = Group::bootstrapped();
     late.create(TENANT, None, Vec::new());
     late.propose(&expire(&[day(200); 3], &[]));
-    late.propose(&ask([day(190); 3]));
+    late.propose(&put_with_clocks([day(190); 3]));
     assert_eq!(set_at(&late), day(200));
     group.propose(&expire(&[TimeMs(day(201).0 - 1); 3], &[0xb1]));
     assert!(!is_fenced(&group, 0xb1));
@@ -226,7 +229,7 @@ fn the_day_of_grace_counts_by_most_clocks_and_never_from_a_time_that_is_past() {
 }
 
 #[test]
-fn rules_have_versions_and_the_same_again_makes_none() {
+fn rules_are_versioned_and_an_identical_rule_adds_no_version() {
     let mut group = group();
     let named = |after, days| {
         Command::PutRetention(PutRetention {
@@ -234,7 +237,7 @@ fn rules_have_versions_and_the_same_again_makes_none() {
             ..put("sales", days, Some(7), day(1))
         })
     };
-    let other = Reply::Rejected(Rejection::OtherVersion);
+    let other = Reply::Rejected(Rejection::RuleVersionMismatch);
     assert_eq!(group.propose(&named(Some(1), 30)), other);
     assert_eq!(group.propose(&named(Some(0), 30)), Reply::Done);
     assert_eq!(
@@ -259,7 +262,7 @@ fn rules_have_versions_and_the_same_again_makes_none() {
 }
 
 #[test]
-fn classes_have_a_limit_and_the_default_one_has_its_place() {
+fn classes_are_limited_with_a_slot_reserved_for_the_default() {
     let mut group = group();
     let names: Vec<String> = (1..limits::RETENTION_CLASSES_MAX)
         .map(|number| format!("class-{number}"))
@@ -280,16 +283,16 @@ fn classes_have_a_limit_and_the_default_one_has_its_place() {
 }
 
 #[test]
-fn a_closed_conversation_ends_by_its_class() {
+fn closed_conversation_expires_according_to_its_class() {
     let mut group = group();
-    let (person, chat) = talk(&mut group);
+    let (person, chat) = create_person_and_chat(&mut group);
     group.propose(&Command::PutRetention(put("sales", 30, Some(2), day(1))));
-    let closed = |class, closed, target| Expired {
+    let closed = |class, closed, target| KeyToExpire {
         id: ErasureId([0xc1; 16]),
         target,
         closed: Some((RetentionClass(class), closed)),
     };
-    let mut said = |now: TimeMs, key| {
+    let mut expires_at = |now: TimeMs, key| {
         let clocks = (1..=3).map(|node| (NodeId(node), now)).collect();
         group.propose(&Command::Expire(Expire {
             clocks,
@@ -299,61 +302,61 @@ fn a_closed_conversation_ends_by_its_class() {
     };
     // Before cluster version 3, a closed conversation without a rule never expires. A person's key cannot
     // expire as a conversation.
-    assert!(!said(day(9_000), closed(0, day(10), chat)));
-    assert!(!said(day(9_000), closed(1, day(10), person)));
-    assert!(!said(TimeMs(day(12).0 - 1), closed(1, day(10), chat)));
-    assert!(said(day(12), closed(1, day(10), chat)));
+    assert!(!expires_at(day(9_000), closed(0, day(10), chat)));
+    assert!(!expires_at(day(9_000), closed(1, day(10), person)));
+    assert!(!expires_at(TimeMs(day(12).0 - 1), closed(1, day(10), chat)));
+    assert!(expires_at(day(12), closed(1, day(10), chat)));
 }
 
 #[test]
-fn without_a_rule_a_closed_conversation_ends_after_a_year() {
+fn without_a_rule_a_closed_conversation_expires_after_a_year() {
     let mut group = group();
-    let (_, chat) = talk(&mut group);
+    let (_, chat) = create_person_and_chat(&mut group);
     group.propose(&Command::RaiseVersion(VERSION_3));
     let end = day(10 + u64::from(limits::RETENTION_DAYS_DEFAULT));
-    for (now, is_over) in [(TimeMs(end.0 - 1), false), (end, true)] {
-        let ended = Expired {
+    for (now, is_expired) in [(TimeMs(end.0 - 1), false), (end, true)] {
+        let expired = KeyToExpire {
             id: ErasureId([0xc1; 16]),
             target: chat,
             closed: Some((CLASS, day(10))),
         };
         group.propose(&Command::Expire(Expire {
             clocks: (1..=3).map(|node| (NodeId(node), now)).collect(),
-            keys: vec![ended],
+            keys: vec![expired],
         }));
-        assert_eq!(is_fenced(&group, 0x52), is_over);
+        assert_eq!(is_fenced(&group, 0x52), is_expired);
     }
 }
 
 #[test]
-fn a_key_of_a_day_that_is_over_is_not_made() {
+fn key_for_an_expired_day_is_not_created() {
     let mut group = group();
     group.propose(&expire(&[day(1_000); 3], &[]));
-    let last_over = 1_000 - limits::RETENTION_DAYS_DEFAULT - 1;
+    let last_expired_day = 1_000 - limits::RETENTION_DAYS_DEFAULT - 1;
     assert_eq!(
-        create_bucket(&mut group, 0xb1, CLASS, last_over),
-        KeyOutcome::DayOver
+        create_bucket(&mut group, 0xb1, CLASS, last_expired_day),
+        KeyOutcome::DayExpired
     );
     assert_eq!(
-        create_bucket(&mut group, 0xb2, CLASS, last_over + 1),
+        create_bucket(&mut group, 0xb2, CLASS, last_expired_day + 1),
         KeyOutcome::Created
     );
 }
 
 #[test]
-fn a_day_is_known_to_be_over_before_its_key_is_erased() {
+fn day_counts_as_expired_before_its_key_is_erased() {
     let mut group = group();
     assert_eq!(create_bucket(&mut group, 0xb1, CLASS, 100), KeyOutcome::Created);
     let bucket = Bucket {
         class: CLASS,
         day: Day(100),
     };
-    let is_over = |group: &Group| control::is_day_over(&group.rows, &TENANT, bucket).expect("decodes");
+    let is_expired = |group: &Group| control::is_day_expired(&group.rows, &TENANT, bucket).expect("decodes");
     let end = day(101 + u64::from(limits::RETENTION_DAYS_DEFAULT));
     group.propose(&expire(&[TimeMs(end.0 - 1); 3], &[]));
-    assert!(!is_over(&group));
+    assert!(!is_expired(&group));
     group.propose(&expire(&[end; 3], &[]));
-    assert!(is_over(&group) && !is_fenced(&group, 0xb1));
+    assert!(is_expired(&group) && !is_fenced(&group, 0xb1));
     assert_eq!(control::newest_time(&group.rows).expect("decodes"), end);
 }
 
@@ -387,7 +390,7 @@ fn buckets_are_listed_by_class_and_day_until_they_are_erased() {
         Some(oldest),
         "the erasure can still be cancelled"
     );
-    group.begin(vec![oldest.kid], Vec::new());
+    group.start_rekey(vec![oldest.kid], Vec::new());
     group.switch();
     assert_eq!(listed(&group, None).map(|key| key.kid), Some(Kid([0xb2; 16])));
 }

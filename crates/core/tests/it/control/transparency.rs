@@ -58,8 +58,8 @@ proptest! {
             prop_assert_eq!(read.as_deref(), Ok(text), "not canonical");
             prop_assert!(text.contains("\"t\":\"eunoe/"), "no type: {text}");
             for kid in 0x41u8..0x49 {
-                let forms = [format!("\"{}\"", STANDARD.encode([kid; 16])), hex(&[kid; 16])];
-                prop_assert!(forms.iter().all(|form| !text.contains(form)), "a leaf names a key: {text}");
+                let encodings = [format!("\"{}\"", STANDARD.encode([kid; 16])), hex(&[kid; 16])];
+                prop_assert!(encodings.iter().all(|encoding| !text.contains(encoding)), "a leaf names a key: {text}");
             }
         }
     }

@@ -2,8 +2,8 @@
 //! is deleted with that message.
 
 use eunoe_core::data::{
-    self, Append, DataMachine, DropUpload, Edit, KeySetRef, Operation, ParticipantRef, Redact,
-    RedactionReason, Rejection, Reply, Section, StoreChunk, Taken,
+    self, Append, AttachmentLink, DataMachine, DropUpload, Edit, KeySetRef, Operation, ParticipantRef,
+    Redact, RedactionReason, Rejection, Reply, Section, StoreChunk,
 };
 use eunoe_core::invariant::Pass;
 use eunoe_types::{AttachmentId, Day, GroupId, Kid, MessageId, Seq, TimeMs};
@@ -16,21 +16,21 @@ use crate::support::{Rows, run};
 const TABLES: [u8; 2] = [0x1c, 0x1d];
 
 /// The rows of a data group with one conversation.
-struct World(Rows);
+struct Fixture(Rows);
 
-impl World {
+impl Fixture {
     fn new() -> Self {
-        let mut world = Self(Rows::default());
-        world.propose(created());
-        world
+        let mut fixture = Self(Rows::default());
+        fixture.propose(created());
+        fixture
     }
 
     fn propose(&mut self, operation: Operation<'_>) -> Reply {
         let reply = replies(&run(&DataMachine, &mut self.0, &commands(&[operation]), 1)).remove(0);
-        let broken = Pass::new(GroupId(1))
+        let violations = Pass::new(GroupId(1))
             .finish(&self.0)
             .expect("the rows can be read");
-        assert_eq!(broken, []);
+        assert_eq!(violations, []);
         reply
     }
 
@@ -55,7 +55,7 @@ impl World {
         }))
     }
 
-    fn append(&mut self, id: u8, attachments: Vec<Taken>) -> Reply {
+    fn append(&mut self, id: u8, attachments: Vec<AttachmentLink>) -> Reply {
         self.propose(Operation::Append(Append {
             conversation: CONVERSATION,
             id: MessageId([id; 16]),
@@ -68,7 +68,7 @@ impl World {
         }))
     }
 
-    fn edit(&mut self, message: u8, number: u32, attachments: Vec<Taken>) -> Reply {
+    fn edit(&mut self, message: u8, number: u32, attachments: Vec<AttachmentLink>) -> Reply {
         self.propose(Operation::Edit(Edit {
             conversation: CONVERSATION,
             message: MessageId([message; 16]),
@@ -95,8 +95,8 @@ impl World {
     }
 }
 
-fn taken(attachment: u8, chunks: u32) -> Taken {
-    Taken {
+fn attachment_ref(attachment: u8, chunks: u32) -> AttachmentLink {
+    AttachmentLink {
         id: AttachmentId([attachment; 16]),
         chunks,
     }
@@ -107,90 +107,102 @@ fn is_stored(reply: &Reply) -> bool {
 }
 
 #[test]
-fn chunks_come_in_their_order_and_once() {
-    let mut world = World::new();
+fn chunks_are_stored_in_order_and_only_once() {
+    let mut fixture = Fixture::new();
     assert_eq!(
-        world.chunk(7, 1, false, 1),
+        fixture.chunk(7, 1, false, 1),
         Reply::Rejected(Rejection::OutOfOrder)
     );
-    assert!(is_stored(&world.chunk(7, 0, false, 1)));
-    assert_eq!(world.chunk(7, 2, true, 1), Reply::Rejected(Rejection::OutOfOrder));
-    assert!(is_stored(&world.chunk(7, 1, true, 1)));
-    let before = world.0.clone();
+    assert!(is_stored(&fixture.chunk(7, 0, false, 1)));
+    assert_eq!(
+        fixture.chunk(7, 2, true, 1),
+        Reply::Rejected(Rejection::OutOfOrder)
+    );
+    assert!(is_stored(&fixture.chunk(7, 1, true, 1)));
+    let before = fixture.0.clone();
     // Retrying the upload neither stores a chunk again nor replaces one.
-    assert!(is_stored(&world.chunk(7, 0, false, 1)) && is_stored(&world.chunk(7, 1, true, 1)));
+    assert!(is_stored(&fixture.chunk(7, 0, false, 1)) && is_stored(&fixture.chunk(7, 1, true, 1)));
     // An upload that ends at a different chunk is a different upload. Chunk contents are compared by the
     // callers that can decrypt them.
     for (number, last) in [(0, true), (1, false), (2, true)] {
-        let refused = world.chunk(7, number, last, 1);
+        let refused = fixture.chunk(7, number, last, 1);
         assert_eq!(refused, Reply::Rejected(Rejection::RequestIdReused));
     }
-    assert_eq!(world.0, before);
+    assert_eq!(fixture.0, before);
 }
 
 #[test]
-fn only_a_whole_attachment_is_taken_and_by_one_message() {
-    let mut world = World::new();
+fn attachment_must_be_complete_and_belongs_to_one_message() {
+    let mut fixture = Fixture::new();
     let none = Reply::Rejected(Rejection::NoSuchAttachment);
-    assert_eq!(world.append(1, vec![taken(7, 1)]), none);
-    world.chunk(7, 0, false, 1);
-    assert_eq!(world.append(1, vec![taken(7, 1)]), none);
-    world.chunk(7, 1, true, 1);
+    assert_eq!(fixture.append(1, vec![attachment_ref(7, 1)]), none);
+    fixture.chunk(7, 0, false, 1);
+    assert_eq!(fixture.append(1, vec![attachment_ref(7, 1)]), none);
+    fixture.chunk(7, 1, true, 1);
     // The chunk count in the reference must match the complete upload.
-    assert_eq!(world.append(1, vec![taken(7, 1)]), none);
-    assert!(matches!(world.append(1, vec![taken(7, 2)]), Reply::Appended(_)));
-    let other = Reply::Rejected(Rejection::AttachmentTaken);
-    assert_eq!(world.append(2, vec![taken(7, 2)]), other);
-    world.drop_upload(7, u64::MAX);
-    let row = data::attachment(&world.0, &CONVERSATION, &AttachmentId([7; 16])).expect("decodes");
+    assert_eq!(fixture.append(1, vec![attachment_ref(7, 1)]), none);
+    assert!(matches!(
+        fixture.append(1, vec![attachment_ref(7, 2)]),
+        Reply::Appended(_)
+    ));
+    let other = Reply::Rejected(Rejection::AttachmentInUse);
+    assert_eq!(fixture.append(2, vec![attachment_ref(7, 2)]), other);
+    fixture.drop_upload(7, u64::MAX);
+    let row = data::attachment(&fixture.0, &CONVERSATION, &AttachmentId([7; 16])).expect("decodes");
     assert_eq!(
         row.expect("the attachment is kept because a message references it")
             .message,
         Some(Seq(1))
     );
     // The owning message may reference the attachment again.
-    assert!(matches!(world.edit(1, 1, vec![taken(7, 2)]), Reply::Edited(_)));
+    assert!(matches!(
+        fixture.edit(1, 1, vec![attachment_ref(7, 2)]),
+        Reply::Edited(_)
+    ));
 }
 
 #[test]
-fn attachments_go_with_their_message_and_its_edits() {
-    let mut world = World::new();
+fn edits_and_redactions_delete_unreferenced_attachments() {
+    let mut fixture = Fixture::new();
     for attachment in [7, 8, 9] {
-        world.chunk(attachment, 0, false, 1);
-        world.chunk(attachment, 1, true, 1);
+        fixture.chunk(attachment, 0, false, 1);
+        fixture.chunk(attachment, 1, true, 1);
     }
-    world.append(1, vec![taken(7, 2), taken(8, 2)]);
+    fixture.append(1, vec![attachment_ref(7, 2), attachment_ref(8, 2)]);
     assert_eq!(
-        world.rows(),
+        fixture.rows(),
         10,
         "three rows per attachment, plus one for the pending upload"
     );
     // The edit keeps one attachment, drops one and adds one.
     assert!(matches!(
-        world.edit(1, 1, vec![taken(8, 2), taken(9, 2)]),
+        fixture.edit(1, 1, vec![attachment_ref(8, 2), attachment_ref(9, 2)]),
         Reply::Edited(_)
     ));
-    assert_eq!(world.rows(), 6);
-    world.propose(Operation::Redact(Redact {
+    assert_eq!(fixture.rows(), 6);
+    fixture.propose(Operation::Redact(Redact {
         conversation: CONVERSATION,
         seq: Seq(1),
         time: TimeMs(40),
         reason: RedactionReason::Withdrawn,
     }));
-    assert_eq!(world.rows(), 0);
+    assert_eq!(fixture.rows(), 0);
 }
 
 #[test]
-fn what_no_message_took_goes_unless_it_goes_on() {
-    let mut world = World::new();
-    world.chunk(7, 0, false, 1);
-    world.chunk(7, 1, false, 1);
-    let waiting = data::uploads(&world.0, None, 9).expect("decodes");
+fn unreferenced_upload_is_dropped_unless_still_active() {
+    let mut fixture = Fixture::new();
+    fixture.chunk(7, 0, false, 1);
+    fixture.chunk(7, 1, false, 1);
+    let waiting = data::uploads(&fixture.0, None, 9).expect("decodes");
     assert_eq!(waiting, [((CONVERSATION, AttachmentId([7; 16])), TimeMs(11))]);
-    world.drop_upload(7, 10);
-    assert_eq!(world.rows(), 4);
-    world.drop_upload(7, 11);
-    assert_eq!(world.rows(), 0);
+    fixture.drop_upload(7, 10);
+    assert_eq!(fixture.rows(), 4);
+    fixture.drop_upload(7, 11);
+    assert_eq!(fixture.rows(), 0);
     // An upload that continues after it was dropped has to start again.
-    assert_eq!(world.chunk(7, 2, true, 1), Reply::Rejected(Rejection::OutOfOrder));
+    assert_eq!(
+        fixture.chunk(7, 2, true, 1),
+        Reply::Rejected(Rejection::OutOfOrder)
+    );
 }

@@ -1,9 +1,9 @@
 //! Generators of histories. They use few conversations, ids and people, so that operations often interact.
 
 use eunoe_core::data::{
-    Append, CreateConversation, DropUpload, Edit, KeySetRef, NewParticipant, Operation, ParticipantKind,
-    ParticipantRef, Profile, Redact, RedactionReason, Reply, Section, StoreChunk, Taken, decode_replies,
-    encode_command, encode_operation,
+    Append, AttachmentLink, CreateConversation, DropUpload, Edit, KeySetRef, NewParticipant, Operation,
+    ParticipantKind, ParticipantRef, Profile, Redact, RedactionReason, Reply, Section, StoreChunk,
+    decode_replies, encode_command, encode_operation,
 };
 use eunoe_types::{
     AttachmentId, ConversationId, Day, KeyKind, KeyRef, KeyRefs, Kid, MessageId, RetentionClass, Seq, TimeMs,
@@ -11,7 +11,7 @@ use eunoe_types::{
 use proptest::prelude::*;
 use proptest::sample::select;
 
-use crate::support::Answered;
+use crate::support::CommandOutput;
 
 pub(crate) fn conversation_id() -> impl Strategy<Value = ConversationId> {
     (1u8..=3).prop_map(|byte| ConversationId([byte; 16]))
@@ -140,7 +140,7 @@ fn append() -> impl Strategy<Value = Append<'static>> {
         time(),
         author(),
         0u8..3,
-        (sections, taken()),
+        (sections, attachment_refs()),
         prop::option::of(message_id()),
     )
         .prop_map(
@@ -162,8 +162,8 @@ fn attachment_id() -> impl Strategy<Value = AttachmentId> {
 }
 
 /// Attachment references. Usually empty, because a message that references a missing attachment is rejected.
-fn taken() -> impl Strategy<Value = Vec<Taken>> {
-    let one = (attachment_id(), 1u32..3).prop_map(|(id, chunks)| vec![Taken { id, chunks }]);
+fn attachment_refs() -> impl Strategy<Value = Vec<AttachmentLink>> {
+    let one = (attachment_id(), 1u32..3).prop_map(|(id, chunks)| vec![AttachmentLink { id, chunks }]);
     prop_oneof![4 => Just(Vec::new()), 1 => one]
 }
 
@@ -205,7 +205,7 @@ fn edit() -> impl Strategy<Value = Edit<'static>> {
         time(),
         1u32..4,
         sections,
-        taken(),
+        attachment_refs(),
     )
         .prop_map(
             |(conversation, message, id, time, number, sections, attachments)| Edit {
@@ -266,7 +266,7 @@ pub(crate) fn commands(operations: &[Operation<'_>]) -> Vec<Vec<u8>> {
 }
 
 /// All replies of a run, one for each operation.
-pub(crate) fn replies(answers: &[Answered]) -> Vec<Reply> {
+pub(crate) fn replies(answers: &[CommandOutput]) -> Vec<Reply> {
     answers
         .iter()
         .flat_map(|answer| decode_replies(&answer.reply).expect("a reply decodes"))

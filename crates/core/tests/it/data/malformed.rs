@@ -8,7 +8,7 @@ use proptest::sample::Index;
 use super::generate::{command, commands, history};
 use crate::support::{Rows, attempt, run};
 
-fn same_answer_everywhere(rows: &Rows, bytes: &[u8]) -> Result<(), TestCaseError> {
+fn assert_deterministic(rows: &Rows, bytes: &[u8]) -> Result<(), TestCaseError> {
     let (changes, outcome) = attempt(&DataMachine, rows, bytes);
     if outcome.is_err() {
         prop_assert!(changes.is_empty(), "a fault left a write behind");
@@ -25,8 +25,8 @@ proptest! {
         tag in 0u8..5,
     ) {
         let rows = Rows::default();
-        same_answer_everywhere(&rows, &bytes)?;
-        same_answer_everywhere(&rows, &[&[1, operations, tag][..], &bytes].concat())?;
+        assert_deterministic(&rows, &bytes)?;
+        assert_deterministic(&rows, &[&[1, operations, tag][..], &bytes].concat())?;
     }
 
     #[test]
@@ -43,13 +43,13 @@ proptest! {
         prop_assert!(attempt(&DataMachine, &rows, &bytes[..cut]).1.is_err(), "a truncated command was accepted");
         let at = at.index(bytes.len());
         bytes[at] ^= flip;
-        same_answer_everywhere(&rows, &bytes)?;
+        assert_deterministic(&rows, &bytes)?;
     }
 
     #[test]
     fn replies_decode_or_are_refused(bytes in prop::collection::vec(any::<u8>(), 0..80), tag in 0u8..6) {
-        let _any_answer_will_do = decode_replies(&bytes);
-        let _any_answer_will_do = decode_replies(&[&[1, 1, tag][..], &bytes].concat());
+        let _any_result = decode_replies(&bytes);
+        let _any_result = decode_replies(&[&[1, 1, tag][..], &bytes].concat());
     }
 }
 

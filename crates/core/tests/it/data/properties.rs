@@ -3,7 +3,9 @@
 
 use std::collections::BTreeMap;
 
-use eunoe_core::data::{self, Appended, DataMachine, Edited, Operation, Redacted, Reply, Section, Standing};
+use eunoe_core::data::{
+    self, Appended, DataMachine, Edited, Operation, Redacted, Reply, RevisionState, Section,
+};
 use eunoe_types::{ConversationId, Seq};
 use proptest::prelude::*;
 
@@ -35,7 +37,7 @@ proptest! {
     }
 
     #[test]
-    fn a_rejection_writes_nothing_and_wakes_nobody(operations in history()) {
+    fn rejection_writes_nothing_and_has_no_effects(operations in history()) {
         let mut rows = Rows::default();
         for command in commands(&operations) {
             let before = rows.clone();
@@ -74,7 +76,7 @@ proptest! {
     }
 
     #[test]
-    fn every_history_leads_to_a_sound_state(operations in history(), batch in 1usize..9) {
+    fn every_history_produces_a_valid_state(operations in history(), batch in 1usize..9) {
         let mut rows = Rows::default();
         let answers = replies(&run(&DataMachine, &mut rows, &commands(&operations), batch));
         for conversation in conversations() {
@@ -94,7 +96,7 @@ proptest! {
     #[test]
     fn a_message_shows_its_newest_content_and_none_once_it_is_redacted(operations in history()) {
         let mut rows = Rows::default();
-        let mut expected: BTreeMap<(ConversationId, Seq), Shown> = BTreeMap::new();
+        let mut expected: BTreeMap<(ConversationId, Seq), ExpectedMessage> = BTreeMap::new();
         for operation in &operations {
             let reply = replies(&run(&DataMachine, &mut rows, &commands(std::slice::from_ref(operation)), 1)).remove(0);
             let envelopes = |sections: &[Section<'_>]| -> Vec<Vec<u8>> {
@@ -106,11 +108,11 @@ proptest! {
                 }
                 (Operation::Edit(edit), Reply::Edited(edited)) if !edited.replayed => {
                     let seq = data::message_seq(&rows, &edit.conversation, &edit.message).expect("decodes");
-                    let place = (edit.conversation, seq.expect("the message was appended"));
-                    let shown = expected.get_mut(&place).expect("the message was appended");
-                    prop_assert!(!shown.1, "an edit was accepted after a redaction");
-                    prop_assert_eq!(edited.number, shown.0 + 1);
-                    *shown = (edited.number, false, envelopes(&edit.sections));
+                    let position = (edit.conversation, seq.expect("the message was appended"));
+                    let message = expected.get_mut(&position).expect("the message was appended");
+                    prop_assert!(!message.1, "an edit was accepted after a redaction");
+                    prop_assert_eq!(edited.number, message.0 + 1);
+                    *message = (edited.number, false, envelopes(&edit.sections));
                 }
                 (Operation::Redact(redact), Reply::Redacted(_)) => {
                     expected.insert((redact.conversation, redact.seq), (0, true, Vec::new()));
@@ -120,8 +122,8 @@ proptest! {
         }
         for ((id, seq), (edits, redacted, envelopes)) in expected {
             let row = data::message(&rows, &id, seq).expect("decodes").expect("the message keeps its position");
-            prop_assert_eq!(row.standing.edits(), edits);
-            prop_assert_eq!(matches!(row.standing, Standing::Redacted { .. }), redacted);
+            prop_assert_eq!(row.revision_state.edits(), edits);
+            prop_assert_eq!(matches!(row.revision_state, RevisionState::Redacted { .. }), redacted);
             let stored: Vec<Vec<u8>> = row.sections.into_iter().map(|section| section.envelope).collect();
             prop_assert_eq!(stored, envelopes);
         }
@@ -130,12 +132,12 @@ proptest! {
     /// A reader that resumes from a known revision finds each changed message once, ordered by its last
     /// change.
     #[test]
-    fn later_changes_are_found_page_by_page(operations in history(), known in 0usize..40, rows_max in 1usize..4) {
+    fn later_changes_are_found_page_by_page(operations in history(), split in 0usize..40, rows_max in 1usize..4) {
         let mut rows = Rows::default();
-        let known = known.min(operations.len());
-        run(&DataMachine, &mut rows, &commands(&operations[..known]), 5);
+        let split = split.min(operations.len());
+        run(&DataMachine, &mut rows, &commands(&operations[..split]), 5);
         let before = rows.clone();
-        run(&DataMachine, &mut rows, &commands(&operations[known..]), 5);
+        run(&DataMachine, &mut rows, &commands(&operations[split..]), 5);
         for id in conversations() {
             let Some(head) = data::head(&before, &id).expect("decodes") else { continue };
             let (mut at, mut found) = (head.revisions, Vec::new());
@@ -146,13 +148,13 @@ proptest! {
                 at = *last;
                 found.extend(page.into_iter().map(|(_, seq)| seq));
             }
-            let standing = |rows: &Rows, seq| {
-                data::message(rows, &id, seq).expect("decodes").map(|row| row.standing)
+            let revision_state = |rows: &Rows, seq| {
+                data::message(rows, &id, seq).expect("decodes").map(|row| row.revision_state)
             };
             let last = data::head(&rows, &id).expect("decodes").expect("the head exists").last_seq;
             let changed = (1..=last.0).map(Seq).filter(|seq| {
-                let now = standing(&rows, *seq);
-                now != Some(Standing::Original) && now != standing(&before, *seq)
+                let now = revision_state(&rows, *seq);
+                now != Some(RevisionState::Original) && now != revision_state(&before, *seq)
             });
             found.sort();
             prop_assert_eq!(found, changed.collect::<Vec<_>>());
@@ -161,7 +163,7 @@ proptest! {
 }
 
 /// A message's edit count, whether it was redacted, and its envelopes.
-type Shown = (u32, bool, Vec<Vec<u8>>);
+type ExpectedMessage = (u32, bool, Vec<Vec<u8>>);
 
 /// Converts an operation's original reply into the reply that a retry gets.
 fn as_repeated(first: Reply) -> Reply {

@@ -50,13 +50,13 @@ fn purge_all(rows: &mut Rows, keys: &[Kid]) {
 
 /// The location of a ciphertext within a conversation.
 #[derive(Clone, Copy, Debug, PartialEq)]
-enum Place {
+enum Location {
     Message(Seq),
     Chunk(AttachmentId, u32),
 }
 
 /// Every message and chunk ciphertext, with the keys that it is encrypted under and its location.
-fn sealed(rows: &Rows) -> Vec<(Vec<Kid>, ConversationId, Place, Vec<u8>)> {
+fn ciphertexts(rows: &Rows) -> Vec<(Vec<Kid>, ConversationId, Location, Vec<u8>)> {
     let mut found = Vec::new();
     for id in conversations() {
         let keys_of = |number| {
@@ -69,7 +69,7 @@ fn sealed(rows: &Rows) -> Vec<(Vec<Kid>, ConversationId, Place, Vec<u8>)> {
         for (seq, message) in messages.expect("decode") {
             for section in message.sections {
                 let keys = keys_of(section.key_set);
-                found.push((keys, id, Place::Message(seq), section.envelope));
+                found.push((keys, id, Location::Message(seq), section.envelope));
             }
         }
         for attachment in (0x61u8..=0x63).map(|byte| AttachmentId([byte; 16])) {
@@ -78,7 +78,7 @@ fn sealed(rows: &Rows) -> Vec<(Vec<Kid>, ConversationId, Place, Vec<u8>)> {
                 let chunk = data::chunk(rows, &id, &attachment, number).expect("decodes");
                 let chunk = chunk.expect("the chunk exists");
                 let keys = keys_of(chunk.key_set);
-                found.push((keys, id, Place::Chunk(attachment, number), chunk.envelope));
+                found.push((keys, id, Location::Chunk(attachment, number), chunk.envelope));
             }
         }
     }
@@ -87,21 +87,21 @@ fn sealed(rows: &Rows) -> Vec<(Vec<Kid>, ConversationId, Place, Vec<u8>)> {
 
 proptest! {
     #[test]
-    fn what_dead_keys_sealed_is_gone_and_all_else_is_as_it_was(
+    fn purge_removes_exactly_the_ciphertext_of_erased_keys(
         operations in history(),
-        dead in prop::collection::vec(some_key(), 1..6),
+        erased in prop::collection::vec(some_key(), 1..6),
     ) {
         let mut rows = Rows::default();
         apply(&mut rows, &operations);
-        let before = sealed(&rows);
-        purge_all(&mut rows, &dead);
-        for ((keys, id, place, was), (_, same_id, same_place, is)) in before.iter().zip(sealed(&rows)) {
-            prop_assert_eq!((*id, *place), (same_id, same_place));
-            let died = keys.iter().any(|key| dead.contains(key));
-            prop_assert_eq!(&is, if died { &Vec::new() } else { was }, "{:?} {:?}", id, place);
+        let before = ciphertexts(&rows);
+        purge_all(&mut rows, &erased);
+        for ((keys, id, location, old_envelope), (_, same_id, same_location, new_envelope)) in before.iter().zip(ciphertexts(&rows)) {
+            prop_assert_eq!((*id, *location), (same_id, same_location));
+            let is_erased = keys.iter().any(|key| erased.contains(key));
+            prop_assert_eq!(&new_envelope, if is_erased { &Vec::new() } else { old_envelope }, "{:?} {:?}", id, location);
         }
-        prop_assert_eq!(before.len(), sealed(&rows).len());
-        for id in conversations().filter(|id| dead.contains(&id.kid())) {
+        prop_assert_eq!(before.len(), ciphertexts(&rows).len());
+        for id in conversations().filter(|id| erased.contains(&id.kid())) {
             for person in data::participants(&rows, &id).expect("decode") {
                 prop_assert!(person.sealed.is_empty());
             }
@@ -111,26 +111,26 @@ proptest! {
         }
         for id in conversations() {
             for person in data::participants(&rows, &id).expect("decode") {
-                prop_assert!(person.sealed.is_empty() || !dead.contains(&person.kid));
+                prop_assert!(person.sealed.is_empty() || !erased.contains(&person.kid));
             }
         }
         prop_assert_eq!(Pass::new(GroupId(1)).finish(&rows).expect("reads"), vec![]);
     }
 
     #[test]
-    fn it_is_the_same_however_it_is_cut_and_repeated(
+    fn purge_result_is_independent_of_splitting_and_retries(
         operations in history(),
         later in history(),
-        dead in prop::collection::vec(some_key(), 1..6),
+        erased in prop::collection::vec(some_key(), 1..6),
         cut in 0usize..6,
         batch in 1usize..9,
     ) {
-        let cut = cut.min(dead.len());
-        let (head, tail) = dead.split_at(cut);
-        let whole: Vec<_> = operations.iter().cloned().chain([purge(1, &dead)]).chain(later.clone()).collect();
+        let cut = cut.min(erased.len());
+        let (head, tail) = erased.split_at(cut);
+        let whole: Vec<_> = operations.iter().cloned().chain([purge(1, &erased)]).chain(later.clone()).collect();
         let parts: Vec<_> = operations
             .into_iter()
-            .chain([purge(1, head), purge(1, &dead), purge(cut as u64 + 1, tail)])
+            .chain([purge(1, head), purge(1, &erased), purge(cut as u64 + 1, tail)])
             .chain(later)
             .collect();
         let (mut one, mut other, mut merged) = (Rows::default(), Rows::default(), Rows::default());
@@ -142,28 +142,28 @@ proptest! {
     }
 
     #[test]
-    fn nothing_that_a_dead_key_sealed_comes_again(
+    fn no_new_ciphertext_is_accepted_under_a_purged_key(
         operations in history(),
-        dead in prop::collection::vec(some_key(), 1..4),
+        erased in prop::collection::vec(some_key(), 1..4),
         late in history(),
     ) {
         let mut rows = Rows::default();
         apply(&mut rows, &operations);
-        purge_all(&mut rows, &dead);
+        purge_all(&mut rows, &erased);
         for operation in &late {
-            let is_dead = |section: &Section<'_>| match &section.keys {
-                KeySetRef::Inline { refs, .. } => dead.iter().any(|kid| refs.contains(*kid)),
+            let uses_erased_key = |section: &Section<'_>| match &section.keys {
+                KeySetRef::Inline { refs, .. } => erased.iter().any(|kid| refs.contains(*kid)),
                 KeySetRef::Number(_) => false,
             };
-            let names_dead = match operation {
+            let references_erased_key = match operation {
                 Operation::Append(append) => {
-                    append.sections.iter().any(is_dead)
-                        || matches!(&append.author, ParticipantRef::New(person) if dead.contains(&person.kid))
+                    append.sections.iter().any(uses_erased_key)
+                        || matches!(&append.author, ParticipantRef::New(person) if erased.contains(&person.kid))
                 }
-                Operation::Edit(edit) => edit.sections.iter().any(is_dead),
+                Operation::Edit(edit) => edit.sections.iter().any(uses_erased_key),
                 Operation::StoreChunk(chunk) => {
-                    let there = data::chunk(&rows, &chunk.conversation, &chunk.attachment, chunk.number);
-                    there.expect("decodes").is_none() && is_dead(&chunk.section)
+                    let existing = data::chunk(&rows, &chunk.conversation, &chunk.attachment, chunk.number);
+                    existing.expect("decodes").is_none() && uses_erased_key(&chunk.section)
                 }
                 Operation::Create(_)
                 | Operation::Close { .. }
@@ -184,20 +184,20 @@ proptest! {
                 | Reply::Redacted(_)
                 | Reply::UploadDropped => false,
             };
-            prop_assert!(!(names_dead && is_stored), "{:?}", reply);
+            prop_assert!(!(references_erased_key && is_stored), "{:?}", reply);
             prop_assert_eq!(Pass::new(GroupId(1)).finish(&rows).expect("reads"), vec![]);
         }
-        let left: BTreeSet<Kid> = sealed(&rows)
+        let left: BTreeSet<Kid> = ciphertexts(&rows)
             .into_iter()
             .filter(|(.., envelope)| !envelope.is_empty())
             .flat_map(|(keys, ..)| keys)
             .collect();
-        prop_assert!(dead.iter().all(|kid| !left.contains(kid)));
+        prop_assert!(erased.iter().all(|kid| !left.contains(kid)));
     }
 }
 
 #[test]
-fn keys_are_taken_in_the_order_of_their_numbers() {
+fn keys_are_purged_in_sequence_order() {
     let mut rows = Rows::default();
     let [one, other] = [Kid([8; 16]), Kid([9; 16])];
     let refused = Reply::Rejected(Rejection::OutOfOrder);
@@ -211,7 +211,7 @@ fn keys_are_taken_in_the_order_of_their_numbers() {
 }
 
 #[test]
-fn a_long_conversation_is_purged_in_steps_while_it_goes_on() {
+fn long_conversation_is_purged_in_steps_during_appends() {
     let (id, person) = (ConversationId([1; 16]), Kid([0x41; 16]));
     let append = |number: u64, day| {
         let mut message = [0; 16];
@@ -249,8 +249,8 @@ fn a_long_conversation_is_purged_in_steps_while_it_goes_on() {
             sealed: b"name",
         }],
     });
-    let of_day = 2 * limits::PURGE_ROWS_MAX as u64;
-    let days = [1, 2, 3].map(|day| (u64::from(day - 1) * of_day..u64::from(day) * of_day, day));
+    let per_day = 2 * limits::PURGE_ROWS_MAX as u64;
+    let days = [1, 2, 3].map(|day| (u64::from(day - 1) * per_day..u64::from(day) * per_day, day));
     let messages = days
         .into_iter()
         .flat_map(|(numbers, day)| numbers.map(move |number| (number, day)));
@@ -267,17 +267,17 @@ fn a_long_conversation_is_purged_in_steps_while_it_goes_on() {
         assert!(steps < 20, "the purge does not terminate");
     }
     assert!(steps > 2, "each step is bounded");
-    let gone = sealed(&rows)
+    let purged = ciphertexts(&rows)
         .into_iter()
         .filter(|(.., envelope)| envelope.is_empty());
-    let gone: Vec<Place> = gone.map(|(_, _, place, _)| place).collect();
-    let second_day = (of_day + 1..=2 * of_day).map(|seq| Place::Message(Seq(seq)));
-    assert_eq!(gone, second_day.collect::<Vec<_>>());
+    let purged: Vec<Location> = purged.map(|(_, _, location, _)| location).collect();
+    let second_day = (per_day + 1..=2 * per_day).map(|seq| Location::Message(Seq(seq)));
+    assert_eq!(purged, second_day.collect::<Vec<_>>());
 }
 
 const PERSON: Kid = Kid([0x41; 16]);
 const FRIEND: Kid = Kid([0x42; 16]);
-static PIECE: [u8; limits::CHUNK_BYTES_MAX] = [7; limits::CHUNK_BYTES_MAX];
+static CHUNK_BYTES: [u8; limits::CHUNK_BYTES_MAX] = [7; limits::CHUNK_BYTES_MAX];
 
 fn keys(day: u32, owners: &[Kid]) -> KeySetRef {
     KeySetRef::Inline {
@@ -331,13 +331,13 @@ fn chunk(number: u32) -> Operation<'static> {
                 0 => keys(4, &[PERSON, FRIEND]),
                 _ => KeySetRef::Number(5),
             },
-            envelope: &PIECE,
+            envelope: &CHUNK_BYTES,
         },
     })
 }
 
 #[test]
-fn a_late_edit_and_a_large_attachment_go_with_their_keys() {
+fn late_edit_and_large_attachment_are_purged_with_their_keys() {
     let mut rows = Rows::default();
     let all: Vec<_> = [created()]
         .into_iter()
@@ -361,8 +361,8 @@ fn a_late_edit_and_a_large_attachment_go_with_their_keys() {
         assert!(steps < 20, "the purge does not terminate");
     }
     assert!(steps > 2, "each step is bounded");
-    for (keys, _, place, envelope) in sealed(&rows) {
-        assert_eq!(envelope.is_empty(), keys.contains(&FRIEND), "{place:?}");
+    for (keys, _, location, envelope) in ciphertexts(&rows) {
+        assert_eq!(envelope.is_empty(), keys.contains(&FRIEND), "{location:?}");
     }
     // A retried upload gets the original reply.
     assert_eq!(

@@ -54,7 +54,7 @@ proptest! {
     }
 
     #[test]
-    fn a_page_backward_ends_where_a_scan_backward_does(
+    fn backward_page_matches_a_backward_scan(
         operations in history(),
         beyond in 0u64..3,
         rows_max in 1usize..7,
@@ -68,15 +68,15 @@ proptest! {
             let key = |seq: u64| [&[MESSAGES][..], &id.as_bytes()[..], &seq.to_be_bytes()[..]].concat();
             let (from, after) = (key(1), key(to + 1));
             let range = ScanRange { from: &from, to: &after, backward: true, rows_max, bytes_max };
-            let wanted = rows.scan(&range).expect("reads").into_iter().map(|(key, _)| key);
+            let expected = rows.scan(&range).expect("reads").into_iter().map(|(key, _)| key);
             let page = data::messages(&rows, &id, (Seq(1), Seq(to)), true, rows_max, bytes_max).expect("decodes");
             let found = page.iter().map(|(seq, _)| key(seq.0));
-            prop_assert_eq!(found.collect::<Vec<_>>(), wanted.collect::<Vec<_>>());
+            prop_assert_eq!(found.collect::<Vec<_>>(), expected.collect::<Vec<_>>());
         }
     }
 
     #[test]
-    fn pages_of_somebodys_conversations_give_each_once(operations in history()) {
+    fn pages_of_a_subjects_conversations_list_each_once(operations in history()) {
         let mut rows = Rows::default();
         run(&DataMachine, &mut rows, &commands(&operations), 5);
         for kid in (0x41u8..=0x44).map(|byte| Kid([byte; 16])) {
@@ -89,8 +89,8 @@ proptest! {
                 prop_assert!(paged.len() <= all.len(), "a page repeats");
             }
             for id in (1u8..=3).map(|byte| ConversationId([byte; 16])) {
-                let is_of = data::is_of(&rows, &id, &kid).expect("reads");
-                prop_assert_eq!(is_of, all.contains(&id));
+                let is_involved = data::involves(&rows, &id, &kid).expect("reads");
+                prop_assert_eq!(is_involved, all.contains(&id));
             }
             prop_assert_eq!(paged, all);
         }

@@ -67,7 +67,7 @@ proptest! {
     }
 
     #[test]
-    fn retrying_in_order_until_all_are_there_gives_each_once(
+    fn retrying_in_order_stores_each_message_exactly_once(
         lost in prop::collection::vec(any::<bool>(), 40),
     ) {
         let mut rows = Rows::default();

@@ -1,7 +1,7 @@
 //! Golden commands, row and leaves for admission approval, in a separate command history.
 
 use eunoe_core::VERSION_4;
-use eunoe_core::control::{Command, Judged};
+use eunoe_core::control::{Command, NodeApproval};
 use eunoe_types::{NodeId, Realm, TimeMs};
 
 use super::control_commands::{assert_commands, leaf_before_end, node, rows_after};
@@ -30,7 +30,7 @@ const ROWS: &[(&str, &str)] = &[(
 
 fn commands() -> Vec<(&'static str, Command<'static>)> {
     let new = node(300, "gp/basse-terre/bt1");
-    let judged = Judged {
+    let approval = NodeApproval {
         node: NodeId(1),
         candidate: new.id,
         certificate: [0xce; 32],
@@ -45,32 +45,32 @@ fn commands() -> Vec<(&'static str, Command<'static>)> {
     };
     vec![
         ("raise the version", Command::RaiseVersion(VERSION_4)),
-        ("speak for a node", Command::JudgeNode(signed(REALM, judged))),
+        ("speak for a node", Command::ApproveNode(signed(REALM, approval))),
         ("admit it", admitted),
     ]
 }
 
 #[test]
-fn commands_have_their_bytes_and_are_read() {
+fn commands_match_golden_bytes_and_decode() {
     assert_commands(COMMANDS, commands());
 }
 
 /// The rows after the first `count` of these commands.
-fn after(count: usize) -> Rows {
+fn rows_after_prefix(count: usize) -> Rows {
     let keys = ("register keys", Command::RegisterKeys(keys(REALM, NodeId(1))));
-    let said = commands().into_iter().take(count);
-    rows_after(2, [keys].into_iter().chain(said).collect())
+    let prefix = commands().into_iter().take(count);
+    rows_after(2, [keys].into_iter().chain(prefix).collect())
 }
 
 #[test]
-fn a_verdict_is_a_row_until_its_node_is_admitted_and_a_leaf_for_ever() {
-    let verdicts = |rows: &Rows| {
+fn approval_row_is_removed_on_admission_but_its_leaf_stays() {
+    let approvals = |rows: &Rows| {
         let all = rows_of(rows).into_iter();
         all.filter(|(key, _)| key.starts_with("7b")).collect::<Vec<_>>()
     };
-    assert_golden(ROWS, &verdicts(&after(2)));
-    let rows = after(3);
-    assert_golden(&[], &verdicts(&rows));
+    assert_golden(ROWS, &approvals(&rows_after_prefix(2)));
+    let rows = rows_after_prefix(3);
+    assert_golden(&[], &approvals(&rows));
 
     let leaf = |back| leaf_before_end(&rows, back);
     assert_eq!(

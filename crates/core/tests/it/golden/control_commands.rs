@@ -1,10 +1,10 @@
 //! Golden encodings of the control group's commands.
 
 use eunoe_core::control::{
-    self, AttestDestroyed, BeginEpoch, BeginIncarnation, CancelErasure, Command, ControlMachine,
-    Decommission, EpochChunk, EpochRowOf, EvidenceKind, Genesis, LeaseOver, MadeRoot, NewKey, NewRow,
-    NextLogKey, NodeRow, NodeState, Page, PageName, Process, RecordBackup, RequestErasure, SetKind,
-    ShareEpoch, Sharing, SwitchEpoch, VaultRolledBack, VerifyEpoch, chunk_digest,
+    self, AttestDestroyed, BackupSetKind, CancelErasure, Command, ControlMachine, Decommission, EpochChunk,
+    EpochLeafRow, EvidenceKind, Genesis, LeaseExpired, NewKey, NewRow, NextLogKey, NodeRow, NodeState, Page,
+    PageName, Process, RecordBackup, RequestErasure, RootCommitments, ShareEpoch, Sharing, StartEpoch,
+    StartIncarnation, SwitchEpoch, VaultRolledBack, VerifyEpoch, chunk_digest,
 };
 use eunoe_core::placement::Policy;
 use eunoe_types::{BootId, ErasureId, Kid, NodeId, Realm, RequesterMac, TimeMs, VaultClass};
@@ -147,11 +147,11 @@ fn sharing() -> Sharing {
     }
 }
 
-fn made(root: u8) -> MadeRoot {
-    MadeRoot {
+fn commitments(root: u8) -> RootCommitments {
+    RootCommitments {
         root_commit: [root; 32],
         sub_keys: vec![[root + 0x10; 32]],
-        kept: vec![NodeId(1)],
+        stored_by: vec![NodeId(1)],
     }
 }
 
@@ -170,8 +170,8 @@ fn genesis() -> Command<'static> {
         pages: vec![STAGED],
         levels: 3,
         sharing: sharing(),
-        made: made(0x61),
-        founder: process(BootId([0x90; 16])),
+        commitments: commitments(0x61),
+        bootstrap_process: process(BootId([0x90; 16])),
         data_groups: 4,
         time: TimeMs(1_700_000_000_000),
         nodes: vec![node(1, "de/fra/fra1")],
@@ -195,7 +195,7 @@ fn create_keys() -> Command<'static> {
         commit: [0x71; 32],
         key_commit: [0x72; 32],
         epoch: 0,
-        returns: 0,
+        reinstatements: 0,
         bucket: None,
         rows: vec![row(2, 0x81, b"record"), row(1, 0x82, b"index")],
     };
@@ -206,7 +206,7 @@ fn create_keys() -> Command<'static> {
         commit: [0x73; 32],
         key_commit: [0x74; 32],
         epoch: 0,
-        returns: 0,
+        reinstatements: 0,
         bucket: None,
         rows: vec![row(2, 0x83, b"record, below")],
     };
@@ -232,14 +232,14 @@ fn request(id: ErasureId, target: u8, two_people: bool) -> Command<'static> {
         reason: 3,
         urgent: true,
         hold_s: 86_400,
-        namesakes: vec![Kid([0x23; 16])],
+        same_name_keys: vec![Kid([0x23; 16])],
         nonce: (id == HELD).then_some([0xe6; 32]),
         time: TimeMs(1_700_000_000_200),
     })
 }
 
-fn begin(epoch: u64, attempt: u32, keys: Vec<Kid>) -> Command<'static> {
-    Command::BeginEpoch(BeginEpoch {
+fn start_epoch(epoch: u64, attempt: u32, keys: Vec<Kid>) -> Command<'static> {
+    Command::StartEpoch(StartEpoch {
         epoch,
         attempt,
         keys,
@@ -257,7 +257,7 @@ fn chunk(attempt: u32) -> Command<'static> {
             name: STAGED,
             sealed: b"page, anew",
         }],
-        rows: vec![EpochRowOf {
+        rows: vec![EpochLeafRow {
             tree: 2,
             page: 300,
             tag: [0x83; 16],
@@ -269,7 +269,7 @@ fn chunk(attempt: u32) -> Command<'static> {
 fn share(attempt: u32) -> Command<'static> {
     Command::ShareEpoch(ShareEpoch {
         attempt,
-        made: made(0x62),
+        commitments: commitments(0x62),
         log_key: Some(NextLogKey {
             key: [0x4c; 32],
             signature: [0x53; 64],
@@ -278,14 +278,14 @@ fn share(attempt: u32) -> Command<'static> {
 }
 
 fn verify(attempt: u32) -> Command<'static> {
-    let said = VerifyEpoch {
+    let attestation = VerifyEpoch {
         attempt,
         node: NodeId(1),
         digest: digest(attempt),
         root_commit: [0x62; 32],
         signature: UNSIGNED,
     };
-    Command::VerifyEpoch(signed(REALM, said))
+    Command::VerifyEpoch(signed(REALM, attestation))
 }
 
 fn switch(attempt: u32) -> Command<'static> {
@@ -318,22 +318,22 @@ fn erasures() -> Vec<(&'static str, Command<'static>)> {
     };
     vec![
         ("request an erasure", request(ERASURE, 0x22, false)),
-        ("begin an epoch", begin(1, 1, Vec::new())),
+        ("begin an epoch", start_epoch(1, 1, Vec::new())),
         ("abort it", Command::AbortEpoch { attempt: 1 }),
-        ("begin it again", begin(1, 2, vec![Kid([0x22; 16])])),
+        ("begin it again", start_epoch(1, 2, vec![Kid([0x22; 16])])),
         ("register keys", Command::RegisterKeys(keys(REALM, NodeId(1)))),
         ("stage a chunk", chunk(2)),
         ("share it", share(2)),
         ("verify it", verify(2)),
         ("switch", switch(2)),
-        ("a lease is over", lease_over()),
+        ("a lease is over", lease_expired()),
         ("attest", Command::AttestDestroyed(signed(REALM, attest))),
         ("a share came back", rolled_back()),
         ("sweep", Command::Sweep),
         ("request another", request(ErasureId([0xe3; 16]), 0x21, false)),
         ("cancel it", Command::CancelErasure(cancel)),
         ("request for two", request(ErasureId([0xe2; 16]), 0x21, true)),
-        ("begin the next epoch", begin(2, 3, Vec::new())),
+        ("begin the next epoch", start_epoch(2, 3, Vec::new())),
         ("stage for it", chunk(3)),
         ("seal", Command::Seal(true)),
         ("request the last", request(HELD, 0x21, false)),
@@ -344,7 +344,7 @@ fn erasures() -> Vec<(&'static str, Command<'static>)> {
 
 fn record_backup() -> Command<'static> {
     Command::RecordBackup(RecordBackup {
-        kind: SetKind::Keys,
+        kind: BackupSetKind::Keys,
         manifest: [0xba; 32],
         site: "fr/par/par1".to_owned(),
         epoch: 1,
@@ -353,8 +353,8 @@ fn record_backup() -> Command<'static> {
     })
 }
 
-fn lease_over() -> Command<'static> {
-    let said = LeaseOver {
+fn lease_expired() -> Command<'static> {
+    let attestation = LeaseExpired {
         node: NodeId(1),
         boot: BOOT,
         epoch: 1,
@@ -363,18 +363,18 @@ fn lease_over() -> Command<'static> {
         by: NodeId(1),
         signature: UNSIGNED,
     };
-    Command::LeaseOver(signed(REALM, said))
+    Command::LeaseExpired(signed(REALM, attestation))
 }
 
 fn rolled_back() -> Command<'static> {
-    let said = VaultRolledBack {
+    let attestation = VaultRolledBack {
         node: NodeId(1),
         boot: BOOT,
         epoch: 0,
         attempt: 7,
         signature: UNSIGNED,
     };
-    Command::VaultRolledBack(signed(REALM, said))
+    Command::VaultRolledBack(signed(REALM, attestation))
 }
 
 /// Returns the transparency log leaf at position `back` from the end, where 1 is the last leaf.
@@ -429,7 +429,7 @@ pub(super) fn commands() -> Vec<(&'static str, Command<'static>)> {
                 epoch: 0,
             },
         ),
-        ("let a node leave", Command::LetLeave(NodeId(300))),
+        ("let a node leave", Command::MarkLeaving(NodeId(300))),
         ("remove a node", Command::RemoveNode(NodeId(300))),
         ("raise the version", Command::RaiseVersion(1)),
     ];
@@ -446,7 +446,7 @@ fn refused() -> Vec<(&'static str, Command<'static>)> {
         recorded_by: "acme operations".to_owned(),
         time: TimeMs(1_700_000_000_450),
     };
-    let begin = BeginIncarnation {
+    let incarnation = StartIncarnation {
         node: node(300, "gp/basse-terre/bt1"),
         keys: [0x4e; 32],
         data: [0xda; 32],
@@ -460,8 +460,8 @@ fn refused() -> Vec<(&'static str, Command<'static>)> {
     vec![
         ("expand an erasure", Command::ExpandErasure(ERASURE)),
         ("decommission a node", Command::Decommission(decommission)),
-        ("begin an incarnation", Command::BeginIncarnation(begin)),
-        ("purge again", Command::PurgeAgain(vec![ERASURE])),
+        ("begin an incarnation", Command::StartIncarnation(incarnation)),
+        ("purge again", Command::ResetPurged(vec![ERASURE])),
         ("admit a recovery holder", recovery),
         ("rotate the root", Command::RotateRoot(300)),
     ]
@@ -480,6 +480,6 @@ pub(super) fn assert_commands(golden: &[(&str, &str)], commands: Vec<(&str, Comm
 }
 
 #[test]
-fn commands_have_their_bytes_and_are_read() {
+fn commands_match_golden_bytes_and_decode() {
     assert_commands(GOLDEN, commands().into_iter().chain(refused()).collect());
 }

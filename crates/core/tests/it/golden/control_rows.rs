@@ -301,7 +301,7 @@ const GOLDEN: &[(&str, &str)] = &[
 ];
 
 #[test]
-fn rows_have_their_bytes() {
+fn rows_match_golden_bytes() {
     let mut rows = Rows::default();
     let commands: Vec<Vec<u8>> = commands()
         .iter()
@@ -312,7 +312,7 @@ fn rows_have_their_bytes() {
 }
 
 #[test]
-fn rows_of_the_table_are_read() {
+fn golden_rows_decode() {
     let rows = golden();
     let genesis = control::genesis(&rows)
         .expect("decodes")
@@ -362,7 +362,7 @@ fn rows_of_the_table_are_read() {
 }
 
 #[test]
-fn rows_of_erasures_and_epochs_in_the_table_are_read() {
+fn golden_erasure_and_epoch_rows_decode() {
     let rows = golden();
     let epoch = control::epoch(&rows)
         .expect("decodes")
@@ -380,23 +380,29 @@ fn rows_of_erasures_and_epochs_in_the_table_are_read() {
     assert_eq!(holders.len(), 1);
     let held = holders[0].1;
     assert_eq!(
-        (holders[0].0, held.share, held.memory, held.dark),
+        (holders[0].0, held.share, held.memory, held.memory_by_lease),
         (NodeId(1), 1, 1, 1)
     );
     let root = control::current_root(&rows, &epoch)
         .expect("decodes")
         .expect("the current root exists");
-    assert_eq!((root.leads_to, root.verified), (1, vec![NodeId(1)]));
-    assert_eq!(root.made.map(|made| made.sub_keys), Some(vec![[0x72; 32]]));
+    assert_eq!((root.unwraps_epoch, root.verified), (1, vec![NodeId(1)]));
+    assert_eq!(
+        root.commitments.map(|commitments| commitments.sub_keys),
+        Some(vec![[0x72; 32]])
+    );
     let next = control::pending_root(&rows, &epoch)
         .expect("decodes")
         .expect("the pending root exists");
-    assert_eq!((next.leads_to, next.made, next.sharing), (1, None, root.sharing));
+    assert_eq!(
+        (next.unwraps_epoch, next.commitments, next.sharing),
+        (1, None, root.sharing)
+    );
     assert!(control::is_sealed(&rows).expect("reads"));
     // The re-key installed a new log key, and an operator has requested another replacement.
     assert_eq!(control::log_key(&rows).expect("decodes"), Some([0x4c; 32]));
     let log_key = control::log_key_row(&rows).expect("decodes");
-    assert_eq!((log_key.known_since, log_key.next), (Some(3), None));
+    assert_eq!((log_key.exposed_since, log_key.next), (Some(3), None));
     let erasures = control::erasures_of(&rows, &Kid([0x21; 16]), None, 9).expect("decodes");
     let states: Vec<_> = erasures.iter().map(|(_, row)| (row.number, row.state)).collect();
     let destroyed = ErasureState::Destroyed {
@@ -421,14 +427,14 @@ fn rows_of_erasures_and_epochs_in_the_table_are_read() {
     let counts = |at: usize| (erasures[at].0, erasures[at].1.keys, erasures[at].1.left);
     assert_eq!((counts(0), counts(3)), ((HELD, 1, 1), (ERASURE, 1, 0)));
     assert_eq!(erasures[0].1.hold_s, 86_400);
-    let held = control::under_way(&rows, Stage::Held, None, 9).expect("decodes");
+    let held = control::erasures_in_progress(&rows, Stage::Held, None, 9).expect("decodes");
     assert_eq!(held, [(28, HELD)]);
     assert_eq!(
         control::keys_of_erasure(&rows, &HELD, 9).expect("decodes"),
         [Kid([0x21; 16])]
     );
-    let returned = control::returned(&rows).expect("decodes");
-    assert_eq!((returned.number, returned.kids), (1, vec![Kid([0x21; 16])]));
+    let reinstated = control::reinstated(&rows).expect("decodes");
+    assert_eq!((reinstated.number, reinstated.kids), (1, vec![Kid([0x21; 16])]));
 }
 
 fn golden() -> Rows {

@@ -1,9 +1,9 @@
 //! Golden encodings of a data group's operations and commands.
 
 use eunoe_core::data::{
-    Append, CreateConversation, DropUpload, Edit, KeySetRef, NewParticipant, Operation, ParticipantKind,
-    ParticipantRef, Profile, Purge, Redact, RedactionReason, Section, StoreChunk, Taken, encode_command,
-    encode_operation,
+    Append, AttachmentLink, CreateConversation, DropUpload, Edit, KeySetRef, NewParticipant, Operation,
+    ParticipantKind, ParticipantRef, Profile, Purge, Redact, RedactionReason, Section, StoreChunk,
+    encode_command, encode_operation,
 };
 use eunoe_types::{
     AttachmentId, ConversationId, Day, KeyKind, KeyRef, KeyRefs, Kid, MessageId, RetentionClass, Seq, TimeMs,
@@ -225,7 +225,7 @@ fn append_attachment() -> Operation<'static> {
         author: ParticipantRef::Number(0),
         purpose: 0,
         sections: Vec::new(),
-        attachments: vec![Taken {
+        attachments: vec![AttachmentLink {
             id: AttachmentId([0x81; 16]),
             chunks: 2,
         }],
@@ -289,7 +289,7 @@ pub(crate) fn operations() -> Vec<(&'static str, Operation<'static>)> {
 }
 
 #[test]
-fn operations_and_commands_have_their_bytes() {
+fn operations_and_commands_match_golden_bytes() {
     let encoded: Vec<(String, Vec<u8>)> = operations()
         .iter()
         .map(|(name, operation)| ((*name).to_owned(), encode_operation(operation)))

@@ -145,7 +145,7 @@ const GOLDEN: &[(&str, &str)] = &[
 ];
 
 #[test]
-fn rows_have_their_bytes() {
+fn rows_match_golden_bytes() {
     let mut rows = Rows::default();
     let operations: Vec<_> = operations().into_iter().map(|(_, operation)| operation).collect();
     run(&DataMachine, &mut rows, &commands(&operations), 1);
@@ -153,7 +153,7 @@ fn rows_have_their_bytes() {
 }
 
 #[test]
-fn rows_of_the_table_are_read() {
+fn golden_rows_decode() {
     let rows = Rows(
         GOLDEN
             .iter()
@@ -193,8 +193,8 @@ fn rows_of_the_table_are_read() {
     assert_eq!(message.sections[0].envelope, [0xee; 130]);
     let found = data::message_seq(&rows, &CONVERSATION, &message.id).expect("decodes");
     assert_eq!(found, Some(Seq(2)));
-    let only_about = data::conversations_of(&rows, &Kid([0x23; 16]), None, 9).expect("decodes");
-    assert_eq!(only_about, [CONVERSATION]);
+    let mentioned_in = data::conversations_of(&rows, &Kid([0x23; 16]), None, 9).expect("decodes");
+    assert_eq!(mentioned_in, [CONVERSATION]);
     assert_eq!(
         data::participant_number(&rows, &CONVERSATION, &Kid([0x23; 16])).expect("decodes"),
         None

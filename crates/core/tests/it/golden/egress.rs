@@ -1,7 +1,9 @@
 //! Golden commands, rows and leaves for egress (external sinks and third-country reads), in a separate
 //! command history.
 
-use eunoe_core::control::{Command, CountReads, Instrument, NoteSink, Outside, RecordTransfer, SinkKind};
+use eunoe_core::control::{
+    Command, CountReads, EgressCommand, Instrument, RecordSink, RecordTransfer, SinkKind,
+};
 use eunoe_core::placement::Country;
 use eunoe_types::{NodeId, TimeMs};
 
@@ -41,14 +43,14 @@ const ROWS: &[(&str, &str)] = &[
 fn commands() -> Vec<(&'static str, Command<'static>)> {
     let country = |code| Country::from_lower_case(code).expect("a valid country code");
     let transfer = |code, instrument, evidence, time| {
-        Outside::Transfer(RecordTransfer {
+        EgressCommand::Transfer(RecordTransfer {
             country: country(code),
             instrument,
             evidence: [evidence; 32],
             time: TimeMs(time),
         })
     };
-    let sink = NoteSink {
+    let sink = RecordSink {
         kind: SinkKind::Vault,
         site: "de/fra/fra1".to_owned(),
         time: TimeMs(1_700_000_000_900),
@@ -58,7 +60,7 @@ fn commands() -> Vec<(&'static str, Command<'static>)> {
         reads: vec![(None, 1_200), (Some(country("ch")), 99)],
     };
     let all = [
-        ("send the vault's keys somewhere", Outside::Sink(sink)),
+        ("send the vault's keys somewhere", EgressCommand::Sink(sink)),
         (
             "let a country read on clauses",
             transfer("us", Some(Instrument::Clauses), 0xe9, 1_700_000_000_901),
@@ -68,25 +70,25 @@ fn commands() -> Vec<(&'static str, Command<'static>)> {
             transfer("in", Some(Instrument::Rules), 0xe9, 1_700_000_000_901),
         ),
         ("end that", transfer("in", None, 0xea, 1_700_000_000_902)),
-        ("count reads", Outside::Reads(reads)),
+        ("count reads", EgressCommand::Reads(reads)),
     ];
-    all.map(|(name, said)| (name, Command::Outside(said))).into()
+    all.map(|(name, egress)| (name, Command::Egress(egress))).into()
 }
 
 #[test]
-fn commands_have_their_bytes_and_are_read() {
+fn commands_match_golden_bytes_and_decode() {
     assert_commands(COMMANDS, commands());
 }
 
 #[test]
-fn rows_and_leaves_have_their_bytes() {
+fn rows_and_leaves_match_golden_bytes() {
     let rows = rows_after(2, commands());
-    let is_own = |key: &str| ["74", "77", "78"].iter().any(|table| key.starts_with(table));
-    let own: Vec<_> = rows_of(&rows)
+    let is_egress_row = |key: &str| ["74", "77", "78"].iter().any(|table| key.starts_with(table));
+    let egress_rows: Vec<_> = rows_of(&rows)
         .into_iter()
-        .filter(|(key, _)| is_own(key))
+        .filter(|(key, _)| is_egress_row(key))
         .collect();
-    assert_golden(ROWS, &own);
+    assert_golden(ROWS, &egress_rows);
 
     let leaf = |back| leaf_before_end(&rows, back);
     assert_eq!(

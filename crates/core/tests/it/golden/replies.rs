@@ -89,7 +89,7 @@ fn control_replies() -> Vec<(String, control::Reply)> {
         KeyOutcome::Stale,
         KeyOutcome::Frozen,
         KeyOutcome::ParentErased,
-        KeyOutcome::DayOver,
+        KeyOutcome::DayExpired,
     ];
     let rejections = [
         Rejection::GenesisDone,
@@ -100,7 +100,7 @@ fn control_replies() -> Vec<(String, control::Reply)> {
         Rejection::WrongEpoch,
         Rejection::WrongVersion,
         Rejection::SiteMalformed,
-        Rejection::SiteOutside,
+        Rejection::SiteNotAllowed,
         Rejection::RequestIdReused,
         Rejection::NoSuchKey,
         Rejection::KeyErased,
@@ -112,23 +112,23 @@ fn control_replies() -> Vec<(String, control::Reply)> {
         Rejection::TooFewHolders,
         Rejection::NoSuchErasure,
         Rejection::TooLate,
-        Rejection::TenantMade,
-        Rejection::AskedAgain,
+        Rejection::TenantCreated,
+        Rejection::Superseded,
         Rejection::BadSharing,
         Rejection::NotVerified,
         Rejection::NodeAdmitted,
         Rejection::Sealed,
-        Rejection::OtherKeys,
+        Rejection::KeyMismatch,
         Rejection::NotSigned,
         Rejection::BadLease,
-        Rejection::LeaseNotOver,
+        Rejection::LeaseNotExpired,
         Rejection::TooFewClocks,
-        Rejection::OtherVersion,
+        Rejection::RuleVersionMismatch,
         Rejection::TooManyRules,
         Rejection::KeyNotErased,
-        Rejection::AnotherLeaves,
-        Rejection::NodeFar,
-        Rejection::NotJudged,
+        Rejection::AnotherLeaving,
+        Rejection::NodeTooFar,
+        Rejection::NotApproved,
     ];
     let id = ErasureId([0xe1; 16]);
     let plain = [
@@ -139,12 +139,12 @@ fn control_replies() -> Vec<(String, control::Reply)> {
     ];
     plain
         .into_iter()
-        .chain(rejections.map(|why| (format!("{why:?}"), Reply::Rejected(why))))
+        .chain(rejections.map(|rejection| (format!("{rejection:?}"), Reply::Rejected(rejection))))
         .collect()
 }
 
 #[test]
-fn control_replies_have_their_bytes_and_are_read() {
+fn control_replies_match_golden_bytes_and_decode() {
     let replies = control_replies();
     let encoded: Vec<_> = replies
         .iter()
@@ -158,7 +158,7 @@ fn control_replies_have_their_bytes_and_are_read() {
 
 /// Covers every kind of reply, as the state machine produces it.
 #[test]
-fn data_replies_have_their_bytes() {
+fn data_replies_match_golden_bytes() {
     let operations: Vec<_> = super::data_commands::operations()
         .into_iter()
         .map(|(_, operation)| operation)
@@ -174,7 +174,7 @@ fn data_replies_have_their_bytes() {
 }
 
 #[test]
-fn data_replies_of_every_kind_are_read() {
+fn data_replies_of_every_kind_decode() {
     use data::{Appended, Rejection, Reply};
     let appended = Appended {
         seq: Seq(300),
@@ -193,9 +193,9 @@ fn data_replies_of_every_kind_are_read() {
         Rejection::TooManyParticipants,
         Rejection::NoSuchMessage,
         Rejection::MessageRedacted,
-        Rejection::EditOvertaken,
+        Rejection::EditConflict,
         Rejection::NoSuchAttachment,
-        Rejection::AttachmentTaken,
+        Rejection::AttachmentInUse,
     ];
     for (tag, rejection) in (1u8..=7).chain(20..).zip(rejections) {
         assert_eq!(

@@ -4,8 +4,8 @@ use std::num::NonZeroU64;
 
 use eunoe_core::VERSION_2;
 use eunoe_core::control::{
-    Answered, CancelErasure, Command, Declare, DocumentKind, LimitDistance, Readmit, RecordSite, RoundTrips,
-    Suspend, SuspensionReason, Vouch,
+    CancelErasure, Command, Declare, DocumentKind, LimitDistance, PeerLatency, Readmit, RecordDocument,
+    RecordSite, RoundTrips, Suspend, SuspensionReason,
 };
 use eunoe_core::placement::Site;
 use eunoe_evidence::Coordinates;
@@ -122,7 +122,7 @@ fn commands() -> Vec<(&'static str, Command<'static>)> {
     };
     let measured = RoundTrips {
         node: NodeId(1),
-        answers: vec![Answered {
+        answers: vec![PeerLatency {
             peer: NodeId(1),
             micros: 320,
             data_micros: NonZeroU64::new(640),
@@ -141,25 +141,28 @@ fn commands() -> Vec<(&'static str, Command<'static>)> {
             suspend(SuspensionReason::Contradicted, 1_700_000_000_400),
         ),
         ("say whose law it is under", Command::Declare(declare)),
-        ("sum up", Command::SumUpPlaces(TimeMs(1_700_000_000_500))),
+        ("sum up", Command::SummariseResidency(TimeMs(1_700_000_000_500))),
         ("say where its site is", Command::RecordSite(site)),
         ("register keys", Command::RegisterKeys(keys(REALM, NodeId(1)))),
         (
             "say how soon it was answered",
-            Command::Measured(signed(REALM, measured)),
+            Command::AttestRoundTrips(signed(REALM, measured)),
         ),
-        ("sum up again", Command::SumUpPlaces(TimeMs(1_700_000_000_800))),
+        (
+            "sum up again",
+            Command::SummariseResidency(TimeMs(1_700_000_000_800)),
+        ),
     ]
 }
 
 /// The command that raises the cluster version to 2, and commands that version 1 does not support.
-fn of_version_2() -> Vec<(&'static str, Command<'static>)> {
+fn version_2_commands() -> Vec<(&'static str, Command<'static>)> {
     let cancel = CancelErasure {
         id: ErasureId([0xe3; 16]),
         newest_tenant: Some(7),
         time: TimeMs(1_700_000_000_500),
     };
-    let vouch = Vouch {
+    let document = RecordDocument {
         node: NodeId(1),
         kind: DocumentKind::Hardware,
         evidence: [0xe9; 32],
@@ -176,23 +179,23 @@ fn of_version_2() -> Vec<(&'static str, Command<'static>)> {
             "take back an erasure that is none",
             Command::CancelErasure(cancel),
         ),
-        ("have a document", Command::Vouch(vouch)),
+        ("have a document", Command::RecordDocument(document)),
     ]
 }
 
 #[test]
-fn commands_have_their_bytes_and_are_read() {
-    assert_commands(COMMANDS, [commands(), of_version_2()].concat());
+fn commands_match_golden_bytes_and_decode() {
+    assert_commands(COMMANDS, [commands(), version_2_commands()].concat());
 }
 
 #[test]
-fn rows_and_leaves_have_their_bytes() {
+fn rows_and_leaves_match_golden_bytes() {
     let rows = rows_after(2, commands());
-    let own: Vec<_> = rows_of(&rows)
+    let residency_rows: Vec<_> = rows_of(&rows)
         .into_iter()
         .filter(|(key, _)| key.starts_with('7'))
         .collect();
-    assert_golden(ROWS, &own);
+    assert_golden(ROWS, &residency_rows);
 
     let leaf = |back| leaf_before_end(&rows, back);
     assert_eq!(
@@ -237,8 +240,8 @@ fn rows_and_leaves_have_their_bytes() {
 }
 
 #[test]
-fn a_limit_and_a_document_have_their_bytes() {
-    let rows = rows_after(2, [commands(), of_version_2()].concat());
+fn distance_limit_and_document_match_golden_bytes() {
+    let rows = rows_after(2, [commands(), version_2_commands()].concat());
     let limit = rows_of(&rows).into_iter().find(|(key, _)| key == "79");
     assert_eq!(
         limit.map(|(_, value)| value),

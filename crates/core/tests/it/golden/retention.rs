@@ -1,6 +1,8 @@
 //! Golden retention commands and the rows that they write, in a separate command history.
 
-use eunoe_core::control::{CleanFiles, Command, Expire, Expired, FilesRow, NewKey, NewRow, PutRetention};
+use eunoe_core::control::{
+    AttestPurged, Command, Expire, KeyToExpire, NewKey, NewRow, PurgeStatusRow, PutRetention,
+};
 use eunoe_types::{
     Bucket, Day, ErasureId, KeyKind, Kid, NodeId, Realm, RetentionClass, RetentionPeriods, TimeMs,
 };
@@ -67,7 +69,7 @@ fn commands() -> Vec<(&'static str, Command<'static>)> {
         commit: [0x75; 32],
         key_commit: [0x76; 32],
         epoch: 0,
-        returns: 0,
+        reinstatements: 0,
         bucket: Some(Bucket {
             class: RetentionClass(1),
             day: Day(19_675),
@@ -80,7 +82,7 @@ fn commands() -> Vec<(&'static str, Command<'static>)> {
             sealed: b"record of a day",
         }],
     };
-    let expired = |id, target, closed| Expired {
+    let expired = |id, target, closed| KeyToExpire {
         id: ErasureId([id; 16]),
         target,
         closed,
@@ -92,9 +94,9 @@ fn commands() -> Vec<(&'static str, Command<'static>)> {
             expired(0xe2, Kid([0x24; 16]), Some((RetentionClass(1), TimeMs(300)))),
         ],
     };
-    let clean = CleanFiles {
+    let clean = AttestPurged {
         node: NodeId(1),
-        files: FilesRow { clean: 0, settled: 0 },
+        files: PurgeStatusRow { clean: 0, settled: 0 },
         time: TimeMs(1_700_000_000_400),
         signature: UNSIGNED,
     };
@@ -114,22 +116,22 @@ fn commands() -> Vec<(&'static str, Command<'static>)> {
         ),
         (
             "say that files are clean",
-            Command::CleanFiles(signed(Realm([0xa0; 16]), clean)),
+            Command::AttestPurged(signed(Realm([0xa0; 16]), clean)),
         ),
     ]
 }
 
 #[test]
-fn commands_have_their_bytes_and_are_read() {
+fn commands_match_golden_bytes_and_decode() {
     assert_commands(COMMANDS, commands());
 }
 
 #[test]
-fn rows_have_their_bytes() {
+fn rows_match_golden_bytes() {
     let rows = rows_after(3, commands());
-    let own: Vec<_> = rows_of(&rows)
+    let retention_rows: Vec<_> = rows_of(&rows)
         .into_iter()
         .filter(|(key, _)| ("43".."46").contains(&&key[..2]) || key.starts_with("48"))
         .collect();
-    assert_golden(ROWS, &own);
+    assert_golden(ROWS, &retention_rows);
 }

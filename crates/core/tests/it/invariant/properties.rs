@@ -13,7 +13,7 @@ use crate::support::{Rows, run, run_from};
 
 const DATA: GroupId = GroupId(1);
 
-fn broken(group: GroupId, view: &dyn StateView) -> Vec<Invariant> {
+fn violated(group: GroupId, view: &dyn StateView) -> Vec<Invariant> {
     Pass::new(group).finish(view).expect("the rows can be read")
 }
 
@@ -30,16 +30,16 @@ fn always_holds(
     steps: &[usize],
 ) -> Result<(), TestCaseError> {
     let mut rows = Rows::default();
-    let mut slow = Pass::new(group);
+    let mut incremental = Pass::new(group);
     let steps = steps.iter().cycle();
     for ((index, command), step) in (1u64..).zip(commands).zip(steps) {
         run_from(machine, &mut rows, std::slice::from_ref(command), 1, index);
-        prop_assert_eq!(broken(group, &rows), vec![]);
-        let progress = slow.step(&rows, *step).expect("the rows can be read");
+        prop_assert_eq!(violated(group, &rows), vec![]);
+        let progress = incremental.step(&rows, *step).expect("the rows can be read");
         prop_assert_eq!(progress.broken, vec![]);
         prop_assert!(progress.rows <= *step);
-        if progress.is_over {
-            slow = Pass::new(group);
+        if progress.is_done {
+            incremental = Pass::new(group);
         }
     }
     Ok(())
@@ -47,7 +47,7 @@ fn always_holds(
 
 proptest! {
     #[test]
-    fn every_history_of_a_data_group_keeps_them(
+    fn invariants_hold_for_every_data_group_history(
         operations in generate::history(),
         steps in prop::collection::vec(1usize..9, 1..5),
     ) {
@@ -55,7 +55,7 @@ proptest! {
     }
 
     #[test]
-    fn every_history_of_the_control_group_keeps_them(
+    fn invariants_hold_for_every_control_group_history(
         commands in control::generate::history(),
         steps in prop::collection::vec(1usize..9, 1..5),
     ) {

@@ -14,7 +14,7 @@ use crate::support::table::unhex;
 use crate::support::{Rows, run};
 
 /// An invariant, the group whose rows are corrupted, and the function that corrupts them.
-type Break = (Invariant, GroupId, fn(&mut Rows));
+type Violation = (Invariant, GroupId, fn(&mut Rows));
 
 /// Number of leaves in a tile.
 const TILE: usize = 256;
@@ -39,31 +39,31 @@ fn control_rows() -> Rows {
     }
     group.grant_all();
     group.propose(&request(erasure_id(0), kid(0), 1, false));
-    group.begin(vec![kid(0)], vec![(2, 7)]);
+    group.start_rekey(vec![kid(0)], vec![(2, 7)]);
     group.switch();
     for node in 1..=2 {
         group.attest(node, 1);
     }
-    group.lease_over(3);
+    group.expire_lease(3);
     group.propose(&request(erasure_id(1), kid(1), 1, false));
     group.rows
 }
 
 /// The row keys of a table.
-fn of(rows: &Rows, table: u8) -> Vec<Vec<u8>> {
+fn table_keys(rows: &Rows, table: u8) -> Vec<Vec<u8>> {
     let inside = rows.0.range(vec![table]..vec![table + 1]);
     inside.map(|(key, _)| key.clone()).collect()
 }
 
 /// Removes the last row of a table.
 fn remove_last(rows: &mut Rows, table: u8) {
-    let key = of(rows, table).pop().expect("the table has a row");
+    let key = table_keys(rows, table).pop().expect("the table has a row");
     rows.0.remove(&key);
 }
 
 /// Sets the byte at offset `at` in the first row of a table.
 fn change_first(rows: &mut Rows, table: u8, at: usize, byte: u8) {
-    let key = of(rows, table).remove(0);
+    let key = table_keys(rows, table).remove(0);
     let value = rows.0.get_mut(&key).expect("the row exists");
     assert_ne!(value[at], byte, "the byte already has this value");
     value[at] = byte;
@@ -73,7 +73,7 @@ fn add(rows: &mut Rows, key: &[&[u8]], value: &[u8]) {
     rows.0.insert(key.concat(), value.to_vec());
 }
 
-const BREAKS: &[Break] = &[
+const VIOLATIONS: &[Violation] = &[
     (Invariant::RowsDecode, DATA, |rows| add(rows, &[&[0x17]], b"")),
     (Invariant::RowsDecode, CONTROL, |rows| add(rows, &[&[0x3e]], b"")),
     // A row that belongs to the other kind of group.
@@ -96,8 +96,8 @@ const BREAKS: &[Break] = &[
     (Invariant::TimesRise, DATA, |rows| {
         change_first(rows, 0x14, 17, 0xad)
     }),
-    (Invariant::MessageIdsLead, DATA, |rows| remove_last(rows, 0x15)),
-    (Invariant::MessageIdsLead, DATA, |rows| {
+    (Invariant::MessageIdsIndexed, DATA, |rows| remove_last(rows, 0x15)),
+    (Invariant::MessageIdsIndexed, DATA, |rows| {
         add(rows, &[&[0x15], &[0x11; 16], &[0x43; 16]], &[1, 1]);
     }),
     (Invariant::NumbersInRange, DATA, |rows| {
@@ -114,8 +114,8 @@ const BREAKS: &[Break] = &[
     }),
     (Invariant::ClosedListed, DATA, |rows| remove_last(rows, 0x1a)),
     // A key set is marked as erased although none of its keys is.
-    (Invariant::DeadIsRemoved, DATA, |rows| {
-        let set = of(rows, 0x13).remove(0);
+    (Invariant::ErasedIsPurged, DATA, |rows| {
+        let set = table_keys(rows, 0x13).remove(0);
         let row = rows.0.get_mut(&set).expect("the row exists");
         *row.last_mut().expect("the row is not empty") = 1;
     }),
@@ -123,13 +123,15 @@ const BREAKS: &[Break] = &[
     (Invariant::BucketsListed, CONTROL, |rows| {
         add(rows, &[&[0x44], &TENANT.0, &[0, 0, 0, 0, 1], &[0x99; 16]], b"")
     }),
-    (Invariant::DeadListed, CONTROL, |rows| remove_last(rows, 0x47)),
-    (Invariant::DeadListed, CONTROL, |rows| {
+    (Invariant::ErasedListed, CONTROL, |rows| remove_last(rows, 0x47)),
+    (Invariant::ErasedListed, CONTROL, |rows| {
         add(rows, &[&[0x46], &9u64.to_be_bytes()], &kid(0).0)
     }),
     // An attachment that is not listed under its key set, and a listed edit that does not exist.
-    (Invariant::LaterUsesListed, DATA, |rows| remove_last(rows, 0x1b)),
-    (Invariant::LaterUsesListed, DATA, |rows| {
+    (Invariant::OutOfOrderUsesListed, DATA, |rows| {
+        remove_last(rows, 0x1b)
+    }),
+    (Invariant::OutOfOrderUsesListed, DATA, |rows| {
         add(rows, &[&[0x1b], &[0x11; 16], &[0; 4], &9u64.to_be_bytes()], b"")
     }),
     (Invariant::RevisionsListed, DATA, |rows| remove_last(rows, 0x1e)),
@@ -138,7 +140,7 @@ const BREAKS: &[Break] = &[
         add(rows, &[&[0x1e], &[0x11; 16], &9u64.to_be_bytes()], &[1, 1]);
     }),
     (Invariant::RevisionsListed, DATA, |rows| {
-        let key = of(rows, 0x1f).remove(0);
+        let key = table_keys(rows, 0x1f).remove(0);
         let edit = rows.0[&key].clone();
         add(
             rows,
@@ -153,22 +155,22 @@ const BREAKS: &[Break] = &[
         remove_last(rows, 0x1c);
     }),
     (Invariant::AttachmentsWhole, DATA, |rows| {
-        let chunk = of(rows, 0x1c).pop().expect("a chunk exists");
+        let chunk = table_keys(rows, 0x1c).pop().expect("a chunk exists");
         let row = rows.0[&chunk].clone();
         add(rows, &[&chunk[..33], &7u32.to_be_bytes()], &row);
     }),
     (Invariant::GenesisWhole, CONTROL, |rows| remove_last(rows, 0x25)),
     (Invariant::GenesisWhole, CONTROL, |rows| remove_last(rows, 0x20)),
-    (Invariant::NodesFiled, CONTROL, |rows| {
-        let first = of(rows, 0x21).remove(0);
+    (Invariant::NodesStored, CONTROL, |rows| {
+        let first = table_keys(rows, 0x21).remove(0);
         let row = rows.0[&first].clone();
         add(rows, &[&[0x21], &9u64.to_be_bytes()], &row);
     }),
     // The attempt that generated the root is later than the last attempt.
     (Invariant::EpochNumbers, CONTROL, |rows| {
         change_first(rows, 0x2f, 2, 2);
-        let known = of(rows, 0x36).pop().expect("the current root exists");
-        let row = rows.0.remove(&known).expect("the row exists");
+        let root_key = table_keys(rows, 0x36).pop().expect("the current root exists");
+        let row = rows.0.remove(&root_key).expect("the row exists");
         add(rows, &[&[0x36], &1u64.to_be_bytes(), &2u64.to_be_bytes()], &row);
     }),
     // The row of the current root is missing.
@@ -207,22 +209,22 @@ const BREAKS: &[Break] = &[
         add(rows, &[&[0x2c], &99u64.to_be_bytes(), &kid(2).0], b"");
     }),
     (Invariant::ErasuresListed, CONTROL, |rows| remove_last(rows, 0x2e)),
-    (Invariant::ErasureLadder, CONTROL, |rows| {
+    (Invariant::ErasureStates, CONTROL, |rows| {
         add(rows, &[&[0x35], &0u64.to_be_bytes(), &erasure_id(1).0], b"");
     }),
-    (Invariant::ErasureLadder, CONTROL, |rows| {
+    (Invariant::ErasureStates, CONTROL, |rows| {
         add(rows, &[&[0x33], &erasure_id(1).0, &kid(1).0], b"");
     }),
     // The erasure that awaits the last node's attestation is not listed as waiting, and the fenced one is.
-    (Invariant::ErasureLadder, CONTROL, |rows| remove_last(rows, 0x37)),
-    (Invariant::ErasureLadder, CONTROL, |rows| {
+    (Invariant::ErasureStates, CONTROL, |rows| remove_last(rows, 0x37)),
+    (Invariant::ErasureStates, CONTROL, |rows| {
         add(rows, &[&[0x37], &0u64.to_be_bytes(), &erasure_id(1).0], b"");
     }),
     // A spurious entry in the index of erasures in progress, and a missing one.
-    (Invariant::ErasureLadder, CONTROL, |rows| {
+    (Invariant::ErasureStates, CONTROL, |rows| {
         add(rows, &[&[0x3a, 0], &9u64.to_be_bytes(), &erasure_id(0).0], b"");
     }),
-    (Invariant::ErasureLadder, CONTROL, |rows| remove_last(rows, 0x3a)),
+    (Invariant::ErasureStates, CONTROL, |rows| remove_last(rows, 0x3a)),
     (Invariant::KeyStates, CONTROL, |rows| remove_last(rows, 0x39)),
     (Invariant::KeyStates, CONTROL, |rows| {
         add(rows, &[&[0x39], &erasure_id(1).0, &kid(2).0], b"");
@@ -233,7 +235,7 @@ const BREAKS: &[Break] = &[
     }),
     // The lease of the unresponsive node is not known to have expired.
     (Invariant::DestroyedByAll, CONTROL, |rows| {
-        let last = of(rows, 0x32).pop().expect("the table has a row");
+        let last = table_keys(rows, 0x32).pop().expect("the table has a row");
         rows.0.get_mut(&last).expect("the row exists")[3] = 0;
     }),
     (Invariant::HoldersKnown, CONTROL, |rows| {
@@ -249,7 +251,7 @@ const BREAKS: &[Break] = &[
     }),
     // A root is shared with a node that is not a known holder.
     (Invariant::HoldersKnown, CONTROL, |rows| {
-        let root = of(rows, 0x36).pop().expect("the current root exists");
+        let root = table_keys(rows, 0x36).pop().expect("the current root exists");
         let row = rows.0.get_mut(&root).expect("the row exists");
         // Change both the list of holders and the list of nodes that still store their shares.
         (row[5], row[140]) = (7, 7);
@@ -262,8 +264,8 @@ const BREAKS: &[Break] = &[
     }),
     // A hash stored in addition to the leaves is wrong, missing, premature, or at a level that is not stored.
     (Invariant::TransparencyLog, CONTROL, |rows| {
-        let kept = of(rows, 0x3c).pop().expect("a tile is complete");
-        rows.0.get_mut(&kept).expect("the row exists")[31] ^= 1;
+        let hash_key = table_keys(rows, 0x3c).pop().expect("a tile is complete");
+        rows.0.get_mut(&hash_key).expect("the row exists")[31] ^= 1;
     }),
     (Invariant::TransparencyLog, CONTROL, |rows| {
         remove_last(rows, 0x3c)
@@ -284,7 +286,7 @@ const BREAKS: &[Break] = &[
     }),
 ];
 
-fn broken(group: GroupId, rows: &Rows) -> BTreeSet<Invariant> {
+fn violated(group: GroupId, rows: &Rows) -> BTreeSet<Invariant> {
     let found = Pass::new(group).finish(rows).expect("the rows can be read");
     found.into_iter().collect()
 }
@@ -298,44 +300,44 @@ fn rows_of(group: GroupId) -> Rows {
 }
 
 #[test]
-fn each_rule_sees_what_breaks_it_and_no_other_does() {
+fn each_violation_is_detected_by_exactly_one_invariant() {
     for group in [CONTROL, DATA] {
-        assert_eq!(broken(group, &rows_of(group)), BTreeSet::new());
+        assert_eq!(violated(group, &rows_of(group)), BTreeSet::new());
     }
-    for (number, (invariant, group, damage)) in BREAKS.iter().enumerate() {
+    for (number, (invariant, group, damage)) in VIOLATIONS.iter().enumerate() {
         let mut rows = rows_of(*group);
         damage(&mut rows);
         assert_eq!(
-            broken(*group, &rows),
+            violated(*group, &rows),
             BTreeSet::from([*invariant]),
             "case {number}"
         );
     }
-    let shown: BTreeSet<Invariant> = BREAKS.iter().map(|(invariant, ..)| *invariant).collect();
-    assert_eq!(shown, Invariant::ALL.iter().copied().collect());
+    let covered: BTreeSet<Invariant> = VIOLATIONS.iter().map(|(invariant, ..)| *invariant).collect();
+    assert_eq!(covered, Invariant::ALL.iter().copied().collect());
 }
 
 #[test]
-fn a_message_in_the_middle_is_missed() {
+fn missing_message_in_the_middle_is_detected() {
     let mut rows = data_rows();
     rows.0
         .remove(&unhex("14111111111111111111111111111111110000000000000001"));
-    let found = broken(DATA, &rows);
-    assert!(found.contains(&Invariant::MessagesWithoutGap) && found.contains(&Invariant::MessageIdsLead));
+    let found = violated(DATA, &rows);
+    assert!(found.contains(&Invariant::MessagesWithoutGap) && found.contains(&Invariant::MessageIdsIndexed));
 }
 
 #[test]
-fn an_unreadable_row_is_reported_and_the_others_are_looked_at() {
+fn undecodable_row_is_reported_and_other_rows_are_checked() {
     let mut rows = data_rows();
     let head = unhex("1112121212121212121212121212121212");
     rows.0.insert(head, vec![0xff]);
     remove_last(&mut rows, 0x15);
-    let found = broken(DATA, &rows);
-    assert!(found.contains(&Invariant::RowsDecode) && found.contains(&Invariant::MessageIdsLead));
+    let found = violated(DATA, &rows);
+    assert!(found.contains(&Invariant::RowsDecode) && found.contains(&Invariant::MessageIdsIndexed));
 }
 
 #[test]
-fn a_name_belongs_to_one_rule() {
+fn invariant_names_are_unique() {
     let names: BTreeSet<&str> = Invariant::ALL.iter().map(|invariant| invariant.name()).collect();
     assert_eq!(names.len(), Invariant::ALL.len());
 }

@@ -54,7 +54,7 @@ impl Rows {
 
 /// A replica's reply to one command, with its effects.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) struct Answered {
+pub(crate) struct CommandOutput {
     pub(crate) reply: Vec<u8>,
     pub(crate) effects: Vec<Effect>,
 }
@@ -65,7 +65,7 @@ pub(crate) fn run(
     rows: &mut Rows,
     commands: &[Vec<u8>],
     batch: usize,
-) -> Vec<Answered> {
+) -> Vec<CommandOutput> {
     run_from(machine, rows, commands, batch, 1)
 }
 
@@ -76,7 +76,7 @@ pub(crate) fn run_from(
     commands: &[Vec<u8>],
     batch: usize,
     first: u64,
-) -> Vec<Answered> {
+) -> Vec<CommandOutput> {
     let mut answers = Vec::new();
     for commands in commands.chunks(batch.max(1)) {
         let view = rows.clone();
@@ -89,7 +89,7 @@ pub(crate) fn run_from(
             let applied = machine
                 .apply(&mut txn, at, command)
                 .expect("a valid command applies");
-            answers.push(Answered {
+            answers.push(CommandOutput {
                 reply: applied.reply,
                 effects: applied.effects,
             });
@@ -105,11 +105,11 @@ pub(crate) fn attempt(
     machine: &impl Machine,
     rows: &Rows,
     command: &[u8],
-) -> (Changes, Result<Answered, String>) {
+) -> (Changes, Result<CommandOutput, String>) {
     let mut txn = Txn::new(rows);
     let outcome = machine
         .apply(&mut txn, LogPosition { term: 1, index: 1 }, command)
-        .map(|applied| Answered {
+        .map(|applied| CommandOutput {
             reply: applied.reply,
             effects: applied.effects,
         })

@@ -1,6 +1,6 @@
 //! Signed node attestations for tests. Each node's key is derived from its id.
 
-use eunoe_core::control::{RegisterKeys, Word};
+use eunoe_core::control::{NodeAttestation, RegisterKeys};
 use eunoe_evidence::Attester;
 use eunoe_types::{NodeId, Realm};
 
@@ -12,14 +12,14 @@ fn attester(node: NodeId) -> Attester {
 }
 
 /// Signs an attestation with the key of the node that it comes from.
-pub(crate) fn signed<W: Word>(realm: Realm, word: W) -> W {
-    signed_by(word.speaker(), realm, word)
+pub(crate) fn signed<W: NodeAttestation>(realm: Realm, attestation: W) -> W {
+    signed_by(attestation.signer(), realm, attestation)
 }
 
 /// Signs an attestation with the key of `signer`.
-pub(crate) fn signed_by<W: Word>(signer: NodeId, realm: Realm, word: W) -> W {
-    let signature = attester(signer).sign(word.statement(), &realm.0, &word.leaf(None));
-    word.signed(signature)
+pub(crate) fn signed_by<W: NodeAttestation>(signer: NodeId, realm: Realm, attestation: W) -> W {
+    let signature = attester(signer).sign(attestation.statement(), &realm.0, &attestation.leaf(None));
+    attestation.signed(signature)
 }
 
 /// A node's self-signed key registration.

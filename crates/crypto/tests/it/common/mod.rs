@@ -82,7 +82,7 @@ pub fn content_key_of<const N: usize>(refs: &[KeyRef], keys: [u8; N]) -> Content
     ContentKey::derive(&arena(), &pairs).expect("a valid list")
 }
 
-pub fn place() -> MessageAad {
+pub fn message_aad() -> MessageAad {
     MessageAad {
         realm: REALM,
         conversation: ConversationId([3; 16]),

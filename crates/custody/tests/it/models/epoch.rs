@@ -19,7 +19,7 @@ const OLD: u8 = 1;
 
 /// A protocol rule that is disabled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Broken {
+enum InjectedBug {
     /// The switch waits for no acknowledgement.
     EarlySwitch,
     /// A duplicate acknowledgement counts twice.
@@ -29,7 +29,7 @@ enum Broken {
     /// A vault has one slot for the next epoch, which all attempts share.
     OneSlotForAttempts,
     /// The old share is destroyed when an attempt starts.
-    DestroyAtBegin,
+    DestroyAtStart,
     /// A node attests a destruction before performing it.
     AttestFirst,
     /// Shares that arrive after the switch are accepted.
@@ -46,7 +46,7 @@ enum Broken {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Entry {
-    Begin(u8),
+    Start(u8),
     Switch(u8),
 }
 
@@ -89,7 +89,7 @@ impl Epoch {
     }
 
     /// The roots whose shares a vault retains: the current one and, before a switch, the last attempt's.
-    fn kept(self) -> u8 {
+    fn retained(self) -> u8 {
         match self.switched {
             None if self.last > 0 => OLD | 1 << self.last,
             Some(_) | None => self.root(),
@@ -118,7 +118,7 @@ impl State {
     fn number(&self) -> u64 {
         let entry = |entry: &Option<Entry>| match *entry {
             None => 0,
-            Some(Entry::Begin(attempt)) => attempt,
+            Some(Entry::Start(attempt)) => attempt,
             Some(Entry::Switch(attempt)) => 0b100 | attempt,
         };
         let log = self.log.iter().map(|found| (entry(found), 3));
@@ -143,7 +143,7 @@ impl State {
         };
         for entry in self.log[..applied].iter().flatten() {
             match *entry {
-                Entry::Begin(attempt) => epoch.last = attempt,
+                Entry::Start(attempt) => epoch.last = attempt,
                 Entry::Switch(attempt) => epoch.switched = Some(attempt),
             }
         }
@@ -171,83 +171,84 @@ impl State {
 
     /// The state machine's condition for DESTROYED: enough nodes have attested, and the leases of all others
     /// have expired.
-    fn is_destroyed(&self, broken: Option<Broken>) -> bool {
+    fn is_destroyed(&self, bug: Option<InjectedBug>) -> bool {
         let attested = self.nodes.iter().filter(|node| node.attested).count();
-        let needed = NODES - THRESHOLD as usize + usize::from(broken != Some(Broken::DestroyedEarly));
-        let silent_are_dark = self.nodes.iter().all(|node| node.attested || node.lapsed);
+        let needed = NODES - THRESHOLD as usize + usize::from(bug != Some(InjectedBug::DestroyedEarly));
+        let others_expired = self.nodes.iter().all(|node| node.attested || node.lapsed);
         self.epoch().switched.is_some()
             && attested >= needed
-            && (silent_are_dark || broken == Some(Broken::LeaseIgnored))
+            && (others_expired || bug == Some(InjectedBug::LeaseIgnored))
     }
 
     /// The property that this state violates, if any.
-    fn violation(&self, broken: Option<Broken>) -> Option<&'static str> {
+    fn violation(&self, bug: Option<InjectedBug>) -> Option<&'static str> {
         let live = self.epoch().root();
         if self.shares_of(live) < THRESHOLD as usize {
             return Some("the current root cannot be reconstructed");
         }
-        if !self.is_destroyed(broken) {
+        if !self.is_destroyed(bug) {
             return None;
         }
-        let mut dead = (0..=ATTEMPTS).map(|bit| 1 << bit).filter(|root| *root != live);
-        if dead.any(|root| self.shares_of(root) >= THRESHOLD as usize) {
+        let mut obsolete = (0..=ATTEMPTS).map(|bit| 1 << bit).filter(|root| *root != live);
+        if obsolete.any(|root| self.shares_of(root) >= THRESHOLD as usize) {
             return Some("an obsolete root can be reconstructed");
         }
-        let remembered = self.nodes.iter().any(|node| node.has_old_root);
-        remembered.then_some("the old root is in memory")
+        let in_memory = self.nodes.iter().any(|node| node.has_old_root);
+        in_memory.then_some("the old root is in memory")
     }
 
     /// All possible next states, each with the name of its step.
-    fn next(&self, broken: Option<Broken>) -> Vec<(&'static str, State)> {
+    fn next(&self, bug: Option<InjectedBug>) -> Vec<(&'static str, State)> {
         let mut next = Vec::new();
-        self.lead(broken, &mut next);
+        self.lead(bug, &mut next);
         for index in 0..NODES {
-            self.deliver(index, broken, &mut next);
-            self.apply(index, broken, &mut next);
-            self.destroy(index, broken, &mut next);
-            self.hold(index, broken, &mut next);
+            self.deliver(index, bug, &mut next);
+            self.apply(index, bug, &mut next);
+            self.destroy(index, bug, &mut next);
+            self.hold(index, bug, &mut next);
         }
         next
     }
 
-    fn lead(&self, broken: Option<Broken>, next: &mut Vec<(&'static str, Self)>) {
+    fn lead(&self, bug: Option<InjectedBug>, next: &mut Vec<(&'static str, Self)>) {
         let epoch = self.epoch();
         if epoch.switched.is_some() {
             return;
         }
         if epoch.last < ATTEMPTS {
-            next.push(("start", self.with_entry(Entry::Begin(epoch.last + 1))));
+            next.push(("start", self.with_entry(Entry::Start(epoch.last + 1))));
         }
-        let first = match broken {
-            Some(Broken::StaleSwitch) => 1,
+        let first = match bug {
+            Some(InjectedBug::StaleSwitch) => 1,
             _ => epoch.last.max(1),
         };
         for attempt in first..=epoch.last {
             let acks = self.acks[usize::from(attempt) - 1].count_ones();
-            if acks >= ACKS_MIN || broken == Some(Broken::EarlySwitch) {
+            if acks >= ACKS_MIN || bug == Some(InjectedBug::EarlySwitch) {
                 next.push(("switch", self.with_entry(Entry::Switch(attempt))));
             }
         }
     }
 
     /// Delivers a share that a leader sent. Once sent, a share can arrive at any time, and more than once.
-    fn deliver(&self, index: usize, broken: Option<Broken>, next: &mut Vec<(&'static str, Self)>) {
+    fn deliver(&self, index: usize, bug: Option<InjectedBug>, next: &mut Vec<(&'static str, Self)>) {
         let node = self.nodes[index];
         let known = self.epoch_at(usize::from(node.applied));
         for attempt in 1..=self.epoch().last {
-            let over = known.switched.is_some_and(|switched| switched != attempt) || known.last > attempt;
-            if over && broken != Some(Broken::LateShareTaken) {
+            let superseded =
+                known.switched.is_some_and(|switched| switched != attempt) || known.last > attempt;
+            if superseded && bug != Some(InjectedBug::LateShareTaken) {
                 continue;
             }
             let mut after = self.with_node(index, |node| {
-                if broken == Some(Broken::OneSlotForAttempts) {
+                if bug == Some(InjectedBug::OneSlotForAttempts) {
                     node.shares &= OLD;
                 }
                 node.shares |= 1 << attempt;
             });
             let acks = &mut after.acks[usize::from(attempt) - 1];
-            *acks = match broken {
-                Some(Broken::ShareCountedTwice) => (*acks << 1 | 1) & 0b111,
+            *acks = match bug {
+                Some(InjectedBug::ShareCountedTwice) => (*acks << 1 | 1) & 0b111,
                 _ => *acks | 1 << index,
             };
             if after != *self {
@@ -256,14 +257,14 @@ impl State {
         }
     }
 
-    fn apply(&self, index: usize, broken: Option<Broken>, next: &mut Vec<(&'static str, Self)>) {
+    fn apply(&self, index: usize, bug: Option<InjectedBug>, next: &mut Vec<(&'static str, Self)>) {
         let applied = usize::from(self.nodes[index].applied);
         let entries = self.entries();
         if applied < entries {
             next.push(("apply", self.with_node(index, |node| node.applied += 1)));
         }
         if applied + 1 < entries {
-            let skips = broken == Some(Broken::SnapshotSkipsEffects) && self.epoch().switched.is_some();
+            let skips = bug == Some(InjectedBug::SnapshotSkipsEffects) && self.epoch().switched.is_some();
             let installed = self.with_node(index, |node| {
                 node.applied = entries as u8;
                 node.attested |= skips;
@@ -272,20 +273,20 @@ impl State {
         }
     }
 
-    fn destroy(&self, index: usize, broken: Option<Broken>, next: &mut Vec<(&'static str, Self)>) {
+    fn destroy(&self, index: usize, bug: Option<InjectedBug>, next: &mut Vec<(&'static str, Self)>) {
         let node = self.nodes[index];
         let epoch = self.epoch_at(usize::from(node.applied));
-        let mut kept = epoch.kept();
-        if broken == Some(Broken::DestroyAtBegin) && epoch.last > 0 {
-            kept &= !OLD;
+        let mut retained = epoch.retained();
+        if bug == Some(InjectedBug::DestroyAtStart) && epoch.last > 0 {
+            retained &= !OLD;
         }
         // A share that arrives ahead of the applied state may belong to the next root.
         let later = (epoch.last + 1..=ATTEMPTS).fold(0, |roots, attempt| roots | 1 << attempt);
         if epoch.switched.is_none() {
-            kept |= later;
+            retained |= later;
         }
-        if node.shares & !kept != 0 {
-            next.push(("destroy", self.with_node(index, |node| node.shares &= kept)));
+        if node.shares & !retained != 0 {
+            next.push(("destroy", self.with_node(index, |node| node.shares &= retained)));
         }
         if epoch.switched.is_none() {
             return;
@@ -293,25 +294,25 @@ impl State {
         if node.has_old_root {
             next.push(("forget", self.with_node(index, |node| node.has_old_root = false)));
         }
-        let clean = node.shares & !kept == 0 && !node.has_old_root;
-        if !node.attested && (clean || broken == Some(Broken::AttestFirst)) {
+        let clean = node.shares & !retained == 0 && !node.has_old_root;
+        if !node.attested && (clean || bug == Some(InjectedBug::AttestFirst)) {
             next.push(("attest", self.with_node(index, |node| node.attested = true)));
         }
     }
 
     /// Steps that affect the root in memory: a crash loses it, lease expiry drops it, and shares restore it.
-    fn hold(&self, index: usize, broken: Option<Broken>, next: &mut Vec<(&'static str, Self)>) {
+    fn hold(&self, index: usize, bug: Option<InjectedBug>, next: &mut Vec<(&'static str, Self)>) {
         let node = self.nodes[index];
         let known = self.epoch_at(usize::from(node.applied));
         if node.has_old_root {
             next.push(("crash", self.with_node(index, |node| node.has_old_root = false)));
         }
         if node.leased {
-            let dark = self.with_node(index, |node| (node.leased, node.has_old_root) = (false, false));
-            next.push(("lapse", dark));
+            let expired = self.with_node(index, |node| (node.leased, node.has_old_root) = (false, false));
+            next.push(("lapse", expired));
         } else {
             let follows = known.switched == self.epoch().switched;
-            if follows || broken == Some(Broken::LeaseRenewedBehind) {
+            if follows || bug == Some(InjectedBug::LeaseRenewedBehind) {
                 next.push(("renew", self.with_node(index, |node| node.leased = true)));
             }
             if !node.lapsed && self.epoch().switched.is_some() && known.switched.is_none() {
@@ -330,14 +331,14 @@ impl State {
 }
 
 /// The result of an exhaustive search.
-struct Searched {
+struct SearchResult {
     states: usize,
     destroyed: usize,
     /// The shortest path to a violating state, and the violation.
     found: Option<(Vec<&'static str>, &'static str)>,
 }
 
-fn search(broken: Option<Broken>) -> Searched {
+fn search(bug: Option<InjectedBug>) -> SearchResult {
     let first = State::first();
     let mut states = vec![(first, 0, "")];
     let mut known = HashSet::from([first.number()]);
@@ -345,26 +346,26 @@ fn search(broken: Option<Broken>) -> Searched {
     let mut found = None;
     while at < states.len() {
         let state = states[at].0;
-        if let Some(wrong) = state.violation(broken) {
-            found = Some((way(&states, at), wrong));
+        if let Some(wrong) = state.violation(bug) {
+            found = Some((path_to(&states, at), wrong));
             break;
         }
-        destroyed += usize::from(state.is_destroyed(broken));
-        for (name, after) in state.next(broken) {
+        destroyed += usize::from(state.is_destroyed(bug));
+        for (name, after) in state.next(bug) {
             if known.insert(after.number()) {
                 states.push((after, at, name));
             }
         }
         at += 1;
     }
-    Searched {
+    SearchResult {
         states: states.len(),
         destroyed,
         found,
     }
 }
 
-fn way(states: &[(State, usize, &'static str)], mut at: usize) -> Vec<&'static str> {
+fn path_to(states: &[(State, usize, &'static str)], mut at: usize) -> Vec<&'static str> {
     let mut steps = Vec::new();
     while at > 0 {
         let (_, before, name) = states[at];
@@ -376,38 +377,35 @@ fn way(states: &[(State, usize, &'static str)], mut at: usize) -> Vec<&'static s
 }
 
 #[test]
-fn e26_no_interleaving_loses_the_root_that_counts_or_keeps_a_dead_one() {
-    let searched = search(None);
-    assert_eq!(searched.found, None);
-    eprintln!(
-        "{} states, {} of them DESTROYED",
-        searched.states, searched.destroyed
-    );
-    assert!(searched.states > 300_000, "too few: {}", searched.states);
-    assert!(searched.destroyed > 1_000, "too few: {}", searched.destroyed);
+fn e26_no_interleaving_loses_the_current_root_or_keeps_an_old_one() {
+    let result = search(None);
+    assert_eq!(result.found, None);
+    eprintln!("{} states, {} of them DESTROYED", result.states, result.destroyed);
+    assert!(result.states > 300_000, "too few: {}", result.states);
+    assert!(result.destroyed > 1_000, "too few: {}", result.destroyed);
 }
 
 #[test]
 fn e26_every_rule_of_the_switch_is_needed() {
-    use Broken::*;
+    use InjectedBug::*;
     const LOST: &str = "the current root cannot be reconstructed";
-    const KEPT: &str = "an obsolete root can be reconstructed";
-    const REMEMBERED: &str = "the old root is in memory";
-    for (broken, wrong) in [
+    const RETAINED: &str = "an obsolete root can be reconstructed";
+    const IN_MEMORY: &str = "the old root is in memory";
+    for (bug, wrong) in [
         (EarlySwitch, LOST),
         (ShareCountedTwice, LOST),
         (StaleSwitch, LOST),
         (OneSlotForAttempts, LOST),
-        (DestroyAtBegin, LOST),
-        (AttestFirst, KEPT),
-        (LateShareTaken, KEPT),
-        (DestroyedEarly, KEPT),
-        (LeaseIgnored, REMEMBERED),
-        (LeaseRenewedBehind, REMEMBERED),
-        (SnapshotSkipsEffects, KEPT),
+        (DestroyAtStart, LOST),
+        (AttestFirst, RETAINED),
+        (LateShareTaken, RETAINED),
+        (DestroyedEarly, RETAINED),
+        (LeaseIgnored, IN_MEMORY),
+        (LeaseRenewedBehind, IN_MEMORY),
+        (SnapshotSkipsEffects, RETAINED),
     ] {
-        let found = search(Some(broken)).found;
-        eprintln!("{broken:?}: {found:?}");
-        assert_eq!(found.map(|(_, found)| found), Some(wrong), "{broken:?}");
+        let found = search(Some(bug)).found;
+        eprintln!("{bug:?}: {found:?}");
+        assert_eq!(found.map(|(_, found)| found), Some(wrong), "{bug:?}");
     }
 }

@@ -14,7 +14,7 @@ type Page = (usize, usize);
 
 /// A protocol rule that is disabled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Broken {
+enum InjectedBug {
     /// Pages of this level keep their keys.
     PageKeyStays(usize),
     /// The root never changes, as in a design with a single master key.
@@ -25,12 +25,12 @@ enum Broken {
 
 /// Every ciphertext ever written, as the set of keys that each key unwraps.
 #[derive(Default)]
-struct Written {
+struct WrapGraph {
     keys: usize,
     opens: BTreeMap<Key, BTreeSet<Key>>,
 }
 
-impl Written {
+impl WrapGraph {
     fn key(&mut self) -> Key {
         self.keys += 1;
         self.keys
@@ -43,34 +43,34 @@ impl Written {
     /// All keys that these keys can unwrap, directly or indirectly.
     fn reach(&self, keys: &[Key]) -> BTreeSet<Key> {
         let mut reached: BTreeSet<Key> = keys.iter().copied().collect();
-        let mut due = keys.to_vec();
-        while let Some(key) = due.pop() {
+        let mut pending = keys.to_vec();
+        while let Some(key) = pending.pop() {
             let below = self.opens.get(&key).into_iter().flatten();
-            due.extend(below.filter(|key| reached.insert(**key)));
+            pending.extend(below.filter(|key| reached.insert(**key)));
         }
         reached
     }
 }
 
 struct Tree {
-    written: Written,
+    graph: WrapGraph,
     arity: usize,
     levels: usize,
-    broken: Option<Broken>,
+    bug: Option<InjectedBug>,
     root: Key,
     pages: BTreeMap<Page, Key>,
     rows: BTreeMap<usize, Key>,
 }
 
 impl Tree {
-    fn new(arity: usize, levels: usize, broken: Option<Broken>) -> Self {
-        let mut written = Written::default();
+    fn new(arity: usize, levels: usize, bug: Option<InjectedBug>) -> Self {
+        let mut graph = WrapGraph::default();
         Self {
-            root: written.key(),
-            written,
+            root: graph.key(),
+            graph,
             arity,
             levels,
-            broken,
+            bug,
             pages: BTreeMap::new(),
             rows: BTreeMap::new(),
         }
@@ -96,13 +96,13 @@ impl Tree {
     fn create(&mut self, slot: usize) -> Key {
         for page in self.path(slot) {
             if !self.pages.contains_key(&page) {
-                let key = self.written.key();
-                self.written.wrap(self.above(page), key);
+                let key = self.graph.key();
+                self.graph.wrap(self.above(page), key);
                 self.pages.insert(page, key);
             }
         }
-        let key = self.written.key();
-        self.written.wrap(self.pages[&self.leaf(slot)], key);
+        let key = self.graph.key();
+        self.graph.wrap(self.pages[&self.leaf(slot)], key);
         self.rows.insert(slot, key);
         key
     }
@@ -111,27 +111,27 @@ impl Tree {
     /// rewrapped.
     fn epoch(&mut self, erased: &[usize]) {
         let changed: BTreeSet<Page> = erased.iter().flat_map(|slot| self.path(*slot)).collect();
-        if self.broken != Some(Broken::RowLeftIn) {
+        if self.bug != Some(InjectedBug::RowLeftIn) {
             self.rows.retain(|slot, _| !erased.contains(slot));
         }
-        if self.broken != Some(Broken::OneMasterKey) {
-            self.root = self.written.key();
+        if self.bug != Some(InjectedBug::OneMasterKey) {
+            self.root = self.graph.key();
         }
-        let keeps = |page: &&Page| self.broken != Some(Broken::PageKeyStays(page.0));
+        let keeps = |page: &&Page| self.bug != Some(InjectedBug::PageKeyStays(page.0));
         for page in changed.iter().filter(keeps) {
-            let key = self.written.key();
+            let key = self.graph.key();
             self.pages.insert(*page, key);
         }
         for (page, key) in &self.pages {
             let (level, index) = *page;
             if level == self.levels || changed.contains(&(level + 1, index / self.arity)) {
-                self.written.wrap(self.above(*page), *key);
+                self.graph.wrap(self.above(*page), *key);
             }
         }
         for (slot, key) in &self.rows {
             let leaf = self.leaf(*slot);
             if changed.contains(&leaf) {
-                self.written.wrap(self.pages[&leaf], *key);
+                self.graph.wrap(self.pages[&leaf], *key);
             }
         }
     }
@@ -139,19 +139,19 @@ impl Tree {
 
 /// Totals of what the attacker reached across all histories.
 #[derive(Debug, Default)]
-struct Sum {
+struct Totals {
     erased: usize,
     erased_reached: usize,
     alive: usize,
     alive_lost: usize,
 }
 
-fn attack(broken: Option<Broken>) -> Sum {
-    let mut sum = Sum::default();
+fn attack(bug: Option<InjectedBug>) -> Totals {
+    let mut totals = Totals::default();
     for seed in 0..HISTORIES {
         let mut choices = Choices::new(seed);
         let (arity, levels) = ([2, 4, 8][choices.below(3)], 2 + choices.below(3));
-        let mut tree = Tree::new(arity, levels, broken);
+        let mut tree = Tree::new(arity, levels, bug);
         let slots = arity.pow(levels as u32).min(SLOTS_MAX);
         let (mut alive, mut erased) = (BTreeMap::new(), Vec::new());
         for _ in 0..3 + choices.below(23) {
@@ -171,57 +171,57 @@ fn attack(broken: Option<Broken>) -> Sum {
             erased.extend(leaving.iter().filter_map(|slot| alive.remove(slot)));
             tree.epoch(&leaving);
         }
-        let reached = tree.written.reach(&[tree.root]);
-        sum.erased += erased.len();
-        sum.erased_reached += erased.iter().filter(|key| reached.contains(key)).count();
-        sum.alive += alive.len();
-        sum.alive_lost += alive.values().filter(|key| !reached.contains(key)).count();
+        let reached = tree.graph.reach(&[tree.root]);
+        totals.erased += erased.len();
+        totals.erased_reached += erased.iter().filter(|key| reached.contains(key)).count();
+        totals.alive += alive.len();
+        totals.alive_lost += alive.values().filter(|key| !reached.contains(key)).count();
     }
-    eprintln!("{broken:?}: {sum:?}");
-    sum
+    eprintln!("{bug:?}: {totals:?}");
+    totals
 }
 
 #[test]
-fn e26_the_tree_gives_no_erased_key_to_who_has_all_ciphertext_and_the_root() {
-    let sum = attack(None);
+fn e26_all_ciphertext_and_the_root_reveal_no_erased_key() {
+    let totals = attack(None);
     assert!(
-        sum.erased > 1_000 && sum.alive > 1_000,
-        "too few erased or live keys: {sum:?}"
+        totals.erased > 1_000 && totals.alive > 1_000,
+        "too few erased or live keys: {totals:?}"
     );
-    assert_eq!((sum.erased_reached, sum.alive_lost), (0, 0));
+    assert_eq!((totals.erased_reached, totals.alive_lost), (0, 0));
 }
 
 #[test]
-fn e26_a_master_key_that_stays_gives_every_erased_key() {
-    let sum = attack(Some(Broken::OneMasterKey));
-    assert!(sum.erased > 1_000);
-    assert_eq!((sum.erased_reached, sum.alive_lost), (sum.erased, 0));
+fn e26_a_fixed_master_key_reveals_every_erased_key() {
+    let totals = attack(Some(InjectedBug::OneMasterKey));
+    assert!(totals.erased > 1_000);
+    assert_eq!((totals.erased_reached, totals.alive_lost), (totals.erased, 0));
 
-    let mut written = Written::default();
-    let master = written.key();
-    let keys: Vec<Key> = (0..1_000).map(|_| written.key()).collect();
-    keys.iter().for_each(|key| written.wrap(master, *key));
-    let reached = written.reach(&[master]);
+    let mut graph = WrapGraph::default();
+    let master = graph.key();
+    let keys: Vec<Key> = (0..1_000).map(|_| graph.key()).collect();
+    keys.iter().for_each(|key| graph.wrap(master, *key));
+    let reached = graph.reach(&[master]);
     assert!(keys[..500].iter().all(|deleted| reached.contains(deleted)));
 }
 
 #[test]
 fn e26_every_rule_of_the_tree_is_needed() {
-    for broken in [
-        Broken::PageKeyStays(1),
-        Broken::PageKeyStays(2),
-        Broken::RowLeftIn,
+    for bug in [
+        InjectedBug::PageKeyStays(1),
+        InjectedBug::PageKeyStays(2),
+        InjectedBug::RowLeftIn,
     ] {
-        assert!(attack(Some(broken)).erased_reached > 100, "{broken:?}");
+        assert!(attack(Some(bug)).erased_reached > 100, "{bug:?}");
     }
 }
 
 #[test]
-fn e26_a_page_key_that_one_memory_kept_gives_what_was_erased_from_the_page() {
+fn e26_a_retained_page_key_reveals_keys_erased_from_that_page() {
     let mut tree = Tree::new(8, 3, None);
     let keys: Vec<Key> = (0..200).map(|slot| tree.create(slot)).collect();
     let stale = tree.pages[&tree.leaf(3)];
     tree.epoch(&[3]);
-    assert!(!tree.written.reach(&[tree.root]).contains(&keys[3]));
-    assert!(tree.written.reach(&[tree.root, stale]).contains(&keys[3]));
+    assert!(!tree.graph.reach(&[tree.root]).contains(&keys[3]));
+    assert!(tree.graph.reach(&[tree.root, stale]).contains(&keys[3]));
 }

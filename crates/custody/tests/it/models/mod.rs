@@ -24,7 +24,7 @@ impl Choices {
     }
 
     /// Returns true with the given probability, in per cent.
-    pub(crate) fn percent(&mut self, chance: usize) -> bool {
-        self.below(100) < chance
+    pub(crate) fn percent(&mut self, probability: usize) -> bool {
+        self.below(100) < probability
     }
 }

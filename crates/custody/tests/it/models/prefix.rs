@@ -21,14 +21,14 @@ struct World {
     roots: Vec<Root>,
     /// The roots that each node holds a share of, including removed nodes.
     shares: BTreeMap<u32, BTreeSet<usize>>,
-    silent: BTreeSet<u32>,
+    unresponsive: BTreeSet<u32>,
     /// For each node, the index of the newest root when it last attested that it holds only that one.
     attested: BTreeMap<u32, usize>,
 }
 
 /// Counts of the DESTROYED reports in a history.
 #[derive(Clone, Copy, Default)]
-struct Said {
+struct Reports {
     destroyed: u32,
     /// How many of the reports were false.
     unsound: u32,
@@ -42,7 +42,7 @@ impl World {
             newest: 2,
             roots: Vec::new(),
             shares: BTreeMap::new(),
-            silent: BTreeSet::new(),
+            unresponsive: BTreeSet::new(),
             attested: BTreeMap::new(),
         };
         world.deal();
@@ -52,7 +52,11 @@ impl World {
     /// Deals a new root among the current members. An unresponsive member stores no share of it.
     fn deal(&mut self) -> usize {
         let root = self.roots.len();
-        for member in self.members.iter().filter(|member| !self.silent.contains(member)) {
+        for member in self
+            .members
+            .iter()
+            .filter(|member| !self.unresponsive.contains(member))
+        {
             self.shares.entry(*member).or_default().insert(root);
         }
         let holders = self.members.clone();
@@ -61,12 +65,15 @@ impl World {
     }
 
     fn replace_one(&mut self) {
-        let heard = self.members.iter().filter(|member| !self.silent.contains(member));
-        if heard.count() <= THRESHOLD {
+        let responsive = self
+            .members
+            .iter()
+            .filter(|member| !self.unresponsive.contains(member));
+        if responsive.count() <= THRESHOLD {
             return;
         }
-        let gone = self.members.remove(self.choices.below(self.members.len()));
-        self.silent.insert(gone);
+        let removed = self.members.remove(self.choices.below(self.members.len()));
+        self.unresponsive.insert(removed);
         self.newest += 1;
         self.members.push(self.newest);
     }
@@ -75,7 +82,7 @@ impl World {
     fn destroy(&mut self, newest: usize) {
         let nodes: Vec<u32> = self.shares.keys().copied().collect();
         for node in nodes {
-            if !self.silent.contains(&node) && self.choices.percent(80) {
+            if !self.unresponsive.contains(&node) && self.choices.percent(80) {
                 self.shares.insert(node, BTreeSet::from([newest]));
                 self.attested.insert(node, newest);
             }
@@ -85,10 +92,10 @@ impl World {
     /// Whether enough holders of a root attested, after it was dealt, that they destroyed their shares.
     fn is_closed(&self, root: usize) -> bool {
         let holders = &self.roots[root].holders;
-        let said = holders
+        let attesters = holders
             .iter()
             .filter(|holder| self.attested.get(holder).is_some_and(|newest| *newest > root));
-        said.count() > holders.len() - THRESHOLD
+        attesters.count() > holders.len() - THRESHOLD
     }
 
     fn can_rebuild(&self, root: usize) -> bool {
@@ -97,9 +104,9 @@ impl World {
     }
 }
 
-fn history(seed: u64, all_older: bool) -> Said {
+fn history(seed: u64, all_older: bool) -> Reports {
     let mut world = World::new(seed);
-    let mut said = Said::default();
+    let mut reports = Reports::default();
     let mut current = 0;
     for _ in 0..3 + world.choices.below(6) {
         if world.choices.percent(40) {
@@ -117,36 +124,50 @@ fn history(seed: u64, all_older: bool) -> Said {
         };
         current = newest;
         if closed {
-            said.destroyed += 1;
-            said.unsound += u32::from((0..newest).any(|root| world.can_rebuild(root)));
+            reports.destroyed += 1;
+            reports.unsound += u32::from((0..newest).any(|root| world.can_rebuild(root)));
         }
     }
-    said
+    reports
 }
 
-fn all_histories(all_older: bool) -> Said {
-    (0..HISTORIES).fold(Said::default(), |sum, seed| {
-        let said = history(seed, all_older);
-        Said {
-            destroyed: sum.destroyed + said.destroyed,
-            unsound: sum.unsound + said.unsound,
+fn all_histories(all_older: bool) -> Reports {
+    (0..HISTORIES).fold(Reports::default(), |sum, seed| {
+        let reports = history(seed, all_older);
+        Reports {
+            destroyed: sum.destroyed + reports.destroyed,
+            unsound: sum.unsound + reports.unsound,
         }
     })
 }
 
 #[test]
 fn e26_destroyed_is_sound_when_every_older_root_counts() {
-    let said = all_histories(true);
-    eprintln!("{} times DESTROYED, {} unsound", said.destroyed, said.unsound);
-    assert!(said.destroyed > 10_000, "too few reports: {}", said.destroyed);
-    assert_eq!(said.unsound, 0);
+    let reports = all_histories(true);
+    eprintln!(
+        "{} times DESTROYED, {} unsound",
+        reports.destroyed, reports.unsound
+    );
+    assert!(
+        reports.destroyed > 10_000,
+        "too few reports: {}",
+        reports.destroyed
+    );
+    assert_eq!(reports.unsound, 0);
 }
 
 #[test]
 fn e26_destroyed_is_unsound_when_only_the_last_root_counts() {
-    let said = all_histories(false);
-    eprintln!("{} times DESTROYED, {} unsound", said.destroyed, said.unsound);
-    assert!(said.unsound > 100, "too few unsound reports: {}", said.unsound);
+    let reports = all_histories(false);
+    eprintln!(
+        "{} times DESTROYED, {} unsound",
+        reports.destroyed, reports.unsound
+    );
+    assert!(
+        reports.unsound > 100,
+        "too few unsound reports: {}",
+        reports.unsound
+    );
 }
 
 /// For each sub-key, the holders that lack it: every set of `threshold - 1` holders.
@@ -156,7 +177,7 @@ fn sub_keys(holders: u32, threshold: u32) -> Vec<u32> {
 }
 
 #[test]
-fn e26_so_many_holders_have_every_sub_key_and_one_fewer_lack_exactly_one() {
+fn e26_threshold_holders_have_all_sub_keys_and_one_fewer_lack_one() {
     for (holders, threshold, count) in [
         (1, 1, 1),
         (3, 2, 3),

@@ -36,12 +36,12 @@ impl Loot {
 
 /// All encrypted versions of every page and of every leaf page's rows.
 #[derive(Default)]
-struct Sealed<'a> {
+struct Ciphertexts<'a> {
     pages: BTreeMap<PageId, Vec<&'a [u8]>>,
     rows: BTreeMap<PageId, Vec<(RowTag, &'a [u8])>>,
 }
 
-impl<'a> Sealed<'a> {
+impl<'a> Ciphertexts<'a> {
     fn of(written: &'a BTreeSet<Row>, levels: Levels) -> Self {
         let mut sealed = Self::default();
         for (key, value) in written {
@@ -75,7 +75,7 @@ impl<'a> Sealed<'a> {
 
 /// Decrypts every version of everything that `root` can unwrap.
 pub fn loot(written: &BTreeSet<Row>, levels: Levels, root: &RootKey) -> Loot {
-    let sealed = Sealed::of(written, levels);
+    let sealed = Ciphertexts::of(written, levels);
     let mut loot = Loot::default();
     for page in &sealed.pages[&PageId::META] {
         loot.locator_pages += usize::from(MetaPage::open(&root.page_keys(), REALM, page).is_ok());
@@ -84,26 +84,26 @@ pub fn loot(written: &BTreeSet<Row>, levels: Levels, root: &RootKey) -> Loot {
         loot.locator_pages > 0,
         "this root does not belong to the written data"
     );
-    let mut tried = BTreeSet::new();
-    let mut due = [Tree::Index, Tree::Key]
+    let mut visited = BTreeSet::new();
+    let mut pending = [Tree::Index, Tree::Key]
         .map(|tree| (PageId::top(tree), root.page_keys()))
         .into_iter()
         .collect::<Vec<_>>();
-    while let Some((page, keys)) = due.pop() {
+    while let Some((page, keys)) = pending.pop() {
         for version in sealed.pages.get(&page).into_iter().flatten() {
             let Ok(opened) = keys.open_page(REALM, page, version) else {
                 continue;
             };
             for slot in 0..ARITY {
                 let key = opened.children.key(slot);
-                if tried.insert((page.child(slot), *key.expose())) {
-                    due.push((page.child(slot), PageKeys::derive(key)));
+                if visited.insert((page.child(slot), *key.expose())) {
+                    pending.push((page.child(slot), PageKeys::derive(key)));
                 }
             }
         }
         for (tag, row) in sealed.rows.get(&page).into_iter().flatten() {
             if let Ok(row) = keys.open_row(REALM, page, *tag, row) {
-                loot.take(page.tree, &row.content);
+                loot.add_row(page.tree, &row.content);
             }
         }
     }
@@ -111,7 +111,7 @@ pub fn loot(written: &BTreeSet<Row>, levels: Levels, root: &RootKey) -> Loot {
 }
 
 impl Loot {
-    fn take(&mut self, tree: Tree, content: &eunoe_crypto::SecretBytes) {
+    fn add_row(&mut self, tree: Tree, content: &eunoe_crypto::SecretBytes) {
         self.contents.push(content.expose().to_vec());
         if tree == Tree::Index {
             self.named

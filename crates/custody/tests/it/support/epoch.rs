@@ -1,12 +1,13 @@
 //! Proposes erasures and re-keys as the server would.
 
 use eunoe_core::control::{
-    self, BeginEpoch, CancelErasure, Command, EpochChunk, EpochRowOf, MadeRoot, Page, PageName, Reply,
-    RequestErasure, ShareEpoch, Sharing, SwitchEpoch, VerifyEpoch, Word,
+    self, CancelErasure, Command, EpochChunk, EpochLeafRow, NodeAttestation, Page, PageName, Reply,
+    RequestErasure, RootCommitments, ShareEpoch, Sharing, StartEpoch, SwitchEpoch, VerifyEpoch,
 };
 use eunoe_crypto::{DealtRoot, Entropy, RootKey};
 use eunoe_custody::{
-    EpochPlan, Gathering, Keyring, PreparedEpoch, Reconciled, dealing, made_root, share_among,
+    EpochPlan, Keyring, PreparedEpoch, Reconciled, ShareCombiner, root_commitments, share_among,
+    sharing_params,
 };
 use eunoe_evidence::Attester;
 use eunoe_types::{ErasureId, Kid, NodeId, RequesterMac};
@@ -28,14 +29,15 @@ pub fn attester(node: NodeId) -> Attester {
 }
 
 /// Signs an attestation with its node's key.
-pub fn signed<W: Word>(word: W) -> W {
-    let signature = attester(word.speaker()).sign(word.statement(), &REALM.0, &word.leaf(None));
-    word.signed(signature)
+pub fn signed<W: NodeAttestation>(attestation: W) -> W {
+    let signature =
+        attester(attestation.signer()).sign(attestation.statement(), &REALM.0, &attestation.leaf(None));
+    attestation.signed(signature)
 }
 
 /// The public record of a root whose shares all holders have stored.
-pub fn made(dealt: &DealtRoot) -> MadeRoot {
-    made_root(dealt, holders().collect())
+pub fn commitments(dealt: &DealtRoot) -> RootCommitments {
+    root_commitments(dealt, holders().collect())
 }
 
 impl Cluster {
@@ -86,7 +88,7 @@ impl Cluster {
             reason: 1,
             urgent: false,
             hold_s: 0,
-            namesakes: Vec::new(),
+            same_name_keys: Vec::new(),
             nonce: None,
             time: NOW,
         });
@@ -103,12 +105,12 @@ impl Cluster {
     }
 
     /// Starts the next attempt.
-    pub fn begin(&mut self, plan: &EpochPlan) -> u32 {
+    pub fn start_attempt(&mut self, plan: &EpochPlan) -> u32 {
         let row = control::epoch(&self.rows)
             .expect("decodes")
             .expect("genesis is applied");
         let attempt = row.last_attempt + 1;
-        let begin = Command::BeginEpoch(BeginEpoch {
+        let start_attempt = Command::StartEpoch(StartEpoch {
             epoch: row.epoch + 1,
             attempt,
             keys: plan.keys.clone(),
@@ -116,24 +118,24 @@ impl Cluster {
             recipients: holders().map(process).collect(),
             sharing: sharing(),
         });
-        assert_eq!(self.propose(&begin.encode()), Reply::Done);
+        assert_eq!(self.propose(&start_attempt.encode()), Reply::Done);
         attempt
     }
 
     /// Records the current attempt's root in the control group. All holders have stored their shares.
-    pub fn share(&mut self, attempt: u32, made: MadeRoot) {
+    pub fn share(&mut self, attempt: u32, commitments: RootCommitments) {
         let share = Command::ShareEpoch(ShareEpoch {
             attempt,
-            made,
+            commitments,
             log_key: None,
         });
         assert_eq!(self.propose(&share.encode()), Reply::Done);
     }
 
     /// Switches to a fully staged attempt. The holders attest its verification without performing it.
-    pub fn switch(&mut self, attempt: u32, digest: [u8; 32], made: MadeRoot) {
-        let root_commit = made.root_commit;
-        self.share(attempt, made);
+    pub fn switch(&mut self, attempt: u32, digest: [u8; 32], commitments: RootCommitments) {
+        let root_commit = commitments.root_commit;
+        self.share(attempt, commitments);
         for node in holders().take(2) {
             let verify = Command::VerifyEpoch(signed(VerifyEpoch {
                 attempt,
@@ -158,15 +160,15 @@ impl Cluster {
             .expect("decodes")
             .expect("genesis is applied");
         let row = control::pending_root(&self.rows, &present).expect("decodes");
-        let gathering =
-            Gathering::new(&row.expect("an attempt is in progress")).expect("valid sharing parameters");
-        let mut gathering = gathering.expect("the root was generated");
+        let combiner =
+            ShareCombiner::new(&row.expect("an attempt is in progress")).expect("valid sharing parameters");
+        let mut combiner = combiner.expect("the root was generated");
         for position in from {
             let share = dealt.share(*position).expect("is a holder").encode();
             let holder = NodeId(*position as u64 + 1);
-            gathering.add(holder, &share).expect("its own share");
+            combiner.add(holder, &share).expect("its own share");
         }
-        gathering.root(&arena()).expect("memory")
+        combiner.root(&arena()).expect("memory")
     }
 
     pub fn sweep(&mut self) {
@@ -185,10 +187,10 @@ pub fn prepared(
 ) -> (u32, PreparedEpoch) {
     let keys = keyring.unsealed().expect("unsealed");
     let plan = keys.plan_epoch(&cluster.rows, erased).expect("plans");
-    let attempt = cluster.begin(&plan);
-    let dealing = dealing(&sharing()).expect("valid sharing parameters");
-    let made = keys.prepare_epoch(&cluster.rows, &plan, attempt, dealing, &arena(), entropy);
-    (attempt, made.expect("prepares"))
+    let attempt = cluster.start_attempt(&plan);
+    let params = sharing_params(&sharing()).expect("valid sharing parameters");
+    let next_epoch = keys.prepare_epoch(&cluster.rows, &plan, attempt, params, &arena(), entropy);
+    (attempt, next_epoch.expect("prepares"))
 }
 
 /// Stores the current attempt's root in a keyring.
@@ -207,17 +209,17 @@ pub fn epoch(
     erased: Vec<Kid>,
     entropy: &mut dyn Entropy,
 ) -> RootKey {
-    let (attempt, made) = prepared(cluster, keyring, erased, entropy);
-    for chunk in &made.chunks {
+    let (attempt, next_epoch) = prepared(cluster, keyring, erased, entropy);
+    for chunk in &next_epoch.chunks {
         assert_eq!(cluster.propose(chunk), Reply::Done);
     }
-    keep_next(cluster, keyring, made.dealt.root());
-    cluster.switch(attempt, made.digest, self::made(&made.dealt));
+    keep_next(cluster, keyring, next_epoch.dealt.root());
+    cluster.switch(attempt, next_epoch.digest, commitments(&next_epoch.dealt));
     assert_eq!(
         keyring.reconcile(&cluster.rows).expect("reads"),
         Reconciled::Switched
     );
-    made.dealt.into_root()
+    next_epoch.dealt.into_root()
 }
 
 pub fn copy(root: &RootKey) -> RootKey {
@@ -228,7 +230,7 @@ pub fn copy(root: &RootKey) -> RootKey {
 pub struct Staged {
     pub attempt: u32,
     pub root: RootKey,
-    made: MadeRoot,
+    commitments: RootCommitments,
     pub pages: Vec<(PageName, Vec<u8>)>,
     /// Tree, leaf page, tag and encrypted row.
     pub rows: Vec<(u8, u32, [u8; 16], Vec<u8>)>,
@@ -238,7 +240,7 @@ impl Staged {
     pub fn of(attempt: u32, prepared: PreparedEpoch) -> Self {
         let mut staged = Self {
             attempt,
-            made: made(&prepared.dealt),
+            commitments: commitments(&prepared.dealt),
             root: prepared.dealt.into_root(),
             pages: Vec::new(),
             rows: Vec::new(),
@@ -271,7 +273,7 @@ impl Staged {
             number: 0,
             pages: pages.map(|(name, sealed)| Page { name: *name, sealed }).collect(),
             rows: rows
-                .map(|(tree, page, tag, sealed)| EpochRowOf {
+                .map(|(tree, page, tag, sealed)| EpochLeafRow {
                     tree: *tree,
                     page: *page,
                     tag: *tag,
@@ -285,13 +287,13 @@ impl Staged {
     }
 
     /// Stages it and switches to it.
-    pub fn take(self, cluster: &mut Cluster) -> RootKey {
+    pub fn commit(self, cluster: &mut Cluster) -> RootKey {
         let digest = self.stage(cluster);
-        let made = MadeRoot {
+        let commitments = RootCommitments {
             root_commit: self.root.commitment(),
-            ..self.made
+            ..self.commitments
         };
-        cluster.switch(self.attempt, digest, made);
+        cluster.switch(self.attempt, digest, commitments);
         self.root
     }
 }

@@ -18,7 +18,7 @@ use eunoe_core::placement::Policy;
 use eunoe_core::{Machine, Row, ScanRange, StateView, Txn};
 use eunoe_crypto::{Entropy, EntropyError, KeyArena, Levels, Locking, MetaPage, RootKey, Sharing};
 use eunoe_custody::{
-    Founding, Keyring, KeyringLimits, LeaseClock, PreparedGenesis, PreparedKey, prepare_genesis,
+    GenesisParams, Keyring, KeyringLimits, LeaseClock, PreparedGenesis, PreparedKey, prepare_genesis,
 };
 use eunoe_types::{BootId, Fault, LogPosition, NodeId, Realm, TenantId, TimeMs};
 
@@ -44,9 +44,9 @@ impl Entropy for Seeded {
 
 /// Randomness that maps kids to few leaf pages, so that erased and live keys share pages. Only kids are 16
 /// bytes long.
-pub struct Crowded(pub Seeded);
+pub struct CollidingKids(pub Seeded);
 
-impl Entropy for Crowded {
+impl Entropy for CollidingKids {
     fn fill(&mut self, out: &mut [u8]) -> Result<(), EntropyError> {
         self.0.fill(out)?;
         if out.len() == 16 {
@@ -100,7 +100,7 @@ pub struct Cluster {
 
 impl Cluster {
     /// Bootstraps a realm with its initial key trees, and returns it with its root.
-    pub fn begun(seed: u64) -> (Self, RootKey) {
+    pub fn bootstrap(seed: u64) -> (Self, RootKey) {
         let prepared = genesis(seed);
         let mut cluster = Self {
             rows: Rows::default(),
@@ -181,7 +181,7 @@ pub fn process(node: NodeId) -> Process {
 }
 
 pub fn genesis(seed: u64) -> PreparedGenesis {
-    let founding = Founding {
+    let params = GenesisParams {
         realm: REALM,
         levels: levels(),
         attempt: seed,
@@ -189,11 +189,11 @@ pub fn genesis(seed: u64) -> PreparedGenesis {
         time: NOW,
         nodes: (1..=3).map(node).collect(),
         policy: Policy::Eu27,
-        founder: process(NodeId(1)),
+        bootstrap_process: process(NodeId(1)),
         meta: MetaPage::generate(&mut Seeded(seed + 1)).expect("randomness"),
         log_key: [0x4b; 32],
     };
-    prepare_genesis(&arena(), founding, &mut Seeded(seed)).expect("prepares")
+    prepare_genesis(&arena(), params, &mut Seeded(seed)).expect("prepares")
 }
 
 /// A root that nothing was ever encrypted under.

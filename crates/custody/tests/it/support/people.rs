@@ -93,7 +93,7 @@ pub fn refs(cluster: &Cluster, keys: &Unsealed, kids: &[Kid]) -> KeyRefs {
     KeyRefs::new(list).expect("a list in order")
 }
 
-fn place() -> MessageAad {
+fn message_aad() -> MessageAad {
     MessageAad {
         realm: REALM,
         conversation: ConversationId([7; 16]),
@@ -110,23 +110,23 @@ pub struct Message {
 }
 
 impl Message {
-    pub fn sealed_for(cluster: &Cluster, keys: &Unsealed, kids: &[Kid]) -> Self {
+    pub fn encrypted_for(cluster: &Cluster, keys: &Unsealed, kids: &[Kid]) -> Self {
         let refs = refs(cluster, keys, kids);
         let key = keys.content_key(&cluster.rows, &refs).expect("derives");
         let key = key.expect("all are in use");
         Self {
-            sealed: seal(&key, &place(), b"Guten Tag", &mut Seeded(9)).expect("seals"),
+            sealed: seal(&key, &message_aad(), b"Guten Tag", &mut Seeded(9)).expect("seals"),
             refs,
         }
     }
 
     /// Whether the message can be read. False if the keyring withholds one of its keys.
-    pub fn opens(&self, cluster: &Cluster, keys: &Unsealed) -> bool {
+    pub fn decrypts(&self, cluster: &Cluster, keys: &Unsealed) -> bool {
         let key = keys
             .content_key(&cluster.rows, &self.refs)
             .expect("the lookup succeeds");
         key.is_some_and(|key| {
-            let text = open(&key, &place(), &self.sealed).expect("the same key as before");
+            let text = open(&key, &message_aad(), &self.sealed).expect("the same key as before");
             text.expose() == b"Guten Tag"
         })
     }

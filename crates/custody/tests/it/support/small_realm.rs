@@ -10,7 +10,7 @@ use super::people::{Message, new_conversation, new_subject, new_tenant, refs, te
 use super::{Cluster, Seeded, keyring, tenant_id};
 
 /// A tenant with two people who each have a conversation.
-pub struct Small {
+pub struct SmallRealm {
     pub cluster: Cluster,
     pub root: RootKey,
     pub keyring: Keyring,
@@ -20,9 +20,9 @@ pub struct Small {
     pub chats: [Kid; 2],
 }
 
-impl Small {
-    pub fn begun() -> Self {
-        let (mut cluster, root) = Cluster::begun(1);
+impl SmallRealm {
+    pub fn new() -> Self {
+        let (mut cluster, root) = Cluster::bootstrap(1);
         let keyring = keyring(&cluster, &root);
         let mut entropy = Seeded(2);
         let keys = keyring.unsealed().expect("unsealed");
@@ -56,7 +56,7 @@ impl Small {
 
     pub fn message(&self, person: usize) -> Message {
         let kids = [self.people[person], self.chats[person], self.tenant];
-        Message::sealed_for(&self.cluster, &self.keys(), &kids)
+        Message::encrypted_for(&self.cluster, &self.keys(), &kids)
     }
 
     pub fn refs(&self, person: usize) -> KeyRefs {

@@ -7,12 +7,12 @@ use super::epoch::Staged;
 use super::{REALM, Rows, Seeded};
 
 /// The trees before a re-key.
-pub struct Old<'a> {
+pub struct OldTrees<'a> {
     pub root: &'a RootKey,
     pub rows: &'a Rows,
 }
 
-impl Old<'_> {
+impl OldTrees<'_> {
     fn page(&self, page: PageId) -> Vec<u8> {
         let name = control::PageName {
             tree: page.tree.tag(),
@@ -74,7 +74,7 @@ impl Staged {
     }
 
     /// Restores the key that a page had before the re-key.
-    pub fn keep_key(&mut self, old: &Old<'_>, page: PageId) {
+    pub fn keep_key(&mut self, old: &OldTrees<'_>, page: PageId) {
         let (above, slot) = page.parent().expect("the page has a parent");
         let mut children = self.children(above);
         children.replace(slot, &old.key(page));

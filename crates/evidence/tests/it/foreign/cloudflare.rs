@@ -9,7 +9,7 @@ use tlog_tiles::{
     record_hash, tree_hash,
 };
 
-use crate::log_fixture::{self, Story};
+use crate::log_fixture::{self, LogFixture};
 use crate::tiles::Files;
 use crate::world::{
     INDEX, OLD_SIZE, SIZE, TIME_S, checkpoint, consistency, cosigner, leaf, leaf_hashes, log_key, proof,
@@ -72,7 +72,7 @@ fn they_verify_our_proofs() {
 /// would with a JSON parser.
 #[test]
 fn p1_they_verify_each_entry_of_a_receipt() {
-    let receipt = Story::at_threshold().receipt("threshold");
+    let receipt = LogFixture::at_threshold().receipt("threshold");
     let verifier = StandardVerifier::new(&log_fixture::log_key().verifier().to_string()).unwrap();
     let known = VerifierList::new(vec![Box::new(verifier)]);
     let mut verified = 0;

@@ -8,7 +8,7 @@ use std::process::{Command, Output};
 use eunoe_evidence::merkle::verify_inclusion;
 use eunoe_evidence::{Proof, SignedCheckpoint, VerifierKey};
 
-use crate::log_fixture::{self, Story};
+use crate::log_fixture::{self, LogFixture};
 use crate::tiles::Files;
 use crate::world::{
     COSIGNERS, INDEX, OLD_SIZE, SIZE, checkpoint, cosigner, leaf, leaf_hashes, log_key, proof, request,
@@ -19,8 +19,8 @@ use crate::world::{
 const GOPATH: &str = "/usr/share/gocode";
 
 /// Builds the program. Returns `None` if Go is not installed.
-fn program(folder: &Path) -> Option<PathBuf> {
-    let binary = folder.join("verify");
+fn program(dir: &Path) -> Option<PathBuf> {
+    let binary = dir.join("verify");
     let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/go/main.go");
     let built = Command::new("go")
         .args(["build", "-o"])
@@ -29,7 +29,7 @@ fn program(folder: &Path) -> Option<PathBuf> {
         .env("GOPATH", GOPATH)
         .env("GOTOOLCHAIN", "local")
         .env("GOFLAGS", "")
-        .env("GOCACHE", folder.join("cache"))
+        .env("GOCACHE", dir.join("cache"))
         .output();
     let built = match built {
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => return None,
@@ -43,7 +43,7 @@ fn program(folder: &Path) -> Option<PathBuf> {
     Some(binary)
 }
 
-fn write_all(folder: &Path) {
+fn write_all(dir: &Path) {
     let vkeys = COSIGNERS.map(|short| cosigner(short).verifier().to_string());
     let old_root = checkpoint(OLD_SIZE).to_string();
     let tiles = Files::of(&leaf_hashes(SIZE), &[SIZE]);
@@ -58,77 +58,81 @@ fn write_all(folder: &Path) {
         ("old-root", old_root.lines().nth(2).unwrap().as_bytes().to_vec()),
         ("paths", paths.into_bytes()),
     ] {
-        fs::write(folder.join(name), content).unwrap();
+        fs::write(dir.join(name), content).unwrap();
     }
     for (path, content) in tiles.paths() {
-        let path = folder.join(path);
+        let path = dir.join(path);
         fs::create_dir_all(path.parent().unwrap()).unwrap();
         fs::write(path, content).unwrap();
     }
 }
 
-fn verify(program: &Path, folder: &Path) -> Output {
-    Command::new(program).arg(folder).output().unwrap()
+fn verify(program: &Path, dir: &Path) -> Output {
+    Command::new(program).arg(dir).output().unwrap()
 }
 
-fn folder(name: &str) -> PathBuf {
-    let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join(name);
-    fs::create_dir_all(&folder).unwrap();
-    folder
+fn dir(name: &str) -> PathBuf {
+    let dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join(name);
+    fs::create_dir_all(&dir).unwrap();
+    dir
 }
 
 #[test]
 fn p1_go_verifies_each_entry_of_a_receipt() {
-    let folder = folder("evidence-go-receipt");
-    let Some(program) = program(&folder) else {
+    let dir = dir("evidence-go-receipt");
+    let Some(program) = program(&dir) else {
         println!("skipped: `go` is not installed (Debian: golang-go, golang-golang-x-mod-dev)");
         return;
     };
     let vkeys = COSIGNERS.map(|short| cosigner(short).verifier().to_string());
-    let entries = log_fixture::unpacked(&Story::at_threshold().receipt("threshold"));
-    let write = |name: &str, content: &[u8]| fs::write(folder.join(name), content).unwrap();
+    let entries = log_fixture::unpacked(&LogFixture::at_threshold().receipt("threshold"));
+    let write = |name: &str, content: &[u8]| fs::write(dir.join(name), content).unwrap();
     write(
         "log.vkey",
         log_fixture::log_key().verifier().to_string().as_bytes(),
     );
     write("cosigners", vkeys.join("\n").as_bytes());
-    let said = || Command::new(&program).arg(&folder).arg("proof").output().unwrap();
+    let output = || Command::new(&program).arg(&dir).arg("proof").output().unwrap();
     for (leaf, proof) in &entries {
         let checkpoint = proof.split_once("\n\n").unwrap().1;
         write("checkpoint", checkpoint.as_bytes());
         write("proof", proof.as_bytes());
         write("leaf", leaf);
-        let said = said();
-        assert!(said.status.success(), "{}", String::from_utf8_lossy(&said.stderr));
-        let text = String::from_utf8_lossy(&said.stdout);
+        let output = output();
+        assert!(
+            output.status.success(),
+            "{}",
+            String::from_utf8_lossy(&output.stderr)
+        );
+        let text = String::from_utf8_lossy(&output.stdout);
         assert!(text.ends_with(" is in the tree\nok\n"), "{text}");
     }
     // Negative control: the leaf of a different entry.
     write("leaf", &entries[0].0);
-    assert!(!said().status.success());
+    assert!(!output().status.success());
 }
 
 #[test]
-fn go_and_we_verify_what_the_other_wrote() {
-    let folder = folder("evidence-go");
-    let Some(program) = program(&folder) else {
+fn go_and_rust_verify_each_others_output() {
+    let dir = dir("evidence-go");
+    let Some(program) = program(&dir) else {
         println!("skipped: `go` is not installed (Debian: golang-go, golang-golang-x-mod-dev)");
         return;
     };
-    write_all(&folder);
-    let verified = verify(&program, &folder);
-    let said = String::from_utf8_lossy(&verified.stdout);
+    write_all(&dir);
+    let verified = verify(&program, &dir);
+    let output = String::from_utf8_lossy(&verified.stdout);
     assert!(
         verified.status.success(),
         "{}",
         String::from_utf8_lossy(&verified.stderr)
     );
     assert_eq!(
-        said,
+        output,
         "checkpoint of 300 leaves, 4 signatures\nleaf 257 is in the tree\n\
          the tree of 259 leaves is its beginning\ntiles prove 300 leaves\nok\n"
     );
-    we_verify_what_go_wrote(&folder);
+    verify_go_output(&dir);
     // Negative control: the program rejects a change to each file.
     for name in [
         "log.vkey",
@@ -140,17 +144,17 @@ fn go_and_we_verify_what_the_other_wrote() {
         "tile/0/000",
         "tile/1/000.p/1",
     ] {
-        write_all(&folder);
-        let mut changed = fs::read(folder.join(name)).unwrap();
+        write_all(&dir);
+        let mut changed = fs::read(dir.join(name)).unwrap();
         let middle = changed.len() / 2;
         changed[middle] ^= 1;
-        fs::write(folder.join(name), changed).unwrap();
-        assert!(!verify(&program, &folder).status.success(), "{name}");
+        fs::write(dir.join(name), changed).unwrap();
+        assert!(!verify(&program, &dir).status.success(), "{name}");
     }
 }
 
-fn we_verify_what_go_wrote(folder: &Path) {
-    let read = |name: &str| fs::read(folder.join(name)).unwrap();
+fn verify_go_output(dir: &Path) {
+    let read = |name: &str| fs::read(dir.join(name)).unwrap();
     let key = VerifierKey::parse(&String::from_utf8(read("go.vkey")).unwrap()).unwrap();
     let signed = SignedCheckpoint::parse(&read("go.checkpoint")).unwrap();
     assert_eq!(signed.verify(&[key]).unwrap().len(), 1);

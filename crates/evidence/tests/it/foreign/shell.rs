@@ -7,14 +7,14 @@ use std::process::{Child, Command, Stdio};
 use eunoe_evidence::{Clause, Kept, Receipt, verify};
 
 use crate::log_fixture::{
-    NONCE, ORIGIN, Story, attest_key, attested, base64, boot, policy, policy_text, signed, ticket_text,
+    LogFixture, NONCE, ORIGIN, attest_key, attested, base64, boot, policy, policy_text, signed, ticket_text,
 };
 use crate::receipts::destruction::forgeries;
 
 /// Spawns `scripts/by-hand.sh`.
 fn by_hand(name: &str, receipt: &str) -> Child {
-    let desk = Path::new(env!("CARGO_TARGET_TMPDIR")).join(name);
-    fs::create_dir_all(&desk).unwrap();
+    let dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join(name);
+    fs::create_dir_all(&dir).unwrap();
     let nonce: String = NONCE.iter().map(|byte| format!("{byte:02x}")).collect();
     for (name, content) in [
         ("r", receipt),
@@ -22,16 +22,16 @@ fn by_hand(name: &str, receipt: &str) -> Child {
         ("ticket", &ticket_text()),
         ("nonce", &nonce),
     ] {
-        fs::write(desk.join(name), content).unwrap();
+        fs::write(dir.join(name), content).unwrap();
     }
     let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../scripts/by-hand.sh");
     let mut command = Command::new(script);
-    command.arg(desk).stdout(Stdio::piped()).stderr(Stdio::piped());
+    command.arg(dir).stdout(Stdio::piped()).stderr(Stdio::piped());
     command.spawn().unwrap()
 }
 
 /// Waits for the script and returns whether it succeeded, its standard output and its standard error.
-fn end(checked: Child) -> (bool, String, String) {
+fn wait_for_script(checked: Child) -> (bool, String, String) {
     let output = checked.wait_with_output().unwrap();
     let text = |bytes| String::from_utf8(bytes).unwrap();
     (output.status.success(), text(output.stdout), text(output.stderr))
@@ -40,11 +40,11 @@ fn end(checked: Child) -> (bool, String, String) {
 /// A receipt may contain text that a shell would execute where it expects a number, or that `sed` would treat
 /// as a command.
 #[test]
-fn p3_by_hand_nothing_that_a_receipt_says_is_run() {
+fn p3_by_hand_receipt_content_is_never_executed() {
     if !has_jq() {
         return;
     }
-    let whole = Story::at_threshold().receipt("threshold");
+    let whole = LogFixture::at_threshold().receipt("threshold");
     let (_, policy) = whole.split_once(r#""policy_sha256":""#).unwrap();
     let (policy, _) = policy.split_once('"').unwrap();
     let hostile = [(ORIGIN, "seen[$(touch run)0]"), ("eunoe/.*|touch run|e;#", "9")];
@@ -54,8 +54,8 @@ fn p3_by_hand_nothing_that_a_receipt_says_is_run() {
             r#"{{"entries":[{{"entry":"e30=","proof":"{proof}"}}],"origin":"{origin}","policy_sha256":"{policy}"}}"#
         );
         let name = format!("by-hand-hostile-{number}");
-        let (holds, said, errors) = end(by_hand(&name, &receipt));
-        assert!(!holds && errors.ends_with("(V3)\n"), "{said}{errors}");
+        let (succeeded, stdout, errors) = wait_for_script(by_hand(&name, &receipt));
+        assert!(!succeeded && errors.ends_with("(V3)\n"), "{stdout}{errors}");
         let run = Path::new(env!("CARGO_TARGET_TMPDIR")).join(name).join("run");
         assert!(!run.exists(), "{origin} {size}");
     }
@@ -70,8 +70,8 @@ fn p1_a_receipt_is_checked_by_hand() {
     if !has_jq() {
         return;
     }
-    let full = by_hand("by-hand-full", &Story::in_full().receipt("full"));
-    let threshold = by_hand("by-hand", &Story::at_threshold().receipt("threshold"));
+    let full = by_hand("by-hand-full", &LogFixture::in_full().receipt("full"));
+    let threshold = by_hand("by-hand", &LogFixture::at_threshold().receipt("threshold"));
     for (checked, lines) in [
         (full, &[r#"{"node":4,"vault":"file"}"#][..]),
         (
@@ -83,17 +83,22 @@ fn p1_a_receipt_is_checked_by_hand() {
             ],
         ),
     ] {
-        let (holds, said, errors) = end(checked);
-        assert!(holds && said.ends_with("the receipt holds\n"), "{said}{errors}");
+        let (succeeded, stdout, errors) = wait_for_script(checked);
+        assert!(
+            succeeded && stdout.ends_with("the receipt holds\n"),
+            "{stdout}{errors}"
+        );
         for line in lines {
-            assert!(said.contains(line), "{line}: {said}");
+            assert!(stdout.contains(line), "{line}: {stdout}");
         }
     }
 }
 
 /// Returns a receipt in which node 2's attestation is replaced by one that node 2 did not sign.
-fn with_word(word: String) -> String {
-    Story::at_threshold().put("attest2", word).receipt("threshold")
+fn with_attestation(attestation: String) -> String {
+    LogFixture::at_threshold()
+        .put("attest2", attestation)
+        .receipt("threshold")
 }
 
 #[test]
@@ -103,28 +108,28 @@ fn p3_by_hand_a_forged_receipt_is_refused_at_the_clause_that_it_fails() {
     }
     let forged = forgeries().into_iter();
     let mut forged: Vec<(Clause, String)> = forged
-        .map(|(clause, story)| (clause, story.receipt("threshold")))
+        .map(|(clause, fixture)| (clause, fixture.receipt("threshold")))
         .collect();
     // One attestation is unsigned. The other is signed by node 1 and names node 1 as its signer.
-    let word = attested(2, 1);
-    let signature = word.find(r#""sig""#).unwrap()..word.find(r#""t""#).unwrap();
-    let unsigned = [&word[..signature.start], &word[signature.end..]].concat();
+    let attestation = attested(2, 1);
+    let signature = attestation.find(r#""sig""#).unwrap()..attestation.find(r#""t""#).unwrap();
+    let unsigned = [&attestation[..signature.start], &attestation[signature.end..]].concat();
     let head = format!(r#"{{"boot":"{}","by":1,"epoch":1,"node":2,"#, base64(&boot(2)));
     let tail = r#""t":"eunoe/holder-attest@v1","vault":"file"}"#;
     let by_another = signed(&attest_key(1), "holder-attest", &head, tail);
-    forged.extend([unsigned, by_another].map(|word| (Clause::V5, with_word(word))));
+    forged.extend([unsigned, by_another].map(|attestation| (Clause::V5, with_attestation(attestation))));
     // Not all nodes attested.
-    forged.push((Clause::V4, Story::at_threshold().receipt("full")));
+    forged.push((Clause::V4, LogFixture::at_threshold().receipt("full")));
 
-    let begun = forged.iter().enumerate().map(|(number, (clause, receipt))| {
+    let children = forged.iter().enumerate().map(|(number, (clause, receipt))| {
         let read = Receipt::parse(receipt.as_bytes()).unwrap();
         assert!(verify(&read, &policy(), Kept::default()).is_err(), "{number}");
         (clause, by_hand(&format!("by-hand-forged-{number}"), receipt))
     });
-    for (number, (clause, checked)) in begun.collect::<Vec<_>>().into_iter().enumerate() {
-        let (holds, said, errors) = end(checked);
+    for (number, (clause, checked)) in children.collect::<Vec<_>>().into_iter().enumerate() {
+        let (succeeded, stdout, errors) = wait_for_script(checked);
         let refused = errors.lines().last().unwrap_or_default();
-        let is_right = refused.starts_with("not valid: ") && refused.ends_with(&format!("({clause})"));
-        assert!(!holds && is_right, "{number}, {clause}: {said}{errors}");
+        let is_expected = refused.starts_with("not valid: ") && refused.ends_with(&format!("({clause})"));
+        assert!(!succeeded && is_expected, "{number}, {clause}: {stdout}{errors}");
     }
 }

@@ -3,30 +3,32 @@
 use eunoe_evidence::{AssembleError, Failed, Policy, Receipt, ReceiptError, Ticket, Verdict, verify};
 use proptest::prelude::*;
 
-use super::with;
-use crate::log_fixture::{ORIGIN, REQUEST, Story, base64, commit, policy, policy_text, receipt, ticket_text};
+use super::with_ticket;
+use crate::log_fixture::{
+    LogFixture, ORIGIN, REQUEST, base64, commit, policy, policy_text, receipt, ticket_text,
+};
 
 /// Verifies the three files as an auditor would.
 fn check(receipt: &[u8], policy: &[u8], ticket: &[u8]) -> Option<Result<Verdict, Failed>> {
     let receipt = Receipt::parse(receipt).ok()?;
     let (policy, ticket) = (Policy::parse(policy).ok()?, Ticket::parse(ticket).ok()?);
-    Some(verify(&receipt, &policy, with(&ticket)))
+    Some(verify(&receipt, &policy, with_ticket(&ticket)))
 }
 
 /// In each of the three files, flips every bit that `is_selected` accepts.
-fn flip(is_tried: impl Fn(usize) -> bool) {
-    let story = Story::at_threshold();
+fn flip(is_selected: impl Fn(usize) -> bool) {
+    let fixture = LogFixture::at_threshold();
     // One more cosigner than the policy requires.
-    let entries = story.entries(&story.signed(&["n1", "n2", "n3", "w"]));
+    let entries = fixture.entries(&fixture.signed(&["n1", "n2", "n3", "w"]));
     let files = [receipt("threshold", &entries), policy_text(), ticket_text()];
     let files = files.map(String::into_bytes);
     assert!(check(&files[0], &files[1], &files[2]).unwrap().is_ok());
-    for place in 0..files.len() {
-        for bit in (0..files[place].len() * 8).filter(|bit| is_tried(*bit)) {
+    for index in 0..files.len() {
+        for bit in (0..files[index].len() * 8).filter(|bit| is_selected(*bit)) {
             let mut files = files.clone();
-            files[place][bit / 8] ^= 1 << (bit % 8);
+            files[index][bit / 8] ^= 1 << (bit % 8);
             let verdict = check(&files[0], &files[1], &files[2]);
-            assert!(!matches!(verdict, Some(Ok(_))), "file {place}, bit {bit}");
+            assert!(!matches!(verdict, Some(Ok(_))), "file {index}, bit {bit}");
         }
     }
 }
@@ -43,13 +45,13 @@ fn p2_every_bit_counts() {
     flip(|_| true);
 }
 
-fn form(text: &str) -> ReceiptError {
+fn parse_error(text: &str) -> ReceiptError {
     Receipt::parse(text.as_bytes()).unwrap_err()
 }
 
 #[test]
-fn p2_another_form_is_refused() {
-    let good = Story::at_threshold().receipt("threshold");
+fn p2_malformed_receipt_is_rejected() {
+    let good = LogFixture::at_threshold().receipt("threshold");
     for (from, to) in [
         ("erasure-receipt@v1", "erasure-receipt@v2"),
         ("DESTROYED", "REKEYED"),
@@ -62,13 +64,13 @@ fn p2_another_form_is_refused() {
     ] {
         let bad = good.replacen(from, to, 1);
         assert!(
-            matches!(form(&bad), ReceiptError::Field(_)),
+            matches!(parse_error(&bad), ReceiptError::Field(_)),
             "{from}: {:?}",
-            form(&bad)
+            parse_error(&bad)
         );
     }
     assert!(matches!(
-        form(&good.replacen(ORIGIN, "eunoe/0707", 1)),
+        parse_error(&good.replacen(ORIGIN, "eunoe/0707", 1)),
         ReceiptError::Realm
     ));
     for (from, to) in [
@@ -83,33 +85,33 @@ fn p2_another_form_is_refused() {
     ] {
         let bad = good.replacen(from, to, 1);
         assert!(
-            matches!(form(&bad), ReceiptError::Json(_)),
+            matches!(parse_error(&bad), ReceiptError::Json(_)),
             "{from}: {:?}",
-            form(&bad)
+            parse_error(&bad)
         );
     }
     let role = good.replacen("\"role\":\"genesis\"", "\"role\":\"key-created\"", 1);
-    assert_eq!(form(&role), ReceiptError::Role(0));
-    assert_eq!(form(&" ".repeat(2 << 20)), ReceiptError::TooLong);
+    assert_eq!(parse_error(&role), ReceiptError::Role(0));
+    assert_eq!(parse_error(&" ".repeat(2 << 20)), ReceiptError::TooLong);
 }
 
 #[test]
-fn p2_each_entry_is_there_once_in_order() {
-    let story = Story::at_threshold();
-    let entries = story.entries(&story.signed(&["n1", "n3", "w"]));
+fn p2_entries_must_be_unique_and_ordered() {
+    let fixture = LogFixture::at_threshold();
+    let entries = fixture.entries(&fixture.signed(&["n1", "n3", "w"]));
     let mut doubled = entries.clone();
     doubled.push(entries.last().unwrap().clone());
     assert!(matches!(
-        form(&receipt("threshold", &doubled)),
+        parse_error(&receipt("threshold", &doubled)),
         ReceiptError::Order(_)
     ));
     let mut swapped = entries;
     swapped.swap(1, 2);
     assert!(matches!(
-        form(&receipt("threshold", &swapped)),
+        parse_error(&receipt("threshold", &swapped)),
         ReceiptError::Order(_)
     ));
-    assert_eq!(form(&receipt("threshold", &[])), ReceiptError::Count);
+    assert_eq!(parse_error(&receipt("threshold", &[])), ReceiptError::Count);
     let assemble = |entries| Receipt::assemble(ORIGIN, *policy().sha256(), REQUEST, entries);
     // The issuer does not need to sort the entries.
     assert!(assemble(swapped).is_ok());
@@ -122,7 +124,7 @@ fn p2_each_entry_is_there_once_in_order() {
 proptest! {
     #[test]
     fn no_bytes_panic(at in any::<prop::sample::Index>(), cut in 0..40_usize, put in "[\\[\\]{}\",:0-9a-z+/=]{0,12}") {
-        for text in [Story::at_threshold().receipt("threshold"), ticket_text()] {
+        for text in [LogFixture::at_threshold().receipt("threshold"), ticket_text()] {
             let mut bytes = text.into_bytes();
             let at = at.index(bytes.len());
             let end = (at + cut).min(bytes.len());

@@ -6,13 +6,13 @@ use eunoe_evidence::{
 
 use super::{assembled, verdict};
 use crate::log_fixture::{
-    REQUEST, Story, attest_key, attested, attested_by, base64, commit, decommissioned, destroyed, expired,
-    policy,
+    LogFixture, REQUEST, attest_key, attested, attested_by, base64, commit, decommissioned, destroyed,
+    expired, policy,
 };
 
 #[test]
-fn a_receipt_says_what_its_entries_say() {
-    let verdict = verdict(&Story::at_threshold(), "threshold").unwrap();
+fn receipt_facts_match_its_entries() {
+    let verdict = verdict(&LogFixture::at_threshold(), "threshold").unwrap();
     assert_eq!(verdict.facts.grade, Grade::Threshold);
     assert_eq!((verdict.facts.epoch, verdict.facts.kind), (0, Kind::Subject));
     assert_eq!((verdict.facts.commit, verdict.facts.request), (commit(), REQUEST));
@@ -23,30 +23,33 @@ fn a_receipt_says_what_its_entries_say() {
     assert!(!verdict.is_opened);
     assert_eq!(verdict.assumptions, ASSUMPTIONS);
     assert_eq!(verdict.agreement.cosigners.len(), 3);
-    let receipt = assembled(&Story::at_threshold()).unwrap();
-    assert_eq!(receipt.to_string(), Story::at_threshold().receipt("threshold"));
+    let receipt = assembled(&LogFixture::at_threshold()).unwrap();
+    assert_eq!(
+        receipt.to_string(),
+        LogFixture::at_threshold().receipt("threshold")
+    );
 }
 
 #[test]
-fn full_is_the_word_of_all() {
-    let full = verdict(&Story::in_full(), "full").unwrap();
+fn full_grade_requires_attestations_from_all_nodes() {
+    let full = verdict(&LogFixture::in_full(), "full").unwrap();
     assert_eq!(full.facts.grade, Grade::Full);
     assert!(full.silent.is_empty() && full.by_lease.is_empty());
     assert_eq!(
-        assembled(&Story::in_full()).unwrap().to_string(),
-        Story::in_full().receipt("full")
+        assembled(&LogFixture::in_full()).unwrap().to_string(),
+        LogFixture::in_full().receipt("full")
     );
     // Lease expiry, evidence or a weaker summary does not give the full grade.
     let retired = attested_by(&attest_key(3), 3, None, "hsm");
-    let by_word = Story::in_full().put("attest3", retired);
-    assert_eq!(assembled(&by_word).unwrap().facts().grade, Grade::Full);
+    let with_retirement = LogFixture::in_full().put("attest3", retired);
+    assert_eq!(assembled(&with_retirement).unwrap().facts().grade, Grade::Full);
     for less in [
-        Story::in_full().put("attest4", expired(4, 1)),
+        LogFixture::in_full().put("attest4", expired(4, 1)),
         // The other holders suffice, and lease expiry covers the root key in node 3's memory.
-        Story::in_full()
+        LogFixture::in_full()
             .put("attest3", decommissioned(3))
             .before("summary", expired(3, 1)),
-        Story::in_full().put("summary", destroyed(1, 0)),
+        LogFixture::in_full().put("summary", destroyed(1, 0)),
     ] {
         assert_eq!(assembled(&less).unwrap().facts().grade, Grade::Threshold);
         assert_eq!(verdict(&less, "full"), Err(Failed::Overstated("grade")));
@@ -54,16 +57,16 @@ fn full_is_the_word_of_all() {
 }
 
 #[test]
-fn the_weakest_vault_counts() {
+fn strength_is_the_weakest_vault_class() {
     for (first, second, weakest) in [
         ("hsm", "tpm", VaultClass::Tpm),
         ("hsm", "test", VaultClass::Test),
         ("delegated", "hsm", VaultClass::Delegated),
     ] {
-        let story = Story::at_threshold()
+        let fixture = LogFixture::at_threshold()
             .put("attest1", attested_by(&attest_key(1), 1, Some(1), first))
             .put("attest2", attested_by(&attest_key(2), 2, Some(1), second));
-        assert_eq!(assembled(&story).unwrap().facts().strength, weakest);
+        assert_eq!(assembled(&fixture).unwrap().facts().strength, weakest);
     }
 }
 
@@ -71,14 +74,14 @@ fn the_weakest_vault_counts() {
 #[test]
 fn every_kind_of_key_has_receipts() {
     for (tag, kind) in (1..).zip([Kind::Subject, Kind::Conv, Kind::Bucket, Kind::Tenant]) {
-        let made = Story::at_threshold().0.into_iter().map(|(name, leaf)| {
+        let entries = LogFixture::at_threshold().0.into_iter().map(|(name, leaf)| {
             let leaf = leaf.replace("\"kind\":1", &format!("\"kind\":{tag}"));
             (name, leaf)
         });
-        let story = Story(made.collect());
-        let without_fence = story.clone().without("fenced");
-        for story in [story, without_fence] {
-            let receipt = assembled(&story).unwrap();
+        let fixture = LogFixture(entries.collect());
+        let without_fence = fixture.clone().without("fenced");
+        for fixture in [fixture, without_fence] {
+            let receipt = assembled(&fixture).unwrap();
             assert_eq!(receipt.facts().kind, kind);
             let read = Receipt::parse(receipt.to_string().as_bytes()).unwrap();
             assert_eq!(
@@ -90,7 +93,7 @@ fn every_kind_of_key_has_receipts() {
 }
 
 #[test]
-fn a_node_signs_what_is_checked() {
+fn attested_message_is_the_entry_without_its_signature() {
     let leaf = attested(1, 1);
     let message = attested_message(
         &crate::log_fixture::REALM,
@@ -110,8 +113,8 @@ fn a_node_signs_what_is_checked() {
 }
 
 #[test]
-fn p2_what_is_stated_beside_the_entries_is_checked() {
-    let good = Story::at_threshold().receipt("threshold");
+fn p2_stated_facts_are_checked_against_the_entries() {
+    let good = LogFixture::at_threshold().receipt("threshold");
     for (field, from, to) in [
         ("grade", "\"grade\":\"threshold\"", "\"grade\":\"full\""),
         ("strength", "\"strength\":\"file\"", "\"strength\":\"hsm\""),

@@ -6,7 +6,8 @@ use eunoe_evidence::{
 };
 
 use crate::log_fixture::{
-    ORIGIN, REQUEST, Story, attest_key, attested_by, clean, log_key, node_keys, policy_text, purged, restored,
+    LogFixture, ORIGIN, REQUEST, attest_key, attested_by, clean, log_key, node_keys, policy_text, purged,
+    restored,
 };
 use crate::world::{TIME_S, cosigner, name};
 
@@ -26,14 +27,14 @@ fn next_policy() -> Policy {
 }
 
 /// Returns a receipt's entries from the log of the second incarnation.
-fn entries(story: &Story) -> Vec<(Vec<u8>, Proof)> {
-    let tree = story.checkpoint();
+fn entries(fixture: &LogFixture) -> Vec<(Vec<u8>, Proof)> {
+    let tree = fixture.checkpoint();
     let checkpoint = Checkpoint::new(&next_origin(), tree.size(), *tree.root(), Vec::new()).unwrap();
     let mut lines = vec![next_log_key().sign(&checkpoint).unwrap()];
     for short in ["n1", "n3", "w"] {
         lines.push(cosigner(short).cosign(&checkpoint, TIME_S).unwrap());
     }
-    story.entries(&SignedCheckpoint::new(checkpoint, lines).unwrap())
+    fixture.entries(&SignedCheckpoint::new(checkpoint, lines).unwrap())
 }
 
 fn assembled(entries: Vec<(Vec<u8>, Proof)>) -> Result<Receipt, AssembleError> {
@@ -46,19 +47,19 @@ fn assembled(entries: Vec<(Vec<u8>, Proof)>) -> Result<Receipt, AssembleError> {
 
 /// The ciphertext was purged in the previous incarnation, and the restore may have brought it back.
 #[test]
-fn p3_what_nodes_said_of_their_files_before_a_restore_is_not_said_of_those_of_now() {
-    let story = Story::until_purged().and(restored(2));
-    let receipt = assembled(entries(&story)).unwrap();
+fn p3_purge_attestations_do_not_survive_a_restore() {
+    let fixture = LogFixture::until_purged().and(restored(2));
+    let receipt = assembled(entries(&fixture)).unwrap();
     assert!(!receipt.facts().is_purged);
     assert_eq!(receipt.facts().grade, Grade::Full);
     // A receipt that omits the restore is invalid, because the origin reveals it.
-    let mut hidden = entries(&story);
+    let mut hidden = entries(&fixture);
     hidden.retain(|(leaf, _)| *leaf != restored(2).into_bytes());
     let failed = Failed::Lives(2);
     assert_eq!(failed.clause(), Clause::V2);
     assert_eq!(assembled(hidden), Err(AssembleError::Failed(failed)));
     // A node of the new incarnation attests that its own files are purged.
-    let again = story.and(node_keys(5, &attest_key(5))).and(clean(5, 1));
+    let again = fixture.and(node_keys(5, &attest_key(5))).and(clean(5, 1));
     let again = again.and(purged(1, "[5]"));
     assert!(assembled(entries(&again)).unwrap().facts().is_purged);
 }
@@ -66,9 +67,9 @@ fn p3_what_nodes_said_of_their_files_before_a_restore_is_not_said_of_those_of_no
 /// The epoch without the key started after the restore. It reuses the number of a lost epoch, for which nodes
 /// had attested.
 #[test]
-fn p3_words_about_an_epoch_are_not_taken_from_one_life_to_the_next() {
-    let story = Story::in_full().before("erased", restored(2));
-    let refused = assembled(entries(&story));
+fn p3_epoch_attestations_do_not_carry_over_between_incarnations() {
+    let fixture = LogFixture::in_full().before("erased", restored(2));
+    let refused = assembled(entries(&fixture));
     assert!(
         matches!(
             refused,
@@ -81,10 +82,10 @@ fn p3_words_about_an_epoch_are_not_taken_from_one_life_to_the_next() {
         "{refused:?}"
     );
     // A permanent retirement applies to every incarnation.
-    let for_good = |story: Story, node| {
-        let word = attested_by(&attest_key(node), node, None, "file");
-        story.put(&format!("attest{node}"), word)
+    let retire = |fixture: LogFixture, node| {
+        let attestation = attested_by(&attest_key(node), node, None, "file");
+        fixture.put(&format!("attest{node}"), attestation)
     };
-    let retired = (1..=4).fold(story, for_good);
+    let retired = (1..=4).fold(fixture, retire);
     assert_eq!(assembled(entries(&retired)).unwrap().facts().grade, Grade::Full);
 }

@@ -10,32 +10,32 @@ mod requester;
 
 use eunoe_evidence::{AssembleError, Clause, Failed, Kept, Receipt, Ticket, Verdict, verify};
 
-use crate::log_fixture::{ORIGIN, REQUEST, Story, policy};
+use crate::log_fixture::{LogFixture, ORIGIN, REQUEST, policy};
 
-fn with(ticket: &Ticket) -> Kept<'_> {
+fn with_ticket(ticket: &Ticket) -> Kept<'_> {
     Kept {
         ticket: Some(ticket),
         nonce: None,
     }
 }
 
-fn verdict(story: &Story, grade: &str) -> Result<Verdict, Failed> {
-    let text = story.receipt(grade);
+fn verdict(fixture: &LogFixture, grade: &str) -> Result<Verdict, Failed> {
+    let text = fixture.receipt(grade);
     let receipt = Receipt::parse(text.as_bytes()).unwrap();
     assert_eq!(receipt.to_string(), text);
     verify(&receipt, &policy(), Kept::default())
 }
 
-fn assembled(story: &Story) -> Result<Receipt, AssembleError> {
-    let entries = story.entries(&story.signed(&["n1", "n3", "w"]));
+fn assembled(fixture: &LogFixture) -> Result<Receipt, AssembleError> {
+    let entries = fixture.entries(&fixture.signed(&["n1", "n3", "w"]));
     Receipt::assemble(ORIGIN, *policy().sha256(), REQUEST, entries)
 }
 
 /// Returns the clause that the fixture fails. It must be the same for an auditor verifying the receipt and a
 /// server assembling it.
-fn refused(story: &Story) -> Clause {
-    let failed = verdict(story, "threshold").unwrap_err();
-    assert_eq!(assembled(story), Err(AssembleError::Failed(failed.clone())));
+fn failed_clause(fixture: &LogFixture) -> Clause {
+    let failed = verdict(fixture, "threshold").unwrap_err();
+    assert_eq!(assembled(fixture), Err(AssembleError::Failed(failed.clone())));
     assert!(!failed.to_string().is_empty());
     failed.clause()
 }

@@ -2,14 +2,14 @@
 
 use eunoe_evidence::{Clause, Kept, Policy, Receipt, verify};
 
-use crate::log_fixture::{Story, expired, log_key, policy, policy_text, receipt};
+use crate::log_fixture::{LogFixture, expired, log_key, policy, policy_text, receipt};
 use crate::world::{TIME_S, cosigner};
 
 #[test]
-fn p2_a_proof_is_of_its_leaf_and_of_one_checkpoint() {
-    let story = Story::at_threshold();
-    let signed = story.signed(&["n1", "n3", "w"]);
-    let entries = story.entries(&signed);
+fn p2_proofs_must_match_their_leaves_and_share_a_checkpoint() {
+    let fixture = LogFixture::at_threshold();
+    let signed = fixture.signed(&["n1", "n3", "w"]);
+    let entries = fixture.entries(&signed);
     let clause = |entries: &[_]| {
         let receipt = Receipt::parse(receipt("threshold", entries).as_bytes()).unwrap();
         verify(&receipt, &policy(), Kept::default()).unwrap_err().clause()
@@ -19,8 +19,8 @@ fn p2_a_proof_is_of_its_leaf_and_of_one_checkpoint() {
     other_leaf[2].0 = entries[3].0.clone();
     assert_eq!(clause(&other_leaf), Clause::V2);
     // The same tree with different cosigners, and a longer tree.
-    let others = story.entries(&story.signed(&["n1", "n2", "w"]));
-    let longer = Story::at_threshold().and(expired(3, 1));
+    let others = fixture.entries(&fixture.signed(&["n1", "n2", "w"]));
+    let longer = LogFixture::at_threshold().and(expired(3, 1));
     let longer = longer.entries(&longer.signed(&["n1", "n3", "w"]));
     for swapped in [&others, &longer] {
         let mut mixed = entries.clone();
@@ -31,17 +31,17 @@ fn p2_a_proof_is_of_its_leaf_and_of_one_checkpoint() {
 
 #[test]
 fn p2_the_policy_decides() {
-    let story = Story::at_threshold();
+    let fixture = LogFixture::at_threshold();
     let clause_of = |signed| {
-        let entries = story.entries(&signed);
+        let entries = fixture.entries(&signed);
         let receipt = Receipt::parse(receipt("threshold", &entries).as_bytes()).unwrap();
         verify(&receipt, &policy(), Kept::default()).unwrap_err().clause()
     };
     // Without the witness, and with one node too few.
-    assert_eq!(clause_of(story.signed(&["n1", "n2", "n3"])), Clause::P4);
-    assert_eq!(clause_of(story.signed(&["n1", "w"])), Clause::P4);
+    assert_eq!(clause_of(fixture.signed(&["n1", "n2", "n3"])), Clause::P4);
+    assert_eq!(clause_of(fixture.signed(&["n1", "w"])), Clause::P4);
     // A node that signs twice does not count twice.
-    let checkpoint = story.checkpoint();
+    let checkpoint = fixture.checkpoint();
     let twice = [TIME_S, TIME_S + 1].map(|time| cosigner("n1").cosign(&checkpoint, time).unwrap());
     let mut lines = vec![log_key().sign(&checkpoint).unwrap()];
     lines.extend(twice);
@@ -50,7 +50,7 @@ fn p2_the_policy_decides() {
     assert_eq!(clause_of(doubled), Clause::P4);
     // A policy other than the receipt's is rejected, even a more permissive one.
     let trusting = policy_text().replace("quorum both", "quorum none");
-    let receipt = Receipt::parse(story.receipt("threshold").as_bytes()).unwrap();
+    let receipt = Receipt::parse(fixture.receipt("threshold").as_bytes()).unwrap();
     let trusting = Policy::parse(trusting.as_bytes()).unwrap();
     assert_eq!(
         verify(&receipt, &trusting, Kept::default()).unwrap_err().clause(),

@@ -2,25 +2,28 @@
 
 use eunoe_evidence::{Clause, Failed, Kept, Receipt, Ticket, TicketError, verify};
 
-use super::{assembled, with};
+use super::{assembled, with_ticket};
 use crate::log_fixture::{
-    NONCE, REFERENCE, REQUEST, Story, TENANT, base64, commit, policy, sha256, ticket_text,
+    LogFixture, NONCE, REFERENCE, REQUEST, TENANT, base64, commit, policy, sha256, ticket_text,
 };
 
 #[test]
-fn the_nonce_says_who_asked() {
-    let claimed = |story: &Story, nonce: &[u8; 32]| {
-        let receipt = assembled(story).unwrap();
-        let kept = Kept {
+fn nonce_identifies_the_requester() {
+    let claimed = |fixture: &LogFixture, nonce: &[u8; 32]| {
+        let receipt = assembled(fixture).unwrap();
+        let requester_proof = Kept {
             ticket: None,
             nonce: Some(nonce),
         };
-        verify(&receipt, &policy(), kept).map(|verdict| verdict.is_claimed)
+        verify(&receipt, &policy(), requester_proof).map(|verdict| verdict.is_claimed)
     };
-    assert_eq!(claimed(&Story::at_threshold(), &NONCE), Ok(true));
-    assert_eq!(claimed(&Story::at_threshold(), &[17; 32]), Err(Failed::Nonce));
+    assert_eq!(claimed(&LogFixture::at_threshold(), &NONCE), Ok(true));
     assert_eq!(
-        claimed(&Story::at_threshold().without("fenced"), &NONCE),
+        claimed(&LogFixture::at_threshold(), &[17; 32]),
+        Err(Failed::Nonce)
+    );
+    assert_eq!(
+        claimed(&LogFixture::at_threshold().without("fenced"), &NONCE),
         Err(Failed::Nonce)
     );
     assert_eq!(Failed::Nonce.clause(), Clause::V6);
@@ -28,11 +31,15 @@ fn the_nonce_says_who_asked() {
 
 #[test]
 fn p7_the_ticket_opens_the_commitment() {
-    let receipt = Receipt::parse(Story::at_threshold().receipt("threshold").as_bytes()).unwrap();
+    let receipt = Receipt::parse(LogFixture::at_threshold().receipt("threshold").as_bytes()).unwrap();
     let ticket = Ticket::parse(ticket_text().as_bytes()).unwrap();
     assert_eq!(ticket.to_string(), ticket_text());
     assert_eq!((ticket.tenant(), ticket.reference()), (TENANT, REFERENCE));
-    assert!(verify(&receipt, &policy(), with(&ticket)).unwrap().is_opened);
+    assert!(
+        verify(&receipt, &policy(), with_ticket(&ticket))
+            .unwrap()
+            .is_opened
+    );
     assert!(!format!("{ticket:?}").contains(TENANT));
     for (from, to) in [
         (TENANT.to_owned(), "acne".to_owned()),
@@ -43,13 +50,13 @@ fn p7_the_ticket_opens_the_commitment() {
         (base64(&commit()), base64(&sha256(&[b"another"]))),
     ] {
         let other = Ticket::parse(ticket_text().replace(&from, &to).as_bytes()).unwrap();
-        let failed = verify(&receipt, &policy(), with(&other)).unwrap_err();
+        let failed = verify(&receipt, &policy(), with_ticket(&other)).unwrap_err();
         assert_eq!(failed.clause(), Clause::V6, "{from}");
     }
 }
 
 #[test]
-fn p7_a_ticket_has_one_spelling() {
+fn p7_only_canonical_tickets_parse() {
     for (from, to) in [
         ("ticket@v1", "ticket@v2"),
         ("acme", "ac\\me"),

@@ -3,7 +3,7 @@
 use eunoe_types::{AttachmentId, ConversationId, TenantId};
 use futures::stream::{self, BoxStream};
 
-use super::send::{CHUNK_BYTES, Found, gone, stored};
+use super::send::{CHUNK_BYTES, StoredAttachment, attachment_gone, stored};
 use crate::api_error::{ApiError, ApiResult};
 use crate::chat::tail::guard::ErasureGuard;
 use crate::chat::{ConversationName, Edge, Reader};
@@ -22,10 +22,10 @@ struct Download {
     edge: Edge,
     conversation: ConversationId,
     id: AttachmentId,
-    stored: Found,
+    stored: StoredAttachment,
     size: u64,
     at: u64,
-    begun: bool,
+    started: bool,
 }
 
 impl Edge {
@@ -39,11 +39,11 @@ impl Edge {
         purpose: &str,
         offset: u64,
     ) -> ApiResult<BoxStream<'static, ApiResult<Piece>>> {
-        let place = self.inner.transfers.take(tenant, reader)?;
-        let known = self.readable(tenant, reader, name, purpose).await?;
-        let conversation = known.id;
+        let permit = self.inner.transfers.acquire(tenant, reader)?;
+        let cached = self.readable(tenant, reader, name, purpose).await?;
+        let conversation = cached.id;
         // Create the guard before decrypting anything.
-        let guard = ErasureGuard::new(self.clone(), known)?;
+        let guard = ErasureGuard::new(self.clone(), cached)?;
         let group = self.inner.groups.of(&conversation);
         let stored = group.with_view(|view| stored(view, &conversation, &id))??;
         let stored = stored.filter(|stored| stored.row.message.is_some());
@@ -64,35 +64,35 @@ impl Edge {
             stored,
             size,
             at: offset,
-            begun: false,
+            started: false,
         };
         let pieces = stream::try_unfold(download, move |mut download| {
-            let _until_the_stream_ends = &place;
+            let _until_the_stream_ends = &permit;
             async move {
                 let piece = download.next().await?;
                 Ok::<_, ApiError>(piece.map(|piece| (piece, download)))
             }
         });
-        Ok(guard.watch_over(pieces))
+        Ok(guard.guard_stream(pieces))
     }
 }
 
 impl Download {
     /// Returns the next piece. There is always at least one, so that the caller learns the size.
     async fn next(&mut self) -> ApiResult<Option<Piece>> {
-        if self.begun && self.at >= self.size {
+        if self.started && self.at >= self.size {
             return Ok(None);
         }
-        self.begun = true;
+        self.started = true;
         let offset = self.at;
         let mut bytes = bytes::Bytes::new();
         if offset < self.size {
             // Pass the barrier so that all current fences apply to this chunk.
             self.edge.inner.keys.barrier().await?;
-            let number = u32::try_from(offset / CHUNK_BYTES).map_err(|_| gone())?;
+            let number = u32::try_from(offset / CHUNK_BYTES).map_err(|_| attachment_gone())?;
             let content = self
                 .edge
-                .open_chunk(&self.conversation, &self.id, number, &self.stored)?;
+                .decrypt_chunk(&self.conversation, &self.id, number, &self.stored)?;
             let skipped = usize::try_from(offset % CHUNK_BYTES).unwrap_or(usize::MAX);
             let content = content.expose().get(skipped..).unwrap_or_default();
             bytes = bytes::Bytes::copy_from_slice(content);

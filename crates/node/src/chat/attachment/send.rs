@@ -1,16 +1,16 @@
 //! Stored attachments: their chunks, the keys that encrypt them, and the message that claims them.
 
 use eunoe_core::StateView;
-use eunoe_core::data::{self, AttachmentRow, Taken};
+use eunoe_core::data::{self, AttachmentLink, AttachmentRow};
 use eunoe_crypto::{ChunkAad, KeyKind, KeyRefs, SecretBytes, open};
 use eunoe_custody::Tenant;
 use eunoe_types::{AttachmentId, ConversationId, Day, Fault, Kid, Seq, limits};
 
 use crate::api_error::{ApiError, ApiResult};
 use crate::chat::Edge;
-use crate::chat::cache::Known;
+use crate::chat::cache::CachedConversation;
 use crate::chat::content::{PartContent, PartInput};
-use crate::chat::decrypt::unopened;
+use crate::chat::decrypt::decryption_fault;
 
 /// Size in bytes of every chunk except the last.
 pub(super) const CHUNK_BYTES: u64 = limits::CHUNK_BYTES_MAX as u64;
@@ -25,7 +25,7 @@ pub(crate) struct ChunkKeys {
 }
 
 /// An attachment as stored on this node.
-pub(crate) struct Found {
+pub(crate) struct StoredAttachment {
     pub(crate) row: AttachmentRow,
     pub(crate) keys: ChunkKeys,
 }
@@ -49,7 +49,7 @@ pub(super) fn stored(
     view: &dyn StateView,
     conversation: &ConversationId,
     id: &AttachmentId,
-) -> Result<Option<Found>, Fault> {
+) -> Result<Option<StoredAttachment>, Fault> {
     let Some(row) = data::attachment(view, conversation, id)? else {
         return Ok(None);
     };
@@ -60,34 +60,34 @@ pub(super) fn stored(
         day: set.day,
         number: Some(row.key_set),
     };
-    Ok(Some(Found { row, keys }))
+    Ok(Some(StoredAttachment { row, keys }))
 }
 
 impl Edge {
     /// Returns the attachments that `parts` refer to, without duplicates, and fills in their sizes in the
     /// parts. The data group decides whether the message may claim them. For an edit, `edited` holds the
     /// message and its retention bucket, and attachments that would outlive the message are rejected.
-    pub(crate) async fn taken(
+    pub(crate) async fn claim_attachments(
         &self,
         tenant: &Tenant,
-        known: &Known,
+        cached: &CachedConversation,
         owner: Kid,
         edited: Option<(Seq, Kid)>,
         parts: &mut [PartInput],
-    ) -> ApiResult<Vec<Taken>> {
-        let mut all: Vec<Taken> = Vec::new();
+    ) -> ApiResult<Vec<AttachmentLink>> {
+        let mut all: Vec<AttachmentLink> = Vec::new();
         for (at, part) in parts.iter_mut().enumerate() {
             let PartContent::Attachment { id, size, .. } = &mut part.content else {
                 continue;
             };
-            let Some(stored) = self.whole(&known.id, id).await? else {
+            let Some(stored) = self.complete_attachment(&cached.id, id).await? else {
                 // A retry may refer to an attachment that has since been removed. It gets the original
                 // result.
-                all.push(Taken { id: *id, chunks: 0 });
+                all.push(AttachmentLink { id: *id, chunks: 0 });
                 continue;
             };
             // Decrypt first: the owners of an erased attachment cannot be determined.
-            *size = self.size(&known.id, id, &stored)?;
+            *size = self.size(&cached.id, id, &stored)?;
             if stored.keys.owners() != self.owners(tenant, owner, &part.about).await? {
                 let rule = "must be the same as when the attachment was uploaded, and so must the author";
                 return Err(ApiError::invalid(format!("parts[{at}].about"), rule));
@@ -101,8 +101,8 @@ impl Edge {
                 return Err(ApiError::invalid(format!("parts[{at}].attachment"), rule));
             }
             let chunks = stored.row.chunks;
-            if all.iter().all(|known| known.id != *id) {
-                all.push(Taken { id: *id, chunks });
+            if all.iter().all(|cached| cached.id != *id) {
+                all.push(AttachmentLink { id: *id, chunks });
             }
         }
         Ok(all)
@@ -110,13 +110,17 @@ impl Edge {
 
     /// Returns an attachment if all its chunks are stored. It may have just been uploaded through another
     /// node.
-    async fn whole(&self, conversation: &ConversationId, id: &AttachmentId) -> ApiResult<Option<Found>> {
+    async fn complete_attachment(
+        &self,
+        conversation: &ConversationId,
+        id: &AttachmentId,
+    ) -> ApiResult<Option<StoredAttachment>> {
         let group = self.inner.groups.of(conversation);
-        let look = || group.with_view(|view| stored(view, conversation, id));
-        let mut found = look()??.filter(|stored| stored.row.complete);
+        let lookup = || group.with_view(|view| stored(view, conversation, id));
+        let mut found = lookup()??.filter(|stored| stored.row.complete);
         if found.is_none() {
             self.barriers(conversation).await?;
-            found = look()??.filter(|stored| stored.row.complete);
+            found = lookup()??.filter(|stored| stored.row.complete);
         }
         Ok(found)
     }
@@ -126,24 +130,24 @@ impl Edge {
         &self,
         conversation: &ConversationId,
         id: &AttachmentId,
-        stored: &Found,
+        stored: &StoredAttachment,
     ) -> ApiResult<u64> {
         let last = stored.row.chunks.saturating_sub(1);
-        let content = self.open_chunk(conversation, id, last, stored)?;
+        let content = self.decrypt_chunk(conversation, id, last, stored)?;
         Ok(u64::from(last) * CHUNK_BYTES + content.len() as u64)
     }
 
     /// Decrypts a chunk.
-    pub(crate) fn open_chunk(
+    pub(crate) fn decrypt_chunk(
         &self,
         conversation: &ConversationId,
         id: &AttachmentId,
         number: u32,
-        stored: &Found,
+        stored: &StoredAttachment,
     ) -> ApiResult<SecretBytes> {
         let group = self.inner.groups.of(conversation);
         let chunk = group.with_view(|view| data::chunk(view, conversation, id, number))??;
-        let chunk = chunk.ok_or_else(gone)?;
+        let chunk = chunk.ok_or_else(attachment_gone)?;
         if chunk.envelope.is_empty() {
             // The chunk was purged because one of its keys is erased. This node may apply the purge before
             // the erasure.
@@ -154,7 +158,7 @@ impl Edge {
             .keys
             .content_key(&stored.keys.refs)?
             .ok_or_else(ApiError::erased)?;
-        let place = ChunkAad {
+        let aad = ChunkAad {
             realm: self.inner.keys.unsealed()?.realm(),
             conversation: *conversation,
             attachment: *id,
@@ -162,12 +166,12 @@ impl Edge {
             last: stored.row.is_last(number),
             day: stored.keys.day,
         };
-        Ok(open(&key, &place, &chunk.envelope).map_err(unopened)?)
+        Ok(open(&key, &aad, &chunk.envelope).map_err(decryption_fault)?)
     }
 }
 
 /// The error for an attachment that was removed from its message during a read.
-pub(super) fn gone() -> ApiError {
+pub(super) fn attachment_gone() -> ApiError {
     ApiError::precondition(
         "ATTACHMENT_GONE",
         "the attachment's message was edited or redacted",

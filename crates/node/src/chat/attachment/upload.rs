@@ -12,12 +12,12 @@ use zeroize::{Zeroize as _, Zeroizing};
 
 use super::send::{ChunkKeys, stored};
 use crate::api_error::{ApiError, ApiResult};
-use crate::chat::cache::Known;
-use crate::chat::conversations::refusal;
+use crate::chat::cache::CachedConversation;
+use crate::chat::conversations::reply_error;
 use crate::chat::idempotency::request_id;
-use crate::chat::permits::Place;
-use crate::chat::rejection::refused;
-use crate::chat::{Edge, MessageRef, Person, ROOM_TIMEOUT, Reader, with_nonces};
+use crate::chat::permits::CallPermit;
+use crate::chat::rejection::rejection_error;
+use crate::chat::{CAPACITY_TIMEOUT, Edge, MessageRef, Person, Reader, with_nonces};
 use crate::env;
 use crate::groups::SubmitError;
 
@@ -47,37 +47,37 @@ pub struct Upload {
     id: AttachmentId,
     keys: ChunkKeys,
     /// Number of chunks already stored when this upload started.
-    there: u32,
+    stored_chunks: u32,
     size: u64,
     received: u64,
     /// Number of the chunk being filled.
     number: u32,
     chunk: Zeroizing<Vec<u8>>,
-    _place: Place,
+    _permit: CallPermit,
 }
 
 impl Edge {
     /// Starts an upload, or resumes it if the request is a retry.
     pub async fn upload(&self, tenant: &TenantId, input: UploadInput) -> ApiResult<Upload> {
-        let place = self.inner.transfers.take(tenant, &Reader::Tenant)?;
+        let permit = self.inner.transfers.acquire(tenant, &Reader::Tenant)?;
         let name = tenant;
         let tenant = self.known_tenant(name).await?;
-        let known = self
+        let cached = self
             .conversation(&tenant, &input.conversation, "conversation_id")
             .await?;
-        known.purpose(&input.purpose)?;
+        cached.purpose(&input.purpose)?;
         // After the barriers, chunks stored through another node are visible here.
-        self.barriers(&known.id).await?;
-        let conversation = self.keys_of_conversation(&known.id).await?;
+        self.barriers(&cached.id).await?;
+        let conversation = self.keys_of_conversation(&cached.id).await?;
         let id = AttachmentId(request_id(&conversation, input.request_id.as_deref())?.0);
-        let owner = self.owner(&tenant, &known, &input.author).await?;
+        let owner = self.owner(&tenant, &cached, &input.author).await?;
         let owners = self.owners(&tenant, owner, &input.about).await?;
         let edited = match input.edited {
-            Some(message) => Some(self.bucket_of_edited(&known.id, message)?),
+            Some(message) => Some(self.bucket_of_edited(&cached.id, message)?),
             None => None,
         };
-        let group = self.inner.groups.of(&known.id);
-        let (there, keys) = match group.with_view(|view| stored(view, &known.id, &id))?? {
+        let group = self.inner.groups.of(&cached.id);
+        let (stored_chunks, keys) = match group.with_view(|view| stored(view, &cached.id, &id))?? {
             Some(stored) if self.inner.keys.content_key(&stored.keys.refs)?.is_none() => {
                 return Err(ApiError::erased());
             }
@@ -85,7 +85,7 @@ impl Edge {
                 if stored.keys.owners() != owners
                     || edited.is_some_and(|(_, bucket)| !stored.keys.refs.contains(bucket)) =>
             {
-                return Err(refused(&data::Rejection::RequestIdReused));
+                return Err(rejection_error(&data::Rejection::RequestIdReused));
             }
             Some(stored) => (stored.row.chunks, stored.keys),
             None => {
@@ -93,7 +93,7 @@ impl Edge {
                     Some(of_message) => of_message,
                     None => {
                         let day = env::now().day();
-                        let class = known.retention;
+                        let class = cached.retention;
                         (day, self.inner.keys.bucket(&tenant, Bucket { class, day }).await?)
                     }
                 };
@@ -110,35 +110,35 @@ impl Edge {
         Ok(Upload {
             edge: self.clone(),
             tenant: name.clone(),
-            conversation: known.id,
+            conversation: cached.id,
             id,
             keys,
-            there,
+            stored_chunks,
             size: input.size,
             received: 0,
             number: 0,
             // Preallocate: a buffer that grows leaves plaintext in freed memory.
             chunk: Zeroizing::new(Vec::with_capacity(limits::CHUNK_BYTES_MAX)),
-            _place: place,
+            _permit: permit,
         })
     }
 
     /// Returns the day and retention bucket of a message to be edited. Content added by an edit expires with
     /// them.
     fn bucket_of_edited(&self, conversation: &ConversationId, message: MessageId) -> ApiResult<(Day, Kid)> {
-        let former = self.former(conversation, &MessageRef::Id(message));
-        let former = former.map_err(|error| ApiError {
+        let target = self.edit_target(conversation, &MessageRef::Id(message));
+        let target = target.map_err(|error| ApiError {
             field: error.field.as_ref().map(|_| "edited_message_id".into()),
             ..error
         })?;
-        former.bucket().ok_or_else(|| former.without_bucket())
+        target.bucket().ok_or_else(|| target.without_bucket())
     }
 
     /// Returns the subject whose key all of the author's content needs. Once a principal is erased, no more
     /// content is accepted (docs/design/erasure.md, rule R6).
-    async fn owner(&self, tenant: &Tenant, known: &Known, author: &Person) -> ApiResult<Kid> {
-        match known.profile {
-            Profile::Support => Ok(self.newest_of_principal(known.principal).await?.kid),
+    async fn owner(&self, tenant: &Tenant, cached: &CachedConversation, author: &Person) -> ApiResult<Kid> {
+        match cached.profile {
+            Profile::Support => Ok(self.newest_of_principal(cached.principal).await?.kid),
             Profile::Peer => self.inner.keys.subject(tenant, &author.subject).await,
         }
     }
@@ -151,8 +151,8 @@ impl Upload {
             return Err(ApiError::invalid("chunk", "must not exceed the declared size"));
         }
         while !bytes.is_empty() {
-            let room = limits::CHUNK_BYTES_MAX - self.chunk.len();
-            let (now, later) = bytes.split_at(room.min(bytes.len()));
+            let remaining = limits::CHUNK_BYTES_MAX - self.chunk.len();
+            let (now, later) = bytes.split_at(remaining.min(bytes.len()));
             self.chunk.extend_from_slice(now);
             self.received += now.len() as u64;
             bytes = later;
@@ -176,7 +176,7 @@ impl Upload {
 
     /// Stores the current chunk, unless an earlier attempt stored it.
     async fn store(&mut self) -> ApiResult<()> {
-        if self.number < self.there || self.propose().await? {
+        if self.number < self.stored_chunks || self.propose().await? {
             self.compare()?;
         }
         self.chunk.zeroize();
@@ -193,21 +193,23 @@ impl Upload {
     fn compare(&self) -> ApiResult<()> {
         let (conversation, id) = (&self.conversation, &self.id);
         let group = self.edge.inner.groups.of(conversation);
-        let there = group.with_view(|view| stored(view, conversation, id))??;
-        let there = there.ok_or_else(begin_again)?;
-        let content = self.edge.open_chunk(conversation, id, self.number, &there)?;
+        let existing = group.with_view(|view| stored(view, conversation, id))??;
+        let existing = existing.ok_or_else(upload_gone)?;
+        let content = self
+            .edge
+            .decrypt_chunk(conversation, id, self.number, &existing)?;
         let is_same =
-            content.expose() == self.chunk.as_slice() && there.row.is_last(self.number) == self.is_last();
+            content.expose() == self.chunk.as_slice() && existing.row.is_last(self.number) == self.is_last();
         match is_same {
             true => Ok(()),
-            false => Err(refused(&data::Rejection::RequestIdReused)),
+            false => Err(rejection_error(&data::Rejection::RequestIdReused)),
         }
     }
 
     /// Proposes the chunk. Returns whether another call with the same request id had already stored it, in
     /// which case it is now visible on this node.
     async fn propose(&mut self) -> ApiResult<bool> {
-        let deadline = Instant::now() + ROOM_TIMEOUT;
+        let deadline = Instant::now() + CAPACITY_TIMEOUT;
         self.edge.inner.quota.wait(&self.tenant, deadline).await?;
         let operation = self.operation()?;
         let groups = &self.edge.inner.groups;
@@ -217,10 +219,10 @@ impl Upload {
         let reply = submitted.await.unwrap_or(Err(SubmitError::Unknown))?;
         if reply == Reply::Rejected(data::Rejection::OutOfOrder) {
             // The upload was idle for so long that its earlier chunks were discarded.
-            return Err(begin_again());
+            return Err(upload_gone());
         }
         let Reply::Stored(stored) = reply else {
-            return Err(refusal(&reply));
+            return Err(reply_error(&reply));
         };
         self.keys.number = Some(stored.key_set);
         if stored.replayed {
@@ -233,7 +235,7 @@ impl Upload {
         let keys = &self.edge.inner.keys;
         let key = keys.content_key(&self.keys.refs)?.ok_or_else(ApiError::erased)?;
         let last = self.is_last();
-        let place = ChunkAad {
+        let aad = ChunkAad {
             realm: keys.unsealed()?.realm(),
             conversation: self.conversation,
             attachment: self.id,
@@ -241,7 +243,7 @@ impl Upload {
             last,
             day: self.keys.day,
         };
-        let envelope = with_nonces(|nonces| seal(&key, &place, &self.chunk, nonces));
+        let envelope = with_nonces(|nonces| seal(&key, &aad, &self.chunk, nonces));
         let envelope = envelope.map_err(|_| ApiError::internal("failed to encrypt the content"))?;
         Ok(data::encode_operation(&Operation::StoreChunk(StoreChunk {
             conversation: self.conversation,
@@ -264,7 +266,7 @@ impl Upload {
 }
 
 /// The error for an upload whose earlier chunks were discarded.
-fn begin_again() -> ApiError {
+fn upload_gone() -> ApiError {
     ApiError {
         retry: Retry::SameRequestId,
         ..ApiError::new(

@@ -13,7 +13,7 @@ use futures::stream::{BoxStream, Stream, StreamExt as _};
 
 use crate::api_error::{ApiError, ApiResult};
 use crate::chat::Edge;
-use crate::chat::cache::Known;
+use crate::chat::cache::CachedConversation;
 
 /// Delay after which the caller should resume an ended stream.
 const RESUME_AFTER_MS: u64 = 10;
@@ -26,7 +26,7 @@ const KEY_SETS_MAX: u32 = 4_096;
 #[derive(Clone)]
 pub(crate) struct ErasureGuard {
     edge: Edge,
-    known: Arc<Known>,
+    conversation: Arc<CachedConversation>,
     /// The last fence that was checked.
     fence: FencedKey,
     /// The epoch at the last check. Fence rows are removed when the epoch changes.
@@ -36,7 +36,7 @@ pub(crate) struct ErasureGuard {
 
 impl ErasureGuard {
     /// Starts watching from now. Call this before decrypting anything for the stream.
-    pub(crate) fn new(edge: Edge, known: Arc<Known>) -> ApiResult<Self> {
+    pub(crate) fn new(edge: Edge, conversation: Arc<CachedConversation>) -> ApiResult<Self> {
         let mut keys = edge.inner.hub.watch_keys();
         keys.mark_unchanged();
         // Read after subscribing: a fence in between is checked when the next one arrives.
@@ -44,7 +44,7 @@ impl ErasureGuard {
         let index = control.applied().map_or(0, |at| at.index);
         let epoch = control.with_view(epoch_of)??;
         Ok(Self {
-            known,
+            conversation,
             fence: FencedKey {
                 index,
                 kid: Kid([u8::MAX; 16]),
@@ -56,13 +56,13 @@ impl ErasureGuard {
     }
 
     /// Returns whether a key that encrypts any of the conversation was fenced since the last call.
-    fn is_touched(&mut self) -> ApiResult<bool> {
+    fn is_affected(&mut self) -> ApiResult<bool> {
         let control = self.edge.inner.groups.control();
         loop {
             let fences = control.with_view(|view| control::fenced(view, Some(&self.fence), FENCES))??;
             let Some(last) = fences.last() else { break };
             self.fence = *last;
-            if self.is_any_of_it(&fences)? {
+            if self.uses_any_key(&fences)? {
                 return Ok(true);
             }
         }
@@ -70,20 +70,20 @@ impl ErasureGuard {
         self.epoch = epoch;
         // Fences of an ended epoch may have been missed, so check the keys' states instead.
         Ok(epoch != before
-            && self.has(
+            && self.has_key_where(
                 |key| matches!(key.state, KeyState::Erased { epoch: erased_after } if erased_after >= before),
             )?)
     }
 
-    fn is_any_of_it(&self, fences: &[FencedKey]) -> ApiResult<bool> {
-        let (id, own) = (self.known.id, self.own());
-        if fences.iter().any(|fence| own.contains(&fence.kid)) {
+    fn uses_any_key(&self, fences: &[FencedKey]) -> ApiResult<bool> {
+        let (id, common_keys) = (self.conversation.id, self.common_keys());
+        if fences.iter().any(|fence| common_keys.contains(&fence.kid)) {
             return Ok(true);
         }
         let group = self.edge.inner.groups.of(&id);
         Ok(group.with_view(|view| {
             for fence in fences {
-                if data::is_of(view, &id, &fence.kid)? {
+                if data::involves(view, &id, &fence.kid)? {
                     return Ok(true);
                 }
             }
@@ -92,24 +92,28 @@ impl ErasureGuard {
     }
 
     /// Returns the keys that all of the conversation's content needs, regardless of author.
-    fn own(&self) -> [Kid; 3] {
-        [self.known.id.kid(), self.known.principal, self.known.tenant()]
+    fn common_keys(&self) -> [Kid; 3] {
+        [
+            self.conversation.id.kid(),
+            self.conversation.principal,
+            self.conversation.tenant(),
+        ]
     }
 
     /// Returns whether any of the conversation was, or may have been, encrypted under a key whose state
     /// matches.
-    fn has(&self, is_such: impl Fn(&KeyStateRow) -> bool) -> ApiResult<bool> {
-        let id = self.known.id;
+    fn has_key_where(&self, predicate: impl Fn(&KeyStateRow) -> bool) -> ApiResult<bool> {
+        let id = self.conversation.id;
         let group = self.edge.inner.groups.of(&id);
-        let Some(mut kids) = group.with_view(|view| people(view, &id))?? else {
+        let Some(mut kids) = group.with_view(|view| conversation_keys(view, &id))?? else {
             return Ok(true);
         };
-        kids.extend(self.own());
+        kids.extend(self.common_keys());
         let control = self.edge.inner.groups.control();
         Ok(control.with_view(|view| {
             for kid in &kids {
                 // A key that this node does not know yet has not been erased.
-                if control::key_state(view, kid)?.is_some_and(|row| is_such(&row)) {
+                if control::key_state(view, kid)?.is_some_and(|row| predicate(&row)) {
                     return Ok(true);
                 }
             }
@@ -119,7 +123,7 @@ impl ErasureGuard {
 
     /// Returns whether a key of the conversation was, or may have been, fenced after a control group index.
     pub(crate) fn erased_after(&self, control_index: u64) -> ApiResult<bool> {
-        self.has(|key| match key.state {
+        self.has_key_where(|key| match key.state {
             KeyState::Active => false,
             KeyState::Fenced { index, .. } => index > control_index,
             // Ignore retention buckets: they expire daily in an old conversation, and would be reported
@@ -135,7 +139,7 @@ impl ErasureGuard {
             if self.keys.changed().await.is_err() {
                 return ApiError::stopping();
             }
-            match self.is_touched() {
+            match self.is_affected() {
                 Ok(true) => return reset(),
                 Ok(false) => {}
                 Err(error) => return error,
@@ -148,15 +152,15 @@ impl ErasureGuard {
         let Ok(changed) = self.keys.has_changed() else {
             return Some(ApiError::stopping());
         };
-        let touched = if changed {
+        let affected = if changed {
             // Mark only an observed change, and before the check, so that a fence in between counts as a new
             // change.
             self.keys.mark_unchanged();
-            self.is_touched()
+            self.is_affected()
         } else {
             Ok(false)
         };
-        match touched {
+        match affected {
             Ok(true) => Some(reset()),
             Ok(false) => None,
             Err(error) => Some(error),
@@ -164,7 +168,7 @@ impl ErasureGuard {
     }
 
     /// Wraps a stream so that it drops content decrypted before a fence.
-    pub(crate) fn watch_over<T: Send + 'static>(
+    pub(crate) fn guard_stream<T: Send + 'static>(
         self,
         events: impl Stream<Item = ApiResult<T>> + Send + 'static,
     ) -> BoxStream<'static, ApiResult<T>> {
@@ -186,7 +190,7 @@ fn epoch_of(view: &dyn StateView) -> Result<u64, Fault> {
 
 /// Returns the keys of all participants and all keys that encrypt any of the conversation. `None` if there
 /// are too many key sets to scan.
-fn people(view: &dyn StateView, id: &ConversationId) -> Result<Option<BTreeSet<Kid>>, Fault> {
+fn conversation_keys(view: &dyn StateView, id: &ConversationId) -> Result<Option<BTreeSet<Kid>>, Fault> {
     let participants = data::participants(view, id)?.into_iter();
     let mut kids: BTreeSet<Kid> = participants.map(|row| row.kid).collect();
     let sets = data::head(view, id)?.map_or(0, |head| head.key_sets);

@@ -138,7 +138,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_listener_hears_its_conversation_and_leaves_nothing_behind() {
+    fn listener_gets_only_its_conversation_and_is_removed_on_drop() {
         let hub = Arc::new(Hub::default());
         let (one, two) = (ConversationId([1; 16]), ConversationId([2; 16]));
         let mut listener = hub.listen(one);

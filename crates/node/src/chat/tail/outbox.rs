@@ -14,37 +14,40 @@ const BYTES_MAX: u32 = 512 * 1024;
 
 /// The caller has disconnected.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) struct Gone;
+pub(super) struct ReceiverClosed;
 
 /// The sending half of the buffer.
 pub(super) struct Outbox<T> {
     events: mpsc::Sender<(T, Option<OwnedSemaphorePermit>)>,
-    room: Arc<Semaphore>,
+    budget: Arc<Semaphore>,
 }
 
 /// Creates an outbox and the stream of its events.
 pub(super) fn outbox<T>() -> (Outbox<T>, impl Stream<Item = T>) {
     let (events, waiting) = mpsc::channel(EVENTS_MAX);
-    let room = Arc::new(Semaphore::new(BYTES_MAX as usize));
+    let budget = Arc::new(Semaphore::new(BYTES_MAX as usize));
     // Receiving an event releases its bytes for other events.
-    let taken = ReceiverStream::new(waiting).map(|(event, _room)| event);
-    (Outbox { events, room }, taken)
+    let received = ReceiverStream::new(waiting).map(|(event, _budget)| event);
+    (Outbox { events, budget }, received)
 }
 
 impl<T> Outbox<T> {
     /// Waits for capacity for an event with `bytes` of content, then enqueues it.
-    pub(crate) async fn send(&self, event: T, bytes: usize) -> Result<(), Gone> {
+    pub(crate) async fn send(&self, event: T, bytes: usize) -> Result<(), ReceiverClosed> {
         let bytes = u32::try_from(bytes).unwrap_or(BYTES_MAX).min(BYTES_MAX);
-        let room = match bytes {
+        let budget = match bytes {
             0 => None,
             bytes => tokio::select! {
                 biased;
-                () = self.events.closed() => return Err(Gone),
+                () = self.events.closed() => return Err(ReceiverClosed),
                 // The semaphore is never closed.
-                room = Arc::clone(&self.room).acquire_many_owned(bytes) => Some(room.map_err(|_| Gone)?),
+                budget = Arc::clone(&self.budget).acquire_many_owned(bytes) => Some(budget.map_err(|_| ReceiverClosed)?),
             },
         };
-        self.events.send((event, room)).await.map_err(|_| Gone)
+        self.events
+            .send((event, budget))
+            .await
+            .map_err(|_| ReceiverClosed)
     }
 
     /// Waits until the caller has disconnected.
@@ -62,7 +65,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn half_a_mebibyte_waits_and_no_more() {
+    async fn buffers_at_most_half_a_mebibyte() {
         let (out, events) = outbox();
         let mut events = pin!(events);
         assert_eq!(out.send(1, 256 * 1024).now_or_never(), Some(Ok(())));
@@ -80,7 +83,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn what_is_larger_than_all_room_waits_alone() {
+    async fn oversized_event_is_buffered_alone() {
         let (out, events) = outbox();
         let mut events = pin!(events);
         assert_eq!(out.send(1, usize::MAX).now_or_never(), Some(Ok(())));
@@ -90,13 +93,13 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn who_waits_for_room_learns_that_the_caller_is_gone() {
+    async fn blocked_sender_fails_when_the_receiver_closes() {
         let (out, events) = outbox();
         assert_eq!(out.send(1, usize::MAX).await, Ok(()));
         let waiting = tokio::spawn(async move { out.send(2, 1).await });
         tokio::task::yield_now().await;
         assert!(!waiting.is_finished());
         drop(events);
-        assert_eq!(waiting.await.unwrap(), Err(Gone));
+        assert_eq!(waiting.await.unwrap(), Err(ReceiverClosed));
     }
 }

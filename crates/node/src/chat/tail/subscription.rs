@@ -5,23 +5,23 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use eunoe_core::StateView;
-use eunoe_core::data::{self, ConversationState, MessageRow, Standing};
+use eunoe_core::data::{self, ConversationState, MessageRow, RevisionState};
 use eunoe_types::{ConversationId, Fault, Seq, TenantId, TimeMs};
 use futures::stream::{BoxStream, StreamExt as _};
 use tokio::sync::broadcast;
 
 use super::guard::ErasureGuard;
 use super::hub::Listener;
-use super::outbox::{Gone, Outbox, outbox};
+use super::outbox::{Outbox, ReceiverClosed, outbox};
 use crate::api_error::{ApiError, ApiResult};
-use crate::chat::decrypt::{ParticipantView, SealedPage};
-use crate::chat::permits::Place;
-use crate::chat::read::{Size, page_of, read_page};
+use crate::chat::decrypt::{EncryptedPage, ParticipantView};
+use crate::chat::permits::CallPermit;
+use crate::chat::read::{ReadLimit, page_of, read_page};
 use crate::chat::{ConversationName, Edge, MessageView, Position, Reader, TypingNotice};
 
 /// Limits of a batch that is read and decrypted together. A tail blocked on its caller holds the rest of the
 /// batch in memory.
-const RUN: Size = Size {
+const BATCH: ReadLimit = ReadLimit {
     rows: 128,
     bytes: 128 * 1024,
 };
@@ -76,13 +76,13 @@ struct Tail {
     guard: ErasureGuard,
     out: Arc<Outbox<TailItem>>,
     /// Also held by the stream, whose buffered events may outlive the tail.
-    _place: Arc<Place>,
+    _permit: Arc<CallPermit>,
 }
 
 /// Changed messages with their revision numbers, and the last revision that was scanned.
 #[derive(Default)]
-struct Revised {
-    page: SealedPage,
+struct RevisionBatch {
+    page: EncryptedPage,
     revisions: Vec<u64>,
     last: Option<u64>,
 }
@@ -100,9 +100,9 @@ impl Edge {
         purpose: &str,
         start: TailStart,
     ) -> ApiResult<BoxStream<'static, TailItem>> {
-        let place = Arc::new(self.inner.tails.take(tenant, reader)?);
-        let known = self.readable(tenant, reader, name, purpose).await?;
-        let id = known.id;
+        let permit = Arc::new(self.inner.tails.acquire(tenant, reader)?);
+        let cached = self.readable(tenant, reader, name, purpose).await?;
+        let id = cached.id;
         let listener = self.inner.hub.listen(id);
         let head = self
             .inner
@@ -128,7 +128,7 @@ impl Edge {
             }
         };
         let (out, events) = outbox();
-        let guard = ErasureGuard::new(self.clone(), known)?;
+        let guard = ErasureGuard::new(self.clone(), cached)?;
         let missed = match position {
             Some(at) => guard.erased_after(at.control_index)?,
             None => false,
@@ -142,14 +142,14 @@ impl Edge {
             missed_erasure: missed,
             guard: guard.clone(),
             out: Arc::new(out),
-            _place: Arc::clone(&place),
+            _permit: Arc::clone(&permit),
         };
         tokio::spawn(tail.run());
         let held = events.map(move |event| {
-            let _until_the_stream_ends = &place;
+            let _until_the_stream_ends = &permit;
             event
         });
-        Ok(guard.watch_over(held))
+        Ok(guard.guard_stream(held))
     }
 
     fn resume(&self, token: &str, head: Seq, revisions: u64) -> ApiResult<Position> {
@@ -199,9 +199,9 @@ impl Tail {
 
     /// Sends one page of edits and redactions of earlier messages.
     async fn send_revised(&mut self) -> ApiResult<Option<Ended>> {
-        let (id, after, told) = (self.id, self.revision, self.last);
+        let (id, after, last_sent) = (self.id, self.revision, self.last);
         let group = self.edge.inner.groups.of(&id);
-        let revised = group.with_view(|view| revised(view, &id, after, told))??;
+        let revised = group.with_view(|view| revised(view, &id, after, last_sent))??;
         let last = revised
             .last
             .ok_or_else(|| Fault::broken("a message revision is missing from the index"))?;
@@ -210,12 +210,14 @@ impl Tail {
             self.edge.inner.keys.barrier().await?;
         }
         let sizes: Vec<usize> = revised.page.messages.iter().map(|(_, row)| size(row)).collect();
-        let opened = self.edge.open_page(&id, revised.page)?.into_iter();
-        for ((message, revision), bytes) in opened.zip(revised.revisions).zip(sizes) {
+        let decrypted = self.edge.decrypt_page(&id, revised.page)?.into_iter();
+        for ((message, revision), bytes) in decrypted.zip(revised.revisions).zip(sizes) {
             self.revision = revision;
-            let event = match message.standing {
-                Standing::Redacted { .. } => TailEvent::Redacted(Box::new(message)),
-                Standing::Original | Standing::Edited { .. } => TailEvent::Edited(Box::new(message)),
+            let event = match message.revision_state {
+                RevisionState::Redacted { .. } => TailEvent::Redacted(Box::new(message)),
+                RevisionState::Original | RevisionState::Edited { .. } => {
+                    TailEvent::Edited(Box::new(message))
+                }
             };
             if let Some(ended) = self.send_sized(event, bytes).await? {
                 return Ok(Some(ended));
@@ -229,21 +231,21 @@ impl Tail {
     async fn send_new(&mut self) -> ApiResult<Option<Ended>> {
         loop {
             let (id, from, revision) = (self.id, Seq(self.last.0 + 1), self.revision);
-            let news = self.edge.inner.groups.of(&id).with_view(|view| {
+            let new_messages = self.edge.inner.groups.of(&id).with_view(|view| {
                 let Some(head) = data::head(view, &id)? else {
-                    return Ok::<_, Fault>(Some((SealedPage::default(), None)));
+                    return Ok::<_, Fault>(Some((EncryptedPage::default(), None)));
                 };
                 // Revisions are sent before new messages and before the close event.
                 if head.revisions > revision {
                     return Ok(None);
                 }
                 let page = match head.last_seq >= from {
-                    true => read_page(view, &id, (from, head.last_seq), false, RUN)?,
-                    false => SealedPage::default(),
+                    true => read_page(view, &id, (from, head.last_seq), false, BATCH)?,
+                    false => EncryptedPage::default(),
                 };
                 Ok(Some((page, closed_since(head.state))))
             })??;
-            let Some((page, closed)) = news else {
+            let Some((page, closed)) = new_messages else {
                 match self.send_revised().await? {
                     Some(ended) => return Ok(Some(ended)),
                     None => continue,
@@ -261,7 +263,7 @@ impl Tail {
             // Pass the barrier before decrypting, so that all current fences apply.
             self.edge.inner.keys.barrier().await?;
             let sizes: Vec<usize> = page.messages.iter().map(|(_, row)| size(row)).collect();
-            for (message, bytes) in self.edge.open_page(&id, page)?.into_iter().zip(sizes) {
+            for (message, bytes) in self.edge.decrypt_page(&id, page)?.into_iter().zip(sizes) {
                 self.last = message.seq;
                 let event = TailEvent::Message(Box::new(message));
                 if let Some(ended) = self.send_sized(event, bytes).await? {
@@ -300,7 +302,7 @@ impl Tail {
         let Some(row) = row else { return Ok(None) };
         self.edge.inner.keys.barrier().await?;
         Ok(Some(TailEvent::Typing(
-            self.edge.open_participant(&self.id, &row)?,
+            self.edge.decrypt_participant(&self.id, &row)?,
             notice.active,
         )))
     }
@@ -312,19 +314,24 @@ impl Tail {
     async fn send_sized(&self, event: TailEvent, bytes: usize) -> ApiResult<Option<Ended>> {
         let position = self.edge.position(self.last, self.revision)?;
         let sent = self.out.send(Ok((event, position)), bytes).await;
-        Ok(sent.err().map(|Gone| Ended))
+        Ok(sent.err().map(|ReceiverClosed| Ended))
     }
 }
 
 /// Reads one batch of messages up to `last_sent` whose last revision is after `after`.
-fn revised(view: &dyn StateView, id: &ConversationId, after: u64, told: Seq) -> Result<Revised, Fault> {
-    let (mut revised, mut messages, mut bytes) = (Revised::default(), Vec::new(), 0);
-    for (revision, seq) in data::revised(view, id, after, RUN.rows)? {
-        if bytes > RUN.bytes {
+fn revised(
+    view: &dyn StateView,
+    id: &ConversationId,
+    after: u64,
+    last_sent: Seq,
+) -> Result<RevisionBatch, Fault> {
+    let (mut revised, mut messages, mut bytes) = (RevisionBatch::default(), Vec::new(), 0);
+    for (revision, seq) in data::revised(view, id, after, BATCH.rows)? {
+        if bytes > BATCH.bytes {
             break;
         }
         revised.last = Some(revision);
-        if seq > told {
+        if seq > last_sent {
             continue;
         }
         let row = data::message(view, id, seq)?;

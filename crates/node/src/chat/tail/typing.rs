@@ -6,7 +6,7 @@ use eunoe_core::{control, data};
 use eunoe_types::{ConversationId, TenantId};
 
 use crate::api_error::{ApiError, ApiResult};
-use crate::chat::cache::absent;
+use crate::chat::cache::conversation_not_found;
 use crate::chat::{Edge, Person, Reader, TypingNotice};
 
 impl Edge {
@@ -43,7 +43,7 @@ impl Edge {
                 ApiError::invalid("participant.subject", "must be a participant of the conversation")
             }
             // Return exactly the same error as for a conversation that does not exist.
-            Reader::Participant(_) | Reader::Visitor(_) => absent("conversation_id"),
+            Reader::Participant(_) | Reader::Visitor(_) => conversation_not_found("conversation_id"),
         })?;
         self.relay(id, TypingNotice { participant, active })
     }
@@ -54,15 +54,15 @@ impl Edge {
         let nodes = self.inner.groups.control().with_view(control::admitted)??;
         for node in nodes.into_iter().filter(|node| *node != here) {
             // Drop the notice if no permit is available: delivery is best effort.
-            let Ok(turn) = Arc::clone(&self.inner.relays).try_acquire_owned() else {
+            let Ok(permit) = Arc::clone(&self.inner.relays).try_acquire_owned() else {
                 break;
             };
             let (peers, id) = (self.inner.peers.clone(), *id);
             tokio::spawn(async move {
-                let _lost_or_told = peers
+                let _best_effort = peers
                     .relay_typing(node, id, notice.participant, notice.active)
                     .await;
-                drop(turn);
+                drop(permit);
             });
         }
         Ok(())

@@ -77,13 +77,17 @@ async fn run(groups: Arc<Groups>, mut waiting: mpsc::Receiver<Pending>, tasks: T
         };
         // A follower applies the command shortly after the leader replies. The next command need not wait for
         // that.
-        tasks.spawn(answer(Arc::clone(&groups), std::mem::take(&mut batch), outcomes));
+        tasks.spawn(send_outcomes(
+            Arc::clone(&groups),
+            std::mem::take(&mut batch),
+            outcomes,
+        ));
     }
 }
 
 /// Sends the callers the outcomes of one command. If it created any keys, first waits until this node has
 /// applied it.
-async fn answer(
+async fn send_outcomes(
     groups: Arc<Groups>,
     batch: Vec<Pending>,
     mut outcomes: Result<Vec<KeyOutcome>, SubmitError>,

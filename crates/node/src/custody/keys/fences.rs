@@ -27,37 +27,37 @@ pub const FENCE_SPREAD: Duration = Duration::from_millis(1_000);
 /// that this node does not know is more recent and not yet acknowledged.
 const RECENT_MS: u64 = 900;
 /// The same limit while some nodes may acknowledge a fence after 300 ms, as releases before [`VERSION_4`] do.
-const RECENT_BEFORE_MS: u64 = 250;
+const RECENT_BEFORE_V4_MS: u64 = 250;
 /// Milliseconds after which the next barrier is prefetched, if acks are pending.
-const RENEWED_AFTER_MS: u64 = 300;
+const PREFETCH_AFTER_MS: u64 = 300;
 
 /// Passes control group barriers and records when each was requested. It uses the lease clock, which keeps
 /// running while the machine sleeps.
-struct Passing {
+struct BarrierPrefetch {
     keyring: Arc<Keyring>,
     groups: Arc<Groups>,
     /// Request time of the newest barrier that has passed; 0 before the first.
     passed_ms: watch::Sender<u64>,
     /// Request time of the newest barrier that has started.
-    begun_ms: AtomicU64,
+    started_ms: AtomicU64,
     /// How long a barrier suffices.
     recent_ms: AtomicU64,
 }
 
 /// Tracks this node's knowledge of fences.
 pub(super) struct Fences {
-    passing: Arc<Passing>,
-    renewals: mpsc::Sender<()>,
+    prefetch: Arc<BarrierPrefetch>,
+    prefetch_requests: mpsc::Sender<()>,
 }
 
-impl Passing {
+impl BarrierPrefetch {
     fn now_ms(&self) -> u64 {
         self.keyring.lease().now_ms()
     }
 
     async fn pass(&self) -> Result<u64, ReadError> {
-        let asked_ms = self.now_ms().max(1);
-        self.begun_ms.fetch_max(asked_ms, Ordering::AcqRel);
+        let requested_ms = self.now_ms().max(1);
+        self.started_ms.fetch_max(requested_ms, Ordering::AcqRel);
         let control = self.groups.control();
         let position = control.read_barrier(BARRIER_TIMEOUT).await?;
         if self.recent_ms.load(Ordering::Acquire) < RECENT_MS
@@ -67,37 +67,37 @@ impl Passing {
             self.recent_ms.store(RECENT_MS, Ordering::Release);
         }
         self.passed_ms.send_if_modified(|last| {
-            let is_newer = *last < asked_ms;
-            *last = asked_ms.max(*last);
+            let is_newer = *last < requested_ms;
+            *last = requested_ms.max(*last);
             is_newer
         });
         Ok(position.index)
     }
 
     /// Returns whether a barrier requested at `requested_ms` is recent enough.
-    fn is_recent(&self, asked_ms: u64) -> bool {
-        let age_ms = self.now_ms().saturating_sub(asked_ms);
-        asked_ms > 0 && age_ms < self.recent_ms.load(Ordering::Acquire)
+    fn is_recent(&self, requested_ms: u64) -> bool {
+        let age_ms = self.now_ms().saturating_sub(requested_ms);
+        requested_ms > 0 && age_ms < self.recent_ms.load(Ordering::Acquire)
     }
 
-    fn is_to_renew(&self) -> bool {
-        let begun_ms = self.begun_ms.load(Ordering::Acquire);
-        self.now_ms().saturating_sub(begun_ms) >= RENEWED_AFTER_MS
+    fn is_prefetch_due(&self) -> bool {
+        let started_ms = self.started_ms.load(Ordering::Acquire);
+        self.now_ms().saturating_sub(started_ms) >= PREFETCH_AFTER_MS
     }
 
     /// Starts barriers on request, even while others are in flight, because a slow one would be stale by the
     /// time it passes.
-    async fn renew(self: Arc<Self>, mut wanted: mpsc::Receiver<()>) {
-        let mut under_way = FuturesUnordered::new();
+    async fn run(self: Arc<Self>, mut requests: mpsc::Receiver<()>) {
+        let mut in_flight = FuturesUnordered::new();
         loop {
             tokio::select! {
-                wanted = wanted.recv() => match wanted {
-                    Some(()) if self.is_to_renew() => under_way.push(self.pass()),
+                requests = requests.recv() => match requests {
+                    Some(()) if self.is_prefetch_due() => in_flight.push(self.pass()),
                     Some(()) => {}
                     None => return,
                 },
                 // On failure, the next ack that needs a barrier waits for its own.
-                Some(_passed_or_not) = under_way.next() => {}
+                Some(_result) = in_flight.next() => {}
             }
         }
     }
@@ -106,50 +106,53 @@ impl Passing {
 impl Fences {
     /// Starts the prefetch task. It ends when this is dropped.
     pub(super) fn start(keyring: Arc<Keyring>, groups: Arc<Groups>, tasks: &TaskTracker) -> Self {
-        let passing = Arc::new(Passing {
+        let prefetch = Arc::new(BarrierPrefetch {
             keyring,
             groups,
             passed_ms: watch::Sender::new(0),
-            begun_ms: AtomicU64::new(0),
-            recent_ms: AtomicU64::new(RECENT_BEFORE_MS),
+            started_ms: AtomicU64::new(0),
+            recent_ms: AtomicU64::new(RECENT_BEFORE_V4_MS),
         });
-        let (renewals, wanted) = mpsc::channel(1);
-        tasks.spawn(Arc::clone(&passing).renew(wanted));
-        Self { passing, renewals }
+        let (prefetch_requests, requests) = mpsc::channel(1);
+        tasks.spawn(Arc::clone(&prefetch).run(requests));
+        Self {
+            prefetch,
+            prefetch_requests,
+        }
     }
 
     /// Waits until this node has applied everything in effect at the time of the call, and returns that
     /// index.
-    pub(super) async fn learn(&self) -> Result<u64, ReadError> {
-        self.passing.pass().await
+    pub(super) async fn barrier(&self) -> Result<u64, ReadError> {
+        self.prefetch.pass().await
     }
 
     /// Returns whether this node knows every fence acknowledged so far.
     pub(super) fn are_known(&self) -> bool {
-        self.passing.is_recent(*self.passing.passed_ms.borrow())
+        self.prefetch.is_recent(*self.prefetch.passed_ms.borrow())
     }
 
     /// Awaits `wait` while prefetching barriers, so that the fences are known when it completes.
-    pub(super) async fn beside<T>(&self, wait: impl Future<Output = T>) -> T {
+    pub(super) async fn with_prefetch<T>(&self, wait: impl Future<Output = T>) -> T {
         let mut wait = pin!(wait);
         loop {
-            if self.passing.is_to_renew() {
+            if self.prefetch.is_prefetch_due() {
                 // A full queue means that a prefetch is already requested.
-                let _asked = self.renewals.try_send(());
+                let _requested = self.prefetch_requests.try_send(());
             }
-            let renewed_after = Duration::from_millis(RENEWED_AFTER_MS);
-            if let Ok(done) = tokio::time::timeout(renewed_after, &mut wait).await {
+            let prefetch_after = Duration::from_millis(PREFETCH_AFTER_MS);
+            if let Ok(done) = tokio::time::timeout(prefetch_after, &mut wait).await {
                 return done;
             }
         }
     }
 
     /// Waits until a barrier requested by another caller has passed and is recent enough.
-    pub(super) async fn become_known(&self) {
-        let mut passed_ms = self.passing.passed_ms.subscribe();
+    pub(super) async fn wait_known(&self) {
+        let mut passed_ms = self.prefetch.passed_ms.subscribe();
         // The channel stays open while `self` exists.
         let _recent = passed_ms
-            .wait_for(|asked_ms| self.passing.is_recent(*asked_ms))
+            .wait_for(|requested_ms| self.prefetch.is_recent(*requested_ms))
             .await;
     }
 }

@@ -31,11 +31,11 @@ pub use fences::FENCE_SPREAD;
 /// How long a caller waits for the control group's read index.
 pub const BARRIER_TIMEOUT: Duration = Duration::from_secs(5);
 /// How often a waiting call checks that the node still holds keys.
-const HELD_PAUSE: Duration = Duration::from_millis(100);
+const HELD_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 /// How long key creation is retried. An attempt fails if it races with another node or with a re-key.
 const CREATE_TIMEOUT: Duration = Duration::from_secs(10);
 /// Delay after an attempt that a re-key blocked.
-const FROZEN_PAUSE: Duration = Duration::from_millis(20);
+const FROZEN_RETRY_DELAY: Duration = Duration::from_millis(20);
 /// Maximum epoch changes during one lookup.
 const EPOCHS_MAX: usize = 8;
 /// How long a lookup waits for the keyring to switch to an epoch that the state has entered. The keyring
@@ -88,25 +88,25 @@ impl Keys {
     pub async fn barrier(&self) -> ApiResult<u64> {
         // Boxed: an append may need a barrier at many points but rarely does, and its future would otherwise
         // reserve space for each.
-        Ok(Box::pin(self.while_held(self.fences.learn())).await??)
+        Ok(Box::pin(self.while_held(self.fences.barrier())).await??)
     }
 
     /// Waits until this node knows every fence acknowledged before the call. Under load it already does.
-    pub async fn know_answered_fences(&self) -> ApiResult<()> {
+    pub async fn sync_acknowledged_fences(&self) -> ApiResult<()> {
         if self.fences.are_known() {
             return Ok(());
         }
         tokio::select! {
             passed = self.barrier() => passed.map(drop),
             // A barrier already in flight may pass sooner.
-            () = Box::pin(self.fences.become_known()) => Ok(()),
+            () = Box::pin(self.fences.wait_known()) => Ok(()),
         }
     }
 
     /// Awaits the reply to a submitted operation while prefetching barriers, so that fences committed in the
     /// meantime are known by then or soon after.
-    pub async fn beside_fences<T>(&self, wait: impl Future<Output = T>) -> T {
-        self.fences.beside(wait).await
+    pub async fn with_fence_barrier<T>(&self, wait: impl Future<Output = T>) -> T {
+        self.fences.with_prefetch(wait).await
     }
 
     /// Awaits `wait`, but fails if the node had keys and loses them. A waiting call may hold a tenant's keys,
@@ -115,7 +115,7 @@ impl Keys {
         let has_keys = self.keyring.unsealed().is_ok();
         let mut wait = pin!(wait);
         loop {
-            match tokio::time::timeout(HELD_PAUSE, &mut wait).await {
+            match tokio::time::timeout(HELD_CHECK_INTERVAL, &mut wait).await {
                 Ok(done) => return Ok(done),
                 Err(_) if has_keys => drop(self.keyring.unsealed()?),
                 Err(_) => {}
@@ -133,17 +133,17 @@ impl Keys {
         if let Some(held) = held(&*self.keyring.unsealed()?) {
             return Ok(Some(held));
         }
-        self.look(read)
+        self.lookup(read)
     }
 
     /// Looks up a value in applied state.
-    fn look<T>(&self, read: impl Fn(&Unsealed, &dyn StateView) -> Result<T, KeyringError>) -> ApiResult<T> {
+    fn lookup<T>(&self, read: impl Fn(&Unsealed, &dyn StateView) -> Result<T, KeyringError>) -> ApiResult<T> {
         let mut unsealed = self.keyring.unsealed()?;
         for _ in 0..EPOCHS_MAX {
             match self.groups.control().with_view(|view| read(&unsealed, view))? {
                 // The epoch changed during the lookup.
                 Err(KeyringError::StaleRoot) => {
-                    unsealed = self.keyring.instead_of(&unsealed, FOLLOW_TIMEOUT)?
+                    unsealed = self.keyring.wait_for_replacement(&unsealed, FOLLOW_TIMEOUT)?
                 }
                 found => return Ok(found?),
             }
@@ -181,17 +181,17 @@ impl Keys {
     /// Returns all keys in use for a subject's name. There are several if an erasure was cancelled after the
     /// name was reused.
     pub fn subjects_in_use(&self, tenant: &Tenant, subject: &str) -> ApiResult<Vec<Kid>> {
-        self.look(|keys, view| keys.subjects_in_use(view, tenant, subject))
+        self.lookup(|keys, view| keys.subjects_in_use(view, tenant, subject))
     }
 
     /// Returns all keys for a subject's name, including fenced ones.
     pub fn subjects(&self, tenant: &Tenant, subject: &str) -> ApiResult<Vec<Kid>> {
-        self.look(|keys, view| keys.subjects(view, tenant, subject))
+        self.lookup(|keys, view| keys.subjects(view, tenant, subject))
     }
 
     /// Returns all keys in use for a tenant's name, as for a subject.
     pub fn tenants_in_use(&self, id: &TenantId) -> ApiResult<Vec<Kid>> {
-        self.look(|keys, view| keys.tenants_in_use(view, id))
+        self.lookup(|keys, view| keys.tenants_in_use(view, id))
     }
 
     /// Returns a subject's kid if it has a key in use. An erased subject is indistinguishable from one that
@@ -215,11 +215,11 @@ impl Keys {
 
     /// Returns the kid of a day's retention bucket, creating the key on first use.
     pub async fn bucket(&self, tenant: &Tenant, bucket: Bucket) -> ApiResult<Kid> {
-        let known = self.held_or(
+        let existing = self.held_or(
             |keys| keys.held_bucket(tenant, bucket),
             |keys, view| Ok(unless_fenced(keys, keys.bucket(view, tenant, bucket)?)),
         )?;
-        match known {
+        match existing {
             Some(kid) => Ok(kid),
             None => self.ensure(&Name::Bucket(tenant, bucket)).await,
         }
@@ -227,7 +227,7 @@ impl Keys {
 
     /// Returns the conversation that `reference` resolves to, if any.
     pub fn known_conversation(&self, tenant: &Tenant, reference: &[u8]) -> ApiResult<Option<ConversationId>> {
-        self.look(|keys, view| keys.conversation_id(view, tenant, reference))
+        self.lookup(|keys, view| keys.conversation_id(view, tenant, reference))
     }
 
     /// Returns the conversation that `reference` resolves to. Its key, and thus its id, is created on first
@@ -255,7 +255,7 @@ impl Keys {
     /// Returns the blind of a key's public commitment. `None` if the key is erased or not yet applied on this
     /// node.
     pub fn blind(&self, kid: Kid) -> ApiResult<Option<SecretKey>> {
-        self.look(|keys, view| keys.blind(view, kid))
+        self.lookup(|keys, view| keys.blind(view, kid))
     }
 
     /// Returns a record key. `None` if it is erased or not yet applied on this node.
@@ -280,8 +280,8 @@ impl Keys {
 
     async fn find_or_create(&self, name: &Name<'_>) -> ApiResult<Kid> {
         let stripe = &self.stripes[name.stripe()];
-        let _turn = match stripe.try_lock() {
-            Ok(turn) => turn,
+        let _guard = match stripe.try_lock() {
+            Ok(guard) => guard,
             Err(_) => {
                 // A subject that already has a key need not wait for the creation of another name's key.
                 if let Name::Subject(tenant, subject) = name
@@ -294,7 +294,7 @@ impl Keys {
         };
         let deadline = Instant::now() + CREATE_TIMEOUT;
         while Instant::now() < deadline {
-            let prepared = match self.look(|keys, view| name.prepare(keys, view))? {
+            let prepared = match self.lookup(|keys, view| name.prepare(keys, view))? {
                 Ok(prepared) => prepared,
                 Err(in_use) => return Ok(in_use),
             };
@@ -309,9 +309,9 @@ impl Keys {
             match outcome {
                 KeyOutcome::Created => return Ok(kid),
                 KeyOutcome::Exists | KeyOutcome::Stale => {}
-                KeyOutcome::Frozen => tokio::time::sleep(FROZEN_PAUSE).await,
+                KeyOutcome::Frozen => tokio::time::sleep(FROZEN_RETRY_DELAY).await,
                 KeyOutcome::ParentErased => return Err(ApiError::erased()),
-                KeyOutcome::DayOver => return Err(ApiError::clock_behind()),
+                KeyOutcome::DayExpired => return Err(ApiError::clock_behind()),
             }
         }
         Err(ApiError::unavailable(

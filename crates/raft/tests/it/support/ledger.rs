@@ -5,7 +5,7 @@ use eunoe_raft::GroupHandle;
 use eunoe_types::{Fault, LogPosition};
 
 const ENTRY: u8 = 1;
-const SEEN: u8 = 2;
+const POSITION: u8 = 2;
 const COUNT: &[u8] = &[3];
 
 /// The state machine. A command is an 8-byte number followed by arbitrary bytes. The reply is its position in
@@ -26,18 +26,18 @@ fn number(bytes: &[u8]) -> Result<u64, Fault> {
 impl Machine for Ledger {
     fn apply(&self, txn: &mut Txn<'_>, _at: LogPosition, command: &[u8]) -> Result<Applied, Fault> {
         let id = number(command)?;
-        let place = match txn.get(&key(SEEN, id))? {
-            Some(place) => number(&place)?,
+        let position = match txn.get(&key(POSITION, id))? {
+            Some(position) => number(&position)?,
             None => {
-                let place = txn.get(COUNT)?.map_or(Ok(0), |count| number(&count))?;
-                txn.put(key(ENTRY, place), command.to_vec());
-                txn.put(key(SEEN, id), place.to_be_bytes().to_vec());
-                txn.put(COUNT.to_vec(), (place + 1).to_be_bytes().to_vec());
-                place
+                let position = txn.get(COUNT)?.map_or(Ok(0), |count| number(&count))?;
+                txn.put(key(ENTRY, position), command.to_vec());
+                txn.put(key(POSITION, id), position.to_be_bytes().to_vec());
+                txn.put(COUNT.to_vec(), (position + 1).to_be_bytes().to_vec());
+                position
             }
         };
         Ok(Applied {
-            reply: place.to_be_bytes().to_vec(),
+            reply: position.to_be_bytes().to_vec(),
             effects: Vec::new(),
         })
     }

@@ -24,7 +24,7 @@ use net::{Link, Net};
 
 pub(crate) const GROUP: GroupId = GroupId(1);
 /// Long enough for the slowest machine. Only a failing test waits this long.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(60);
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(60);
 const POLL: Duration = Duration::from_millis(10);
 
 /// Returns timeouts that keep leaders stable on a busy machine.
@@ -116,9 +116,9 @@ pub(crate) fn command(number: u64, bytes: usize) -> Bytes {
 }
 
 /// Waits until `condition` holds, and fails the test on timeout.
-pub(crate) async fn eventually(what: &str, mut is_so: impl FnMut() -> bool) {
-    let waited = timeout(PATIENCE, async {
-        while !is_so() {
+pub(crate) async fn eventually(what: &str, mut condition: impl FnMut() -> bool) {
+    let waited = timeout(TIMEOUT, async {
+        while !condition() {
             sleep(POLL).await;
         }
     });
@@ -127,7 +127,7 @@ pub(crate) async fn eventually(what: &str, mut is_so: impl FnMut() -> bool) {
 
 /// Awaits `future`, and fails the test on timeout.
 pub(crate) async fn within<T>(what: &str, future: impl Future<Output = T>) -> T {
-    timeout(PATIENCE, future)
+    timeout(TIMEOUT, future)
         .await
         .unwrap_or_else(|_| panic!("timed out: {what}"))
 }
@@ -256,8 +256,8 @@ impl<S: States> Cluster<S> {
     pub(crate) async fn leader_among(&self, ids: &[u64]) -> u64 {
         let mut found = 0;
         eventually("a leader", || {
-            let known: BTreeSet<_> = ids.iter().map(|id| self.group(*id).leadership().leader).collect();
-            match (known.len(), known.first()) {
+            let leaders: BTreeSet<_> = ids.iter().map(|id| self.group(*id).leadership().leader).collect();
+            match (leaders.len(), leaders.first()) {
                 (1, Some(Some(leader))) if ids.contains(&leader.0) => {
                     found = leader.0;
                     self.group(found).leadership().is_leader
@@ -290,12 +290,12 @@ impl<S: States> Cluster<S> {
 
     /// Performs a linearizable read of the ledger on node `id`.
     pub(crate) async fn read(&self, id: u64) -> Vec<u64> {
-        self.group(id).read_barrier(PATIENCE).await.expect("a barrier");
+        self.group(id).read_barrier(TIMEOUT).await.expect("a barrier");
         ledger::read(&self.group(id))
     }
 
     /// Asserts that all nodes have the same ledger and that it contains all of `numbers`.
-    pub(crate) async fn all_show(&self, numbers: impl IntoIterator<Item = u64>) {
+    pub(crate) async fn assert_all_contain(&self, numbers: impl IntoIterator<Item = u64>) {
         let first = self.read(self.ids()[0]).await;
         for id in self.ids() {
             assert_eq!(self.read(id).await, first, "node {id} has a different ledger");

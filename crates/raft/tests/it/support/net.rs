@@ -23,7 +23,7 @@ pub(crate) struct Net {
     /// Snapshots that were installed or refused, by receiver.
     snapshots: Mutex<BTreeMap<(u64, bool), u64>>,
     damages_snapshots: AtomicBool,
-    pauses_snapshots: watch::Sender<bool>,
+    snapshots_paused: watch::Sender<bool>,
     /// Whether a snapshot was ever paused.
     has_paused: AtomicBool,
 }
@@ -62,7 +62,7 @@ impl Net {
 
     /// Sets whether snapshots in flight are paused.
     pub(crate) fn pause_snapshots(&self, pause: bool) {
-        self.pauses_snapshots.send_replace(pause);
+        self.snapshots_paused.send_replace(pause);
     }
 
     /// Whether a snapshot was ever paused.
@@ -71,11 +71,11 @@ impl Net {
     }
 
     async fn while_paused(&self) {
-        let mut pauses = self.pauses_snapshots.subscribe();
-        if *pauses.borrow() {
+        let mut paused = self.snapshots_paused.subscribe();
+        if *paused.borrow() {
             self.has_paused.store(true, Ordering::SeqCst);
         }
-        pauses.wait_for(|pauses| !pauses).await.unwrap();
+        paused.wait_for(|paused| !paused).await.unwrap();
     }
 
     /// Counts the calls that `from` made, including those that were not delivered.

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use eunoe_core::control::{self, Command};
 use eunoe_node::api_error::{ApiError, ApiResult};
-use eunoe_node::peer::outcome::VerdictRefusal;
+use eunoe_node::peer::outcome::ApprovalRefusal;
 use eunoe_types::{ErrorCode, NodeId};
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
@@ -13,79 +13,81 @@ use futures::stream::FuturesUnordered;
 use super::{CHANGE_TIMEOUT, Cluster, NOT_JUDGED};
 
 /// How long a node may take to validate a certificate and record its approval.
-const VERDICT_TIMEOUT: Duration = Duration::from_secs(10);
+const APPROVAL_TIMEOUT: Duration = Duration::from_secs(10);
 
-type Verdict = (NodeId, Result<(), VerdictRefusal>);
+type ApprovalResult = (NodeId, Result<(), ApprovalRefusal>);
 
 impl Cluster {
     /// Proposes `admit` after a majority of nodes have approved the new node's certificate.
     pub(super) async fn admit(&self, admit: &Command<'_>, id: NodeId, certificate: &str) -> ApiResult<()> {
-        self.gather_verdicts(id, certificate).await?;
+        self.collect_approvals(id, certificate).await?;
         match self.propose(admit).await {
             // Approvals have just become required, so collect them and retry.
             Err(error) if error.reason == NOT_JUDGED => {
-                self.gather_verdicts(id, certificate).await?;
+                self.collect_approvals(id, certificate).await?;
                 self.propose(admit).await
             }
-            answer => answer,
+            result => result,
         }
     }
 
     /// Asks all nodes, including this one, to validate the certificate in parallel, if approvals are
     /// required.
-    async fn gather_verdicts(&self, id: NodeId, certificate: &str) -> ApiResult<()> {
+    async fn collect_approvals(&self, id: NodeId, certificate: &str) -> ApiResult<()> {
         let control = self.control();
-        self.may_order(control)?;
+        self.check_may_change(control)?;
         control.read_barrier(CHANGE_TIMEOUT).await?;
-        let Some(judges) = control.with_view(|view| control::judges(view, id))?? else {
+        let Some(approvers) = control.with_view(|view| control::approvers(view, id))?? else {
             return Ok(());
         };
-        let asked = judges.iter().map(|judge| self.verdict(*judge, certificate));
-        let mut asked = asked.collect::<FuturesUnordered<_>>();
-        let mut verdicts = Vec::with_capacity(judges.len());
-        while let Some(verdict) = asked.next().await {
-            verdicts.push(verdict);
-            if is_approved(&verdicts, judges.len()) {
+        let pending = approvers
+            .iter()
+            .map(|approver| self.request_approval(*approver, certificate));
+        let mut pending = pending.collect::<FuturesUnordered<_>>();
+        let mut results = Vec::with_capacity(approvers.len());
+        while let Some(result) = pending.next().await {
+            results.push(result);
+            if is_approved(&results, approvers.len()) {
                 // Do not wait for an unresponsive node.
                 return Ok(());
             }
         }
-        verdicts.sort_by_key(|(judge, _)| *judge);
-        Err(refused(&verdicts))
+        results.sort_by_key(|(approver, _)| *approver);
+        Err(not_approved(&results))
     }
 
-    async fn verdict(&self, judge: NodeId, certificate: &str) -> Verdict {
-        let verdict = if judge == self.control().node_id() {
-            let own = (self.operator.judge)(certificate.to_owned());
-            let own = tokio::time::timeout(VERDICT_TIMEOUT, own).await;
-            own.unwrap_or(Err(VerdictRefusal::Silent))
+    async fn request_approval(&self, approver: NodeId, certificate: &str) -> ApprovalResult {
+        let result = if approver == self.control().node_id() {
+            let own = (self.context.approve)(certificate.to_owned());
+            let own = tokio::time::timeout(APPROVAL_TIMEOUT, own).await;
+            own.unwrap_or(Err(ApprovalRefusal::Unresponsive))
         } else {
-            let peers = &self.operator.peers;
-            peers.judge_node(judge, certificate, VERDICT_TIMEOUT).await
+            let peers = &self.context.peers;
+            peers.approve_node(approver, certificate, APPROVAL_TIMEOUT).await
         };
-        (judge, verdict)
+        (approver, result)
     }
 }
 
 /// Returns whether more than half of `all` nodes approve the new node.
-fn is_approved(verdicts: &[Verdict], all: usize) -> bool {
-    2 * agreeing(verdicts) > all
+fn is_approved(results: &[ApprovalResult], all: usize) -> bool {
+    2 * approval_count(results) > all
 }
 
-fn agreeing(verdicts: &[Verdict]) -> usize {
-    verdicts.iter().filter(|(_, said)| said.is_ok()).count()
+fn approval_count(results: &[ApprovalResult]) -> usize {
+    results.iter().filter(|(_, result)| result.is_ok()).count()
 }
 
 /// The error for too few approvals. It includes the first refusal's reason.
-fn refused(verdicts: &[Verdict]) -> ApiError {
-    let all = verdicts.len();
-    let mut refused = verdicts
+fn not_approved(results: &[ApprovalResult]) -> ApiError {
+    let all = results.len();
+    let mut refusals = results
         .iter()
-        .filter_map(|(node, said)| Some((node, said.err()?)));
-    let first = refused.next().map(|(node, why)| format!("; node {node}: {why}"));
+        .filter_map(|(node, result)| Some((node, result.err()?)));
+    let first = refusals.next().map(|(node, why)| format!("; node {node}: {why}"));
     let message = format!(
         "{} of {all} nodes approve the certificate, but the required number is {}{}",
-        agreeing(verdicts),
+        approval_count(results),
         all / 2 + 1,
         first.unwrap_or_default()
     );
@@ -97,21 +99,21 @@ mod tests {
     use super::*;
 
     #[test]
-    fn it_takes_more_than_half_and_the_first_refusal_is_told() {
-        const UNTRUSTED: Result<(), VerdictRefusal> = Err(VerdictRefusal::NotTrusted);
-        let judged = |verdicts: &[Result<(), VerdictRefusal>]| {
-            let nodes = (1..).map(NodeId).zip(verdicts.iter().copied());
+    fn requires_a_majority_and_reports_the_first_refusal() {
+        const UNTRUSTED: Result<(), ApprovalRefusal> = Err(ApprovalRefusal::NotTrusted);
+        let numbered = |results: &[Result<(), ApprovalRefusal>]| {
+            let nodes = (1..).map(NodeId).zip(results.iter().copied());
             nodes.collect::<Vec<_>>()
         };
-        assert!(is_approved(&judged(&[Ok(())]), 1));
-        assert!(is_approved(&judged(&[UNTRUSTED, Ok(()), Ok(())]), 3));
+        assert!(is_approved(&numbered(&[Ok(())]), 1));
+        assert!(is_approved(&numbered(&[UNTRUSTED, Ok(()), Ok(())]), 3));
         // The third node has not responded.
-        assert!(is_approved(&judged(&[Ok(()), Ok(())]), 3));
-        assert!(!is_approved(&judged(&[Ok(())]), 2));
-        let silent = Err(VerdictRefusal::Silent);
-        let verdicts = judged(&[Ok(()), UNTRUSTED, silent, Ok(())]);
-        assert!(!is_approved(&verdicts, 4));
-        let message = refused(&verdicts).message;
+        assert!(is_approved(&numbered(&[Ok(()), Ok(())]), 3));
+        assert!(!is_approved(&numbered(&[Ok(())]), 2));
+        let unreachable = Err(ApprovalRefusal::Unresponsive);
+        let results = numbered(&[Ok(()), UNTRUSTED, unreachable, Ok(())]);
+        assert!(!is_approved(&results, 4));
+        let message = not_approved(&results).message;
         let expected = "2 of 4 nodes approve the certificate, but the required number is 3; node 2: the \
              certificate does not chain to an authority";
         assert!(message.starts_with(expected), "{message}");

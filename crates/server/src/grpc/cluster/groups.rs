@@ -33,9 +33,11 @@ pub(super) fn group(handle: &GroupHandle, nodes: &[proto::Node]) -> Result<proto
 
 /// Returns the leader unless it is unreachable. An unreachable node remains the last known leader until
 /// another is elected.
-fn leader(known: Option<NodeId>, nodes: &[proto::Node]) -> Option<u64> {
-    let is_silent = |id: u64| nodes.iter().any(|node| node.id == id && !node.reachable);
-    known.map(|leader| leader.0).filter(|leader| !is_silent(*leader))
+fn leader(last_known: Option<NodeId>, nodes: &[proto::Node]) -> Option<u64> {
+    let is_unreachable = |id: u64| nodes.iter().any(|node| node.id == id && !node.reachable);
+    last_known
+        .map(|leader| leader.0)
+        .filter(|leader| !is_unreachable(*leader))
 }
 
 fn voters(side: &[NodeId]) -> proto::Voters {
@@ -49,7 +51,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_node_that_does_not_answer_is_no_leader() {
+    fn unreachable_node_is_not_reported_as_leader() {
         let node = |(id, reachable)| proto::Node {
             id,
             reachable,

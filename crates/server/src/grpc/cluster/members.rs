@@ -29,18 +29,18 @@ const OUT_OF_GROUPS: &str = "the node is out of every group but still admitted; 
 impl Cluster {
     /// Changes all groups in parallel, so that a leader waiting for an unreachable node does not delay the
     /// others. Each change runs to completion even if others fail.
-    async fn change_all(&self, wanted: &GroupChange, within: Duration) -> ApiResult<()> {
+    async fn change_all(&self, requested: &GroupChange, within: Duration) -> ApiResult<()> {
         let groups = self.groups().all();
-        let changes = join_all(groups.map(|group| self.change(group, wanted, within)));
-        together(changes.await)
+        let changes = join_all(groups.map(|group| self.change(group, requested, within)));
+        combine_results(changes.await)
     }
 
     /// Checks that every group could lose the node. Changes nothing.
     async fn may_remove(&self, removal: Removal) -> ApiResult<()> {
-        let (groups, asked) = (self.groups().all(), GroupChange::MayRemove(removal));
-        let answers = join_all(groups.map(|group| self.change(group, &asked, CHANGE_TIMEOUT)));
-        let answers: ApiResult<()> = answers.await.into_iter().collect();
-        answers.map_err(|error| ApiError {
+        let (groups, check) = (self.groups().all(), GroupChange::MayRemove(removal));
+        let results = join_all(groups.map(|group| self.change(group, &check, CHANGE_TIMEOUT)));
+        let results: ApiResult<()> = results.await.into_iter().collect();
+        results.map_err(|error| ApiError {
             outcome: Outcome::NoEffect,
             ..error
         })
@@ -49,11 +49,11 @@ impl Cluster {
     pub(super) async fn change(
         &self,
         group: &GroupHandle,
-        wanted: &GroupChange,
+        requested: &GroupChange,
         within: Duration,
     ) -> ApiResult<()> {
-        self.may_order(group)?;
-        let changed = change(group, &self.operator.peers, wanted, within).await;
+        self.check_may_change(group)?;
+        let changed = change(group, &self.context.peers, requested, within).await;
         changed.map_err(|error| match error {
             ChangeError::Refused(refusal) => refused_by(group.id(), refusal),
             ChangeError::RefusedAgain(refusal) => ApiError {
@@ -71,7 +71,7 @@ impl Cluster {
 
     /// Checks the node against the cluster's placement policy. `apply` makes the decision; this check reports
     /// which rule is violated.
-    fn judge(&self, row: &NodeRow) -> ApiResult<()> {
+    fn check_placement(&self, row: &NodeRow) -> ApiResult<()> {
         let policy = self.control().with_view(control::placement_policy)??;
         let (Some(policy), Ok(site)) = (policy, Site::parse(&row.site)) else {
             return Ok(());
@@ -84,8 +84,8 @@ impl Cluster {
 
     pub(super) async fn add(&self, request: proto::AddNodeRequest) -> ApiResult<proto::AddNodeResponse> {
         let (recovery, certificate) = (request.recovery, request.certificate.clone());
-        let row = new_node(request, self.operator.realm)?;
-        self.judge(&row)?;
+        let row = new_node(request, self.context.realm)?;
+        self.check_placement(&row)?;
         let time = env::now();
         let node = row.clone();
         let admit = match recovery {
@@ -103,7 +103,7 @@ impl Cluster {
             false => self.change_all(&learner, CHANGE_TIMEOUT).await,
         };
         added.map_err(|error| {
-            error.halfway("the node is admitted but not yet in every group; add it again to continue")
+            error.partial("the node is admitted but not yet in every group; add it again to continue")
         })?;
         Ok(proto::AddNodeResponse {
             node: Some(self.find(row.id.0).await?),
@@ -158,13 +158,13 @@ impl Cluster {
             self.change_all(&GroupChange::Remove(removal), PROMOTE_TIMEOUT)
                 .await?;
             let recorded = self.propose(&Command::RemoveNode(removal.id)).await;
-            recorded.map_err(|error| error.halfway(OUT_OF_GROUPS))?;
+            recorded.map_err(|error| error.partial(OUT_OF_GROUPS))?;
         } else {
-            removal::check(&self.operator, removal.id).await?;
+            removal::check(&self.context, removal.id).await?;
             // Reshare the root without the node while its share is still reachable.
-            self.propose(&Command::LetLeave(removal.id)).await?;
-            let left = self.take_leave(removal).await;
-            left.map_err(|error| error.halfway("the node is LEAVING; remove it again to continue"))?;
+            self.propose(&Command::MarkLeaving(removal.id)).await?;
+            let finished = self.finish_removal(removal).await;
+            finished.map_err(|error| error.partial("the node is LEAVING; remove it again to continue"))?;
         }
         Ok(proto::RemoveNodeResponse {
             node: Some(self.find(request.node_id).await?),
@@ -172,13 +172,13 @@ impl Cluster {
     }
 
     /// Completes the removal of a leaving node.
-    async fn take_leave(&self, removal: Removal) -> ApiResult<()> {
-        removal::await_refresh(&self.operator, removal.id).await?;
+    async fn finish_removal(&self, removal: Removal) -> ApiResult<()> {
+        removal::await_reshare(&self.context, removal.id).await?;
         // First remove it from every group, so that it receives nothing more. Then it destroys its keys, and
         // finally its TLS key is rejected.
         self.change_all(&GroupChange::Remove(removal), PROMOTE_TIMEOUT)
             .await?;
-        removal::retire(&self.operator, removal.id).await?;
+        removal::retire(&self.context, removal.id).await?;
         self.propose(&Command::RemoveNode(removal.id)).await
     }
 
@@ -201,14 +201,14 @@ impl Cluster {
                 "must have 1 to 64 printable ASCII characters without quotes and backslashes",
             ));
         }
-        let said = Decommission {
+        let decommission = Decommission {
             node: NodeId(request.node_id),
             evidence,
             kind,
             recorded_by: request.recorded_by,
             time: env::now(),
         };
-        self.propose(&Command::Decommission(said)).await?;
+        self.propose(&Command::Decommission(decommission)).await?;
         Ok(proto::DecommissionNodeResponse {
             node: Some(self.find(request.node_id).await?),
         })
@@ -227,13 +227,13 @@ impl Cluster {
 }
 
 /// Combines the groups' results of a change into the worst of them.
-fn together(changes: Vec<ApiResult<()>>) -> ApiResult<()> {
+fn combine_results(changes: Vec<ApiResult<()>>) -> ApiResult<()> {
     let is_done_somewhere = changes.iter().any(Result::is_ok);
     let failed = changes.into_iter().filter_map(Result::err);
     // Prefer an error that may have had an effect over one that had none.
     match failed.max_by_key(|error| error.outcome != Outcome::NoEffect) {
         None => Ok(()),
-        Some(error) if is_done_somewhere => Err(error.halfway(SOME_GROUPS)),
+        Some(error) if is_done_somewhere => Err(error.partial(SOME_GROUPS)),
         Some(error) => Err(error),
     }
 }
@@ -250,13 +250,13 @@ fn refused_by(group: GroupId, refusal: ChangeRefusal) -> ApiError {
             "NO_SPARE",
             "add and promote another node first, or accept that one more failure will stop the cluster",
         ),
-        ChangeRefusal::Silent => ("NODE_SILENT", "start it, and check the network between the nodes"),
+        ChangeRefusal::Unresponsive => ("NODE_SILENT", "start it, and check the network between the nodes"),
         ChangeRefusal::LastVoter => ("LAST_VOTER", "add and promote another node first"),
         ChangeRefusal::TooManyVoters => (
             "TOO_MANY_VOTERS",
             "remove a voter first, or keep the node as a learner",
         ),
-        ChangeRefusal::UnderWay => {
+        ChangeRefusal::InProgress => {
             return ApiError {
                 retry: Retry::AfterMs(1_000),
                 ..ApiError::new(
@@ -307,8 +307,8 @@ mod tests {
     }
 
     #[test]
-    fn a_change_that_one_group_made_never_had_no_effect() {
-        let outcome = |changes| together(changes).map_err(|error| (error.reason, error.outcome));
+    fn change_applied_in_one_group_is_never_reported_as_no_effect() {
+        let outcome = |changes| combine_results(changes).map_err(|error| (error.reason, error.outcome));
         let unknown = || Err(ApiError::unknown("no answer"));
         assert_eq!(outcome(vec![Ok(()), Ok(())]), Ok(()));
         assert_eq!(
@@ -323,10 +323,10 @@ mod tests {
             outcome(vec![unknown(), refused(1)]),
             Err(("OUTCOME_UNKNOWN", Outcome::Unknown))
         );
-        let said = together(vec![Ok(()), refused(2)]).unwrap_err().message;
+        let message = combine_results(vec![Ok(()), refused(2)]).unwrap_err().message;
         assert!(
-            said.contains("in some groups") && said.contains("group 2:"),
-            "{said}"
+            message.contains("in some groups") && message.contains("group 2:"),
+            "{message}"
         );
     }
 }

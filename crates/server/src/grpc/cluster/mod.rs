@@ -18,7 +18,7 @@ use eunoe_node::env;
 use eunoe_node::groups::{Groups, SubmitError};
 use eunoe_node::health::Faults;
 use eunoe_node::peer::calls::Peers;
-use eunoe_node::peer::outcome::{GroupChange, PeerState, VerdictRefusal};
+use eunoe_node::peer::outcome::{ApprovalRefusal, GroupChange, PeerState};
 use eunoe_proto::cluster as proto;
 use eunoe_raft::{GroupHandle, TransportError};
 use eunoe_store::{LogEngine as _, SegmentLog};
@@ -39,7 +39,7 @@ pub(super) const CHANGE_TIMEOUT: Duration = Duration::from_secs(15);
 const PROBE_TIMEOUT: Duration = Duration::from_millis(1_500);
 
 /// The dependencies of the cluster service.
-pub struct Operator {
+pub struct ClusterContext {
     /// The groups.
     pub groups: Arc<Groups>,
     /// The other nodes.
@@ -47,11 +47,11 @@ pub struct Operator {
     /// Identity of the data.
     pub realm: Realm,
     /// Returns this node's state.
-    pub own: Box<dyn Fn() -> PeerState + Send + Sync>,
+    pub own_state: Box<dyn Fn() -> PeerState + Send + Sync>,
     /// Fails if the root could not currently be reconstructed from the vaults.
-    pub try_vaults: Box<dyn Fn() -> BoxFuture<'static, ApiResult<()>> + Send + Sync>,
+    pub check_vaults: Box<dyn Fn() -> BoxFuture<'static, ApiResult<()>> + Send + Sync>,
     /// Validates a new node's PEM certificate and records this node's approval.
-    pub judge: Box<dyn Fn(String) -> BoxFuture<'static, Result<(), VerdictRefusal>> + Send + Sync>,
+    pub approve: Box<dyn Fn(String) -> BoxFuture<'static, Result<(), ApprovalRefusal>> + Send + Sync>,
     /// The Raft log shared by all groups, for its counters.
     pub log: SegmentLog,
     /// Receives faults.
@@ -63,19 +63,19 @@ pub struct Operator {
 /// The cluster service of one node. Clones share its state.
 #[derive(Clone)]
 pub struct Cluster {
-    operator: Arc<Operator>,
+    context: Arc<ClusterContext>,
 }
 
 impl Cluster {
     /// Creates a service from `context`.
-    pub fn new(operator: Operator) -> Self {
+    pub fn new(context: ClusterContext) -> Self {
         Self {
-            operator: Arc::new(operator),
+            context: Arc::new(context),
         }
     }
 
     fn groups(&self) -> &Groups {
-        &self.operator.groups
+        &self.context.groups
     }
 
     fn control(&self) -> &GroupHandle {
@@ -83,17 +83,17 @@ impl Cluster {
     }
 
     async fn status(&self) -> ApiResult<proto::GetStatusResponse> {
-        let (epoch, version, policy, dead) = self.control().with_view(|view| {
+        let (epoch, version, policy, unpurged_ms) = self.control().with_view(|view| {
             let policy = control::placement_policy(view)?;
-            let dead = control::oldest_dead_ms(view, 0, env::now())?;
+            let unpurged_ms = control::oldest_unpurged_ms(view, 0, env::now())?;
             Ok::<_, Fault>((
                 control::epoch(view)?,
                 control::cluster_version(view)?,
                 policy,
-                dead,
+                unpurged_ms,
             ))
         })??;
-        let log = self.operator.log.stats();
+        let log = self.context.log.stats();
         let nodes = self.nodes().await?;
         let root = roots::status(self.control(), &nodes)?;
         let groups = self.groups().all().map(|handle| groups::group(handle, &nodes));
@@ -105,14 +105,14 @@ impl Cluster {
             cluster_version: version.unwrap_or_default(),
             program_version: env!("CARGO_PKG_VERSION").into(),
             epoch: epoch.map_or(0, |epoch| epoch.epoch),
-            realm: self.operator.realm.to_string(),
+            realm: self.context.realm.to_string(),
             limits: api_limits(),
-            log_disk_bytes: self.operator.log.disk_bytes(),
+            log_disk_bytes: self.context.log.disk_bytes(),
             log_syncs: log.syncs,
             log_records: log.records,
             placement_policy: policy.map(|policy| policy.to_string()).unwrap_or_default(),
             root,
-            oldest_dead_seconds: dead / 1_000,
+            oldest_dead_seconds: unpurged_ms / 1_000,
         })
     }
 
@@ -124,13 +124,13 @@ impl Cluster {
         let states = rows.iter().map(|row| self.probe(row));
         let states = join_all(states).await;
         let nodes = rows.into_iter().zip(states);
-        let told = nodes.map(|(row, state)| {
+        let converted = nodes.map(|(row, state)| {
             Ok(proto::Node {
                 recovery: recovery.contains(&row.id),
                 ..self.node(row, state.as_ref())?
             })
         });
-        told.collect()
+        converted.collect()
     }
 
     async fn probe(&self, row: &NodeRow) -> Option<PeerState> {
@@ -138,9 +138,9 @@ impl Cluster {
             return None;
         }
         if row.id == self.control().node_id() {
-            return Some((self.operator.own)());
+            return Some((self.context.own_state)());
         }
-        tokio::time::timeout(PROBE_TIMEOUT, self.operator.peers.ping(row.id))
+        tokio::time::timeout(PROBE_TIMEOUT, self.context.peers.ping(row.id))
             .await
             .ok()?
             .ok()
@@ -174,7 +174,7 @@ impl Cluster {
             reachable: state.is_some(),
             unsealed: state.map(|state| state.unsealed),
             lease_left_ms: state.map(|state| state.lease_left_ms),
-            share_kept: state.and_then(|state| state.share_kept),
+            share_kept: state.and_then(|state| state.holds_share),
             vault_class: state.map_or_else(String::new, |state| state.vault.to_string()),
             recovery: false,
         })
@@ -199,7 +199,7 @@ impl Cluster {
         let reply = self.groups().propose_control(command.encode().into()).await?;
         match Reply::decode(&reply).map_err(Fault::from)? {
             Reply::Done | Reply::Keys(_) | Reply::Erasure { .. } => {}
-            Reply::Rejected(rejection) => return Err(refused(rejection)),
+            Reply::Rejected(rejection) => return Err(cluster_rejection(rejection)),
         }
         // Pass a barrier so that the response reflects the command.
         let confirmed = self.control().read_barrier(CHANGE_TIMEOUT).await;
@@ -210,7 +210,7 @@ impl Cluster {
 
     /// Fails if this node is suspended and does not lead `group`, because other nodes reject its requests. It
     /// can still change a group that it leads.
-    fn may_order(&self, group: &GroupHandle) -> ApiResult<()> {
+    fn check_may_change(&self, group: &GroupHandle) -> ApiResult<()> {
         if group.leadership().is_leader || self.suspension(group.node_id())?.is_none() {
             return Ok(());
         }
@@ -219,11 +219,11 @@ impl Cluster {
 
     /// Seals the cluster, provided that it can be unsealed again.
     async fn seal(&self) -> ApiResult<proto::SealResponse> {
-        self.may_order(self.control())?;
+        self.check_may_change(self.control())?;
         // If the cluster is already sealed, succeed regardless of the vaults' current state.
         self.control().read_barrier(CHANGE_TIMEOUT).await?;
         if !self.control().with_view(control::is_sealed)?? {
-            (self.operator.try_vaults)().await?;
+            (self.context.check_vaults)().await?;
         }
         self.propose(&Command::Seal(true)).await?;
         Ok(proto::SealResponse {})
@@ -247,9 +247,9 @@ impl Cluster {
 
     async fn drain(&self, request: proto::DrainNodeRequest) -> ApiResult<proto::DrainNodeResponse> {
         self.admitted(request.node_id).await?;
-        self.may_order(self.control())?;
-        let drained = self.operator.peers.drain(NodeId(request.node_id)).await;
-        let left = drained.map_err(|error| match error {
+        self.check_may_change(self.control())?;
+        let drained = self.context.peers.drain(NodeId(request.node_id)).await;
+        let still_led = drained.map_err(|error| match error {
             TransportError::Unreachable | TransportError::Refused | TransportError::Removed => {
                 ApiError::unavailable("NODE_UNREACHABLE", "the node is unreachable or refused to drain")
             }
@@ -258,7 +258,7 @@ impl Cluster {
             }
         })?;
         Ok(proto::DrainNodeResponse {
-            leader_of: left.into_iter().map(|group| group.0).collect(),
+            leader_of: still_led.into_iter().map(|group| group.0).collect(),
         })
     }
 
@@ -303,7 +303,7 @@ impl Cluster {
     }
 }
 
-fn refused(rejection: Rejection) -> ApiError {
+fn cluster_rejection(rejection: Rejection) -> ApiError {
     match rejection {
         Rejection::NodeIdUsed => ApiError {
             field: Some("certificate".into()),
@@ -317,21 +317,21 @@ fn refused(rejection: Rejection) -> ApiError {
         Rejection::NodeAdmitted => {
             ApiError::precondition("NODE_ADMITTED", "the node is admitted; remove it first")
         }
-        Rejection::AnotherLeaves => ApiError::precondition(
+        Rejection::AnotherLeaving => ApiError::precondition(
             "REMOVAL_UNDER_WAY",
             "another node is being removed: repeat that removal to finish it, or add that node again \
              unchanged to keep it",
         ),
-        Rejection::SiteOutside => ApiError {
+        Rejection::SiteNotAllowed => ApiError {
             field: Some("site".into()),
             ..ApiError::precondition(PLACEMENT, "the placement policy does not allow the site")
         },
-        Rejection::NodeFar => ApiError::precondition(
+        Rejection::NodeTooFar => ApiError::precondition(
             "TOO_FAR",
             "most other nodes measure its data as beyond the distance limit; they measure again within a \
              minute",
         ),
-        Rejection::NotJudged => ApiError::precondition(
+        Rejection::NotApproved => ApiError::precondition(
             NOT_JUDGED,
             "too few nodes have approved the certificate in the last day; try again",
         ),
@@ -345,12 +345,12 @@ fn refused(rejection: Rejection) -> ApiError {
         Rejection::GenesisDone
         | Rejection::KeyNotErased
         | Rejection::TooFewClocks
-        | Rejection::OtherVersion
+        | Rejection::RuleVersionMismatch
         | Rejection::TooManyRules
-        | Rejection::OtherKeys
+        | Rejection::KeyMismatch
         | Rejection::NotSigned
         | Rejection::BadLease
-        | Rejection::LeaseNotOver
+        | Rejection::LeaseNotExpired
         | Rejection::NoGenesis
         | Rejection::PagesMissing
         | Rejection::RequestIdReused
@@ -365,8 +365,8 @@ fn refused(rejection: Rejection) -> ApiError {
         | Rejection::BadSharing
         | Rejection::NotVerified
         | Rejection::NoSuchErasure
-        | Rejection::TenantMade
-        | Rejection::AskedAgain
+        | Rejection::TenantCreated
+        | Rejection::Superseded
         | Rejection::TooLate => {
             ApiError::precondition("REFUSED", "the cluster's current state does not allow this")
         }

@@ -2,8 +2,8 @@
 //! allow reads from third countries.
 
 use eunoe_core::control::{
-    self, Command, Declare, DocumentKind, Instrument, LimitDistance, Outside, Readmit, RecordSite,
-    RecordTransfer, Suspend, SuspensionReason, SuspensionRow, Vouch,
+    self, Command, Declare, DocumentKind, EgressCommand, Instrument, LimitDistance, Readmit, RecordDocument,
+    RecordSite, RecordTransfer, Suspend, SuspensionReason, SuspensionRow,
 };
 use eunoe_core::placement::{Country, Site};
 use eunoe_evidence::Coordinates;
@@ -38,13 +38,13 @@ impl Cluster {
             .filter(|(_, reason)| *reason != SuspensionReason::Far);
         let reason = reasons.find(|(wire, _)| *wire == request.reason());
         let (_, reason) = reason.ok_or_else(|| ApiError::invalid("reason", "must be specified"))?;
-        let said = Suspend {
+        let command = Suspend {
             node: NodeId(request.node_id),
             reason: *reason,
             evidence: digest(&request.evidence_sha256)?,
             time: env::now(),
         };
-        self.propose(&Command::Suspend(said)).await?;
+        self.propose(&Command::Suspend(command)).await?;
         Ok(proto::SuspendNodeResponse {
             node: Some(self.find(request.node_id).await?),
         })
@@ -54,12 +54,12 @@ impl Cluster {
         &self,
         request: proto::ReadmitNodeRequest,
     ) -> ApiResult<proto::ReadmitNodeResponse> {
-        let said = Readmit {
+        let command = Readmit {
             node: NodeId(request.node_id),
             evidence: digest(&request.evidence_sha256)?,
             time: env::now(),
         };
-        self.propose(&Command::Readmit(said)).await?;
+        self.propose(&Command::Readmit(command)).await?;
         Ok(proto::ReadmitNodeResponse {
             node: Some(self.find(request.node_id).await?),
         })
@@ -69,18 +69,18 @@ impl Cluster {
         &self,
         request: proto::DeclareNodeRequest,
     ) -> ApiResult<proto::DeclareNodeResponse> {
-        let said = Declare {
+        let command = Declare {
             node: NodeId(request.node_id),
             operator: country("operator_country", &request.operator_country)?,
             provider: country("provider_country", &request.provider_country)?,
             evidence: digest(&request.evidence_sha256)?,
             time: env::now(),
         };
-        self.propose(&Command::Declare(said)).await?;
+        self.propose(&Command::Declare(command)).await?;
         Ok(proto::DeclareNodeResponse {})
     }
 
-    pub(super) async fn vouch(
+    pub(super) async fn handle_record_document(
         &self,
         request: proto::RecordDocumentRequest,
     ) -> ApiResult<proto::RecordDocumentResponse> {
@@ -92,17 +92,17 @@ impl Cluster {
             proto::DocumentKind::Network => DocumentKind::Network,
             proto::DocumentKind::Hardware => DocumentKind::Hardware,
         };
-        let said = Vouch {
+        let command = RecordDocument {
             node: NodeId(request.node_id),
             kind,
             evidence: digest(&request.evidence_sha256)?,
             time: env::now(),
         };
-        self.propose(&Command::Vouch(said)).await?;
+        self.propose(&Command::RecordDocument(command)).await?;
         Ok(proto::RecordDocumentResponse {})
     }
 
-    pub(super) async fn record_place(
+    pub(super) async fn handle_record_site(
         &self,
         request: proto::RecordSiteRequest,
     ) -> ApiResult<proto::RecordSiteResponse> {
@@ -117,9 +117,9 @@ impl Cluster {
         };
         self.propose(&Command::RecordSite(new)).await?;
         let nodes = self.control().with_view(control::nodes)??.into_iter();
-        let there = nodes.filter(|node| node.state.is_admitted() && node.site == site.as_str());
+        let at_site = nodes.filter(|node| node.state.is_admitted() && node.site == site.as_str());
         Ok(proto::RecordSiteResponse {
-            nodes: there.map(|node| node.id.0).collect(),
+            nodes: at_site.map(|node| node.id.0).collect(),
         })
     }
 
@@ -160,7 +160,8 @@ impl Cluster {
             evidence: digest(&request.evidence_sha256)?,
             time: env::now(),
         };
-        self.propose(&Command::Outside(Outside::Transfer(new))).await?;
+        self.propose(&Command::Egress(EgressCommand::Transfer(new)))
+            .await?;
         Ok(proto::RecordTransferResponse {})
     }
 
@@ -169,11 +170,11 @@ impl Cluster {
         let row = self
             .control()
             .with_view(|view| control::suspension(view, node))??;
-        Ok(row.map(shown))
+        Ok(row.map(to_proto))
     }
 }
 
-fn shown(row: SuspensionRow) -> proto::Suspension {
+fn to_proto(row: SuspensionRow) -> proto::Suspension {
     let reason = REASONS.iter().find(|(_, reason)| *reason == row.reason);
     proto::Suspension {
         reason: reason

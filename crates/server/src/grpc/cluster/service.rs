@@ -7,51 +7,51 @@ use eunoe_proto::cluster::cluster_service_server::ClusterService;
 use tonic::{Request, Response, Status};
 
 use super::Cluster;
-use super::backup::Told;
+use super::backup::ProgressStream;
 use crate::grpc::auth;
 
 impl Cluster {
-    async fn answer<Q, A>(
+    async fn respond<Q, A>(
         &self,
         request: Request<Q>,
-        answer: impl AsyncFnOnce(Q) -> ApiResult<A>,
+        handler: impl AsyncFnOnce(Q) -> ApiResult<A>,
     ) -> Result<Response<A>, Status> {
-        auth::answered(&self.operator.faults, request, answer).await
+        auth::authenticated(&self.context.faults, request, handler).await
     }
 }
 
 #[tonic::async_trait]
 impl ClusterService for Cluster {
-    type CreateBackupStream = Told<proto::CreateBackupResponse>;
-    type DrillRestoreStream = Told<proto::DrillRestoreResponse>;
-    type PruneBackupsStream = Told<proto::PruneBackupsResponse>;
+    type CreateBackupStream = ProgressStream<proto::CreateBackupResponse>;
+    type DrillRestoreStream = ProgressStream<proto::DrillRestoreResponse>;
+    type PruneBackupsStream = ProgressStream<proto::PruneBackupsResponse>;
 
     async fn create_backup(
         &self,
         request: Request<proto::CreateBackupRequest>,
     ) -> Result<Response<Self::CreateBackupStream>, Status> {
-        self.answer(request, async |_| self.backup()).await
+        self.respond(request, async |_| self.backup()).await
     }
 
     async fn list_backups(
         &self,
         request: Request<proto::ListBackupsRequest>,
     ) -> Result<Response<proto::ListBackupsResponse>, Status> {
-        self.answer(request, async |_| self.backups().await).await
+        self.respond(request, async |_| self.backups().await).await
     }
 
     async fn drill_restore(
         &self,
         request: Request<proto::DrillRestoreRequest>,
     ) -> Result<Response<Self::DrillRestoreStream>, Status> {
-        self.answer(request, async |_| self.drill_restore()).await
+        self.respond(request, async |_| self.drill_restore()).await
     }
 
     async fn prune_backups(
         &self,
         request: Request<proto::PruneBackupsRequest>,
     ) -> Result<Response<Self::PruneBackupsStream>, Status> {
-        self.answer(request, async |request| self.prune_backups(&request))
+        self.respond(request, async |request| self.prune_backups(&request))
             .await
     }
 
@@ -59,7 +59,7 @@ impl ClusterService for Cluster {
         &self,
         request: Request<proto::GetStatusRequest>,
     ) -> Result<Response<proto::GetStatusResponse>, Status> {
-        self.answer(request, async |_| self.status().await).await
+        self.respond(request, async |_| self.status().await).await
     }
 
     async fn list_nodes(
@@ -67,7 +67,7 @@ impl ClusterService for Cluster {
         request: Request<proto::ListNodesRequest>,
     ) -> Result<Response<proto::ListNodesResponse>, Status> {
         let nodes = async |_| self.nodes().await.map(|nodes| proto::ListNodesResponse { nodes });
-        self.answer(request, nodes).await
+        self.respond(request, nodes).await
     }
 
     async fn list_shards(
@@ -78,14 +78,14 @@ impl ClusterService for Cluster {
             let ranges = self.shards();
             Ok(proto::ListShardsResponse { ranges })
         };
-        self.answer(request, ranges).await
+        self.respond(request, ranges).await
     }
 
     async fn add_node(
         &self,
         request: Request<proto::AddNodeRequest>,
     ) -> Result<Response<proto::AddNodeResponse>, Status> {
-        self.answer(request, async |request| self.add(request).await)
+        self.respond(request, async |request| self.add(request).await)
             .await
     }
 
@@ -93,7 +93,7 @@ impl ClusterService for Cluster {
         &self,
         request: Request<proto::PromoteNodeRequest>,
     ) -> Result<Response<proto::PromoteNodeResponse>, Status> {
-        self.answer(request, async |request| self.promote(request).await)
+        self.respond(request, async |request| self.promote(request).await)
             .await
     }
 
@@ -101,7 +101,7 @@ impl ClusterService for Cluster {
         &self,
         request: Request<proto::RemoveNodeRequest>,
     ) -> Result<Response<proto::RemoveNodeResponse>, Status> {
-        self.answer(request, async |request| self.remove(request).await)
+        self.respond(request, async |request| self.remove(request).await)
             .await
     }
 
@@ -109,7 +109,7 @@ impl ClusterService for Cluster {
         &self,
         request: Request<proto::DrainNodeRequest>,
     ) -> Result<Response<proto::DrainNodeResponse>, Status> {
-        self.answer(request, async |request| self.drain(request).await)
+        self.respond(request, async |request| self.drain(request).await)
             .await
     }
 
@@ -117,7 +117,7 @@ impl ClusterService for Cluster {
         &self,
         request: Request<proto::TransferLeaderRequest>,
     ) -> Result<Response<proto::TransferLeaderResponse>, Status> {
-        self.answer(request, async |request| self.transfer(request).await)
+        self.respond(request, async |request| self.transfer(request).await)
             .await
     }
 
@@ -125,7 +125,7 @@ impl ClusterService for Cluster {
         &self,
         request: Request<proto::DecommissionNodeRequest>,
     ) -> Result<Response<proto::DecommissionNodeResponse>, Status> {
-        self.answer(request, async |request| self.decommission(request).await)
+        self.respond(request, async |request| self.decommission(request).await)
             .await
     }
 
@@ -133,7 +133,7 @@ impl ClusterService for Cluster {
         &self,
         request: Request<proto::SuspendNodeRequest>,
     ) -> Result<Response<proto::SuspendNodeResponse>, Status> {
-        self.answer(request, async |request| self.suspend(request).await)
+        self.respond(request, async |request| self.suspend(request).await)
             .await
     }
 
@@ -141,7 +141,7 @@ impl ClusterService for Cluster {
         &self,
         request: Request<proto::ReadmitNodeRequest>,
     ) -> Result<Response<proto::ReadmitNodeResponse>, Status> {
-        self.answer(request, async |request| self.readmit(request).await)
+        self.respond(request, async |request| self.readmit(request).await)
             .await
     }
 
@@ -149,7 +149,7 @@ impl ClusterService for Cluster {
         &self,
         request: Request<proto::DeclareNodeRequest>,
     ) -> Result<Response<proto::DeclareNodeResponse>, Status> {
-        self.answer(request, async |request| self.declare(request).await)
+        self.respond(request, async |request| self.declare(request).await)
             .await
     }
 
@@ -157,15 +157,17 @@ impl ClusterService for Cluster {
         &self,
         request: Request<proto::RecordDocumentRequest>,
     ) -> Result<Response<proto::RecordDocumentResponse>, Status> {
-        self.answer(request, async |request| self.vouch(request).await)
-            .await
+        self.respond(request, async |request| {
+            self.handle_record_document(request).await
+        })
+        .await
     }
 
     async fn record_site(
         &self,
         request: Request<proto::RecordSiteRequest>,
     ) -> Result<Response<proto::RecordSiteResponse>, Status> {
-        self.answer(request, async |request| self.record_place(request).await)
+        self.respond(request, async |request| self.handle_record_site(request).await)
             .await
     }
 
@@ -173,7 +175,7 @@ impl ClusterService for Cluster {
         &self,
         request: Request<proto::LimitDistanceRequest>,
     ) -> Result<Response<proto::LimitDistanceResponse>, Status> {
-        self.answer(request, async |request| self.limit(request).await)
+        self.respond(request, async |request| self.limit(request).await)
             .await
     }
 
@@ -181,7 +183,7 @@ impl ClusterService for Cluster {
         &self,
         request: Request<proto::RecordTransferRequest>,
     ) -> Result<Response<proto::RecordTransferResponse>, Status> {
-        self.answer(request, async |request| self.record_instrument(request).await)
+        self.respond(request, async |request| self.record_instrument(request).await)
             .await
     }
 
@@ -189,7 +191,7 @@ impl ClusterService for Cluster {
         &self,
         request: Request<proto::SealRequest>,
     ) -> Result<Response<proto::SealResponse>, Status> {
-        self.answer(request, async |_| self.seal().await).await
+        self.respond(request, async |_| self.seal().await).await
     }
 
     async fn unseal(
@@ -200,14 +202,14 @@ impl ClusterService for Cluster {
             self.propose(&Command::Seal(false)).await?;
             Ok(proto::UnsealResponse {})
         };
-        self.answer(request, unseal).await
+        self.respond(request, unseal).await
     }
 
     async fn rotate_root(
         &self,
         request: Request<proto::RotateRootRequest>,
     ) -> Result<Response<proto::RotateRootResponse>, Status> {
-        self.answer(request, async |request| self.rotate(request).await)
+        self.respond(request, async |request| self.rotate(request).await)
             .await
     }
 }

@@ -18,15 +18,15 @@ type Tag = [u8; 16];
 pub(crate) struct Envelopes(BTreeMap<Tag, Vec<Kid>>);
 
 /// The envelopes that no node may still hold.
-pub(crate) struct Sought {
+pub(crate) struct ResidueSearch {
     tags: BTreeSet<Tag>,
     /// The set of two-byte tag prefixes, which rules out almost all offsets quickly.
-    begins: Vec<bool>,
+    prefixes: Vec<bool>,
 }
 
 impl Envelopes {
     /// Adds the envelopes of a data group's messages and attachments.
-    pub(crate) fn note(&mut self, view: &dyn StateView) -> Result<(), Fault> {
+    pub(crate) fn record(&mut self, view: &dyn StateView) -> Result<(), Fault> {
         for (id, last) in data::conversation_heads(view, None, usize::MAX)? {
             let all = (Seq(1), last);
             for (_, message) in data::messages(view, &id, all, false, usize::MAX, usize::MAX)? {
@@ -66,24 +66,24 @@ impl Envelopes {
     }
 
     /// The envelopes that need one of these keys.
-    pub(crate) fn of(&self, dead: &BTreeSet<Kid>) -> Sought {
+    pub(crate) fn of(&self, erased: &BTreeSet<Kid>) -> ResidueSearch {
         let all = self.0.iter();
-        let of_dead = all.filter(|(_, keys)| keys.iter().any(|key| dead.contains(key)));
-        Sought::new(of_dead.map(|(tag, _)| *tag).collect())
+        let affected = all.filter(|(_, keys)| keys.iter().any(|key| erased.contains(key)));
+        ResidueSearch::new(affected.map(|(tag, _)| *tag).collect())
     }
 }
 
-fn begin(bytes: [u8; 2]) -> usize {
+fn prefix_index(bytes: [u8; 2]) -> usize {
     u16::from_be_bytes(bytes).into()
 }
 
-impl Sought {
+impl ResidueSearch {
     fn new(tags: BTreeSet<Tag>) -> Self {
-        let mut begins = vec![false; 1 << 16];
+        let mut prefixes = vec![false; 1 << 16];
         for [first, second, ..] in &tags {
-            begins[begin([*first, *second])] = true;
+            prefixes[prefix_index([*first, *second])] = true;
         }
-        Self { tags, begins }
+        Self { tags, prefixes }
     }
 
     /// Whether there is nothing to search for.
@@ -92,15 +92,16 @@ impl Sought {
     }
 
     fn is_in(&self, bytes: &[u8]) -> bool {
-        let mut places = bytes.windows(size_of::<Tag>());
-        places.any(|place| self.begins[begin([place[0], place[1]])] && self.tags.contains(place))
+        let mut windows = bytes.windows(size_of::<Tag>());
+        windows
+            .any(|window| self.prefixes[prefix_index([window[0], window[1]])] && self.tags.contains(window))
     }
 
     /// Returns where a node still holds any of the envelopes.
     pub(crate) fn find_on(&self, node: &Node) -> Option<String> {
-        let found = |place: &str| {
+        let found = |location: &str| {
             Some(format!(
-                "node {} has ciphertext of an erased key in {place}",
+                "node {} has ciphertext of an erased key in {location}",
                 node.id
             ))
         };
@@ -124,16 +125,16 @@ impl Sought {
             if records.iter().any(|record| self.is_in(&record.data)) {
                 return found("its log");
             }
-            if self.is_below(&node.disk.states.snapshot_dir(group.id())) {
+            if self.is_in_tree(&node.disk.states.snapshot_dir(group.id())) {
                 return found("a snapshot");
             }
         }
         None
     }
 
-    fn is_below(&self, path: &Path) -> bool {
+    fn is_in_tree(&self, path: &Path) -> bool {
         if let Ok(entries) = std::fs::read_dir(path) {
-            return entries.flatten().any(|entry| self.is_below(&entry.path()));
+            return entries.flatten().any(|entry| self.is_in_tree(&entry.path()));
         }
         // A file that has since been deleted holds nothing.
         std::fs::read(path).is_ok_and(|bytes| self.is_in(&bytes))
@@ -147,19 +148,19 @@ mod tests {
     #[test]
     fn an_envelope_is_found_wherever_it_is() {
         let tag: Tag = std::array::from_fn(|at| at as u8);
-        let sought = Sought::new(BTreeSet::from([tag]));
+        let search = ResidueSearch::new(BTreeSet::from([tag]));
         for before in 0..3 {
             let bytes = [&vec![0; before][..], &tag, &[7]].concat();
-            assert!(sought.is_in(&bytes), "after {before} bytes");
+            assert!(search.is_in(&bytes), "after {before} bytes");
             assert!(
-                !sought.is_in(&bytes[..before + 15]),
+                !search.is_in(&bytes[..before + 15]),
                 "a partial tag does not match"
             );
         }
         let directory = tempfile::tempdir().unwrap();
         std::fs::create_dir(directory.path().join("one")).unwrap();
-        assert!(!sought.is_below(directory.path()));
+        assert!(!search.is_in_tree(directory.path()));
         std::fs::write(directory.path().join("one").join("rows"), tag).unwrap();
-        assert!(sought.is_below(directory.path()));
+        assert!(search.is_in_tree(directory.path()));
     }
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
 
 use eunoe_core::StateView;
-use eunoe_core::control::{self, Standing};
+use eunoe_core::control::{self, DestructionStatus};
 use eunoe_types::{Fault, GroupId};
 use eunoe_vault::Slot;
 
@@ -22,9 +22,9 @@ pub(crate) struct Roots {
     /// The attempt that became each epoch.
     switched: BTreeMap<u64, u32>,
     /// Epochs for which more than one attempt was seen to take effect.
-    twice: Vec<u64>,
+    switched_twice: Vec<u64>,
     /// The last attempt that was seen to erase nothing (a reshare).
-    refreshing: Option<Slot>,
+    resharing: Option<Slot>,
     destroyed_before: u64,
     full_before: u64,
 }
@@ -47,34 +47,34 @@ impl Roots {
         };
         for (epoch, attempt, row) in control::roots(view)? {
             let root = Root {
-                leads_to: row.leads_to,
+                leads_to: row.unwraps_epoch,
                 threshold: row.sharing.threshold.into(),
             };
             self.known.insert(slot(epoch, attempt)?, root);
         }
         let current = Some(slot(epoch.epoch, epoch.attempt)?);
-        if self.current != current && self.refreshing == current {
-            coverage.count(Event::Refreshed);
+        if self.current != current && self.resharing == current {
+            coverage.count(Event::Reshared);
         }
         self.current = current;
         if let Some(slot) = current {
             let first = *self.switched.entry(slot.epoch).or_insert(slot.attempt);
             if first != slot.attempt {
-                self.twice.push(slot.epoch);
+                self.switched_twice.push(slot.epoch);
             }
         }
         if control::pending_epoch(view)?.is_some_and(|list| list.keys.is_empty()) {
             let preparing = epoch.preparing();
-            self.refreshing = preparing.map(|(epoch, attempt)| Slot { epoch, attempt });
+            self.resharing = preparing.map(|(epoch, attempt)| Slot { epoch, attempt });
         }
-        let standing = Standing::read(view)?;
-        let by_most = |before: u64, full: u64| before > full && before > 0;
-        let now = by_most(standing.destroyed_before(), standing.full_before());
-        if now && !by_most(self.destroyed_before, self.full_before) {
-            coverage.count(Event::DestroyedByMost);
+        let status = DestructionStatus::read(view)?;
+        let by_threshold = |before: u64, full: u64| before > full && before > 0;
+        let now = by_threshold(status.destroyed_before(), status.full_before());
+        if now && !by_threshold(self.destroyed_before, self.full_before) {
+            coverage.count(Event::DestroyedByThreshold);
         }
-        self.destroyed_before = standing.destroyed_before();
-        self.full_before = standing.full_before();
+        self.destroyed_before = status.destroyed_before();
+        self.full_before = status.full_before();
         Ok(())
     }
 }
@@ -89,7 +89,7 @@ impl World {
     /// threshold. A root that could unwrap keys reported as destroyed has fewer than its threshold, and none
     /// if every node attested its destruction. Each epoch has only one switch. Returns whether the check
     /// could run, since the most advanced node's disk may be unreadable.
-    pub(crate) fn look_at_roots(&mut self) -> bool {
+    pub(crate) fn check_roots(&mut self) -> bool {
         let ahead = self.nodes.iter().filter_map(|node| {
             let group = node.core()?.raft().group(GroupId::CONTROL)?;
             Some((group.applied()?.index, group))
@@ -98,8 +98,8 @@ impl World {
         let ahead = ahead.max_by_key(|(applied, _)| *applied);
         // Vaults also change between entries, so the known roots are rechecked even if no new entry was
         // applied.
-        let news = ahead.filter(|(applied, _)| *applied > roots.applied);
-        let is_known = news.is_none_or(|(applied, group)| {
+        let newer = ahead.filter(|(applied, _)| *applied > roots.applied);
+        let is_known = newer.is_none_or(|(applied, group)| {
             let read = group.with_view(|view| roots.read(view, &self.coverage));
             let is_read = matches!(read, Ok(Ok(())));
             if is_read {
@@ -108,44 +108,44 @@ impl World {
             is_read
         });
         if is_known {
-            if self.roots_noted != roots.current {
-                self.roots_noted = roots.current;
+            if self.traced_root != roots.current {
+                self.traced_root = roots.current;
                 self.trace
                     .note(self.now, format_args!("the current root is {:?}", roots.current));
             }
-            self.judge(&roots);
+            self.check_shares(&roots);
         }
         self.roots = roots;
         is_known && self.roots.current.is_some()
     }
 
-    fn judge(&mut self, roots: &Roots) {
-        let twice = roots.twice.iter();
-        let mut wrong: Vec<String> = twice
+    fn check_shares(&mut self, roots: &Roots) {
+        let switched_twice = roots.switched_twice.iter();
+        let mut violations: Vec<String> = switched_twice
             .map(|epoch| format!("two attempts became epoch {epoch}"))
             .collect();
         for (slot, root) in &roots.known {
             let shares = self.shares(*slot);
             let name = format!("{}.{}", slot.epoch, slot.attempt);
             if roots.current == Some(*slot) && shares < root.threshold {
-                wrong.push(format!(
+                violations.push(format!(
                     "{shares} shares of the current root {name} are left, but {} are required",
                     root.threshold
                 ));
             }
             if root.leads_to < roots.destroyed_before && shares >= root.threshold {
-                wrong.push(format!(
+                violations.push(format!(
                     "{shares} shares of root {name} are left, but its keys are reported as destroyed"
                 ));
             }
             if root.leads_to < roots.full_before && shares > 0 {
-                wrong.push(format!(
+                violations.push(format!(
                     "{shares} shares of root {name} are left, but every node attested that it has none"
                 ));
             }
         }
-        for new in wrong {
-            if self.seen.insert(new.clone()) {
+        for new in violations {
+            if self.violations.insert(new.clone()) {
                 self.trace.note(self.now, format_args!("violation: {new}"));
             }
         }

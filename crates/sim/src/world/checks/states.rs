@@ -12,25 +12,25 @@ use crate::world::node::Node;
 /// Returns the violations in the states of the running nodes.
 pub(crate) fn check(nodes: &[Node]) -> Vec<String> {
     let mut found = Vec::new();
-    let mut seen: BTreeMap<(GroupId, LogPosition), (NodeId, [u8; 32])> = BTreeMap::new();
+    let mut digests: BTreeMap<(GroupId, LogPosition), (NodeId, [u8; 32])> = BTreeMap::new();
     for node in nodes {
         let groups = node.core().map(|core| core.raft().groups()).unwrap_or_default();
         for group in groups {
-            let broken = group.with_view(|view| look(&group, view));
-            let (broken, digest) = match broken {
-                Ok(Ok(looked)) => looked,
+            let violated = group.with_view(|view| inspect(&group, view));
+            let (violated, digest) = match violated {
+                Ok(Ok(inspected)) => inspected,
                 Ok(Err(fault)) | Err(fault) => {
                     found.push(format!("node {}: {fault}", node.id));
                     continue;
                 }
             };
             found.extend(
-                broken
+                violated
                     .into_iter()
                     .map(|rule| format!("node {} group {}: the state violates {rule}", node.id, group.id())),
             );
             let Some(applied) = group.applied() else { continue };
-            let (other, theirs) = *seen.entry((group.id(), applied)).or_insert((node.id, digest));
+            let (other, theirs) = *digests.entry((group.id(), applied)).or_insert((node.id, digest));
             if theirs != digest {
                 found.push(format!(
                     "nodes {other} and {} have different states for group {} after the same entry",
@@ -43,8 +43,8 @@ pub(crate) fn check(nodes: &[Node]) -> Vec<String> {
     found
 }
 
-fn look(group: &GroupHandle, view: &dyn StateView) -> Result<(Vec<String>, [u8; 32]), Fault> {
-    let broken = Pass::new(group.id()).finish(view)?;
-    let broken = broken.iter().map(ToString::to_string).collect();
-    Ok((broken, digest(view)?))
+fn inspect(group: &GroupHandle, view: &dyn StateView) -> Result<(Vec<String>, [u8; 32]), Fault> {
+    let violated = Pass::new(group.id()).finish(view)?;
+    let violated = violated.iter().map(ToString::to_string).collect();
+    Ok((violated, digest(view)?))
 }

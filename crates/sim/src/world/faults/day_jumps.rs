@@ -18,17 +18,17 @@ use crate::world::checks::ciphertext::Envelopes;
 use crate::world::coverage::Event;
 use crate::world::net::{Host, Micros};
 use crate::world::run::{CLIENTS, RECOVER_MAX};
-use crate::world::workload::clients::Habit;
-use crate::world::workload::ledger::Known;
+use crate::world::workload::clients::Workload;
+use crate::world::workload::ledger::KnownChat;
 use crate::world::{Shape, World};
 
 /// How far clocks jump: further than the retention period, and than the time for which nodes batch before a
 /// purge.
 const DAYS_MS: i64 = 15 * 86_400_000;
 /// How long only one clock is ahead.
-const ALONE: std::ops::Range<Micros> = 500 * MS..8_000 * MS;
+const ONE_AHEAD_FOR: std::ops::Range<Micros> = 500 * MS..8_000 * MS;
 /// Interval between scans for stored and purged data.
-const LOOK: Micros = 1_000 * MS;
+const SCAN_INTERVAL: Micros = 1_000 * MS;
 
 /// The progress of the clock jump.
 #[derive(Clone, Copy)]
@@ -42,14 +42,14 @@ enum Stage {
 }
 
 /// The state of a simulation with day jumps.
-pub(crate) struct Days {
+pub(crate) struct DayJumps {
     random: SmallRng,
     stage: Stage,
     is_written: Arc<AtomicBool>,
     envelopes: Envelopes,
 }
 
-impl Days {
+impl DayJumps {
     /// Creates the state with its own RNG.
     pub(crate) fn new(random: SmallRng) -> Self {
         Self {
@@ -63,34 +63,35 @@ impl Days {
 
 impl World {
     /// Starts a client that sets retention rules and writes data that they will expire.
-    pub(crate) fn begin_to_keep(&mut self, stop: &Arc<AtomicBool>) {
-        let (asker, nodes) = (self.asker(CLIENTS + 4), self.asked());
+    pub(crate) fn start_retention_client(&mut self, stop: &Arc<AtomicBool>) {
+        let (caller, nodes) = (self.caller(CLIENTS + 4), self.callable_nodes());
         let Some(days) = &mut self.days else { return };
-        let habit = Habit::new(asker, days.random.random(), nodes, Arc::clone(stop));
-        self.clients.spawn(habit.keep(Arc::clone(&days.is_written)));
+        let workload = Workload::new(caller, days.random.random(), nodes, Arc::clone(stop));
+        self.clients
+            .spawn(workload.run_retention(Arc::clone(&days.is_written)));
     }
 
     /// Makes the clocks jump when that is due. A jump in progress completes once fault injection stops.
-    pub(crate) fn turn_days(&mut self) {
+    pub(crate) fn step_days(&mut self) {
         let Some(mut days) = self.days.take() else { return };
-        if self.plan.is_on() && self.now.is_multiple_of(LOOK) {
-            self.look_at_remains(&mut days.envelopes);
+        if self.plan.is_on() && self.now.is_multiple_of(SCAN_INTERVAL) {
+            self.record_envelopes(&mut days.envelopes);
         }
         days.stage = match days.stage {
             Stage::Before if self.plan.is_on() && days.is_written.load(Ordering::Relaxed) => {
                 let host = self.nodes[days.random.random_range(0..self.nodes.len())].host();
                 self.clocks.jump(host, DAYS_MS);
                 self.coverage.count(Event::OneClockAhead);
-                Stage::OneAhead(host, self.now + days.random.random_range(ALONE))
+                Stage::OneAhead(host, self.now + days.random.random_range(ONE_AHEAD_FOR))
             }
             Stage::OneAhead(host, until) if self.now >= until || !self.plan.is_on() => {
-                let brief: Vec<_> = self.ledger.book().brief.keys().copied().collect();
-                for chat in brief {
+                let expiring: Vec<_> = self.ledger.state().expiring.keys().copied().collect();
+                for chat in expiring {
                     let operation = Operation::Expire(chat);
-                    self.ledger.begin(Client(CLIENTS + 4), Node(0), operation);
+                    self.ledger.start(Client(CLIENTS + 4), Node(0), operation);
                 }
                 self.clocks.jump(host, -DAYS_MS);
-                self.clocks.pass(DAYS_MS);
+                self.clocks.advance_all(DAYS_MS);
                 self.trace
                     .note(self.now, format_args!("all clocks jump ahead by days"));
                 Stage::Passed
@@ -102,14 +103,14 @@ impl World {
 
     /// During fault injection, records the envelopes stored on one node, and whether any node has purged its
     /// files yet.
-    fn look_at_remains(&self, envelopes: &mut Envelopes) {
+    fn record_envelopes(&self, envelopes: &mut Envelopes) {
         let all = self.nodes.iter().filter_map(crate::world::node::Node::core);
         let groups = all.map(|core| core.raft().groups()).next().unwrap_or_default();
         for group in groups.iter().filter(|group| !group.id().is_control()) {
             // A group that cannot be read is scanned again later.
-            let _read_or_not = group.with_view(|view| envelopes.note(view));
+            let _retried_later = group.with_view(|view| envelopes.record(view));
         }
-        let is_any_free = self.control(|view| {
+        let is_any_purged = self.control(|view| {
             for node in control::admitted(view)? {
                 if control::files(view, node)?.clean > 0 {
                     return Ok(true);
@@ -117,8 +118,8 @@ impl World {
             }
             Ok(false)
         });
-        if is_any_free == Some(true) {
-            self.coverage.count(Event::FilesFreed);
+        if is_any_purged == Some(true) {
+            self.coverage.count(Event::FilesPurged);
         }
     }
 
@@ -132,65 +133,67 @@ impl World {
 
     /// After all faults are healed, waits until expired data is unreadable and no file holds ciphertext of
     /// erased keys. Returns the violations.
-    pub(crate) fn await_end_of_days(&mut self) -> Vec<String> {
+    pub(crate) fn await_expiry_and_purge(&mut self) -> Vec<String> {
         let Some(days) = self.days.take() else {
             return Vec::new();
         };
-        let mut wrong = Vec::new();
+        let mut violations = Vec::new();
         if let Stage::Passed = days.stage {
             match self.await_expiry() {
                 true => self.coverage.count(Event::Expired),
-                false => wrong.push("data is still readable after its retention period expired".to_owned()),
+                false => {
+                    violations.push("data is still readable after its retention period expired".to_owned())
+                }
             }
         }
         // A jump now would expire data that was written too late for its expiry to be awaited.
-        if matches!(days.stage, Stage::Before) && !self.ledger.book().brief.is_empty() {
-            return wrong;
+        if matches!(days.stage, Stage::Before) && !self.ledger.state().expiring.is_empty() {
+            return violations;
         }
         // A node whose removal or addition did not complete never attests a purge.
         let shape = self.shape.load(Ordering::Relaxed);
         if shape != Shape::Shrinking as u8 && shape != Shape::Growing as u8 {
-            wrong.extend(self.await_purge(&days.envelopes));
+            violations.extend(self.await_purge(&days.envelopes));
         }
-        wrong
+        violations
     }
 
     fn await_expiry(&mut self) -> bool {
         let end = self.now + RECOVER_MAX;
         while self.now < end {
-            let chats: Vec<Known> = self.ledger.book().brief.values().cloned().collect();
-            let (asker, node) = (self.asker(CLIENTS + 4), self.asked()[0]);
-            let is_over = Arc::new(AtomicBool::new(false));
-            let told = Arc::clone(&is_over);
-            let looking = self.clients.spawn(async move {
+            let chats: Vec<KnownChat> = self.ledger.state().expiring.values().cloned().collect();
+            let (caller, node) = (self.caller(CLIENTS + 4), self.callable_nodes()[0]);
+            let is_expired = Arc::new(AtomicBool::new(false));
+            let result = Arc::clone(&is_expired);
+            let reading = self.clients.spawn(async move {
                 let mut all = true;
                 for chat in &chats {
-                    let read = asker.read(node, chat, PageStart::End, false).await;
+                    let read = caller.read(node, chat, PageStart::End, false).await;
                     all &= match &read {
                         Outcome::Ok(Reply::Page(page)) => {
-                            page.rows.iter().all(|row| !row.shown.is_readable())
+                            page.rows.iter().all(|row| !row.content.is_readable())
                         }
                         Outcome::Refused(refusal) => *refusal == Refusal::Erased,
                         Outcome::Ok(_) | Outcome::Pending | Outcome::Unknown => false,
                     };
                 }
-                told.store(all, Ordering::Relaxed);
+                result.store(all, Ordering::Relaxed);
             });
-            self.pass_while(end - self.now, &looking);
-            if is_over.load(Ordering::Relaxed) {
+            self.run_until_finished(end - self.now, &reading);
+            if is_expired.load(Ordering::Relaxed) {
                 return true;
             }
-            self.pass(LOOK);
+            self.run_for(SCAN_INTERVAL);
         }
         false
     }
 
     fn await_purge(&mut self, envelopes: &Envelopes) -> Option<String> {
-        let dead = self.control(control::dead_count)?;
+        let erased = self.control(control::erased_count)?;
         // Jump twice as far, because the nodes' clocks differ by days.
-        self.clocks.pass(2 * DAYS_MS);
+        self.clocks.advance_all(2 * DAYS_MS);
         let end = self.now + RECOVER_MAX;
-        while self.control(|view| control::is_purged(view, dead)) != Some(true) {
+        while self.control(|view| control::is_purged(view, erased)) != Some(true) {
             if self.now >= end {
                 let files = self.control(|view| {
                     let nodes = control::admitted(view)?.into_iter();
@@ -199,22 +202,22 @@ impl World {
                         .collect::<Result<Vec<_>, Fault>>()
                 });
                 return Some(format!(
-                    "not all files are purged of the ciphertext of {dead} erased keys: {files:?}"
+                    "not all files are purged of the ciphertext of {erased} erased keys: {files:?}"
                 ));
             }
-            self.pass(LOOK / 5);
+            self.run_for(SCAN_INTERVAL / 5);
         }
-        let most = usize::try_from(dead).unwrap_or(usize::MAX);
-        let keys = self.control(|view| control::dead_keys(view, 0, most))?;
+        let limit = usize::try_from(erased).unwrap_or(usize::MAX);
+        let keys = self.control(|view| control::erased_keys(view, 0, limit))?;
         let keys: BTreeSet<Kid> = keys.into_iter().collect();
-        let sought = envelopes.of(&keys);
-        if !sought.is_empty() {
+        let search = envelopes.of(&keys);
+        if !search.is_empty() {
             self.coverage.count(Event::Purged);
         }
-        self.members().find_map(|node| sought.find_on(node))
+        self.members().find_map(|node| search.find_on(node))
     }
 
-    fn pass(&mut self, time: Micros) {
+    fn run_for(&mut self, time: Micros) {
         let end = self.now + time;
         while self.now < end {
             self.step();

@@ -17,15 +17,15 @@ use crate::world::net::Micros;
 /// How long an unreached failpoint stays armed before the next one is armed.
 const WAIT: Micros = 4_000 * MS;
 /// Delay between a node's crash and arming the next failpoint.
-const PAUSE: std::ops::Range<Micros> = 500 * MS..2_000 * MS;
+const REARM_DELAY: std::ops::Range<Micros> = 500 * MS..2_000 * MS;
 
 /// A failpoint, and whether the node that reaches it leads the control group.
-pub type Place = (Failpoint, bool);
+pub type CrashPoint = (Failpoint, bool);
 
 /// All failpoints by role. The leader can reach all of them, and some only the leader reaches.
-pub fn places() -> Vec<Place> {
+pub fn crash_points() -> Vec<CrashPoint> {
     let roles = |step: &Failpoint| {
-        let other = (!step.is_of_leader()).then_some((*step, false));
+        let other = (!step.is_leader_only()).then_some((*step, false));
         [Some((*step, true)), other].into_iter().flatten()
     };
     Failpoint::ALL.iter().flat_map(roles).collect()
@@ -33,30 +33,30 @@ pub fn places() -> Vec<Place> {
 
 /// The armed failpoint, and the crashes so far.
 #[derive(Default)]
-pub(crate) struct Armed {
-    place: Option<Place>,
+pub(crate) struct FailpointState {
+    point: Option<CrashPoint>,
     /// Whether the currently running node leads the control group.
     leads: bool,
-    has_ended: bool,
+    was_hit: bool,
     next: usize,
     at: Micros,
-    ended: BTreeMap<Place, u64>,
+    crashes: BTreeMap<CrashPoint, u64>,
 }
 
 /// Shared with the hook that nodes call.
-pub(crate) type Shared = Rc<RefCell<Armed>>;
+pub(crate) type SharedFailpoints = Rc<RefCell<FailpointState>>;
 
 /// Installs the failpoint hook for this thread's nodes, starting at the crash point with index `first`.
 #[cfg(feature = "failpoints")]
-pub(crate) fn install(first: usize) -> Shared {
-    let armed = Shared::default();
+pub(crate) fn install(first: usize) -> SharedFailpoints {
+    let armed = SharedFailpoints::default();
     armed.borrow_mut().next = first;
-    let asked = Rc::clone(&armed);
+    let state = Rc::clone(&armed);
     let hook = move |step| {
-        let mut armed = asked.borrow_mut();
-        let ends = !armed.has_ended && armed.place == Some((step, armed.leads));
-        armed.has_ended |= ends;
-        ends
+        let mut armed = state.borrow_mut();
+        let is_hit = !armed.was_hit && armed.point == Some((step, armed.leads));
+        armed.was_hit |= is_hit;
+        is_hit
     };
     eunoe_node::failpoint::simulate(Some(Rc::new(hook)));
     armed
@@ -64,7 +64,7 @@ pub(crate) fn install(first: usize) -> Shared {
 
 impl World {
     /// Records whether the node that runs next leads the control group.
-    pub(crate) fn turn_failpoints(&mut self, at: usize) {
+    pub(crate) fn select_failpoint_role(&mut self, at: usize) {
         let Some(armed) = &self.failpoints else { return };
         let group = self.nodes[at]
             .core()
@@ -73,26 +73,26 @@ impl World {
     }
 
     /// Crashes the node if it reached the armed failpoint, and schedules the next one.
-    pub(crate) fn look_at_failpoints(&mut self, at: usize) {
+    pub(crate) fn crash_at_failpoint(&mut self, at: usize) {
         let Some(armed) = self.failpoints.clone() else {
             return;
         };
         let mut armed = armed.borrow_mut();
-        if armed.has_ended {
+        if armed.was_hit {
             let how = match self.random.random_range(0..2) {
                 0 => Crash::Killed,
                 _ => Crash::Power,
             };
-            let place = armed
-                .place
+            let point = armed
+                .point
                 .take()
                 .expect("a node crashes only at an armed failpoint");
-            *armed.ended.entry(place).or_default() += 1;
-            armed.has_ended = false;
-            armed.at = self.now + self.random.random_range(PAUSE);
+            *armed.crashes.entry(point).or_default() += 1;
+            armed.was_hit = false;
+            armed.at = self.now + self.random.random_range(REARM_DELAY);
             self.trace.note(
                 self.now,
-                format_args!("at {place:?} of node {}", self.nodes[at].id),
+                format_args!("at {point:?} of node {}", self.nodes[at].id),
             );
             self.crash(at, how);
             self.restart_soon(at);
@@ -104,22 +104,22 @@ impl World {
         let Some(armed) = &self.failpoints else { return };
         let mut armed = armed.borrow_mut();
         let Some(end) = until.filter(|end| self.now < *end) else {
-            armed.place = None;
+            armed.point = None;
             return;
         };
         if self.now >= armed.at {
-            let places = places();
-            armed.place = Some(places[armed.next % places.len()]);
+            let crash_points = crash_points();
+            armed.point = Some(crash_points[armed.next % crash_points.len()]);
             armed.next += 1;
             armed.at = end.min(self.now + WAIT);
         }
     }
 
     /// The number of crashes at each crash point.
-    pub(crate) fn ended_at(&self) -> BTreeMap<Place, u64> {
+    pub(crate) fn failpoint_crashes(&self) -> BTreeMap<CrashPoint, u64> {
         let armed = self.failpoints.as_ref();
         armed
-            .map(|armed| armed.borrow().ended.clone())
+            .map(|armed| armed.borrow().crashes.clone())
             .unwrap_or_default()
     }
 }

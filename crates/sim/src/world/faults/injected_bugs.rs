@@ -9,7 +9,7 @@ use eunoe_types::{Fault, LogPosition};
 /// An injected bug that needs no change to the node's code: a disk, operator or machine that breaks its
 /// contract.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Broken {
+pub enum InjectedBug {
     /// Disks report syncs that they do not perform.
     SkippedSync,
     /// State stores report flushes that they do not perform, and snapshots are lost on power loss.
@@ -20,23 +20,23 @@ pub enum Broken {
     UnstableApply,
 }
 
-impl Broken {
+impl InjectedBug {
     /// All injected bugs.
-    pub const ALL: &[Broken] = &[
-        Broken::SkippedSync,
-        Broken::UnflushedSnapshot,
-        Broken::ReusedNodeId,
-        Broken::UnstableApply,
+    pub const ALL: &[InjectedBug] = &[
+        InjectedBug::SkippedSync,
+        InjectedBug::UnflushedSnapshot,
+        InjectedBug::ReusedNodeId,
+        InjectedBug::UnstableApply,
     ];
 }
 
 /// A state machine whose replicas diverge, because one of them occasionally skips a command.
-pub(crate) struct Unstable {
+pub(crate) struct UnstableMachine {
     inner: Arc<dyn Machine>,
     applied: AtomicU64,
 }
 
-impl Unstable {
+impl UnstableMachine {
     pub(crate) fn new(inner: Arc<dyn Machine>) -> Self {
         Self {
             inner,
@@ -45,7 +45,7 @@ impl Unstable {
     }
 }
 
-impl Machine for Unstable {
+impl Machine for UnstableMachine {
     fn apply(&self, txn: &mut Txn<'_>, position: LogPosition, command: &[u8]) -> Result<Applied, Fault> {
         // All replicas share the counter, so scheduling decides which one skips the command.
         if self.applied.fetch_add(1, Ordering::Relaxed) % 50 == 49 {

@@ -4,16 +4,16 @@ use rand::RngExt as _;
 
 use crate::world::coverage::Event;
 use crate::world::disk::Crash;
-use crate::world::net::{CLIENTS, FAIR, Host, Link, Micros, Weather};
+use crate::world::net::{CLIENTS, Host, Link, LinkConditions, Micros, NORMAL_CONDITIONS};
 use crate::world::settings::LEASE_S;
 use crate::world::{World, membership};
 
 /// One millisecond of simulated time.
 pub(crate) const MS: Micros = 1_000;
 /// Interval between faults.
-const PAUSE: std::ops::Range<Micros> = 200 * MS..1_500 * MS;
+const FAULT_INTERVAL: std::ops::Range<Micros> = 200 * MS..1_500 * MS;
 /// How long most faults last.
-const LAST: std::ops::Range<Micros> = 200 * MS..3_000 * MS;
+const FAULT_DURATION: std::ops::Range<Micros> = 200 * MS..3_000 * MS;
 
 /// Maximum size of a wall-clock jump, in ms. One jump in four is scaled to up to a day.
 const JUMP_MS: i64 = 90_000;
@@ -24,11 +24,11 @@ const BEYOND_LEASE: std::ops::Range<Micros> = 6_000 * MS..9_000 * MS;
 
 /// An action that heals a fault.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Cure {
+pub(super) enum Heal {
     /// Reopens a link.
     Open(Host, Host),
     /// Restores normal link conditions.
-    Calm,
+    Network,
     /// Restarts a node's process.
     Start(usize),
     /// Repairs a node's disk and vault.
@@ -38,25 +38,25 @@ pub(super) enum Cure {
 /// The schedule of faults and heals.
 pub(crate) struct Plan {
     next: Micros,
-    cures: Vec<(Micros, Cure)>,
+    heals: Vec<(Micros, Heal)>,
 }
 
 impl Default for Plan {
     fn default() -> Self {
         Self {
             next: Micros::MAX,
-            cures: Vec::new(),
+            heals: Vec::new(),
         }
     }
 }
 
 impl Plan {
-    fn cure_at(&mut self, at: Micros, cure: Cure) {
-        self.cures.push((at, cure));
+    fn heal_at(&mut self, at: Micros, heal: Heal) {
+        self.heals.push((at, heal));
     }
 
     /// Starts fault injection at `now`.
-    pub(crate) fn begin(&mut self, now: Micros) {
+    pub(crate) fn start(&mut self, now: Micros) {
         self.next = now;
     }
 
@@ -67,65 +67,65 @@ impl Plan {
 
     /// Clears the schedule.
     pub(crate) fn end(&mut self) {
-        self.cures.clear();
+        self.heals.clear();
         self.next = Micros::MAX;
     }
 }
 
 impl World {
     /// Applies the heals and faults that are due.
-    pub(crate) fn fate(&mut self) {
+    pub(crate) fn step_faults(&mut self) {
         let now = self.now;
-        let (due, later) = std::mem::take(&mut self.plan.cures)
+        let (due, later) = std::mem::take(&mut self.plan.heals)
             .into_iter()
             .partition(|(at, _)| *at <= now);
-        self.plan.cures = later;
-        let due: Vec<(Micros, Cure)> = due;
-        for (_, cure) in due {
-            self.cure(cure);
+        self.plan.heals = later;
+        let due: Vec<(Micros, Heal)> = due;
+        for (_, heal) in due {
+            self.heal_fault(heal);
         }
         if now >= self.plan.next {
-            self.plan.next = now + self.random.random_range(PAUSE);
-            self.strike();
+            self.plan.next = now + self.random.random_range(FAULT_INTERVAL);
+            self.inject_fault();
         }
     }
 
-    fn cure(&mut self, cure: Cure) {
-        match cure {
-            Cure::Open(from, to) => self.net.set_link(from, to, Link::Open),
-            Cure::Calm => self.net.set_weather(FAIR),
-            Cure::Start(node) => self.start(node),
-            Cure::Disk(node) => self.nodes[node].disk.recover(),
+    fn heal_fault(&mut self, action: Heal) {
+        match action {
+            Heal::Open(from, to) => self.net.set_link(from, to, Link::Open),
+            Heal::Network => self.net.set_conditions(NORMAL_CONDITIONS),
+            Heal::Start(node) => self.start(node),
+            Heal::Disk(node) => self.nodes[node].disk.recover(),
         }
     }
 
-    fn strike(&mut self) {
+    fn inject_fault(&mut self) {
         let node = self.random.random_range(0..self.nodes.len());
-        let lasts = self.random.random_range(LAST);
+        let duration = self.random.random_range(FAULT_DURATION);
         match self.random.random_range(0..23) {
-            0 | 1 => self.crash_for(node, Crash::Killed, lasts),
-            2 | 3 => self.crash_for(node, Crash::Power, lasts),
+            0 | 1 => self.crash_for(node, Crash::Killed, duration),
+            2 | 3 => self.crash_for(node, Crash::Power, duration),
             4 => {
                 self.coverage.count(Event::AllPowerLost);
                 for node in 0..self.nodes.len() {
-                    let lasts = self.random.random_range(0..600 * MS);
-                    self.crash_for(node, Crash::Power, lasts);
+                    let duration = self.random.random_range(0..600 * MS);
+                    self.crash_for(node, Crash::Power, duration);
                 }
             }
-            5 => self.cut_off(node, lasts),
+            5 => self.cut_off(node, duration),
             6 => {
-                let lasts = self.random.random_range(BEYOND_LEASE);
-                self.cut_off(node, lasts);
+                let duration = self.random.random_range(BEYOND_LEASE);
+                self.cut_off(node, duration);
             }
-            7 => self.cut_one_way(node, lasts),
-            8 => self.partition(lasts),
+            7 => self.cut_one_way(node, duration),
+            8 => self.partition(duration),
             9 => self.swizzle(),
-            10 => self.storm(lasts),
+            10 => self.degrade_network(duration),
             11 | 12 => self.pause(node),
             13 => self.jump(node),
-            14 => self.slow_disk(node, lasts),
-            15..18 => self.break_disk(node, lasts),
-            18 => self.break_vault(node, lasts),
+            14 => self.slow_disk(node, duration),
+            15..18 => self.break_disk(node, duration),
+            18 => self.break_vault(node, duration),
             19 => membership::move_leader(self),
             20 => membership::add(self),
             21 => self.lose_share(node),
@@ -133,7 +133,7 @@ impl World {
         }
     }
 
-    pub(crate) fn crash_for(&mut self, node: usize, how: Crash, lasts: Micros) {
+    pub(crate) fn crash_for(&mut self, node: usize, how: Crash, duration: Micros) {
         if !self.nodes[node].is_up() {
             return;
         }
@@ -142,43 +142,43 @@ impl World {
             Crash::Power => Event::PowerLost,
         });
         self.crash(node, how);
-        self.plan.cure_at(self.now + lasts, Cure::Start(node));
+        self.plan.heal_at(self.now + duration, Heal::Start(node));
     }
 
     /// Restarts a node after a random delay.
     pub(crate) fn restart_soon(&mut self, node: usize) {
-        let lasts = self.random.random_range(LAST);
-        self.plan.cure_at(self.now + lasts, Cure::Start(node));
+        let duration = self.random.random_range(FAULT_DURATION);
+        self.plan.heal_at(self.now + duration, Heal::Start(node));
     }
 
-    fn cut(&mut self, from: Host, to: Host, link: Link, lasts: Micros) {
+    fn cut(&mut self, from: Host, to: Host, link: Link, duration: Micros) {
         self.net.set_link(from, to, link);
-        self.plan.cure_at(self.now + lasts, Cure::Open(from, to));
+        self.plan.heal_at(self.now + duration, Heal::Open(from, to));
     }
 
     fn hosts(&self) -> Vec<Host> {
         self.nodes.iter().map(crate::world::node::Node::host).collect()
     }
 
-    fn cut_off(&mut self, node: usize, lasts: Micros) {
+    fn cut_off(&mut self, node: usize, duration: Micros) {
         self.coverage.count(Event::NodeCutOff);
         let own = self.nodes[node].host();
         for other in self.hosts().into_iter().filter(|other| *other != own) {
-            self.cut(own, other, Link::Cut, lasts);
-            self.cut(other, own, Link::Cut, lasts);
+            self.cut(own, other, Link::Cut, duration);
+            self.cut(other, own, Link::Cut, duration);
         }
     }
 
-    fn cut_one_way(&mut self, node: usize, lasts: Micros) {
+    fn cut_one_way(&mut self, node: usize, duration: Micros) {
         self.coverage.count(Event::OneWayCut);
-        let (own, deaf) = (self.nodes[node].host(), self.random.random_range(0..2) == 0);
+        let (own, inbound) = (self.nodes[node].host(), self.random.random_range(0..2) == 0);
         for other in self.hosts().into_iter().filter(|other| *other != own) {
-            let (from, to) = if deaf { (other, own) } else { (own, other) };
-            self.cut(from, to, Link::Cut, lasts);
+            let (from, to) = if inbound { (other, own) } else { (own, other) };
+            self.cut(from, to, Link::Cut, duration);
         }
     }
 
-    fn partition(&mut self, lasts: Micros) {
+    fn partition(&mut self, duration: Micros) {
         self.coverage.count(Event::Partition);
         let hosts = self.hosts();
         let sides: Vec<bool> = hosts
@@ -188,12 +188,12 @@ impl World {
         for (from, from_side) in hosts.iter().zip(&sides) {
             for (to, to_side) in hosts.iter().zip(&sides) {
                 if from_side != to_side {
-                    self.cut(*from, *to, Link::Cut, lasts);
+                    self.cut(*from, *to, Link::Cut, duration);
                 }
             }
         }
         if self.random.random_range(0..2) == 0 {
-            self.cut(CLIENTS, hosts[0], Link::Cut, lasts);
+            self.cut(CLIENTS, hosts[0], Link::Cut, duration);
         }
     }
 
@@ -204,22 +204,22 @@ impl World {
         for from in &hosts {
             for to in hosts.iter().filter(|to| *to != from) {
                 if self.random.random_range(0..2) == 0 {
-                    let lasts = self.random.random_range(LAST);
-                    self.cut(*from, *to, Link::Clogged, lasts);
+                    let duration = self.random.random_range(FAULT_DURATION);
+                    self.cut(*from, *to, Link::Clogged, duration);
                 }
             }
         }
     }
 
-    fn storm(&mut self, lasts: Micros) {
-        let weather = Weather {
+    fn degrade_network(&mut self, duration: Micros) {
+        let conditions = LinkConditions {
             delay_min: 100,
             delay_max: self.random.random_range(1_000..30_000),
             late_one_in: self.random.random_range(5..50),
             lost_one_in: self.random.random_range(5..100),
         };
-        self.net.set_weather(weather);
-        self.plan.cure_at(self.now + lasts, Cure::Calm);
+        self.net.set_conditions(conditions);
+        self.plan.heal_at(self.now + duration, Heal::Network);
     }
 
     fn pause(&mut self, node: usize) {
@@ -229,12 +229,12 @@ impl World {
         } else {
             2_000 * MS
         };
-        let lasts = self.random.random_range(50 * MS..longest);
+        let duration = self.random.random_range(50 * MS..longest);
         self.coverage.count(Event::ProcessPaused);
-        if lasts > u64::from(LEASE_S) * 1_000 * MS {
+        if duration > u64::from(LEASE_S) * 1_000 * MS {
             self.coverage.count(Event::PausedBeyondLease);
         }
-        self.nodes[node].paused = Some(self.now + lasts);
+        self.nodes[node].paused = Some(self.now + duration);
     }
 
     fn jump(&mut self, node: usize) {
@@ -248,13 +248,13 @@ impl World {
         self.clocks.jump(host, by);
     }
 
-    fn slow_disk(&mut self, node: usize, lasts: Micros) {
+    fn slow_disk(&mut self, node: usize, duration: Micros) {
         self.coverage.count(Event::DiskSlow);
         self.nodes[node].disk.slow = true;
-        self.plan.cure_at(self.now + lasts, Cure::Disk(node));
+        self.plan.heal_at(self.now + duration, Heal::Disk(node));
     }
 
-    fn break_disk(&mut self, node: usize, lasts: Micros) {
+    fn break_disk(&mut self, node: usize, duration: Micros) {
         let disk = &self.nodes[node].disk;
         let event = match self.random.random_range(0..5) {
             0 | 1 => {
@@ -276,12 +276,12 @@ impl World {
             }
         };
         self.coverage.count(event);
-        self.plan.cure_at(self.now + lasts, Cure::Disk(node));
+        self.plan.heal_at(self.now + duration, Heal::Disk(node));
     }
 
-    fn break_vault(&mut self, node: usize, lasts: Micros) {
+    fn break_vault(&mut self, node: usize, duration: Micros) {
         self.coverage.count(Event::VaultFailed);
         self.nodes[node].disk.vault.fail(true);
-        self.plan.cure_at(self.now + lasts, Cure::Disk(node));
+        self.plan.heal_at(self.now + duration, Heal::Disk(node));
     }
 }

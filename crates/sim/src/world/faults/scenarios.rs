@@ -9,9 +9,9 @@ use rand::RngExt as _;
 use super::nemesis::MS;
 use crate::history::{Erase, Request, Target};
 use crate::world::net::Micros;
-use crate::world::run::{BEGIN_MAX, Options, alone};
-use crate::world::workload::clients::Habit;
-use crate::world::{FOUNDERS, Shape, World, membership};
+use crate::world::run::{BOOTSTRAP_MAX, Options, on_own_thread};
+use crate::world::workload::clients::Workload;
+use crate::world::{BOOTSTRAP_NODES, Shape, World, membership};
 
 /// Timeout for each step of a scenario.
 const STEP_MAX: Micros = 60_000 * MS;
@@ -27,53 +27,55 @@ pub fn half_removed(seed: u64) -> Result<(), String> {
         wide: false,
         ..Options::default()
     };
-    alone(seed, move || World::new(seed, options).half_removed())
+    on_own_thread(seed, move || World::new(seed, options).half_removed())
 }
 
 impl World {
     fn half_removed(mut self) -> Result<(), String> {
-        let leaving = NodeId(FOUNDERS + 1);
-        self.found();
-        self.reach("the realm is bootstrapped", BEGIN_MAX, World::all_serve)?;
+        let leaving = NodeId(BOOTSTRAP_NODES + 1);
+        self.bootstrap();
+        self.await_step("the realm is bootstrapped", BOOTSTRAP_MAX, World::all_serve)?;
         membership::add(&mut self);
-        self.reach("a node is added", STEP_MAX, |world| {
+        self.await_step("a node is added", STEP_MAX, |world| {
             world.shape.load(Ordering::Relaxed) == Shape::Grown as u8 && world.all_serve()
         })?;
-        let habit = Habit::new(
-            self.asker(0),
+        let workload = Workload::new(
+            self.caller(0),
             self.random.random(),
-            self.asked(),
+            self.callable_nodes(),
             Arc::new(AtomicBool::new(false)),
         );
-        let beginning = self.clients.spawn(habit.begin());
-        if !self.pass_while(STEP_MAX, &beginning) {
+        let creating = self.clients.spawn(workload.create_initial_chats());
+        if !self.run_until_finished(STEP_MAX, &creating) {
             return Err("no conversations were created".to_owned());
         }
-        membership::begin_to_remove(&mut self, leaving);
-        self.reach("the node leaves the control group", STEP_MAX, |world| {
+        membership::remove_halfway(&mut self, leaving);
+        self.await_step("the node leaves the control group", STEP_MAX, |world| {
             world.nodes.iter().any(|node| {
                 let group = node.core().and_then(|core| core.raft().group(GroupId::CONTROL));
                 let now = group.map(|group| group.leadership());
-                now.is_some_and(|now| now.is_leader && !now.members.nodes.contains_key(&NodeId(FOUNDERS + 1)))
+                now.is_some_and(|now| {
+                    now.is_leader && !now.members.nodes.contains_key(&NodeId(BOOTSTRAP_NODES + 1))
+                })
             })
         })?;
         self.erase_a_conversation();
-        if self.ledger.book().erased.is_empty() {
+        if self.ledger.state().erased.is_empty() {
             return Err("nothing was erased".to_owned());
         }
         self.await_erasures().map_or(Ok(()), Err)
     }
 
-    fn reach(&mut self, what: &str, most: Micros, holds: fn(&World) -> bool) -> Result<(), String> {
-        match self.pass_until(most, holds) {
+    fn await_step(&mut self, what: &str, limit: Micros, holds: fn(&World) -> bool) -> Result<(), String> {
+        match self.run_until(limit, holds) {
             true => Ok(()),
             false => Err(format!("never happened: {what}")),
         }
     }
 
     fn erase_a_conversation(&mut self) {
-        let (asker, node) = (self.asker(0), self.asked()[0]);
-        let chat = self.ledger.book().chats.values().next().cloned();
+        let (caller, node) = (self.caller(0), self.callable_nodes()[0]);
+        let chat = self.ledger.state().chats.values().next().cloned();
         let chat = chat.expect("there are conversations");
         let erase = Erase {
             target: Target::Chat(chat.create.chat),
@@ -81,10 +83,10 @@ impl World {
         };
         let tenant = chat.create.tenant;
         let erasing = self.clients.spawn(async move {
-            let _written_down = asker
+            let _recorded = caller
                 .erase(node, (tenant, erase), Some(chat.id), "dpo", (true, 0))
                 .await;
         });
-        self.pass_while(STEP_MAX, &erasing);
+        self.run_until_finished(STEP_MAX, &erasing);
     }
 }

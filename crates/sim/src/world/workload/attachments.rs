@@ -11,11 +11,11 @@ use eunoe_types::{AttachmentId, TenantId};
 use futures::stream::{self, BoxStream, StreamExt as _};
 use rand::RngExt as _;
 
-use super::clients::{ATTEMPTS_MAX, Habit};
-use super::ledger::{File, Known};
+use super::clients::{ATTEMPTS_MAX, Workload};
+use super::ledger::{File, KnownChat};
 use super::names;
-use super::request::{Asker, TIMEOUT, failed};
-use crate::history::{Append, Node, Operation, Outcome, Refusal, Reply, Row, Shown, Text};
+use super::request::{Caller, TIMEOUT, error_outcome};
+use crate::history::{Append, Content, Node, Operation, Outcome, Refusal, Reply, Row, Text};
 use crate::world::calls::{boxed, ready, upload};
 use crate::world::coverage::Event;
 use crate::world::net::Process;
@@ -23,10 +23,10 @@ use crate::world::net::Process;
 /// Number of bytes that a client sends at a time.
 const PIECE_BYTES: usize = 64 << 10;
 /// The text reported for a file with a wrong byte. No client ever writes it.
-const NOBODYS: Text = Text(u32::MAX);
+const CORRUPT: Text = Text(u32::MAX);
 
 /// Receives a file on the node that was called.
-async fn take(
+async fn serve_upload(
     edge: Edge,
     tenant: TenantId,
     input: UploadInput,
@@ -40,9 +40,14 @@ async fn take(
 }
 
 /// The bytes read from a file, and the error that stopped the read, if any.
-type Read = (Vec<u8>, Option<ApiError>);
+type Download = (Vec<u8>, Option<ApiError>);
 
-async fn give(edge: Edge, tenant: TenantId, name: ConversationName, id: AttachmentId) -> ApiResult<Read> {
+async fn serve_download(
+    edge: Edge,
+    tenant: TenantId,
+    name: ConversationName,
+    id: AttachmentId,
+) -> ApiResult<Download> {
     let mut pieces = edge
         .download(&tenant, &Reader::Tenant, &name, id, names::PURPOSE, 0)
         .await?;
@@ -56,12 +61,12 @@ async fn give(edge: Edge, tenant: TenantId, name: ConversationName, id: Attachme
     Ok((read, None))
 }
 
-impl Asker {
+impl Caller {
     /// Uploads the file for a future message, and returns its id once the upload is complete.
-    async fn upload(&self, node: Node, chat: &Known, append: &Append) -> Result<AttachmentId, Outcome> {
+    async fn upload(&self, node: Node, chat: &KnownChat, append: &Append) -> Result<AttachmentId, Outcome> {
         let call = self
             .ledger
-            .begin(self.client, node, Operation::Upload(append.chat));
+            .start(self.client, node, Operation::Upload(append.chat));
         let content = Bytes::from(names::file(append.text));
         let input = UploadInput {
             conversation: chat.id,
@@ -76,19 +81,19 @@ impl Asker {
             size: content.len() as u64,
             edited: None,
         };
-        let begins = (0..content.len()).step_by(PIECE_BYTES);
-        let pieces: Vec<Bytes> = begins
+        let offsets = (0..content.len()).step_by(PIECE_BYTES);
+        let pieces: Vec<Bytes> = offsets
             .map(|from| content.slice(from..content.len().min(from + PIECE_BYTES)))
             .collect();
         let tenant = names::tenant(chat.create.tenant);
         let serve = move |process: &Process, pieces: BoxStream<'static, Bytes>| match process.edge() {
-            Some(edge) => boxed(async move { Some(take(edge, tenant, input, pieces).await) }),
+            Some(edge) => boxed(async move { Some(serve_upload(edge, tenant, input, pieces).await) }),
             None => ready(None),
         };
-        let sent = upload(&self.net, Self::way(node), stream::iter(pieces).boxed(), serve);
-        let answer = tokio::time::timeout(TIMEOUT, sent).await;
-        let answer = answer.unwrap_or(Err(TransportError::Timeout));
-        let (outcome, told) = match &answer {
+        let sent = upload(&self.net, Self::route(node), stream::iter(pieces).boxed(), serve);
+        let response = tokio::time::timeout(TIMEOUT, sent).await;
+        let response = response.unwrap_or(Err(TransportError::Timeout));
+        let (outcome, result) = match &response {
             Ok(Some(Ok(id))) => (Outcome::Ok(Reply::Uploaded), Ok(*id)),
             other => {
                 let outcome = self.outcome(other);
@@ -96,27 +101,27 @@ impl Asker {
             }
         };
         self.ledger.end(call, outcome);
-        told
+        result
     }
 
     /// Downloads a file.
     pub(crate) async fn download(&self, node: Node, file: &File) -> Outcome {
         let create = &file.chat.create;
         let operation = Operation::Download(create.chat, file.row.seq);
-        let call = self.ledger.begin(self.client, node, operation);
+        let call = self.ledger.start(self.client, node, operation);
         let (tenant, name, id) = (
             names::tenant(create.tenant),
             ConversationName::Id(file.chat.id),
             file.id,
         );
-        let answer = self
-            .ask(node, move |edge| boxed(give(edge, tenant, name, id)))
+        let response = self
+            .call_edge(node, move |edge| boxed(serve_download(edge, tenant, name, id)))
             .await;
-        let outcome = match &answer {
-            Ok(Some(Ok((read, Some(error))))) if read.is_empty() => failed(error),
+        let outcome = match &response {
+            Ok(Some(Ok((read, Some(error))))) if read.is_empty() => error_outcome(error),
             Ok(Some(Ok((read, error)))) => {
                 self.net.count(Event::FileRead);
-                Outcome::Ok(Reply::Downloaded(seen(file, read, error.is_none())))
+                Outcome::Ok(Reply::Downloaded(observed_row(file, read, error.is_none())))
             }
             other => self.outcome(other),
         };
@@ -129,30 +134,30 @@ impl Asker {
 }
 
 /// The message whose file these bytes are, or are a prefix of.
-fn seen(file: &File, read: &[u8], is_whole: bool) -> Row {
-    let Some(text) = file.row.shown.text() else {
+fn observed_row(file: &File, read: &[u8], is_complete: bool) -> Row {
+    let Some(text) = file.row.content.text() else {
         return file.row;
     };
     let content = names::file(text);
-    let is_right = content.starts_with(read) && (!is_whole || read.len() == content.len());
+    let matches_content = content.starts_with(read) && (!is_complete || read.len() == content.len());
     Row {
-        shown: Shown::Text(if is_right { text } else { NOBODYS }),
+        content: Content::Text(if matches_content { text } else { CORRUPT }),
         ..file.row
     }
 }
 
-impl Habit {
+impl Workload {
     /// Uploads and downloads files until it is stopped.
     pub(crate) async fn attach(mut self) {
         while !self.stop.load(Ordering::Relaxed) {
-            self.pause(300..1_500).await;
-            let files = self.asker.ledger.book().files.clone();
+            self.sleep(300..1_500).await;
+            let files = self.caller.ledger.state().files.clone();
             if files.is_empty() || self.random.random_range(0..3) == 0 {
                 self.send_file().await;
             } else {
                 let file = &files[self.random.random_range(0..files.len())];
                 let node = self.node();
-                let _told = self.asker.download(node, file).await;
+                let _recorded = self.caller.download(node, file).await;
             }
         }
     }
@@ -160,7 +165,7 @@ impl Habit {
     /// Uploads a file and appends a message with it, retrying each step while its outcome is unknown.
     async fn send_file(&mut self) {
         let Some(chat) = self.chat() else { return };
-        let (request, text) = self.asker.ledger.book().new_request();
+        let (request, text) = self.caller.ledger.state().new_request();
         let append = Append {
             chat: chat.create.chat,
             author: self.person(),
@@ -171,26 +176,26 @@ impl Habit {
         let mut file = None;
         for _ in 0..ATTEMPTS_MAX {
             let node = self.node();
-            let told = match file {
-                None => match self.asker.upload(node, &chat, &append).await {
+            let result = match file {
+                None => match self.caller.upload(node, &chat, &append).await {
                     Ok(id) => {
                         file = Some(id);
                         continue;
                     }
                     Err(outcome) => outcome,
                 },
-                Some(_) => self.asker.append(node, &chat, append.clone(), file).await,
+                Some(_) => self.caller.append(node, &chat, append.clone(), file).await,
             };
-            match (told, file) {
+            match (result, file) {
                 (Outcome::Ok(Reply::Appended(ack)), Some(id)) => {
-                    self.asker.net.count(Event::Attached);
+                    self.caller.net.count(Event::Attached);
                     let row = Row {
                         seq: ack.seq,
                         time: ack.time,
                         author: None,
-                        shown: Shown::Text(text),
+                        content: Content::Text(text),
                     };
-                    self.asker.ledger.book().files.push(File { chat, id, row });
+                    self.caller.ledger.state().files.push(File { chat, id, row });
                     return;
                 }
                 (Outcome::Unknown | Outcome::Refused(Refusal::Unavailable), _) => {}
@@ -199,7 +204,7 @@ impl Habit {
             if self.stop.load(Ordering::Relaxed) {
                 return;
             }
-            self.pause(50..400).await;
+            self.sleep(50..400).await;
         }
     }
 }

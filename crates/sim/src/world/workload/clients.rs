@@ -10,8 +10,8 @@ use eunoe_types::Seq;
 use rand::rngs::SmallRng;
 use rand::{RngExt as _, SeedableRng as _};
 
-use super::ledger::{File, Known};
-use super::request::Asker;
+use super::ledger::{File, KnownChat};
+use super::request::Caller;
 use crate::history::{
     Append, Create, Edit, Erase, ErasureNo, Node, Outcome, Person, Profile, Refusal, Reply, Step, TailStart,
     Target, Tenant,
@@ -31,9 +31,9 @@ pub(super) const ATTEMPTS_MAX: usize = 60;
 const HOLD_MAX_S: u32 = 6;
 
 /// One client's workload, with its own RNG.
-pub(crate) struct Habit {
+pub(crate) struct Workload {
     /// Makes its calls.
-    pub(crate) asker: Asker,
+    pub(crate) caller: Caller,
     /// Its RNG.
     pub(crate) random: SmallRng,
     nodes: Vec<Node>,
@@ -41,11 +41,11 @@ pub(crate) struct Habit {
     pub(crate) stop: Arc<AtomicBool>,
 }
 
-impl Habit {
+impl Workload {
     /// Creates a client's workload.
-    pub(crate) fn new(asker: Asker, seed: u64, nodes: Vec<Node>, stop: Arc<AtomicBool>) -> Self {
+    pub(crate) fn new(caller: Caller, seed: u64, nodes: Vec<Node>, stop: Arc<AtomicBool>) -> Self {
         Self {
-            asker,
+            caller,
             random: SmallRng::seed_from_u64(seed),
             nodes,
             stop,
@@ -58,13 +58,13 @@ impl Habit {
     }
 
     /// Sleeps for a random duration in this range.
-    pub(crate) async fn pause(&mut self, ms: std::ops::Range<u64>) {
-        let pause = self.random.random_range(ms);
-        tokio::time::sleep(Duration::from_millis(pause)).await;
+    pub(crate) async fn sleep(&mut self, ms: std::ops::Range<u64>) {
+        let delay = self.random.random_range(ms);
+        tokio::time::sleep(Duration::from_millis(delay)).await;
     }
 
     /// Creates the initial conversations.
-    pub(crate) async fn begin(mut self) {
+    pub(crate) async fn create_initial_chats(mut self) {
         for number in 0..CHATS {
             let tenant = Tenant(number % TENANTS);
             let profile = match number / TENANTS {
@@ -78,7 +78,7 @@ impl Habit {
     /// Creates a conversation.
     pub(crate) async fn create(&mut self, tenant: Tenant, profile: Profile) {
         let create = {
-            let mut book = self.asker.ledger.book();
+            let mut book = self.caller.ledger.state();
             let chat = book.new_chat();
             let create = Create {
                 chat,
@@ -90,38 +90,38 @@ impl Habit {
         };
         for _ in 0..ATTEMPTS_MAX {
             let node = self.node();
-            match self.asker.create(node, create.clone()).await {
-                Outcome::Unknown | Outcome::Refused(Refusal::Unavailable) => self.pause(50..400).await,
+            match self.caller.create(node, create.clone()).await {
+                Outcome::Unknown | Outcome::Refused(Refusal::Unavailable) => self.sleep(50..400).await,
                 Outcome::Pending | Outcome::Ok(_) | Outcome::Refused(_) => break,
             }
         }
-        self.asker.ledger.book().creating.remove(&create.chat);
+        self.caller.ledger.state().creating.remove(&create.chat);
     }
 
     /// Runs random operations until it is stopped.
-    pub(crate) async fn live(mut self) {
+    pub(crate) async fn run(mut self) {
         while !self.stop.load(Ordering::Relaxed) {
-            self.pause(0..120).await;
+            self.sleep(0..120).await;
             let Some(chat) = self.chat() else {
-                self.pause(100..200).await;
+                self.sleep(100..200).await;
                 continue;
             };
             match self.random.random_range(0..100) {
-                0..44 => self.talk(&chat).await,
+                0..44 => self.append(&chat).await,
                 44..50 => self.change(&chat).await,
                 50..74 => self.read(&chat).await,
                 74..86 => self.tail(&chat).await,
                 86..87 => drop(self.close(&chat).await),
                 87..91 => self.open_another().await,
                 91..95 => self.erase(&chat).await,
-                _ => self.look().await,
+                _ => self.get_erasure().await,
             }
         }
     }
 
     /// Picks a conversation.
-    pub(crate) fn chat(&mut self) -> Option<Known> {
-        let book = self.asker.ledger.book();
+    pub(crate) fn chat(&mut self) -> Option<KnownChat> {
+        let book = self.caller.ledger.state();
         // Prefer newer conversations, because the older ones end up erased or closed.
         let count = book.chats.len();
         let at = self.random.random_range(0..count.max(1));
@@ -135,8 +135,8 @@ impl Habit {
     }
 
     /// Appends a message, retrying with the same request id while the outcome is unknown.
-    async fn talk(&mut self, chat: &Known) {
-        let (request, text) = self.asker.ledger.book().new_request();
+    async fn append(&mut self, chat: &KnownChat) {
+        let (request, text) = self.caller.ledger.state().new_request();
         let about = match self.random.random_range(0..8) {
             0 => vec![self.person()],
             _ => Vec::new(),
@@ -152,60 +152,62 @@ impl Habit {
         let mut unknown = false;
         for attempt in 0..ATTEMPTS_MAX {
             let node = self.node();
-            match self.asker.append(node, chat, append.clone(), None).await {
+            match self.caller.append(node, chat, append.clone(), None).await {
                 Outcome::Unknown => unknown = true,
                 Outcome::Refused(Refusal::Unavailable) if unknown || attempt < 3 => {}
-                Outcome::Ok(_) => return self.repeat(chat, append).await,
+                Outcome::Ok(_) => return self.maybe_resend(chat, append).await,
                 Outcome::Pending | Outcome::Refused(_) => return,
             }
             if self.stop.load(Ordering::Relaxed) || self.random.random_range(0..8) == 0 {
                 return;
             }
-            self.asker.net.count(Event::SentAgain);
-            self.pause(10..200).await;
+            self.caller.net.count(Event::Retried);
+            self.sleep(10..200).await;
         }
     }
 
     /// Occasionally resends a stored message, or sends a different one with its request id.
-    async fn repeat(&mut self, chat: &Known, mut append: Append) {
+    async fn maybe_resend(&mut self, chat: &KnownChat, mut append: Append) {
         match self.random.random_range(0..20) {
             0 => {}
-            1 => append.text = self.asker.ledger.book().new_request().1,
+            1 => append.text = self.caller.ledger.state().new_request().1,
             _ => return,
         }
         let node = self.node();
-        self.asker.net.count(Event::SentAgain);
-        let _told = self.asker.append(node, chat, append, None).await;
+        self.caller.net.count(Event::Retried);
+        let _recorded = self.caller.append(node, chat, append, None).await;
     }
 
     /// Edits or redacts the last message, retrying while the outcome is unknown.
-    async fn change(&mut self, chat: &Known) {
-        let Some((seq, said)) = &chat.said else { return };
+    async fn change(&mut self, chat: &KnownChat) {
+        let Some((seq, original)) = &chat.last_message else {
+            return;
+        };
         let edit = (self.random.random_range(0..6) > 0).then(|| {
-            let (request, text) = self.asker.ledger.book().new_request();
+            let (request, text) = self.caller.ledger.state().new_request();
             Edit {
                 chat: chat.create.chat,
                 seq: *seq,
-                author: said.author,
-                about: said.about.clone(),
+                author: original.author,
+                about: original.about.clone(),
                 request,
                 text,
             }
         });
         for _ in 0..ATTEMPTS_MAX {
             let node = self.node();
-            let told = match &edit {
-                Some(edit) => self.asker.edit(node, chat, edit.clone()).await,
-                None => self.asker.redact(node, chat, *seq).await,
+            let outcome = match &edit {
+                Some(edit) => self.caller.edit(node, chat, edit.clone()).await,
+                None => self.caller.redact(node, chat, *seq).await,
             };
-            if told != Outcome::Unknown || self.stop.load(Ordering::Relaxed) {
+            if outcome != Outcome::Unknown || self.stop.load(Ordering::Relaxed) {
                 return;
             }
-            self.pause(10..200).await;
+            self.sleep(10..200).await;
         }
     }
 
-    async fn read(&mut self, chat: &Known) {
+    async fn read(&mut self, chat: &KnownChat) {
         let (start, backward) = match (self.random.random_range(0..6), &chat.page) {
             (0 | 1, _) => (PageStart::End, true),
             (2, Some((token, _))) => (PageStart::Token(token.clone()), false),
@@ -213,34 +215,34 @@ impl Habit {
             _ => (PageStart::End, false),
         };
         let node = self.node();
-        let _told = self.asker.read(node, chat, start, backward).await;
+        let _recorded = self.caller.read(node, chat, start, backward).await;
     }
 
-    async fn tail(&mut self, chat: &Known) {
+    async fn tail(&mut self, chat: &KnownChat) {
         let start = match (self.random.random_range(0..4), &chat.position) {
             (0, _) => TailStart::Now,
             (1, _) => TailStart::After(0),
-            (_, Some((_, seq, given))) => TailStart::Position {
+            (_, Some((_, seq, issued))) => TailStart::Position {
                 seq: *seq,
-                given: *given,
+                issued: *issued,
             },
             (_, None) => TailStart::Now,
         };
-        let (events, patience) = (
+        let (events, limit) = (
             self.random.random_range(1..20),
             self.random.random_range(200..4_000),
         );
-        let (asker, chat, node) = (self.asker.clone(), chat.clone(), self.node());
+        let (caller, chat, node) = (self.caller.clone(), chat.clone(), self.node());
         // The tail runs while the client continues with other operations.
         tokio::spawn(async move {
-            let patience = Duration::from_millis(patience);
-            asker.tail(node, &chat, start, events, patience).await;
+            let limit = Duration::from_millis(limit);
+            caller.tail(node, &chat, start, events, limit).await;
         });
     }
 
-    async fn close(&mut self, chat: &Known) -> Outcome {
+    async fn close(&mut self, chat: &KnownChat) -> Outcome {
         let node = self.node();
-        self.asker.close(node, chat).await
+        self.caller.close(node, chat).await
     }
 
     async fn open_another(&mut self) {
@@ -250,9 +252,9 @@ impl Habit {
             _ => Profile::Support(self.person()),
         };
         let is_free = {
-            let book = self.asker.ledger.book();
-            let gone = |target| book.erased.contains_key(&target);
-            !gone(Target::Tenant(tenant))
+            let book = self.caller.ledger.state();
+            let is_erased = |target| book.erased.contains_key(&target);
+            !is_erased(Target::Tenant(tenant))
         };
         if is_free {
             self.create(tenant, profile).await;
@@ -261,7 +263,7 @@ impl Habit {
 
     /// Requests an erasure, retrying until it is accepted. It never erases anything that a conversation being
     /// created needs.
-    async fn erase(&mut self, chat: &Known) {
+    async fn erase(&mut self, chat: &KnownChat) {
         let tenant = chat.create.tenant;
         let target = match self.random.random_range(0..30) {
             0 => Target::Tenant(tenant),
@@ -269,7 +271,7 @@ impl Habit {
             _ => Target::Person(tenant, self.person()),
         };
         let request = {
-            let mut book = self.asker.ledger.book();
+            let mut book = self.caller.ledger.state();
             if book.creating.values().any(|create| create.tenant == tenant) {
                 return;
             }
@@ -292,16 +294,16 @@ impl Habit {
         for person in people {
             for _ in 0..ATTEMPTS_MAX {
                 let node = self.node();
-                let asked = self
-                    .asker
+                let requested = self
+                    .caller
                     .erase(node, (tenant, erase), id, person, (urgent, hold_s));
-                match asked.await {
+                match requested.await {
                     // Some clients retry even though the erasure was cancelled.
-                    Outcome::Unknown | Outcome::Refused(Refusal::Unavailable | Refusal::TakenBack) => {
-                        self.pause(50..400).await;
+                    Outcome::Unknown | Outcome::Refused(Refusal::Unavailable | Refusal::Cancelled) => {
+                        self.sleep(50..400).await;
                     }
                     Outcome::Ok(Reply::Erasure(erasure)) if erasure.step == Step::Fenced => {
-                        return self.think_better_of(erasure.id, hold_s);
+                        return self.maybe_cancel(erasure.id, hold_s);
                     }
                     Outcome::Pending | Outcome::Ok(_) | Outcome::Refused(_) => break,
                 }
@@ -313,55 +315,57 @@ impl Habit {
     }
 
     /// Tries to cancel some erasures after a delay, in the background.
-    fn think_better_of(&mut self, erasure: ErasureNo, hold_s: u32) {
+    fn maybe_cancel(&mut self, erasure: ErasureNo, hold_s: u32) {
         if self.random.random_range(0..3) > 0 {
             return;
         }
-        let mut again = Self {
-            asker: self.asker.clone(),
+        let mut canceller = Self {
+            caller: self.caller.clone(),
             random: SmallRng::from_rng(&mut self.random),
             nodes: self.nodes.clone(),
             stop: Arc::clone(&self.stop),
         };
         tokio::spawn(async move {
-            again.pause(0..u64::from(hold_s + 1) * 1_000).await;
+            canceller.sleep(0..u64::from(hold_s + 1) * 1_000).await;
             for _ in 0..ATTEMPTS_MAX {
-                let node = again.node();
-                match again.asker.take_back(node, erasure).await {
-                    Outcome::Unknown | Outcome::Refused(Refusal::Unavailable) => again.pause(50..400).await,
+                let node = canceller.node();
+                match canceller.caller.cancel(node, erasure).await {
+                    Outcome::Unknown | Outcome::Refused(Refusal::Unavailable) => {
+                        canceller.sleep(50..400).await
+                    }
                     Outcome::Pending | Outcome::Ok(_) | Outcome::Refused(_) => return,
                 }
-                if again.stop.load(Ordering::Relaxed) {
+                if canceller.stop.load(Ordering::Relaxed) {
                     return;
                 }
             }
         });
     }
 
-    async fn look(&mut self) {
-        let known = self.asker.ledger.book().erasures();
+    async fn get_erasure(&mut self) {
+        let known = self.caller.ledger.state().erasures();
         if known.is_empty() {
             return;
         }
         let number = known[self.random.random_range(0..known.len())];
         let node = self.node();
-        let _told = self.asker.look(node, number).await;
+        let _recorded = self.caller.get_erasure(node, number).await;
     }
 }
 
 /// After all faults are healed, reads every known conversation and file on every node.
-pub(crate) async fn look_around(asker: Asker, nodes: Vec<Node>) {
-    let (chats, files): (Vec<Known>, Vec<File>) = {
-        let book = asker.ledger.book();
-        let chats = book.chats.values().chain(book.brief.values());
+pub(crate) async fn read_everything(caller: Caller, nodes: Vec<Node>) {
+    let (chats, files): (Vec<KnownChat>, Vec<File>) = {
+        let book = caller.ledger.state();
+        let chats = book.chats.values().chain(book.expiring.values());
         (chats.cloned().collect(), book.files.clone())
     };
     for node in nodes {
         for chat in &chats {
-            let _written_down = asker.read(node, chat, PageStart::End, false).await;
+            let _recorded = caller.read(node, chat, PageStart::End, false).await;
         }
         for file in &files {
-            let _written_down = asker.download(node, file).await;
+            let _recorded = caller.download(node, file).await;
         }
     }
 }

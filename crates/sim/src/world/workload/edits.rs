@@ -3,19 +3,19 @@
 use eunoe_core::data::RedactionReason;
 use eunoe_node::chat::{ConversationName, EditInput, MessageRef};
 
-use super::ledger::Known;
+use super::ledger::KnownChat;
 use super::names;
-use super::request::Asker;
+use super::request::Caller;
 use crate::history::{Edit, Edited, Node, Operation, Outcome, Reply, Seq};
 use crate::world::calls::boxed;
 use crate::world::coverage::Event;
 
-impl Asker {
+impl Caller {
     /// Replaces a message's content.
-    pub(crate) async fn edit(&self, node: Node, chat: &Known, edit: Edit) -> Outcome {
+    pub(crate) async fn edit(&self, node: Node, chat: &KnownChat, edit: Edit) -> Outcome {
         let call = self
             .ledger
-            .begin(self.client, node, Operation::Edit(edit.clone()));
+            .start(self.client, node, Operation::Edit(edit.clone()));
         let input = EditInput {
             request_id: Some(names::request(edit.request)),
             author: names::person(edit.author),
@@ -23,12 +23,12 @@ impl Asker {
         };
         let (tenant, name) = (names::tenant(chat.create.tenant), ConversationName::Id(chat.id));
         let message = MessageRef::Seq(eunoe_types::Seq(edit.seq));
-        let answer = self
-            .ask(node, move |edge| {
+        let result = self
+            .call_edge(node, move |edge| {
                 boxed(async move { edge.edit(&tenant, &name, &message, names::PURPOSE, &input).await })
             })
             .await;
-        let outcome = match &answer {
+        let outcome = match &result {
             Ok(Some(Ok(edited))) => {
                 self.net.count(Event::Edited);
                 Outcome::Ok(Reply::Edited(Edited {
@@ -43,14 +43,14 @@ impl Asker {
     }
 
     /// Removes a message's content.
-    pub(crate) async fn redact(&self, node: Node, chat: &Known, seq: Seq) -> Outcome {
+    pub(crate) async fn redact(&self, node: Node, chat: &KnownChat, seq: Seq) -> Outcome {
         let call = self
             .ledger
-            .begin(self.client, node, Operation::Redact(chat.create.chat, seq));
+            .start(self.client, node, Operation::Redact(chat.create.chat, seq));
         let (tenant, name) = (names::tenant(chat.create.tenant), ConversationName::Id(chat.id));
         let message = MessageRef::Seq(eunoe_types::Seq(seq));
-        let answer = self
-            .ask(node, move |edge| {
+        let result = self
+            .call_edge(node, move |edge| {
                 boxed(async move {
                     let reason = RedactionReason::Withdrawn;
                     edge.redact(&tenant, &name, &message, names::PURPOSE, reason)
@@ -58,7 +58,7 @@ impl Asker {
                 })
             })
             .await;
-        let outcome = match &answer {
+        let outcome = match &result {
             Ok(Some(Ok(_))) => {
                 self.net.count(Event::Redacted);
                 Outcome::Ok(Reply::Redacted)

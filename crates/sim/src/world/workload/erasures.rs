@@ -6,12 +6,12 @@ use eunoe_node::erasure::request::{ErasureRequest, ErasureTarget, ErasureView, E
 use eunoe_types::{ConversationId, ErasureId};
 
 use super::names;
-use super::request::Asker;
+use super::request::Caller;
 use crate::history::{Erase, ErasureNo, Node, Operation, Outcome, Refusal, Reply, Step, Target, Tenant};
 use crate::world::calls::boxed;
 use crate::world::coverage::Event;
 
-impl Asker {
+impl Caller {
     /// Requests an erasure as `person`.
     pub(crate) async fn erase(
         &self,
@@ -21,7 +21,7 @@ impl Asker {
         person: &str,
         (urgent, hold_s): (bool, u32),
     ) -> Outcome {
-        let call = self.ledger.begin(self.client, node, Operation::Erase(erase));
+        let call = self.ledger.start(self.client, node, Operation::Erase(erase));
         let target = match (erase.target, chat) {
             (Target::Person(_, person), _) => ErasureTarget::Subject(names::reference(person)),
             (Target::Chat(_), Some(id)) => ErasureTarget::Conversation(ConversationName::Id(id)),
@@ -34,44 +34,44 @@ impl Asker {
             reason: 1,
             urgent,
             hold_s,
-            may_begin: true,
+            may_start: true,
             own_ids: false,
-            person: names::official(person),
+            person: names::requester(person),
         };
         let name = names::tenant(tenant);
-        let answer = self
-            .ask(node, move |edge| {
+        let result = self
+            .call_edge(node, move |edge| {
                 boxed(async move { edge.erase(&name, request).await })
             })
             .await;
-        let outcome = match &answer {
+        let outcome = match &result {
             Ok(Some(Ok(requested))) => self.erasure(tenant, &requested.view),
             other => self.outcome(other),
         };
-        if let Outcome::Ok(Reply::Erasure(shown)) = &outcome {
-            self.ledger.book().erased.insert(erase.target, shown.id);
+        if let Outcome::Ok(Reply::Erasure(recorded)) = &outcome {
+            self.ledger.state().erased.insert(erase.target, recorded.id);
         }
         self.ledger.end(call, outcome.clone());
         outcome
     }
 
     /// Cancels an erasure.
-    pub(crate) async fn take_back(&self, node: Node, number: ErasureNo) -> Outcome {
-        let (tenant, id) = self.ledger.book().erasure(number);
-        let call = self.ledger.begin(self.client, node, Operation::TakeBack(number));
+    pub(crate) async fn cancel(&self, node: Node, number: ErasureNo) -> Outcome {
+        let (tenant, id) = self.ledger.state().erasure(number);
+        let call = self.ledger.start(self.client, node, Operation::Cancel(number));
         let (name, by) = (
             names::tenant(tenant),
             ErasureCanceller {
                 is_dpo: true,
-                person: names::official("dpo"),
+                person: names::requester("dpo"),
             },
         );
-        let answer = self
-            .ask(node, move |edge| {
+        let result = self
+            .call_edge(node, move |edge| {
                 boxed(async move { edge.cancel_erasure(&name, &id, &by).await })
             })
             .await;
-        let outcome = match &answer {
+        let outcome = match &result {
             Ok(Some(Ok(view))) => self.erasure(tenant, view),
             other => self.outcome(other),
         };
@@ -83,15 +83,17 @@ impl Asker {
     }
 
     /// Fetches an erasure's state.
-    pub(crate) async fn look(&self, node: Node, number: ErasureNo) -> Outcome {
-        let (tenant, id): (Tenant, ErasureId) = self.ledger.book().erasure(number);
-        let call = self.ledger.begin(self.client, node, Operation::Look(number));
-        let answer = self
-            .ask(node, move |edge| {
+    pub(crate) async fn get_erasure(&self, node: Node, number: ErasureNo) -> Outcome {
+        let (tenant, id): (Tenant, ErasureId) = self.ledger.state().erasure(number);
+        let call = self
+            .ledger
+            .start(self.client, node, Operation::GetErasure(number));
+        let result = self
+            .call_edge(node, move |edge| {
                 boxed(async move { edge.erasure(None, &id, &ErasureViewer::AnyTenant).await })
             })
             .await;
-        let outcome = match &answer {
+        let outcome = match &result {
             Ok(Some(Ok(view))) => self.erasure(tenant, view),
             other => self.outcome(other),
         };
@@ -100,15 +102,15 @@ impl Asker {
     }
 
     fn erasure(&self, tenant: Tenant, view: &ErasureView) -> Outcome {
-        let shown = self.ledger.book().shown(tenant, view);
-        match shown.step {
-            Step::TakenBack => self.net.count(Event::TakenBack),
-            Step::Returning | Step::Requested => {}
+        let recorded = self.ledger.state().convert_erasure(tenant, view);
+        match recorded.step {
+            Step::Cancelled => self.net.count(Event::Cancelled),
+            Step::Cancelling | Step::Requested => {}
             Step::Fenced => self.net.count(Event::Fenced),
             Step::Rekeyed => self.net.count(Event::Rekeyed),
-            Step::DestroyedByMost => {}
+            Step::DestroyedByThreshold => {}
             Step::Destroyed => self.net.count(Event::Destroyed),
         }
-        Outcome::Ok(Reply::Erasure(shown))
+        Outcome::Ok(Reply::Erasure(recorded))
     }
 }

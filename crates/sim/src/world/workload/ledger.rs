@@ -20,7 +20,7 @@ pub(crate) const TICK: u64 = 1_000;
 
 /// A conversation that exists.
 #[derive(Clone, Debug)]
-pub(crate) struct Known {
+pub(crate) struct KnownChat {
     /// The request that created it.
     pub(crate) create: Create,
     /// Its id.
@@ -30,14 +30,14 @@ pub(crate) struct Known {
     /// A resume token, the message before it, and when it was issued.
     pub(crate) position: Option<(String, Seq, Tick)>,
     /// The most recently acknowledged message.
-    pub(crate) said: Option<(Seq, Append)>,
+    pub(crate) last_message: Option<(Seq, Append)>,
 }
 
 /// A file attached to a message.
 #[derive(Clone, Debug)]
 pub(crate) struct File {
     /// The conversation.
-    pub(crate) chat: Known,
+    pub(crate) chat: KnownChat,
     /// The server's id for the file.
     pub(crate) id: AttachmentId,
     /// The message.
@@ -46,13 +46,13 @@ pub(crate) struct File {
 
 /// The state that clients share.
 #[derive(Default)]
-pub(crate) struct Book {
+pub(crate) struct ClientState {
     /// What they observed.
     pub(crate) history: History,
     /// Conversations that were created.
-    pub(crate) chats: BTreeMap<Chat, Known>,
+    pub(crate) chats: BTreeMap<Chat, KnownChat>,
     /// Conversations that expire. Only their creator writes to them.
-    pub(crate) brief: BTreeMap<Chat, Known>,
+    pub(crate) expiring: BTreeMap<Chat, KnownChat>,
     /// The files of acknowledged messages.
     pub(crate) files: Vec<File>,
     /// Conversations that are being created. Clients do not erase anything that they need in the meantime.
@@ -64,7 +64,7 @@ pub(crate) struct Book {
     requests: u32,
 }
 
-impl Book {
+impl ClientState {
     /// An unused conversation number.
     pub(crate) fn new_chat(&mut self) -> Chat {
         self.chats_named += 1;
@@ -72,9 +72,9 @@ impl Book {
     }
 
     /// Records a created conversation.
-    pub(crate) fn created(&mut self, known: Known) {
-        let chats = match known.create.tenant == names::BRIEF {
-            true => &mut self.brief,
+    pub(crate) fn created(&mut self, known: KnownChat) {
+        let chats = match known.create.tenant == names::EXPIRING_TENANT {
+            true => &mut self.expiring,
             false => &mut self.chats,
         };
         chats.insert(known.create.chat, known);
@@ -115,11 +115,11 @@ impl Book {
     }
 
     /// Converts the server's view of an erasure for the history.
-    pub(crate) fn shown(&mut self, tenant: Tenant, view: &ErasureView) -> Erasure {
+    pub(crate) fn convert_erasure(&mut self, tenant: Tenant, view: &ErasureView) -> Erasure {
         let row = &view.row;
         let (step, rekeyed, destroyed) = match row.state {
-            ErasureState::Cancelled { .. } => (Step::TakenBack, None, None),
-            ErasureState::Cancelling { .. } => (Step::Returning, None, None),
+            ErasureState::Cancelled { .. } => (Step::Cancelled, None, None),
+            ErasureState::Cancelling { .. } => (Step::Cancelling, None, None),
             ErasureState::Requested => (Step::Requested, None, None),
             ErasureState::Fenced => (Step::Fenced, None, None),
             ErasureState::Rekeyed { time, .. } => (Step::Rekeyed, Some(time.0), None),
@@ -127,7 +127,7 @@ impl Book {
                 rekeyed, time, full, ..
             } => {
                 let step = match full {
-                    None => Step::DestroyedByMost,
+                    None => Step::DestroyedByThreshold,
                     Some(_) => Step::Destroyed,
                 };
                 (step, Some(rekeyed.0), Some(time.0))
@@ -148,7 +148,7 @@ impl Book {
 #[derive(Clone)]
 pub(crate) struct Ledger {
     net: Net,
-    book: Arc<Mutex<Book>>,
+    state: Arc<Mutex<ClientState>>,
 }
 
 impl Ledger {
@@ -156,13 +156,13 @@ impl Ledger {
     pub(crate) fn new(net: Net) -> Self {
         Self {
             net,
-            book: Arc::default(),
+            state: Arc::default(),
         }
     }
 
     /// Locks the shared state.
-    pub(crate) fn book(&self) -> MutexGuard<'_, Book> {
-        self.book.lock().unwrap_or_else(PoisonError::into_inner)
+    pub(crate) fn state(&self) -> MutexGuard<'_, ClientState> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// The current tick.
@@ -171,26 +171,26 @@ impl Ledger {
     }
 
     /// Records that a call was sent.
-    pub(crate) fn begin(&self, client: Client, node: Node, operation: Operation) -> CallId {
+    pub(crate) fn start(&self, client: Client, node: Node, operation: Operation) -> CallId {
         let now = self.now();
-        self.book().history.begin(now, client, node, operation)
+        self.state().history.start(now, client, node, operation)
     }
 
     /// Records a call's outcome.
     pub(crate) fn end(&self, call: CallId, outcome: Outcome) {
         let now = self.now();
-        self.book().history.end(call, now, outcome);
+        self.state().history.end(call, now, outcome);
     }
 
     /// Records an event of a tail.
     pub(crate) fn tail_event(&self, call: CallId, event: TailEvent) {
         let now = self.now();
-        self.book().history.tail_event(call, now, event);
+        self.state().history.tail_event(call, now, event);
     }
 
     /// Records the end of a tail.
     pub(crate) fn tail_end(&self, call: CallId, end: TailEnd) {
         let now = self.now();
-        self.book().history.tail_end(call, now, end);
+        self.state().history.tail_end(call, now, end);
     }
 }

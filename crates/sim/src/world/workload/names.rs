@@ -1,25 +1,25 @@
 //! Converts between the numbers in a history and the names that the servers use.
 
 use eunoe_core::control::DEFAULT_CLASS;
-use eunoe_core::data::{ParticipantKind, Profile as Owner, Standing};
+use eunoe_core::data::{ParticipantKind, Profile as Owner, RevisionState};
 use eunoe_node::chat::{
-    MessageView, NewConversation, Opened, PartContent, PartInput, ParticipantView, Person as Named,
+    MaybeErased, MessageView, NewConversation, PartContent, PartInput, ParticipantView, Person as Named,
 };
-use eunoe_node::identity::requester::Asker;
+use eunoe_node::identity::requester::RequesterIdentity;
 use eunoe_types::{AttachmentId, TenantId, limits};
 use rand::rngs::SmallRng;
 use rand::{Rng as _, SeedableRng as _};
 
-use crate::history::{Create, Person, Profile, Request, Row, Shown, Tenant, Text};
+use crate::history::{Content, Create, Person, Profile, Request, Row, Tenant, Text};
 
 /// The purpose for all writes and reads.
 pub(super) const PURPOSE: &str = "support";
 /// The tenant whose conversations expire some days after their messages, or after they are closed.
-pub(super) const BRIEF: Tenant = Tenant(100);
+pub(super) const EXPIRING_TENANT: Tenant = Tenant(100);
 /// The retention class of its SUPPORT conversations, whose messages expire by day.
-pub(super) const OF_DAYS: &str = "days";
+pub(super) const CLASS_BY_DAY: &str = "days";
 /// The retention class of its peer conversations, which expire after they are closed.
-pub(super) const OF_CLOSED: &str = "closed";
+pub(super) const CLASS_AFTER_CLOSE: &str = "closed";
 
 /// The base size of a file. One file in four is enlarged so that it does not fit in one chunk.
 const FILE_BYTES: usize = 2_000;
@@ -43,8 +43,8 @@ pub(super) fn person(person: Person) -> Named {
 }
 
 /// A person who requests and cancels erasures.
-pub(super) fn official(name: &str) -> Asker {
-    Asker {
+pub(super) fn requester(name: &str) -> RequesterIdentity {
+    RequesterIdentity {
         name: name.to_owned(),
         by_token: false,
     }
@@ -90,10 +90,10 @@ pub(super) fn attached(id: AttachmentId, about: &[Person]) -> PartInput {
 }
 
 fn retention_class(create: &Create) -> &'static str {
-    match (create.tenant == BRIEF, create.profile) {
+    match (create.tenant == EXPIRING_TENANT, create.profile) {
         (false, _) => DEFAULT_CLASS,
-        (true, Profile::Support(_)) => OF_DAYS,
-        (true, Profile::Peer) => OF_CLOSED,
+        (true, Profile::Support(_)) => CLASS_BY_DAY,
+        (true, Profile::Peer) => CLASS_AFTER_CLOSE,
     }
 }
 
@@ -116,29 +116,29 @@ pub(super) fn conversation(create: &Create) -> NewConversation {
 
 fn author(author: &ParticipantView) -> Option<Person> {
     match &author.subject {
-        Opened::Ok(subject) => Some(Person(number(subject, "person-"))),
-        Opened::Erased => None,
+        MaybeErased::Ok(subject) => Some(Person(number(subject, "person-"))),
+        MaybeErased::Erased => None,
     }
 }
 
 /// Converts the server's view of a message for the history.
 pub(super) fn row(message: &MessageView) -> Row {
     let content = message.parts.first().map(|part| part.content.clone());
-    let shown = match (message.standing, content) {
-        (Standing::Redacted { .. }, None) => Shown::Redacted,
-        (Standing::Original, Some(Opened::Ok(PartContent::Text(text)))) => {
-            Shown::Text(Text(number(&text, "text-")))
+    let shown = match (message.revision_state, content) {
+        (RevisionState::Redacted { .. }, None) => Content::Redacted,
+        (RevisionState::Original, Some(MaybeErased::Ok(PartContent::Text(text)))) => {
+            Content::Text(Text(number(&text, "text-")))
         }
-        (Standing::Edited { number: edit, .. }, Some(Opened::Ok(PartContent::Text(text)))) => {
-            Shown::Edited(edit, Text(number(&text, "text-")))
+        (RevisionState::Edited { number: edit, .. }, Some(MaybeErased::Ok(PartContent::Text(text)))) => {
+            Content::Edited(edit, Text(number(&text, "text-")))
         }
-        (_, Some(Opened::Ok(_))) => panic!("a server returns what it was sent"),
-        (_, Some(Opened::Erased) | None) => Shown::Erased,
+        (_, Some(MaybeErased::Ok(_))) => panic!("a server returns what it was sent"),
+        (_, Some(MaybeErased::Erased) | None) => Content::Erased,
     };
     Row {
         seq: message.seq.0,
         time: message.time.0,
         author: author(&message.author),
-        shown,
+        content: shown,
     }
 }

@@ -12,10 +12,10 @@ use eunoe_types::AttachmentId;
 use futures::future::BoxFuture;
 use futures::stream::{BoxStream, StreamExt as _};
 
-use super::ledger::{Known, Ledger};
+use super::ledger::{KnownChat, Ledger};
 use super::names;
 use crate::history::{
-    Append, Appended, CallId, Chat, Client, Create, Node, Operation, Outcome, Page, Refusal, Reply, Shown,
+    Append, Appended, CallId, Chat, Client, Content, Create, Node, Operation, Outcome, Page, Refusal, Reply,
     TailEnd, TailEvent, TailStart,
 };
 use crate::world::calls::{boxed, call, open, ready};
@@ -29,7 +29,7 @@ const PAGE: usize = 20;
 
 /// Makes and records the calls of one client.
 #[derive(Clone)]
-pub(crate) struct Asker {
+pub(crate) struct Caller {
     /// The client's number.
     pub(crate) client: Client,
     /// The network.
@@ -39,7 +39,7 @@ pub(crate) struct Asker {
 }
 
 /// Maps an API error to an outcome in the history.
-pub(super) fn failed(error: &ApiError) -> Outcome {
+pub(super) fn error_outcome(error: &ApiError) -> Outcome {
     if error.outcome == eunoe_types::Outcome::Unknown {
         return Outcome::Unknown;
     }
@@ -54,25 +54,25 @@ pub(super) fn failed(error: &ApiError) -> Outcome {
         "MESSAGE_REDACTED" => Refusal::Redacted,
         "REQUEST_ID_REUSED" => Refusal::RequestReused,
         "TOO_LATE" => Refusal::TooLate,
-        "CANCELLED" => Refusal::TakenBack,
+        "CANCELLED" => Refusal::Cancelled,
         _ => Refusal::Unavailable,
     })
 }
 
-impl Asker {
-    pub(crate) fn way(node: Node) -> (Host, Host) {
+impl Caller {
+    pub(crate) fn route(node: Node) -> (Host, Host) {
         (CLIENTS, Host(u64::from(node.0)))
     }
 
     /// Maps a failed call to an outcome in the history.
-    pub(crate) fn outcome<T>(&self, answer: &Result<Option<ApiResult<T>>, TransportError>) -> Outcome {
-        match answer {
+    pub(crate) fn outcome<T>(&self, result: &Result<Option<ApiResult<T>>, TransportError>) -> Outcome {
+        match result {
             Ok(Some(Ok(_))) => unreachable!("the caller handles successful replies"),
             Ok(Some(Err(error))) => {
                 if error.reason == "NODE_SEALED" {
                     self.net.count(Event::WithoutKeys);
                 }
-                failed(error)
+                error_outcome(error)
             }
             // No node is serving there, so the call was never accepted.
             Ok(None)
@@ -84,7 +84,11 @@ impl Asker {
     }
 
     /// Calls a node's edge. Returns `None` if the node is not serving.
-    pub(crate) async fn ask<T, F>(&self, node: Node, serve: F) -> Result<Option<ApiResult<T>>, TransportError>
+    pub(crate) async fn call_edge<T, F>(
+        &self,
+        node: Node,
+        serve: F,
+    ) -> Result<Option<ApiResult<T>>, TransportError>
     where
         T: Send + 'static,
         F: FnOnce(Edge) -> BoxFuture<'static, ApiResult<T>> + Send + 'static,
@@ -96,30 +100,30 @@ impl Asker {
             }
             None => ready(None),
         };
-        call(&self.net, Self::way(node), TIMEOUT, serve).await
+        call(&self.net, Self::route(node), TIMEOUT, serve).await
     }
 
     /// Creates a conversation.
     pub(crate) async fn create(&self, node: Node, create: Create) -> Outcome {
         let call = self
             .ledger
-            .begin(self.client, node, Operation::Create(create.clone()));
+            .start(self.client, node, Operation::Create(create.clone()));
         let (tenant, new) = (names::tenant(create.tenant), names::conversation(&create));
-        let answer = self
-            .ask(node, move |edge| {
+        let result = self
+            .call_edge(node, move |edge| {
                 boxed(async move { edge.create_conversation(&tenant, new).await })
             })
             .await;
-        let outcome = match &answer {
+        let outcome = match &result {
             Ok(Some(Ok((view, _)))) => {
-                let known = Known {
+                let known = KnownChat {
                     id: view.id,
                     create,
                     page: None,
                     position: None,
-                    said: None,
+                    last_message: None,
                 };
-                self.ledger.book().created(known);
+                self.ledger.state().created(known);
                 Outcome::Ok(Reply::Created)
             }
             other => self.outcome(other),
@@ -129,17 +133,17 @@ impl Asker {
     }
 
     /// Closes a conversation.
-    pub(crate) async fn close(&self, node: Node, chat: &Known) -> Outcome {
+    pub(crate) async fn close(&self, node: Node, chat: &KnownChat) -> Outcome {
         let call = self
             .ledger
-            .begin(self.client, node, Operation::Close(chat.create.chat));
+            .start(self.client, node, Operation::Close(chat.create.chat));
         let (tenant, name) = (names::tenant(chat.create.tenant), ConversationName::Id(chat.id));
-        let answer = self
-            .ask(node, move |edge| {
+        let result = self
+            .call_edge(node, move |edge| {
                 boxed(async move { edge.close_conversation(&tenant, &name, names::PURPOSE).await })
             })
             .await;
-        let outcome = match &answer {
+        let outcome = match &result {
             Ok(Some(Ok(_))) => Outcome::Ok(Reply::Closed),
             other => self.outcome(other),
         };
@@ -151,13 +155,13 @@ impl Asker {
     pub(crate) async fn append(
         &self,
         node: Node,
-        chat: &Known,
+        chat: &KnownChat,
         append: Append,
         file: Option<AttachmentId>,
     ) -> Outcome {
         let call = self
             .ledger
-            .begin(self.client, node, Operation::Append(append.clone()));
+            .start(self.client, node, Operation::Append(append.clone()));
         let message = MessageInput {
             conversation: chat.id,
             request_id: Some(names::request(append.request)),
@@ -168,12 +172,12 @@ impl Asker {
             purpose: names::PURPOSE.into(),
         };
         let tenant = names::tenant(chat.create.tenant);
-        let answer = self
-            .ask(node, move |edge| {
+        let result = self
+            .call_edge(node, move |edge| {
                 boxed(async move { edge.append(&tenant, message).await })
             })
             .await;
-        let outcome = match &answer {
+        let outcome = match &result {
             Ok(Some(Ok(ack))) => Outcome::Ok(Reply::Appended(self.appended(&append, ack))),
             other => self.outcome(other),
         };
@@ -186,9 +190,9 @@ impl Asker {
             self.net.count(Event::Replay);
         }
         let now = self.ledger.now();
-        if let Some(known) = self.ledger.book().chats.get_mut(&append.chat) {
+        if let Some(known) = self.ledger.state().chats.get_mut(&append.chat) {
             known.position = Some((ack.position.encode(), ack.seq.0, now));
-            known.said = Some((ack.seq.0, append.clone()));
+            known.last_message = Some((ack.seq.0, append.clone()));
         }
         Appended {
             seq: ack.seq.0,
@@ -199,7 +203,13 @@ impl Asker {
     }
 
     /// Reads a page.
-    pub(crate) async fn read(&self, node: Node, chat: &Known, start: PageStart, backward: bool) -> Outcome {
+    pub(crate) async fn read(
+        &self,
+        node: Node,
+        chat: &KnownChat,
+        start: PageStart,
+        backward: bool,
+    ) -> Outcome {
         let from = match &start {
             PageStart::Seq(seq) => seq.0.max(1),
             PageStart::Token(_) => chat.page.as_ref().map_or(1, |(_, from)| *from),
@@ -207,22 +217,22 @@ impl Asker {
         };
         let call = self
             .ledger
-            .begin(self.client, node, Operation::Read(chat.create.chat));
+            .start(self.client, node, Operation::Read(chat.create.chat));
         let (tenant, name) = (names::tenant(chat.create.tenant), ConversationName::Id(chat.id));
         let request = PageRequest {
             backward,
             start,
             size: PAGE,
         };
-        let answer = self
-            .ask(node, move |edge| {
+        let result = self
+            .call_edge(node, move |edge| {
                 boxed(async move {
                     edge.messages(&tenant, &Reader::Tenant, &name, names::PURPOSE, request)
                         .await
                 })
             })
             .await;
-        let outcome = match &answer {
+        let outcome = match &result {
             Ok(Some(Ok(page))) => Outcome::Ok(Reply::Page(self.page(chat.create.chat, page, from, backward))),
             other => self.outcome(other),
         };
@@ -235,12 +245,12 @@ impl Asker {
         if backward {
             rows.reverse();
         }
-        if rows.iter().any(|row| row.shown == Shown::Erased) {
+        if rows.iter().any(|row| row.content == Content::Erased) {
             self.net.count(Event::ErasedShown);
         }
         let last = rows.last().map(|row| row.seq);
         if let (Some(token), Some(last), false) = (&page.next, last, backward)
-            && let Some(known) = self.ledger.book().chats.get_mut(&chat)
+            && let Some(known) = self.ledger.state().chats.get_mut(&chat)
         {
             known.page = Some((token.clone(), last + 1));
         }
@@ -255,16 +265,16 @@ impl Asker {
     pub(crate) async fn tail(
         &self,
         node: Node,
-        chat: &Known,
+        chat: &KnownChat,
         start: TailStart,
         events: usize,
-        patience: Duration,
+        limit: Duration,
     ) {
         let operation = Operation::Tail {
             chat: chat.create.chat,
             start,
         };
-        let call_id = self.ledger.begin(self.client, node, operation);
+        let call_id = self.ledger.start(self.client, node, operation);
         let (tenant, name) = (names::tenant(chat.create.tenant), ConversationName::Id(chat.id));
         let start = match (start, &chat.position) {
             (TailStart::Now, _) => Start::Now,
@@ -279,11 +289,11 @@ impl Asker {
                 let opened = edge
                     .tail(&tenant, &Reader::Tenant, &name, names::PURPOSE, start)
                     .await;
-                opened.map_err(|error| failed(&error))
+                opened.map_err(|error| error_outcome(&error))
             })
         };
         let nothing = futures::stream::pending().boxed();
-        let opened = open(&self.net, Self::way(node), TIMEOUT, nothing, serve).await;
+        let opened = open(&self.net, Self::route(node), TIMEOUT, nothing, serve).await;
         let mut stream = match opened {
             Ok(Ok(stream)) => stream,
             Ok(Err(outcome)) => return self.ledger.end(call_id, outcome),
@@ -298,19 +308,19 @@ impl Asker {
             while left > 0 {
                 match stream.next().await {
                     Some(Ok(Ok((event, position)))) => {
-                        if self.follow(call_id, chat.create.chat, event, position) {
+                        if self.record_event(call_id, chat.create.chat, event, position) {
                             left -= 1;
                         }
                     }
                     Some(Ok(Err(error))) => return self.tail_failed(&error),
                     Some(Err(_)) => return TailEnd::Broken,
-                    None => return TailEnd::Whole,
+                    None => return TailEnd::Completed,
                 }
             }
-            TailEnd::Left
+            TailEnd::Abandoned
         };
-        let end = tokio::time::timeout(patience, following).await;
-        self.ledger.tail_end(call_id, end.unwrap_or(TailEnd::Left));
+        let end = tokio::time::timeout(limit, following).await;
+        self.ledger.tail_end(call_id, end.unwrap_or(TailEnd::Abandoned));
     }
 
     fn tail_failed(&self, error: &ApiError) -> TailEnd {
@@ -322,7 +332,7 @@ impl Asker {
     }
 
     /// Records an event. Returns false for typing notices and heartbeats, which are ignored.
-    fn follow(
+    fn record_event(
         &self,
         call: CallId,
         chat: Chat,
@@ -335,14 +345,14 @@ impl Asker {
             Told::Erased => TailEvent::Erased,
             Told::Closed(_) => TailEvent::Closed,
             Told::Edited(message) | Told::Redacted(message) => {
-                self.net.count(Event::ChangeTold);
+                self.net.count(Event::ChangeReported);
                 TailEvent::Changed(names::row(&message))
             }
             Told::Typing(..) | Told::Heartbeat => return false,
         };
         self.ledger.tail_event(call, event);
         let now = self.ledger.now();
-        if let Some(known) = self.ledger.book().chats.get_mut(&chat) {
+        if let Some(known) = self.ledger.state().chats.get_mut(&chat) {
             known.position = Some((position.encode(), position.seq.0, now));
         }
         true

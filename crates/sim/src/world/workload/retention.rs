@@ -8,61 +8,61 @@ use eunoe_node::chat::PageStart;
 use eunoe_node::retention::rules::NewRetention;
 use eunoe_types::RetentionPeriods;
 
-use super::clients::{ATTEMPTS_MAX, Habit};
-use super::ledger::Known;
+use super::clients::{ATTEMPTS_MAX, Workload};
+use super::ledger::KnownChat;
 use super::names;
-use super::request::Asker;
+use super::request::Caller;
 use crate::history::{Append, Node, Outcome, Person, Profile};
 use crate::world::calls::boxed;
 use crate::world::coverage::Event;
 
 /// The retention period of the expiring tenant. It is long enough that clock errors of a few days do not
 /// trigger it.
-const KEPT_DAYS: u32 = 5;
+const RETENTION_DAYS: u32 = 5;
 /// A retention period that no simulation reaches.
 const LONG_DAYS: u32 = 300;
 /// Number of messages per conversation.
 const MESSAGES: usize = 2;
 
-impl Asker {
+impl Caller {
     /// Sets the rule for a retention class. Returns whether that succeeded.
     async fn put_rule(&self, node: Node, name: &'static str, periods: RetentionPeriods) -> bool {
         let (tenant, rule) = (
-            names::tenant(names::BRIEF),
+            names::tenant(names::EXPIRING_TENANT),
             NewRetention {
                 name: name.into(),
                 periods,
                 after: None,
             },
         );
-        let answer = self
-            .ask(node, move |edge| {
+        let result = self
+            .call_edge(node, move |edge| {
                 boxed(async move { edge.put_retention(&tenant, rule).await })
             })
             .await;
-        matches!(answer, Ok(Some(Ok(_))))
+        matches!(result, Ok(Some(Ok(_))))
     }
 }
 
-impl Habit {
+impl Workload {
     /// Sets the rules, writes data that they will expire, sets `is_written`, and keeps reading the data.
-    pub(crate) async fn keep(mut self, is_written: Arc<AtomicBool>) {
+    pub(crate) async fn run_retention(mut self, is_written: Arc<AtomicBool>) {
         let Some(chats) = self.prepare().await else { return };
         is_written.store(true, Ordering::Relaxed);
         while !self.stop.load(Ordering::Relaxed) {
-            self.pause(300..1_000).await;
+            self.sleep(300..1_000).await;
             for chat in &chats {
                 let node = self.node();
-                let _written_down = self.asker.read(node, chat, PageStart::End, false).await;
+                let _recorded = self.caller.read(node, chat, PageStart::End, false).await;
             }
         }
     }
 
     /// Sets the rules and writes the data. Returns `None` if it is stopped first.
-    async fn prepare(&mut self) -> Option<Vec<Known>> {
+    async fn prepare(&mut self) -> Option<Vec<KnownChat>> {
         let rules = [
-            (names::OF_DAYS, KEPT_DAYS, None),
-            (names::OF_CLOSED, LONG_DAYS, Some(KEPT_DAYS)),
+            (names::CLASS_BY_DAY, RETENTION_DAYS, None),
+            (names::CLASS_AFTER_CLOSE, LONG_DAYS, Some(RETENTION_DAYS)),
         ];
         for (name, message_days, closed_days) in rules {
             let periods = RetentionPeriods {
@@ -70,35 +70,35 @@ impl Habit {
                 closed_days,
             };
             let mut node = self.node();
-            while !self.asker.put_rule(node, name, periods).await {
-                self.go_on().await?;
+            while !self.caller.put_rule(node, name, periods).await {
+                self.back_off().await?;
                 node = self.node();
             }
-            self.asker.net.count(Event::RuleSet);
+            self.caller.net.count(Event::RuleSet);
         }
         for profile in [Profile::Support(Person(0)), Profile::Peer] {
-            self.create(names::BRIEF, profile).await;
+            self.create(names::EXPIRING_TENANT, profile).await;
         }
-        let chats: Vec<Known> = self.asker.ledger.book().brief.values().cloned().collect();
+        let chats: Vec<KnownChat> = self.caller.ledger.state().expiring.values().cloned().collect();
         for chat in &chats {
             for _ in 0..MESSAGES {
-                self.say(chat).await?;
+                self.append_until_acked(chat).await?;
             }
             if chat.create.profile == Profile::Peer {
-                self.end(chat).await?;
+                self.close_until_acked(chat).await?;
             }
         }
         (!chats.is_empty()).then_some(chats)
     }
 
     /// Waits before the next attempt. Returns `None` if the workload should stop.
-    async fn go_on(&mut self) -> Option<()> {
-        self.pause(50..400).await;
+    async fn back_off(&mut self) -> Option<()> {
+        self.sleep(50..400).await;
         (!self.stop.load(Ordering::Relaxed)).then_some(())
     }
 
-    async fn say(&mut self, chat: &Known) -> Option<()> {
-        let (request, text) = self.asker.ledger.book().new_request();
+    async fn append_until_acked(&mut self, chat: &KnownChat) -> Option<()> {
+        let (request, text) = self.caller.ledger.state().new_request();
         let append = Append {
             chat: chat.create.chat,
             author: Person(0),
@@ -108,21 +108,21 @@ impl Habit {
         };
         for _ in 0..ATTEMPTS_MAX {
             let node = self.node();
-            if let Outcome::Ok(_) = self.asker.append(node, chat, append.clone(), None).await {
+            if let Outcome::Ok(_) = self.caller.append(node, chat, append.clone(), None).await {
                 return Some(());
             }
-            self.go_on().await?;
+            self.back_off().await?;
         }
         None
     }
 
-    async fn end(&mut self, chat: &Known) -> Option<()> {
+    async fn close_until_acked(&mut self, chat: &KnownChat) -> Option<()> {
         for _ in 0..ATTEMPTS_MAX {
             let node = self.node();
-            if let Outcome::Ok(_) = self.asker.close(node, chat).await {
+            if let Outcome::Ok(_) = self.caller.close(node, chat).await {
                 return Some(());
             }
-            self.go_on().await?;
+            self.back_off().await?;
         }
         None
     }

@@ -1,8 +1,8 @@
 //! A concise builder for histories. Every call is given the ticks between which it ran.
 
 use eunoe_sim::history::{
-    Append, Appended, CallId, Chat, Client, Create, Erase, Erasure, ErasureNo, History, Node, Operation,
-    Outcome, Page, Person, Profile, Refusal, Reply, Request, Row, Seq, Shown, Step, TailEnd, TailEvent,
+    Append, Appended, CallId, Chat, Client, Content, Create, Erase, Erasure, ErasureNo, History, Node,
+    Operation, Outcome, Page, Person, Profile, Refusal, Reply, Request, Row, Seq, Step, TailEnd, TailEvent,
     TailStart, Target, Tenant, Text, Tick,
 };
 use eunoe_sim::oracle::{self, Kind};
@@ -18,16 +18,16 @@ pub(crate) type Span = (Tick, Tick);
 #[derive(Clone, Default)]
 pub(crate) struct Log(pub(crate) History);
 
-pub(crate) fn text(number: u32) -> Shown {
-    Shown::Text(Text(number))
+pub(crate) fn text(number: u32) -> Content {
+    Content::Text(Text(number))
 }
 
-pub(crate) fn row(seq: Seq, shown: Shown) -> Row {
+pub(crate) fn row(seq: Seq, shown: Content) -> Row {
     Row {
         seq,
         time: 0,
         author: None,
-        shown,
+        content: shown,
     }
 }
 
@@ -35,7 +35,7 @@ pub(crate) fn row(seq: Seq, shown: Shown) -> Row {
 pub(crate) fn rows(texts: &[u32]) -> Vec<Row> {
     let shown = |number: &u32| {
         if *number == 0 {
-            Shown::Erased
+            Content::Erased
         } else {
             text(*number)
         }
@@ -65,8 +65,8 @@ pub(crate) fn replayed(seq: Seq) -> Outcome {
 }
 
 /// The response to cancelling the first erasure.
-pub(crate) fn back() -> Outcome {
-    Outcome::Ok(Reply::Erasure(erasure(1, Step::TakenBack)))
+pub(crate) fn cancelled() -> Outcome {
+    Outcome::Ok(Reply::Erasure(erasure(1, Step::Cancelled)))
 }
 
 pub(crate) fn erasure(id: u32, step: Step) -> Erasure {
@@ -75,8 +75,8 @@ pub(crate) fn erasure(id: u32, step: Step) -> Erasure {
         step,
         fenced: (step >= Step::Fenced).then_some(1),
         rekeyed: (step >= Step::Rekeyed).then_some(2),
-        destroyed: (step >= Step::DestroyedByMost).then_some(3),
-        missing: u32::from(matches!(step, Step::Rekeyed | Step::DestroyedByMost)),
+        destroyed: (step >= Step::DestroyedByThreshold).then_some(3),
+        missing: u32::from(matches!(step, Step::Rekeyed | Step::DestroyedByThreshold)),
     }
 }
 
@@ -101,8 +101,8 @@ impl Log {
         self
     }
 
-    pub(crate) fn call(&mut self, (begun, ended): Span, operation: Operation, outcome: Outcome) -> CallId {
-        let id = self.0.begin(begun, Client(1), Node(1), operation);
+    pub(crate) fn call(&mut self, (started, ended): Span, operation: Operation, outcome: Outcome) -> CallId {
+        let id = self.0.start(started, Client(1), Node(1), operation);
         if outcome != Outcome::Pending {
             self.0.end(id, ended, outcome);
         }
@@ -176,14 +176,14 @@ impl Log {
     }
 
     /// Cancels the first erasure.
-    pub(crate) fn take_back(mut self, span: Span, outcome: Outcome) -> Self {
-        self.call(span, Operation::TakeBack(ErasureNo(1)), outcome);
+    pub(crate) fn cancel(mut self, span: Span, outcome: Outcome) -> Self {
+        self.call(span, Operation::Cancel(ErasureNo(1)), outcome);
         self
     }
 
-    pub(crate) fn look(mut self, span: Span, shown: Erasure) -> Self {
+    pub(crate) fn get_erasure(mut self, span: Span, shown: Erasure) -> Self {
         let outcome = Outcome::Ok(Reply::Erasure(shown));
-        self.call(span, Operation::Look(shown.id), outcome);
+        self.call(span, Operation::GetErasure(shown.id), outcome);
         self
     }
 
@@ -230,7 +230,7 @@ impl Log {
 
     /// Asserts that no violation is found.
     #[track_caller]
-    pub(crate) fn is_right(&self) {
+    pub(crate) fn is_valid(&self) {
         let found: Vec<String> = oracle::check(&self.0).iter().map(ToString::to_string).collect();
         assert!(found.is_empty(), "{}\nin\n{}", found.join("\n"), self.0);
     }

@@ -1,6 +1,6 @@
 //! Attachments and retention expiry.
 
-use eunoe_sim::history::{Operation, Outcome, Page, Refusal, Reply, Shown, Step, Target};
+use eunoe_sim::history::{Content, Operation, Outcome, Page, Refusal, Reply, Step, Target};
 use eunoe_sim::oracle::{Kind, liveness};
 
 use super::builder::{CHAT, Log, Span, ack, row, text};
@@ -10,7 +10,7 @@ fn called(mut log: Log, span: Span, operation: Operation, outcome: Outcome) -> L
     log
 }
 
-fn begun() -> Log {
+fn one_message() -> Log {
     Log::support().append((2, 3), 1, ack(1))
 }
 
@@ -35,29 +35,29 @@ fn redacted(log: Log, span: Span) -> Log {
 
 #[test]
 fn a_file_is_read_until_its_message_is_gone() {
-    read(begun(), (4, 5), 1).is_right();
-    read(redacted(begun(), (4, 7)), (5, 6), 1).is_right();
-    read(redacted(begun(), (4, 5)), (6, 7), 1).violates(Kind::StaleRead);
-    let fenced = || begun().erase((4, 5), Target::Chat(CHAT), Step::Fenced);
+    read(one_message(), (4, 5), 1).is_valid();
+    read(redacted(one_message(), (4, 7)), (5, 6), 1).is_valid();
+    read(redacted(one_message(), (4, 5)), (6, 7), 1).violates(Kind::StaleRead);
+    let fenced = || one_message().erase((4, 5), Target::Chat(CHAT), Step::Fenced);
     read(fenced(), (6, 7), 1).violates(Kind::ShownAfterFence);
-    refused(fenced(), (6, 7), Refusal::Erased).is_right();
+    refused(fenced(), (6, 7), Refusal::Erased).is_valid();
 }
 
 #[test]
-fn a_file_with_another_byte_is_nobodys() {
-    let found = read(begun(), (4, 5), u32::MAX).found();
-    assert!(found.contains(&Kind::FromNowhere), "{found:?}");
+fn a_corrupt_file_is_a_phantom() {
+    let found = read(one_message(), (4, 5), u32::MAX).found();
+    assert!(found.contains(&Kind::Phantom), "{found:?}");
 }
 
 #[test]
-fn a_file_that_is_gone_went_with_its_message() {
-    refused(begun(), (4, 5), Refusal::NotFound).violates(Kind::RefusedWithoutReason);
-    refused(begun(), (4, 5), Refusal::Erased).violates(Kind::RefusedWithoutReason);
-    refused(redacted(begun(), (4, 5)), (6, 7), Refusal::NotFound).is_right();
+fn a_file_may_be_missing_only_if_its_message_is_gone() {
+    refused(one_message(), (4, 5), Refusal::NotFound).violates(Kind::RefusedWithoutReason);
+    refused(one_message(), (4, 5), Refusal::Erased).violates(Kind::RefusedWithoutReason);
+    refused(redacted(one_message(), (4, 5)), (6, 7), Refusal::NotFound).is_valid();
 }
 
 #[test]
-fn a_message_and_its_file_agree_when_all_is_quiet() {
+fn a_message_and_its_file_agree_after_healing() {
     let page = |shown| Page {
         from: 1,
         rows: vec![row(1, shown)],
@@ -67,8 +67,8 @@ fn a_message_and_its_file_agree_when_all_is_quiet() {
         let found = liveness::files_agree(&log.0, 10);
         found.iter().map(|violation| violation.kind).collect()
     };
-    let shown = || begun().page((10, 11), page(text(1)));
-    let gone = || begun().page((10, 11), page(Shown::Redacted));
+    let shown = || one_message().page((10, 11), page(text(1)));
+    let gone = || one_message().page((10, 11), page(Content::Redacted));
     assert_eq!(kinds(read(shown(), (12, 13), 1)), []);
     assert_eq!(kinds(refused(gone(), (12, 13), Refusal::NotFound)), []);
     assert_eq!(
@@ -79,11 +79,11 @@ fn a_message_and_its_file_agree_when_all_is_quiet() {
 }
 
 #[test]
-fn nothing_ends_before_its_time() {
-    let over = || called(begun(), (10, 10), Operation::Expire(CHAT), Outcome::Pending);
-    over().read((8, 9), &[0]).violates(Kind::ErasedWithoutReason);
-    over().read((11, 12), &[1]).read((13, 14), &[0]).is_right();
-    over()
+fn nothing_expires_early() {
+    let expired = || called(one_message(), (10, 10), Operation::Expire(CHAT), Outcome::Pending);
+    expired().read((8, 9), &[0]).violates(Kind::ErasedWithoutReason);
+    expired().read((11, 12), &[1]).read((13, 14), &[0]).is_valid();
+    expired()
         .read((11, 12), &[0])
         .read((13, 14), &[1])
         .violates(Kind::Restored);

@@ -1,6 +1,6 @@
 //! Mutations of a history, each of which a cluster defect could cause.
 
-use eunoe_sim::history::{Call, History, Outcome, Page, Refusal, Reply, Shown, Tick};
+use eunoe_sim::history::{Call, Content, History, Outcome, Page, Refusal, Reply, Tick};
 use proptest::prelude::*;
 
 #[derive(Clone, Copy, Debug)]
@@ -20,7 +20,7 @@ pub(crate) enum Change {
     /// Readable content is returned as erased.
     Erase,
     /// A response is lost.
-    Forget,
+    LoseResponse,
     /// A call's start and end ticks change.
     Shift(Tick, Tick),
     /// A call is refused.
@@ -36,8 +36,8 @@ pub(crate) fn change() -> impl Strategy<Value = Change> {
         Just(Change::Duplicate),
         Just(Change::End),
         Just(Change::Erase),
-        Just(Change::Forget),
-        (70u64..230, 0u64..30).prop_map(|(begun, long)| Change::Shift(begun, begun + long)),
+        Just(Change::LoseResponse),
+        (70u64..230, 0u64..30).prop_map(|(started, duration)| Change::Shift(started, started + duration)),
         prop_oneof![
             Just(Refusal::Closed),
             Just(Refusal::RequestReused),
@@ -74,13 +74,13 @@ fn change_call(call: &mut Call, change: Change) -> bool {
             ack.seq = ack.seq.saturating_add_signed(by.into());
             true
         }
-        Change::Forget => {
+        Change::LoseResponse => {
             let answered = matches!(call.outcome, Outcome::Ok(_));
             call.outcome = Outcome::Unknown;
             answered
         }
-        Change::Shift(begun, ended) => {
-            call.begun = begun;
+        Change::Shift(started, ended) => {
+            call.started = started;
             if call.ended.is_some() {
                 call.ended = Some(ended);
             }
@@ -117,9 +117,9 @@ fn change_page(page: &mut Page, change: Change) -> bool {
         Change::Stale => page.rows.truncate(count - 1),
         Change::Gap => drop(page.rows.remove((count - 1) / 2)),
         Change::Swap => {
-            let first = page.rows[0].shown;
-            page.rows[0].shown = page.rows[1].shown;
-            page.rows[1].shown = first;
+            let first = page.rows[0].content;
+            page.rows[0].content = page.rows[1].content;
+            page.rows[1].content = first;
         }
         Change::Duplicate => {
             let mut row = page.rows[count - 1];
@@ -127,8 +127,8 @@ fn change_page(page: &mut Page, change: Change) -> bool {
             page.rows.push(row);
         }
         Change::End => page.end = !page.end,
-        Change::Erase => page.rows[0].shown = Shown::Erased,
-        Change::Move(_) | Change::Forget | Change::Shift(..) | Change::Refuse(_) => return false,
+        Change::Erase => page.rows[0].content = Content::Erased,
+        Change::Move(_) | Change::LoseResponse | Change::Shift(..) | Change::Refuse(_) => return false,
     }
     true
 }

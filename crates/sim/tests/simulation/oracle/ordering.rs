@@ -9,12 +9,12 @@ use super::builder::{ANNA, BERT, Log, ack, replayed, row, rows, text};
 fn an_acknowledged_message_is_not_lost() {
     let acked = || Log::support().append((2, 5), 1, ack(1));
     acked().read((6, 9), &[]).violates(Kind::AcknowledgedLost);
-    acked().read((5, 9), &[]).is_right();
-    acked().read((6, 9), &[1]).is_right();
+    acked().read((5, 9), &[]).is_valid();
+    acked().read((6, 9), &[1]).is_valid();
     // The append was never acknowledged.
     let unknown = Log::support().append((2, 5), 1, Outcome::Unknown);
-    unknown.clone().read((6, 9), &[]).is_right();
-    unknown.read((6, 9), &[1]).is_right();
+    unknown.clone().read((6, 9), &[]).is_valid();
+    unknown.read((6, 9), &[1]).is_valid();
 }
 
 #[test]
@@ -24,33 +24,33 @@ fn a_read_sees_what_another_saw() {
         .read((11, 20), &[])
         .read((30, 31), &[1])
         .violates(Kind::StaleRead);
-    seen().read((10, 20), &[]).read((30, 31), &[1]).is_right();
+    seen().read((10, 20), &[]).read((30, 31), &[1]).is_valid();
     let refused = Log::support().append((2, 5), 1, Outcome::Refused(Refusal::Unavailable));
-    refused.clone().read((6, 9), &[]).is_right();
-    refused.read((6, 9), &[1]).violates(Kind::FromNowhere);
+    refused.clone().read((6, 9), &[]).is_valid();
+    refused.read((6, 9), &[1]).violates(Kind::Phantom);
 }
 
 #[test]
-fn places_follow_real_time() {
+fn positions_follow_real_time() {
     let two = |first, second| Log::support().append(first, 1, ack(2)).append(second, 2, ack(1));
     two((2, 5), (6, 9)).violates(Kind::NotLinearizable);
-    two((2, 6), (6, 9)).is_right();
+    two((2, 6), (6, 9)).is_valid();
 }
 
 #[test]
-fn a_place_holds_one_message() {
+fn a_position_holds_one_message() {
     let two = |second| {
         Log::support()
             .append((2, 5), 1, ack(1))
             .append((2, 5), 2, ack(second))
     };
-    two(1).violates(Kind::TwoInOnePlace);
-    two(2).is_right();
-    two(2).read((6, 7), &[2, 1]).violates(Kind::TwoInOnePlace);
+    two(1).violates(Kind::PositionConflict);
+    two(2).is_valid();
+    two(2).read((6, 7), &[2, 1]).violates(Kind::PositionConflict);
 }
 
 #[test]
-fn times_do_not_go_back() {
+fn timestamps_do_not_decrease() {
     let log = |first, second| {
         let mut rows = rows(&[1, 2]);
         (rows[0].time, rows[1].time) = (first, second);
@@ -62,30 +62,30 @@ fn times_do_not_go_back() {
         };
         unknown.append((2, 5), 2, Outcome::Unknown).page((6, 7), page)
     };
-    log(8, 7).violates(Kind::TimeWentBack);
-    log(7, 7).is_right();
+    log(8, 7).violates(Kind::TimeRegressed);
+    log(7, 7).is_valid();
 }
 
 #[test]
-fn a_request_stands_once_and_gets_its_first_answer() {
+fn a_request_is_stored_once_and_retries_get_the_original_result() {
     let first = || Log::support().append((2, 5), 1, ack(1));
-    first().append((6, 7), 1, replayed(1)).is_right();
-    first().append((6, 7), 1, replayed(2)).violates(Kind::Twice);
-    first().append((6, 7), 1, ack(1)).violates(Kind::Twice);
+    first().append((6, 7), 1, replayed(1)).is_valid();
+    first().append((6, 7), 1, replayed(2)).violates(Kind::Duplicate);
+    first().append((6, 7), 1, ack(1)).violates(Kind::Duplicate);
     let unknown = || {
         Log::support()
             .append((2, 5), 1, Outcome::Unknown)
             .append((6, 7), 1, ack(1))
     };
-    unknown().read((8, 9), &[1]).is_right();
-    unknown().read((8, 9), &[1, 1]).violates(Kind::Twice);
+    unknown().read((8, 9), &[1]).is_valid();
+    unknown().read((8, 9), &[1, 1]).violates(Kind::Duplicate);
 }
 
 #[test]
 fn another_body_under_a_request_id_is_refused() {
     let first = || Log::support().append((2, 5), 1, ack(1));
     let reused = Outcome::Refused(Refusal::RequestReused);
-    first().body((6, 7), ANNA, 1, 9, reused.clone()).is_right();
+    first().body((6, 7), ANNA, 1, 9, reused.clone()).is_valid();
     first()
         .body((6, 7), ANNA, 1, 9, ack(2))
         .violates(Kind::RequestReused);
@@ -96,11 +96,11 @@ fn another_body_under_a_request_id_is_refused() {
     let unknown = || Log::support().append((2, 5), 1, Outcome::Unknown);
     let refused = || unknown().body((6, 7), ANNA, 1, 9, reused.clone());
     refused().read((8, 9), &[]).violates(Kind::AcknowledgedLost);
-    refused().read((7, 9), &[]).is_right();
+    refused().read((7, 9), &[]).is_valid();
 }
 
 #[test]
-fn pages_have_no_gaps_and_end_where_they_say() {
+fn pages_have_no_gaps_and_a_correct_end_flag() {
     let two = || Log::support().append((2, 5), 1, ack(1)).append((6, 7), 2, ack(2));
     let page = |from, rows, end| Page { from, rows, end };
     two()
@@ -108,15 +108,15 @@ fn pages_have_no_gaps_and_end_where_they_say() {
         .violates(Kind::Gap);
     two()
         .page((8, 9), page(2, vec![row(2, text(2))], true))
-        .is_right();
-    two().page((8, 9), page(1, rows(&[1]), false)).is_right();
+        .is_valid();
+    two().page((8, 9), page(1, rows(&[1]), false)).is_valid();
     two()
         .page((8, 9), page(1, rows(&[1]), true))
         .violates(Kind::AcknowledgedLost);
     two()
         .page((8, 9), page(1, rows(&[1, 2]), false))
         .violates(Kind::Gap);
-    two().page((8, 9), page(3, vec![], true)).is_right();
+    two().page((8, 9), page(3, vec![], true)).is_valid();
     two().page((8, 9), page(3, vec![], false)).violates(Kind::Gap);
     two()
         .page((8, 9), page(2, vec![], true))
@@ -126,7 +126,7 @@ fn pages_have_no_gaps_and_end_where_they_say() {
     Log::support()
         .append((2, 3), 2, Outcome::Unknown)
         .append((2, 5), 1, ack(2))
-        .is_right();
+        .is_valid();
     Log::support()
         .append((6, 7), 2, Outcome::Unknown)
         .append((2, 5), 1, ack(2))
@@ -134,7 +134,7 @@ fn pages_have_no_gaps_and_end_where_they_say() {
 }
 
 #[test]
-fn what_is_shown_was_written_by_its_author() {
+fn a_returned_message_was_written_by_its_author() {
     let with_author = |author| {
         let mut rows = rows(&[1]);
         rows[0].author = Some(author);
@@ -145,27 +145,27 @@ fn what_is_shown_was_written_by_its_author() {
         };
         Log::support().append((2, 5), 1, ack(1)).page((6, 7), page)
     };
-    with_author(ANNA).is_right();
-    with_author(BERT).violates(Kind::FromNowhere);
+    with_author(ANNA).is_valid();
+    with_author(BERT).violates(Kind::Phantom);
     Log::support()
         .read((2, 5), &[1])
         .append((6, 7), 1, Outcome::Unknown)
-        .violates(Kind::FromNowhere);
+        .violates(Kind::Phantom);
     Log::support()
         .read((2, 6), &[1])
         .append((6, 7), 1, Outcome::Unknown)
-        .is_right();
+        .is_valid();
 }
 
 #[test]
-fn a_closed_conversation_takes_nothing() {
+fn a_closed_conversation_accepts_no_messages() {
     let closed = |span| Log::support().close(span, Outcome::Ok(eunoe_sim::history::Reply::Closed));
     closed((2, 5))
         .append((6, 7), 1, ack(1))
         .violates(Kind::AfterClose);
-    closed((2, 6)).append((6, 7), 1, ack(1)).is_right();
+    closed((2, 6)).append((6, 7), 1, ack(1)).is_valid();
     let refused = Outcome::Refused(Refusal::Closed);
-    closed((2, 5)).append((6, 7), 1, refused.clone()).is_right();
+    closed((2, 5)).append((6, 7), 1, refused.clone()).is_valid();
     closed((8, 9))
         .append((6, 7), 1, refused.clone())
         .violates(Kind::RefusedWithoutReason);
@@ -187,14 +187,14 @@ fn a_closed_conversation_takes_nothing() {
 fn a_conversation_is_found_from_its_creation_on() {
     let refused = |span| Log::support().read_refused(span, Refusal::NotFound);
     refused((2, 5)).violates(Kind::RefusedWithoutReason);
-    refused((1, 5)).is_right();
+    refused((1, 5)).is_valid();
     Log::support()
         .read_refused((2, 5), Refusal::Unavailable)
-        .is_right();
+        .is_valid();
 }
 
 #[test]
-fn an_answer_belongs_to_its_operation() {
+fn a_reply_must_match_its_operation() {
     Log::support().close((2, 3), ack(1)).violates(Kind::Recording);
     // A text belongs to only one body.
     let two = Log::support().append((2, 3), 1, ack(1));
@@ -209,8 +209,8 @@ fn after_all_faults_every_call_succeeds_and_all_nodes_agree() {
         .append((10, 11), 1, ack(1));
     assert_eq!(liveness::all_ok(&log.0, 10), []);
     assert_eq!(liveness::all_ok(&log.0, 2).len(), 1);
-    let silent = log.clone().append((12, 13), 2, Outcome::Pending);
-    assert_eq!(liveness::all_ok(&silent.0, 10).len(), 1);
+    let unanswered = log.clone().append((12, 13), 2, Outcome::Pending);
+    assert_eq!(liveness::all_ok(&unanswered.0, 10).len(), 1);
     let agreed = log.read((12, 13), &[1]).read((12, 13), &[1]);
     assert_eq!(liveness::all_agree(&agreed.0, 12), []);
     for differing in [&[0][..], &[1, 2]] {

@@ -6,42 +6,42 @@ use super::*;
 use crate::conformance::{LogFaults, LogHarness, LogStep, check_log_steps, log_fault_suite, log_suite};
 
 struct Segments {
-    place: Place,
+    storage: TestStorage,
 }
 
 impl LogHarness for Segments {
     type Log = SegmentLog;
 
     fn create(&mut self) -> SegmentLog {
-        self.place = Place::new(self.place.options.segment_bytes);
-        self.place.open()
+        self.storage = TestStorage::new(self.storage.options.segment_bytes);
+        self.storage.open()
     }
 
     fn reopen(&mut self, log: SegmentLog) -> SegmentLog {
         drop(log);
-        self.place.open()
+        self.storage.open()
     }
 }
 
 impl LogFaults for Segments {
     fn crash(&mut self, log: SegmentLog) -> SegmentLog {
-        self.place.crash();
+        self.storage.crash();
         drop(log);
-        self.place.open()
+        self.storage.open()
     }
 
     /// Creates directories with the names of the next segments, so that renaming a new file fails.
     fn break_disk(&mut self, _: &SegmentLog) {
-        let last = file::list(&self.place.dir()).unwrap().pop().unwrap();
+        let last = file::list(&self.storage.dir()).unwrap().pop().unwrap();
         for segment in last + 1..=last + 3 {
-            fs::create_dir(file::path(&self.place.dir(), segment)).unwrap();
+            fs::create_dir(file::path(&self.storage.dir(), segment)).unwrap();
         }
     }
 }
 
 fn segments(segment_bytes: u64) -> Segments {
     Segments {
-        place: Place::new(segment_bytes),
+        storage: TestStorage::new(segment_bytes),
     }
 }
 
@@ -74,7 +74,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 48, ..ProptestConfig::default() })]
 
     #[test]
-    fn it_does_what_the_model_does(steps in proptest::collection::vec(step(), 1..80)) {
+    fn it_matches_the_model(steps in proptest::collection::vec(step(), 1..80)) {
         check_log_steps(&mut segments(512), &steps);
     }
 }

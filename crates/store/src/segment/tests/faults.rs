@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use super::*;
 
 /// Creates a log whose first segment is a device on which writes or syncs fail.
-fn log_on(device: &str) -> (Place, SegmentLog) {
-    let place = Place::new(4096);
-    disk::create_dir(&place.dir()).unwrap();
-    let lock = DirLock::take(&place.dir()).unwrap();
+fn log_on(device: &str) -> (TestStorage, SegmentLog) {
+    let storage = TestStorage::new(4096);
+    disk::create_dir(&storage.dir()).unwrap();
+    let lock = DirLock::take(&storage.dir()).unwrap();
     let file = fs::OpenOptions::new()
         .read(true)
         .write(true)
@@ -28,12 +28,12 @@ fn log_on(device: &str) -> (Place, SegmentLog) {
         offset: 69,
         sequence: 2,
     };
-    let log = SegmentLog::start(place.dir(), lock, state, tail, &place.options).unwrap();
-    (place, log)
+    let log = SegmentLog::start(storage.dir(), lock, state, tail, &storage.options).unwrap();
+    (storage, log)
 }
 
-fn refuses_to_go_on(device: &str) {
-    let (_place, log) = log_on(device);
+fn assert_log_stops(device: &str) {
+    let (_storage, log) = log_on(device);
     call(|done| log.append(A, vec![record(1, 10)], done)).unwrap_err();
     assert!(log.failure().is_some());
     call(|done| log.append(B, vec![record(1, 10)], done)).unwrap_err();
@@ -44,17 +44,17 @@ fn refuses_to_go_on(device: &str) {
 
 #[test]
 fn a_write_that_fails_stops_the_log() {
-    refuses_to_go_on("/dev/full");
+    assert_log_stops("/dev/full");
 }
 
 #[test]
 fn a_sync_that_fails_stops_the_log() {
-    refuses_to_go_on("/dev/null");
+    assert_log_stops("/dev/null");
 }
 
 /// Returns the draft path of the third segment, which is prepared as soon as the second is activated.
-fn third_draft(place: &Place) -> PathBuf {
-    file::path(&place.dir(), 3).with_extension("next")
+fn third_draft(storage: &TestStorage) -> PathBuf {
+    file::path(&storage.dir(), 3).with_extension("next")
 }
 
 /// Writes two segments, so that the next record needs the third.
@@ -65,22 +65,22 @@ fn write_two_segments(log: &SegmentLog) {
 }
 
 #[test]
-fn a_disk_that_was_full_when_a_segment_was_prepared_does_not_stop_the_log_later() {
-    let place = Place::new(4096);
-    let log = place.open();
+fn a_full_disk_during_preallocation_does_not_stop_the_log() {
+    let storage = TestStorage::new(4096);
+    let log = storage.open();
     // The disk appears full for as long as this draft exists.
-    std::os::unix::fs::symlink("/dev/full", third_draft(&place)).unwrap();
+    std::os::unix::fs::symlink("/dev/full", third_draft(&storage)).unwrap();
     write_two_segments(&log);
     append(&log, A, 3..=3, 3000);
     assert_eq!(log.files(), (1, 3));
-    assert_eq!(held(&log, A), [1, 2, 3].map(|index| record(index, 3000)));
+    assert_eq!(read_all(&log, A), [1, 2, 3].map(|index| record(index, 3000)));
 }
 
 #[test]
 fn a_segment_that_can_never_be_prepared_stops_the_log() {
-    let place = Place::new(4096);
-    let log = place.open();
-    fs::create_dir(third_draft(&place)).unwrap();
+    let storage = TestStorage::new(4096);
+    let log = storage.open();
+    fs::create_dir(third_draft(&storage)).unwrap();
     write_two_segments(&log);
     call(|done| log.append(A, vec![record(3, 3000)], done)).unwrap_err();
     assert!(log.failure().is_some());
@@ -88,10 +88,10 @@ fn a_segment_that_can_never_be_prepared_stops_the_log() {
 
 #[test]
 fn a_record_that_changed_on_disk_is_not_returned() {
-    let place = Place::new(64 << 10);
-    let log = place.open();
+    let storage = TestStorage::new(64 << 10);
+    let log = storage.open();
     append(&log, A, 1..=100, 100);
-    let path = file::path(&place.dir(), 1);
+    let path = file::path(&storage.dir(), 1);
     let mut bytes = fs::read(&path).unwrap();
     bytes[200] ^= 1;
     fs::write(&path, &bytes).unwrap();
@@ -104,10 +104,10 @@ fn a_record_that_changed_on_disk_is_not_returned() {
 }
 
 #[test]
-fn a_second_process_is_kept_out() {
-    let place = Place::new(4096);
-    let log = place.open();
-    assert!(SegmentLog::open(&place.dir(), &place.options).is_err());
+fn a_second_process_is_locked_out() {
+    let storage = TestStorage::new(4096);
+    let log = storage.open();
+    assert!(SegmentLog::open(&storage.dir(), &storage.options).is_err());
     drop(log);
-    place.open();
+    storage.open();
 }

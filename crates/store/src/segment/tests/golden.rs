@@ -3,7 +3,7 @@
 
 use super::*;
 use crate::segment::frame::Location;
-use crate::segment::recovery::Recovered;
+use crate::segment::recovery::RecoveredLog;
 use crate::test_support::{hex, unhex};
 
 const EMPTY_LOG: &str = "45554e4f454c4f47010000000100000000000000eca5ea38\
@@ -20,14 +20,14 @@ const CHECKPOINT: &str = "45554e4f454c4f47010000000700000000000000cfdd8f8b\
 
 #[test]
 fn a_new_log_and_an_append_never_change() {
-    let place = Place::new(4096);
-    let log = place.open();
+    let storage = TestStorage::new(4096);
+    let log = storage.open();
     let records = [(1, "one"), (2, "two")].map(|(index, text)| LogRecord {
         index,
         data: text.into(),
     });
     call(|done| log.append(GroupId(3), records.to_vec(), done)).unwrap();
-    let bytes = fs::read(file::path(&place.dir(), 1)).unwrap();
+    let bytes = fs::read(file::path(&storage.dir(), 1)).unwrap();
     let golden = format!("{EMPTY_LOG}{TWO_RECORDS}");
     assert_eq!(hex(&bytes[..golden.len() / 2]), golden);
     assert!(bytes[golden.len() / 2..].iter().all(|byte| *byte == 0));
@@ -37,17 +37,17 @@ fn a_new_log_and_an_append_never_change() {
 #[test]
 fn a_checkpoint_never_changes() {
     let mut state = State::default();
-    let written = &mut state.groups.entry(GroupId(3)).or_default().written;
-    written.vote = Some(Bytes::from_static(b"vote"));
-    written.committed = Some(Bytes::from_static(b"committed"));
-    written.purge(4, Bytes::from_static(b"id"));
+    let durable = &mut state.groups.entry(GroupId(3)).or_default().durable;
+    durable.vote = Some(Bytes::from_static(b"vote"));
+    durable.committed = Some(Bytes::from_static(b"committed"));
+    durable.purge(4, Bytes::from_static(b"id"));
     for index in 5..=9 {
         let at = Location {
             segment: 6,
             offset: 100,
             data_bytes: 1,
         };
-        written.append(index, at).unwrap();
+        durable.append(index, at).unwrap();
     }
     let mut bytes = Vec::new();
     writer::first_bytes(7, 9, &state, &mut bytes);
@@ -56,26 +56,26 @@ fn a_checkpoint_never_changes() {
 
 #[test]
 fn stored_bytes_are_read_back() {
-    let mut recovered = Recovered::default();
+    let mut recovered = RecoveredLog::default();
     recovered.read_segment(7, &unhex(CHECKPOINT), true).unwrap();
-    let written = &recovered.groups[&GroupId(3)];
-    assert_eq!(written.vote.as_deref(), Some(&b"vote"[..]));
-    assert_eq!(written.committed.as_deref(), Some(&b"committed"[..]));
-    assert_eq!(written.purged, Some((4, Bytes::from_static(b"id"))));
-    assert_eq!((written.span.first(), written.span.last()), (Some(5), Some(9)));
+    let durable = &recovered.groups[&GroupId(3)];
+    assert_eq!(durable.vote.as_deref(), Some(&b"vote"[..]));
+    assert_eq!(durable.committed.as_deref(), Some(&b"committed"[..]));
+    assert_eq!(durable.purged, Some((4, Bytes::from_static(b"id"))));
+    assert_eq!((durable.span.first(), durable.span.last()), (Some(5), Some(9)));
     assert!(
-        recovered.check_whole().is_err(),
+        recovered.check_complete().is_err(),
         "its records are not in any segment"
     );
 
-    let place = Place::new(4096);
-    fs::create_dir(place.dir()).unwrap();
+    let storage = TestStorage::new(4096);
+    fs::create_dir(storage.dir()).unwrap();
     fs::write(
-        file::path(&place.dir(), 1),
+        file::path(&storage.dir(), 1),
         unhex(&format!("{EMPTY_LOG}{TWO_RECORDS}")),
     )
     .unwrap();
-    let texts: Vec<Bytes> = held(&place.open(), GroupId(3))
+    let texts: Vec<Bytes> = read_all(&storage.open(), GroupId(3))
         .into_iter()
         .map(|it| it.data)
         .collect();

@@ -19,13 +19,13 @@ const A: GroupId = GroupId(1);
 const B: GroupId = GroupId(2);
 
 /// A log in its own temporary directory.
-struct Place {
+struct TestStorage {
     root: tempfile::TempDir,
     options: SegmentLogOptions,
     crashes: u32,
 }
 
-impl Place {
+impl TestStorage {
     fn new(segment_bytes: u64) -> Self {
         let options = SegmentLogOptions {
             segment_bytes,
@@ -85,7 +85,7 @@ fn purge(log: &SegmentLog, group: GroupId, index: u64) {
     call(|done| log.purge(group, index, Bytes::from_static(b"purged"), done)).unwrap();
 }
 
-fn held(log: &SegmentLog, group: GroupId) -> Vec<LogRecord> {
+fn read_all(log: &SegmentLog, group: GroupId) -> Vec<LogRecord> {
     log.read(group, 0, u64::MAX, usize::MAX).unwrap()
 }
 

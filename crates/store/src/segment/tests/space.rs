@@ -18,70 +18,74 @@ fn fill(log: &SegmentLog, group: GroupId, mut each: impl FnMut(u64)) {
 
 #[test]
 fn purged_segments_are_removed() {
-    let place = Place::new(SEGMENT_BYTES);
-    let log = place.open();
+    let storage = TestStorage::new(SEGMENT_BYTES);
+    let log = storage.open();
     fill(&log, A, |_| ());
     assert!(log.stats().bytes > 100 * SEGMENT_BYTES);
     drop(log);
-    assert!(segment_files(&place.dir()) <= SEGMENTS_MAX);
-    let log = place.open();
+    assert!(segment_files(&storage.dir()) <= SEGMENTS_MAX);
+    let log = storage.open();
     assert!(log.disk_bytes() <= SEGMENTS_MAX as u64 * SEGMENT_BYTES);
     assert_eq!(
-        held(&log, A),
+        read_all(&log, A),
         [record(ROUNDS * 20 - 1, 80), record(ROUNDS * 20, 80)]
     );
 }
 
 #[test]
-fn a_renewed_log_keeps_nothing_that_was_purged_before_in_any_file() {
-    let place = Place::new(64 << 10);
-    let log = place.open();
+fn after_rotation_no_file_contains_purged_records() {
+    let storage = TestStorage::new(64 << 10);
+    let log = storage.open();
     append(&log, A, 1..=3, 100);
     append(&log, B, 9..=9, 100);
     purge(&log, A, 2);
     let (_, newest) = log.files();
     for _ in 0..2 {
-        call(|done| log.renew(done)).unwrap();
+        call(|done| log.rotate(done)).unwrap();
     }
-    let (oldest, renewed) = log.files();
+    let (oldest, rotated) = log.files();
     assert!(
-        oldest <= newest && newest < renewed,
+        oldest <= newest && newest < rotated,
         "live records pin the old file"
     );
     // The records that pin the old file are relocated or purged. No purged record is copied with them.
     purge(&log, A, 3);
     purge(&log, B, 9);
-    while log.files().0 < renewed {
+    while log.files().0 < rotated {
         thread::yield_now();
     }
-    let gone = record(1, 100).data;
-    for segment in file::list(&place.dir()).unwrap() {
-        let bytes = fs::read(file::path(&place.dir(), segment)).unwrap();
-        assert!(!bytes.windows(gone.len()).any(|window| window == gone));
+    let purged_data = record(1, 100).data;
+    for segment in file::list(&storage.dir()).unwrap() {
+        let bytes = fs::read(file::path(&storage.dir(), segment)).unwrap();
+        assert!(
+            !bytes
+                .windows(purged_data.len())
+                .any(|window| window == purged_data)
+        );
     }
 }
 
 #[test]
-fn a_group_that_never_purges_does_not_keep_the_others_segments() {
-    let mut place = Place::new(SEGMENT_BYTES);
-    let log = place.open();
+fn a_group_that_never_purges_does_not_pin_other_segments() {
+    let mut storage = TestStorage::new(SEGMENT_BYTES);
+    let log = storage.open();
     append(&log, B, 1..=5, 200);
     call(|done| log.save_vote(B, Bytes::from_static(b"vote"), done)).unwrap();
     let lagging: Vec<LogRecord> = (1..=5).map(|index| record(index, 200)).collect();
-    fill(&log, A, |_| assert_eq!(held(&log, B), lagging));
+    fill(&log, A, |_| assert_eq!(read_all(&log, B), lagging));
     assert!(log.disk_bytes() <= (SEGMENTS_MAX as u64 + 4) * SEGMENT_BYTES);
-    place.crash();
+    storage.crash();
     drop(log);
-    let log = place.open();
-    assert_eq!(held(&log, B), lagging, "the records are relocated, not lost");
+    let log = storage.open();
+    assert_eq!(read_all(&log, B), lagging, "the records are relocated, not lost");
     assert_eq!(log.group(B).vote.as_deref(), Some(&b"vote"[..]));
     call(|done| log.truncate_after(B, Some(3), done)).unwrap();
     append(&log, B, 4..=4, 7);
     purge(&log, B, 2);
     fill_after(&log, A);
     drop(log);
-    assert!(segment_files(&place.dir()) <= SEGMENTS_MAX);
-    assert_eq!(held(&place.open(), B), [record(3, 200), record(4, 7)]);
+    assert!(segment_files(&storage.dir()) <= SEGMENTS_MAX);
+    assert_eq!(read_all(&storage.open(), B), [record(3, 200), record(4, 7)]);
 }
 
 /// Continues appending and purging after [`fill`].
@@ -93,27 +97,30 @@ fn fill_after(log: &SegmentLog, group: GroupId) {
 }
 
 #[test]
-fn carrying_costs_a_bounded_share_of_what_is_written() {
+fn compaction_has_bounded_write_amplification() {
     let written = |lags: bool| {
-        let place = Place::new(SEGMENT_BYTES);
-        let log = place.open();
+        let storage = TestStorage::new(SEGMENT_BYTES);
+        let log = storage.open();
         append(&log, B, 1..=20, 150);
         if !lags {
             purge(&log, B, 20);
         }
         fill(&log, A, |_| ());
-        (log.stats().bytes, log.stats().carried)
+        (log.stats().bytes, log.stats().relocated)
     };
-    let ((lagging, carried), (alone, none)) = (written(true), written(false));
+    let ((lagging, relocated), (baseline, none)) = (written(true), written(false));
     assert_eq!(none, 0, "nothing is relocated while all groups purge");
-    assert!(carried > 20, "all records are relocated, more than once");
-    assert!(lagging < alone + alone / 2, "{lagging} bytes instead of {alone}");
+    assert!(relocated > 20, "all records are relocated, more than once");
+    assert!(
+        lagging < baseline + baseline / 2,
+        "{lagging} bytes instead of {baseline}"
+    );
 }
 
 #[test]
-fn the_group_that_keeps_the_oldest_segment_is_named() {
-    let place = Place::new(1 << 16);
-    let log = place.open();
+fn the_group_that_pins_the_oldest_segment_is_reported() {
+    let storage = TestStorage::new(1 << 16);
+    let log = storage.open();
     append(&log, A, 1..=5, 100);
     append(&log, B, 1..=5, 100);
     assert_eq!(log.pinning_group(), None, "there is only one segment");

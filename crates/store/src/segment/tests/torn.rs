@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::fsck::{self, Condition};
-use crate::segment::recovery::{DamageAt, Recovered};
+use crate::segment::recovery::{DamageAt, RecoveredLog};
 
 const BATCHES: u64 = 4;
 const LAST: usize = BATCHES as usize - 1;
@@ -10,18 +10,18 @@ const SECTOR_BYTES: usize = 512;
 
 /// Returns the bytes of a segment with several batches of three records, and the end offset of each batch.
 fn segment() -> (Vec<u8>, Vec<usize>) {
-    let place = Place::new(6 << 10);
-    let log = place.open();
+    let storage = TestStorage::new(6 << 10);
+    let log = storage.open();
     let mut ends = Vec::new();
     for batch in 0..BATCHES {
         append(&log, A, batch * 3 + 1..=batch * 3 + 3, 350);
-        ends.push(recovery::recover(&place.dir()).unwrap().end as usize);
+        ends.push(recovery::recover(&storage.dir()).unwrap().end as usize);
     }
-    (fs::read(file::path(&place.dir(), 1)).unwrap(), ends)
+    (fs::read(file::path(&storage.dir(), 1)).unwrap(), ends)
 }
 
-fn read(bytes: &[u8]) -> Result<Recovered, DamageAt> {
-    let mut recovered = Recovered::default();
+fn read(bytes: &[u8]) -> Result<RecoveredLog, DamageAt> {
+    let mut recovered = RecoveredLog::default();
     recovered.read_segment(1, bytes, true).map(|()| recovered)
 }
 
@@ -32,7 +32,7 @@ fn assert_torn(bytes: &[u8], what: &str) {
 }
 
 #[test]
-fn a_last_batch_cut_at_any_byte_is_dropped_whole() {
+fn a_last_batch_cut_at_any_byte_is_dropped_entirely() {
     let (bytes, ends) = segment();
     for cut in ends[LAST - 1] + 1..ends[LAST] {
         let mut torn = bytes.clone();
@@ -45,7 +45,7 @@ fn a_last_batch_cut_at_any_byte_is_dropped_whole() {
 }
 
 #[test]
-fn a_last_batch_of_which_any_sectors_are_missing_is_dropped_whole() {
+fn a_last_batch_with_missing_sectors_is_dropped_entirely() {
     let (bytes, ends) = segment();
     let sectors = ends[LAST - 1].div_ceil(SECTOR_BYTES)..ends[LAST] / SECTOR_BYTES + 1;
     assert!(sectors.len() >= 2);
@@ -75,49 +75,49 @@ fn a_flipped_bit_before_the_last_batch_is_damage() {
 }
 
 #[test]
-fn a_torn_log_goes_on_after_what_is_whole() {
-    let mut place = Place::new(16 << 10);
-    let log = place.open();
+fn a_torn_log_continues_after_the_last_intact_batch() {
+    let mut storage = TestStorage::new(16 << 10);
+    let log = storage.open();
     append(&log, A, 1..=3, 400);
-    let whole = recovery::recover(&place.dir()).unwrap().end as usize;
+    let intact_end = recovery::recover(&storage.dir()).unwrap().end as usize;
     append(&log, A, 4..=6, 400);
-    place.crash();
-    let path = file::path(&place.dir(), 1);
+    storage.crash();
+    let path = file::path(&storage.dir(), 1);
     let mut bytes = fs::read(&path).unwrap();
-    bytes[whole + 600..].fill(0);
+    bytes[intact_end + 600..].fill(0);
     fs::write(&path, &bytes).unwrap();
-    let conditions = |place: &Place| -> Vec<Condition> {
-        let found = fsck::check_log(&place.dir()).unwrap();
+    let conditions = |storage: &TestStorage| -> Vec<Condition> {
+        let found = fsck::check_log(&storage.dir()).unwrap();
         found.iter().map(|finding| finding.condition).collect()
     };
-    assert_eq!(conditions(&place), [Condition::Repairable]);
-    let log = place.open();
+    assert_eq!(conditions(&storage), [Condition::Repairable]);
+    let log = storage.open();
     assert_eq!(log.group(A).last, Some(3));
     append(&log, A, 4..=4, 10);
     drop(log);
-    assert_eq!(conditions(&place), [Condition::Sound]);
+    assert_eq!(conditions(&storage), [Condition::Sound]);
     assert_eq!(
-        held(&place.open(), A).last(),
+        read_all(&storage.open(), A).last(),
         Some(&record(4, 10)),
         "discarded records never reappear"
     );
 }
 
 /// Creates and closes a log of several segments.
-fn segments() -> Place {
-    let place = Place::new(1024);
-    let log = place.open();
+fn segments() -> TestStorage {
+    let storage = TestStorage::new(1024);
+    let log = storage.open();
     for index in 1..=30 {
         append(&log, A, index..=index, 100);
     }
     drop(log);
-    assert!(segment_files(&place.dir()) >= 4);
-    place
+    assert!(segment_files(&storage.dir()) >= 4);
+    storage
 }
 
-fn assert_damaged(place: &Place) {
-    assert!(SegmentLog::open(&place.dir(), &place.options).is_err());
-    let found = fsck::check_log(&place.dir()).unwrap();
+fn assert_damaged(storage: &TestStorage) {
+    assert!(SegmentLog::open(&storage.dir(), &storage.options).is_err());
+    let found = fsck::check_log(&storage.dir()).unwrap();
     assert!(
         found
             .iter()
@@ -128,26 +128,26 @@ fn assert_damaged(place: &Place) {
 #[test]
 fn a_missing_segment_is_damage() {
     for segment in [1, 2] {
-        let place = segments();
-        fs::remove_file(file::path(&place.dir(), segment)).unwrap();
-        assert_damaged(&place);
+        let storage = segments();
+        fs::remove_file(file::path(&storage.dir(), segment)).unwrap();
+        assert_damaged(&storage);
     }
 }
 
 #[test]
-fn a_segment_in_the_place_of_another_is_damage() {
-    let place = segments();
-    fs::copy(file::path(&place.dir(), 1), file::path(&place.dir(), 2)).unwrap();
-    assert_damaged(&place);
+fn a_segment_copied_over_another_is_damage() {
+    let storage = segments();
+    fs::copy(file::path(&storage.dir(), 1), file::path(&storage.dir(), 2)).unwrap();
+    assert_damaged(&storage);
 }
 
 #[test]
 fn a_torn_batch_before_the_last_segment_is_damage() {
-    let place = segments();
-    let path = file::path(&place.dir(), 2);
+    let storage = segments();
+    let path = file::path(&storage.dir(), 2);
     let mut bytes = fs::read(&path).unwrap();
     let end = bytes.iter().rposition(|byte| *byte != 0).unwrap();
     bytes[end - 50..].fill(0);
     fs::write(&path, &bytes).unwrap();
-    assert_damaged(&place);
+    assert_damaged(&storage);
 }

@@ -12,15 +12,15 @@ use eunoe_client::types::{Message, MessageInput, ParticipantKind, part};
 use eunoe_client::{Client, ClientError, MessageQuery, input};
 use eunoe_tests::cluster::{Cluster, Setup, connect};
 use eunoe_tests::random::Random;
-use eunoe_tests::wait::{PATIENCE, until_true};
+use eunoe_tests::wait::{WAIT_TIMEOUT, until_true};
 use rustix::process::Signal;
 use tempfile::TempDir;
 
-use super::{TENANT, last_words};
-use crate::erasure::PATIENT;
+use super::{TENANT, exit_log_line};
+use crate::erasure::URGENT_REKEYS_ONLY;
+use BytePosition::{At, BeforeWrittenEnd, Last, LastRecordLength, Middle};
+use ExpectedOutcome::{Serves, StaysSealed, Stops};
 use Fsck::{Damaged, Repairable, Sound};
-use Node::{Serves, StaysSealed, Stops};
-use Place::{At, BeforeWrittenEnd, Last, LastRecordLength, Middle};
 
 const PURPOSE: &str = "support";
 const NODE: u64 = 1;
@@ -35,7 +35,7 @@ const LIMITS: &str = "snapshot_log_bytes = 12582912";
 /// Timeout for a call to a node that has exited.
 const CALL_TIME: Duration = Duration::from_secs(4);
 /// Delay between read attempts.
-const PAUSE: Duration = Duration::from_millis(100);
+const RETRY_DELAY: Duration = Duration::from_millis(100);
 /// Logged by a node that has lost its root share, which here is the only share.
 const SHARE_LOST: &str = "failed to read the root share in this node's vault";
 /// Number of flips at random offsets. `EUNOE_FLIPS` overrides it.
@@ -47,7 +47,7 @@ type Kind = (&'static str, &'static str, &'static str);
 
 /// The position of a byte in a file.
 #[derive(Clone, Copy, Debug)]
-enum Place {
+enum BytePosition {
     At(u64),
     Middle,
     Last,
@@ -67,7 +67,7 @@ enum Fsck {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Node {
+enum ExpectedOutcome {
     /// The node stops, and the log line that reports this contains the text.
     Stops(&'static str),
     /// The node stays up without the root key, serves no reads, and logs the cause. Shares of other nodes
@@ -97,7 +97,7 @@ const SNAPSHOT_OPTIONS: Kind = ("state/*/snapshots/*/state", "OPTIONS-", "");
 
 /// The expected outcome of each flip. Damage that only `fsck` finds is in a snapshot, which exists for other
 /// nodes and is verified when it is sent.
-const CASES: &[(Kind, Place, Fsck, Node)] = &[
+const CASES: &[(Kind, BytePosition, Fsck, ExpectedOutcome)] = &[
     (IDENTITY, Middle, Damaged, Stops("belongs to another node, realm")),
     // The two copies of the header.
     (VAULT, At(10), Repairable, Serves),
@@ -147,20 +147,22 @@ const CASES: &[(Kind, Place, Fsck, Node)] = &[
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make test-all"]
-async fn e18_a_flipped_byte_in_any_file_stops_the_node_or_harms_nothing() {
-    let world = World::begin().await;
-    let mut wrong = Vec::new();
-    for (kind, place, fsck, node) in CASES {
+async fn e18_flipped_byte_in_any_file_stops_the_node_or_is_harmless() {
+    let world = World::start().await;
+    let mut mismatches = Vec::new();
+    for (kind, position, fsck, node) in CASES {
         let path = world.find(kind);
-        let (at, seen_fsck) = world.flip(&path, *place, 1).await;
-        let seen = world.run().await;
-        let fits = match (&seen, node) {
-            (Seen::Served, Serves) | (Seen::StayedSealed, StaysSealed) => true,
-            (Seen::Stopped(said), Stops(words)) => said.contains(words),
+        let (at, actual_fsck) = world.flip(&path, *position, 1).await;
+        let outcome = world.run().await;
+        let fits = match (&outcome, node) {
+            (NodeOutcome::Served, Serves) | (NodeOutcome::StayedSealed, StaysSealed) => true,
+            (NodeOutcome::Stopped(logged), Stops(fragment)) => logged.contains(fragment),
             _ => false,
         };
-        if seen_fsck != *fsck || !fits {
-            wrong.push(format!("{kind:?} {place:?} (byte {at}): {seen_fsck:?}, {seen:?}"));
+        if actual_fsck != *fsck || !fits {
+            mismatches.push(format!(
+                "{kind:?} {position:?} (byte {at}): {actual_fsck:?}, {outcome:?}"
+            ));
         }
     }
     let kinds: Vec<Kind> = CASES.iter().map(|(kind, ..)| *kind).collect();
@@ -172,15 +174,15 @@ async fn e18_a_flipped_byte_in_any_file_stops_the_node_or_harms_nothing() {
         let (at, fsck) = world.flip(&path, At(at), 1 << random.below(8)).await;
         eprintln!("{} byte {at}: {fsck:?}", path.display());
         // The only guarantee at an arbitrary offset is that reads are correct or the node stops.
-        stopped += u64::from(matches!(world.run().await, Seen::Stopped(_)));
+        stopped += u64::from(matches!(world.run().await, NodeOutcome::Stopped(_)));
     }
     eprintln!("{flips} random flips stopped the node {stopped} times");
-    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+    assert!(mismatches.is_empty(), "{}", mismatches.join("\n"));
 }
 
 /// The node's behaviour, with the log line that gives the cause if it stopped.
 #[derive(Debug)]
-enum Seen {
+enum NodeOutcome {
     Served,
     Stopped(String),
     StayedSealed,
@@ -189,18 +191,18 @@ enum Seen {
 /// A stopped node with every kind of data. Each case damages a fresh copy.
 struct World {
     cluster: Cluster,
-    folder: TempDir,
+    dir: TempDir,
     texts: BTreeMap<String, Vec<String>>,
 }
 
 impl World {
-    async fn begin() -> Self {
-        let folder = tempfile::Builder::new().prefix("eunoe-flips-").tempdir().unwrap();
+    async fn start() -> Self {
+        let dir = tempfile::Builder::new().prefix("eunoe-flips-").tempdir().unwrap();
         let cluster = Cluster::start_with(Setup {
             nodes: 1,
             limits: LIMITS,
-            arguments: PATIENT,
-            data: BTreeMap::from([(NODE, folder.path().join("slot"))]),
+            arguments: URGENT_REKEYS_ONLY,
+            data: BTreeMap::from([(NODE, dir.path().join("slot"))]),
             ..Setup::default()
         })
         .await;
@@ -211,54 +213,50 @@ impl World {
         })
         .await;
         cluster.stop().await;
-        let world = Self {
-            cluster,
-            folder,
-            texts,
-        };
-        copy(&world.slot(), &world.whole());
+        let world = Self { cluster, dir, texts };
+        copy(&world.slot(), &world.pristine());
         world
     }
 
     /// The node's data directory.
     fn slot(&self) -> PathBuf {
-        self.folder.path().join("slot")
+        self.dir.path().join("slot")
     }
 
     /// The undamaged copy of the data.
-    fn whole(&self) -> PathBuf {
-        self.folder.path().join("whole")
+    fn pristine(&self) -> PathBuf {
+        self.dir.path().join("whole")
     }
 
     /// The largest file of a kind, relative to the data directory.
-    fn find(&self, (folder, begin, end): &Kind) -> PathBuf {
-        let mut folders = vec![PathBuf::new()];
-        for part in folder.split('/').filter(|part| !part.is_empty()) {
-            let below = folders.iter().flat_map(|folder| match part {
-                "*" => names(&self.whole().join(folder))
+    fn find(&self, (dir, prefix, end): &Kind) -> PathBuf {
+        let mut dirs = vec![PathBuf::new()];
+        for part in dir.split('/').filter(|part| !part.is_empty()) {
+            let below = dirs.iter().flat_map(|dir| match part {
+                "*" => names(&self.pristine().join(dir))
                     .iter()
-                    .map(|name| folder.join(name))
+                    .map(|name| dir.join(name))
                     .collect(),
-                part => vec![folder.join(part)],
+                part => vec![dir.join(part)],
             });
-            folders = below.collect();
+            dirs = below.collect();
         }
-        let files = folders.iter().flat_map(|folder| {
-            let names = names(&self.whole().join(folder)).into_iter();
-            let fitting = names.filter(|name| name.starts_with(begin) && name.ends_with(end));
-            fitting.map(|name| folder.join(name)).collect::<Vec<_>>()
+        let files = dirs.iter().flat_map(|dir| {
+            let names = names(&self.pristine().join(dir)).into_iter();
+            let fitting = names.filter(|name| name.starts_with(prefix) && name.ends_with(end));
+            fitting.map(|name| dir.join(name)).collect::<Vec<_>>()
         });
-        let files = files.filter(|path| self.whole().join(path).is_file());
-        let largest = files.max_by_key(|path| fs::metadata(self.whole().join(path)).unwrap().len());
-        largest.unwrap_or_else(|| panic!("no file matches {folder}/{begin}…{end}"))
+        let files = files.filter(|path| self.pristine().join(path).is_file());
+        let largest = files.max_by_key(|path| fs::metadata(self.pristine().join(path)).unwrap().len());
+        largest.unwrap_or_else(|| panic!("no file matches {dir}/{prefix}…{end}"))
     }
 
     /// Damages one byte of a fresh copy. Returns the offset and the result of `fsck`.
-    async fn flip(&self, path: &Path, place: Place, mask: u8) -> (u64, Fsck) {
+    async fn flip(&self, path: &Path, position: BytePosition, mask: u8) -> (u64, Fsck) {
         fs::remove_dir_all(self.slot()).unwrap();
-        copy(&self.whole(), &self.slot());
+        copy(&self.pristine(), &self.slot());
         let file = self.slot().join(path);
-        let at = self.offset(path, place).await;
+        let at = self.offset(path, position).await;
         let open = OpenOptions::new().read(true).write(true).open(&file).unwrap();
         let mut byte = [0];
         open.read_exact_at(&mut byte, at).unwrap();
@@ -274,10 +272,10 @@ impl World {
         }
     }
 
-    async fn offset(&self, path: &Path, place: Place) -> u64 {
+    async fn offset(&self, path: &Path, position: BytePosition) -> u64 {
         let bytes = fs::read(self.slot().join(path)).unwrap();
         let end = bytes.len() as u64;
-        match place {
+        match position {
             At(at) => at,
             Middle => end / 2,
             Last => end - 1,
@@ -296,37 +294,37 @@ impl World {
     }
 
     /// Starts the node and reads back everything that was written.
-    async fn run(&self) -> Seen {
+    async fn run(&self) -> NodeOutcome {
         let log = self.cluster.node_dir(NODE).join("eunoed.log");
         fs::write(&log, "").unwrap();
-        let (mut child, process) = self.cluster.start_here(NODE).await;
+        let (mut child, process) = self.cluster.start_as_child(NODE).await;
         let read = async {
             while self.read().await.is_err() {
-                tokio::time::sleep(PAUSE).await;
+                tokio::time::sleep(RETRY_DELAY).await;
             }
         };
         let sealed = async {
             while !fs::read_to_string(&log).unwrap().contains(SHARE_LOST) {
-                tokio::time::sleep(PAUSE).await;
+                tokio::time::sleep(RETRY_DELAY).await;
             }
         };
-        let seen = async {
+        let outcome = async {
             tokio::select! {
-                ended = child.wait() => {
-                    assert_eq!(ended.unwrap().code(), Some(1));
-                    Seen::Stopped(last_words(&self.cluster, NODE))
+                status = child.wait() => {
+                    assert_eq!(status.unwrap().code(), Some(1));
+                    NodeOutcome::Stopped(exit_log_line(&self.cluster, NODE))
                 }
-                () = read => Seen::Served,
-                () = sealed => Seen::StayedSealed,
+                () = read => NodeOutcome::Served,
+                () = sealed => NodeOutcome::StayedSealed,
             }
         };
-        let seen = tokio::time::timeout(PATIENCE, seen).await;
-        let seen = seen.expect("the node serves, reports its lost share, or stops");
-        if !matches!(seen, Seen::Stopped(_)) {
+        let outcome = tokio::time::timeout(WAIT_TIMEOUT, outcome).await;
+        let outcome = outcome.expect("the node serves, reports its lost share, or stops");
+        if !matches!(outcome, NodeOutcome::Stopped(_)) {
             process.signal(Signal::KILL);
             child.wait().await.unwrap();
         }
-        seen
+        outcome
     }
 
     /// Reads everything and asserts that it is correct. Returns an error if a read fails.
@@ -354,10 +352,10 @@ async fn write(client: &Client) -> BTreeMap<String, Vec<String>> {
         let request = input::support(format!("talk-{number}"), visitor.clone(), PURPOSE);
         let id = client.create_conversation(request).await.unwrap().conversation.id;
         let count = if number == 0 { MESSAGES_FIRST } else { MESSAGES };
-        let of_id: Vec<String> = (0..count)
+        let conversation_texts: Vec<String> = (0..count)
             .map(|message| format!("{number}:{message:0>TEXT_BYTES$}"))
             .collect();
-        for batch in of_id.chunks(BATCH) {
+        for batch in conversation_texts.chunks(BATCH) {
             let messages: Vec<MessageInput> = batch
                 .iter()
                 .map(|text| input::text_message(&id, visitor.clone(), PURPOSE, text.clone()))
@@ -366,7 +364,7 @@ async fn write(client: &Client) -> BTreeMap<String, Vec<String>> {
                 result.unwrap();
             }
         }
-        texts.insert(id, of_id);
+        texts.insert(id, conversation_texts);
     }
     texts
 }
@@ -379,8 +377,8 @@ fn text(message: &Message) -> String {
 }
 
 /// The names in a directory, or none if it does not exist.
-fn names(folder: &Path) -> Vec<String> {
-    let entries = fs::read_dir(folder).into_iter().flatten();
+fn names(dir: &Path) -> Vec<String> {
+    let entries = fs::read_dir(dir).into_iter().flatten();
     let names = entries.map(|entry| entry.unwrap().file_name().into_string().unwrap());
     let mut names: Vec<String> = names.collect();
     names.sort();

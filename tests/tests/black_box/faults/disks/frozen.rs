@@ -2,34 +2,40 @@
 
 use eunoe_tests::wait::until_true;
 
-use super::{Failing, NODE, exit_code, last_words};
+use super::{FailingDiskFixture, NODE, exit_code, exit_log_line};
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make test-all"]
-async fn a_node_whose_disk_does_not_answer_ends_itself_and_the_others_lead() {
-    let mut on = Failing::begin("").await;
-    until_true("node 3 leads a group", async || leads(&on.cluster, NODE).await).await;
-    on.advance().await;
-
-    on.disk.freeze();
-    // Threads that are blocked on the disk remain, but the node serves no more requests.
-    until_true("the node exits because its disk hangs", async || {
-        !on.process.is_alive()
+async fn node_with_a_hung_disk_exits_and_the_others_take_over() {
+    let mut fixture = FailingDiskFixture::start("").await;
+    until_true("node 3 leads a group", async || {
+        leads(&fixture.cluster, NODE).await
     })
     .await;
-    let said = last_words(&on.cluster, NODE);
-    assert!(said.contains("the disk is hung"), "{said}");
-    until_true("another node leads", async || !leads(&on.cluster, NODE).await).await;
-    on.advance().await;
+    fixture.advance().await;
+
+    fixture.disk.freeze();
+    // Threads that are blocked on the disk remain, but the node serves no more requests.
+    until_true("the node exits because its disk hangs", async || {
+        !fixture.process.is_alive()
+    })
+    .await;
+    let logged = exit_log_line(&fixture.cluster, NODE);
+    assert!(logged.contains("the disk is hung"), "{logged}");
+    until_true("another node leads", async || {
+        !leads(&fixture.cluster, NODE).await
+    })
+    .await;
+    fixture.advance().await;
 
     // The node's locks are released once the disk responds. Until then, the blocked threads cannot be killed.
-    on.disk.thaw();
+    fixture.disk.thaw();
     assert_eq!(
-        exit_code(&mut on.child).await,
+        exit_code(&mut fixture.child).await,
         Some(1),
         "the exit code is the same as for any other disk fault"
     );
-    on.recover().await;
+    fixture.recover().await;
 }
 
 /// Whether a node leads any group, according to node 1.

@@ -3,7 +3,7 @@
 
 use eunoe_tests::wait::until_true;
 
-use super::{Failing, NODE, exit_code, last_words};
+use super::{FailingDiskFixture, NODE, exit_code, exit_log_line};
 
 /// Triggers snapshots early, because they need space.
 const LIMITS: &str = "snapshot_log_bytes = 1048576";
@@ -13,66 +13,66 @@ const FREE_BYTES: u64 = 1 << 20;
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make test-all"]
 async fn a_node_whose_disk_is_full_stops_and_catches_up_when_there_is_space() {
-    let mut on = Failing::begin(LIMITS).await;
-    on.advance().await;
-    on.disk.leave_free(FREE_BYTES);
-    assert_eq!(exit_code(&mut on.child).await, Some(1));
-    let said = last_words(&on.cluster, NODE);
+    let mut fixture = FailingDiskFixture::start(LIMITS).await;
+    fixture.advance().await;
+    fixture.disk.leave_free(FREE_BYTES);
+    assert_eq!(exit_code(&mut fixture.child).await, Some(1));
+    let logged = exit_log_line(&fixture.cluster, NODE);
     // The message must name the cause even if RocksDB does not pass on the OS error.
-    let place = format!("the disk of {}", on.cluster.data_dir(NODE).display());
+    let disk_name = format!("the disk of {}", fixture.cluster.data_dir(NODE).display());
     assert!(
-        said.contains(&place) && said.contains("is full") && said.contains("free up space"),
-        "{said}"
+        logged.contains(&disk_name) && logged.contains("is full") && logged.contains("free up space"),
+        "{logged}"
     );
-    on.advance().await;
+    fixture.advance().await;
 
-    on.disk.make_space();
-    on.recover().await;
+    fixture.disk.make_space();
+    fixture.recover().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make test-all"]
-async fn a_node_stops_at_the_first_sync_that_fails_and_acknowledges_nothing_after_it() {
-    let mut on = Failing::begin("").await;
-    a_sync_fails(&mut on).await;
+async fn node_stops_at_the_first_failed_sync_and_acks_nothing_after_it() {
+    let mut fixture = FailingDiskFixture::start("").await;
+    fail_a_sync(&mut fixture).await;
 
     // The power failure loses the data of the failed sync. If it had been acknowledged, it would be reported
     // as missing.
-    on.disk.lose_unsynced();
-    on.recover().await;
+    fixture.disk.lose_unsynced();
+    fixture.recover().await;
 }
 
 /// After a failed sync, the OS treats the unwritten data as written and still returns it to readers.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make test-all"]
-async fn what_a_failed_sync_was_for_is_durable_before_the_node_builds_on_it() {
-    let mut on = Failing::begin("").await;
-    a_sync_fails(&mut on).await;
-    on.cluster.restart(&[NODE]).await;
-    on.advance().await;
-    on.cluster.kill(NODE).await;
-    on.disk.lose_unsynced();
-    on.recover().await;
+async fn data_of_a_failed_sync_is_made_durable_before_it_is_relied_on() {
+    let mut fixture = FailingDiskFixture::start("").await;
+    fail_a_sync(&mut fixture).await;
+    fixture.cluster.restart(&[NODE]).await;
+    fixture.advance().await;
+    fixture.cluster.kill(NODE).await;
+    fixture.disk.lose_unsynced();
+    fixture.recover().await;
 }
 
-async fn a_sync_fails(on: &mut Failing) {
-    on.advance().await;
+async fn fail_a_sync(fixture: &mut FailingDiskFixture) {
+    fixture.advance().await;
     // Fail one sync at a time, so that the next one reports success. The first failure may hit a file that is
     // not in use yet.
     until_true("a node stops when a sync fails", async || {
-        on.disk.fail_syncs(1);
-        !on.process.is_alive()
+        fixture.disk.fail_syncs(1);
+        !fixture.process.is_alive()
     })
     .await;
-    on.disk.fail_syncs(0);
-    assert_eq!(exit_code(&mut on.child).await, Some(1));
-    let said = last_words(&on.cluster, NODE);
-    assert!(says_why(&said, "Input/output error"), "{said}");
-    on.advance().await;
+    fixture.disk.fail_syncs(0);
+    assert_eq!(exit_code(&mut fixture.child).await, Some(1));
+    let logged = exit_log_line(&fixture.cluster, NODE);
+    assert!(gives_cause(&logged, "Input/output error"), "{logged}");
+    fixture.advance().await;
 }
 
 /// Whether the log line gives the cause. A failed Raft log write reports the OS error, but RocksDB's
 /// background work reports it only in RocksDB's own log.
-fn says_why(last_words: &str, reason: &str) -> bool {
-    last_words.contains(reason) || last_words.contains("a flush or compaction of the state of group")
+fn gives_cause(logged: &str, reason: &str) -> bool {
+    logged.contains(reason) || logged.contains("a flush or compaction of the state of group")
 }

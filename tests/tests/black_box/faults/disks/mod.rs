@@ -10,10 +10,10 @@ use std::collections::BTreeMap;
 
 use eunoe_tests::cluster::{Cluster, Process, Setup};
 use eunoe_tests::disk::Disk;
-use eunoe_tests::wait::PATIENCE;
+use eunoe_tests::wait::WAIT_TIMEOUT;
 use tokio::process::Child;
 
-use super::kill_loop::all_files_are_sound;
+use super::kill_loop::assert_files_intact;
 use crate::load::Load;
 
 const TENANT: &str = "demo";
@@ -38,7 +38,7 @@ fn disks(nodes: impl IntoIterator<Item = u64>) -> BTreeMap<u64, Disk> {
 }
 
 /// A cluster under load. Node 3 runs as a child of the test, on a disk that can fail.
-struct Failing {
+struct FailingDiskFixture {
     child: Child,
     process: Process,
     load: Load,
@@ -47,14 +47,14 @@ struct Failing {
     disk: Disk,
 }
 
-impl Failing {
-    async fn begin(limits: &'static str) -> Self {
+impl FailingDiskFixture {
+    async fn start(limits: &'static str) -> Self {
         let mut disks = disks([NODE]);
         let cluster = start_on(&disks, limits).await;
         let client = cluster.client(TENANT).await;
-        let load = Load::begin(&client).await;
+        let load = Load::start(&client).await;
         cluster.terminate(NODE).await;
-        let (child, process) = cluster.start_here(NODE).await;
+        let (child, process) = cluster.start_as_child(NODE).await;
         let disk = disks.remove(&NODE).unwrap();
         Self {
             child,
@@ -75,18 +75,18 @@ impl Failing {
         self.cluster.restart(&[NODE]).await;
         self.advance().await;
         self.load.end_and_check(&self.cluster).await;
-        all_files_are_sound(&self.cluster).await;
+        assert_files_intact(&self.cluster).await;
     }
 }
 
 /// Waits for a node to exit by itself and returns its exit code.
 async fn exit_code(child: &mut Child) -> Option<i32> {
-    let ended = tokio::time::timeout(PATIENCE, child.wait()).await;
-    ended.expect("the node exits by itself").unwrap().code()
+    let status = tokio::time::timeout(WAIT_TIMEOUT, child.wait()).await;
+    status.expect("the node exits by itself").unwrap().code()
 }
 
 /// The last line in a node's log that reports that it is stopping.
-fn last_words(cluster: &Cluster, node: u64) -> String {
+fn exit_log_line(cluster: &Cluster, node: u64) -> String {
     let log = cluster.log(node);
     let mut lines = log.lines().rev();
     let line = lines.find(|line| line.contains("the node stops"));

@@ -8,7 +8,7 @@ use eunoe_tests::random::Random;
 use rustix::process::Signal;
 
 use super::{ADVANCE, TENANT, disks, start_on};
-use crate::faults::kill_loop::all_files_are_sound;
+use crate::faults::kill_loop::assert_files_intact;
 use crate::load::Load;
 
 /// Number of power failures. `EUNOE_POWER_FAILURES` overrides it.
@@ -18,27 +18,27 @@ const LIMITS: &str = "snapshot_log_bytes = 1048576";
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make test-all"]
-async fn nothing_acknowledged_is_lost_when_the_power_of_one_node_fails() {
-    power_fails(&[3]).await;
+async fn no_acked_message_is_lost_when_one_node_loses_power() {
+    run_power_failures(&[3]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make test-all"]
-async fn nothing_acknowledged_is_lost_when_the_power_of_all_nodes_fails_at_once() {
-    power_fails(&[1, 2, 3]).await;
+async fn no_acked_message_is_lost_when_all_nodes_lose_power_together() {
+    run_power_failures(&[1, 2, 3]).await;
 }
 
-async fn power_fails(nodes: &[u64]) {
+async fn run_power_failures(nodes: &[u64]) {
     let failures = std::env::var("EUNOE_POWER_FAILURES");
     let failures = failures.map_or(FAILURES_DEFAULT, |failures| failures.parse().unwrap());
     let mut disks = disks(nodes.iter().copied());
     let mut cluster = start_on(&disks, LIMITS).await;
     let client = cluster.client(TENANT).await;
-    let load = Load::begin(&client).await;
+    let load = Load::start(&client).await;
     let (progress, mut random) = (load.progress(), Random::new());
     for failure in 0..failures {
         progress.advance(ADVANCE).await;
-        kill_at_once(&cluster, nodes).await;
+        kill_simultaneously(&cluster, nodes).await;
         for disk in disks.values_mut() {
             match failure % 2 {
                 0 => disk.lose_unsynced(),
@@ -49,10 +49,10 @@ async fn power_fails(nodes: &[u64]) {
     }
     progress.advance(ADVANCE).await;
     load.end_and_check(&cluster).await;
-    all_files_are_sound(&cluster).await;
+    assert_files_intact(&cluster).await;
 }
 
-async fn kill_at_once(cluster: &Cluster, nodes: &[u64]) {
+async fn kill_simultaneously(cluster: &Cluster, nodes: &[u64]) {
     for node in nodes {
         cluster.process(*node).signal(Signal::KILL);
     }
@@ -64,12 +64,12 @@ async fn kill_at_once(cluster: &Cluster, nodes: &[u64]) {
 /// Control for the tests above: they detect the loss that occurs when the disks ignore syncs.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make test-all"]
-async fn acknowledged_messages_are_lost_when_all_disks_lie_about_syncs() {
+async fn acked_messages_are_lost_when_all_disks_ignore_syncs() {
     let nodes = [1, 2, 3];
     let mut disks: BTreeMap<u64, Disk> = disks(nodes);
     let mut cluster = start_on(&disks, "").await;
     let client = cluster.client(TENANT).await;
-    let load = Load::begin(&client).await;
+    let load = Load::start(&client).await;
     let progress = load.progress();
     progress.advance(ADVANCE).await;
     for disk in disks.values_mut() {
@@ -78,7 +78,7 @@ async fn acknowledged_messages_are_lost_when_all_disks_lie_about_syncs() {
     progress.advance(ADVANCE).await;
     let lost = load
         .end_and_find_lost(async || {
-            kill_at_once(&cluster, &nodes).await;
+            kill_simultaneously(&cluster, &nodes).await;
             for disk in disks.values_mut() {
                 disk.lose_unsynced();
             }

@@ -11,7 +11,7 @@ use crate::load::Load;
 async fn a_node_with_damaged_files_is_replaced_by_a_new_one_that_has_everything() {
     let mut cluster = eunoe_tests::cluster::Cluster::start().await;
     let client = cluster.client(TENANT).await;
-    let load = Load::begin(&client).await;
+    let load = Load::start(&client).await;
     load.progress().advance(ADVANCE).await;
     cluster.terminate(2).await;
     let segment = cluster.node_dir(2).join("log/seg-0000000000000001.log");
@@ -22,11 +22,11 @@ async fn a_node_with_damaged_files_is_replaced_by_a_new_one_that_has_everything(
 
     let (sound, findings) = cluster.fsck(2).await;
     assert!(!sound);
-    let named = format!("{}: damaged at byte", segment.display());
-    assert!(findings.contains(&named), "{findings}");
+    let expected = format!("{}: damaged at byte", segment.display());
+    assert!(findings.contains(&expected), "{findings}");
     let refused = cluster.dev_refused(&["start-node", "2"]).await;
-    let said = refused["message"].as_str().unwrap();
-    assert!(said.contains("is damaged at byte"), "{said}");
+    let message = refused["message"].as_str().unwrap();
+    assert!(message.contains("is damaged at byte"), "{message}");
 
     let new = cluster.add_node().await;
     let removed = cluster

@@ -6,28 +6,28 @@ use std::fs;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use eunoe_tests::wait::{PATIENCE, until, until_true};
+use eunoe_tests::wait::{WAIT_TIMEOUT, until, until_true};
 use rcgen::{CertificateParams, ExtendedKeyUsagePurpose, Issuer, KeyPair, KeyUsagePurpose, SanType};
 use rustix::process::Signal;
 
 use super::plan::{Event, Step};
-use super::{DISK, LASTING, Soak};
+use super::{DISK, LONG_RUNNING, Soak};
 use crate::load::Progress;
-use crate::membership::catch_up::{applied, came_by_snapshot, is_purged_behind};
+use crate::membership::catch_up::{applied, groups_caught_up_by_snapshot, is_purged_behind};
 
 /// Initial free space: enough for some tables, but not for a log segment.
 const FREE_BYTES: u64 = 1 << 20;
 /// Interval between round-trip measurements.
-const PACKET_PAUSE: Duration = Duration::from_millis(50);
+const PROBE_INTERVAL: Duration = Duration::from_millis(50);
 /// Delay between attempts at an operation that may be refused temporarily.
-const ATTEMPT_PAUSE: Duration = Duration::from_millis(200);
+const RETRY_DELAY: Duration = Duration::from_millis(200);
 /// Generous upper bound on the entries that a group may apply between reading a node's status and killing it.
 const APPLIED_MEANWHILE: u64 = 1_000;
 
 impl Soak {
     /// Executes a step under this load and records it.
-    pub(super) async fn carry_out(&mut self, step: &Step, load: &Progress) {
-        let ((victim, other), from) = (self.whom(step), Instant::now());
+    pub(super) async fn execute(&mut self, step: &Step, load: &Progress) {
+        let ((victim, other), from) = (self.targets(step), Instant::now());
         let loss = match step.with_loss {
             true => ", and packets to the other are lost",
             false => "",
@@ -37,36 +37,36 @@ impl Soak {
             step.event, step.seconds
         );
         if step.with_loss {
-            self.cluster.machines().lose_some(other);
+            self.cluster.machines().drop_some_packets(other);
         }
-        self.do_to(step, (victim, other), load).await;
+        self.apply_event(step, (victim, other), load).await;
         if step.with_loss {
-            self.cluster.machines().mend(other);
-            self.report.findings.two_at_once += 1;
+            self.cluster.machines().heal(other);
+            self.report.findings.combined_faults += 1;
             self.report.note(Event::Loss, other, from);
         }
         self.report.note(step.event, victim, from);
     }
 
-    async fn do_to(&mut self, step: &Step, (victim, other): (u64, u64), load: &Progress) {
+    async fn apply_event(&mut self, step: &Step, (victim, other): (u64, u64), load: &Progress) {
         match step.event {
             Event::CutOneWay => {
                 self.cluster.machines().cut_one_way(other, victim);
-                self.mend_after(step, victim).await;
+                self.heal_after(step, victim).await;
             }
             Event::Loss => {
-                self.cluster.machines().lose_some(victim);
-                self.mend_after(step, victim).await;
+                self.cluster.machines().drop_some_packets(victim);
+                self.heal_after(step, victim).await;
             }
-            Event::Delay => self.hold_up(step, victim).await,
+            Event::Delay => self.delay_and_measure(step, victim).await,
             Event::Unplugged => {
                 self.cluster.machines().unplug(victim);
-                self.mend_after(step, victim).await;
+                self.heal_after(step, victim).await;
             }
             Event::Pause => self.pause(step, victim).await,
             Event::Kill => {
                 self.cluster.kill(victim).await;
-                last(step).await;
+                wait_out(step).await;
                 self.cluster.restart(&[victim]).await;
             }
             Event::FullDisk => self.fill_disk(load).await,
@@ -78,23 +78,23 @@ impl Soak {
                 self.operate(&["backup"]).await;
                 self.operate(&["backups", "prune", "--keep", "1"]).await;
             }
-            Event::Snapshot => self.miss_much(victim, load).await,
+            Event::Snapshot => self.force_snapshot_catch_up(victim, load).await,
         }
     }
 
     /// The node that a step targets, and a second node.
-    fn whom(&self, step: &Step) -> (u64, u64) {
+    fn targets(&self, step: &Step) -> (u64, u64) {
         let nodes = self.cluster.nodes();
-        let at = |place: usize| nodes[place % nodes.len()];
+        let at = |index: usize| nodes[index % nodes.len()];
         let (victim, other) = (at(step.victim), at(step.victim + step.other));
         match step.event {
-            Event::FullDisk => (DISK, LASTING),
+            Event::FullDisk => (DISK, LONG_RUNNING),
             Event::Members => {
-                let stays = |node: &u64| [DISK, LASTING].contains(node);
+                let stays = |node: &u64| [DISK, LONG_RUNNING].contains(node);
                 let leaving = nodes.iter().copied().find(|node| !stays(node));
-                (leaving.unwrap(), LASTING)
+                (leaving.unwrap(), LONG_RUNNING)
             }
-            Event::Kill | Event::Snapshot if victim == LASTING => (other, victim),
+            Event::Kill | Event::Snapshot if victim == LONG_RUNNING => (other, victim),
             Event::CutOneWay
             | Event::Loss
             | Event::Delay
@@ -110,7 +110,7 @@ impl Soak {
     /// Waits until every node reports that all nodes have a share of a root generated after this call, and
     /// returns its epoch. A re-key that was already in progress may omit a node that was down, and that node
     /// may not know yet what it missed.
-    pub(super) async fn until_shared_anew(&self) -> u64 {
+    pub(super) async fn until_reshared(&self) -> u64 {
         let (nodes, mut before) = (self.cluster.nodes(), 0);
         for node in &nodes {
             before = before.max(self.cluster.status_of(*node).await.epoch);
@@ -133,33 +133,33 @@ impl Soak {
     async fn pause(&self, step: &Step, node: u64) {
         let process = self.cluster.process(node);
         process.signal(Signal::STOP);
-        last(step).await;
+        wait_out(step).await;
         process.signal(Signal::CONT);
     }
 
     /// Delays the packets to a node and measures the delay.
-    async fn hold_up(&mut self, step: &Step, node: u64) {
+    async fn delay_and_measure(&mut self, step: &Step, node: u64) {
         let (machines, findings) = (self.cluster.machines(), &mut self.report.findings);
-        findings.usual_trips.push(machines.round_trip(node).await);
-        machines.hold_up(node).await;
+        findings.baseline_trips.push(machines.round_trip(node).await);
+        machines.delay_traffic(node).await;
         let end = Instant::now() + Duration::from_secs(step.seconds);
         while Instant::now() < end {
-            findings.late_trips.push(machines.round_trip(node).await);
-            tokio::time::sleep(PACKET_PAUSE).await;
+            findings.delayed_trips.push(machines.round_trip(node).await);
+            tokio::time::sleep(PROBE_INTERVAL).await;
         }
-        machines.mend(node);
+        machines.heal(node);
     }
 
-    async fn mend_after(&self, step: &Step, node: u64) {
-        last(step).await;
-        self.cluster.machines().mend(node);
+    async fn heal_after(&self, step: &Step, node: u64) {
+        wait_out(step).await;
+        self.cluster.machines().heal(node);
     }
 
     /// Fills a node's disk until the node stops, then frees space and restarts it.
     async fn fill_disk(&mut self, load: &Progress) {
         self.disk.leave_free(FREE_BYTES);
         let process = self.cluster.process(DISK).clone();
-        load.bring_about("a node whose disk is full stops", async || process.is_gone())
+        load.advance_until("a node whose disk is full stops", async || process.is_gone())
             .await;
         self.disk.make_space();
         self.cluster.restart(&[DISK]).await;
@@ -167,31 +167,31 @@ impl Soak {
 
     /// Keeps a node down until the others have purged the entries that it needs, so that it catches up by
     /// snapshot.
-    async fn miss_much(&mut self, node: u64, load: &Progress) {
+    async fn force_snapshot_catch_up(&mut self, node: u64, load: &Progress) {
         let mut before = applied(&self.cluster, node).await;
         for (_, applied) in &mut before {
             *applied += APPLIED_MEANWHILE;
         }
         self.cluster.kill(node).await;
-        load.bring_about("the log is purged past the stopped node's position", async || {
+        load.advance_until("the log is purged past the stopped node's position", async || {
             is_purged_behind(&self.cluster, &before).await
         })
         .await;
         self.cluster.restart(&[node]).await;
         until_true("the node catches up by snapshot", async || {
-            came_by_snapshot(&self.cluster, node, &before).await > 0
+            groups_caught_up_by_snapshot(&self.cluster, node, &before).await > 0
         })
         .await;
     }
 
     /// Renews a node's certificate for its existing key, without a restart.
     async fn renew_certificate(&self, node: u64) {
-        let taken = || self.cluster.log(node).matches("reloaded changed files").count();
-        let before = taken();
+        let reloads = || self.cluster.log(node).matches("reloaded changed files").count();
+        let before = reloads();
         let realm = self.cluster.status_of(node).await.realm;
         let uri = format!("spiffe://{realm}/site/de/dev/dev-{node}/node/{node}");
         renew(&self.cluster.dir().join("tls"), &format!("node-{node}"), &uri);
-        until_true("the renewed certificate is in use", async || taken() > before).await;
+        until_true("the renewed certificate is in use", async || reloads() > before).await;
     }
 
     /// Adds a node and removes `leaving`, which keeps its share until the others have reshared the root
@@ -219,9 +219,9 @@ impl Soak {
     }
 
     /// Takes a backup and runs a restore drill on it. Returns the number of messages that the drill found.
-    pub(super) async fn rehearse_restore(&self) -> u64 {
+    pub(super) async fn drill_restore(&self) -> u64 {
         self.operate(&["backup"]).await;
-        let operator = self.cluster.operator_of(LASTING).await;
+        let operator = self.cluster.operator_of(LONG_RUNNING).await;
         let drilled = until_done("a drill", async || operator.cluster().drill_restore(|_| {}).await).await;
         drilled.messages
     }
@@ -229,22 +229,22 @@ impl Soak {
 
 /// Retries `attempt` until it succeeds.
 async fn until_done<T, E: Display>(what: &str, mut attempt: impl AsyncFnMut() -> Result<T, E>) -> T {
-    let begun = Instant::now();
+    let started = Instant::now();
     loop {
         match attempt().await {
             Ok(done) => return done,
             Err(error) => assert!(
-                begun.elapsed() < PATIENCE,
+                started.elapsed() < WAIT_TIMEOUT,
                 "timed out after {} s: {what}: {error}",
-                PATIENCE.as_secs()
+                WAIT_TIMEOUT.as_secs()
             ),
         }
-        tokio::time::sleep(ATTEMPT_PAUSE).await;
+        tokio::time::sleep(RETRY_DELAY).await;
     }
 }
 
 /// Waits for the duration of a step's fault.
-async fn last(step: &Step) {
+async fn wait_out(step: &Step) {
     tokio::time::sleep(Duration::from_secs(step.seconds)).await;
 }
 

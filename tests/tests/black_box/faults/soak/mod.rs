@@ -21,14 +21,14 @@ use eunoe_tests::random::Random;
 use futures::future::join_all;
 use tempfile::TempDir;
 
-use super::kill_loop::{Erasing, all_files_are_sound};
-use crate::erasure::{SHORT_LEASE, TENANT, shown};
-use crate::load::{Amiss, Kept, Load, Progress};
+use super::kill_loop::{ErasureLoad, assert_files_intact};
+use crate::erasure::{SHORT_LEASE, TENANT, read_conversation};
+use crate::load::{Anomalies, Load, Progress, StoredMessages};
 use report::Report;
 
 /// The node that is never killed, so that its resource leaks become visible. All other faults apply to it
 /// too.
-const LASTING: u64 = 1;
+const LONG_RUNNING: u64 = 1;
 /// The node whose disk can be filled. It is never removed.
 const DISK: u64 = 3;
 const NODES: u64 = 3;
@@ -39,12 +39,12 @@ const ADVANCE: u64 = 200;
 /// Number of messages before the cluster's throughput is measured, because the first ones are slow.
 const WARM_UP: u64 = 3_000;
 /// How long the load runs at full speed to measure the throughput. It then runs at half that rate.
-const SOUNDING: Duration = Duration::from_secs(5);
+const CALIBRATION_TIME: Duration = Duration::from_secs(5);
 /// In a run of this length, every event must occur at least once.
-const COMPLETE: Duration = Duration::from_secs(30 * 60);
+const FULL_COVERAGE_TIME: Duration = Duration::from_secs(30 * 60);
 /// Timeout for a round or for the final check, far above their duration on any machine. Their steps have
 /// their own timeouts; this one catches any that has none.
-const HANGS: Duration = Duration::from_secs(45 * 60);
+const HANG_TIMEOUT: Duration = Duration::from_secs(45 * 60);
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make test-all"]
@@ -55,26 +55,26 @@ async fn nothing_is_lost_doubled_moved_or_read_again_whatever_goes_wrong() {
     }
     let minutes = std::env::var("EUNOE_SOAK_MINUTES").map_or(1, |minutes| minutes.parse().unwrap());
     let mut random = Random::new();
-    let mut soak = Soak::begin(Duration::from_secs(60 * minutes)).await;
+    let mut soak = Soak::start(Duration::from_secs(60 * minutes)).await;
     loop {
-        let round = tokio::time::timeout(HANGS, Box::pin(soak.round(&mut random))).await;
+        let round = tokio::time::timeout(HANG_TIMEOUT, Box::pin(soak.round(&mut random))).await;
         round.expect("the round finishes");
         if soak.is_over() {
             break;
         }
     }
-    let end = tokio::time::timeout(HANGS, Box::pin(soak.end())).await;
+    let end = tokio::time::timeout(HANG_TIMEOUT, Box::pin(soak.end())).await;
     end.expect("the final check finishes");
 }
 
 struct Soak {
     time: Duration,
     until: Instant,
-    kept: Vec<Kept>,
+    stored: Vec<StoredMessages>,
     /// The conversations of all erased people.
     erased: Vec<String>,
     /// The process of the long-running node.
-    lasting: Process,
+    long_running: Process,
     // Declared before the cluster, so that it is printed before the cluster is dropped.
     report: Report,
     cluster: Cluster,
@@ -84,7 +84,7 @@ struct Soak {
 }
 
 impl Soak {
-    async fn begin(time: Duration) -> Self {
+    async fn start(time: Duration) -> Self {
         let (disk, backups) = (Disk::mount(), tempfile::tempdir().unwrap());
         let destination = backups.path().join("sets");
         let cluster = Cluster::start_with(Setup {
@@ -103,10 +103,10 @@ impl Soak {
         Self {
             time,
             until: Instant::now() + time,
-            kept: Vec::new(),
+            stored: Vec::new(),
             erased: Vec::new(),
-            lasting: cluster.process(LASTING).clone(),
-            report: Report::begin(&cluster),
+            long_running: cluster.process(LONG_RUNNING).clone(),
+            report: Report::start(&cluster),
             cluster,
             disk,
             _backups: backups,
@@ -120,94 +120,94 @@ impl Soak {
     /// Executes each event once, or at least one event if the time runs out, and then compares all data.
     async fn round(&mut self, random: &mut Random) {
         let client = self.cluster.client(TENANT).await;
-        let load = Load::begin(&client).await;
+        let load = Load::start(&client).await;
         let progress = load.progress();
         self.report.follow(&progress);
-        self.hold_pace(&progress).await;
-        let erasing = Erasing::begin(&self.cluster, &format!("round-{}", self.kept.len())).await;
-        let (held, before) = (Instant::now(), progress.acks());
+        self.limit_rate(&progress).await;
+        let erasing = ErasureLoad::start(&self.cluster, &format!("round-{}", self.stored.len())).await;
+        let (limited_since, before) = (Instant::now(), progress.acks());
         for step in plan::round(random, self.cluster.nodes().len()) {
-            Box::pin(self.carry_out(&step, &progress)).await;
+            Box::pin(self.execute(&step, &progress)).await;
             // Wait for the reshare: a node that failed before it could take a share that the others need.
-            self.report.findings.epoch = self.until_shared_anew().await;
+            self.report.findings.epoch = self.until_reshared().await;
             progress.advance(ADVANCE).await;
             if self.is_over() {
                 break;
             }
         }
         let pace = &mut self.report.findings.pace;
-        pace.note(progress.acks() - before, held.elapsed());
-        let (erased, mut amiss) = erasing.end().await;
-        amiss.include(self.look_at_erased(&erased).await);
-        let (kept, of_load) = load.end_and_compare(&self.cluster).await;
-        amiss.include(of_load);
+        pace.note(progress.acks() - before, limited_since.elapsed());
+        let (erased, mut anomalies) = erasing.end().await;
+        anomalies.merge(self.check_erased(&erased).await);
+        let (stored, load_anomalies) = load.end_and_compare(&self.cluster).await;
+        anomalies.merge(load_anomalies);
         self.report.findings.fenced += erased.len();
-        self.report.findings.messages += kept.messages;
+        self.report.findings.messages += stored.messages;
         self.erased.extend(erased);
-        self.kept.push(kept);
-        self.judge(amiss);
+        self.stored.push(stored);
+        self.assert_no_anomalies(anomalies);
     }
 
     /// Checks the erased conversations on all nodes concurrently.
-    async fn look_at_erased(&self, conversations: &[String]) -> Amiss {
+    async fn check_erased(&self, conversations: &[String]) -> Anomalies {
         let nodes = self.cluster.nodes().into_iter();
-        let looks = nodes.map(|node| self.look_at_erased_on(node, conversations));
-        let mut amiss = Amiss::default();
-        for of_node in join_all(looks).await {
-            amiss.include(of_node);
+        let checks = nodes.map(|node| self.check_erased_on(node, conversations));
+        let mut anomalies = Anomalies::default();
+        for node_anomalies in join_all(checks).await {
+            anomalies.merge(node_anomalies);
         }
-        amiss
+        anomalies
     }
 
-    async fn look_at_erased_on(&self, node: u64, conversations: &[String]) -> Amiss {
+    async fn check_erased_on(&self, node: u64, conversations: &[String]) -> Anomalies {
         let client = self.cluster.client_of(node, TENANT).await;
-        let mut amiss = Amiss::default();
+        let mut anomalies = Anomalies::default();
         for id in conversations {
-            amiss.look_at_erased(id, &shown(&client, id).await);
+            anomalies.check_erased(id, &read_conversation(&client, id).await);
         }
-        amiss
+        anomalies
     }
 
     /// Records the anomalies, and fails the test if there are any.
-    fn judge(&mut self, amiss: Amiss) {
-        self.report.count(amiss);
-        let amiss = &self.report.findings.amiss;
-        assert!(amiss.is_nothing(), "{amiss}");
+    fn assert_no_anomalies(&mut self, anomalies: Anomalies) {
+        self.report.count(anomalies);
+        let anomalies = &self.report.findings.anomalies;
+        assert!(anomalies.is_empty(), "{anomalies}");
     }
 
     /// Limits a load to half of the cluster's measured throughput.
-    async fn hold_pace(&mut self, progress: &Progress) {
+    async fn limit_rate(&mut self, progress: &Progress) {
         let pace = &mut self.report.findings.pace;
-        if pace.sounded == 0 {
+        if pace.initial == 0 {
             progress.advance(WARM_UP).await;
             let before = progress.acks();
-            tokio::time::sleep(SOUNDING).await;
-            pace.sounded = (progress.acks() - before) / SOUNDING.as_secs();
+            tokio::time::sleep(CALIBRATION_TIME).await;
+            pace.initial = (progress.acks() - before) / CALIBRATION_TIME.as_secs();
         }
-        progress.hold_to(pace.aim());
+        progress.limit_rate(pace.target());
     }
 
     /// The final check. The data of earlier rounds is intact (read from the nodes in turn), no erased person
     /// is readable on any node, no node has grown without bound, and the backup can be restored.
     async fn end(&mut self) {
         assert!(
-            self.lasting.is_alive(),
+            self.long_running.is_alive(),
             "the long-running node exited unexpectedly"
         );
         let nodes = self.cluster.nodes();
-        let mut amiss = self.look_at_erased(&self.erased).await;
-        for (kept, node) in self.kept.iter().zip(nodes.iter().cycle()) {
+        let mut anomalies = self.check_erased(&self.erased).await;
+        for (stored, node) in self.stored.iter().zip(nodes.iter().cycle()) {
             let client = self.cluster.client_of(*node, TENANT).await;
-            amiss.include(kept.compare(&client).await);
+            anomalies.merge(stored.compare(&client).await);
         }
-        self.judge(amiss);
+        self.assert_no_anomalies(anomalies);
         // Stop sampling, because the following work is not normal operation.
         self.report.end_watch();
         let messages = self.report.findings.messages as u64;
         self.report.findings.levels = bounds::levels(&self.report.history, &nodes, messages);
-        let restored = self.rehearse_restore().await;
+        let restored = self.drill_restore().await;
         self.report.findings.restored = restored;
-        all_files_are_sound(&self.cluster).await;
+        assert_files_intact(&self.cluster).await;
 
         let findings = &mut self.report.findings;
         assert!(
@@ -215,13 +215,16 @@ impl Soak {
             "a backup has {restored} of {messages} messages"
         );
         for level in &findings.levels {
-            assert!(level.is_kept(), "a node exceeded a resource limit: {level:?}");
+            assert!(
+                level.is_within_limit(),
+                "a node exceeded a resource limit: {level:?}"
+            );
         }
         let missing = findings.missing();
         assert!(
-            self.time < COMPLETE || missing.is_empty(),
+            self.time < FULL_COVERAGE_TIME || missing.is_empty(),
             "these events never occurred: {missing:?}"
         );
-        findings.is_over = true;
+        findings.is_complete = true;
     }
 }

@@ -85,7 +85,7 @@ fn below(random: &mut Random, bound: usize) -> usize {
 }
 
 #[test]
-fn a_seed_says_what_goes_wrong_and_everything_does_in_every_round() {
+fn seed_determines_the_plan_and_every_round_has_every_event() {
     let rounds = |seed| {
         let mut random = Random::from_seed(seed);
         [round(&mut random, 3), round(&mut random, 3)]
@@ -105,7 +105,7 @@ fn a_seed_says_what_goes_wrong_and_everything_does_in_every_round() {
 }
 
 #[test]
-fn two_things_go_wrong_at_once_where_a_majority_can_bear_it() {
+fn faults_are_combined_only_where_a_majority_survives() {
     let steps: Vec<Step> = (0..20)
         .flat_map(|seed| round(&mut Random::from_seed(seed), 3))
         .collect();

@@ -9,12 +9,12 @@ use std::{env, fs};
 
 use eunoe_tests::cluster::{Cluster, programs};
 
-use super::bounds::Level;
+use super::bounds::ResourceLevel;
 use super::plan::{EVENTS, Event};
-use super::sampler::{History, Watch};
+use super::sampler::{History, Sampler};
 use super::table::Nodes;
 use super::{logs, plot};
-use crate::load::{Amiss, Progress};
+use crate::load::{Anomalies, Progress};
 
 /// Output files, in the build directory.
 const LINES: &str = "soak.jsonl";
@@ -34,21 +34,21 @@ pub(super) struct Findings {
     pub(super) messages: usize,
     pub(super) fenced: usize,
     /// The anomalies, of which there must be none.
-    pub(super) amiss: Amiss,
+    pub(super) anomalies: Anomalies,
     /// The newest epoch.
     pub(super) epoch: u64,
     pub(super) pace: Pace,
     /// Round-trip times to nodes before and during an injected delay.
-    pub(super) usual_trips: Vec<Duration>,
-    pub(super) late_trips: Vec<Duration>,
-    pub(super) levels: Vec<Level>,
+    pub(super) baseline_trips: Vec<Duration>,
+    pub(super) delayed_trips: Vec<Duration>,
+    pub(super) levels: Vec<ResourceLevel>,
     /// Number of messages in the backup that the restore drill read.
     pub(super) restored: u64,
     /// Number of steps that also had packet loss to another node.
-    pub(super) two_at_once: usize,
+    pub(super) combined_faults: usize,
     /// Whether the run and all its checks completed. If not, the cause may be something that is not counted
     /// here.
-    pub(super) is_over: bool,
+    pub(super) is_complete: bool,
     events: BTreeMap<Event, usize>,
 }
 
@@ -56,15 +56,15 @@ pub(super) struct Findings {
 #[derive(Default)]
 pub(super) struct Pace {
     /// The cluster's initial throughput without a rate limit.
-    pub(super) sounded: u64,
+    pub(super) initial: u64,
     acknowledged: u64,
     time: Duration,
 }
 
 impl Pace {
     /// The target rate: half the initial throughput, but enough to trigger the faults that depend on load.
-    pub(super) fn aim(&self) -> u64 {
-        (self.sounded / 2).max(PACE_MIN)
+    pub(super) fn target(&self) -> u64 {
+        (self.initial / 2).max(PACE_MIN)
     }
 
     /// Records the acks of a rate-limited load while faults were injected.
@@ -82,25 +82,25 @@ impl Pace {
 pub(super) struct Report {
     pub(super) findings: Findings,
     pub(super) history: History,
-    watch: Option<Watch>,
+    watch: Option<Sampler>,
     /// The cluster's directory, which is deleted with the cluster.
     cluster: PathBuf,
     /// The output directory.
-    folder: PathBuf,
+    dir: PathBuf,
 }
 
 impl Report {
     /// Starts sampling the nodes of a cluster.
-    pub(super) fn begin(cluster: &Cluster) -> Self {
-        let folder = programs::build_folder();
+    pub(super) fn start(cluster: &Cluster) -> Self {
+        let dir = programs::build_dir();
         // Remove any logs from an earlier run.
-        let _gone = fs::remove_dir_all(folder.join(LOGS));
+        let _removed = fs::remove_dir_all(dir.join(LOGS));
         Self {
             findings: Findings::default(),
             history: History::new(),
-            watch: Some(Watch::begin(cluster.meter(), &folder.join(LINES))),
+            watch: Some(Sampler::start(cluster.meter(), &dir.join(LINES))),
             cluster: cluster.dir(),
-            folder,
+            dir,
         }
     }
 
@@ -112,10 +112,10 @@ impl Report {
     }
 
     /// Records the anomalies that a comparison found.
-    pub(super) fn count(&mut self, amiss: Amiss) {
-        self.findings.amiss.include(amiss);
+    pub(super) fn count(&mut self, anomalies: Anomalies) {
+        self.findings.anomalies.merge(anomalies);
         if let Some(watch) = &self.watch {
-            watch.compared(self.findings.messages, &self.findings.amiss);
+            watch.compared(self.findings.messages, &self.findings.anomalies);
         }
     }
 
@@ -135,8 +135,8 @@ impl Report {
     }
 
     fn draw(&self) {
-        let plots = env::var_os(PLOTS).map_or_else(|| self.folder.clone(), PathBuf::from);
-        let (lines, picture) = (self.folder.join(LINES), plots.join(PICTURE));
+        let plots = env::var_os(PLOTS).map_or_else(|| self.dir.clone(), PathBuf::from);
+        let (lines, picture) = (self.dir.join(LINES), plots.join(PICTURE));
         eprintln!("samples of the nodes: {}", lines.display());
         let shown = picture.display().to_string();
         // Plot in a thread, so that a panic in it cannot abort a panic that is already unwinding.
@@ -148,9 +148,9 @@ impl Report {
     }
 
     fn keep_logs(&self) {
-        let folder = self.folder.join(LOGS);
-        match logs::keep(&self.cluster, &folder) {
-            Ok(()) => eprintln!("logs of all nodes: {}", folder.display()),
+        let dir = self.dir.join(LOGS);
+        match logs::keep(&self.cluster, &dir) {
+            Ok(()) => eprintln!("logs of all nodes: {}", dir.display()),
             Err(error) => eprintln!("failed to copy the nodes' logs: {error}"),
         }
     }
@@ -161,11 +161,11 @@ impl Drop for Report {
         self.end_watch();
         let tables = format!("{}\n{}", self.findings, Nodes(&self.history));
         eprintln!("\n{tables}");
-        if let Err(error) = fs::write(self.folder.join(TABLES), tables) {
+        if let Err(error) = fs::write(self.dir.join(TABLES), tables) {
             eprintln!("failed to write the tables to a file: {error}");
         }
         self.draw();
-        if !self.findings.is_over {
+        if !self.findings.is_complete {
             self.keep_logs();
         }
     }
@@ -177,7 +177,12 @@ impl Display for Findings {
         for (what, value) in self.counts() {
             writeln!(f, "| {what} | {value} |")?;
         }
-        for Level { what, is, at_most } in &self.levels {
+        for ResourceLevel {
+            resource: what,
+            usage_by_node: is,
+            limit: at_most,
+        } in &self.levels
+        {
             let is: Vec<String> = is.values().map(u64::to_string).collect();
             writeln!(
                 f,
@@ -195,9 +200,9 @@ impl Display for Findings {
 
 impl Findings {
     fn counts(&self) -> [(&'static str, String); 12] {
-        let (pace, amiss) = (&self.pace, &self.amiss);
-        let pace = [pace.sounded, pace.aim(), pace.reached()].map(|pace| pace.to_string());
-        let end = match self.is_over {
+        let (pace, anomalies) = (&self.pace, &self.anomalies);
+        let pace = [pace.initial, pace.target(), pace.reached()].map(|pace| pace.to_string());
+        let end = match self.is_complete {
             true => "yes",
             false => "NO: see the first panic above",
         };
@@ -207,11 +212,11 @@ impl Findings {
                 "messages acknowledged, and compared on every node",
                 count(self.messages),
             ),
-            ("of them lost", count(amiss.lost.len())),
-            ("doubled", count(amiss.doubled.len())),
-            ("out of order", count(amiss.out_of_order.len())),
+            ("of them lost", count(anomalies.lost.len())),
+            ("doubled", count(anomalies.doubled.len())),
+            ("out of order", count(anomalies.out_of_order.len())),
             ("people fenced, and checked on every node", count(self.fenced)),
-            ("of them read after FENCED", count(amiss.read_again.len())),
+            ("of them read after FENCED", count(anomalies.read_again.len())),
             ("run and checks completed", end.to_owned()),
             (
                 "messages in the backup read by the restore drill",
@@ -228,7 +233,7 @@ impl Findings {
             ),
             (
                 "steps that also had packet loss to another node",
-                count(self.two_at_once),
+                count(self.combined_faults),
             ),
         ]
     }
@@ -240,11 +245,11 @@ impl Findings {
     }
 
     fn round_trips(&self) -> String {
-        let Some(late) = middle(&self.late_trips) else {
+        let Some(late) = median(&self.delayed_trips) else {
             return "no delay was injected".to_owned();
         };
         let ms = |time: Option<&Duration>| time.map_or(0.0, |time| time.as_secs_f64() * 1_000.0);
-        let (usual, most) = (middle(&self.usual_trips), self.late_trips.iter().max());
+        let (usual, most) = (median(&self.baseline_trips), self.delayed_trips.iter().max());
         let hardly = if late < LATE_MIN { ": barely delayed" } else { "" };
         format!(
             "{:.1}, {:.1}, {:.1}{hardly}",
@@ -256,18 +261,18 @@ impl Findings {
 }
 
 /// The median.
-fn middle(times: &[Duration]) -> Option<Duration> {
+fn median(times: &[Duration]) -> Option<Duration> {
     let mut times = times.to_vec();
     times.sort_unstable();
     times.get(times.len() / 2).copied()
 }
 
 #[test]
-fn a_node_that_was_hardly_held_up_is_told_from_one_that_was() {
+fn ineffective_delay_is_flagged_in_the_report() {
     let trips = |late: [u64; 3]| {
         let findings = Findings {
-            usual_trips: vec![Duration::from_micros(200)],
-            late_trips: late.map(Duration::from_millis).to_vec(),
+            baseline_trips: vec![Duration::from_micros(200)],
+            delayed_trips: late.map(Duration::from_millis).to_vec(),
             ..Findings::default()
         };
         findings.round_trips()
@@ -278,7 +283,7 @@ fn a_node_that_was_hardly_held_up_is_told_from_one_that_was() {
 }
 
 #[test]
-fn a_soak_that_did_not_come_to_its_end_has_lost_nothing_by_that_and_says_what_never_happened() {
+fn incomplete_soak_reports_no_loss_and_lists_the_missing_events() {
     let mut findings = Findings::default();
     findings.events.insert(Event::Kill, 2);
     let text = findings.to_string();

@@ -13,7 +13,7 @@ use eunoe_tests::cluster::{Meter, Usage};
 use serde_json::{Value, json};
 
 use super::plan::Event;
-use crate::load::{Amiss, Progress};
+use crate::load::{Anomalies, Progress};
 
 /// Interval between samples.
 const INTERVAL: Duration = Duration::from_secs(5);
@@ -22,7 +22,7 @@ const INTERVAL: Duration = Duration::from_secs(5);
 pub(super) type History = BTreeMap<u64, Vec<Usage>>;
 
 /// A message to the sampling thread.
-enum News {
+enum SamplerMessage {
     /// A new load has started, and the previous one has ended.
     Load(Progress),
     /// A record to write as its own line.
@@ -30,81 +30,86 @@ enum News {
 }
 
 /// A handle to the sampling thread, which runs until this is dropped.
-pub(super) struct Watch {
-    begun: Instant,
-    news: Sender<News>,
-    looking: JoinHandle<History>,
+pub(super) struct Sampler {
+    started: Instant,
+    updates: Sender<SamplerMessage>,
+    thread: JoinHandle<History>,
 }
 
-impl Watch {
-    pub(super) fn begin(meter: Meter, file: &Path) -> Self {
-        let (begun, lines) = (Instant::now(), File::create(file).unwrap());
-        let (news, told) = channel();
+impl Sampler {
+    pub(super) fn start(meter: Meter, file: &Path) -> Self {
+        let (started, lines) = (Instant::now(), File::create(file).unwrap());
+        let (updates, receiver) = channel();
         Self {
-            begun,
-            news,
-            looking: std::thread::spawn(move || look(&meter, lines, &told, begun)),
+            started,
+            updates,
+            thread: std::thread::spawn(move || run_sampler(&meter, lines, &receiver, started)),
         }
     }
 
     /// Adds this load's acks to the count.
     pub(super) fn follow(&self, load: Progress) {
         // If the thread has died, the history is empty at the end, and the failure is detected then.
-        let _told = self.news.send(News::Load(load));
+        let _sent = self.updates.send(SamplerMessage::Load(load));
     }
 
     /// Records an event on a node that lasted from `from` until now.
     pub(super) fn note(&self, event: Event, node: u64, from: Instant) {
         let line = json!({
-            "seconds": seconds(from.duration_since(self.begun)),
-            "until": seconds(self.begun.elapsed()),
+            "seconds": seconds(from.duration_since(self.started)),
+            "until": seconds(self.started.elapsed()),
             "event": format!("{event:?}"),
             "node": node,
         });
-        let _told = self.news.send(News::Line(line));
+        let _sent = self.updates.send(SamplerMessage::Line(line));
     }
 
     /// Records the number of messages compared so far, and the anomalies in them and in the erased
     /// conversations.
-    pub(super) fn compared(&self, messages: usize, amiss: &Amiss) {
+    pub(super) fn compared(&self, messages: usize, anomalies: &Anomalies) {
         let line = json!({
-            "seconds": seconds(self.begun.elapsed()),
+            "seconds": seconds(self.started.elapsed()),
             "compared": messages,
-            "lost": amiss.lost.len(),
-            "doubled": amiss.doubled.len(),
-            "out_of_order": amiss.out_of_order.len(),
-            "read_after_fenced": amiss.read_again.len(),
-            "other": amiss.other.len(),
+            "lost": anomalies.lost.len(),
+            "doubled": anomalies.doubled.len(),
+            "out_of_order": anomalies.out_of_order.len(),
+            "read_after_fenced": anomalies.read_again.len(),
+            "other": anomalies.other.len(),
         });
-        let _told = self.news.send(News::Line(line));
+        let _sent = self.updates.send(SamplerMessage::Line(line));
     }
 
     /// Stops sampling and returns the history.
     pub(super) fn end(self) -> History {
-        drop(self.news);
-        self.looking.join().unwrap_or_default()
+        drop(self.updates);
+        self.thread.join().unwrap_or_default()
     }
 }
 
-fn look(meter: &Meter, mut lines: File, news: &Receiver<News>, begun: Instant) -> History {
-    let (mut history, mut next) = (History::new(), begun);
+fn run_sampler(
+    meter: &Meter,
+    mut lines: File,
+    updates: &Receiver<SamplerMessage>,
+    started: Instant,
+) -> History {
+    let (mut history, mut next) = (History::new(), started);
     let (mut load, mut before) = (Progress::default(), 0);
     loop {
-        let line = match news.recv_timeout(next.saturating_duration_since(Instant::now())) {
-            Ok(News::Load(another)) => {
+        let line = match updates.recv_timeout(next.saturating_duration_since(Instant::now())) {
+            Ok(SamplerMessage::Load(another)) => {
                 before += load.acks();
                 load = another;
                 continue;
             }
-            Ok(News::Line(line)) => line,
+            Ok(SamplerMessage::Line(line)) => line,
             Err(RecvTimeoutError::Timeout) => {
                 next += INTERVAL;
                 for (node, usage) in meter.read() {
-                    let line = json!({"seconds": seconds(begun.elapsed()), "node": node, "usage": usage});
+                    let line = json!({"seconds": seconds(started.elapsed()), "node": node, "usage": usage});
                     writeln!(lines, "{line}").unwrap();
                     history.entry(node).or_default().push(usage);
                 }
-                json!({"seconds": seconds(begun.elapsed()), "acknowledged": before + load.acks()})
+                json!({"seconds": seconds(started.elapsed()), "acknowledged": before + load.acks()})
             }
             Err(RecvTimeoutError::Disconnected) => return history,
         };

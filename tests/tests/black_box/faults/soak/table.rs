@@ -53,7 +53,7 @@ fn curve(values: &[u64]) -> String {
 }
 
 #[test]
-fn a_curve_rises_with_its_values_and_has_an_end() {
+fn sparkline_follows_its_values_and_has_a_bounded_width() {
     assert_eq!(curve(&[0, 7, 14]), "▁▄█");
     assert_eq!(curve(&[]), "");
     assert_eq!(curve(&[5; 1_000]).chars().count(), CURVE_POINTS);

@@ -1,36 +1,36 @@
 //! E12: all nodes are killed right after a root switch, before any of them has destroyed anything.
 
-use eunoe_tests::cluster::instrumented::{Armed, Fate};
+use eunoe_tests::cluster::instrumented::{ArmedFailpoint, FailpointAction};
 use eunoe_tests::wait::until_true;
 
-use super::{Stage, list};
-use crate::erasure::{TENANT, erase, in_full, subject, talk};
+use super::{FailpointCluster, list};
+use crate::erasure::{TENANT, create_chat, erase, subject, until_full_grade};
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make test-all"]
-async fn e12_all_nodes_killed_right_after_a_switch_put_the_new_root_together_and_serve() {
-    let mut stage = Stage::begin(false).await;
+async fn e12_nodes_killed_right_after_a_switch_reconstruct_the_new_root() {
+    let mut stage = FailpointCluster::start(false).await;
     let client = stage.cluster.client(TENANT).await;
     let (anna, bert, kept) = (
-        talk(&client, "anna").await,
-        talk(&client, "bert").await,
-        talk(&client, "kept").await,
+        create_chat(&client, "anna").await,
+        create_chat(&client, "bert").await,
+        create_chat(&client, "kept").await,
     );
     let (leader, _) = stage.roles().await;
     let before = stage.only_share().await;
     let waiting = erase(&client, subject("anna", false)).await;
     let nodes = stage.cluster.nodes();
-    let arm = |node: &u64| (*node, stage.arm(*node, "switch-applied", Fate::Stop));
-    let armed: Vec<(u64, Armed)> = nodes.iter().map(arm).collect();
+    let arm = |node: &u64| (*node, stage.arm(*node, "switch-applied", FailpointAction::Stop));
+    let armed: Vec<(u64, ArmedFailpoint)> = nodes.iter().map(arm).collect();
     // The node that handles the request may stop first. The request is then retried until a restarted node
     // responds.
-    let hurried = stage.begin_erasing(leader, "bert").await;
+    let urgent = stage.spawn_erasure(leader, "bert").await;
     // The last node either cannot learn of the switch or is stopped as well.
     until_true("a majority has applied the switch", async || {
-        let stands = |node: u64| stage.cluster.process(node).is_stopped();
+        let is_stopped = |node: u64| stage.cluster.process(node).is_stopped();
         let stopped = armed
             .iter()
-            .filter(|(node, step)| step.is_reached() && stands(*node));
+            .filter(|(node, step)| step.is_reached() && is_stopped(*node));
         2 * stopped.count() > nodes.len()
     })
     .await;
@@ -45,10 +45,10 @@ async fn e12_all_nodes_killed_right_after_a_switch_put_the_new_root_together_and
 
     stage.cluster.restart(&nodes).await;
     stage.assert_read(&[&kept], &[anna, bert]).await;
-    let hurried = hurried.await.unwrap();
+    let urgent = urgent.await.unwrap();
     let client = stage.cluster.client(TENANT).await;
-    for id in [&waiting.id, &hurried.id] {
-        in_full(&client, id).await;
+    for id in [&waiting.id, &urgent.id] {
+        until_full_grade(&client, id).await;
     }
     assert!(stage.only_share().await.epoch > before.epoch);
 }

@@ -4,12 +4,12 @@
 use std::collections::BTreeMap;
 
 use eunoe_client::erasure_types::ErasureState;
-use eunoe_tests::cluster::instrumented::Fate;
+use eunoe_tests::cluster::instrumented::FailpointAction;
 use eunoe_tests::disk::Disk;
 use eunoe_tests::wait::until;
 
-use super::Stage;
-use crate::erasure::{TENANT, in_full, look_at, talk};
+use super::FailpointCluster;
+use crate::erasure::{TENANT, create_chat, poll_erasure, until_full_grade};
 
 /// The steps of a re-key in order, and whether nodes other than the leader reach them.
 const STEPS: [(&str, bool); 11] = [
@@ -31,13 +31,17 @@ const EPOCHS_MAX: u32 = 10;
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make test-all"]
-async fn e11_a_node_that_is_killed_at_any_step_of_an_epoch_loses_nothing_and_keeps_nothing() {
-    let mut stage = Stage::begin(false).await;
+async fn e11_kill_at_any_re_key_step_loses_no_data_and_leaves_no_old_share() {
+    let mut stage = FailpointCluster::start(false).await;
     let client = stage.cluster.client(TENANT).await;
-    let kept = talk(&client, "kept").await;
+    let kept = create_chat(&client, "kept").await;
     drop(client);
-    for (step, of_all) in STEPS {
-        let roles = if of_all { &[true, false][..] } else { &[true] };
+    for (step, reached_by_all) in STEPS {
+        let roles = if reached_by_all {
+            &[true, false][..]
+        } else {
+            &[true]
+        };
         for leads in roles {
             let erased = kill_at(&mut stage, step, *leads, &mut BTreeMap::new()).await;
             stage.assert_read(&[&kept], &erased).await;
@@ -50,14 +54,14 @@ async fn e11_a_node_that_is_killed_at_any_step_of_an_epoch_loses_nothing_and_kee
 /// A single pass: for the steps that every node reaches, it alternates between the leader and another node.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make test-all"]
-async fn e11_a_node_that_loses_its_power_at_any_step_of_an_epoch_loses_nothing_and_keeps_nothing() {
+async fn e11_power_loss_at_any_re_key_step_loses_no_data_and_leaves_no_old_share() {
     let mut disks: BTreeMap<u64, Disk> = (1..=3).map(|node| (node, Disk::mount())).collect();
-    let mut stage = Stage::begin_on(false, &disks).await;
+    let mut stage = FailpointCluster::start_on(false, &disks).await;
     let client = stage.cluster.client(TENANT).await;
-    let kept = talk(&client, "kept").await;
+    let kept = create_chat(&client, "kept").await;
     drop(client);
-    for (number, (step, of_all)) in STEPS.into_iter().enumerate() {
-        let leads = !of_all || number % 2 == 0;
+    for (number, (step, reached_by_all)) in STEPS.into_iter().enumerate() {
+        let leads = !reached_by_all || number % 2 == 0;
         let erased = kill_at(&mut stage, step, leads, &mut disks).await;
         stage.assert_read(&[&kept], &erased).await;
         stage.assert_one_root().await;
@@ -67,7 +71,12 @@ async fn e11_a_node_that_loses_its_power_at_any_step_of_an_epoch_loses_nothing_a
 
 /// Kills a node at a step and returns the conversations erased in the meantime. A node on one of `disks` also
 /// loses its unsynced data.
-async fn kill_at(stage: &mut Stage, step: &str, leads: bool, disks: &mut BTreeMap<u64, Disk>) -> Vec<String> {
+async fn kill_at(
+    stage: &mut FailpointCluster,
+    step: &str,
+    leads: bool,
+    disks: &mut BTreeMap<u64, Disk>,
+) -> Vec<String> {
     let (leader, others) = stage.roles().await;
     let (victim, witness) = if leads {
         (leader, others[0])
@@ -75,22 +84,22 @@ async fn kill_at(stage: &mut Stage, step: &str, leads: bool, disks: &mut BTreeMa
         (others[0], others[1])
     };
     let process = stage.cluster.process(victim).clone();
-    let armed = stage.arm(victim, step, Fate::Kill);
+    let armed = stage.arm(victim, step, FailpointAction::Kill);
     let client = stage.cluster.client_of(witness, TENANT).await;
     let (mut erasures, mut erased) = (Vec::new(), Vec::new());
     for number in 0..EPOCHS_MAX {
         let name = format!("{step}-{leads}-{number}");
-        erased.push(talk(&client, &name).await);
-        let erasure = stage.begin_erasing(witness, &name).await.await.unwrap();
+        erased.push(create_chat(&client, &name).await);
+        let erasure = stage.spawn_erasure(witness, &name).await.await.unwrap();
         let is_killed = until(
             "the node is killed, or the re-key completes without it",
             async || {
                 if armed.is_reached() && !process.is_alive() {
                     return Some(true);
                 }
-                let now = look_at(&client, &erasure.id).await;
-                let is_over = now.state() >= ErasureState::Destroyed && now.missing_nodes.is_empty();
-                (is_over && !armed.is_reached()).then_some(false)
+                let now = poll_erasure(&client, &erasure.id).await;
+                let is_complete = now.state() >= ErasureState::Destroyed && now.missing_nodes.is_empty();
+                (is_complete && !armed.is_reached()).then_some(false)
             },
         )
         .await;
@@ -106,7 +115,7 @@ async fn kill_at(stage: &mut Stage, step: &str, leads: bool, disks: &mut BTreeMa
     }
     stage.cluster.restart(&[victim]).await;
     for id in &erasures {
-        in_full(&client, id).await;
+        until_full_grade(&client, id).await;
     }
     // Wait until an incompletely shared root is reshared, which leaves a single root.
     stage.roles().await;

@@ -12,7 +12,7 @@ use std::path::Path;
 
 use eunoe_client::erasure_types::{Erasure, RequestErasureRequest};
 use eunoe_crypto::OsEntropy;
-use eunoe_tests::cluster::instrumented::{self, Armed, Fate};
+use eunoe_tests::cluster::instrumented::{self, ArmedFailpoint, FailpointAction};
 use eunoe_tests::cluster::{Cluster, Setup};
 use eunoe_tests::disk::Disk;
 use eunoe_tests::wait::until;
@@ -24,18 +24,18 @@ use super::partition::leader;
 use crate::erasure::{SHORT_LEASE, TENANT, assert_erased, assert_intact, erase, subject};
 
 /// A cluster in whose nodes failpoints can be armed.
-struct Stage {
+struct FailpointCluster {
     cluster: Cluster,
     failpoints: TempDir,
 }
 
-impl Stage {
-    async fn begin(cuttable: bool) -> Self {
-        Self::begin_on(cuttable, &BTreeMap::new()).await
+impl FailpointCluster {
+    async fn start(cuttable: bool) -> Self {
+        Self::start_on(cuttable, &BTreeMap::new()).await
     }
 
     /// Like [`Self::start`], with some nodes on disks that can lose unsynced data.
-    async fn begin_on(cuttable: bool, disks: &BTreeMap<u64, Disk>) -> Self {
+    async fn start_on(cuttable: bool, disks: &BTreeMap<u64, Disk>) -> Self {
         let failpoints = tempfile::tempdir().unwrap();
         let cluster = Cluster::start_with(Setup {
             arguments: SHORT_LEASE,
@@ -49,28 +49,31 @@ impl Stage {
         Self { cluster, failpoints }
     }
 
-    fn arm(&self, node: u64, step: &str, fate: Fate) -> Armed {
-        self.cluster.arm(self.failpoints.path(), node, step, fate)
+    fn arm(&self, node: u64, step: &str, action: FailpointAction) -> ArmedFailpoint {
+        self.cluster.arm(self.failpoints.path(), node, step, action)
     }
 
     /// Returns the control group's leader and the other nodes. First waits until all have a root share and
     /// leadership is on the node that keeps it in a healthy cluster.
     async fn roles(&self) -> (u64, Vec<u64>) {
         let nodes = self.cluster.nodes();
-        let leads = until("all nodes hold shares and the first node leads", async || {
+        let leader_id = until("all nodes hold shares and the first node leads", async || {
             let root = self.cluster.status_of(nodes[0]).await.root?;
-            let is_whole = root.holders == nodes && root.present == nodes;
-            let leads = leader(&self.cluster, nodes[0]).await;
-            leads.filter(|leads| is_whole && *leads == nodes[0])
+            let is_fully_shared = root.holders == nodes && root.present == nodes;
+            let leader_id = leader(&self.cluster, nodes[0]).await;
+            leader_id.filter(|leader_id| is_fully_shared && *leader_id == nodes[0])
         })
         .await;
-        (leads, nodes.into_iter().filter(|node| *node != leads).collect())
+        (
+            leader_id,
+            nodes.into_iter().filter(|node| *node != leader_id).collect(),
+        )
     }
 
     /// Requests an erasure without waiting for the response, because the node that handles it may be about to
     /// stop.
-    async fn begin_erasing(&self, of_node: u64, name: &str) -> JoinHandle<Erasure> {
-        let client = self.cluster.client_of(of_node, TENANT).await;
+    async fn spawn_erasure(&self, node: u64, name: &str) -> JoinHandle<Erasure> {
+        let client = self.cluster.client_of(node, TENANT).await;
         let request = RequestErasureRequest {
             request_id: name.to_owned(),
             ..subject(name, true)
@@ -95,12 +98,12 @@ impl Stage {
     async fn assert_one_root(&self) {
         let mut slots = BTreeSet::new();
         for node in self.cluster.nodes() {
-            let said = self.cluster.status_of(node).await.root.unwrap().epoch;
+            let reported = self.cluster.status_of(node).await.root.unwrap().epoch;
             let listed = list(&self.cluster.data_dir(node).join("vault"));
             let [slot] = listed.as_slice() else {
                 panic!("node {node} keeps {listed:?}");
             };
-            assert_eq!(slot.epoch, said, "node {node} keeps a share of another root");
+            assert_eq!(slot.epoch, reported, "node {node} keeps a share of another root");
             slots.insert(*slot);
         }
         assert_eq!(
@@ -108,17 +111,17 @@ impl Stage {
             1,
             "the nodes keep shares of several roots: {slots:?}"
         );
-        let begun = self.begun();
-        let epochs: BTreeSet<u64> = begun.iter().map(|(epoch, _)| *epoch).collect();
+        let logged_re_keys = self.logged_re_keys();
+        let epochs: BTreeSet<u64> = logged_re_keys.iter().map(|(epoch, _)| *epoch).collect();
         assert_eq!(
             epochs.len(),
-            begun.len(),
-            "two attempts produced the same epoch: {begun:?}"
+            logged_re_keys.len(),
+            "two attempts produced the same epoch: {logged_re_keys:?}"
         );
     }
 
     /// The epoch and attempt of every switch that a leader logged.
-    fn begun(&self) -> BTreeSet<(u64, u64)> {
+    fn logged_re_keys(&self) -> BTreeSet<(u64, u64)> {
         let nodes = self.cluster.nodes().into_iter();
         let logs: Vec<String> = nodes.map(|node| self.cluster.log(node)).collect();
         let lines = logs.iter().flat_map(|log| log.lines());
@@ -139,14 +142,14 @@ impl Stage {
     }
 
     /// Asserts that the live conversations are readable on every node, and the erased ones on none.
-    async fn assert_read(&self, living: &[&str], erased: &[String]) {
+    async fn assert_read(&self, live: &[&str], erased: &[String]) {
         for node in self.cluster.nodes() {
-            let of_node = self.cluster.client_of(node, TENANT).await;
-            for id in living {
-                assert_intact(&of_node, id).await;
+            let node_client = self.cluster.client_of(node, TENANT).await;
+            for id in live {
+                assert_intact(&node_client, id).await;
             }
             for id in erased {
-                assert_erased(&of_node, id).await;
+                assert_erased(&node_client, id).await;
             }
         }
     }
@@ -154,8 +157,8 @@ impl Stage {
 
 /// Lists the slots in a running node's vault, using a copy of it.
 pub(crate) fn list(vault: &Path) -> Vec<Slot> {
-    let folder = tempfile::tempdir().unwrap();
-    let copy = folder.path().join("vault");
+    let dir = tempfile::tempdir().unwrap();
+    let copy = dir.path().join("vault");
     fs::copy(vault, &copy).unwrap();
     let options = FileVaultOptions {
         allow_unsafe_medium: true,

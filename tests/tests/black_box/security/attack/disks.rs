@@ -4,18 +4,18 @@ use std::path::PathBuf;
 
 use eunoe_client::erasure_types::ErasureState;
 
-use super::{Copies, VAULTS_OF_A_ROOT, assert_tally, attack, is_read};
-use crate::erasure::{PATIENT, TENANT, erase, start, subject, talk, wait_for};
+use super::{Copies, ROOT_THRESHOLD, assert_tally, attack, is_read};
+use crate::erasure::{TENANT, URGENT_REKEYS_ONLY, create_chat, erase, start, subject, wait_for};
 
 const ERASED: [&str; 2] = ["anna", "dora"];
 const KEPT: [&str; 2] = ["bert", "carl"];
 
 #[tokio::test(flavor = "multi_thread")]
-async fn e2_to_e5_all_disks_of_all_times_read_what_lives_and_what_old_vaults_open() {
-    let mut cluster = start(PATIENT).await;
+async fn e2_to_e5_disk_copies_reveal_erased_data_only_with_enough_old_vaults() {
+    let mut cluster = start(URGENT_REKEYS_ONLY).await;
     let client = cluster.client(TENANT).await;
     for name in ERASED.iter().chain(&KEPT) {
-        talk(&client, name).await;
+        create_chat(&client, name).await;
     }
     drop(client);
     let before = Copies::of(&mut cluster).await;
@@ -42,7 +42,7 @@ async fn e2_to_e5_all_disks_of_all_times_read_what_lives_and_what_old_vaults_ope
 
     // E2: all earlier files except the vaults, and all later files.
     let client = cluster.client(TENANT).await;
-    talk(&client, "fifi").await;
+    create_chat(&client, "fifi").await;
     erasures.push(erase(&client, subject("fifi", true)).await.id);
     for id in &erasures {
         wait_for(&client, id, ErasureState::Destroyed).await;
@@ -65,12 +65,12 @@ async fn e2_to_e5_all_disks_of_all_times_read_what_lives_and_what_old_vaults_ope
             .cloned()
             .collect::<Vec<_>>()
     };
-    let report = attack(&all, &with(VAULTS_OF_A_ROOT - 1), &[]);
+    let report = attack(&all, &with(ROOT_THRESHOLD - 1), &[]);
     assert_tally(&report, "erased", 3, false);
     assert_tally(&report, "active", 2, true);
 
     // E4: enough old vaults to reconstruct a root.
-    let report = attack(&all, &with(VAULTS_OF_A_ROOT), &[]);
+    let report = attack(&all, &with(ROOT_THRESHOLD), &[]);
     assert_eq!(report.roots.len(), 2);
     assert!(ERASED.iter().all(|name| is_read(&report, name)));
     assert_tally(&report, "active", 2, true);

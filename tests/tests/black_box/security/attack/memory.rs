@@ -8,15 +8,15 @@ use eunoe_tests::wait::until_true;
 
 use super::{Copies, assert_tally, attack, is_read, write};
 use crate::erasure::{
-    PATIENT, SHORT_LEASE, TENANT, assert_erased, assert_intact, erase, start, subject, talk, until_destroyed,
-    wait_for,
+    SHORT_LEASE, TENANT, URGENT_REKEYS_ONLY, assert_erased, assert_intact, create_chat, erase, start,
+    subject, until_destroyed, wait_for,
 };
 use crate::faults::partition::{
-    assert_does_not_answer, impatient, leader, shows_nothing, until_it_holds_no_keys,
+    assert_unavailable, check_unreadable, leader, short_timeout_client, until_it_holds_no_keys,
 };
 
 /// Dumps the memory of all nodes into files next to the disk copies.
-fn memories(cluster: &Cluster, copies: &Copies, when: &str) -> Vec<PathBuf> {
+fn dump_memories(cluster: &Cluster, copies: &Copies, when: &str) -> Vec<PathBuf> {
     let nodes = cluster.nodes();
     let files = nodes.iter().map(|node| {
         let memory = cluster.process(*node).memory();
@@ -27,18 +27,21 @@ fn memories(cluster: &Cluster, copies: &Copies, when: &str) -> Vec<PathBuf> {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make test-all"]
-async fn e27_no_memory_has_a_key_of_what_was_erased_and_the_search_finds_keys_that_are_there() {
-    let mut cluster = start(PATIENT).await;
+async fn e27_memory_dumps_contain_live_keys_but_no_erased_keys() {
+    let mut cluster = start(URGENT_REKEYS_ONLY).await;
     let client = cluster.client(TENANT).await;
-    let (anna, bert) = (talk(&client, "anna").await, talk(&client, "bert").await);
+    let (anna, bert) = (
+        create_chat(&client, "anna").await,
+        create_chat(&client, "bert").await,
+    );
     drop(client);
     let before = Copies::of(&mut cluster).await;
     for node in cluster.nodes() {
-        let of_node = cluster.client_of(node, TENANT).await;
-        assert_intact(&of_node, &anna).await;
-        assert_intact(&of_node, &bert).await;
+        let node_client = cluster.client_of(node, TENANT).await;
+        assert_intact(&node_client, &anna).await;
+        assert_intact(&node_client, &bert).await;
     }
-    let serving = memories(&cluster, &before, "before");
+    let serving = dump_memories(&cluster, &before, "before");
 
     // Positive control: without any vault, the memory of one serving node decrypts everything.
     let report = attack(&[&before], &[], &serving[..1]);
@@ -50,12 +53,12 @@ async fn e27_no_memory_has_a_key_of_what_was_erased_and_the_search_finds_keys_th
     let erasure = erase(&client, subject("anna", true)).await;
     wait_for(&client, &erasure.id, ErasureState::Destroyed).await;
     for node in cluster.nodes() {
-        let of_node = cluster.client_of(node, TENANT).await;
-        assert_erased(&of_node, &anna).await;
-        assert_intact(&of_node, &bert).await;
+        let node_client = cluster.client_of(node, TENANT).await;
+        assert_erased(&node_client, &anna).await;
+        assert_intact(&node_client, &bert).await;
     }
     drop(client);
-    let later = memories(&cluster, &before, "after");
+    let later = dump_memories(&cluster, &before, "after");
     let after = Copies::of(&mut cluster).await;
     let vaults: Vec<PathBuf> = after.vaults().collect();
     let report = attack(&[&before, &after], &vaults, &later);
@@ -71,7 +74,7 @@ async fn e27_no_memory_has_a_key_of_what_was_erased_and_the_search_finds_keys_th
 /// E9: a node that was cut off during an erasure has no keys in memory once its lease has expired.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make test-all"]
-async fn e9_a_node_that_was_cut_off_during_an_erasure_refuses_reads_and_has_no_key_left() {
+async fn e9_node_cut_off_during_an_erasure_refuses_reads_and_drops_its_keys() {
     let mut cluster = Cluster::start_with(Setup {
         arguments: SHORT_LEASE,
         cuttable: true,
@@ -79,14 +82,17 @@ async fn e9_a_node_that_was_cut_off_during_an_erasure_refuses_reads_and_has_no_k
     })
     .await;
     let client = cluster.client(TENANT).await;
-    let (anna, bert) = (talk(&client, "anna").await, talk(&client, "bert").await);
+    let (anna, bert) = (
+        create_chat(&client, "anna").await,
+        create_chat(&client, "bert").await,
+    );
     drop(client);
     let before = Copies::of(&mut cluster).await;
-    let leads = leader(&cluster, 1).await.unwrap();
-    let cut = *cluster.nodes().iter().find(|node| **node != leads).unwrap();
-    let of_cut = impatient(&cluster, cut).await;
+    let leader_id = leader(&cluster, 1).await.unwrap();
+    let cut = *cluster.nodes().iter().find(|node| **node != leader_id).unwrap();
+    let cut_client = short_timeout_client(&cluster, cut).await;
     for id in [&anna, &bert] {
-        assert_intact(&of_cut, id).await;
+        assert_intact(&cut_client, id).await;
     }
     let memory = |when: &str| {
         let file = before.file(&format!("memory-of-{cut}-{when}"));
@@ -95,7 +101,7 @@ async fn e9_a_node_that_was_cut_off_during_an_erasure_refuses_reads_and_has_no_k
     let serving = memory("serving");
 
     cluster.cut_off(cut);
-    let client = cluster.client_of(leads, TENANT).await;
+    let client = cluster.client_of(leader_id, TENANT).await;
     let erasure = erase(&client, subject("anna", true)).await;
     let (destroyed, _) = until_destroyed(&client, &erasure.id).await;
     assert!(
@@ -103,23 +109,23 @@ async fn e9_a_node_that_was_cut_off_during_an_erasure_refuses_reads_and_has_no_k
         "a partitioned node attested the destruction"
     );
     assert_eq!(destroyed.missing_nodes, [cut]);
-    until_it_holds_no_keys(&cluster, cut, &of_cut, &anna).await;
-    assert_does_not_answer(&of_cut, &bert).await;
-    let dark = memory("lease-expired");
+    until_it_holds_no_keys(&cluster, cut, &cut_client, &anna).await;
+    assert_unavailable(&cut_client, &bert).await;
+    let lease_expired = memory("lease-expired");
     assert_erased(&client, &anna).await;
     cluster.heal();
     until_true("the node responds again", async || {
-        shows_nothing(&of_cut, &anna).await.is_ok()
+        check_unreadable(&cut_client, &anna).await.is_ok()
     })
     .await;
-    assert_intact(&of_cut, &bert).await;
-    drop((client, of_cut));
+    assert_intact(&cut_client, &bert).await;
+    drop((client, cut_client));
     let after = Copies::of(&mut cluster).await;
 
     // Positive control: before the node was cut off, its memory alone decrypted everything.
     let report = attack(&[&before], &[], &[serving]);
     assert_tally(&report, "active", 2, true);
-    let report = attack(&[&before], &[], std::slice::from_ref(&dark));
+    let report = attack(&[&before], &[], std::slice::from_ref(&lease_expired));
     assert_eq!(report.memory_keys, (0, 0, 0, 0), "a key is left in memory");
     assert_eq!(
         report.memory.page_trials_left_out, 0,
@@ -127,7 +133,7 @@ async fn e9_a_node_that_was_cut_off_during_an_erasure_refuses_reads_and_has_no_k
     );
     // Combining the dump with all other files does not reveal the erased data either.
     let vaults: Vec<PathBuf> = after.vaults().collect();
-    let report = attack(&[&before, &after], &vaults, &[dark]);
+    let report = attack(&[&before, &after], &vaults, &[lease_expired]);
     assert_tally(&report, "erased", 1, false);
     assert_tally(&report, "active", 1, true);
     assert!(!is_read(&report, "anna"));

@@ -15,13 +15,13 @@ use tempfile::TempDir;
 use crate::erasure::MESSAGES;
 
 /// Number of vaults needed to reconstruct a root.
-const VAULTS_OF_A_ROOT: usize = 2;
+const ROOT_THRESHOLD: usize = 2;
 /// Maximum number of trial decryptions on pages that no known key decrypts.
 const PAGE_TRIALS: u64 = 200_000_000;
 
 /// Copies of the data directories of all nodes at one point in time.
 struct Copies {
-    folder: TempDir,
+    temp_dir: TempDir,
     nodes: Vec<u64>,
 }
 
@@ -36,20 +36,20 @@ impl Copies {
 
     /// Copies the directories of stopped nodes.
     fn of_stopped(cluster: &Cluster, nodes: Vec<u64>) -> Self {
-        let folder = tempfile::Builder::new()
+        let temp_dir = tempfile::Builder::new()
             .prefix("eunoe-copies-")
             .tempdir()
             .unwrap();
         for node in &nodes {
-            copy_dir(&cluster.data_dir(*node), &folder.path().join(node.to_string()));
+            copy_dir(&cluster.data_dir(*node), &temp_dir.path().join(node.to_string()));
         }
-        Self { folder, nodes }
+        Self { temp_dir, nodes }
     }
 
     fn dirs(&self) -> impl Iterator<Item = PathBuf> {
         self.nodes
             .iter()
-            .map(|node| self.folder.path().join(node.to_string()))
+            .map(|node| self.temp_dir.path().join(node.to_string()))
     }
 
     fn vaults(&self) -> impl Iterator<Item = PathBuf> {
@@ -57,18 +57,18 @@ impl Copies {
     }
 
     fn file(&self, name: &str) -> PathBuf {
-        self.folder.path().join(name)
+        self.temp_dir.path().join(name)
     }
 }
 
 /// Runs the recovery tool on all copied directories without their vaults, plus the given vaults and memory
 /// dumps.
-fn attack(copies: &[&Copies], vaults: &[PathBuf], memories: &[PathBuf]) -> Report {
+fn attack(copies: &[&Copies], vaults: &[PathBuf], memory_dumps: &[PathBuf]) -> Report {
     let args = Args {
         dir: copies.iter().flat_map(|copies| copies.dirs()).collect(),
         file: Vec::new(),
         vault: vaults.to_vec(),
-        memory: memories.to_vec(),
+        memory: memory_dumps.to_vec(),
         without_vaults: true,
         plaintexts: true,
         page_trials: PAGE_TRIALS,
@@ -84,9 +84,9 @@ fn attack(copies: &[&Copies], vaults: &[PathBuf], memories: &[PathBuf]) -> Repor
 
 /// Whether any of a person's messages, or their name, was recovered.
 fn is_read(report: &Report, name: &str) -> bool {
-    let begin = format!("{name} says ");
+    let prefix = format!("{name} says ");
     let mut texts = report.texts.iter();
-    texts.any(|text| text.text.starts_with(&begin) || text.text == format!("visitor/{name}"))
+    texts.any(|text| text.text.starts_with(&prefix) || text.text == format!("visitor/{name}"))
 }
 
 /// Asserts that `people` conversations in `state` were recovered completely (`read`) or not at all.

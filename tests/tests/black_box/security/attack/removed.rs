@@ -14,7 +14,7 @@ use crate::erasure::MESSAGES;
 /// Anna was erased after the node was removed; Bert was not. Asserts that the node's files alone reveal
 /// neither, because one vault is not enough to reconstruct a root. Combined with the current files of all
 /// other nodes, they reveal nothing about Anna. Stops the nodes.
-pub(crate) async fn opens_nobody(cluster: &Cluster, node: u64) {
+pub(crate) async fn assert_reveals_nothing(cluster: &Cluster, node: u64) {
     cluster.stop().await;
     let removed = Copies::of_stopped(cluster, vec![node]);
     let keys = keys(cluster, node, &removed);
@@ -39,10 +39,10 @@ pub(crate) async fn opens_nobody(cluster: &Cluster, node: u64) {
 /// The node's certificate key and signing key, to be tried as decryption keys.
 fn keys(cluster: &Cluster, node: u64, copies: &Copies) -> Vec<PathBuf> {
     let pem = fs::read(cluster.dir().join(format!("tls/node-{node}.key"))).unwrap();
-    let certified = PrivateKeyDer::from_pem_slice(&pem).unwrap();
+    let certificate_key = PrivateKeyDer::from_pem_slice(&pem).unwrap();
     let signing = fs::read(cluster.data_dir(node).join("signing.key")).unwrap();
     vec![
-        write(&copies.file("certified"), certified.secret_der()),
+        write(&copies.file("certified"), certificate_key.secret_der()),
         write(&copies.file("signing"), &signing),
     ]
 }

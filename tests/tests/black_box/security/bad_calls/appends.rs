@@ -101,7 +101,7 @@ pub(super) fn malformed(world: &World) -> Vec<Row> {
 pub(super) fn refused(world: &World) -> Vec<Row> {
     let mut rows = Rows::of(world.certified("platform"));
     let of = |conversation: &str| message(conversation, "anna", 98);
-    let elsewhere = MessageInput {
+    let wrong_purpose = MessageInput {
         purpose: "marketing".into(),
         ..of(&world.open)
     };
@@ -117,7 +117,7 @@ pub(super) fn refused(world: &World) -> Vec<Row> {
         parts: vec![attachment(NO_ID, "a", "a/b")],
         ..of(&world.open)
     };
-    let to_gone = MessageInput {
+    let to_erased = MessageInput {
         author: Some(visitor("bert")),
         ..of(&world.erased)
     };
@@ -136,7 +136,7 @@ pub(super) fn refused(world: &World) -> Vec<Row> {
         ),
         (
             "another purpose",
-            elsewhere,
+            wrong_purpose,
             (Code::InvalidArgument, "PURPOSE_NOT_ALLOWED", "message.purpose"),
         ),
         (
@@ -146,7 +146,7 @@ pub(super) fn refused(world: &World) -> Vec<Row> {
         ),
         (
             "an erased principal",
-            to_gone,
+            to_erased,
             (Code::FailedPrecondition, "ERASED", ""),
         ),
         (
@@ -171,23 +171,28 @@ pub(super) fn refused(world: &World) -> Vec<Row> {
 pub(super) fn sequences(world: &World) -> Vec<Row> {
     let mut rows = Rows::of(world.certified("platform"));
     let good = || message(&world.open, "anna", 93);
-    let elsewhere = MessageInput {
+    let wrong_purpose = MessageInput {
         purpose: "marketing".into(),
         ..good()
     };
-    let behind = (Code::Aborted, "PREDECESSOR_REFUSED", "");
+    let predecessor_refused = (Code::Aborted, "PREDECESSOR_REFUSED", "");
     rows.refused(
         "after a rejected message",
         APPEND_MANY,
-        &many(vec![elsewhere, good()]),
-        behind,
+        &many(vec![wrong_purpose, good()]),
+        predecessor_refused,
     );
     let malformed = MessageInput {
         author: None,
         ..good()
     };
     let call = many(vec![malformed, good()]);
-    rows.refused("after a malformed message", APPEND_MANY, &call, behind);
+    rows.refused(
+        "after a malformed message",
+        APPEND_MANY,
+        &call,
+        predecessor_refused,
+    );
 
     let stream = |tenant: &str| StreamAppendRequest {
         tenant: tenant.into(),

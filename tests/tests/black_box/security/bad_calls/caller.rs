@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 
 use bytes::{Buf as _, BufMut as _, Bytes};
-use eunoe_tests::wait::PATIENCE;
+use eunoe_tests::wait::WAIT_TIMEOUT;
 use futures::StreamExt as _;
 use hyper_util::client::legacy::Client;
 use hyper_util::client::legacy::connect::{Connected, Connection};
@@ -160,7 +160,7 @@ fn tls(ca: &[u8], identity: Option<&Identity>, protocol: &[u8]) -> TlsConnector 
 }
 
 /// Connects from a loopback address that no legitimate caller uses.
-pub(super) async fn stranger(to: &Address) -> io::Result<TcpStream> {
+pub(super) async fn connect_as_attacker(to: &Address) -> io::Result<TcpStream> {
     let socket = TcpSocket::new_v4()?;
     socket.bind("127.0.0.66:0".parse().unwrap())?;
     let address = to.endpoint.trim_start_matches("https://");
@@ -170,7 +170,10 @@ pub(super) async fn stranger(to: &Address) -> io::Result<TcpStream> {
 impl Caller {
     /// Opens a bare TLS connection from the attacker's address.
     pub(super) async fn raw(&self, to: &Address) -> io::Result<TlsStream<TcpStream>> {
-        let (tcp, name) = (stranger(to).await?, ServerName::try_from("localhost").unwrap());
+        let (tcp, name) = (
+            connect_as_attacker(to).await?,
+            ServerName::try_from("localhost").unwrap(),
+        );
         tls(&to.ca, self.identity.as_ref(), b"h2")
             .connect(name, tcp)
             .await
@@ -206,7 +209,7 @@ impl Caller {
     /// Opens a connection and waits for the server's first byte. If the server rejects the connection, its
     /// alert is returned as the error.
     pub(crate) async fn handshake(&self, to: &Address) -> io::Result<()> {
-        let word = async {
+        let first_byte = async {
             let tcp = TcpStream::connect(to.endpoint.trim_start_matches("https://")).await?;
             let name = ServerName::try_from("localhost").unwrap();
             let mut tls = tls(&to.ca, self.identity.as_ref(), b"h2")
@@ -214,7 +217,7 @@ impl Caller {
                 .await?;
             tls.read_u8().await.map(|_| ())
         };
-        tokio::time::timeout(PATIENCE, word).await?
+        tokio::time::timeout(WAIT_TIMEOUT, first_byte).await?
     }
 
     /// Calls a unary or streaming method with one message. Returns all response messages, or the error that
@@ -230,16 +233,16 @@ impl Caller {
         client.ready().await.map_err(unready)?;
         let messages = futures::stream::iter([Bytes::from(message)]);
         let request = self.request(messages);
-        let answers = async {
-            let answer = client
+        let responses = async {
+            let response = client
                 .streaming(request, PathAndQuery::from_static(path), Raw)
                 .await?;
-            let answers: Vec<_> = answer.into_inner().collect().await;
-            answers.into_iter().collect()
+            let responses: Vec<_> = response.into_inner().collect().await;
+            responses.into_iter().collect()
         };
         // A tail that is accepted would never end.
-        let ended = tokio::time::timeout(PATIENCE, answers).await;
-        ended.unwrap_or_else(|_| Err(Status::unknown("the call did not finish")))
+        let result = tokio::time::timeout(WAIT_TIMEOUT, responses).await;
+        result.unwrap_or_else(|_| Err(Status::unknown("the call did not finish")))
     }
 
     /// A request with this caller's headers.

@@ -79,7 +79,7 @@ pub(super) fn creations(world: &World) -> Vec<Row> {
         ..visitor("nobody")
     };
     let people = |count: usize| (0..count).map(|number| visitor(&number.to_string())).collect();
-    let words = |count: usize| (0..count).map(|number| number.to_string()).collect();
+    let numbered_strings = |count: usize| (0..count).map(|number| number.to_string()).collect();
     let long = Participant {
         subject: "x".repeat(129),
         ..visitor("")
@@ -108,7 +108,7 @@ pub(super) fn creations(world: &World) -> Vec<Row> {
         ("a name of 129 bytes", CreateConversationRequest { participants: vec![long], ..new() }, "participants[0].subject"),
         ("one name twice", CreateConversationRequest { participants: vec![visitor("nobody"), visitor("nobody")], ..new() }, "participants[1].subject"),
         ("no purpose", CreateConversationRequest { purposes: Vec::new(), ..new() }, "purposes"),
-        ("17 purposes", CreateConversationRequest { purposes: words(17), ..new() }, "purposes"),
+        ("17 purposes", CreateConversationRequest { purposes: numbered_strings(17), ..new() }, "purposes"),
         ("a purpose of 65 bytes", CreateConversationRequest { purposes: vec!["x".repeat(65)], ..new() }, "purposes[0]"),
         ("one purpose twice", CreateConversationRequest { purposes: vec!["a".into(), "a".into()], ..new() }, "purposes[1]"),
     ];

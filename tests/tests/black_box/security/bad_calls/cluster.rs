@@ -89,12 +89,12 @@ fn sites(rows: &mut Rows) {
     for (name, call, field) in calls {
         rows.invalid(name, RECORD_SITE, &call, field);
     }
-    let outside = RecordSiteRequest {
+    let outside_policy = RecordSiteRequest {
         site: "us/iad/iad1".into(),
         ..record
     };
     let refusal = (Code::FailedPrecondition, "PLACEMENT", "site");
-    rows.refused("a site outside the policy", RECORD_SITE, &outside, refusal);
+    rows.refused("a site outside the policy", RECORD_SITE, &outside_policy, refusal);
     let document = RecordDocumentRequest {
         node_id: 1,
         kind: DocumentKind::Network.into(),
@@ -137,10 +137,10 @@ pub(super) fn changes(world: &World) -> Vec<Row> {
     for (name, call, field) in calls {
         rows.invalid(name, ADD, &call, field);
     }
-    let outside = (Code::FailedPrecondition, "PLACEMENT", "certificate");
+    let placement_error = (Code::FailedPrecondition, "PLACEMENT", "certificate");
     for site in ["us/iad/iad1", "ch/zrh/zrh1", "de/eu-central-2/az1"] {
         let call = with(&format!("site/{site}/node/{NO_NODE}"));
-        rows.refused(site, ADD, &call, outside);
+        rows.refused(site, ADD, &call, placement_error);
     }
     rows.refused(
         "an id in use",
@@ -170,12 +170,27 @@ pub(super) fn changes(world: &World) -> Vec<Row> {
         "to_node_id",
     );
     // The test cluster has no backup destination.
-    let nowhere = (Code::FailedPrecondition, "NO_DESTINATION", "");
-    rows.refused("without a destination", BACKUP, &CreateBackupRequest {}, nowhere);
-    rows.refused("without a destination", BACKUPS, &ListBackupsRequest {}, nowhere);
-    rows.refused("without a destination", DRILL, &DrillRestoreRequest {}, nowhere);
+    let no_destination = (Code::FailedPrecondition, "NO_DESTINATION", "");
+    rows.refused(
+        "without a destination",
+        BACKUP,
+        &CreateBackupRequest {},
+        no_destination,
+    );
+    rows.refused(
+        "without a destination",
+        BACKUPS,
+        &ListBackupsRequest {},
+        no_destination,
+    );
+    rows.refused(
+        "without a destination",
+        DRILL,
+        &DrillRestoreRequest {},
+        no_destination,
+    );
     let prune = |keep| PruneBackupsRequest { keep };
-    rows.refused("without a destination", PRUNE, &prune(1), nowhere);
+    rows.refused("without a destination", PRUNE, &prune(1), no_destination);
     rows.invalid("keep no backup set", PRUNE, &prune(0), "keep");
     rows.invalid(
         "keep more backup sets than can be listed",
@@ -186,7 +201,7 @@ pub(super) fn changes(world: &World) -> Vec<Row> {
     rows.finish()
 }
 
-pub(super) fn strangers(world: &World) -> Vec<Row> {
+pub(super) fn unauthorised(world: &World) -> Vec<Row> {
     let mut rows = Rows::of(world.certified("platform"));
     let refused = (Code::PermissionDenied, "ROLE", "");
     let node_id = 1;

@@ -99,9 +99,9 @@ pub(super) fn malformed(world: &World) -> Vec<Row> {
 }
 
 /// Adds rows for callers whose token has no subject, and for subjects who request their own erasure.
-fn in_own_name(world: &World, rows: &mut Rows) {
+fn requester_rows(world: &World, rows: &mut Rows) {
     let unnamed = (Code::PermissionDenied, "SUBJECT", "");
-    rows.caller = World::bearer(&world.issuer.wrong("sub", serde_json::Value::Null));
+    rows.caller = World::bearer(&world.issuer.token_with_claim("sub", serde_json::Value::Null));
     rows.refused(
         "a tenant erasure without a named requester",
         REQUEST,
@@ -124,8 +124,8 @@ fn in_own_name(world: &World, rows: &mut Rows) {
 
 pub(super) fn refused(world: &World) -> Vec<Row> {
     let mut rows = Rows::of(world.certified("platform"));
-    let nobody = erase(Target::Subject("visitor/nobody".into()));
-    rows.absent("an unknown subject", REQUEST, &nobody, "subject");
+    let unknown_subject = erase(Target::Subject("visitor/nobody".into()));
+    rows.absent("an unknown subject", REQUEST, &unknown_subject, "subject");
     rows.absent(
         "an unknown conversation",
         REQUEST,
@@ -145,11 +145,11 @@ pub(super) fn refused(world: &World) -> Vec<Row> {
         &unknown,
         "conversation_external_ref",
     );
-    let elsewhere = RequestErasureRequest {
+    let other_tenant = RequestErasureRequest {
         tenant: "nobody".into(),
         ..erase(anna())
     };
-    rows.absent("an unknown tenant", REQUEST, &elsewhere, "tenant");
+    rows.absent("an unknown tenant", REQUEST, &other_tenant, "tenant");
     let reused = RequestErasureRequest {
         request_id: "erasure-1".into(),
         ..erase(anna())
@@ -162,7 +162,7 @@ pub(super) fn refused(world: &World) -> Vec<Row> {
         &whole(true, "leaving"),
         ROLE,
     );
-    in_own_name(world, &mut rows);
+    requester_rows(world, &mut rows);
     for role in ["operator", "auditor", "agent"] {
         rows.caller = world.certified(role);
         rows.refused(role, REQUEST, &erase(anna()), ROLE);
@@ -201,7 +201,7 @@ pub(super) fn log(world: &World) -> Vec<Row> {
     rows.finish()
 }
 
-pub(super) fn looks(world: &World) -> Vec<Row> {
+pub(super) fn lookups(world: &World) -> Vec<Row> {
     let mut rows = Rows::of(world.certified("dpo"));
     for id in ["", "1"] {
         rows.invalid("a malformed id", GET, &get(id), "erasure_id");
@@ -221,11 +221,11 @@ pub(super) fn looks(world: &World) -> Vec<Row> {
         ..cancel(&world.erasure)
     };
     rows.absent("another tenant's erasure", CANCEL, &foreign, "erasure_id");
-    let elsewhere = GetErasureRequest {
+    let other_tenant = GetErasureRequest {
         tenant: OTHER.into(),
         ..get(&world.erasure)
     };
-    rows.absent("another tenant's erasure", GET, &elsewhere, "erasure_id");
+    rows.absent("another tenant's erasure", GET, &other_tenant, "erasure_id");
     let list = |size, token: &str| ListErasuresRequest {
         tenant: TENANT.into(),
         page_size: size,

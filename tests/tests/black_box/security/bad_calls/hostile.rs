@@ -9,23 +9,23 @@ use std::time::Duration;
 
 use eunoe_client::Client;
 use eunoe_tests::cluster::Usage;
-use eunoe_tests::wait::{PATIENCE, until, until_true};
+use eunoe_tests::wait::{WAIT_TIMEOUT, until, until_true};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio_rustls::client::TlsStream;
 
-use super::caller::{Address, stranger};
+use super::caller::{Address, connect_as_attacker};
 use super::world::{World, message};
 use super::{TENANT, identity};
 
 /// The node under attack.
 const NODE: u64 = 1;
 /// The default connection limit per address, plus a margin for other clients.
-const OPEN_FILES_MORE_MAX: u64 = 1_024 + 256;
+const EXTRA_OPEN_FILES_MAX: u64 = 1_024 + 256;
 /// Far above what the attacks should cost, and far below what they would cost if the node retained their
 /// data.
-const MEMORY_MORE_MAX: u64 = 512 << 20;
-const SILENT: usize = 1_500;
+const EXTRA_MEMORY_MAX: u64 = 512 << 20;
+const IDLE_CONNECTIONS: usize = 1_500;
 const HALF_REQUESTS: usize = 200;
 const STREAMS: u32 = 20_000;
 /// Interval between the legitimate client's messages. It leaves part of the tenant's quota for other calls.
@@ -42,16 +42,16 @@ const END_HEADERS: u8 = 4;
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make test-all"]
-async fn an_honest_caller_is_answered_while_others_try_to_bring_the_node_down() {
-    let world = World::begin().await;
+async fn legitimate_client_is_served_during_denial_of_service() {
+    let world = World::start().await;
     let honest = world.cluster.client_of(NODE, TENANT).await;
     let target = Target {
         before: usage(&world),
-        said: AtomicU64::new(0),
+        appended: AtomicU64::new(0),
         world: &world,
     };
     tokio::select! {
-        () = target.talk(&honest) => panic!("the legitimate client stopped"),
+        () = target.append_continuously(&honest) => panic!("the legitimate client stopped"),
         () = target.attack() => {}
     }
 }
@@ -64,63 +64,66 @@ struct Target<'a> {
     world: &'a World,
     before: Usage,
     /// Number of messages that the legitimate client has appended.
-    said: AtomicU64,
+    appended: AtomicU64,
 }
 
 impl Target<'_> {
-    async fn talk(&self, honest: &Client) {
+    async fn append_continuously(&self, honest: &Client) {
         let mut pace = tokio::time::interval(PACE);
         for number in 1_000.. {
             pace.tick().await;
-            let said = message(&self.world.open, "anna", number);
-            honest.append(said).await.unwrap();
-            self.said.fetch_add(1, Ordering::Relaxed);
+            let input = message(&self.world.open, "anna", number);
+            honest.append(input).await.unwrap();
+            self.appended.fetch_add(1, Ordering::Relaxed);
         }
     }
 
     async fn attack(&self) {
         let node = &self.world.addresses[0];
-        let silent = silence(node).await;
-        self.stands("idle connections").await;
-        self.refuses(node).await;
-        drop(silent);
+        let idle = open_idle_connections(node).await;
+        self.assert_healthy("idle connections").await;
+        self.assert_rejects_bad_credentials(node).await;
+        drop(idle);
         let half = self.half_requests(node).await;
-        self.stands("unfinished requests").await;
-        self.refuses(node).await;
+        self.assert_healthy("unfinished requests").await;
+        self.assert_rejects_bad_credentials(node).await;
         drop(half);
         for reset in [false, true] {
             let flood = self.flood(node, reset).await;
-            self.stands("a flood of requests").await;
+            self.assert_healthy("a flood of requests").await;
             drop(flood);
         }
-        for (name, frames) in broken() {
+        for (name, frames) in malformed_inputs() {
             self.send_until_cut_off(node, name, &frames).await;
-            self.stands(name).await;
+            self.assert_healthy(name).await;
         }
     }
 
     /// Asserts that the legitimate client makes progress and that the node stays within its limits.
-    async fn stands(&self, attack: &str) {
-        let goal = self.said.load(Ordering::Relaxed) + 10;
-        until_true(attack, async || self.said.load(Ordering::Relaxed) >= goal).await;
+    async fn assert_healthy(&self, attack: &str) {
+        let goal = self.appended.load(Ordering::Relaxed) + 10;
+        until_true(attack, async || self.appended.load(Ordering::Relaxed) >= goal).await;
         let now = usage(self.world);
         eprintln!("{attack}: {now:?}, baseline {:?}", self.before);
         assert!(
-            now.open_files <= self.before.open_files + OPEN_FILES_MORE_MAX,
+            now.open_files <= self.before.open_files + EXTRA_OPEN_FILES_MAX,
             "{attack}"
         );
         assert!(
-            now.memory_bytes <= self.before.memory_bytes + MEMORY_MORE_MAX,
+            now.memory_bytes <= self.before.memory_bytes + EXTRA_MEMORY_MAX,
             "{attack}"
         );
     }
 
     /// Asserts that callers with invalid or insufficient credentials get the expected error, each on a new
     /// connection.
-    async fn refuses(&self, node: &Address) {
-        let (nobody, people) = (identity::nobody(self.world), identity::people(self.world));
-        for row in nobody.iter().chain(&people) {
-            assert_eq!(row.complaint(node).await, None);
+    async fn assert_rejects_bad_credentials(&self, node: &Address) {
+        let (unauthenticated, people) = (
+            identity::unauthenticated(self.world),
+            identity::people(self.world),
+        );
+        for row in unauthenticated.iter().chain(&people) {
+            assert_eq!(row.mismatch(node).await, None);
         }
     }
 
@@ -132,8 +135,8 @@ impl Target<'_> {
             caller.raw(node).await.ok()
         })
         .await;
-        let begun = [PREFACE, &frame(SETTINGS, 0, 0, &[])].concat();
-        connection.write_all(&begun).await.unwrap();
+        let preface = [PREFACE, &frame(SETTINGS, 0, 0, &[])].concat();
+        connection.write_all(&preface).await.unwrap();
         connection
     }
 
@@ -169,17 +172,17 @@ impl Target<'_> {
 
     async fn send_until_cut_off(&self, node: &Address, name: &str, frames: &[u8]) {
         let (mut from, mut to) = tokio::io::split(self.connect(node).await);
-        let _sent = tokio::time::timeout(PATIENCE, to.write_all(frames)).await;
-        let end = tokio::time::timeout(PATIENCE, from.read_to_end(&mut Vec::new())).await;
+        let _sent = tokio::time::timeout(WAIT_TIMEOUT, to.write_all(frames)).await;
+        let end = tokio::time::timeout(WAIT_TIMEOUT, from.read_to_end(&mut Vec::new())).await;
         assert!(end.is_ok(), "the node did not close the connection after {name}");
     }
 }
 
 /// Opens more connections than one address is allowed, each with a partial TLS record header.
-async fn silence(node: &Address) -> Vec<TcpStream> {
+async fn open_idle_connections(node: &Address) -> Vec<TcpStream> {
     let mut connections = Vec::new();
-    for _ in 0..SILENT {
-        let mut connection = stranger(node).await.unwrap();
+    for _ in 0..IDLE_CONNECTIONS {
+        let mut connection = connect_as_attacker(node).await.unwrap();
         // Connections beyond the limit are already closed.
         let _sent = connection.write_all(&[22, 3]).await;
         connections.push(connection);
@@ -188,7 +191,7 @@ async fn silence(node: &Address) -> Vec<TcpStream> {
 }
 
 /// Malformed input that no legitimate client sends.
-fn broken() -> [(&'static str, Vec<u8>); 3] {
+fn malformed_inputs() -> [(&'static str, Vec<u8>); 3] {
     let endless = frame(CONTINUATION, 0, 1, &[0; 16_000]);
     let mut headers = frame(HEADERS, 0, 1, &request());
     headers.extend(repeat_n(endless, 2_000).flatten());

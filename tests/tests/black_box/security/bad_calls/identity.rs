@@ -18,7 +18,7 @@ use super::{OTHER, TENANT};
 const ROLE: (tonic::Code, &str, &str) = (PermissionDenied, "ROLE", "");
 const WRONG_TENANT: (tonic::Code, &str, &str) = (PermissionDenied, "TENANT", "");
 
-pub(super) fn nobody(world: &World) -> Vec<Row> {
+pub(super) fn unauthenticated(world: &World) -> Vec<Row> {
     let good = chat::get(Some(by_id(&world.open)));
     let mut rows = Rows::of(Caller::default());
     let unknown = (Unauthenticated, "NO_IDENTITY", "");
@@ -163,9 +163,9 @@ pub(super) fn tenants(world: &World) -> Vec<Row> {
         WRONG_TENANT,
     );
     rows.caller = World::bearer(&world.issuer.token("platform", "clerk"));
-    let mut elsewhere = chat::get(Some(by_id(&world.foreign)));
-    elsewhere.tenant = OTHER.into();
-    rows.refused("another tenant's token", GET, &elsewhere, WRONG_TENANT);
+    let mut other_tenant = chat::get(Some(by_id(&world.foreign)));
+    other_tenant.tenant = OTHER.into();
+    rows.refused("another tenant's token", GET, &other_tenant, WRONG_TENANT);
     // A token that is sent with a certificate narrows the certificate's permissions.
     let token = rows.caller.authorization.clone();
     let both = |mut caller: Caller| {
@@ -190,7 +190,7 @@ pub(super) fn tenants(world: &World) -> Vec<Row> {
     rows.refused(
         "a tenant that the token does not name",
         GET,
-        &elsewhere,
+        &other_tenant,
         WRONG_TENANT,
     );
     rows.finish()

@@ -65,7 +65,7 @@ impl Issuer {
     }
 
     /// A platform token with one claim replaced by `value`, or removed if `value` is null.
-    pub(super) fn wrong(&self, claim: &str, value: Value) -> String {
+    pub(super) fn token_with_claim(&self, claim: &str, value: Value) -> String {
         let mut claims = claims("platform", "clerk");
         if value.is_null() {
             claims.as_object_mut().unwrap().remove(claim);
@@ -77,7 +77,7 @@ impl Issuer {
 
     /// Tokens that must fail authentication.
     pub(super) fn bad_tokens(&self) -> Vec<BadToken> {
-        [self.forged(), self.ill_worded()].concat()
+        [self.forged(), self.with_invalid_claims()].concat()
     }
 
     fn forged(&self) -> Vec<BadToken> {
@@ -128,35 +128,43 @@ impl Issuer {
     }
 
     /// Correctly signed tokens with invalid claims.
-    fn ill_worded(&self) -> Vec<BadToken> {
+    fn with_invalid_claims(&self) -> Vec<BadToken> {
         vec![
-            ("expired", self.wrong("exp", json!(now() - 600)), "TOKEN_EXPIRED"),
+            (
+                "expired",
+                self.token_with_claim("exp", json!(now() - 600)),
+                "TOKEN_EXPIRED",
+            ),
             (
                 "not yet valid",
-                self.wrong("nbf", json!(now() + 600)),
+                self.token_with_claim("nbf", json!(now() + 600)),
                 "TOKEN_NOT_YET_VALID",
             ),
             (
                 "without an expiry",
-                self.wrong("exp", Value::Null),
+                self.token_with_claim("exp", Value::Null),
                 "TOKEN_CLAIMS",
             ),
             (
                 "a foreign issuer",
-                self.wrong("iss", json!("https://login.example.com")),
+                self.token_with_claim("iss", json!("https://login.example.com")),
                 "TOKEN_ISSUER",
             ),
             (
                 "a foreign audience",
-                self.wrong("aud", json!("shop")),
+                self.token_with_claim("aud", json!("shop")),
                 "TOKEN_AUDIENCE",
             ),
             (
                 "an unknown role",
-                self.wrong("role", json!("root")),
+                self.token_with_claim("role", json!("root")),
                 "TOKEN_CLAIMS",
             ),
-            ("all tenants", self.wrong("tenant", json!("*")), "TOKEN_CLAIMS"),
+            (
+                "all tenants",
+                self.token_with_claim("tenant", json!("*")),
+                "TOKEN_CLAIMS",
+            ),
             (
                 "a subject without a name",
                 self.token("subject", ""),

@@ -47,17 +47,17 @@ async fn table(world: &World) -> Vec<Row> {
         appends::malformed(world),
         appends::refused(world),
         appends::sequences(world),
-        identity::nobody(world),
+        identity::unauthenticated(world),
         identity::roles(world),
         identity::people(world),
         identity::tenants(world),
         erasure::malformed(world),
         erasure::refused(world),
-        erasure::looks(world),
+        erasure::lookups(world),
         erasure::log(world),
         policy::rules(world),
         cluster::changes(world),
-        cluster::strangers(world),
+        cluster::unauthorised(world),
     ]
     .into_iter()
     .flatten()
@@ -65,8 +65,8 @@ async fn table(world: &World) -> Vec<Row> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn bad_calls_are_refused_by_name_and_change_nothing() {
-    let world = World::begin().await;
+async fn bad_calls_get_the_expected_error_and_change_nothing() {
+    let world = World::start().await;
     // The keys that depend on the erased key are found shortly after the erasure, so wait for a stable state.
     let before = until("two consecutive reads of the cluster state agree", async || {
         let first = State::read(&world).await;
@@ -77,15 +77,15 @@ async fn bad_calls_are_refused_by_name_and_change_nothing() {
     assert!(before.len() > 40, "{}", before.len());
     let rows = table(&world).await;
     assert!(rows.len() >= ROWS_MIN, "{}", rows.len());
-    let mut complaints = Vec::new();
+    let mut failures = Vec::new();
     // Rotate through the nodes, which all must respond in the same way.
     for (row, address) in rows.iter().zip(world.addresses.iter().cycle()) {
-        complaints.extend(row.complaint(address).await);
+        failures.extend(row.mismatch(address).await);
     }
-    complaints.extend(special::handshakes(&world).await);
+    failures.extend(special::handshakes(&world).await);
     special::over_quota(&world).await;
     let changed = before.differences(&State::read(&world).await);
-    complaints.extend(changed.into_iter().map(|what| format!("changed: {what}")));
-    assert!(complaints.is_empty(), "{}", complaints.join("\n"));
-    special::a_cancelled_stream_leaves_what_it_acknowledged(&world).await;
+    failures.extend(changed.into_iter().map(|what| format!("changed: {what}")));
+    assert!(failures.is_empty(), "{}", failures.join("\n"));
+    special::assert_cancelled_stream_keeps_acked_messages(&world).await;
 }

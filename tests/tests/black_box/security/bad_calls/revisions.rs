@@ -122,11 +122,11 @@ pub(super) fn redactions(world: &World) -> Vec<Row> {
         &redact(&world.foreign, 1),
         "conversation",
     );
-    let elsewhere = RedactMessageRequest {
+    let wrong_purpose = RedactMessageRequest {
         purpose: "marketing".into(),
         ..good()
     };
     let not_allowed = (Code::InvalidArgument, "PURPOSE_NOT_ALLOWED", "purpose");
-    rows.refused("another purpose", REDACT, &elsewhere, not_allowed);
+    rows.refused("another purpose", REDACT, &wrong_purpose, not_allowed);
     rows.finish()
 }

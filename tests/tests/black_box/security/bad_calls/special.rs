@@ -55,7 +55,7 @@ pub(super) async fn handshakes(world: &World) -> Vec<String> {
     let foreign = Authority::new(params, KeyPair::generate().unwrap());
     let of = |path: &str| issue(&ours, &format!("spiffe://{realm}/{path}"), 4096);
     let other_realm = format!("spiffe://{}/tenant/{TENANT}/role/platform", "f".repeat(32));
-    let mut complaints = Vec::new();
+    let mut failures = Vec::new();
     for (name, identity, alert) in [
         ("expired", issue(&ours, &good, 2000), "CertificateExpired"),
         ("from another CA", issue(&foreign, &good, 4096), "UnknownCA"),
@@ -89,18 +89,18 @@ pub(super) async fn handshakes(world: &World) -> Vec<String> {
             let mut caller = world.certified("platform");
             caller.identity = Some(identity.clone());
             match caller.handshake(address).await {
-                Ok(()) => complaints.push(format!("a certificate {name} was accepted")),
+                Ok(()) => failures.push(format!("a certificate {name} was accepted")),
                 Err(error) if error.to_string().contains(alert) => {}
-                Err(error) => complaints.push(format!("a certificate {name}: {error}, not {alert}")),
+                Err(error) => failures.push(format!("a certificate {name}: {error}, not {alert}")),
             }
         }
     }
-    complaints.extend(
+    failures.extend(
         (world.certified("platform").handshake(&world.addresses[0]).await)
             .err()
             .map(|error| format!("a valid certificate: {error}")),
     );
-    complaints
+    failures
 }
 
 /// Asserts that calls above a tenant's quota are rejected with a retry delay. The tenant has no data, so
@@ -117,7 +117,7 @@ pub(super) async fn over_quota(world: &World) {
     });
     let refused: Vec<Status> = futures::stream::iter(calls)
         .buffer_unordered(64)
-        .map(|answer| answer.unwrap_err())
+        .map(|response| response.unwrap_err())
         .collect()
         .await;
     let (absent, over): (Vec<_>, Vec<_>) = refused.iter().partition(|status| status.code() == Code::NotFound);
@@ -137,7 +137,7 @@ pub(super) async fn over_quota(world: &World) {
 
 /// Asserts that the acknowledged messages of a cancelled stream are stored once, and that the others can be
 /// resent under their request ids.
-pub(super) async fn a_cancelled_stream_leaves_what_it_acknowledged(world: &World) {
+pub(super) async fn assert_cancelled_stream_keeps_acked_messages(world: &World) {
     let sdk = world.cluster.client(TENANT).await;
     let new = support("case/dora", visitor("dora"), PURPOSE);
     let id = sdk.create_conversation(new).await.unwrap().conversation.id;
@@ -147,17 +147,19 @@ pub(super) async fn a_cancelled_stream_leaves_what_it_acknowledged(world: &World
     });
     // The request stream never ends: the caller disconnects in the middle.
     let requests = futures::stream::iter(requests.collect::<Vec<_>>()).chain(futures::stream::pending());
-    let answers = client(world, 2)
+    let responses = client(world, 2)
         .stream_append(requests)
         .await
         .unwrap()
         .into_inner();
-    let acked: Vec<Ack> = answers
+    let acked: Vec<Ack> = responses
         .take(ACKED)
-        .map(|answer| match answer.unwrap().result.unwrap().result.unwrap() {
-            append_result::Result::Ack(ack) => ack,
-            append_result::Result::Error(error) => panic!("{}", error.message),
-        })
+        .map(
+            |response| match response.unwrap().result.unwrap().result.unwrap() {
+                append_result::Result::Ack(ack) => ack,
+                append_result::Result::Error(error) => panic!("{}", error.message),
+            },
+        )
         .collect()
         .await;
     let seqs: Vec<u64> = acked.iter().map(|ack| ack.seq).collect();

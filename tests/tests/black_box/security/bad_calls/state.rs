@@ -51,7 +51,7 @@ impl State {
             let status = operator
                 .call(address, cluster::GET_STATUS, GetStatusRequest {}.encode_to_vec())
                 .await;
-            let status = members(GetStatusResponse::decode(only(status)).unwrap());
+            let status = members(GetStatusResponse::decode(single_response(status)).unwrap());
             state.0.insert(format!("node {}: members", node + 1), status);
             let log = head_of_log(&world.cluster, view.node as u64).await;
             state
@@ -78,10 +78,10 @@ impl State {
     }
 }
 
-fn only(answer: Result<Vec<Bytes>, Status>) -> Bytes {
-    let mut answers = answer.unwrap();
-    assert_eq!(answers.len(), 1);
-    answers.remove(0)
+fn single_response(result: Result<Vec<Bytes>, Status>) -> Bytes {
+    let mut responses = result.unwrap();
+    assert_eq!(responses.len(), 1);
+    responses.remove(0)
 }
 
 struct View<'a> {
@@ -100,13 +100,13 @@ impl View<'_> {
                 page_size: 1_000,
                 ..ListConversationsRequest::default()
             };
-            let answer = self
+            let result = self
                 .platform
                 .call(self.address, chat::LIST_CONVERSATIONS, request.encode_to_vec())
                 .await;
             let name = format!("node {}: {tenant}: conversations of {person}", self.node);
-            let page = match answer {
-                Ok(mut answers) => ListConversationsResponse::decode(answers.remove(0)).unwrap(),
+            let page = match result {
+                Ok(mut responses) => ListConversationsResponse::decode(responses.remove(0)).unwrap(),
                 Err(status) => {
                     state.insert(name, format!("{:?}", status.code()).into_bytes());
                     continue;
@@ -128,11 +128,11 @@ impl View<'_> {
             page_size: 1_000,
             ..ListMessagesRequest::default()
         };
-        let answer = self
+        let result = self
             .platform
             .call(self.address, chat::LIST_MESSAGES, request.encode_to_vec())
             .await;
-        let page = ListMessagesResponse::decode(only(answer)).unwrap();
+        let page = ListMessagesResponse::decode(single_response(result)).unwrap();
         assert!(page.next_page_token.is_empty());
         // The position depends on how far the node has applied the log.
         let page = ListMessagesResponse {
@@ -156,11 +156,11 @@ impl View<'_> {
             ("erasures", erasure::LIST, erasures.encode_to_vec()),
             ("rules", policy::LIST, rules.encode_to_vec()),
         ] {
-            let seen = match self.platform.call(self.address, path, request).await {
-                Ok(mut answers) => answers.remove(0).to_vec(),
+            let value = match self.platform.call(self.address, path, request).await {
+                Ok(mut responses) => responses.remove(0).to_vec(),
                 Err(status) => format!("{:?}", status.code()).into_bytes(),
             };
-            state.insert(format!("node {}: {tenant}: {name}", self.node), seen);
+            state.insert(format!("node {}: {tenant}: {name}", self.node), value);
         }
     }
 }

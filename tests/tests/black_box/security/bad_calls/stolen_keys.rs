@@ -20,29 +20,29 @@ use tonic::codegen::http::Uri;
 use tonic::{Code, Status};
 
 use super::caller::{Address, Caller, Http, Identity};
-use crate::erasure::{PATIENT, TENANT, reason, say, start, talk};
+use crate::erasure::{TENANT, URGENT_REKEYS_ONLY, append_text, create_chat, reason, start};
 use crate::faults::steps::list;
 use crate::security::forensics::kid;
-use crate::transparency::receipts::{has, path};
+use crate::transparency::receipts::{file_contains, path};
 
 /// The node whose keys are stolen.
 const NODE: u64 = 3;
 const OTHERS: [u64; 2] = [1, 2];
 /// The boot id of the attacker's process, which the real node never had.
-const RUN: BootId = BootId([0xb7; 16]);
+const ATTACKER_BOOT: BootId = BootId([0xb7; 16]);
 /// The kind of a heartbeat among the Raft calls.
 const HEARTBEAT: u32 = 3;
 /// A term higher than any that an election reaches.
 const TERM: u64 = 1 << 20;
 
-struct Thief<'a> {
+struct Attacker<'a> {
     cluster: &'a Cluster,
     realm: [u8; 16],
     caller: Caller,
     signing: Attester,
 }
 
-impl<'a> Thief<'a> {
+impl<'a> Attacker<'a> {
     async fn of(cluster: &'a Cluster) -> Self {
         let signing = fs::read(cluster.data_dir(NODE).join("signing.key")).unwrap();
         let signing = SecretKey::derive("eunoe node attestation v1", &signing);
@@ -74,12 +74,12 @@ impl<'a> Thief<'a> {
             group: group.0,
             command: Bytes::copy_from_slice(command),
         };
-        let answer = self.connect(node).propose(request).await.unwrap();
-        answer.into_inner().outcome.unwrap()
+        let response = self.connect(node).propose(request).await.unwrap();
+        response.into_inner().outcome.unwrap()
     }
 
     /// Proposes a command to the other nodes until the group's leader executes it.
-    async fn order(&self, group: GroupId, command: &[u8]) -> Bytes {
+    async fn execute(&self, group: GroupId, command: &[u8]) -> Bytes {
         until("a leader executes the attacker's command", async || {
             for node in OTHERS {
                 if let Outcome::Reply(reply) = self.propose(node, group, command).await {
@@ -92,30 +92,30 @@ impl<'a> Thief<'a> {
     }
 
     /// Requests the whole root from a node, for the attacker's own process.
-    async fn ask(&self, node: u64, root: Slot, signs: bool) -> Result<SecretBytes, Status> {
-        let keys = HandOver::begin().unwrap();
-        let said = [&node.to_be_bytes()[..], &keys.public()].concat();
-        let signature = self.signing.sign(Statement::HandOver, &self.realm, &said);
+    async fn request_root(&self, node: u64, root: Slot, signs: bool) -> Result<SecretBytes, Status> {
+        let keys = HandOver::generate().unwrap();
+        let payload = [&node.to_be_bytes()[..], &keys.public()].concat();
+        let signature = self.signing.sign(Statement::HandOver, &self.realm, &payload);
         let request = ReleaseRootRequest {
             epoch: root.epoch,
             attempt: root.attempt,
-            boot_id: Bytes::copy_from_slice(RUN.as_bytes()),
+            boot_id: Bytes::copy_from_slice(ATTACKER_BOOT.as_bytes()),
             public_key: Bytes::copy_from_slice(&keys.public()),
             whole: true,
             signature: Bytes::copy_from_slice(if signs { &signature[..] } else { &[] }),
         };
-        let given = self.connect(node).release_root(request).await?;
-        Ok(keys.open(&given.into_inner().part).unwrap())
+        let released = self.connect(node).release_root(request).await?;
+        Ok(keys.open(&released.into_inner().part).unwrap())
     }
 
     async fn assert_refused(&self, node: u64, root: Slot, signs: bool) {
-        let refused = self.ask(node, root, signs).await.err();
+        let refused = self.request_root(node, root, signs).await.err();
         let refused = refused.expect("the attacker was given the root");
         assert_eq!(refused.code(), Code::PermissionDenied, "{refused}");
     }
 
     /// Sends a node a heartbeat claiming that `leader` leads a data group, in a term that had no election.
-    async fn lead(&self, node: u64, leader: u64) -> Result<Bytes, Status> {
+    async fn claim_leadership(&self, node: u64, leader: u64) -> Result<Bytes, Status> {
         let mut heartbeat = Encoder::new();
         // The encoding version and a committed vote, then no previous entry, no committed entry and no
         // entries to append.
@@ -125,8 +125,8 @@ impl<'a> Thief<'a> {
             kind: HEARTBEAT,
             body: heartbeat.finish().into(),
         };
-        let answer = self.connect(node).raft_call(request).await?;
-        Ok(answer.into_inner().body)
+        let response = self.connect(node).raft_call(request).await?;
+        Ok(response.into_inner().body)
     }
 
     /// Whether the transparency log contains the attacker's boot id.
@@ -134,7 +134,7 @@ impl<'a> Thief<'a> {
         let log = tempfile::tempdir().unwrap();
         self.cluster.cli(&["audit", "fetch", path(log.path())]).await;
         let mut files = files_below(log.path()).into_iter();
-        files.any(|file| has(&file, RUN.as_bytes()))
+        files.any(|file| file_contains(&file, ATTACKER_BOOT.as_bytes()))
     }
 }
 
@@ -142,7 +142,7 @@ impl<'a> Thief<'a> {
 fn grant(node: u64, epoch: u64) -> Vec<u8> {
     let process = Process {
         node: NodeId(node),
-        boot: RUN,
+        boot: ATTACKER_BOOT,
         lease_ms: 5_000,
     };
     Command::GrantRoot { process, epoch }.encode()
@@ -150,36 +150,36 @@ fn grant(node: u64, epoch: u64) -> Vec<u8> {
 
 /// A command that attests that `node` has permanently destroyed all its shares.
 fn retired(node: u64) -> Vec<u8> {
-    let said = AttestDestroyed {
+    let payload = AttestDestroyed {
         node: NodeId(node),
-        boot: RUN,
+        boot: ATTACKER_BOOT,
         epoch: HOLDS_NONE,
         time: TimeMs(0),
         vault: VaultClass::Hsm,
         signature: [0; 64],
     };
-    Command::AttestDestroyed(said).encode()
+    Command::AttestDestroyed(payload).encode()
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make test-all"]
-async fn a_stolen_node_certificate_speaks_for_no_other_node_and_gets_no_root_beside_the_node() {
-    let cluster = start(PATIENT).await;
+async fn stolen_certificate_acts_only_as_its_node_and_gets_no_root_while_it_runs() {
+    let cluster = start(URGENT_REKEYS_ONLY).await;
     let client = cluster.client(TENANT).await;
-    let anna = talk(&client, "anna").await;
+    let anna = create_chat(&client, "anna").await;
     for node in OTHERS {
-        cluster.until_newest_rules(node).await;
+        cluster.until_newest_version(node).await;
     }
     let root = until("a vault has one share", async || {
         let shares = list(&cluster.data_dir(1).join("vault"));
         (shares.len() == 1).then(|| shares[0])
     })
     .await;
-    let thief = Thief::of(&cluster).await;
+    let attacker = Attacker::of(&cluster).await;
 
-    for said in [grant(1, root.epoch), grant(2, root.epoch), retired(2)] {
+    for payload in [grant(1, root.epoch), grant(2, root.epoch), retired(2)] {
         for node in OTHERS {
-            let outcome = thief.propose(node, GroupId::CONTROL, &said).await;
+            let outcome = attacker.propose(node, GroupId::CONTROL, &payload).await;
             // If a node accepted the command, it would execute it or name the leader.
             assert!(
                 matches!(outcome, Outcome::NotLeader(0)),
@@ -190,7 +190,7 @@ async fn a_stolen_node_certificate_speaks_for_no_other_node_and_gets_no_root_bes
     // A node that applied an undecodable command would stop, and would stop again after each restart.
     for group in [GroupId::CONTROL, GroupId(1), GroupId(2)] {
         for node in OTHERS {
-            let outcome = thief.propose(node, group, &[0xff; 9]).await;
+            let outcome = attacker.propose(node, group, &[0xff; 9]).await;
             assert!(
                 matches!(outcome, Outcome::NotLeader(0)),
                 "node {node} accepted the command"
@@ -198,51 +198,55 @@ async fn a_stolen_node_certificate_speaks_for_no_other_node_and_gets_no_root_bes
         }
     }
     for (node, leader) in [(1, 1), (1, 2), (2, 1), (2, 2)] {
-        let refused = thief.lead(node, leader).await.unwrap_err();
+        let refused = attacker.claim_leadership(node, leader).await.unwrap_err();
         assert_eq!(refused.code(), Code::PermissionDenied, "{refused}");
     }
-    assert!(!thief.is_in_log().await, "a rejected command had an effect");
+    assert!(!attacker.is_in_log().await, "a rejected command had an effect");
 
     // The attacker can propose in the name of the compromised node, but gets no root while that node is
     // running.
-    let named = thief.order(GroupId::CONTROL, &grant(NODE, root.epoch)).await;
+    let named = attacker.execute(GroupId::CONTROL, &grant(NODE, root.epoch)).await;
     assert!(Reply::decode(&named) == Ok(Reply::Done));
     until_true("the transparency log names the attacker's process", async || {
-        thief.is_in_log().await
+        attacker.is_in_log().await
     })
     .await;
     for node in OTHERS {
-        thief.assert_refused(node, root, false).await;
-        thief.assert_refused(node, root, true).await;
+        attacker.assert_refused(node, root, false).await;
+        attacker.assert_refused(node, root, true).await;
     }
 
     // Positive control: once the node is down, only the signing key distinguishes it from the attacker.
     cluster.kill(NODE).await;
-    thief.assert_refused(1, root, false).await;
+    attacker.assert_refused(1, root, false).await;
     until("the attacker is given the root", async || {
-        thief.ask(1, root, true).await.ok()
+        attacker.request_root(1, root, true).await.ok()
     })
     .await;
 
     // The attacker can propose whatever any node can: here it closes a conversation and seals the cluster.
-    close(&thief, &anna).await;
-    let refused = say(&client, &anna, "anna", "who closed this?").await.unwrap_err();
+    close(&attacker, &anna).await;
+    let refused = append_text(&client, &anna, "anna", "who closed this?")
+        .await
+        .unwrap_err();
     assert_eq!(reason(&refused), "CONVERSATION_CLOSED");
-    let sealed = thief.order(GroupId::CONTROL, &Command::Seal(true).encode()).await;
+    let sealed = attacker
+        .execute(GroupId::CONTROL, &Command::Seal(true).encode())
+        .await;
     assert!(Reply::decode(&sealed) == Ok(Reply::Done));
     // Worse, it can claim leadership in the name of the compromised node, without an election.
-    let taken = thief.lead(1, NODE).await.unwrap();
-    assert_eq!(taken[..], [1, 0, 0]);
+    let accepted = attacker.claim_leadership(1, NODE).await.unwrap();
+    assert_eq!(accepted[..], [1, 0, 0]);
 }
 
-async fn close(thief: &Thief<'_>, conversation: &str) {
+async fn close(attacker: &Attacker<'_>, conversation: &str) {
     let id = ConversationId(kid(conversation).0);
     let close = data::encode_operation(&Operation::Close {
         conversation: id,
         time: TimeMs(0),
     });
     let close = data::encode_command([&close[..]].into_iter());
-    let groups = thief.cluster.status_of(1).await.groups.len();
+    let groups = attacker.cluster.status_of(1).await.groups.len();
     let group = id.shard().group(u32::try_from(groups - 1).unwrap());
-    thief.order(group, &close).await;
+    attacker.execute(group, &close).await;
 }

@@ -67,9 +67,9 @@ impl fmt::Display for Row {
 
 impl Row {
     /// Makes the call. Returns a message if the response is not the expected rejection.
-    pub(super) async fn complaint(&self, to: &Address) -> Option<String> {
+    pub(super) async fn mismatch(&self, to: &Address) -> Option<String> {
         let got = match self.caller.call(to, self.path, self.message.clone()).await {
-            Ok(answers) => refusal_in(self.path, &answers),
+            Ok(responses) => refusal_in(self.path, &responses),
             Err(status) => Some(Refusal::of(&status)),
         };
         match got {
@@ -81,8 +81,8 @@ impl Row {
 }
 
 /// The rejection of the last message, for methods that return one result per message.
-pub(super) fn refusal_in(path: &str, answers: &[Bytes]) -> Option<Refusal> {
-    let last = answers.last()?.clone();
+pub(super) fn refusal_in(path: &str, responses: &[Bytes]) -> Option<Refusal> {
+    let last = responses.last()?.clone();
     let result: Option<AppendResult> = if path.ends_with("/AppendMessages") {
         AppendMessagesResponse::decode(last).unwrap().results.pop()
     } else if path.ends_with("/StreamAppend") {

@@ -65,14 +65,14 @@ pub(super) fn uploads(world: &World) -> Vec<Row> {
     let unknown = put(header(chat::NO_ID, "anna"));
     rows.absent("an unknown conversation", PUT, &unknown, id);
     rows.absent("another tenant's", PUT, &put(header(&world.foreign, "carl")), id);
-    let nowhere = AttachmentHeader {
+    let unknown_message = AttachmentHeader {
         edited_message_id: chat::NO_ID.into(),
         ..good()
     };
     rows.absent(
         "for an unknown message",
         PUT,
-        &put(nowhere),
+        &put(unknown_message),
         "header.edited_message_id",
     );
     let closed = (Code::FailedPrecondition, "CONVERSATION_CLOSED", "");

@@ -53,7 +53,7 @@ pub(super) fn message(conversation: &str, name: &str, number: u64) -> MessageInp
     }
 }
 
-async fn talk(client: &Client, name: &str, messages: u64) -> String {
+async fn create_with_messages(client: &Client, name: &str, messages: u64) -> String {
     let mut new = input::support(format!("case/{name}"), visitor(name), PURPOSE);
     new.participants
         .push(input::participant(ParticipantKind::Agent, "agent/bo"));
@@ -65,7 +65,7 @@ async fn talk(client: &Client, name: &str, messages: u64) -> String {
 }
 
 impl World {
-    pub(super) async fn begin() -> Self {
+    pub(super) async fn start() -> Self {
         let keys = tempfile::tempdir().unwrap();
         let (issuer, tables) = Issuer::publish(&keys.path().join("jwks.json"));
         let cluster = Cluster::start_with(Setup {
@@ -78,8 +78,8 @@ impl World {
         })
         .await;
         let client = cluster.client(TENANT).await;
-        let open = talk(&client, "anna", 3).await;
-        let closed = talk(&client, "bert", 2).await;
+        let open = create_with_messages(&client, "anna", 3).await;
+        let closed = create_with_messages(&client, "bert", 2).await;
         client
             .close_conversation(input::by_id(&closed), PURPOSE)
             .await
@@ -88,7 +88,7 @@ impl World {
             .redact_message(revisions::redact(&closed, 1))
             .await
             .unwrap();
-        let erased = talk(&client, "gone", 1).await;
+        let erased = create_with_messages(&client, "gone", 1).await;
         let request = RequestErasureRequest {
             target: Some(Target::Subject("visitor/gone".into())),
             reason: ErasureReason::SubjectRequest.into(),
@@ -96,7 +96,7 @@ impl World {
             ..RequestErasureRequest::default()
         };
         let erasure = client.erasures().request(request).await.unwrap().erasure.id;
-        let foreign = talk(&cluster.client(OTHER).await, "carl", 1).await;
+        let foreign = create_with_messages(&cluster.client(OTHER).await, "carl", 1).await;
         let ca = fs::read(cluster.dir().join("tls/ca.pem")).unwrap();
         let address = |node| Address {
             endpoint: cluster.context("platform", TENANT, Some(node)).endpoints[0].clone(),

@@ -4,7 +4,7 @@ use eunoe_tests::cluster::Cluster;
 use eunoe_tests::wait::{until, until_true};
 
 use super::change_an_entry;
-use crate::erasure::{PATIENT, TENANT, start};
+use crate::erasure::{TENANT, URGENT_REKEYS_ONLY, start};
 use crate::transparency::log::{checkpoint, create};
 
 /// The node whose entry is changed.
@@ -25,8 +25,8 @@ async fn signed(cluster: &Cluster) -> (u64, bool) {
 /// are not.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make test-all"]
-async fn a_node_that_finds_its_log_damaged_signs_no_longer_although_its_tree_is_right() {
-    let mut cluster = start(PATIENT).await;
+async fn node_with_damaged_log_entries_stops_signing_despite_a_correct_tree() {
+    let mut cluster = start(URGENT_REKEYS_ONLY).await;
     let client = cluster.client(TENANT).await;
     for number in 0..CONVERSATIONS {
         create(&client, &format!("person-{number}")).await;
@@ -45,11 +45,11 @@ async fn a_node_that_finds_its_log_damaged_signs_no_longer_although_its_tree_is_
     })
     .await;
     // The last checkpoint is served again until there are new entries.
-    let (known, _) = signed(&cluster).await;
+    let (size_before, _) = signed(&cluster).await;
     create(&cluster.client(TENANT).await, "one-more").await;
     let signs = until("the node has the new entries", async || {
         let (size, signs) = signed(&cluster).await;
-        (size > known).then_some(signs)
+        (size > size_before).then_some(signs)
     })
     .await;
     assert!(!signs, "the node signs entries that it does not have");

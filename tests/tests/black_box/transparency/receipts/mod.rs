@@ -14,23 +14,25 @@ use eunoe_core::{Changes, StateView as _};
 use eunoe_store::{RocksOptions, RocksStates, StateEngine as _, StateFactory as _};
 use eunoe_tests::cluster::{Cluster, keys};
 
-use eunoe_tests::scan::{Words, files_below};
+use eunoe_tests::scan::{Needles, files_below};
 use eunoe_tests::wait::until_true;
 use eunoe_types::GroupId;
 use tempfile::TempDir;
 
-use crate::erasure::{PATIENT, TENANT, erase, reason, start, subject, talk, until_destroyed, wait_for};
+use crate::erasure::{
+    TENANT, URGENT_REKEYS_ONLY, create_chat, erase, reason, start, subject, until_destroyed, wait_for,
+};
 
 /// The files that an auditor and a requester keep.
-pub(crate) struct Desk {
-    place: TempDir,
+pub(crate) struct AuditFiles {
+    dir: TempDir,
     policy: PathBuf,
 }
 
-impl Desk {
+impl AuditFiles {
     pub(crate) async fn of(cluster: &Cluster) -> Self {
-        let place = tempfile::tempdir().unwrap();
-        let policy = place.path().join("policy");
+        let dir = tempfile::tempdir().unwrap();
+        let policy = dir.path().join("policy");
         // The policy lists a node once that node has registered its keys.
         until_true("the policy names all nodes", async || {
             cluster.cli(&["audit", "policy", "-o", path(&policy)]).await;
@@ -39,11 +41,11 @@ impl Desk {
             cluster.nodes().iter().all(named)
         })
         .await;
-        Self { place, policy }
+        Self { dir, policy }
     }
 
     pub(crate) fn file(&self, name: &str) -> PathBuf {
-        self.place.path().join(name)
+        self.dir.path().join(name)
     }
 
     /// Runs `eunoe verify receipt` and returns its exit code and output.
@@ -69,8 +71,8 @@ pub(crate) async fn offline(cluster: &Cluster, arguments: &[&str]) -> (Option<i3
     let mut command = cluster.eunoe(arguments);
     command.env("EUNOE_CONTEXT", "/nonexistent");
     let output = command.output().await.unwrap();
-    let said = [output.stdout, output.stderr].concat();
-    (output.status.code(), String::from_utf8(said).unwrap())
+    let printed = [output.stdout, output.stderr].concat();
+    (output.status.code(), String::from_utf8(printed).unwrap())
 }
 
 /// The transparency log's signing key in a policy file.
@@ -100,12 +102,12 @@ async fn destroyed(client: &Client, erasure: &Erasure) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn receipts_of_a_person_a_conversation_and_a_tenant_outlive_the_cluster() {
-    let cluster = start(PATIENT).await;
+    let cluster = start(URGENT_REKEYS_ONLY).await;
     let client = cluster.client(TENANT).await;
     for person in ["anna", "bert"] {
-        talk(&client, person).await;
+        create_chat(&client, person).await;
     }
-    let desk = Desk::of(&cluster).await;
+    let files = AuditFiles::of(&cluster).await;
     // No receipt is issued before DESTROYED, whichever earlier state the erasure has reached.
     let held = erase(&client, subject("bert", false)).await;
     let refused = client.erasures().receipt(&held.id).await.unwrap_err();
@@ -114,7 +116,7 @@ async fn receipts_of_a_person_a_conversation_and_a_tenant_outlive_the_cluster() 
         (ErrorCode::FailedPrecondition, "NOT_DESTROYED")
     );
 
-    let (ticket, nonce) = (desk.file("anna.ticket"), desk.file("anna.nonce"));
+    let (ticket, nonce) = (files.file("anna.ticket"), files.file("anna.nonce"));
     let erase_anna = [
         "--tenant",
         TENANT,
@@ -125,7 +127,7 @@ async fn receipts_of_a_person_a_conversation_and_a_tenant_outlive_the_cluster() 
         "--wait",
         "destroyed",
     ];
-    let said = cluster
+    let output = cluster
         .cli(
             &[
                 &erase_anna[..],
@@ -134,17 +136,17 @@ async fn receipts_of_a_person_a_conversation_and_a_tenant_outlive_the_cluster() 
             .concat(),
         )
         .await;
-    let anna = said[0]["request"].as_str().unwrap().to_owned();
-    let mut kept = Vec::new();
+    let anna = output[0]["request"].as_str().unwrap().to_owned();
+    let mut receipts = Vec::new();
     for node in cluster.nodes() {
-        let receipt = desk.file(&format!("anna-{node}.eunoe-receipt"));
+        let receipt = files.file(&format!("anna-{node}.eunoe-receipt"));
         let node = node.to_string();
         cluster
             .cli(&["--node", &node, "erasure", "receipt", &anna, "-o", path(&receipt)])
             .await;
-        kept.push((receipt, "SUBJECT"));
+        receipts.push((receipt, "SUBJECT"));
     }
-    let target = Target::ConversationId(talk(&client, "carl").await);
+    let target = Target::ConversationId(create_chat(&client, "carl").await);
     let conversation = RequestErasureRequest {
         target: Some(target),
         ..subject("", true)
@@ -153,75 +155,75 @@ async fn receipts_of_a_person_a_conversation_and_a_tenant_outlive_the_cluster() 
     let tenant = erase_tenant(&cluster).await;
     for (erasure, kind) in [(&conversation.id, "CONV"), (&tenant, "TENANT")] {
         wait_for(&client, erasure, ErasureState::Destroyed).await;
-        let receipt = desk.file(kind);
+        let receipt = files.file(kind);
         cluster
             .cli(&["erasure", "receipt", erasure, "-o", path(&receipt)])
             .await;
-        kept.push((receipt, kind));
+        receipts.push((receipt, kind));
     }
     destroyed(&client, &held).await;
     cluster.stop().await;
     // The receipts contain no names.
-    let names = Words::new(&["visitor/anna", "anna says"]);
-    for (receipt, _) in &kept {
+    let names = Needles::new(&["visitor/anna", "anna says"]);
+    for (receipt, _) in &receipts {
         assert!(names.find_in(receipt, &fs::read(receipt).unwrap()).is_empty());
     }
 
-    assert_kept(&cluster, &desk, &kept, (&ticket, &nonce)).await;
-    assert_holds_by_hand(&desk, &kept[0].0, (&ticket, &nonce));
+    assert_receipts_verify(&cluster, &files, &receipts, (&ticket, &nonce)).await;
+    assert_manual_verification_passes(&files, &receipts[0].0, (&ticket, &nonce));
 }
 
 /// Runs the commands of the auditor's guide verbatim on this cluster's files.
-fn assert_holds_by_hand(desk: &Desk, receipt: &Path, (ticket, nonce): (&Path, &Path)) {
-    let place = desk.file("by-hand");
-    fs::create_dir(&place).unwrap();
+fn assert_manual_verification_passes(files: &AuditFiles, receipt: &Path, (ticket, nonce): (&Path, &Path)) {
+    let dir = files.file("by-hand");
+    fs::create_dir(&dir).unwrap();
     for (name, file) in [
         ("r", receipt),
-        ("policy", &desk.policy),
+        ("policy", &files.policy),
         ("ticket", ticket),
         ("nonce", nonce),
     ] {
-        fs::copy(file, place.join(name)).unwrap();
+        fs::copy(file, dir.join(name)).unwrap();
     }
     let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scripts/by-hand.sh");
-    let checked = std::process::Command::new(script).arg(&place).output().unwrap();
-    let said = [checked.stdout, checked.stderr].concat();
-    let said = String::from_utf8_lossy(&said);
+    let checked = std::process::Command::new(script).arg(&dir).output().unwrap();
+    let output = [checked.stdout, checked.stderr].concat();
+    let output = String::from_utf8_lossy(&output);
     assert!(
-        checked.status.success() && said.contains("\"destroyed_before\""),
-        "{said}"
+        checked.status.success() && output.contains("\"destroyed_before\""),
+        "{output}"
     );
 }
 
 /// Asserts that all receipts verify, and that the ticket and the nonce belong to the first.
-async fn assert_kept(
+async fn assert_receipts_verify(
     cluster: &Cluster,
-    desk: &Desk,
-    kept: &[(PathBuf, &str)],
+    files: &AuditFiles,
+    receipts: &[(PathBuf, &str)],
     (ticket, nonce): (&Path, &Path),
 ) {
-    for (receipt, kind) in kept {
-        let (code, said) = desk.verify(cluster, receipt, None).await;
-        assert_eq!(code, Some(0), "{kind}: {said}");
-        assert!(said.contains(kind), "{said}");
+    for (receipt, kind) in receipts {
+        let (code, output) = files.verify(cluster, receipt, None).await;
+        assert_eq!(code, Some(0), "{kind}: {output}");
+        assert!(output.contains(kind), "{output}");
     }
     // The ticket proves whom the erasure was about. It does not match another erasure's receipt.
-    let (code, said) = desk.verify(cluster, &kept[0].0, Some(ticket)).await;
-    assert_eq!(code, Some(0), "{said}");
-    let (code, said) = desk.verify(cluster, &kept[3].0, Some(ticket)).await;
-    assert_eq!(code, Some(3), "{said}");
-    assert!(said.contains("V6"), "{said}");
+    let (code, output) = files.verify(cluster, &receipts[0].0, Some(ticket)).await;
+    assert_eq!(code, Some(0), "{output}");
+    let (code, output) = files.verify(cluster, &receipts[3].0, Some(ticket)).await;
+    assert_eq!(code, Some(3), "{output}");
+    assert!(output.contains("V6"), "{output}");
     // A requester who lost the ticket can still prove the request with the nonce.
     let with_nonce = ["--nonce", path(nonce)];
-    let (code, said) = desk.verify_with(cluster, &kept[0].0, &with_nonce).await;
-    assert!(code == Some(0) && said.contains("\"claimed\":true"), "{said}");
-    let (code, said) = desk.verify_with(cluster, &kept[3].0, &with_nonce).await;
-    assert!(code == Some(3) && said.contains("V6"), "{said}");
+    let (code, output) = files.verify_with(cluster, &receipts[0].0, &with_nonce).await;
+    assert!(code == Some(0) && output.contains("\"claimed\":true"), "{output}");
+    let (code, output) = files.verify_with(cluster, &receipts[3].0, &with_nonce).await;
+    assert!(code == Some(3) && output.contains("V6"), "{output}");
 }
 
 /// Erases the tenant, which requires two requesters.
 async fn erase_tenant(cluster: &Cluster) -> String {
-    let ask = [
+    let request = [
         "--tenant",
         TENANT,
         "tenant",
@@ -230,39 +232,41 @@ async fn erase_tenant(cluster: &Cluster) -> String {
         "--request-id",
         "all",
     ];
-    cluster.cli(&[&ask[..], &["--role", "dpo"]].concat()).await;
-    let said = cluster.cli(&[&ask[..], &["--role", "platform"]].concat()).await;
-    said[0]["request"].as_str().unwrap().to_owned()
+    cluster.cli(&[&request[..], &["--role", "dpo"]].concat()).await;
+    let output = cluster
+        .cli(&[&request[..], &["--role", "platform"]].concat())
+        .await;
+    output[0]["request"].as_str().unwrap().to_owned()
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make test-all"]
-async fn a_node_that_is_down_is_named_and_all_that_is_left_out_is_said() {
-    let mut cluster = start(PATIENT).await;
+async fn receipt_has_grade_threshold_until_the_stopped_node_attests() {
+    let mut cluster = start(URGENT_REKEYS_ONLY).await;
     let client = cluster.client_of(1, TENANT).await;
-    talk(&client, "anna").await;
-    let desk = Desk::of(&cluster).await;
+    create_chat(&client, "anna").await;
+    let files = AuditFiles::of(&cluster).await;
     cluster.kill(3).await;
     let erasure = erase(&client, subject("anna", true)).await;
     // The erasure stays REKEYED while the others cannot rule out that node 3 has the old root in memory.
     let (_, refused) = until_destroyed(&client, &erasure.id).await;
     assert!(refused > 0, "the erasure was never observed as REKEYED");
-    let receipt = desk.file("receipt");
+    let receipt = files.file("receipt");
     let fetch = ["--node", "1", "erasure", "receipt", &erasure.id, "-o"];
     cluster.cli(&[&fetch[..], &[path(&receipt)]].concat()).await;
-    let (code, said) = desk.verify(&cluster, &receipt, None).await;
-    assert_eq!(code, Some(0), "{said}");
-    assert!(said.contains("threshold"), "{said}");
+    let (code, output) = files.verify(&cluster, &receipt, None).await;
+    assert_eq!(code, Some(0), "{output}");
+    assert!(output.contains("threshold"), "{output}");
 
     cluster.restart(&[3]).await;
-    crate::erasure::in_full(&client, &erasure.id).await;
-    let full = desk.file("full");
+    crate::erasure::until_full_grade(&client, &erasure.id).await;
+    let full = files.file("full");
     cluster
         .cli(&["erasure", "receipt", &erasure.id, "-o", path(&full)])
         .await;
-    let (code, said) = desk.verify(&cluster, &full, None).await;
-    assert_eq!(code, Some(0), "{said}");
-    assert!(said.contains("full"), "{said}");
+    let (code, output) = files.verify(&cluster, &full, None).await;
+    assert_eq!(code, Some(0), "{output}");
+    assert!(output.contains("full"), "{output}");
     cluster.stop().await;
 }
 
@@ -270,47 +274,47 @@ async fn a_node_that_is_down_is_named_and_all_that_is_left_out_is_said() {
 /// reconstructed from the other nodes' vaults.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make test-all"]
-async fn a_node_with_another_tree_signs_nothing_and_p6_a_root_that_surfaces_convicts() {
-    let mut cluster = start(PATIENT).await;
+async fn diverged_node_signs_nothing_and_p6_leaked_root_disproves_destruction() {
+    let mut cluster = start(URGENT_REKEYS_ONLY).await;
     let client = cluster.client(TENANT).await;
-    talk(&client, "anna").await;
-    let desk = Desk::of(&cluster).await;
+    create_chat(&client, "anna").await;
+    let files = AuditFiles::of(&cluster).await;
     cluster.stop().await;
     change_an_entry(&cluster, 3);
-    let surfaced = desk.file("root");
+    let leaked_root = files.file("root");
     let nodes = [1, 2].map(|node| cluster.node_dir(node));
-    fs::write(&surfaced, keys::root(&[&nodes[0], &nodes[1]])).unwrap();
+    fs::write(&leaked_root, keys::root(&[&nodes[0], &nodes[1]])).unwrap();
     cluster.start_again().await;
-    let log = desk.file("log");
-    let convict = |against: &'static str, evidence: &Path| {
+    let log = files.file("log");
+    let convict_args = |against: &'static str, evidence: &Path| {
         let all = [
             "audit",
             "convict",
-            path(&surfaced),
+            path(&leaked_root),
             "--policy",
-            path(&desk.policy),
+            path(&files.policy),
         ];
         let all = [&all[..], &[against, path(evidence)]].concat();
         all.into_iter().map(str::to_owned).collect::<Vec<_>>()
     };
     // No entry claims yet that this root is destroyed.
     cluster.cli(&["--node", "1", "audit", "fetch", path(&log)]).await;
-    let (code, said) = offline(&cluster, &texts(&convict("--log", &log))).await;
+    let (code, output) = offline(&cluster, &texts(&convict_args("--log", &log))).await;
     assert!(
-        code == Some(3) && said.contains("no entry claims that it is destroyed"),
-        "{said}"
+        code == Some(3) && output.contains("no entry claims that it is destroyed"),
+        "{output}"
     );
 
     let client = cluster.client_of(1, TENANT).await;
     let erasure = erase(&client, subject("anna", true)).await;
     destroyed(&client, &erasure).await;
-    let receipt = desk.file("receipt");
+    let receipt = files.file("receipt");
     let fetch = ["--node", "1", "erasure", "receipt", &erasure.id, "-o"];
     cluster.cli(&[&fetch[..], &[path(&receipt)]].concat()).await;
-    let (code, said) = desk.verify(&cluster, &receipt, None).await;
-    assert_eq!(code, Some(0), "{said}");
-    let said: serde_json::Value = serde_json::from_str(&said).unwrap();
-    assert_eq!(said["cosigners"], serde_json::json!(["node-1", "node-2"]));
+    let (code, output) = files.verify(&cluster, &receipt, None).await;
+    assert_eq!(code, Some(0), "{output}");
+    let output: serde_json::Value = serde_json::from_str(&output).unwrap();
+    assert_eq!(output["cosigners"], serde_json::json!(["node-1", "node-2"]));
     let missed = r#"eunoe_log_cosignatures_missed_total{node="3""#;
     assert!(
         cluster.metrics(1).await.contains(missed),
@@ -319,18 +323,18 @@ async fn a_node_with_another_tree_signs_nothing_and_p6_a_root_that_surfaces_conv
 
     cluster.cli(&["--node", "1", "audit", "fetch", path(&log)]).await;
     cluster.stop().await;
-    for arguments in [convict("--receipt", &receipt), convict("--log", &log)] {
-        let (code, said) = offline(&cluster, &texts(&arguments)).await;
-        assert_eq!(code, Some(0), "{said}");
+    for arguments in [convict_args("--receipt", &receipt), convict_args("--log", &log)] {
+        let (code, output) = offline(&cluster, &texts(&arguments)).await;
+        assert_eq!(code, Some(0), "{output}");
         assert!(
-            said.contains("\"surfaced\":\"root\"") && said.contains("eunoe/genesis@v1"),
-            "{said}"
+            output.contains("\"surfaced\":\"root\"") && output.contains("eunoe/genesis@v1"),
+            "{output}"
         );
     }
 }
 
-fn texts(words: &[String]) -> Vec<&str> {
-    words.iter().map(String::as_str).collect()
+fn texts(arguments: &[String]) -> Vec<&str> {
+    arguments.iter().map(String::as_str).collect()
 }
 
 /// Changes a byte of the transparency log's first entry in a stopped node's state.
@@ -350,10 +354,10 @@ fn change_an_entry(cluster: &Cluster, node: u64) {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make test-all"]
-async fn p5_no_file_links_to_an_erased_person_and_p7_nobody_gives_the_opening_again() {
-    let cluster = start(PATIENT).await;
+async fn p5_no_file_links_to_an_erased_person_and_p7_ticket_is_not_reissued() {
+    let cluster = start(URGENT_REKEYS_ONLY).await;
     let client = cluster.client(TENANT).await;
-    talk(&client, "anna").await;
+    create_chat(&client, "anna").await;
     let request = RequestErasureRequest {
         request_id: "anna's".to_owned(),
         ..subject("anna", true)
@@ -380,27 +384,31 @@ async fn p5_no_file_links_to_an_erased_person_and_p7_nobody_gives_the_opening_ag
     let all: Vec<_> = of_log.iter().cloned().chain(of_nodes).collect();
     assert!(!of_log.is_empty() && all.len() > of_log.len());
     for file in &of_log {
-        assert!(!has(file, &kid), "{} names a key", file.display());
+        assert!(!file_contains(file, &kid), "{} names a key", file.display());
     }
     for file in &all {
-        assert!(!has(file, &blind), "{} contains the blind", file.display());
+        assert!(
+            !file_contains(file, &blind),
+            "{} contains the blind",
+            file.display()
+        );
     }
-    let names = Words::new(&["visitor/anna", "anna says"]);
-    let places = cluster.nodes().into_iter().map(|node| cluster.node_dir(node));
-    for place in places.chain([log.path().to_owned()]) {
-        assert!(names.find_below(&place).0.is_empty());
+    let names = Needles::new(&["visitor/anna", "anna says"]);
+    let dirs = cluster.nodes().into_iter().map(|node| cluster.node_dir(node));
+    for dir in dirs.chain([log.path().to_owned()]) {
+        assert!(names.find_below(&dir).0.is_empty());
     }
 }
 
 /// Whether a file contains these bytes, either raw or encoded as hex or base64.
-pub(crate) fn has(file: &Path, bytes: &[u8]) -> bool {
+pub(crate) fn file_contains(file: &Path, bytes: &[u8]) -> bool {
     let hex: String = bytes.iter().map(|byte| format!("{byte:02x}")).collect();
     let content = fs::read(file).unwrap();
-    let forms = [
+    let encodings = [
         bytes.to_vec(),
         hex.into_bytes(),
         STANDARD.encode(bytes).into_bytes(),
     ];
-    let mut forms = forms.iter();
-    forms.any(|form| content.windows(form.len()).any(|window| window == form))
+    let mut encodings = encodings.iter();
+    encodings.any(|encoding| content.windows(encoding.len()).any(|window| window == encoding))
 }

@@ -9,9 +9,9 @@ use eunoe_tests::wait::until_true;
 use tokio::io::{AsyncBufReadExt as _, BufReader};
 use tokio::process::{Child, Command};
 
-use super::{Desk, destroyed, log_key, path, until_another_log_key};
-use crate::erasure::{PATIENT, TENANT, erase, reason, subject, talk};
-use crate::faults::partition::impatient;
+use super::{AuditFiles, destroyed, log_key, path, until_another_log_key};
+use crate::erasure::{TENANT, URGENT_REKEYS_ONLY, create_chat, erase, reason, subject};
+use crate::faults::partition::short_timeout_client;
 
 /// An external witness, running as a real process.
 struct Witness {
@@ -22,11 +22,11 @@ struct Witness {
 
 impl Witness {
     /// Starts a witness for the logs with these keys.
-    async fn start(folder: &Path, address: &str, log: &[&str]) -> Self {
+    async fn start(dir: &Path, address: &str, log: &[&str]) -> Self {
         let mut command = Command::new(programs::eunoe());
         command
             .args(["--output", "json", "witness", "--name", "witness.example/w1"])
-            .args(["--dir", path(folder), "--listen", address])
+            .args(["--dir", path(dir), "--listen", address])
             .args(log.iter().flat_map(|key| ["--log", key]))
             .stdout(Stdio::piped())
             .kill_on_drop(true);
@@ -44,56 +44,56 @@ impl Witness {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make test-all"]
-async fn a_receipt_is_given_once_a_witness_that_must_sign_has_signed() {
+async fn receipt_is_issued_once_the_required_witness_has_cosigned() {
     // The nodes need the witness's key, and the witness needs theirs. Start it once with an unrelated log to
     // generate its key.
     const OTHER_LOG: &str = "PeterNeumann+c74f20a3+ARpc2QcUPDhMQegwxbzhKqiBfsVkmqq/LDE4izWy10TW";
-    let folder = tempfile::tempdir().unwrap();
-    let folder = folder.path().join("witness");
-    let mut witness = Witness::start(&folder, "127.0.0.1:0", &[OTHER_LOG]).await;
+    let dir = tempfile::tempdir().unwrap();
+    let dir = dir.path().join("witness");
+    let mut witness = Witness::start(&dir, "127.0.0.1:0", &[OTHER_LOG]).await;
     witness.process.kill().await.unwrap();
     let (key, address) = (&witness.key, &witness.address);
     let cluster = Cluster::start_with(Setup {
-        arguments: PATIENT,
+        arguments: URGENT_REKEYS_ONLY,
         tables: format!("[[audit.witnesses]]\nkey = \"{key}\"\nurl = \"http://{address}\"\n"),
         ..Setup::default()
     })
     .await;
     let client = cluster.client(TENANT).await;
     for person in ["anna", "bert"] {
-        talk(&client, person).await;
+        create_chat(&client, person).await;
     }
-    let desk = Desk::of(&cluster).await;
-    let log = log_key(&desk.policy);
-    let mut witness = Witness::start(&folder, address, &[&log]).await;
+    let files = AuditFiles::of(&cluster).await;
+    let log = log_key(&files.policy);
+    let mut witness = Witness::start(&dir, address, &[&log]).await;
 
     let client = cluster.client_of(1, TENANT).await;
     let erasure = erase(&client, subject("anna", true)).await;
     destroyed(&client, &erasure).await;
-    let receipt = desk.file("receipt");
+    let receipt = files.file("receipt");
     cluster
         .cli(&["erasure", "receipt", &erasure.id, "-o", path(&receipt)])
         .await;
-    let (code, said) = desk.verify(&cluster, &receipt, None).await;
-    assert_eq!(code, Some(0), "{said}");
-    assert!(said.contains("witness-1"), "{said}");
+    let (code, printed) = files.verify(&cluster, &receipt, None).await;
+    assert_eq!(code, Some(0), "{printed}");
+    assert!(printed.contains("witness-1"), "{printed}");
 
     // The witness treats a log with a new key as unknown until it is configured with that key. Until then, no
     // receipt satisfies the policy.
     cluster.cli(&["audit", "replace-key"]).await;
-    let next = desk.file("next-policy");
+    let next = files.file("next-policy");
     until_another_log_key(&cluster, &log, &next).await;
     let erasure = erase(&client, subject("bert", true)).await;
     destroyed(&client, &erasure).await;
-    let impatient = impatient(&cluster, 1).await;
+    let impatient = short_timeout_client(&cluster, 1).await;
     let refused = impatient.erasures().receipt(&erasure.id).await.unwrap_err();
     assert_eq!(
         (refused.code, reason(&refused)),
         (ErrorCode::Unavailable, "NOT_COSIGNED")
     );
     witness.process.kill().await.unwrap();
-    let _witness = Witness::start(&folder, address, &[&log, &log_key(&next)]).await;
-    let later = desk.file("later");
+    let _witness = Witness::start(&dir, address, &[&log, &log_key(&next)]).await;
+    let later = files.file("later");
     until_true("the witness cosigns the log under its new key", async || {
         let (code, _) = online(&cluster, &["erasure", "receipt", &erasure.id, "-o", path(&later)]).await;
         code == Some(0)
@@ -101,24 +101,24 @@ async fn a_receipt_is_given_once_a_witness_that_must_sign_has_signed() {
     .await;
     cluster.stop().await;
     // Each receipt verifies only against the policy of its time.
-    let next = Desk {
-        place: tempfile::tempdir().unwrap(),
+    let next = AuditFiles {
+        dir: tempfile::tempdir().unwrap(),
         policy: next,
     };
-    for (desk, receipt, code) in [
-        (&desk, &receipt, 0),
+    for (files, receipt, code) in [
+        (&files, &receipt, 0),
         (&next, &later, 0),
-        (&desk, &later, 3),
+        (&files, &later, 3),
         (&next, &receipt, 3),
     ] {
-        let (ended, said) = desk.verify(&cluster, receipt, None).await;
-        assert_eq!(ended, Some(code), "{said}");
+        let (exit_code, printed) = files.verify(&cluster, receipt, None).await;
+        assert_eq!(exit_code, Some(code), "{printed}");
     }
 }
 
 /// Runs a command that may fail against the cluster, and returns its exit code and output.
 async fn online(cluster: &Cluster, arguments: &[&str]) -> (Option<i32>, String) {
     let output = cluster.eunoe(arguments).output().await.unwrap();
-    let said = [output.stdout, output.stderr].concat();
-    (output.status.code(), String::from_utf8(said).unwrap())
+    let printed = [output.stdout, output.stderr].concat();
+    (output.status.code(), String::from_utf8(printed).unwrap())
 }

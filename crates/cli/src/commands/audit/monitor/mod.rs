@@ -15,7 +15,7 @@ use crate::common::evidence::{read_checkpoint, read_log, read_policy, unproved};
 use crate::common::failure::Failure;
 use crate::common::options::Global;
 use crate::common::output;
-use state::{Memory, News};
+use state::{MonitorState, NewAlarms};
 
 /// `eunoe audit monitor`
 #[derive(Args)]
@@ -41,46 +41,50 @@ pub(crate) fn monitor(global: &Global, args: &MonitorArgs) -> Result<(), Failure
     let signed = read_checkpoint(&args.folder)?;
     let checkpoint = signed.checkpoint();
     let mut monitor = Monitor::new(checkpoint.origin()).map_err(|error| unproved("origin", &error))?;
-    let mut memory = Memory::open(args.remember.as_deref())?;
+    let mut state = MonitorState::open(args.remember.as_deref())?;
     if args.acknowledge {
-        memory.acknowledge();
+        state.acknowledge();
     }
-    keep(args, &signed, &mut memory)?;
-    for seen in memory.trees() {
-        let remembered = monitor.remember(seen);
-        remembered.map_err(|error| unproved("remembered", &error))?;
+    record_checkpoints(args, &signed, &mut state)?;
+    for seen in state.trees() {
+        let result = monitor.remember(seen);
+        result.map_err(|error| unproved("remembered", &error))?;
     }
     // Save only after checking that the state directory belongs to this realm's log.
-    memory.save()?;
-    let mut news = News::default();
+    state.save()?;
+    let mut new_alarms = NewAlarms::default();
     let read = read_log((&args.folder, &args.policy), &signed, |index, _, entry| {
         let found = monitor.feed(index, entry);
         let found = found.map_err(|error| unproved("entries", &error))?;
-        memory.compare(&found, || monitor.root(), &mut news);
+        state.collect_new_alarms(&found, || monitor.root(), &mut new_alarms);
         Ok(())
     });
-    let (_, agreement) = read.map_err(|error| match memory.untold() {
+    let (_, agreement) = read.map_err(|error| match state.unacknowledged() {
         Some(alarms) => unproved("alarm", &format!("{alarms}\n{error}")),
         None => error,
     })?;
     // The checkpoint satisfies the policy, so the log itself is responsible for any error, and the error is
     // recorded.
     let reached = monitor.reach(checkpoint);
-    memory.see(&signed, news, reached.is_ok())?;
-    if let Some(alarms) = memory.untold() {
+    state.record_run(&signed, new_alarms, reached.is_ok())?;
+    if let Some(alarms) = state.unacknowledged() {
         return Err(unproved("alarm", &alarms));
     }
     reached.map_err(|error| unproved("log", &error))?;
     args.age.check(&agreement)?;
-    tell(global, checkpoint, &monitor.summary(), &agreement)
+    print_summary(global, checkpoint, &monitor.summary(), &agreement)
 }
 
 /// Records the signed checkpoint before the entries are read. The entries in the directory may belong to
 /// another log, and then the checkpoint is the only proof of the fork.
-fn keep(args: &MonitorArgs, signed: &SignedCheckpoint, memory: &mut Memory) -> Result<(), Failure> {
-    keep_refused(args, signed, memory)?;
+fn record_checkpoints(
+    args: &MonitorArgs,
+    signed: &SignedCheckpoint,
+    state: &mut MonitorState,
+) -> Result<(), Failure> {
+    record_rejected_checkpoints(args, signed, state)?;
     match read_policy(&args.policy)?.verify(signed) {
-        Ok(_) => memory.keep(signed),
+        Ok(_) => state.record_checkpoint(signed),
         Err(_) => Ok(()),
     }
 }
@@ -88,43 +92,47 @@ fn keep(args: &MonitorArgs, signed: &SignedCheckpoint, memory: &mut Memory) -> R
 /// Records the checkpoints that `eunoe audit fetch` rejected, if any key of the log signed them. The key need
 /// not be in the policy, and cosignatures are ignored: a second history proves misuse of the key, and is
 /// unlikely to be shown to a quorum.
-fn keep_refused(args: &MonitorArgs, signed: &SignedCheckpoint, memory: &mut Memory) -> Result<(), Failure> {
-    let mut refused = saved_checkpoints::refused(&args.folder)?;
-    refused.retain(|shown| {
-        let tree = shown.checkpoint();
-        tree.origin() == signed.checkpoint().origin() && !memory.knows(tree)
+fn record_rejected_checkpoints(
+    args: &MonitorArgs,
+    signed: &SignedCheckpoint,
+    state: &mut MonitorState,
+) -> Result<(), Failure> {
+    let mut rejected = saved_checkpoints::load_rejected(&args.folder)?;
+    rejected.retain(|candidate| {
+        let tree = candidate.checkpoint();
+        tree.origin() == signed.checkpoint().origin() && !state.has_tree(tree)
     });
-    if refused.is_empty() {
+    if rejected.is_empty() {
         return Ok(());
     }
     let policy = read_policy(&args.policy)?;
     // The entries list the log's keys. Any error in them is reported later, when they are scanned for alarms.
     let read = read_log((&args.folder, &args.policy), signed, |_, _, _| Ok(()));
     let keys = read.as_ref().map(|(log, _)| log.keys());
-    for shown in &refused {
-        if keys.is_ok_and(|keys| keys.have_signed(shown)) || policy.verify(shown).is_ok() {
-            memory.keep(shown)?;
+    for candidate in &rejected {
+        if keys.is_ok_and(|keys| keys.have_signed(candidate)) || policy.verify(candidate).is_ok() {
+            state.record_checkpoint(candidate)?;
         }
     }
     Ok(())
 }
 
-fn tell(
+fn print_summary(
     global: &Global,
     checkpoint: &Checkpoint,
-    known: &MonitorSummary,
+    summary: &MonitorSummary,
     agreement: &Agreement,
 ) -> Result<(), Failure> {
     let json = json!({
         "valid": true,
         "origin": checkpoint.origin(),
-        "size": known.size,
-        "epoch": known.epoch,
-        "keys": known.keys,
-        "erased": known.erased,
-        "destroyed_before": known.destroyed_before,
-        "full_before": known.full_before,
-        "unknown": known.unknown,
+        "size": summary.size,
+        "epoch": summary.epoch,
+        "keys": summary.keys,
+        "erased": summary.erased,
+        "destroyed_before": summary.destroyed_before,
+        "full_before": summary.full_before,
+        "unknown": summary.unknown,
         "cosigned_at_ms": cosignatures::times_ms(agreement),
     });
     output::result(global.output, &json, || {
@@ -132,14 +140,14 @@ fn tell(
             "no alarm: {} entries of {}, {} keys live, {} erased\nthe entries show that keys of epochs \
              before {} are destroyed, and before {} with attestations from all nodes\nentries of unknown \
              types: {}\n{}",
-            known.size,
+            summary.size,
             checkpoint.origin(),
-            known.keys,
-            known.erased,
-            known.destroyed_before,
-            known.full_before,
-            known.unknown,
-            cosignatures::told(agreement)
+            summary.keys,
+            summary.erased,
+            summary.destroyed_before,
+            summary.full_before,
+            summary.unknown,
+            cosignatures::format_cosigners(agreement)
         )
     })
 }

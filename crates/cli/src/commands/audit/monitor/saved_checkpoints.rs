@@ -11,20 +11,20 @@ use crate::common::failure::Failure;
 use crate::common::files::{self, Access};
 
 /// Subdirectory of a log copy for checkpoints from the cluster that do not match the copy's entries.
-const REFUSED_FOLDER: &str = "refused";
+const REJECTED_DIR: &str = "refused";
 
 /// Maximum number of checkpoints in a directory. Beyond this many, further proof of a fork adds nothing.
-const KEPT_MAX: usize = 1_000;
+const CHECKPOINTS_MAX: usize = 1_000;
 
 /// Stores checkpoints, each named after its size and the first bytes of its root hash.
-pub(super) fn add(folder: &Path, checkpoints: &[SignedCheckpoint]) -> Result<(), Failure> {
-    files::make_folder(folder)?;
-    if paths(folder)?.len() >= KEPT_MAX {
+pub(super) fn add(dir: &Path, checkpoints: &[SignedCheckpoint]) -> Result<(), Failure> {
+    files::create_dir(dir)?;
+    if paths(dir)?.len() >= CHECKPOINTS_MAX {
         return Ok(());
     }
     for signed in checkpoints {
         let (size, root) = (signed.checkpoint().size(), signed.checkpoint().root());
-        let path = folder.join(format!("{size}-{}", hex(&root[..8])));
+        let path = dir.join(format!("{size}-{}", hex(&root[..8])));
         if !path.exists() {
             files::write(&path, &signed.to_string(), Access::Public)?;
         }
@@ -33,9 +33,9 @@ pub(super) fn add(folder: &Path, checkpoints: &[SignedCheckpoint]) -> Result<(),
 }
 
 /// Returns all checkpoints in a directory; none if the directory does not exist.
-pub(super) fn all(folder: &Path) -> Result<Vec<SignedCheckpoint>, Failure> {
+pub(super) fn load_all(dir: &Path) -> Result<Vec<SignedCheckpoint>, Failure> {
     let mut checkpoints = Vec::new();
-    for path in paths(folder)? {
+    for path in paths(dir)? {
         let signed = SignedCheckpoint::parse(&files::read_bytes(&path)?);
         checkpoints.push(signed.map_err(|error| Failure::file("use", &path, &error))?);
     }
@@ -43,32 +43,32 @@ pub(super) fn all(folder: &Path) -> Result<Vec<SignedCheckpoint>, Failure> {
 }
 
 /// Deletes all checkpoints in a directory.
-pub(super) fn clear(folder: &Path) -> Result<(), Failure> {
-    paths(folder)?.iter().try_for_each(|path| files::remove(path))
+pub(super) fn clear(dir: &Path) -> Result<(), Failure> {
+    paths(dir)?.iter().try_for_each(|path| files::remove(path))
 }
 
 /// Stores a checkpoint from the cluster that does not match the copy's entries, and returns the directory it
 /// is in.
-pub(crate) fn refuse(copy: &Path, signed: &SignedCheckpoint) -> Result<PathBuf, Failure> {
-    let folder = copy.join(REFUSED_FOLDER);
-    add(&folder, slice::from_ref(signed))?;
-    Ok(folder)
+pub(crate) fn store_rejected(copy: &Path, signed: &SignedCheckpoint) -> Result<PathBuf, Failure> {
+    let dir = copy.join(REJECTED_DIR);
+    add(&dir, slice::from_ref(signed))?;
+    Ok(dir)
 }
 
 /// Returns the checkpoints that were rejected for a copy.
-pub(super) fn refused(copy: &Path) -> Result<Vec<SignedCheckpoint>, Failure> {
-    all(&copy.join(REFUSED_FOLDER))
+pub(super) fn load_rejected(copy: &Path) -> Result<Vec<SignedCheckpoint>, Failure> {
+    load_all(&copy.join(REJECTED_DIR))
 }
 
-fn paths(folder: &Path) -> Result<Vec<PathBuf>, Failure> {
-    if !folder.exists() {
+fn paths(dir: &Path) -> Result<Vec<PathBuf>, Failure> {
+    if !dir.exists() {
         return Ok(Vec::new());
     }
-    let listed = fs::read_dir(folder).and_then(|entries| {
+    let listed = fs::read_dir(dir).and_then(|entries| {
         let paths = entries.map(|entry| entry.map(|entry| entry.path()));
         paths.collect::<io::Result<Vec<PathBuf>>>()
     });
-    let mut paths = listed.map_err(|error| Failure::file("read", folder, &error))?;
+    let mut paths = listed.map_err(|error| Failure::file("read", dir, &error))?;
     // A file with an extension is a temporary file from a process that was killed while writing.
     paths.retain(|path| path.extension().is_none());
     Ok(paths)

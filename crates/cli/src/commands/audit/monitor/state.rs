@@ -24,7 +24,7 @@ const ALARMS_MAX: usize = 1_000;
 
 /// Reported in place of the alarms beyond the limit. They recur on every run, even if the others are
 /// acknowledged.
-const OVERFULL: &str = "too many alarms to store";
+const OVERFLOW_MESSAGE: &str = "too many alarms to store";
 
 /// One line per tree: origin, size and root hash.
 const TREES_FILE: &str = "trees";
@@ -33,27 +33,27 @@ const ALARMS_FILE: &str = "alarms";
 /// The latest checkpoint that was consistent with all earlier ones, including its signatures.
 const CHECKPOINT_FILE: &str = "checkpoint";
 /// Later checkpoints whose trees are not yet known to be part of the log.
-const UNSETTLED_FOLDER: &str = "unsettled";
+const UNCONFIRMED_DIR: &str = "unsettled";
 /// Both sides of every fork.
-const FORKS_FOLDER: &str = "forks";
+const FORKS_DIR: &str = "forks";
 
 const OPEN: &str = "open";
 const ACKNOWLEDGED: &str = "acknowledged";
 
 /// The monitor's state. Without a directory it lasts only until the process exits.
-pub(super) struct Memory {
-    folder: Option<PathBuf>,
+pub(super) struct MonitorState {
+    dir: Option<PathBuf>,
     trees: Vec<Checkpoint>,
-    alarms: Vec<Remembered>,
+    alarms: Vec<StoredAlarm>,
     /// The messages of all alarms.
     known: BTreeSet<String>,
     /// Whether this run found a new fork.
     is_forked: bool,
     /// Whether this run found more alarms than can be stored.
-    is_overfull: bool,
+    has_overflowed: bool,
 }
 
-struct Remembered {
+struct StoredAlarm {
     is_acknowledged: bool,
     text: String,
 }
@@ -61,31 +61,31 @@ struct Remembered {
 /// Alarms that are not yet recorded. They count only once the log's entries are verified to be the signed
 /// ones.
 #[derive(Default)]
-pub(super) struct News {
+pub(super) struct NewAlarms {
     alarms: Vec<String>,
     is_forked: bool,
-    is_overfull: bool,
+    has_overflowed: bool,
 }
 
-impl Memory {
+impl MonitorState {
     /// Loads the state of earlier runs. An unreadable file is an error, because a monitor that lost its state
     /// would miss a fork.
-    pub(super) fn open(folder: Option<&Path>) -> Result<Self, Failure> {
-        let mut memory = Self {
-            folder: folder.map(Path::to_owned),
+    pub(super) fn open(dir: Option<&Path>) -> Result<Self, Failure> {
+        let mut state = Self {
+            dir: dir.map(Path::to_owned),
             trees: Vec::new(),
             alarms: Vec::new(),
             known: BTreeSet::new(),
             is_forked: false,
-            is_overfull: false,
+            has_overflowed: false,
         };
-        if let Some(folder) = folder {
-            files::make_folder(folder)?;
-            memory.trees = lines(&folder.join(TREES_FILE), tree)?;
-            memory.alarms = lines(&folder.join(ALARMS_FILE), remembered)?;
-            memory.known = memory.alarms.iter().map(|alarm| alarm.text.clone()).collect();
+        if let Some(dir) = dir {
+            files::create_dir(dir)?;
+            state.trees = lines(&dir.join(TREES_FILE), tree)?;
+            state.alarms = lines(&dir.join(ALARMS_FILE), parse_alarm)?;
+            state.known = state.alarms.iter().map(|alarm| alarm.text.clone()).collect();
         }
-        Ok(memory)
+        Ok(state)
     }
 
     pub(super) fn trees(&self) -> &[Checkpoint] {
@@ -93,9 +93,9 @@ impl Memory {
     }
 
     /// Whether the monitor has seen this tree.
-    pub(super) fn knows(&self, tree: &Checkpoint) -> bool {
-        let mut as_large = self.trees.iter().filter(|known| known.size() == tree.size());
-        as_large.any(|known| (known.origin(), known.root()) == (tree.origin(), tree.root()))
+    pub(super) fn has_tree(&self, tree: &Checkpoint) -> bool {
+        let mut same_size = self.trees.iter().filter(|known| known.size() == tree.size());
+        same_size.any(|known| (known.origin(), known.root()) == (tree.origin(), tree.root()))
     }
 
     /// Marks all alarms so far as acknowledged.
@@ -107,27 +107,27 @@ impl Memory {
 
     /// Records a checkpoint signed by the log key, regardless of its entries. The log must contain this tree
     /// from now on, even if it is inconsistent with earlier ones.
-    pub(super) fn keep(&mut self, signed: &SignedCheckpoint) -> Result<(), Failure> {
+    pub(super) fn record_checkpoint(&mut self, signed: &SignedCheckpoint) -> Result<(), Failure> {
         let checkpoint = signed.checkpoint();
         let (origin, size, root) = (checkpoint.origin(), checkpoint.size(), *checkpoint.root());
-        let as_large = self
+        let same_size = self
             .trees
             .iter()
             .filter(|tree| (tree.origin(), tree.size()) == (origin, size));
-        let as_large: Vec<Hash> = as_large.map(|tree| *tree.root()).collect();
-        if as_large.contains(&root) {
+        let same_size: Vec<Hash> = same_size.map(|tree| *tree.root()).collect();
+        if same_size.contains(&root) {
             return Ok(());
         }
-        if let Some(folder) = &self.folder {
-            saved_checkpoints::add(&folder.join(UNSETTLED_FOLDER), slice::from_ref(signed))?;
+        if let Some(dir) = &self.dir {
+            saved_checkpoints::add(&dir.join(UNCONFIRMED_DIR), slice::from_ref(signed))?;
         }
-        if !as_large.is_empty() {
+        if !same_size.is_empty() {
             // Two root hashes for one size prove a fork without any entries.
             let (index, problem) = (size.saturating_sub(1), Problem::Forked { size });
-            let mut news = News::default();
-            self.compare(&[Alarm { index, problem }], || root, &mut news);
-            self.note(news);
-            self.convict(signed)?;
+            let mut new_alarms = NewAlarms::default();
+            self.collect_new_alarms(&[Alarm { index, problem }], || root, &mut new_alarms);
+            self.record_alarms(new_alarms);
+            self.store_fork_proof(signed)?;
         }
         if self.trees.len() == MONITOR_TREES_MAX {
             // Each tree contains the earlier ones, so the oldest carries the least information.
@@ -139,7 +139,12 @@ impl Memory {
 
     /// Adds an entry's alarms to `new_alarms` unless they are already recorded. `root` returns the root hash
     /// of the log up to this entry.
-    pub(super) fn compare(&self, alarms: &[Alarm], root: impl Fn() -> Hash, news: &mut News) {
+    pub(super) fn collect_new_alarms(
+        &self,
+        alarms: &[Alarm],
+        root: impl Fn() -> Hash,
+        new_alarms: &mut NewAlarms,
+    ) {
         for alarm in alarms {
             let is_fork = matches!(alarm.problem, Problem::Forked { .. });
             let text = match is_fork {
@@ -151,42 +156,42 @@ impl Memory {
             if self.known.contains(&text) {
                 continue;
             }
-            let has_room = self.alarms.len() + news.alarms.len() < ALARMS_MAX + self.trees.len();
-            if has_room || is_fork || matches!(alarm.problem, Problem::Lost { .. }) {
-                news.alarms.push(text);
-                news.is_forked |= is_fork;
+            let has_capacity = self.alarms.len() + new_alarms.alarms.len() < ALARMS_MAX + self.trees.len();
+            if has_capacity || is_fork || matches!(alarm.problem, Problem::Lost { .. }) {
+                new_alarms.alarms.push(text);
+                new_alarms.is_forked |= is_fork;
             } else {
-                news.is_overfull = true;
+                new_alarms.has_overflowed = true;
             }
         }
     }
 
     /// Records the new alarms of a log whose entries match a checkpoint that satisfies the policy.
     /// `is_complete` is false if the log is shorter than before or does not match its origin.
-    pub(super) fn see(
+    pub(super) fn record_run(
         &mut self,
         signed: &SignedCheckpoint,
-        news: News,
-        is_whole: bool,
+        new_alarms: NewAlarms,
+        is_complete: bool,
     ) -> Result<(), Failure> {
         // The policy alone may not have listed the signing key.
-        self.keep(signed)?;
-        let is_forked = news.is_forked;
-        self.note(news);
+        self.record_checkpoint(signed)?;
+        let is_forked = new_alarms.is_forked;
+        self.record_alarms(new_alarms);
         if is_forked {
-            self.convict(signed)?;
+            self.store_fork_proof(signed)?;
         }
-        if is_whole && !self.is_forked {
-            self.settle(signed)?;
+        if is_complete && !self.is_forked {
+            self.confirm(signed)?;
         }
         self.save()
     }
 
-    fn note(&mut self, news: News) {
-        self.is_overfull |= news.is_overfull;
-        for text in news.alarms {
+    fn record_alarms(&mut self, new_alarms: NewAlarms) {
+        self.has_overflowed |= new_alarms.has_overflowed;
+        for text in new_alarms.alarms {
             if self.known.insert(text.clone()) {
-                self.alarms.push(Remembered {
+                self.alarms.push(StoredAlarm {
                     is_acknowledged: false,
                     text,
                 });
@@ -196,52 +201,54 @@ impl Memory {
 
     /// Permanently stores the proof of a fork: the inconsistent checkpoint, the last consistent one, and all
     /// checkpoints since.
-    fn convict(&mut self, signed: &SignedCheckpoint) -> Result<(), Failure> {
+    fn store_fork_proof(&mut self, signed: &SignedCheckpoint) -> Result<(), Failure> {
         self.is_forked = true;
-        let Some(folder) = &self.folder else {
+        let Some(dir) = &self.dir else {
             return Ok(());
         };
-        let mut sides = saved_checkpoints::all(&folder.join(UNSETTLED_FOLDER))?;
-        if folder.join(CHECKPOINT_FILE).exists() {
-            sides.push(read_checkpoint(folder)?);
+        let mut sides = saved_checkpoints::load_all(&dir.join(UNCONFIRMED_DIR))?;
+        if dir.join(CHECKPOINT_FILE).exists() {
+            sides.push(read_checkpoint(dir)?);
         }
         sides.push(signed.clone());
-        saved_checkpoints::add(&folder.join(FORKS_FOLDER), &sides)
+        saved_checkpoints::add(&dir.join(FORKS_DIR), &sides)
     }
 
     /// Records that the log contains all trees seen so far, except for known forks, so that no checkpoint is
     /// unconfirmed.
-    fn settle(&self, signed: &SignedCheckpoint) -> Result<(), Failure> {
-        let Some(folder) = &self.folder else {
+    fn confirm(&self, signed: &SignedCheckpoint) -> Result<(), Failure> {
+        let Some(dir) = &self.dir else {
             return Ok(());
         };
-        let last = folder.join(CHECKPOINT_FILE);
+        let last = dir.join(CHECKPOINT_FILE);
         files::write(&last, &signed.to_string(), Access::Public)?;
-        saved_checkpoints::clear(&folder.join(UNSETTLED_FOLDER))
+        saved_checkpoints::clear(&dir.join(UNCONFIRMED_DIR))
     }
 
     /// Returns the unacknowledged alarms, one per line, or `None` if there are none.
-    pub(super) fn untold(&self) -> Option<String> {
+    pub(super) fn unacknowledged(&self) -> Option<String> {
         let open = self.alarms.iter().filter(|alarm| !alarm.is_acknowledged);
         let open = open.map(|alarm| &*alarm.text);
-        let open: Vec<&str> = open.chain(self.is_overfull.then_some(OVERFULL)).collect();
+        let open: Vec<&str> = open
+            .chain(self.has_overflowed.then_some(OVERFLOW_MESSAGE))
+            .collect();
         (!open.is_empty()).then(|| open.join("\n"))
     }
 
     /// Saves the state for the next run. Alarms are written first, so that a conflicting tree is never stored
     /// without its alarm.
     pub(super) fn save(&self) -> Result<(), Failure> {
-        let Some(folder) = &self.folder else {
+        let Some(dir) = &self.dir else {
             return Ok(());
         };
-        let alarm = |alarm: &Remembered| {
+        let alarm = |alarm: &StoredAlarm| {
             let state = if alarm.is_acknowledged { ACKNOWLEDGED } else { OPEN };
             format!("{state} {}\n", alarm.text)
         };
         let alarms: String = self.alarms.iter().map(alarm).collect();
-        files::write(&folder.join(ALARMS_FILE), &alarms, Access::Public)?;
+        files::write(&dir.join(ALARMS_FILE), &alarms, Access::Public)?;
         let trees: String = self.trees.iter().map(tree_line).collect();
-        files::write(&folder.join(TREES_FILE), &trees, Access::Public)
+        files::write(&dir.join(TREES_FILE), &trees, Access::Public)
     }
 }
 
@@ -255,14 +262,14 @@ fn tree(line: &str) -> Option<Checkpoint> {
     Checkpoint::parse(&(line.replace(' ', "\n") + "\n")).ok()
 }
 
-fn remembered(line: &str) -> Option<Remembered> {
+fn parse_alarm(line: &str) -> Option<StoredAlarm> {
     let (state, text) = line.split_once(' ')?;
     let is_acknowledged = match state {
         OPEN => false,
         ACKNOWLEDGED => true,
         _ => return None,
     };
-    Some(Remembered {
+    Some(StoredAlarm {
         is_acknowledged,
         text: text.to_owned(),
     })

@@ -13,7 +13,7 @@ use crate::control::{epoch, holder};
 /// Treats a node as if it held a whole root that can unwrap every current key. The holders of the newer roots
 /// are unknown here: together with nodes that this incarnation has no record of, one known node may be enough
 /// to reconstruct them.
-pub(super) fn suspect(txn: &mut Txn<'_>, node: NodeId) -> Result<(), Fault> {
+pub(super) fn assume_unknown_root(txn: &mut Txn<'_>, node: NodeId) -> Result<(), Fault> {
     let is_retired = holder(txn, node)?.is_some_and(|held| held.retired);
     let Some(mut row) = epoch(txn)?.filter(|_| !is_retired) else {
         return Ok(());
@@ -21,19 +21,19 @@ pub(super) fn suspect(txn: &mut Txn<'_>, node: NodeId) -> Result<(), Fault> {
     // Store it as the remains of an aborted attempt, under a number that no later attempt will get.
     row.last_attempt += 1;
     let root = RootRow {
-        leads_to: row.epoch,
+        unwraps_epoch: row.epoch,
         sharing: Sharing {
             holders: vec![node],
             threshold: 1,
         },
-        made: None,
+        commitments: None,
         verified: Vec::new(),
     };
-    holder::note_share(txn, node, row.epoch)?;
+    holder::record_share(txn, node, row.epoch)?;
     txn.put(
         RootRow::key(row.epoch + 1, row.last_attempt.into()),
         root.encode(),
     );
     txn.put(EpochRow::key(), row.encode());
-    epoch::record_given_up(txn, &row, &root.sharing)
+    epoch::record_aborted(txn, &row, &root.sharing)
 }

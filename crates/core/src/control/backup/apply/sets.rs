@@ -3,7 +3,7 @@
 use eunoe_types::{Fault, LogPosition};
 
 use super::old_shares;
-use crate::control::backup::sets::{BeginIncarnation, ExportRow, RecordBackup, SetKind};
+use crate::control::backup::sets::{BackupSetKind, ExportRow, RecordBackup, StartIncarnation};
 use crate::control::custody::apply::seal;
 use crate::control::epoch;
 use crate::control::erasure::apply::{epoch, purge};
@@ -12,7 +12,7 @@ use crate::control::query::{cluster_version, genesis, node};
 use crate::control::reply::{Answer, Rejection, Reply};
 use crate::control::residency::apply::entries;
 use crate::control::residency::placement;
-use crate::control::row::{FormerLife, GenesisRow, NODES_MAX, NodeRow};
+use crate::control::row::{GenesisRow, NODES_MAX, NodeRow, PastIncarnation};
 use crate::control::transparency::event::Event;
 use crate::control::transparency::query::event_count;
 use crate::{Txn, VERSION_5, table};
@@ -25,7 +25,7 @@ pub(crate) fn record(txn: &mut Txn<'_>, new: &RecordBackup) -> Result<Answer, Fa
     if new.epoch > now.epoch {
         return Ok(Err(Rejection::WrongEpoch));
     }
-    if let Err(rejection) = placement::judge_place(txn, &new.site, new.time)? {
+    if let Err(rejection) = placement::check_site(txn, &new.site, new.time)? {
         return Ok(Err(rejection));
     }
     let recorded = table::key(table::BACKUP, &[&new.manifest]);
@@ -43,8 +43,8 @@ pub(crate) fn record(txn: &mut Txn<'_>, new: &RecordBackup) -> Result<Answer, Fa
     let is_newer = known.is_none_or(|known| (known.epoch, known.index) < (row.epoch, row.index));
     // Vaults have destroyed their shares of an intermediate epoch. Its key trees decrypt nothing, so they
     // must not replace an export that is still usable.
-    let opens = new.epoch == now.epoch || cluster_version(txn)? < Some(VERSION_5);
-    if new.kind == SetKind::Keys && is_newer && opens {
+    let is_usable = new.epoch == now.epoch || cluster_version(txn)? < Some(VERSION_5);
+    if new.kind == BackupSetKind::Keys && is_newer && is_usable {
         txn.put(ExportRow::key(), row.encode());
     }
     Event::new()
@@ -54,17 +54,17 @@ pub(crate) fn record(txn: &mut Txn<'_>, new: &RecordBackup) -> Result<Answer, Fa
         .text("site", &new.site)
         .text("t", "eunoe/backup@v1")
         .record(txn)?;
-    entries::note_sink(txn, "backup", &new.site, new.time)?;
+    entries::record_sink(txn, "backup", &new.site, new.time)?;
     Ok(Ok(Reply::Done))
 }
 
 /// Starts a new incarnation: removes the old cluster's nodes and admits the first new one. Roots and shares
 /// that old-cluster nodes may hold still count until those nodes attest their destruction, their leases
 /// expire, or evidence is recorded.
-pub(crate) fn begin_incarnation(
+pub(crate) fn start_incarnation(
     txn: &mut Txn<'_>,
     at: LogPosition,
-    new: &BeginIncarnation,
+    new: &StartIncarnation,
 ) -> Result<Answer, Fault> {
     let Some(mut genesis) = genesis(txn)? else {
         return Ok(Err(Rejection::NoGenesis));
@@ -72,11 +72,11 @@ pub(crate) fn begin_incarnation(
     if node(txn, new.node.id)?.is_some() {
         return Ok(Err(Rejection::NodeIdUsed));
     }
-    if let Err(rejection) = placement::judge_place(txn, &new.node.site, new.time)? {
+    if let Err(rejection) = placement::check_site(txn, &new.node.site, new.time)? {
         return Ok(Err(rejection));
     }
     genesis.incarnation.0 += 1;
-    genesis.former.push(FormerLife {
+    genesis.former.push(PastIncarnation {
         last: at.index.saturating_sub(1),
         leaf: event_count(txn)?,
     });
@@ -88,19 +88,19 @@ pub(crate) fn begin_incarnation(
         .bytes("keys_sha256", &new.keys)
         .number("node", new.node.id.0)
         .text("t", "eunoe/restored@v1")
-        .record_of_place(txn)?;
+        .record_residency(txn)?;
     epoch::abandon(txn)?;
     for (_, row) in txn.scan_prefix(&[table::NODE], None, NODES_MAX)? {
         let known = NodeRow::decode(&row)?;
         if new.is_behind && known.state.is_admitted() {
-            old_shares::suspect(txn, known.id)?;
+            old_shares::assume_unknown_root(txn, known.id)?;
         }
         // Removal cannot be rejected: the node exists, and one that is already removed is left unchanged.
         let _removed = lifecycle::remove(txn, known.id)?;
     }
     // The operator who restores already has everything needed to unseal.
     let _unsealed = seal::set(txn, false)?;
-    purge::forget_clean(txn)?;
+    purge::reset_summary(txn)?;
     txn.delete(ExportRow::key());
     lifecycle::admit(txn, &new.node, new.time, None)
 }

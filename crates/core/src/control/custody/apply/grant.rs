@@ -16,15 +16,15 @@ pub(crate) fn grant(txn: &mut Txn<'_>, process: &Process, epoch: u64) -> Result<
     if row.epoch != epoch {
         return Ok(Err(Rejection::WrongEpoch));
     }
-    if !process.has_lease() {
+    if !process.has_valid_lease() {
         return Ok(Err(Rejection::BadLease));
     }
-    if !holder::may_be_given(txn, process.node)? {
+    if !holder::may_receive_root(txn, process.node)? {
         return Ok(Err(Rejection::NoSuchNode));
     }
     if seal::is_sealed(txn)? {
         return Ok(Err(Rejection::Sealed));
     }
-    holder::note_memory(txn, &row, epoch, process)?;
+    holder::record_root_grant(txn, &row, epoch, process)?;
     Ok(Ok(Reply::Done))
 }

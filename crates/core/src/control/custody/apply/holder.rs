@@ -5,9 +5,9 @@
 use eunoe_evidence::Grade;
 use eunoe_types::{BootId, ErasureId, Fault, NodeId, TimeMs, limits};
 
-use super::node_keys::{self, record_word};
-use crate::control::custody::attestation::{AttestDestroyed, LeaseOver, VaultRolledBack};
-use crate::control::custody::destruction::Standing;
+use super::node_keys::{self, record_attestation};
+use crate::control::custody::attestation::{AttestDestroyed, LeaseExpired, VaultRolledBack};
+use crate::control::custody::destruction::DestructionStatus;
 use crate::control::custody::row::{HOLDS_NONE, HolderRow, Process, RootRow, SummaryRow};
 use crate::control::erasure::epoch_command::Decommission;
 use crate::control::erasure::lookup::named_erasure;
@@ -29,21 +29,21 @@ fn may_hold(txn: &Txn<'_>, node: NodeId) -> Result<bool, Fault> {
 }
 
 /// Whether a node may receive a whole root.
-pub(crate) fn may_be_given(txn: &Txn<'_>, node: NodeId) -> Result<bool, Fault> {
-    Ok(may_hold(txn, node)? && !recovery::is_one(txn, node)?)
+pub(crate) fn may_receive_root(txn: &Txn<'_>, node: NodeId) -> Result<bool, Fault> {
+    Ok(may_hold(txn, node)? && !recovery::is_recovery_holder(txn, node)?)
 }
 
 /// Whether a node may receive a share of a new root. A leaving node may not.
-pub(crate) fn may_keep_share(txn: &Txn<'_>, id: NodeId) -> Result<bool, Fault> {
+pub(crate) fn may_hold_share(txn: &Txn<'_>, id: NodeId) -> Result<bool, Fault> {
     let is_leaving = node(txn, id)?.is_some_and(|row| row.state == NodeState::Leaving);
     Ok(!is_leaving && may_hold(txn, id)?)
 }
 
 /// Records that a node's vault is about to receive a share of a root that can unwrap the keys of an epoch.
-pub(crate) fn note_share(txn: &mut Txn<'_>, node: NodeId, leads_to: u64) -> Result<(), Fault> {
+pub(crate) fn record_share(txn: &mut Txn<'_>, node: NodeId, unwraps_epoch: u64) -> Result<(), Fault> {
     let known = holder(txn, node)?.unwrap_or(HolderRow::NONE);
     let row = HolderRow {
-        share: known.share.min(leads_to),
+        share: known.share.min(unwraps_epoch),
         ..known
     };
     txn.put(HolderRow::key(node), row.encode());
@@ -54,18 +54,18 @@ pub(crate) fn note_share(txn: &mut Txn<'_>, node: NodeId, leads_to: u64) -> Resu
 ///
 /// An attempt's root can unwrap every current key even if the attempt is aborted, so it counts like the
 /// current root.
-pub(crate) fn note_memory(
+pub(crate) fn record_root_grant(
     txn: &mut Txn<'_>,
     now: &EpochRow,
     epoch: u64,
     process: &Process,
 ) -> Result<(), Fault> {
     let Process { node, boot, lease_ms } = *process;
-    let leads_to = epoch.min(now.epoch);
+    let unwraps_epoch = epoch.min(now.epoch);
     let known = holder(txn, node)?.unwrap_or(HolderRow::NONE);
     let row = HolderRow {
-        memory: known.memory.min(leads_to),
-        dark: known.dark.min(leads_to),
+        memory: known.memory.min(unwraps_epoch),
+        memory_by_lease: known.memory_by_lease.min(unwraps_epoch),
         boot,
         // A process keeps one lease length while it runs. If it ever reports another, the longer one is the
         // safe choice.
@@ -117,73 +117,73 @@ pub(crate) fn granted(txn: &Txn<'_>, epoch: u64) -> Result<Vec<Process>, Fault> 
 
 /// Applies a node's attestation that it holds no share and no root older than an epoch, or permanently none
 /// at all. Advances the erasures that were waiting for it.
-pub(crate) fn attest(txn: &mut Txn<'_>, said: &AttestDestroyed) -> Result<Answer, Fault> {
+pub(crate) fn attest(txn: &mut Txn<'_>, attestation: &AttestDestroyed) -> Result<Answer, Fault> {
     let Some(row) = epoch(txn)? else {
         return Ok(Err(Rejection::NoGenesis));
     };
-    let retired = said.epoch == HOLDS_NONE;
-    if said.epoch > row.epoch && !retired {
+    let retired = attestation.epoch == HOLDS_NONE;
+    if attestation.epoch > row.epoch && !retired {
         return Ok(Err(Rejection::WrongEpoch));
     }
-    let Some(held) = holder(txn, said.node)? else {
+    let Some(held) = holder(txn, attestation.node)? else {
         return Ok(Err(Rejection::NoSuchNode));
     };
-    if !node_keys::is_own(txn, said)? {
+    if !node_keys::is_authentic(txn, attestation)? {
         return Ok(Err(Rejection::NotSigned));
     }
-    if !retired && node_keys::is_of_former_life(txn, said.node)? {
+    if !retired && node_keys::is_from_past_incarnation(txn, attestation.node)? {
         return Ok(Err(Rejection::WrongEpoch));
     }
-    if held.oldest() < said.epoch {
+    if held.oldest() < attestation.epoch {
         let new = HolderRow {
-            share: held.share.max(said.epoch),
-            memory: held.memory.max(said.epoch),
-            dark: held.dark.max(said.epoch),
-            boot: said.boot,
+            share: held.share.max(attestation.epoch),
+            memory: held.memory.max(attestation.epoch),
+            memory_by_lease: held.memory_by_lease.max(attestation.epoch),
+            boot: attestation.boot,
             retired,
             ..held
         };
-        txn.put(HolderRow::key(said.node), new.encode());
-        record_word(txn, said)?;
+        txn.put(HolderRow::key(attestation.node), new.encode());
+        record_attestation(txn, attestation)?;
     }
     // One attestation advances a limited number of erasures. A retry advances the next batch.
-    note_destroyed(txn, said.time)?;
+    advance_erasures(txn, attestation.time)?;
     Ok(Ok(Reply::Done))
 }
 
 /// Applies the leader's attestation that it waited for the lease of a process to expire, so that the process
 /// has no earlier root in memory. This implies nothing about the node's vault.
-pub(crate) fn lease_over(txn: &mut Txn<'_>, said: &LeaseOver) -> Result<Answer, Fault> {
+pub(crate) fn lease_expired(txn: &mut Txn<'_>, attestation: &LeaseExpired) -> Result<Answer, Fault> {
     let Some(row) = epoch(txn)? else {
         return Ok(Err(Rejection::NoGenesis));
     };
-    if said.epoch > row.epoch {
+    if attestation.epoch > row.epoch {
         return Ok(Err(Rejection::WrongEpoch));
     }
-    let Some(held) = holder(txn, said.node)?.filter(|held| held.boot == said.boot) else {
+    let Some(held) = holder(txn, attestation.node)?.filter(|held| held.boot == attestation.boot) else {
         return Ok(Err(Rejection::NoSuchNode));
     };
-    if !is_admitted(txn, said.by)? || !node_keys::is_own(txn, said)? {
+    if !is_admitted(txn, attestation.by)? || !node_keys::is_authentic(txn, attestation)? {
         return Ok(Err(Rejection::NotSigned));
     }
     // The lease length that counts is that of the process, not the signer's.
-    if said.waited_ms < held.dark_after_ms() {
-        return Ok(Err(Rejection::LeaseNotOver));
+    if attestation.waited_ms < held.lease_expiry_ms() {
+        return Ok(Err(Rejection::LeaseNotExpired));
     }
-    if held.in_memory() < said.epoch {
+    if held.in_memory() < attestation.epoch {
         let new = HolderRow {
-            dark: said.epoch,
+            memory_by_lease: attestation.epoch,
             ..held
         };
-        txn.put(HolderRow::key(said.node), new.encode());
-        record_word(txn, said)?;
+        txn.put(HolderRow::key(attestation.node), new.encode());
+        record_attestation(txn, attestation)?;
     }
-    note_destroyed(txn, said.time)?;
+    advance_erasures(txn, attestation.time)?;
     Ok(Ok(Reply::Done))
 }
 
 /// Returns the first epoch whose root a node certainly never received, not even from an aborted attempt.
-fn not_given_from(txn: &Txn<'_>, id: NodeId) -> Result<u64, Fault> {
+fn first_ungranted_epoch(txn: &Txn<'_>, id: NodeId) -> Result<u64, Fault> {
     let now = epoch(txn)?.map_or(0, |row| row.epoch);
     for epoch in [now + 1, now] {
         if granted(txn, epoch)?.iter().any(|process| process.node == id) {
@@ -196,63 +196,64 @@ fn not_given_from(txn: &Txn<'_>, id: NodeId) -> Result<u64, Fault> {
 
 /// Treats a removed node's shares and memory as destroyed, based on evidence. This is not an attestation by
 /// the node, so the epochs that it left unattested are recorded.
-pub(crate) fn decommission(txn: &mut Txn<'_>, said: &Decommission) -> Result<Answer, Fault> {
-    match node(txn, said.node)?.map(|node| node.state.is_admitted()) {
+pub(crate) fn decommission(txn: &mut Txn<'_>, request: &Decommission) -> Result<Answer, Fault> {
+    match node(txn, request.node)?.map(|node| node.state.is_admitted()) {
         Some(false) => {}
         Some(true) => return Ok(Err(Rejection::NodeAdmitted)),
         None => return Ok(Err(Rejection::NoSuchNode)),
     }
-    let Some(held) = holder(txn, said.node)? else {
+    let Some(held) = holder(txn, request.node)? else {
         return Ok(Err(Rejection::NoSuchNode));
     };
     if held.oldest() < HOLDS_NONE {
-        let silent_before = not_given_from(txn, said.node)?;
-        let is_needed = held.in_memory() < silent_before || Standing::read(txn)?.takes_evidence(said.node);
+        let unattested_before = first_ungranted_epoch(txn, request.node)?;
+        let is_needed = held.in_memory() < unattested_before
+            || DestructionStatus::read(txn)?.needs_evidence(request.node);
         let evidence_leaf = Event::new()
-            .bytes("evidence", &said.evidence)
-            .text("kind", said.kind.name())
-            .number("node", said.node.0)
-            .text("recorded_by", &said.recorded_by)
+            .bytes("evidence", &request.evidence)
+            .text("kind", request.kind.name())
+            .number("node", request.node.0)
+            .text("recorded_by", &request.recorded_by)
             .text("t", "eunoe/decommissioned@v1")
             .record(txn)?;
         let new = HolderRow {
             boot: held.boot,
             lease_ms: held.lease_ms,
             retired: true,
-            silent_before,
-            evidence_before: if is_needed { silent_before } else { 0 },
+            unattested_before,
+            evidence_before: if is_needed { unattested_before } else { 0 },
             evidence_leaf,
             ..HolderRow::NONE
         };
-        txn.put(HolderRow::key(said.node), new.encode());
+        txn.put(HolderRow::key(request.node), new.encode());
     }
-    note_destroyed(txn, said.time)?;
+    advance_erasures(txn, request.time)?;
     Ok(Ok(Reply::Done))
 }
 
 /// Records that a destroyed share reappeared and was destroyed again. Earlier attestations about it were true
 /// when they were made.
-pub(crate) fn rolled_back(txn: &mut Txn<'_>, said: &VaultRolledBack) -> Result<Answer, Fault> {
-    if holder(txn, said.node)?.is_none() {
+pub(crate) fn rolled_back(txn: &mut Txn<'_>, attestation: &VaultRolledBack) -> Result<Answer, Fault> {
+    if holder(txn, attestation.node)?.is_none() {
         return Ok(Err(Rejection::NoSuchNode));
     }
-    if !node_keys::is_own(txn, said)? {
+    if !node_keys::is_authentic(txn, attestation)? {
         return Ok(Err(Rejection::NotSigned));
     }
-    record_word(txn, said)?;
+    record_attestation(txn, attestation)?;
     Ok(Ok(Reply::Done))
 }
 
 /// Advances erasures whose keys have become unrecoverable, and those whose destruction every node has
 /// attested.
-fn note_destroyed(txn: &mut Txn<'_>, time: TimeMs) -> Result<(), Fault> {
-    let standing = Standing::read(txn)?;
-    summarize(txn, &standing)?;
-    let unsaid = standing.unsaid_before();
-    for (key, id) in over(txn, table::REKEYED, standing.destroyed_before())? {
+fn advance_erasures(txn: &mut Txn<'_>, time: TimeMs) -> Result<(), Fault> {
+    let status = DestructionStatus::read(txn)?;
+    summarize(txn, &status)?;
+    let bounds = status.unattested_bounds();
+    for (key, id) in erasures_before(txn, table::REKEYED, status.destroyed_before())? {
         let mut row = named_erasure(txn, &id)?;
         if let ErasureState::Rekeyed { epoch, time: rekeyed } = row.state {
-            let grade = grade_of(txn, &row, false, unsaid)?;
+            let grade = grade_of(txn, &row, false, bounds)?;
             row.state = ErasureState::Destroyed {
                 epoch,
                 rekeyed,
@@ -265,17 +266,17 @@ fn note_destroyed(txn: &mut Txn<'_>, time: TimeMs) -> Result<(), Fault> {
         }
         txn.delete(key);
     }
-    for (key, id) in over(txn, table::DESTROYED, standing.full_before())? {
+    for (key, id) in erasures_before(txn, table::DESTROYED, status.full_before())? {
         let mut row = named_erasure(txn, &id)?;
-        let by_all = grade_of(txn, &row, true, unsaid)?;
+        let by_all = grade_of(txn, &row, true, bounds)?;
         if let ErasureState::Destroyed { full, grade, .. } = &mut row.state {
             (*full, *grade) = (Some(time), by_all);
             txn.put(ErasureRow::key(&id), row.encode());
         }
         txn.delete(key);
     }
-    let forgotten: Vec<Vec<u8>> = standing.forgotten().cloned().collect();
-    for key in forgotten {
+    let obsolete: Vec<Vec<u8>> = status.obsolete_roots().cloned().collect();
+    for key in obsolete {
         // The holders of a current or pending root may be recorded before they have received anything.
         if !is_in_use(txn, &key)? {
             txn.delete(key);
@@ -291,15 +292,15 @@ fn grade_of(
     txn: &Txn<'_>,
     row: &ErasureRow,
     is_full: bool,
-    (silent, on_evidence): (u64, u64),
+    (unattested, on_evidence): (u64, u64),
 ) -> Result<Grade, Fault> {
     let key = key_state(txn, &row.target)?.ok_or_else(|| Fault::broken("an erased key is missing"))?;
     let is_before = |epoch: u64| -> Result<bool, Fault> {
         // An epoch that has not started is later than every key.
-        let began = epoch_event(txn, epoch)?.unwrap_or(u64::MAX);
-        Ok(epoch > 0 && key.created_leaf < began)
+        let switch_leaf = epoch_event(txn, epoch)?.unwrap_or(u64::MAX);
+        Ok(epoch > 0 && key.created_leaf < switch_leaf)
     };
-    Ok(match (is_full, is_before(silent)?) {
+    Ok(match (is_full, is_before(unattested)?) {
         (true, false) => Grade::Full,
         (false, false) => Grade::Threshold,
         (true, true) if !is_before(on_evidence)? => Grade::Threshold,
@@ -308,38 +309,38 @@ fn grade_of(
 }
 
 /// Records in the transparency log which keys are destroyed, if that has advanced since the last summary.
-fn summarize(txn: &mut Txn<'_>, standing: &Standing) -> Result<(), Fault> {
+fn summarize(txn: &mut Txn<'_>, status: &DestructionStatus) -> Result<(), Fault> {
     let Some(now) = epoch(txn)? else { return Ok(()) };
-    let said = txn
+    let logged = txn
         .decoded(&SummaryRow::key(), SummaryRow::decode)?
         .unwrap_or_default();
-    let is = SummaryRow {
-        destroyed_before: standing
+    let current = SummaryRow {
+        destroyed_before: status
             .destroyed_before()
             .min(now.epoch)
-            .max(said.destroyed_before),
-        full_before: standing.full_before().min(now.epoch).max(said.full_before),
-        ..said
+            .max(logged.destroyed_before),
+        full_before: status.full_before().min(now.epoch).max(logged.full_before),
+        ..logged
     };
-    if is == said {
+    if current == logged {
         return Ok(());
     }
-    txn.put(SummaryRow::key(), is.encode());
+    txn.put(SummaryRow::key(), current.encode());
     let mut leaf = Event::new()
-        .number("destroyed_before", is.destroyed_before)
-        .number("full_before", is.full_before);
-    let (silent, evidence) = standing.unsaid_before();
-    if silent > 0 {
+        .number("destroyed_before", current.destroyed_before)
+        .number("full_before", current.full_before);
+    let (unattested, evidence) = status.unattested_bounds();
+    if unattested > 0 {
         leaf = leaf
             .number("on_evidence_before", evidence)
-            .number("silent_before", silent);
+            .number("silent_before", unattested);
     }
     leaf.text("t", "eunoe/epoch-destroyed@v1").record(txn)?;
     Ok(())
 }
 
 /// Returns the erasures in a table whose last epoch is before `epoch`.
-fn over(txn: &Txn<'_>, table: u8, epoch: u64) -> Result<Vec<(Vec<u8>, ErasureId)>, Fault> {
+fn erasures_before(txn: &Txn<'_>, table: u8, epoch: u64) -> Result<Vec<(Vec<u8>, ErasureId)>, Fault> {
     let mut found = Vec::new();
     for (key, _) in txn.scan_prefix(&[table], None, limits::EPOCH_ERASURES_MAX)? {
         if last_epoch_of(&key)? >= epoch {

@@ -18,18 +18,18 @@ pub(crate) fn request(txn: &mut Txn<'_>, replaced: u64) -> Result<Answer, Fault>
     if replaced > now.epoch {
         return Ok(Err(Rejection::WrongEpoch));
     }
-    let wanted = RotationRow { epoch: replaced };
+    let requested = RotationRow { epoch: replaced };
     let known = txn.decoded(&RotationRow::key(), RotationRow::decode)?;
-    if replaced < now.epoch || known == Some(wanted) {
+    if replaced < now.epoch || known == Some(requested) {
         return Ok(Ok(Reply::Done));
     }
     // While the cluster is sealed, no node holds the root that a re-key needs.
     if seal::is_sealed(txn)? {
         return Ok(Err(Rejection::Sealed));
     }
-    txn.put(RotationRow::key(), wanted.encode());
+    txn.put(RotationRow::key(), requested.encode());
     if cluster_version(txn)? >= Some(VERSION_2) {
-        full_rekey::begin(txn, replaced);
+        full_rekey::start(txn, replaced);
     }
     Event::new()
         .number("epoch", replaced)

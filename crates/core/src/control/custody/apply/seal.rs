@@ -21,11 +21,11 @@ pub(crate) fn set(txn: &mut Txn<'_>, sealed: bool) -> Result<Answer, Fault> {
     } else {
         txn.delete(key());
     }
-    let what = if sealed {
+    let event_type = if sealed {
         "eunoe/sealed@v1"
     } else {
         "eunoe/unsealed@v1"
     };
-    Event::new().text("t", what).record(txn)?;
+    Event::new().text("t", event_type).record(txn)?;
     Ok(Ok(Reply::Done))
 }

@@ -9,10 +9,10 @@ use super::epoch;
 use super::fence::may_be_fenced;
 use crate::control::erasure::command::CancelErasure;
 use crate::control::erasure::lookup::{lineage_is, named_erasure};
-use crate::control::erasure::query::{erasure, newest_tenant, returned};
+use crate::control::erasure::query::{erasure, newest_tenant, reinstated};
 use crate::control::erasure::row::{
-    ErasureRow, ErasureState, ReturnedRow, asked_again_key, expand_key, fenced_key, key_of_erasure,
-    keys_of_erasure_prefix, kid_of,
+    ErasureRow, ErasureState, ReinstatedRow, expand_key, fenced_key, key_of_erasure, keys_of_erasure_prefix,
+    kid_of, superseded_key,
 };
 use crate::control::query::{cluster_version, key_state};
 use crate::control::reply::{Answer, Rejection, Reply};
@@ -22,57 +22,57 @@ use crate::{Txn, VERSION_5};
 
 /// Whether an erasure is cancelled and its keys are being reinstated. An erasure whose request is still being
 /// applied has no row yet.
-pub(super) fn is_returning(txn: &Txn<'_>, id: &ErasureId) -> Result<bool, Fault> {
+pub(super) fn is_reinstating(txn: &Txn<'_>, id: &ErasureId) -> Result<bool, Fault> {
     let state = erasure(txn, id)?.map(|row| row.state);
     Ok(matches!(state, Some(ErasureState::Cancelling { .. })))
 }
 
 /// Cancels an erasure, provided that none of its keys is erased. Aborts a re-key attempt that would erase one
 /// of them: until the switch, cancellation wins.
-pub(crate) fn cancel(txn: &mut Txn<'_>, at: LogPosition, asked: &CancelErasure) -> Result<Answer, Fault> {
-    let Some(mut row) = erasure(txn, &asked.id)? else {
+pub(crate) fn cancel(txn: &mut Txn<'_>, at: LogPosition, request: &CancelErasure) -> Result<Answer, Fault> {
+    let Some(mut row) = erasure(txn, &request.id)? else {
         return Ok(Err(Rejection::NoSuchErasure));
     };
-    let time = asked.time;
+    let time = request.time;
     match row.state {
         ErasureState::Cancelling { .. } | ErasureState::Cancelled { .. } => return Ok(Ok(Reply::Done)),
         ErasureState::Rekeyed { .. } | ErasureState::Destroyed { .. } => return Ok(Err(Rejection::TooLate)),
         ErasureState::Requested => {
             // Nothing was fenced, and the transparency log has no entry for the request.
             row.state = ErasureState::Cancelled { time };
-            txn.put(ErasureRow::key(&asked.id), row.encode());
+            txn.put(ErasureRow::key(&request.id), row.encode());
             return Ok(Ok(Reply::Done));
         }
-        ErasureState::Fenced if row.left < row.keys || !may_return(txn, &row.target)? => {
+        ErasureState::Fenced if row.left < row.keys || !may_reinstate(txn, &row.target)? => {
             return Ok(Err(Rejection::TooLate));
         }
         // The state does not map a tenant to its name, so the proposer must check that no other tenant has
         // taken the name (ADR 0007).
         ErasureState::Fenced
             if row.target == row.tenant
-                && asked.newest_tenant.is_some()
-                && asked.newest_tenant != Some(newest_tenant(txn)?) =>
+                && request.newest_tenant.is_some()
+                && request.newest_tenant != Some(newest_tenant(txn)?) =>
         {
-            return Ok(Err(Rejection::TenantMade));
+            return Ok(Err(Rejection::TenantCreated));
         }
-        ErasureState::Fenced if is_asked_again(txn, &asked.id)? => return Ok(Err(Rejection::AskedAgain)),
+        ErasureState::Fenced if is_superseded(txn, &request.id)? => return Ok(Err(Rejection::Superseded)),
         ErasureState::Fenced => {}
     }
-    forget_asked_again(txn, &asked.id)?;
-    epoch::spare(txn, &asked.id)?;
-    txn.delete(row.under_way_key(&asked.id));
+    clear_superseded(txn, &request.id)?;
+    epoch::abort_if_erasing(txn, &request.id)?;
+    txn.delete(row.in_progress_key(&request.id));
     row.state = ErasureState::Cancelling { time };
-    txn.put(row.under_way_key(&asked.id), Vec::new());
+    txn.put(row.in_progress_key(&request.id), Vec::new());
     Event::new()
         .bytes("c", &row.commit)
         .number("index", at.index)
         .number("kind", u64::from(row.kind))
-        .bytes("request", asked.id.as_bytes())
+        .bytes("request", request.id.as_bytes())
         .text("t", "eunoe/erase-cancelled@v1")
-        .record_of_key(txn)?;
+        .record_key_event(txn)?;
     // This reinstates all of a typical subject's keys in the same command.
-    return_more(txn, &asked.id, &mut row, time)?;
-    txn.put(ErasureRow::key(&asked.id), row.encode());
+    reinstate_more(txn, &request.id, &mut row, time)?;
+    txn.put(ErasureRow::key(&request.id), row.encode());
     Ok(Ok(Reply::Done))
 }
 
@@ -80,22 +80,22 @@ pub(crate) fn cancel(txn: &mut Txn<'_>, at: LogPosition, asked: &CancelErasure) 
 /// requester who learned that everything under the name is erased must not see that key reinstated. An
 /// erasure that covers the key through a different target, such as its tenant, is not an erasure of that
 /// name.
-pub(super) fn note_asked_again(
+pub(super) fn mark_superseded(
     txn: &mut Txn<'_>,
     earlier: &ErasureId,
     (later, kind): (&ErasureId, u8),
 ) -> Result<(), Fault> {
-    let is_of_name = earlier != later && erasure(txn, earlier)?.is_some_and(|row| row.kind == kind);
+    let is_same_name = earlier != later && erasure(txn, earlier)?.is_some_and(|row| row.kind == kind);
     // The recorded erasure stays in effect at least as long as any later one.
-    if cluster_version(txn)? >= Some(VERSION_5) && is_of_name && !is_asked_again(txn, earlier)? {
-        txn.put(asked_again_key(earlier), later.0.to_vec());
+    if cluster_version(txn)? >= Some(VERSION_5) && is_same_name && !is_superseded(txn, earlier)? {
+        txn.put(superseded_key(earlier), later.0.to_vec());
     }
     Ok(())
 }
 
 /// Whether a later erasure of the same name is in effect.
-fn is_asked_again(txn: &Txn<'_>, id: &ErasureId) -> Result<bool, Fault> {
-    let Some(later) = txn.get(&asked_again_key(id))? else {
+fn is_superseded(txn: &Txn<'_>, id: &ErasureId) -> Result<bool, Fault> {
+    let Some(later) = txn.get(&superseded_key(id))? else {
         return Ok(false);
     };
     let later = ErasureId::try_from(&later[..])
@@ -105,8 +105,8 @@ fn is_asked_again(txn: &Txn<'_>, id: &ErasureId) -> Result<bool, Fault> {
 }
 
 /// Deletes the record that an erasure is superseded, once it is irrelevant.
-pub(super) fn forget_asked_again(txn: &mut Txn<'_>, id: &ErasureId) -> Result<(), Fault> {
-    let key = asked_again_key(id);
+pub(super) fn clear_superseded(txn: &mut Txn<'_>, id: &ErasureId) -> Result<(), Fault> {
+    let key = superseded_key(id);
     if txn.contains(&key)? {
         txn.delete(key);
     }
@@ -114,17 +114,17 @@ pub(super) fn forget_asked_again(txn: &mut Txn<'_>, id: &ErasureId) -> Result<()
 }
 
 /// Whether all ancestors of a key are active or being reinstated.
-fn may_return(txn: &Txn<'_>, kid: &Kid) -> Result<bool, Fault> {
+fn may_reinstate(txn: &Txn<'_>, kid: &Kid) -> Result<bool, Fault> {
     let parent = key_state(txn, kid)?.and_then(|key| key.parent);
     lineage_is(txn, parent, |key| may_be_fenced(txn, key))
 }
 
 /// Reinstates a batch of a cancelled erasure's keys, starting with its target.
-pub(super) fn return_more(
+pub(super) fn reinstate_more(
     txn: &mut Txn<'_>,
     id: &ErasureId,
     row: &mut ErasureRow,
-    taken_back: TimeMs,
+    cancelled_at: TimeMs,
 ) -> Result<(), Fault> {
     let mut kids = Vec::new();
     if txn.contains(&key_of_erasure(id, &row.target))? {
@@ -148,30 +148,30 @@ pub(super) fn return_more(
         }
         key.state = KeyState::Active;
         txn.put(KeyStateRow::key(kid), key.encode());
-        leave(txn, id, row, index, kid)?;
+        unlink_key(txn, id, row, index, kid)?;
     }
-    note_end(txn, id, row, taken_back);
-    let number = returned(txn)?.number + 1;
-    txn.put(ReturnedRow::key(), ReturnedRow { number, kids }.encode());
+    finish_if_done(txn, id, row, cancelled_at);
+    let number = reinstated(txn)?.number + 1;
+    txn.put(ReinstatedRow::key(), ReinstatedRow { number, kids }.encode());
     Ok(())
 }
 
 /// Removes a key from a cancelled erasure so that a later erasure can fence it.
-pub(super) fn hand_over(txn: &mut Txn<'_>, id: &ErasureId, index: u64, kid: &Kid) -> Result<(), Fault> {
+pub(super) fn transfer_key(txn: &mut Txn<'_>, id: &ErasureId, index: u64, kid: &Kid) -> Result<(), Fault> {
     let mut row = named_erasure(txn, id)?;
     let ErasureState::Cancelling { time } = row.state else {
         return Err(Fault::broken(
             "a key is transferred from an erasure that is not being cancelled",
         ));
     };
-    leave(txn, id, &mut row, index, kid)?;
-    note_end(txn, id, &mut row, time);
+    unlink_key(txn, id, &mut row, index, kid)?;
+    finish_if_done(txn, id, &mut row, time);
     txn.put(ErasureRow::key(id), row.encode());
     Ok(())
 }
 
 /// Deletes the rows that link a key to an erasure.
-fn leave(
+fn unlink_key(
     txn: &mut Txn<'_>,
     id: &ErasureId,
     row: &mut ErasureRow,
@@ -189,9 +189,9 @@ fn leave(
 }
 
 /// Marks the erasure as cancelled if no key is left to reinstate.
-fn note_end(txn: &mut Txn<'_>, id: &ErasureId, row: &mut ErasureRow, time: TimeMs) {
+fn finish_if_done(txn: &mut Txn<'_>, id: &ErasureId, row: &mut ErasureRow, time: TimeMs) {
     if row.left == 0 {
-        txn.delete(row.under_way_key(id));
+        txn.delete(row.in_progress_key(id));
         row.state = ErasureState::Cancelled { time };
     }
 }

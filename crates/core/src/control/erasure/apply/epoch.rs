@@ -14,7 +14,7 @@ use super::{cancel, full_rekey};
 use crate::control::custody::apply::{holder, node_keys};
 use crate::control::custody::attestation::VerifyEpoch;
 use crate::control::custody::row::{RootRow, Sharing};
-use crate::control::erasure::epoch_command::{BeginEpoch, EpochChunk, ShareEpoch, SwitchEpoch, chunk_digest};
+use crate::control::erasure::epoch_command::{EpochChunk, ShareEpoch, StartEpoch, SwitchEpoch, chunk_digest};
 use crate::control::erasure::lookup::named_erasure;
 use crate::control::erasure::row::{
     EpochRow, ErasureRow, ErasureState, PendingEpoch, PendingRow, child_key, fenced_key, frozen_key,
@@ -42,7 +42,7 @@ fn pending(txn: &Txn<'_>) -> Result<PendingRow, Fault> {
 }
 
 /// Starts a re-key attempt and aborts any attempt in progress.
-pub(crate) fn begin(txn: &mut Txn<'_>, new: &BeginEpoch) -> Result<Answer, Fault> {
+pub(crate) fn start(txn: &mut Txn<'_>, new: &StartEpoch) -> Result<Answer, Fault> {
     let Some(mut row) = epoch(txn)? else {
         return Ok(Err(Rejection::NoGenesis));
     };
@@ -53,32 +53,32 @@ pub(crate) fn begin(txn: &mut Txn<'_>, new: &BeginEpoch) -> Result<Answer, Fault
         return Ok(Err(Rejection::WrongAttempt));
     }
     for kid in &new.keys {
-        if !is_ripe(txn, kid)? {
+        if !is_erasable(txn, kid)? {
             return Ok(Err(Rejection::KeyNotFenced));
         }
     }
     for process in &new.recipients {
-        if !process.has_lease() {
+        if !process.has_valid_lease() {
             return Ok(Err(Rejection::BadLease));
         }
         // A holder that is not a node would never attest that it destroyed its share.
-        if !holder::may_be_given(txn, process.node)? {
+        if !holder::may_receive_root(txn, process.node)? {
             return Ok(Err(Rejection::NoSuchNode));
         }
     }
     let sharing = &new.sharing;
-    let mut has_stranger = false;
+    let mut has_unlisted_holder = false;
     for holder in &sharing.holders {
-        if !holder::may_keep_share(txn, *holder)? {
+        if !holder::may_hold_share(txn, *holder)? {
             return Ok(Err(Rejection::NoSuchNode));
         }
-        let is_given = new.recipients.iter().any(|process| process.node == *holder);
-        has_stranger |= !is_given && !recovery::is_one(txn, *holder)?;
+        let is_recipient = new.recipients.iter().any(|process| process.node == *holder);
+        has_unlisted_holder |= !is_recipient && !recovery::is_recovery_holder(txn, *holder)?;
     }
-    if !sharing.is_sound() || has_stranger {
+    if !sharing.is_valid() || has_unlisted_holder {
         return Ok(Err(Rejection::BadSharing));
     }
-    give_up(txn, &mut row)?;
+    abort_pending(txn, &mut row)?;
     // Deduplicate: replacing a page twice would sweep the generation that was just created.
     let list = PendingRow {
         keys: distinct(&new.keys),
@@ -88,15 +88,15 @@ pub(crate) fn begin(txn: &mut Txn<'_>, new: &BeginEpoch) -> Result<Answer, Fault
         txn.put(frozen_key(*tree, *page), Vec::new());
     }
     for process in &new.recipients {
-        holder::note_memory(txn, &row, new.epoch, process)?;
+        holder::record_root_grant(txn, &row, new.epoch, process)?;
     }
     for node in &sharing.holders {
-        holder::note_share(txn, *node, row.epoch)?;
+        holder::record_share(txn, *node, row.epoch)?;
     }
     let root = RootRow {
-        leads_to: row.epoch,
+        unwraps_epoch: row.epoch,
         sharing: sharing.clone(),
-        made: None,
+        commitments: None,
         verified: Vec::new(),
     };
     txn.put(RootRow::key(new.epoch, new.attempt.into()), root.encode());
@@ -116,7 +116,7 @@ fn distinct<T: Ord + Copy>(items: &[T]) -> Vec<T> {
 
 /// Whether a key is fenced and its erasure has fenced all of its keys. Otherwise an erasure could run out of
 /// keys before it has found them all.
-fn is_ripe(txn: &Txn<'_>, kid: &Kid) -> Result<bool, Fault> {
+fn is_erasable(txn: &Txn<'_>, kid: &Kid) -> Result<bool, Fault> {
     match key_state(txn, kid)?.map(|key| key.state) {
         Some(KeyState::Fenced { erasure, .. }) => {
             let erasure = named_erasure(txn, &erasure)?;
@@ -127,7 +127,7 @@ fn is_ripe(txn: &Txn<'_>, kid: &Kid) -> Result<bool, Fault> {
 }
 
 /// Aborts the attempt in progress, if any: unfreezes its pages and discards what it staged.
-fn give_up(txn: &mut Txn<'_>, row: &mut EpochRow) -> Result<(), Fault> {
+fn abort_pending(txn: &mut Txn<'_>, row: &mut EpochRow) -> Result<(), Fault> {
     // This includes pages left by genesis, whose attempts are numbered separately.
     take_staged(txn, |_, _, _| {})?;
     if row.pending.take().is_none() {
@@ -139,13 +139,13 @@ fn give_up(txn: &mut Txn<'_>, row: &mut EpochRow) -> Result<(), Fault> {
         txn.put(sweep_key(*tree, *page, row.last_attempt), Vec::new());
     }
     txn.delete(PendingRow::key());
-    log_key::expect(txn, None)?;
+    log_key::set_next(txn, None)?;
     let sharing = pending_root(txn, row)?.sharing;
-    record_given_up(txn, row, &sharing)
+    record_aborted(txn, row, &sharing)
 }
 
 /// Records in the transparency log that the last attempt was aborted, and how its root is shared.
-pub(crate) fn record_given_up(txn: &mut Txn<'_>, row: &EpochRow, sharing: &Sharing) -> Result<(), Fault> {
+pub(crate) fn record_aborted(txn: &mut Txn<'_>, row: &EpochRow, sharing: &Sharing) -> Result<(), Fault> {
     Event::new()
         .number("attempt", u64::from(row.last_attempt))
         .number("epoch", row.epoch + 1)
@@ -160,21 +160,21 @@ pub(crate) fn record_given_up(txn: &mut Txn<'_>, row: &EpochRow, sharing: &Shari
 /// Aborts any attempt in progress and discards leftover staged pages.
 pub(crate) fn abandon(txn: &mut Txn<'_>) -> Result<(), Fault> {
     if let Some(mut row) = epoch(txn)? {
-        give_up(txn, &mut row)?;
+        abort_pending(txn, &mut row)?;
         txn.put(EpochRow::key(), row.encode());
     }
     Ok(())
 }
 
 /// Aborts the attempt in progress if it would erase keys of this erasure.
-pub(super) fn spare(txn: &mut Txn<'_>, id: &ErasureId) -> Result<(), Fault> {
+pub(super) fn abort_if_erasing(txn: &mut Txn<'_>, id: &ErasureId) -> Result<(), Fault> {
     let Some(mut row) = epoch(txn)?.filter(|row| row.pending.is_some()) else {
         return Ok(());
     };
     for kid in &pending(txn)?.keys {
         let state = key_state(txn, kid)?.map(|key| key.state);
         if matches!(state, Some(KeyState::Fenced { erasure, .. }) if erasure == *id) {
-            give_up(txn, &mut row)?;
+            abort_pending(txn, &mut row)?;
             txn.put(EpochRow::key(), row.encode());
             return Ok(());
         }
@@ -186,7 +186,7 @@ pub(super) fn spare(txn: &mut Txn<'_>, id: &ErasureId) -> Result<(), Fault> {
 pub(crate) fn abort(txn: &mut Txn<'_>, attempt: u32) -> Result<Answer, Fault> {
     match epoch(txn)? {
         Some(mut row) if row.pending.is_some() && row.last_attempt == attempt => {
-            give_up(txn, &mut row)?;
+            abort_pending(txn, &mut row)?;
             txn.put(EpochRow::key(), row.encode());
             Ok(Ok(Reply::Done))
         }
@@ -248,7 +248,7 @@ fn put_pending_root(txn: &mut Txn<'_>, row: &EpochRow, root: &RootRow) {
 }
 
 /// Returns the epoch row if `attempt` is the attempt in progress.
-fn under_way(txn: &Txn<'_>, attempt: u32) -> Result<Result<EpochRow, Rejection>, Fault> {
+fn in_progress(txn: &Txn<'_>, attempt: u32) -> Result<Result<EpochRow, Rejection>, Fault> {
     Ok(match epoch(txn)? {
         None => Err(Rejection::NoGenesis),
         Some(row) if row.pending.is_some() && row.last_attempt == attempt => Ok(row),
@@ -258,55 +258,59 @@ fn under_way(txn: &Txn<'_>, attempt: u32) -> Result<Result<EpochRow, Rejection>,
 
 /// Records the commitments to an attempt's root and the holders whose vaults store shares of it.
 pub(crate) fn share(txn: &mut Txn<'_>, new: &ShareEpoch) -> Result<Answer, Fault> {
-    let row = match under_way(txn, new.attempt)? {
+    let row = match in_progress(txn, new.attempt)? {
         Ok(row) => row,
         Err(rejection) => return Ok(Err(rejection)),
     };
     let mut root = pending_root(txn, &row)?;
-    match &root.made {
+    match &root.commitments {
         // A retry after a lost reply.
-        Some(made) if *made == new.made => return Ok(Ok(Reply::Done)),
+        Some(commitments) if *commitments == new.commitments => return Ok(Ok(Reply::Done)),
         Some(_) => return Ok(Err(Rejection::BadSharing)),
         None => {}
     }
     let is_holder = |node| root.sharing.holders.contains(node);
-    let ordered = new.made.kept.windows(2).all(|pair| pair[0] < pair[1]);
-    if new.made.sub_keys.len() != root.sharing.sub_keys() || !ordered || !new.made.kept.iter().all(is_holder)
+    let ordered = new.commitments.stored_by.windows(2).all(|pair| pair[0] < pair[1]);
+    if new.commitments.sub_keys.len() != root.sharing.sub_keys()
+        || !ordered
+        || !new.commitments.stored_by.iter().all(is_holder)
     {
         return Ok(Err(Rejection::BadSharing));
     }
-    if new.made.kept.len() < usize::from(root.sharing.threshold) {
+    if new.commitments.stored_by.len() < usize::from(root.sharing.threshold) {
         return Ok(Err(Rejection::TooFewHolders));
     }
-    root.made = Some(new.made.clone());
+    root.commitments = Some(new.commitments.clone());
     put_pending_root(txn, &row, &root);
-    log_key::expect(txn, new.log_key)?;
+    log_key::set_next(txn, new.log_key)?;
     Ok(Ok(Reply::Done))
 }
 
 /// Records that a node verified the attempt, after checking that it verified the same root and chunks.
-pub(crate) fn verify(txn: &mut Txn<'_>, said: &VerifyEpoch) -> Result<Answer, Fault> {
-    let row = match under_way(txn, said.attempt)? {
+pub(crate) fn verify(txn: &mut Txn<'_>, attestation: &VerifyEpoch) -> Result<Answer, Fault> {
+    let row = match in_progress(txn, attestation.attempt)? {
         Ok(row) => row,
         Err(rejection) => return Ok(Err(rejection)),
     };
     let mut root = pending_root(txn, &row)?;
     let same_root = root
-        .made
+        .commitments
         .as_ref()
-        .is_some_and(|made| made.root_commit == said.root_commit);
-    let same_trees = row.pending.is_some_and(|pending| pending.digest == said.digest);
+        .is_some_and(|commitments| commitments.root_commit == attestation.root_commit);
+    let same_trees = row
+        .pending
+        .is_some_and(|pending| pending.digest == attestation.digest);
     if !same_root || !same_trees {
         return Ok(Err(Rejection::WrongDigest));
     }
-    if !root.sharing.holders.contains(&said.node) {
+    if !root.sharing.holders.contains(&attestation.node) {
         return Ok(Err(Rejection::NoSuchNode));
     }
-    if !node_keys::is_own(txn, said)? {
+    if !node_keys::is_authentic(txn, attestation)? {
         return Ok(Err(Rejection::NotSigned));
     }
-    if !root.verified.contains(&said.node) {
-        root.verified.push(said.node);
+    if !root.verified.contains(&attestation.node) {
+        root.verified.push(attestation.node);
         put_pending_root(txn, &row, &root);
     }
     Ok(Ok(Reply::Done))
@@ -319,19 +323,19 @@ fn switch_to_any(txn: &mut Txn<'_>, new: &SwitchEpoch) -> Result<Answer, Fault> 
         return Ok(Err(Rejection::NoGenesis));
     };
     let root = txn.decoded(&RootRow::key(row.epoch + 1, new.attempt.into()), RootRow::decode)?;
-    let Some(made) = root.and_then(|root| root.made) else {
+    let Some(commitments) = root.and_then(|root| root.commitments) else {
         return Ok(Err(Rejection::WrongAttempt));
     };
-    give_up(txn, &mut row)?;
+    abort_pending(txn, &mut row)?;
     (row.epoch, row.attempt) = (row.epoch + 1, new.attempt.into());
-    row.root_commit = made.root_commit;
+    row.root_commit = commitments.root_commit;
     txn.put(EpochRow::key(), row.encode());
     Ok(Ok(Reply::Done))
 }
 
 /// Makes the attempt's root the current one.
 pub(crate) fn switch(txn: &mut Txn<'_>, new: &SwitchEpoch) -> Result<Answer, Fault> {
-    let mut row = match under_way(txn, new.attempt)? {
+    let mut row = match in_progress(txn, new.attempt)? {
         Ok(row) => row,
         Err(_) if sabotage::is(Sabotage::StaleSwitch) => return switch_to_any(txn, new),
         Err(rejection) => return Ok(Err(rejection)),
@@ -340,35 +344,35 @@ pub(crate) fn switch(txn: &mut Txn<'_>, new: &SwitchEpoch) -> Result<Answer, Fau
         return Ok(Err(Rejection::WrongDigest));
     }
     let mut root = pending_root(txn, &row)?;
-    let Some(made) = &root.made else {
+    let Some(commitments) = &root.commitments else {
         return Ok(Err(Rejection::TooFewHolders));
     };
-    let mut keeping = 0;
-    for node in &made.kept {
-        keeping += usize::from(holder::may_keep_share(txn, *node)?);
+    let mut stored_shares = 0;
+    for node in &commitments.stored_by {
+        stored_shares += usize::from(holder::may_hold_share(txn, *node)?);
     }
-    if keeping < usize::from(root.sharing.threshold) {
+    if stored_shares < usize::from(root.sharing.threshold) {
         return Ok(Err(Rejection::TooFewHolders));
     }
     if !root.is_verified() {
         return Ok(Err(Rejection::NotVerified));
     }
-    let root_commit = made.root_commit;
+    let root_commit = commitments.root_commit;
     let list = pending(txn)?;
     replace_pages(txn, new.attempt, &list)?;
     let erased = row.epoch;
     drop_keys(txn, &list.keys, erased, new.time)?;
     txn.delete(PendingRow::key());
-    root.leads_to = row.epoch + 1;
+    root.unwraps_epoch = row.epoch + 1;
     put_pending_root(txn, &row, &root);
     row.epoch += 1;
     row.attempt = u64::from(new.attempt);
     row.root_commit = root_commit;
     row.pending = None;
     txn.put(EpochRow::key(), row.encode());
-    let began = Event::new()
+    let switch_leaf = Event::new()
         .number("attempt", row.attempt)
-        .number("dead", purge::dead_count(txn)?)
+        .number("dead", purge::erased_count(txn)?)
         .number("epoch", row.epoch)
         .number("erased", list.keys.len() as u64)
         .nodes("holders", &root.sharing.holders)
@@ -377,9 +381,9 @@ pub(crate) fn switch(txn: &mut Txn<'_>, new: &SwitchEpoch) -> Result<Answer, Fau
         .text("t", "eunoe/epoch-switch@v1")
         .number("threshold", root.sharing.threshold.into())
         .record(txn)?;
-    txn.put(epoch_event_key(row.epoch), began.to_be_bytes().to_vec());
+    txn.put(epoch_event_key(row.epoch), switch_leaf.to_be_bytes().to_vec());
     log_key::switch(txn, new.attempt, row.epoch)?;
-    full_rekey::note(txn, row.epoch, &list.pages)?;
+    full_rekey::record_progress(txn, row.epoch, &list.pages)?;
     Ok(Ok(Reply::Done))
 }
 
@@ -451,20 +455,20 @@ fn drop_keys(txn: &mut Txn<'_>, keys: &[Kid], epoch: u64, time: TimeMs) -> Resul
             .bytes("kc", &key.key_commit)
             .bytes("request", erasure.as_bytes())
             .text("t", "eunoe/key-erased@v1")
-            .record_of_key(txn)?;
+            .record_key_event(txn)?;
         *dropped.entry(erasure).or_default() += 1;
     }
-    let last_dead = erasure::apply::purge::note_dead(txn, keys)?;
+    let last_erased = erasure::apply::purge::number_erased_keys(txn, keys)?;
     for (id, count) in dropped {
         let mut row = named_erasure(txn, &id)?;
         row.left = row.left.saturating_sub(count);
         if row.is_rekeyed() {
-            txn.delete(row.under_way_key(&id));
-            cancel::forget_asked_again(txn, &id)?;
+            txn.delete(row.in_progress_key(&id));
+            cancel::clear_superseded(txn, &id)?;
             row.state = ErasureState::Rekeyed { epoch, time };
             txn.put(rekeyed_key(epoch, &id), Vec::new());
-            row.dead = last_dead;
-            txn.put(purge::unpurged_key(last_dead, &id), Vec::new());
+            row.last_erased = last_erased;
+            txn.put(purge::unpurged_key(last_erased, &id), Vec::new());
         }
         txn.put(ErasureRow::key(&id), row.encode());
     }

@@ -28,12 +28,12 @@ pub(crate) fn request_by_rule(
     rule: Option<u64>,
 ) -> Result<Answer, Fault> {
     if let Some(known) = erasure(txn, &request.id)? {
-        return again(txn, at, request, known);
+        return repeated_request(txn, at, request, known);
     }
     let Some(key) = key_state(txn, &request.target)? else {
         return Ok(Err(Rejection::NoSuchKey));
     };
-    if let Some(answer) = taken(txn, &key)? {
+    if let Some(answer) = reply_if_taken(txn, &key)? {
         return Ok(answer);
     }
     let mut row = ErasureRow {
@@ -52,7 +52,7 @@ pub(crate) fn request_by_rule(
         keys: 0,
         left: 0,
         expanding: 0,
-        dead: 0,
+        last_erased: 0,
         purged: None,
     };
     txn.put(erasure_of_key(&request.tenant, row.number), request.id.0.to_vec());
@@ -67,7 +67,7 @@ pub(crate) fn request_by_rule(
 }
 
 /// Handles a known request id: either a retry or the second person's confirmation.
-fn again(
+fn repeated_request(
     txn: &mut Txn<'_>,
     at: LogPosition,
     request: &RequestErasure,
@@ -82,7 +82,7 @@ fn again(
         let key = key_state(txn, &known.target)?
             .ok_or_else(|| Fault::broken("the target of an erasure is missing"))?;
         // Another erasure may have fenced the target in the meantime.
-        if let Some(answer) = taken(txn, &key)? {
+        if let Some(answer) = reply_if_taken(txn, &key)? {
             return Ok(answer);
         }
         known.urgent |= request.urgent;
@@ -98,10 +98,10 @@ fn again(
 
 /// Returns the reply for a target that another erasure has fenced or erased. A key that is being reinstated
 /// counts as free, and the new erasure takes it over.
-fn taken(txn: &Txn<'_>, key: &KeyStateRow) -> Result<Option<Answer>, Fault> {
+fn reply_if_taken(txn: &Txn<'_>, key: &KeyStateRow) -> Result<Option<Answer>, Fault> {
     Ok(match key.state {
         KeyState::Active => None,
-        KeyState::Fenced { erasure, .. } if cancel::is_returning(txn, &erasure)? => None,
+        KeyState::Fenced { erasure, .. } if cancel::is_reinstating(txn, &erasure)? => None,
         KeyState::Fenced { erasure: id, .. } => Some(Ok(Reply::Erasure { id, created: false })),
         KeyState::Erased { .. } => Some(Err(Rejection::KeyErased)),
     })
@@ -128,20 +128,20 @@ fn fence_target(
     let (id, target) = (&request.id, row.target);
     row.state = ErasureState::Fenced;
     row.fenced = (request.time, at.index);
-    txn.put(row.under_way_key(id), Vec::new());
+    txn.put(row.in_progress_key(id), Vec::new());
     let parent = key_state(txn, &target)?.and_then(|key| key.parent);
     fence(txn, at, id, row, &target)?;
-    for kid in &request.namesakes {
-        let namesake = key_state(txn, kid)?.filter(|key| (key.kind, key.parent) == (row.kind, parent));
-        let Some(key) = namesake else { continue };
+    for kid in &request.same_name_keys {
+        let same_name_key = key_state(txn, kid)?.filter(|key| (key.kind, key.parent) == (row.kind, parent));
+        let Some(key) = same_name_key else { continue };
         if may_be_fenced(txn, &key)? {
             fence(txn, at, id, row, kid)?;
         } else if let KeyState::Fenced { erasure, .. } = key.state {
-            cancel::note_asked_again(txn, &erasure, (id, row.kind))?;
+            cancel::mark_superseded(txn, &erasure, (id, row.kind))?;
         }
     }
     // This fences all of a typical subject's keys in the same command, under each key of the name.
-    for _ in 0..=request.namesakes.len() {
+    for _ in 0..=request.same_name_keys.len() {
         fence_more(txn, at, id, row)?;
     }
     let mut fenced = Event::new()
@@ -157,7 +157,7 @@ fn fence_target(
     if let Some(rule) = rule {
         fenced = fenced.number("rule", rule);
     }
-    let leaf = fenced.text("t", "eunoe/erase-fenced@v1").record_of_key(txn)?;
+    let leaf = fenced.text("t", "eunoe/erase-fenced@v1").record_key_event(txn)?;
     txn.put(fence_event_key(id), leaf.to_be_bytes().to_vec());
     Ok(())
 }
@@ -166,7 +166,7 @@ fn fence_target(
 pub(super) fn may_be_fenced(txn: &Txn<'_>, key: &KeyStateRow) -> Result<bool, Fault> {
     match key.state {
         KeyState::Active => Ok(true),
-        KeyState::Fenced { erasure, .. } => cancel::is_returning(txn, &erasure),
+        KeyState::Fenced { erasure, .. } => cancel::is_reinstating(txn, &erasure),
         KeyState::Erased { .. } => Ok(false),
     }
 }
@@ -181,7 +181,7 @@ fn fence(
 ) -> Result<(), Fault> {
     let mut key = key_state(txn, kid)?.ok_or_else(|| Fault::broken("a key to fence is missing"))?;
     if let KeyState::Fenced { erasure, index } = key.state {
-        cancel::hand_over(txn, &erasure, index, kid)?;
+        cancel::transfer_key(txn, &erasure, index, kid)?;
     }
     key.state = KeyState::Fenced {
         erasure: *id,
@@ -207,7 +207,7 @@ pub(crate) fn expand(txn: &mut Txn<'_>, at: LogPosition, id: &ErasureId) -> Resu
     };
     match row.state {
         ErasureState::Fenced if row.expanding > 0 => fence_more(txn, at, id, &mut row)?,
-        ErasureState::Cancelling { time } => cancel::return_more(txn, id, &mut row, time)?,
+        ErasureState::Cancelling { time } => cancel::reinstate_more(txn, id, &mut row, time)?,
         ErasureState::Requested
         | ErasureState::Fenced
         | ErasureState::Rekeyed { .. }
@@ -249,6 +249,6 @@ fn fence_more(txn: &mut Txn<'_>, at: LogPosition, id: &ErasureId, row: &mut Eras
 }
 
 /// Links a new key to its parent, so that it is erased with the parent.
-pub(crate) fn note_child(txn: &mut Txn<'_>, parent: &Kid, child: &Kid) {
+pub(crate) fn link_child(txn: &mut Txn<'_>, parent: &Kid, child: &Kid) {
     txn.put(child_key(parent, child), Vec::new());
 }

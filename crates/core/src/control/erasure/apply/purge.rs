@@ -2,11 +2,12 @@
 
 use eunoe_types::{ErasureId, Fault, Kid, limits};
 
-use crate::control::custody::apply::node_keys::{self, record_word};
+use crate::control::custody::apply::node_keys::{self, record_attestation};
 use crate::control::custody::row::SummaryRow;
 use crate::control::erasure::lookup::named_erasure;
 use crate::control::erasure::purge::{
-    CleanFiles, FilesRow, dead_count, dead_key, files, files_of_all, number_of, unpurged_key,
+    AttestPurged, PurgeStatusRow, erased_count, erased_seq_key, files, min_purge_status, number_of,
+    unpurged_key,
 };
 use crate::control::erasure::row::{ErasureRow, kid_of};
 use crate::control::query::{admitted, is_admitted};
@@ -15,37 +16,37 @@ use crate::control::transparency::event::Event;
 use crate::{Txn, table};
 
 /// Assigns sequence numbers to erased keys and returns the last one.
-pub(super) fn note_dead(txn: &mut Txn<'_>, keys: &[Kid]) -> Result<u64, Fault> {
-    let mut last = dead_count(txn)?;
+pub(super) fn number_erased_keys(txn: &mut Txn<'_>, keys: &[Kid]) -> Result<u64, Fault> {
+    let mut last = erased_count(txn)?;
     for kid in keys {
         last += 1;
-        txn.put(dead_key(last), kid.0.to_vec());
+        txn.put(erased_seq_key(last), kid.0.to_vec());
     }
     Ok(last)
 }
 
 /// Applies a node's purge attestation, and marks erasures as purged once they are settled on all nodes.
-pub(crate) fn clean(txn: &mut Txn<'_>, said: &CleanFiles) -> Result<Answer, Fault> {
-    if !is_admitted(txn, said.node)? {
+pub(crate) fn clean(txn: &mut Txn<'_>, attestation: &AttestPurged) -> Result<Answer, Fault> {
+    if !is_admitted(txn, attestation.node)? {
         return Ok(Err(Rejection::NoSuchNode));
     }
-    if said.files.clean > dead_count(txn)? {
+    if attestation.files.clean > erased_count(txn)? {
         return Ok(Err(Rejection::KeyNotErased));
     }
-    if !node_keys::is_own(txn, said)? {
+    if !node_keys::is_authentic(txn, attestation)? {
         return Ok(Err(Rejection::NotSigned));
     }
-    let mut row = files(txn, said.node)?;
-    row.clean = row.clean.max(said.files.clean);
-    txn.put(FilesRow::key(said.node), row.encode());
+    let mut row = files(txn, attestation.node)?;
+    row.clean = row.clean.max(attestation.files.clean);
+    txn.put(PurgeStatusRow::key(attestation.node), row.encode());
     // A `settled` count is ignored until all nodes are clean up to it. The node attests it again later.
-    let by_all = files_of_all(txn)?.clean;
-    if (row.settled + 1..=by_all).contains(&said.files.settled) {
-        row.settled = said.files.settled;
-        txn.put(FilesRow::key(said.node), row.encode());
-        record_word(txn, said)?;
+    let by_all = min_purge_status(txn)?.clean;
+    if (row.settled + 1..=by_all).contains(&attestation.files.settled) {
+        row.settled = attestation.files.settled;
+        txn.put(PurgeStatusRow::key(attestation.node), row.encode());
+        record_attestation(txn, attestation)?;
     }
-    let settled = files_of_all(txn)?.settled;
+    let settled = min_purge_status(txn)?.settled;
     summarize(txn, settled)?;
     // One attestation advances a limited number of erasures. A retry advances the next batch.
     for (key, _) in txn.scan_prefix(&[table::UNPURGED], None, limits::EPOCH_ERASURES_MAX)? {
@@ -54,7 +55,7 @@ pub(crate) fn clean(txn: &mut Txn<'_>, said: &CleanFiles) -> Result<Answer, Faul
         }
         let id = ErasureId(kid_of(&key)?.0);
         let mut erasure = named_erasure(txn, &id)?;
-        erasure.purged = Some(said.time);
+        erasure.purged = Some(attestation.time);
         txn.put(ErasureRow::key(&id), erasure.encode());
         txn.delete(key);
     }
@@ -63,14 +64,14 @@ pub(crate) fn clean(txn: &mut Txn<'_>, said: &CleanFiles) -> Result<Answer, Faul
 
 /// Marks erasures as unpurged again, because restored data may contain ciphertext that had been removed. They
 /// become purged again when the current nodes attest it.
-pub(crate) fn begin_again(txn: &mut Txn<'_>, erasures: &[ErasureId]) -> Result<Answer, Fault> {
+pub(crate) fn reset_purged(txn: &mut Txn<'_>, erasures: &[ErasureId]) -> Result<Answer, Fault> {
     for id in erasures {
         let row = txn.decoded(&ErasureRow::key(id), ErasureRow::decode)?;
         let Some(mut row) = row.filter(|row| row.purged.is_some()) else {
             continue;
         };
         row.purged = None;
-        txn.put(unpurged_key(row.dead, id), Vec::new());
+        txn.put(unpurged_key(row.last_erased, id), Vec::new());
         txn.put(ErasureRow::key(id), row.encode());
     }
     Ok(Ok(Reply::Done))
@@ -78,10 +79,10 @@ pub(crate) fn begin_again(txn: &mut Txn<'_>, erasures: &[ErasureId]) -> Result<A
 
 /// Resets the purged count for a new incarnation, whose files are not purged yet regardless of what the
 /// transparency log records for the previous one.
-pub(crate) fn forget_clean(txn: &mut Txn<'_>) -> Result<(), Fault> {
-    let said = txn.decoded(&SummaryRow::key(), SummaryRow::decode)?;
-    if let Some(said) = said.filter(|said| said.purged > 0) {
-        txn.put(SummaryRow::key(), SummaryRow { purged: 0, ..said }.encode());
+pub(crate) fn reset_summary(txn: &mut Txn<'_>) -> Result<(), Fault> {
+    let logged = txn.decoded(&SummaryRow::key(), SummaryRow::decode)?;
+    if let Some(logged) = logged.filter(|logged| logged.purged > 0) {
+        txn.put(SummaryRow::key(), SummaryRow { purged: 0, ..logged }.encode());
     }
     Ok(())
 }
@@ -89,15 +90,15 @@ pub(crate) fn forget_clean(txn: &mut Txn<'_>) -> Result<(), Fault> {
 /// Records in the transparency log how many erased keys all nodes are purged of, and which nodes these are,
 /// if the number has grown.
 fn summarize(txn: &mut Txn<'_>, settled: u64) -> Result<(), Fault> {
-    let said = txn
+    let logged = txn
         .decoded(&SummaryRow::key(), SummaryRow::decode)?
         .unwrap_or_default();
-    if settled <= said.purged {
+    if settled <= logged.purged {
         return Ok(());
     }
     let row = SummaryRow {
         purged: settled,
-        ..said
+        ..logged
     };
     txn.put(SummaryRow::key(), row.encode());
     let nodes = admitted(txn)?;

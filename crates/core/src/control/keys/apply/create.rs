@@ -6,14 +6,14 @@ use eunoe_types::{Fault, Kid};
 
 use crate::control::erasure::apply::fence;
 use crate::control::erasure::lookup;
-use crate::control::erasure::query::returned;
+use crate::control::erasure::query::reinstated;
 use crate::control::erasure::row::frozen_key;
 use crate::control::keys::command::NewKey;
 use crate::control::query::{cluster_version, epoch, page_generation};
 use crate::control::reply::{Answer, KeyOutcome, Rejection, Reply};
 use crate::control::retention;
 use crate::control::row::{KeyState, KeyStateRow, leaf_row_key};
-use crate::control::transparency::event::{Appending, Event};
+use crate::control::transparency::event::{Event, LeafAppender};
 use crate::{Txn, VERSION_2, table};
 
 /// State shared by all keys of one command.
@@ -24,7 +24,7 @@ struct Creation {
     is_preparing: bool,
     /// Parents of new keys that are known to be active. Creating keys cannot deactivate them.
     parents: BTreeSet<Kid>,
-    log: Appending,
+    log: LeafAppender,
 }
 
 pub(crate) fn create_keys(txn: &mut Txn<'_>, keys: &[NewKey<'_>]) -> Result<Answer, Fault> {
@@ -32,10 +32,10 @@ pub(crate) fn create_keys(txn: &mut Txn<'_>, keys: &[NewKey<'_>]) -> Result<Answ
         return Ok(Err(Rejection::NoGenesis));
     };
     let mut creation = Creation {
-        now: (epoch.epoch, returned(txn)?.number),
+        now: (epoch.epoch, reinstated(txn)?.number),
         is_preparing: epoch.pending.is_some(),
         parents: BTreeSet::new(),
-        log: Appending::default(),
+        log: LeafAppender::default(),
     };
     let outcomes = keys
         .iter()
@@ -47,8 +47,8 @@ pub(crate) fn create_keys(txn: &mut Txn<'_>, keys: &[NewKey<'_>]) -> Result<Answ
 
 impl Creation {
     fn create(&mut self, txn: &mut Txn<'_>, key: &NewKey<'_>) -> Result<KeyOutcome, Fault> {
-        if let Some(obstacle) = self.obstacle(txn, key)? {
-            return Ok(obstacle);
+        if let Some(conflict) = self.conflict(txn, key)? {
+            return Ok(conflict);
         }
         for row in &key.rows {
             let name = leaf_row_key(row.tree, row.page, row.generation, &row.tag);
@@ -78,7 +78,7 @@ impl Creation {
             }
             None => {}
             Some(parent) => {
-                fence::note_child(txn, parent, &key.kid);
+                fence::link_child(txn, parent, &key.kid);
                 if let Some(bucket) = key.bucket {
                     txn.put(retention::bucket_key(parent, bucket, &key.kid), Vec::new());
                 }
@@ -88,7 +88,7 @@ impl Creation {
     }
 
     /// Returns the reason why a key cannot be created, if any.
-    fn obstacle(&mut self, txn: &Txn<'_>, key: &NewKey<'_>) -> Result<Option<KeyOutcome>, Fault> {
+    fn conflict(&mut self, txn: &Txn<'_>, key: &NewKey<'_>) -> Result<Option<KeyOutcome>, Fault> {
         if txn.contains(&KeyStateRow::key(&key.kid))? {
             return Ok(Some(KeyOutcome::Exists));
         }
@@ -98,11 +98,11 @@ impl Creation {
             return Ok(Some(KeyOutcome::ParentErased));
         }
         if let (Some(tenant), Some(bucket)) = (&key.parent, key.bucket)
-            && retention::is_day_over(txn, tenant, bucket)?
+            && retention::is_day_expired(txn, tenant, bucket)?
         {
-            return Ok(Some(KeyOutcome::DayOver));
+            return Ok(Some(KeyOutcome::DayExpired));
         }
-        if (key.epoch, key.returns) != self.now {
+        if (key.epoch, key.reinstatements) != self.now {
             return Ok(Some(KeyOutcome::Stale));
         }
         for row in &key.rows {

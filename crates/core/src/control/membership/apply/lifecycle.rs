@@ -6,7 +6,7 @@ use super::approval;
 use crate::control::query::{genesis, is_admitted, node};
 use crate::control::reply::{Answer, Rejection, Reply};
 use crate::control::residency::apply::{latency, suspension};
-use crate::control::residency::placement::judge_place;
+use crate::control::residency::placement::check_site;
 use crate::control::row::{NODES_MAX, NodeRow, NodeState};
 use crate::control::transparency::apply::log_key;
 use crate::control::transparency::event::Event;
@@ -17,7 +17,7 @@ pub(crate) fn admit(
     txn: &mut Txn<'_>,
     new: &NodeRow,
     time: TimeMs,
-    judges: Option<u64>,
+    approvers: Option<u64>,
 ) -> Result<Answer, Fault> {
     let row = NodeRow {
         state: NodeState::Admitted,
@@ -27,13 +27,13 @@ pub(crate) fn admit(
         // A retry of the same admission after a lost reply.
         Some(known) if known == row => return Ok(Ok(Reply::Done)),
         // The node was marked as leaving; admitting it again cancels that.
-        Some(known) if known.state == NodeState::Leaving && known.is_as(&row) => {}
+        Some(known) if known.state == NodeState::Leaving && known.eq_ignoring_state(&row) => {}
         Some(_) => return Ok(Err(Rejection::NodeIdUsed)),
         None => {}
     }
     txn.put(NodeRow::key(new.id), row.encode());
-    let event = match judges {
-        Some(judges) => Event::new().number("judges", judges),
+    let event = match approvers {
+        Some(approvers) => Event::new().number("judges", approvers),
         None => Event::new(),
     };
     event
@@ -42,31 +42,31 @@ pub(crate) fn admit(
         .bytes("spki_sha256", &new.spki_sha256)
         .text("t", "eunoe/node-admitted@v1")
         .number("time", time.0)
-        .record_of_place(txn)?;
+        .record_residency(txn)?;
     Ok(Ok(Reply::Done))
 }
 
 /// Marks a node as leaving. Only one node may be leaving at a time: a leaving node gets no shares, so two
 /// could leave too few holders.
-pub(crate) fn let_leave(txn: &mut Txn<'_>, id: NodeId) -> Result<Answer, Fault> {
+pub(crate) fn mark_leaving(txn: &mut Txn<'_>, id: NodeId) -> Result<Answer, Fault> {
     for (_, row) in txn.scan_prefix(&[table::NODE], None, NODES_MAX)? {
         let other = NodeRow::decode(&row)?;
         if other.id != id && other.state == NodeState::Leaving {
-            return Ok(Err(Rejection::AnotherLeaves));
+            return Ok(Err(Rejection::AnotherLeaving));
         }
     }
-    go_on(txn, id, NodeState::Leaving, "eunoe/node-leaving@v1")
+    advance_node(txn, id, NodeState::Leaving, "eunoe/node-leaving@v1")
 }
 
 pub(crate) fn remove(txn: &mut Txn<'_>, id: NodeId) -> Result<Answer, Fault> {
     if is_admitted(txn, id)? {
         log_key::retire(txn)?;
     }
-    go_on(txn, id, NodeState::Removed, "eunoe/node-removed@v1")
+    advance_node(txn, id, NodeState::Removed, "eunoe/node-removed@v1")
 }
 
 /// Advances a node to a later lifecycle state. A removed node stays removed.
-fn go_on(txn: &mut Txn<'_>, id: NodeId, state: NodeState, event: &str) -> Result<Answer, Fault> {
+fn advance_node(txn: &mut Txn<'_>, id: NodeId, state: NodeState, event: &str) -> Result<Answer, Fault> {
     let Some(mut row) = node(txn, id)? else {
         return Ok(Err(Rejection::NoSuchNode));
     };
@@ -83,7 +83,7 @@ fn go_on(txn: &mut Txn<'_>, id: NodeId, state: NodeState, event: &str) -> Result
     Event::new()
         .number("node", id.0)
         .text("t", event)
-        .record_of_place(txn)?;
+        .record_residency(txn)?;
     Ok(Ok(Reply::Done))
 }
 
@@ -97,12 +97,12 @@ pub(super) fn admit_allowed(txn: &mut Txn<'_>, new: &NodeRow, time: TimeMs) -> R
     }
     // A known node is not checked again, because the command may be a retry.
     if node(txn, new.id)?.is_none()
-        && let Err(rejection) = judge_place(txn, &new.site, time)?
+        && let Err(rejection) = check_site(txn, &new.site, time)?
     {
         return Ok(Err(rejection));
     }
-    match approval::approve(txn, new, time)? {
-        Ok(judges) => admit(txn, new, time, judges),
+    match approval::consume_approvals(txn, new, time)? {
+        Ok(approvers) => admit(txn, new, time, approvers),
         Err(rejection) => Ok(Err(rejection)),
     }
 }

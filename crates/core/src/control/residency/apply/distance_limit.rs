@@ -14,7 +14,7 @@ use crate::control::transparency::event::Event;
 use crate::{Txn, VERSION_2, table};
 
 /// For each node, whether its measurements show each peer to be within the limit.
-type Words = BTreeMap<NodeId, BTreeMap<NodeId, bool>>;
+type DistanceReports = BTreeMap<NodeId, BTreeMap<NodeId, bool>>;
 
 pub(crate) fn limit(txn: &mut Txn<'_>, new: &LimitDistance) -> Result<Answer, Fault> {
     if cluster_version(txn)? < Some(VERSION_2) {
@@ -31,7 +31,7 @@ pub(crate) fn limit(txn: &mut Txn<'_>, new: &LimitDistance) -> Result<Answer, Fa
         .number("km", new.km)
         .text("t", "eunoe/distance-limit@v1")
         .number("time", new.time.0)
-        .record_of_place(txn)?;
+        .record_residency(txn)?;
     // Earlier attestations did not require three consecutive violations. All nodes measure again within
     // seconds.
     for node in admitted(txn)? {
@@ -42,22 +42,22 @@ pub(crate) fn limit(txn: &mut Txn<'_>, new: &LimitDistance) -> Result<Answer, Fa
 
 /// Suspends the nodes that the current attestations place beyond the limit.
 pub(super) fn suspend_far(txn: &mut Txn<'_>, time: TimeMs) -> Result<(), Fault> {
-    let mut words = words(txn)?;
-    if words.is_empty() {
+    let mut reports = reports(txn)?;
+    if reports.is_empty() {
         return Ok(());
     }
     let nodes = admitted(txn)?;
     for node in &nodes {
-        if !is_suspended(txn, *node)? && most_say_so(&words, nodes.len(), *node) {
-            let said = Suspend {
+        if !is_suspended(txn, *node)? && majority_reports_far(&reports, nodes.len(), *node) {
+            let request = Suspend {
                 node: *node,
                 reason: SuspensionReason::Far,
-                evidence: residency::latency::root(txn, &residency::latency::words(txn)?)?,
+                evidence: residency::latency::root(txn, &residency::latency::attestation_indexes(txn)?)?,
                 time,
             };
             // Suspending an admitted node cannot be rejected.
-            let _done = suspension::suspend(txn, &said)?;
-            words.remove(node);
+            let _done = suspension::suspend(txn, &request)?;
+            reports.remove(node);
         }
     }
     Ok(())
@@ -65,41 +65,41 @@ pub(super) fn suspend_far(txn: &mut Txn<'_>, time: TimeMs) -> Result<(), Fault> 
 
 /// Whether the current attestations place a node beyond the limit.
 pub(super) fn is_far(txn: &Txn<'_>, node: NodeId) -> Result<bool, Fault> {
-    Ok(most_say_so(&words(txn)?, admitted(txn)?.len(), node))
+    Ok(majority_reports_far(&reports(txn)?, admitted(txn)?.len(), node))
 }
 
 /// Returns the nodes' current reports about each other; empty if there is no limit. Reports of suspended
 /// nodes are ignored, because their own location is in doubt.
-fn words(txn: &Txn<'_>) -> Result<Words, Fault> {
-    let mut words = Words::new();
+fn reports(txn: &Txn<'_>) -> Result<DistanceReports, Fault> {
+    let mut reports = DistanceReports::new();
     let Some(km) = distance_limit(txn)? else {
-        return Ok(words);
+        return Ok(reports);
     };
-    for index in residency::latency::words(txn)? {
-        let (by, answers) = residency::latency::word(txn, index)?;
+    for index in residency::latency::attestation_indexes(txn)? {
+        let (by, answers) = residency::latency::attestation_at(txn, index)?;
         if !is_suspended(txn, by)? {
-            let said = answers
+            let report = answers
                 .iter()
                 .map(|answer| (answer.peer, answer.shows_within(km)));
-            words.insert(by, said.collect());
+            reports.insert(by, report.collect());
         }
     }
-    Ok(words)
+    Ok(reports)
 }
 
 /// Whether a majority of `all` nodes report `node` as beyond the limit, each of them being within the limit
 /// of a majority (itself included). Reports by `node` are ignored.
-fn most_say_so(words: &Words, all: usize, node: NodeId) -> bool {
-    let says = |by: &NodeId, of: &NodeId, near: bool| {
-        let said = words.get(by).and_then(|said| said.get(of));
-        said == Some(&near)
+fn majority_reports_far(reports: &DistanceReports, all: usize, node: NodeId) -> bool {
+    let has_reported = |by: &NodeId, of: &NodeId, near: bool| {
+        let report = reports.get(by).and_then(|report| report.get(of));
+        report == Some(&near)
     };
-    let speakers = || words.keys().filter(|by| **by != node);
-    let is_shown = |one: &NodeId| {
-        let by = speakers().filter(|by| *by != one && says(by, one, true));
+    let reporters = || reports.keys().filter(|by| **by != node);
+    let is_near_majority = |one: &NodeId| {
+        let by = reporters().filter(|by| *by != one && has_reported(by, one, true));
         2 * (1 + by.count()) > all
     };
-    let agreeing = speakers().filter(|by| says(by, &node, false) && is_shown(by));
+    let agreeing = reporters().filter(|by| has_reported(by, &node, false) && is_near_majority(by));
     2 * agreeing.count() > all
 }
 
@@ -109,22 +109,22 @@ mod tests {
 
     /// Builds the reports of `all` nodes that measured each other. Each pair in `far` is a reporter and a
     /// peer that it finds beyond the limit.
-    fn words(all: u64, far: &[(u64, u64)]) -> Words {
+    fn reports(all: u64, far: &[(u64, u64)]) -> DistanceReports {
         let nodes = || (1..=all).map(NodeId);
-        let said = |by: NodeId| {
+        let report = |by: NodeId| {
             let others = nodes().filter(move |of| *of != by);
             others.map(|of| (of, !far.contains(&(by.0, of.0)))).collect()
         };
-        nodes().map(|by| (by, said(by))).collect()
+        nodes().map(|by| (by, report(by))).collect()
     }
 
-    fn far(all: u64, said: &[(u64, u64)]) -> Vec<u64> {
-        let is_far = |node: &u64| most_say_so(&words(all, said), all as usize, NodeId(*node));
+    fn far(all: u64, pairs: &[(u64, u64)]) -> Vec<u64> {
+        let is_far = |node: &u64| majority_reports_far(&reports(all, pairs), all as usize, NodeId(*node));
         (1..=all).filter(is_far).collect()
     }
 
     #[test]
-    fn a_node_is_far_by_the_words_of_most_who_are_near_each_other() {
+    fn node_is_far_if_a_mutually_near_majority_reports_it() {
         let none: [u64; 0] = [];
         assert_eq!(far(3, &[(1, 3), (2, 3)]), [3]);
         // Node 3 moved and claims that the others did.

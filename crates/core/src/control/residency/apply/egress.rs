@@ -2,25 +2,27 @@
 
 use eunoe_types::Fault;
 
-use super::entries::note_sink;
+use super::entries::record_sink;
 use crate::control::query::{genesis, index_of, is_admitted};
 use crate::control::reply::{Answer, Rejection, Reply};
-use crate::control::residency::egress::{CountReads, Instrument, Outside, RecordTransfer, UNNAMED, code};
-use crate::control::residency::placement::judge_place;
+use crate::control::residency::egress::{
+    CountReads, EgressCommand, Instrument, RecordTransfer, UNNAMED, code,
+};
+use crate::control::residency::placement::check_site;
 use crate::control::transparency::event::Event;
 use crate::{Txn, table};
 
-pub(crate) fn apply(txn: &mut Txn<'_>, said: &Outside) -> Result<Answer, Fault> {
-    match said {
-        Outside::Sink(new) => {
-            if let Err(rejection) = judge_place(txn, &new.site, new.time)? {
+pub(crate) fn apply(txn: &mut Txn<'_>, payload: &EgressCommand) -> Result<Answer, Fault> {
+    match payload {
+        EgressCommand::Sink(new) => {
+            if let Err(rejection) = check_site(txn, &new.site, new.time)? {
                 return Ok(Err(rejection));
             }
-            note_sink(txn, new.kind.name(), &new.site, new.time)?;
+            record_sink(txn, new.kind.name(), &new.site, new.time)?;
             Ok(Ok(Reply::Done))
         }
-        Outside::Transfer(new) => record_transfer(txn, new),
-        Outside::Reads(said) => count(txn, said),
+        EgressCommand::Transfer(new) => record_transfer(txn, new),
+        EgressCommand::Reads(payload) => count(txn, payload),
     }
 }
 
@@ -46,15 +48,15 @@ fn record_transfer(txn: &mut Txn<'_>, new: &RecordTransfer) -> Result<Answer, Fa
         .text("instrument", instrument)
         .text("t", "eunoe/transfer@v1")
         .number("time", new.time.0)
-        .record_of_place(txn)?;
+        .record_residency(txn)?;
     Ok(Ok(Reply::Done))
 }
 
-fn count(txn: &mut Txn<'_>, said: &CountReads) -> Result<Answer, Fault> {
-    if !is_admitted(txn, said.node)? {
+fn count(txn: &mut Txn<'_>, report: &CountReads) -> Result<Answer, Fault> {
+    if !is_admitted(txn, report.node)? {
         return Ok(Err(Rejection::NoSuchNode));
     }
-    for (country, new) in &said.reads {
+    for (country, new) in &report.reads {
         let key = table::key(table::READS, &[code(*country).as_bytes()]);
         let known = txn.decoded(&key, index_of)?.unwrap_or_default();
         txn.put(key, known.saturating_add(*new).to_be_bytes().to_vec());

@@ -2,10 +2,10 @@
 
 use eunoe_types::{Fault, TimeMs};
 
-use super::index::places;
+use super::index::residency_row;
 use crate::control::query::{genesis, is_admitted};
 use crate::control::reply::{Answer, Rejection, Reply};
-use crate::control::residency::entries::{Declare, PlacesRow, Summary, sink_key};
+use crate::control::residency::entries::{Declare, ResidencyRow, Summary, sink_key};
 use crate::control::residency::{egress, latency};
 use crate::control::transparency::event::Event;
 use crate::{Txn, table};
@@ -14,7 +14,7 @@ use crate::{Txn, table};
 const SUMMARY_MS: u64 = 600_000;
 
 /// Records an external sink, unless it is already recorded.
-pub(crate) fn note_sink(txn: &mut Txn<'_>, kind: &str, site: &str, time: TimeMs) -> Result<(), Fault> {
+pub(crate) fn record_sink(txn: &mut Txn<'_>, kind: &str, site: &str, time: TimeMs) -> Result<(), Fault> {
     let key = sink_key(kind, site);
     if txn.contains(&key)? {
         return Ok(());
@@ -25,47 +25,47 @@ pub(crate) fn note_sink(txn: &mut Txn<'_>, kind: &str, site: &str, time: TimeMs)
         .text("site", site)
         .text("t", "eunoe/sink@v1")
         .number("time", time.0)
-        .record_of_place(txn)?;
+        .record_residency(txn)?;
     Ok(())
 }
 
 /// Records the jurisdictions of a node.
-pub(crate) fn declare(txn: &mut Txn<'_>, said: &Declare) -> Result<Answer, Fault> {
-    if !is_admitted(txn, said.node)? {
+pub(crate) fn declare(txn: &mut Txn<'_>, request: &Declare) -> Result<Answer, Fault> {
+    if !is_admitted(txn, request.node)? {
         return Ok(Err(Rejection::NoSuchNode));
     }
     let (key, claims) = (
-        table::key(table::CLAIMS, &[&said.node.0.to_be_bytes()]),
-        said.claims().concat(),
+        table::key(table::CLAIMS, &[&request.node.0.to_be_bytes()]),
+        request.claims().concat(),
     );
     if txn.get(&key)?.as_ref() == Some(&claims) {
         return Ok(Ok(Reply::Done));
     }
     txn.put(key, claims);
     Event::new()
-        .bytes("evidence", &said.evidence)
-        .number("node", said.node.0)
-        .text("operator", said.operator.code())
-        .text("provider", said.provider.code())
+        .bytes("evidence", &request.evidence)
+        .number("node", request.node.0)
+        .text("operator", request.operator.code())
+        .text("provider", request.provider.code())
         .text("t", "eunoe/node-claims@v1")
-        .number("time", said.time.0)
-        .record_of_place(txn)?;
+        .number("time", request.time.0)
+        .record_residency(txn)?;
     Ok(Ok(Reply::Done))
 }
 
 /// Appends a residency summary, unless the latest one is still current.
-pub(crate) fn sum_up(txn: &mut Txn<'_>, time: TimeMs) -> Result<Answer, Fault> {
+pub(crate) fn summarise(txn: &mut Txn<'_>, time: TimeMs) -> Result<Answer, Fault> {
     if genesis(txn)?.is_none() {
         return Ok(Err(Rejection::NoGenesis));
     }
-    let mut row = places(txn)?;
-    let (size, measured) = (row.tree.size(), latency::words(txn)?);
-    let is_new = |summary: &Summary| {
+    let mut row = residency_row(txn)?;
+    let (size, measured) = (row.tree.size(), latency::attestation_indexes(txn)?);
+    let is_current = |summary: &Summary| {
         // A summary that a wrong clock dated far in the future is treated like an old one.
-        let is_young = time.0.abs_diff(summary.time.0) < SUMMARY_MS;
-        is_young && summary.size == size && summary.measured == measured
+        let is_recent = time.0.abs_diff(summary.time.0) < SUMMARY_MS;
+        is_recent && summary.size == size && summary.measured == measured
     };
-    if row.summary.as_ref().is_some_and(is_new) {
+    if row.summary.as_ref().is_some_and(is_current) {
         return Ok(Ok(Reply::Done));
     }
     let mut event = Event::new().number("count", size);
@@ -87,6 +87,6 @@ pub(crate) fn sum_up(txn: &mut Txn<'_>, time: TimeMs) -> Result<Answer, Fault> {
         time,
         measured,
     });
-    txn.put(PlacesRow::key(), row.encode());
+    txn.put(ResidencyRow::key(), row.encode());
     Ok(Ok(Reply::Done))
 }

@@ -4,18 +4,18 @@ use eunoe_types::{Fault, NodeId};
 
 use super::distance_limit;
 use crate::Txn;
-use crate::control::custody::apply::node_keys::{self, record_word};
-use crate::control::custody::attestation::Word as _;
+use crate::control::custody::apply::node_keys::{self, record_attestation};
+use crate::control::custody::attestation::NodeAttestation as _;
 use crate::control::query::{index_of, is_admitted};
 use crate::control::reply::{Answer, Rejection, Reply};
-use crate::control::residency::latency::{RecordSite, RoundTrips, measured_key, site_key};
-use crate::control::residency::placement::judge_place;
+use crate::control::residency::latency::{RecordSite, RoundTrips, round_trips_key, site_key};
+use crate::control::residency::placement::check_site;
 use crate::control::transparency::event::Event;
 use crate::control::transparency::query::event;
 
 /// Records the coordinates of a site.
 pub(crate) fn record_site(txn: &mut Txn<'_>, new: &RecordSite) -> Result<Answer, Fault> {
-    if let Err(rejection) = judge_place(txn, &new.site, new.time)? {
+    if let Err(rejection) = check_site(txn, &new.site, new.time)? {
         return Ok(Err(rejection));
     }
     let (key, claims) = (site_key(&new.site), new.claims());
@@ -29,33 +29,38 @@ pub(crate) fn record_site(txn: &mut Txn<'_>, new: &RecordSite) -> Result<Answer,
         .text("site", &new.site)
         .text("t", "eunoe/site@v1")
         .number("time", new.time.0)
-        .record_of_place(txn)?;
+        .record_residency(txn)?;
     Ok(Ok(Reply::Done))
 }
 
 /// Records a node's round-trip attestation, replacing its previous one.
-pub(crate) fn measured(txn: &mut Txn<'_>, said: &RoundTrips) -> Result<Answer, Fault> {
-    for node in said.answers.iter().map(|answer| answer.peer).chain([said.node]) {
+pub(crate) fn record_round_trips(txn: &mut Txn<'_>, attestation: &RoundTrips) -> Result<Answer, Fault> {
+    for node in attestation
+        .answers
+        .iter()
+        .map(|answer| answer.peer)
+        .chain([attestation.node])
+    {
         if !is_admitted(txn, node)? {
             return Ok(Err(Rejection::NoSuchNode));
         }
     }
-    if !node_keys::is_own(txn, said)? {
+    if !node_keys::is_authentic(txn, attestation)? {
         return Ok(Err(Rejection::NotSigned));
     }
-    let key = measured_key(said.node);
+    let key = round_trips_key(attestation.node);
     if let Some(last) = txn.decoded(&key, index_of)?
-        && event(txn, last)? == Some(said.leaf(Some(&said.signature)))
+        && event(txn, last)? == Some(attestation.leaf(Some(&attestation.signature)))
     {
         return Ok(Ok(Reply::Done));
     }
-    let index = record_word(txn, said)?;
+    let index = record_attestation(txn, attestation)?;
     txn.put(key, index.to_be_bytes().to_vec());
-    distance_limit::suspend_far(txn, said.time)?;
+    distance_limit::suspend_far(txn, attestation.time)?;
     Ok(Ok(Reply::Done))
 }
 
 /// Deletes a node's measurement, for example when the node is removed.
 pub(crate) fn forget(txn: &mut Txn<'_>, node: NodeId) {
-    txn.delete(measured_key(node));
+    txn.delete(round_trips_key(node));
 }

@@ -8,10 +8,10 @@ use crate::control::transparency::event::Event;
 use crate::placement::Policy;
 
 /// Stores `policy` as the cluster's placement policy.
-pub(crate) fn fix(txn: &mut Txn<'_>, policy: Policy) -> Result<(), Fault> {
+pub(crate) fn set_policy(txn: &mut Txn<'_>, policy: Policy) -> Result<(), Fault> {
     txn.put(policy_key(), encode(policy));
     Event::new()
         .text("policy", &policy.to_string())
         .text("t", "eunoe/policy@v1")
-        .record_of_place(txn)
+        .record_residency(txn)
 }

@@ -29,7 +29,7 @@ fn change(txn: &mut Txn<'_>, edit: impl FnOnce(&mut LogKeyRow)) -> Result<(), Fa
 /// the attempt in progress.
 pub(crate) fn retire(txn: &mut Txn<'_>) -> Result<(), Fault> {
     let last_attempt = epoch(txn)?.map(|row| row.last_attempt);
-    change(txn, |row| row.known_since = last_attempt.or(row.known_since))
+    change(txn, |row| row.exposed_since = last_attempt.or(row.exposed_since))
 }
 
 /// Applies an operator's request to replace the key.
@@ -42,21 +42,21 @@ pub(crate) fn replace(txn: &mut Txn<'_>) -> Result<Answer, Fault> {
 }
 
 /// Records the key that the attempt in progress introduces. `None` if the attempt has ended or keeps the key.
-pub(crate) fn expect(txn: &mut Txn<'_>, next: Option<NextLogKey>) -> Result<(), Fault> {
+pub(crate) fn set_next(txn: &mut Txn<'_>, next: Option<NextLogKey>) -> Result<(), Fault> {
     change(txn, |row| row.next = next)
 }
 
 /// Applies an epoch switch: the attempt's key, if any, signs from the next leaf on.
 pub(crate) fn switch(txn: &mut Txn<'_>, attempt: u32, epoch: u64) -> Result<(), Fault> {
-    let mut brought = None;
+    let mut introduced = None;
     change(txn, |row| {
-        brought = row.next.take();
-        if let Some(next) = brought {
+        introduced = row.next.take();
+        if let Some(next) = introduced {
             row.key = Some(next.key);
-            row.known_since = row.known_since.filter(|_| !row.is_due(attempt));
+            row.exposed_since = row.exposed_since.filter(|_| !row.is_due(attempt));
         }
     })?;
-    if let Some(next) = brought {
+    if let Some(next) = introduced {
         event(&next.key, epoch, Some(&next.signature)).record(txn)?;
     }
     Ok(())

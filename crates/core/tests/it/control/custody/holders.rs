@@ -53,12 +53,15 @@ pub(super) fn attest_all_but(group: &mut Group, nodes: std::ops::RangeInclusive<
 }
 
 #[test]
-fn a_node_that_joins_during_an_attempt_counts_with_the_root_that_it_gets_meanwhile() {
+fn node_granted_the_root_during_an_attempt_counts_as_a_holder() {
     let mut group = Group::with_subjects(1);
     group.grant_all();
     group.admit(4);
     group.propose(&request(erasure_id(0), kid(0), 1, false));
-    assert_eq!(group.begin_for(1..=4, vec![kid(0)], Vec::new()), Reply::Done);
+    assert_eq!(
+        group.start_rekey_for(1..=4, vec![kid(0)], Vec::new()),
+        Reply::Done
+    );
     assert_eq!(group.grant(4), Reply::Done);
     group.switch();
     attest_all_but(&mut group, 1..=4, 4);
@@ -68,16 +71,19 @@ fn a_node_that_joins_during_an_attempt_counts_with_the_root_that_it_gets_meanwhi
 }
 
 #[test]
-fn the_root_of_an_attempt_that_was_given_up_counts_until_its_node_speaks() {
+fn root_of_an_aborted_attempt_counts_until_its_holder_attests() {
     let mut group = Group::with_subjects(2);
     group.grant_all();
     group.admit(4);
     group.propose(&request(erasure_id(0), kid(0), 1, false));
     // The fourth node's disk stores a root that can unwrap the second subject's key.
-    assert_eq!(group.begin_for(1..=4, vec![kid(0)], Vec::new()), Reply::Done);
+    assert_eq!(
+        group.start_rekey_for(1..=4, vec![kid(0)], Vec::new()),
+        Reply::Done
+    );
     assert_eq!(group.propose(&Command::AbortEpoch { attempt: 1 }), Reply::Done);
     group.propose(&request(erasure_id(1), kid(1), 1, false));
-    assert_eq!(group.begin(vec![kid(0), kid(1)], Vec::new()), Reply::Done);
+    assert_eq!(group.start_rekey(vec![kid(0), kid(1)], Vec::new()), Reply::Done);
     group.switch();
     attest_all_but(&mut group, 1..=4, 4);
     assert_eq!(group.missing(erasure_id(1)), [NodeId(4)]);
@@ -86,11 +92,11 @@ fn the_root_of_an_attempt_that_was_given_up_counts_until_its_node_speaks() {
 }
 
 #[test]
-fn a_node_that_holds_none_for_good_blocks_nothing_and_is_given_none() {
+fn retired_holder_blocks_nothing_and_is_granted_no_root() {
     let mut group = Group::with_subjects(2);
     group.grant_all();
     group.propose(&request(erasure_id(0), kid(0), 1, false));
-    assert_eq!(group.begin(vec![kid(0)], Vec::new()), Reply::Done);
+    assert_eq!(group.start_rekey(vec![kid(0)], Vec::new()), Reply::Done);
     group.switch();
     attest_all_but(&mut group, 1..=3, 3);
     assert_eq!(group.missing(erasure_id(0)), [NodeId(3)]);
@@ -103,7 +109,7 @@ fn a_node_that_holds_none_for_good_blocks_nothing_and_is_given_none() {
 
     let refused = Reply::Rejected(Rejection::NoSuchNode);
     assert_eq!(group.grant(3), refused);
-    assert_eq!(group.begin(Vec::new(), Vec::new()), refused);
+    assert_eq!(group.start_rekey(Vec::new(), Vec::new()), refused);
     assert_eq!(
         group.attest(3, 1),
         Reply::Done,
@@ -111,21 +117,24 @@ fn a_node_that_holds_none_for_good_blocks_nothing_and_is_given_none() {
     );
     assert_eq!(group.propose(&Command::RemoveNode(NodeId(3))), Reply::Done);
     group.propose(&request(erasure_id(1), kid(1), 1, false));
-    assert_eq!(group.begin_for(1..=2, vec![kid(1)], Vec::new()), Reply::Done);
+    assert_eq!(
+        group.start_rekey_for(1..=2, vec![kid(1)], Vec::new()),
+        Reply::Done
+    );
     group.switch();
     attest_all_but(&mut group, 1..=2, 0);
     assert!(
         is_destroyed(&group, 1),
         "a gracefully removed node must not block destruction"
     );
-    let said = events(&group).into_iter();
-    let retired = said
+    let leaves = events(&group).into_iter();
+    let retired = leaves
         .filter(|event| event.contains(r#""node":3,"#) && event.contains(r#""t":"eunoe/holder-retired@v1""#));
     assert_eq!(retired.count(), 1, "the transparency log records it once");
 }
 
 #[test]
-fn a_node_that_was_removed_without_its_word_is_named_until_evidence_speaks_for_it() {
+fn node_removed_without_attesting_is_missing_until_decommissioned() {
     let mut group = Group::with_subjects(1);
     group.grant_all();
     assert_eq!(
@@ -136,7 +145,10 @@ fn a_node_that_was_removed_without_its_word_is_named_until_evidence_speaks_for_i
     assert_eq!(group.decommission(9), Reply::Rejected(Rejection::NoSuchNode));
     assert_eq!(group.propose(&Command::RemoveNode(NodeId(3))), Reply::Done);
     group.propose(&request(erasure_id(0), kid(0), 1, false));
-    assert_eq!(group.begin_for(1..=2, vec![kid(0)], Vec::new()), Reply::Done);
+    assert_eq!(
+        group.start_rekey_for(1..=2, vec![kid(0)], Vec::new()),
+        Reply::Done
+    );
     group.switch();
     attest_all_but(&mut group, 1..=2, 0);
     assert_eq!(
@@ -145,7 +157,7 @@ fn a_node_that_was_removed_without_its_word_is_named_until_evidence_speaks_for_i
         "node 3 has the root in memory"
     );
     assert!(!is_destroyed(&group, 0));
-    assert_eq!(group.lease_over(3), Reply::Done);
+    assert_eq!(group.expire_lease(3), Reply::Done);
     assert!(is_destroyed(&group, 0) && !is_full(&group, 0));
     assert_eq!(
         group.missing(erasure_id(0)),
@@ -161,9 +173,10 @@ fn a_node_that_was_removed_without_its_word_is_named_until_evidence_speaks_for_i
         Some(Grade::Full),
         "evidence is not the node's own attestation"
     );
-    let said = events(&group).into_iter();
+    let leaves = events(&group).into_iter();
     assert_eq!(
-        said.filter(|event| event.contains("eunoe/decommissioned@v1"))
+        leaves
+            .filter(|event| event.contains("eunoe/decommissioned@v1"))
             .count(),
         1,
         "the transparency log records it once"
@@ -173,18 +186,24 @@ fn a_node_that_was_removed_without_its_word_is_named_until_evidence_speaks_for_i
 /// The prefix-closed rule: replaced holders of an older root can still reconstruct that root, which can also
 /// unwrap the key.
 #[test]
-fn e29_holders_that_went_silent_and_were_replaced_keep_it_rekeyed_until_they_attest_or_are_decommissioned() {
-    for by_word in [true, false] {
+fn e29_replaced_holders_block_until_they_attest_or_are_decommissioned() {
+    for by_attestation in [true, false] {
         let mut group = Group::with_subjects(1);
         for node in 4..=5 {
             group.admit(node);
         }
         // The first root is shared among nodes 1, 2 and 3. Nodes 2 and 3 become unresponsive and are
         // replaced.
-        assert_eq!(group.begin_for([1, 4, 5], Vec::new(), Vec::new()), Reply::Done);
+        assert_eq!(
+            group.start_rekey_for([1, 4, 5], Vec::new(), Vec::new()),
+            Reply::Done
+        );
         group.switch();
         group.propose(&request(erasure_id(0), kid(0), 1, false));
-        assert_eq!(group.begin_for([1, 4, 5], vec![kid(0)], Vec::new()), Reply::Done);
+        assert_eq!(
+            group.start_rekey_for([1, 4, 5], vec![kid(0)], Vec::new()),
+            Reply::Done
+        );
         group.switch();
         // All holders of the last root that could unwrap the key attest, and no node has an old root in
         // memory.
@@ -197,7 +216,7 @@ fn e29_holders_that_went_silent_and_were_replaced_keep_it_rekeyed_until_they_att
             assert_eq!(group.propose(&Command::RemoveNode(NodeId(node))), Reply::Done);
         }
         assert!(!is_destroyed(&group, 0), "removal is not an attestation");
-        let answer = if by_word {
+        let answer = if by_attestation {
             group.attest(2, 2)
         } else {
             group.decommission(2)
@@ -215,45 +234,55 @@ fn e29_holders_that_went_silent_and_were_replaced_keep_it_rekeyed_until_they_att
 
 /// The key dates from a root of which a node held a share, and is erased long after that node was lost.
 #[test]
-fn the_log_tells_for_which_keys_evidence_stands_in_for_a_node() {
-    for (gone, had_root, evidence) in [(&[3][..], false, 0), (&[3], true, 1), (&[2, 3], false, 1)] {
+fn log_records_for_which_keys_evidence_replaces_an_attestation() {
+    for (lost, had_root, evidence) in [(&[3][..], false, 0), (&[3], true, 1), (&[2, 3], false, 1)] {
         let mut group = Group::with_subjects(1);
         (4..=5).for_each(|node| group.admit(node));
         if had_root {
             assert_eq!(group.grant(3), Reply::Done);
         }
-        assert_eq!(group.begin_for([1, 4, 5], Vec::new(), Vec::new()), Reply::Done);
+        assert_eq!(
+            group.start_rekey_for([1, 4, 5], Vec::new(), Vec::new()),
+            Reply::Done
+        );
         group.switch();
-        for node in gone {
+        for node in lost {
             assert_eq!(group.propose(&Command::RemoveNode(NodeId(*node))), Reply::Done);
             assert_eq!(group.decommission(*node), Reply::Done);
         }
         group.propose(&request(erasure_id(0), kid(0), 1, false));
-        assert_eq!(group.begin_for([1, 4, 5], vec![kid(0)], Vec::new()), Reply::Done);
+        assert_eq!(
+            group.start_rekey_for([1, 4, 5], vec![kid(0)], Vec::new()),
+            Reply::Done
+        );
         group.switch();
-        for node in (1..=5).filter(|node| !gone.contains(node)) {
+        for node in (1..=5).filter(|node| !lost.contains(node)) {
             assert_eq!(group.attest(node, 2), Reply::Done);
         }
-        let said = format!(r#""full_before":2,"on_evidence_before":{evidence},"silent_before":1,"#);
+        let expected_fields =
+            format!(r#""full_before":2,"on_evidence_before":{evidence},"silent_before":1,"#);
         let last = events(&group).pop().expect("the log has a leaf");
-        assert!(last.contains(&said), "{last}");
+        assert!(last.contains(&expected_fields), "{last}");
         // The key is from epoch 0. Receipts derive the same grade from the same entry.
-        let wanted = match evidence {
+        let expected = match evidence {
             0 => Grade::Threshold,
             _ => Grade::Evidence,
         };
-        assert_eq!(grade(&group, 0), Some(wanted));
+        assert_eq!(grade(&group, 0), Some(expected));
     }
 }
 
 /// Page keys persist across epochs, so older roots can also unwrap a key that is stored on the page later.
 #[test]
-fn keys_hang_on_what_a_lost_node_never_spoke_of_until_every_page_has_a_new_one() {
-    const LEFT: [u64; 4] = [1, 2, 4, 5];
+fn lost_node_lowers_the_grade_of_new_keys_until_a_full_rekey() {
+    const REMAINING: [u64; 4] = [1, 2, 4, 5];
     let mut group = Group::with_subjects(0);
     group.propose(&Command::RaiseVersion(VERSION_2));
     (4..=5).for_each(|node| group.admit(node));
-    assert_eq!(group.begin_for([1, 4, 5], Vec::new(), Vec::new()), Reply::Done);
+    assert_eq!(
+        group.start_rekey_for([1, 4, 5], Vec::new(), Vec::new()),
+        Reply::Done
+    );
     group.switch();
     assert_eq!(group.propose(&Command::RemoveNode(NodeId(3))), Reply::Done);
     assert_eq!(group.decommission(3), Reply::Done);
@@ -261,10 +290,13 @@ fn keys_hang_on_what_a_lost_node_never_spoke_of_until_every_page_has_a_new_one()
         let key = kid(number);
         assert_eq!(group.create(key, Some(TENANT), Vec::new()), KeyOutcome::Created);
         group.propose(&request(erasure_id(number), key, 1, false));
-        assert_eq!(group.begin_for([1, 4, 5], vec![key], Vec::new()), Reply::Done);
+        assert_eq!(
+            group.start_rekey_for([1, 4, 5], vec![key], Vec::new()),
+            Reply::Done
+        );
         group.switch();
         let now = group.epoch().epoch;
-        for node in LEFT {
+        for node in REMAINING {
             assert_eq!(group.attest(node, now), Reply::Done);
         }
         grade(group, number)
@@ -274,39 +306,39 @@ fn keys_hang_on_what_a_lost_node_never_spoke_of_until_every_page_has_a_new_one()
     let now = group.epoch().epoch;
     assert_eq!(group.propose(&Command::RotateRoot(now)), Reply::Done);
     // Two trees of two levels.
-    let left = |group: &Group| control::pages_to_replace(&group.rows).expect("decodes");
-    assert_eq!(left(&group), 2 * 32 * 32);
-    while left(&group) > 0 {
+    let pages_left = |group: &Group| control::pages_to_replace(&group.rows).expect("decodes");
+    assert_eq!(pages_left(&group), 2 * 32 * 32);
+    while pages_left(&group) > 0 {
         let pages = control::next_to_replace(&group.rows).expect("decodes");
-        let before = left(&group);
-        assert_eq!(group.begin_for([1, 4, 5], Vec::new(), pages), Reply::Done);
+        let before = pages_left(&group);
+        assert_eq!(group.start_rekey_for([1, 4, 5], Vec::new(), pages), Reply::Done);
         group.switch();
-        assert!(left(&group) < before);
+        assert!(pages_left(&group) < before);
     }
     let last = events(&group).pop().expect("the log has a leaf");
     let epoch = group.epoch().epoch;
-    let wanted = format!(r#"{{"epoch":{epoch},"since":{now},"t":"eunoe/pages-replaced@v1"}}"#);
-    assert_eq!(last, wanted);
+    let expected = format!(r#"{{"epoch":{epoch},"since":{now},"t":"eunoe/pages-replaced@v1"}}"#);
+    assert_eq!(last, expected);
     assert!(!control::rotation_is_due(&group.rows).expect("decodes"));
     assert_eq!(erase_new(&mut group, 2), Some(Grade::Full));
 }
 
 #[test]
-fn e29_holders_of_an_attempt_that_came_to_nothing_keep_it_rekeyed_too() {
+fn e29_holders_of_an_aborted_attempt_also_block_destruction() {
     let mut group = Group::with_subjects(1);
     for node in 4..=6 {
         group.admit(node);
     }
     // Three vaults store shares of a root that never became current, and then become unreachable.
-    assert_eq!(group.begin_for(4..=6, Vec::new(), Vec::new()), Reply::Done);
+    assert_eq!(group.start_rekey_for(4..=6, Vec::new(), Vec::new()), Reply::Done);
     assert_eq!(group.share(&[4, 5, 6]), Reply::Done);
     assert_eq!(group.propose(&Command::AbortEpoch { attempt: 1 }), Reply::Done);
     group.propose(&request(erasure_id(0), kid(0), 1, false));
-    assert_eq!(group.begin(vec![kid(0)], Vec::new()), Reply::Done);
+    assert_eq!(group.start_rekey(vec![kid(0)], Vec::new()), Reply::Done);
     group.switch();
     attest_all_but(&mut group, 1..=3, 0);
     for node in 4..=6 {
-        assert_eq!(group.lease_over(node), Reply::Done);
+        assert_eq!(group.expire_lease(node), Reply::Done);
     }
     assert_eq!(group.missing(erasure_id(0)), [4, 5, 6].map(NodeId));
     assert_eq!(group.attest(5, 1), Reply::Done);
@@ -321,7 +353,7 @@ fn e29_holders_of_an_attempt_that_came_to_nothing_keep_it_rekeyed_too() {
 }
 
 #[test]
-fn under_the_seal_nobody_is_given_the_root() {
+fn no_node_is_granted_the_root_while_sealed() {
     let mut group = Group::with_subjects(0);
     for _ in 0..2 {
         assert_eq!(group.propose(&Command::Seal(true)), Reply::Done);
@@ -332,25 +364,25 @@ fn under_the_seal_nobody_is_given_the_root() {
     assert_eq!(control::holders(&group.rows).expect("reads"), before);
     assert_eq!(group.propose(&Command::Seal(false)), Reply::Done);
     assert_eq!(group.grant(2), Reply::Done);
-    let said: Vec<String> = events(&group);
-    let seals = said
+    let leaves: Vec<String> = events(&group);
+    let seals = leaves
         .iter()
         .filter(|event| event.contains("eunoe/sealed@v1") || event.contains("eunoe/unsealed@v1"));
     assert_eq!(seals.count(), 2, "each change is logged once");
 }
 
 #[test]
-fn a_share_that_came_back_is_told_of_known_holders_only() {
+fn vault_rollback_is_logged_only_for_known_holders() {
     let mut group = Group::with_subjects(0);
     let report = |node| {
-        let said = VaultRolledBack {
+        let attestation = VaultRolledBack {
             node: NodeId(node),
             boot: BOOT,
             epoch: 0,
             attempt: 1,
             signature: UNSIGNED,
         };
-        Command::VaultRolledBack(signed(REALM, said))
+        Command::VaultRolledBack(signed(REALM, attestation))
     };
     let before = group.rows.clone();
     assert_eq!(group.propose(&report(9)), Reply::Rejected(Rejection::NoSuchNode));
@@ -363,7 +395,7 @@ fn a_share_that_came_back_is_told_of_known_holders_only() {
 }
 
 #[test]
-fn what_one_attestation_leaves_is_due_until_a_repetition_took_it() {
+fn erasures_over_the_batch_limit_are_due_until_an_attestation_repeats() {
     let count = limits::EPOCH_ERASURES_MAX as u32 + 100;
     let mut group = Group::with_subjects(count);
     let is_due = |group: &Group| control::destruction_is_due(&group.rows).expect("reads");
@@ -372,8 +404,8 @@ fn what_one_attestation_leaves_is_due_until_a_repetition_took_it() {
         group.propose(&request(erasure_id(subject), kid(subject), 1, false));
     }
     let keys: Vec<Kid> = (0..count).map(kid).collect();
-    for some in keys.chunks(limits::EPOCH_ERASURES_MAX) {
-        assert_eq!(group.begin(some.to_vec(), Vec::new()), Reply::Done);
+    for batch in keys.chunks(limits::EPOCH_ERASURES_MAX) {
+        assert_eq!(group.start_rekey(batch.to_vec(), Vec::new()), Reply::Done);
         group.switch();
     }
     attest_all_but(&mut group, 1..=3, 3);
@@ -390,16 +422,16 @@ fn what_one_attestation_leaves_is_due_until_a_repetition_took_it() {
 }
 
 #[test]
-fn a_node_that_is_leaving_has_the_root_and_gets_no_share_of_a_new_one_unless_it_stays() {
+fn leaving_node_gets_the_root_but_no_new_share_unless_readmitted() {
     let mut group = Group::with_subjects(1);
     group.grant_all();
     // Node 3 has a share of the pending attempt's root. Once the node is leaving, that share does not count.
-    assert_eq!(group.begin(Vec::new(), Vec::new()), Reply::Done);
+    assert_eq!(group.start_rekey(Vec::new(), Vec::new()), Reply::Done);
     assert_eq!(group.share(&[2, 3]), Reply::Done);
     for node in [2, 3] {
         assert_eq!(group.verify(node), Reply::Done);
     }
-    let leave = Command::LetLeave(NodeId(3));
+    let leave = Command::MarkLeaving(NodeId(3));
     for _ in 0..2 {
         assert_eq!(group.propose(&leave), Reply::Done);
     }
@@ -407,15 +439,15 @@ fn a_node_that_is_leaving_has_the_root_and_gets_no_share_of_a_new_one_unless_it_
     assert_eq!(group.switch_to(digest), Reply::Rejected(Rejection::TooFewHolders));
 
     let refused = Reply::Rejected(Rejection::NoSuchNode);
-    assert_eq!(group.begin_for(1..=3, Vec::new(), Vec::new()), refused);
-    assert_eq!(group.begin_for(1..=2, Vec::new(), Vec::new()), Reply::Done);
+    assert_eq!(group.start_rekey_for(1..=3, Vec::new(), Vec::new()), refused);
+    assert_eq!(group.start_rekey_for(1..=2, Vec::new(), Vec::new()), Reply::Done);
     assert_eq!(
         group.grant(3),
         Reply::Done,
         "a leaving node serves until it is removed"
     );
     group.admit(3);
-    assert_eq!(group.begin_for(1..=3, Vec::new(), Vec::new()), Reply::Done);
+    assert_eq!(group.start_rekey_for(1..=3, Vec::new(), Vec::new()), Reply::Done);
 
     assert_eq!(group.propose(&leave), Reply::Done);
     assert_eq!(group.propose(&Command::RemoveNode(NodeId(3))), Reply::Done);
@@ -426,17 +458,17 @@ fn a_node_that_is_leaving_has_the_root_and_gets_no_share_of_a_new_one_unless_it_
         group.propose(&Command::AdmitNode { time, node }),
         Reply::Rejected(Rejection::NodeIdUsed)
     );
-    let said = events(&group).into_iter();
-    let leaving = said.filter(|event| event.contains("node-leaving")).count();
+    let leaves = events(&group).into_iter();
+    let leaving = leaves.filter(|event| event.contains("node-leaving")).count();
     assert_eq!(leaving, 2, "the transparency log records it each time");
     assert_eq!(
-        group.propose(&Command::LetLeave(NodeId(9))),
+        group.propose(&Command::MarkLeaving(NodeId(9))),
         Reply::Rejected(Rejection::NoSuchNode)
     );
 }
 
 #[test]
-fn a_root_is_replaced_once_for_those_who_want_it_replaced() {
+fn repeated_rotation_requests_rotate_the_root_once() {
     let mut group = Group::with_subjects(0);
     let is_due = |group: &Group| control::rotation_is_due(&group.rows).expect("reads");
     let now = group.epoch().epoch;
@@ -449,7 +481,7 @@ fn a_root_is_replaced_once_for_those_who_want_it_replaced() {
         assert_eq!(group.propose(&Command::RotateRoot(now)), Reply::Done);
     }
     assert!(is_due(&group));
-    assert_eq!(group.begin(Vec::new(), Vec::new()), Reply::Done);
+    assert_eq!(group.start_rekey(Vec::new(), Vec::new()), Reply::Done);
     group.switch();
     assert!(!is_due(&group), "the new root satisfies the rotation request");
     // A retry after a lost reply does not request another rotation.
@@ -458,21 +490,21 @@ fn a_root_is_replaced_once_for_those_who_want_it_replaced() {
     assert_eq!(group.propose(&Command::Seal(true)), Reply::Done);
     let sealed = group.propose(&Command::RotateRoot(now + 1));
     assert_eq!(sealed, Reply::Rejected(Rejection::Sealed));
-    let said = events(&group);
-    let said = said
+    let leaves = events(&group);
+    let leaves = leaves
         .iter()
         .filter(|event| event.contains("eunoe/root-rotation-requested@v1"));
-    assert_eq!(said.count(), 1);
+    assert_eq!(leaves.count(), 1);
 }
 
 #[test]
-fn nodes_leave_one_after_the_other_and_one_that_was_to_leave_may_stay() {
+fn only_one_node_can_be_leaving_at_a_time() {
     let mut group = Group::with_subjects(0);
     for _ in 0..2 {
-        assert_eq!(group.propose(&Command::LetLeave(NodeId(1))), Reply::Done);
+        assert_eq!(group.propose(&Command::MarkLeaving(NodeId(1))), Reply::Done);
     }
-    let second = Command::LetLeave(NodeId(2));
-    assert_eq!(group.propose(&second), Reply::Rejected(Rejection::AnotherLeaves));
+    let second = Command::MarkLeaving(NodeId(2));
+    assert_eq!(group.propose(&second), Reply::Rejected(Rejection::AnotherLeaving));
     // A lost node is removed without being marked as leaving.
     assert_eq!(group.propose(&Command::RemoveNode(NodeId(3))), Reply::Done);
     assert_eq!(group.propose(&Command::RemoveNode(NodeId(1))), Reply::Done);

@@ -6,7 +6,9 @@ use eunoe_core::control::{
 use eunoe_core::{VERSION_2, VERSION_5};
 use eunoe_types::{ErasureId, KeyKind, Kid, TimeMs, limits};
 
-use crate::control::group::{CANCELLED, Group, TENANT, begun, erasure_id, kid, known, request, row};
+use crate::control::group::{
+    CANCELLED, Group, TENANT, erasure_created, erasure_exists, erasure_id, kid, request, row,
+};
 
 const TOO_LATE: Reply = Reply::Rejected(Rejection::TooLate);
 
@@ -31,7 +33,7 @@ fn finish(group: &mut Group) {
 }
 
 #[test]
-fn an_erasure_that_is_taken_back_leaves_its_keys_in_use_and_a_leaf() {
+fn cancellation_reinstates_keys_and_logs_a_leaf() {
     let mut group = Group::with_subjects(2);
     assert_eq!(
         group.create(kid(7), Some(kid(0)), Vec::new()),
@@ -69,10 +71,13 @@ fn an_erasure_that_is_taken_back_leaves_its_keys_in_use_and_a_leaf() {
     // Cancellation is idempotent and permanent: the id still refers to the cancelled erasure.
     assert_eq!(group.cancel(id), Reply::Done);
     assert_eq!(control::event_count(&group.rows).expect("decodes"), leaves);
-    assert_eq!(group.propose(&request(id, kid(0), 1, false)), known(id));
+    assert_eq!(group.propose(&request(id, kid(0), 1, false)), erasure_exists(id));
     assert_eq!(group.state(kid(0)), KeyState::Active);
     let second = erasure_id(1);
-    assert_eq!(group.propose(&request(second, kid(0), 1, false)), begun(second));
+    assert_eq!(
+        group.propose(&request(second, kid(0), 1, false)),
+        erasure_created(second)
+    );
     assert_eq!(fenced(&group).len(), 3);
     assert_eq!(
         group.cancel(erasure_id(9)),
@@ -81,19 +86,19 @@ fn an_erasure_that_is_taken_back_leaves_its_keys_in_use_and_a_leaf() {
 }
 
 #[test]
-fn a_request_that_waits_for_a_second_person_is_taken_back_for_good() {
+fn request_awaiting_second_approval_is_cancelled_permanently() {
     let mut group = Group::with_subjects(1);
     let id = erasure_id(0);
     group.propose(&request(id, TENANT, 1, true));
     assert_eq!(group.cancel(id), Reply::Done);
     assert_eq!(group.erasure(id).state, cancelled());
-    assert_eq!(group.propose(&request(id, TENANT, 2, true)), known(id));
+    assert_eq!(group.propose(&request(id, TENANT, 2, true)), erasure_exists(id));
     assert_eq!(group.state(TENANT), KeyState::Active);
     assert!(fenced(&group).is_empty());
 }
 
 #[test]
-fn a_tenant_is_taken_back_by_whoever_knows_the_newest_one() {
+fn cancelling_a_tenant_erasure_requires_the_newest_tenant() {
     let mut group = Group::with_subjects(1);
     let newest = |group: &Group| control::newest_tenant(&group.rows).expect("decodes");
     let id = erasure_id(0);
@@ -103,23 +108,23 @@ fn a_tenant_is_taken_back_by_whoever_knows_the_newest_one() {
     // The state machine cannot determine whether the new tenant has the same name.
     assert_eq!(group.create(kid(8), None, Vec::new()), KeyOutcome::Created);
     assert!(newest(&group) > seen);
-    let refused = Reply::Rejected(Rejection::TenantMade);
-    assert_eq!(group.cancel_knowing(id, seen), refused);
+    let refused = Reply::Rejected(Rejection::TenantCreated);
+    assert_eq!(group.cancel_with_newest_tenant(id, seen), refused);
     assert_eq!(group.state(TENANT), group.state(kid(0)), "both are fenced");
     assert_eq!(group.cancel(id), Reply::Done);
     assert_eq!(group.erasure(id).state, cancelled());
 
-    let of_a_person = erasure_id(1);
-    group.propose(&request(of_a_person, kid(0), 1, false));
+    let subject_erasure = erasure_id(1);
+    group.propose(&request(subject_erasure, kid(0), 1, false));
     assert_eq!(
-        group.cancel_knowing(of_a_person, seen),
+        group.cancel_with_newest_tenant(subject_erasure, seen),
         Reply::Done,
         "a newer tenant does not affect a subject's erasure"
     );
 }
 
 #[test]
-fn the_keys_of_a_tenant_come_back_some_at_a_time() {
+fn tenant_keys_are_reinstated_in_batches() {
     let children = 2 * limits::EXPAND_KEYS_MAX as u32 + 100;
     let mut group = Group::with_subjects(children);
     let id = erasure_id(0);
@@ -133,17 +138,20 @@ fn the_keys_of_a_tenant_come_back_some_at_a_time() {
         KeyState::Active,
         "the target is reinstated first"
     );
-    let back = control::returned(&group.rows).expect("decodes");
-    assert_eq!((back.number, back.kids.len()), (1, all - fenced(&group).len()));
-    assert!(back.kids.len() <= limits::EXPAND_KEYS_MAX + 1);
+    let reinstated = control::reinstated(&group.rows).expect("decodes");
+    assert_eq!(
+        (reinstated.number, reinstated.kids.len()),
+        (1, all - fenced(&group).len())
+    );
+    assert!(reinstated.kids.len() <= limits::EXPAND_KEYS_MAX + 1);
     let left = fenced(&group);
     assert_eq!(
-        group.begin(left[..1].to_vec(), Vec::new()),
+        group.start_rekey(left[..1].to_vec(), Vec::new()),
         Reply::Rejected(Rejection::KeyNotFenced),
         "no key of a cancelled erasure can be erased"
     );
     assert_eq!(
-        control::under_way(&group.rows, Stage::Returning, None, 9).expect("reads"),
+        control::erasures_in_progress(&group.rows, Stage::Reinstating, None, 9).expect("reads"),
         [(group.erasure(id).fenced.1, id)]
     );
     assert_eq!(control::expanding(&group.rows).expect("reads"), Some(id));
@@ -157,7 +165,7 @@ fn the_keys_of_a_tenant_come_back_some_at_a_time() {
 }
 
 #[test]
-fn what_is_taken_back_while_it_is_being_fenced_comes_back_whole() {
+fn cancellation_during_fencing_reinstates_all_keys() {
     let mut group = Group::with_subjects(2 * limits::EXPAND_KEYS_MAX as u32);
     let id = erasure_id(0);
     group.propose(&request(id, TENANT, 1, false));
@@ -172,7 +180,7 @@ fn what_is_taken_back_while_it_is_being_fenced_comes_back_whole() {
 }
 
 #[test]
-fn a_later_erasure_takes_all_that_is_on_its_way_back() {
+fn later_erasure_takes_over_keys_that_are_being_reinstated() {
     let children = 2 * limits::EXPAND_KEYS_MAX as u32;
     let mut group = Group::with_subjects(children);
     let (first, second) = (erasure_id(0), erasure_id(1));
@@ -182,7 +190,7 @@ fn a_later_erasure_takes_all_that_is_on_its_way_back() {
     let one = fenced(&group)[0];
     assert_eq!(
         group.propose(&request(second, one, 1, false)),
-        begun(second),
+        erasure_created(second),
         "a key that is being reinstated can be the target of a new erasure"
     );
     let third = erasure_id(2);
@@ -206,12 +214,12 @@ fn a_later_erasure_takes_all_that_is_on_its_way_back() {
 }
 
 #[test]
-fn taking_back_wins_over_an_attempt_and_loses_to_a_switch() {
+fn cancellation_aborts_an_attempt_but_fails_after_the_switch() {
     let mut group = Group::with_subjects(3);
     let (one, other) = (erasure_id(0), erasure_id(1));
     group.propose(&request(one, kid(0), 1, false));
     group.propose(&request(other, kid(1), 1, false));
-    group.begin(vec![kid(0), kid(1)], vec![(2, 5)]);
+    group.start_rekey(vec![kid(0), kid(1)], vec![(2, 5)]);
     let digest = group.epoch().pending.expect("a re-key is in progress").digest;
     assert_eq!(
         group.create(kid(7), None, vec![row(2, 5, 0, b"row")]),
@@ -228,7 +236,7 @@ fn taking_back_wins_over_an_attempt_and_loses_to_a_switch() {
     // An attempt that includes no key of the cancelled erasure continues.
     let third = erasure_id(2);
     group.propose(&request(third, kid(2), 1, false));
-    group.begin(vec![kid(1)], Vec::new());
+    group.start_rekey(vec![kid(1)], Vec::new());
     assert_eq!(group.cancel(third), Reply::Done);
     group.switch();
     assert_eq!(group.cancel(other), TOO_LATE);
@@ -237,14 +245,14 @@ fn taking_back_wins_over_an_attempt_and_loses_to_a_switch() {
 }
 
 #[test]
-fn an_erasure_of_which_a_key_is_erased_is_not_taken_back() {
+fn erasure_cannot_be_cancelled_once_a_key_is_erased() {
     let mut group = Group::with_subjects(1);
     for child in 7..9 {
         group.create(kid(child), Some(kid(0)), Vec::new());
     }
     let id = erasure_id(0);
     group.propose(&request(id, kid(0), 1, false));
-    group.begin(vec![kid(7)], Vec::new());
+    group.start_rekey(vec![kid(7)], Vec::new());
     group.switch();
     assert_eq!(group.erasure(id).state, ErasureState::Fenced);
     assert_eq!(group.cancel(id), TOO_LATE);
@@ -252,7 +260,7 @@ fn an_erasure_of_which_a_key_is_erased_is_not_taken_back() {
 }
 
 #[test]
-fn what_has_an_erasure_of_its_own_stays_fenced_when_another_is_taken_back() {
+fn key_with_its_own_erasure_stays_fenced_when_another_is_cancelled() {
     let mut group = Group::with_subjects(1);
     group.create(kid(7), Some(kid(0)), Vec::new());
     let (own, person) = (erasure_id(0), erasure_id(1));
@@ -266,7 +274,7 @@ fn what_has_an_erasure_of_its_own_stays_fenced_when_another_is_taken_back() {
 }
 
 #[test]
-fn a_key_that_was_prepared_before_keys_came_back_is_refused() {
+fn key_prepared_before_a_reinstatement_is_rejected() {
     let mut group = Group::with_subjects(1);
     group.propose(&request(erasure_id(0), kid(0), 1, false));
     let late = group.new_key(kid(7), Some(TENANT));
@@ -279,7 +287,7 @@ fn a_key_that_was_prepared_before_keys_came_back_is_refused() {
 }
 
 #[test]
-fn an_erasure_takes_the_other_keys_of_its_name_along() {
+fn erasure_includes_other_keys_of_the_same_name() {
     let mut group = Group::with_subjects(3);
     group.create(kid(7), Some(kid(0)), Vec::new());
     group.create(kid(8), Some(kid(1)), Vec::new());
@@ -288,14 +296,14 @@ fn an_erasure_takes_the_other_keys_of_its_name_along() {
         panic!("expected a request")
     };
     // A key with a different parent and a key that does not exist do not count as keys of the same name.
-    let namesakes = vec![kid(1), kid(7), kid(99)];
+    let same_name_keys = vec![kid(1), kid(7), kid(99)];
     let command = Command::RequestErasure(RequestErasure {
-        namesakes,
+        same_name_keys,
         hold_s: 60,
         ..one
     });
-    assert_eq!(group.propose(&command), begun(id));
-    let held = control::under_way(&group.rows, Stage::Held, None, 9).expect("reads");
+    assert_eq!(group.propose(&command), erasure_created(id));
+    let held = control::erasures_in_progress(&group.rows, Stage::Held, None, 9).expect("reads");
     assert_eq!(held, [(group.erasure(id).fenced.1, id)]);
     let mut keys = control::keys_of_erasure(&group.rows, &id, 9).expect("reads");
     keys.sort_unstable();
@@ -309,31 +317,34 @@ fn an_erasure_takes_the_other_keys_of_its_name_along() {
 }
 
 /// Builds an erasure request for `target`, whose name also has the earlier keys `same_name_keys`.
-fn request_again(id: ErasureId, target: Kid, namesakes: Vec<Kid>) -> Command<'static> {
+fn request_again(id: ErasureId, target: Kid, same_name_keys: Vec<Kid>) -> Command<'static> {
     let Command::RequestErasure(one) = request(id, target, 1, false) else {
         panic!("expected a request")
     };
-    Command::RequestErasure(RequestErasure { namesakes, ..one })
+    Command::RequestErasure(RequestErasure {
+        same_name_keys,
+        ..one
+    })
 }
 
 #[test]
-fn an_erasure_is_not_taken_back_while_a_later_one_of_its_name_stands() {
-    let asked_again = Reply::Rejected(Rejection::AskedAgain);
+fn superseded_erasure_cannot_be_cancelled() {
+    let superseded = Reply::Rejected(Rejection::Superseded);
     let mut group = Group::with_subjects(3);
     assert_eq!(group.propose(&Command::RaiseVersion(VERSION_5)), Reply::Done);
     let [first, second, third] = [0, 1, 2].map(erasure_id);
     group.propose(&request(first, kid(0), 1, false));
     group.propose(&request_again(second, kid(1), vec![kid(0)]));
-    assert_eq!(group.cancel(first), asked_again);
+    assert_eq!(group.cancel(first), superseded);
     group.propose(&request_again(third, kid(2), vec![kid(0), kid(1)]));
     assert_eq!(
         [first, second].map(|id| group.cancel(id)),
-        [asked_again.clone(), asked_again.clone()]
+        [superseded.clone(), superseded.clone()]
     );
     assert_eq!(group.cancel(third), Reply::Done);
     assert_eq!(
         group.cancel(first),
-        asked_again,
+        superseded,
         "the second erasure is still in effect"
     );
     assert_eq!(
@@ -345,27 +356,27 @@ fn an_erasure_is_not_taken_back_while_a_later_one_of_its_name_stands() {
     // A cancelled later erasure does not prevent cancellation, but a completed one does.
     group.propose(&request(erasure_id(3), kid(0), 1, false));
     group.propose(&request_again(erasure_id(4), kid(1), vec![kid(0)]));
-    assert_eq!(group.begin(vec![kid(1)], Vec::new()), Reply::Done);
+    assert_eq!(group.start_rekey(vec![kid(1)], Vec::new()), Reply::Done);
     group.switch();
-    assert_eq!(group.cancel(erasure_id(3)), asked_again);
-    assert_eq!(group.begin(vec![kid(0)], Vec::new()), Reply::Done);
+    assert_eq!(group.cancel(erasure_id(3)), superseded);
+    assert_eq!(group.start_rekey(vec![kid(0)], Vec::new()), Reply::Done);
     group.switch();
     assert_eq!(group.cancel(erasure_id(3)), TOO_LATE);
 }
 
 #[test]
-fn one_erasure_of_two_keys_of_a_name_stays_while_a_later_one_does() {
+fn superseded_erasure_of_two_same_name_keys_cannot_be_cancelled() {
     let mut group = Group::with_subjects(3);
     assert_eq!(group.propose(&Command::RaiseVersion(VERSION_5)), Reply::Done);
     let (first, second) = (erasure_id(0), erasure_id(1));
     group.propose(&request_again(first, kid(0), vec![kid(1)]));
     // Listing a key twice has no further effect.
-    let namesakes = vec![kid(0), kid(1), kid(0)];
+    let same_name_keys = vec![kid(0), kid(1), kid(0)];
     assert_eq!(
-        group.propose(&request_again(second, kid(2), namesakes)),
-        begun(second)
+        group.propose(&request_again(second, kid(2), same_name_keys)),
+        erasure_created(second)
     );
-    assert_eq!(group.cancel(first), Reply::Rejected(Rejection::AskedAgain));
+    assert_eq!(group.cancel(first), Reply::Rejected(Rejection::Superseded));
     assert_eq!(
         [second, first].map(|id| group.cancel(id)),
         [Reply::Done, Reply::Done]
@@ -374,9 +385,9 @@ fn one_erasure_of_two_keys_of_a_name_stays_while_a_later_one_does() {
 }
 
 #[test]
-fn a_tenants_erasure_is_taken_back_whoever_of_it_was_to_be_erased_later() {
+fn tenant_erasure_can_be_cancelled_despite_a_later_subject_erasure() {
     let children = 2 * limits::EXPAND_KEYS_MAX as u32;
-    let mut group = Group::begun();
+    let mut group = Group::bootstrapped();
     assert_eq!(group.propose(&Command::RaiseVersion(VERSION_5)), Reply::Done);
     let key = NewKey {
         kind: KeyKind::Tenant.tag(),
@@ -388,7 +399,7 @@ fn a_tenants_erasure_is_taken_back_whoever_of_it_was_to_be_erased_later() {
     }
     let (tenant, person) = (erasure_id(0), erasure_id(1));
     group.propose(&request(tenant, TENANT, 1, false));
-    let taken = fenced(&group)
+    let fenced_child = fenced(&group)
         .into_iter()
         .find(|kid| *kid != TENANT)
         .expect("some are fenced");
@@ -397,14 +408,14 @@ fn a_tenants_erasure_is_taken_back_whoever_of_it_was_to_be_erased_later() {
         .find(|kid| group.state(*kid) == KeyState::Active);
     let left = left.expect("some are not fenced yet");
     assert_eq!(
-        group.propose(&request_again(person, left, vec![taken])),
-        begun(person)
+        group.propose(&request_again(person, left, vec![fenced_child])),
+        erasure_created(person)
     );
     assert_eq!(group.cancel(tenant), Reply::Done);
 }
 
 #[test]
-fn before_its_version_an_erasure_is_taken_back_whatever_came_after_it() {
+fn superseded_erasure_can_be_cancelled_before_version_5() {
     let mut group = Group::with_subjects(2);
     group.propose(&request(erasure_id(0), kid(0), 1, false));
     group.propose(&request_again(erasure_id(1), kid(1), vec![kid(0)]));

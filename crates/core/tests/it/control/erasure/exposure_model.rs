@@ -9,67 +9,67 @@ use eunoe_types::NodeId;
 use crate::support::Rows;
 
 /// The epoch and attempt for which a root was generated.
-type Name = (u64, u64);
+type RootId = (u64, u64);
 
 struct Root {
     /// The epoch whose keys this root can unwrap. A root unwraps every key that was live when it was
     /// generated, whether or not its attempt succeeded.
-    leads_to: u64,
+    unwraps_epoch: u64,
     sharing: Sharing,
     /// The holders whose vaults may still contain their shares.
-    keeping: BTreeSet<NodeId>,
+    remaining_holders: BTreeSet<NodeId>,
 }
 
 /// The roots and shares that each node may hold.
 #[derive(Default)]
-pub(super) struct Reach {
-    roots: BTreeMap<Name, Root>,
+pub(super) struct ExposureModel {
+    roots: BTreeMap<RootId, Root>,
     /// For each node, the epochs whose keys can be unwrapped by the roots that it may have in memory.
     memory: BTreeMap<NodeId, BTreeSet<u64>>,
     /// Like `memory`, but ignoring lease expiry.
-    unspoken: BTreeMap<NodeId, BTreeSet<u64>>,
+    unattested_memory: BTreeMap<NodeId, BTreeSet<u64>>,
 }
 
-impl Reach {
+impl ExposureModel {
     /// Updates the model with a command and its reply. `before` is the state before the command.
-    pub(super) fn follow(&mut self, before: &Rows, command: &Command<'_>, reply: &Reply) {
+    pub(super) fn observe(&mut self, before: &Rows, command: &Command<'_>, reply: &Reply) {
         if *reply != Reply::Done {
             return;
         }
         let row = control::epoch(before).expect("decodes");
-        let present = row.as_ref().map_or(0, |row| row.epoch);
+        let current = row.as_ref().map_or(0, |row| row.epoch);
         match command {
             Command::Genesis(genesis) => {
-                self.shared((0, genesis.attempt), 0, &genesis.sharing);
-                self.given(genesis.founder.node, 0);
+                self.record_sharing((0, genesis.attempt), 0, &genesis.sharing);
+                self.record_grant(genesis.bootstrap_process.node, 0);
             }
-            Command::BeginEpoch(begin) => {
-                self.shared((begin.epoch, begin.attempt.into()), present, &begin.sharing);
-                begin
+            Command::StartEpoch(start) => {
+                self.record_sharing((start.epoch, start.attempt.into()), current, &start.sharing);
+                start
                     .recipients
                     .iter()
-                    .for_each(|process| self.given(process.node, present));
+                    .for_each(|process| self.record_grant(process.node, current));
             }
             Command::SwitchEpoch(switch) => {
-                let name = (present + 1, switch.attempt.into());
+                let root_id = (current + 1, switch.attempt.into());
                 self.roots
-                    .get_mut(&name)
+                    .get_mut(&root_id)
                     .expect("the attempt was started")
-                    .leads_to = present + 1;
+                    .unwraps_epoch = current + 1;
             }
-            Command::GrantRoot { process, .. } => self.given(process.node, present),
-            Command::AttestDestroyed(said) => self.spoke(said.node, said.epoch),
-            Command::Decommission(said) => self.spoke(said.node, HOLDS_NONE),
-            Command::LeaseOver(said) => forget(&mut self.memory, said.node, said.epoch),
-            Command::BeginIncarnation(begin) if begin.is_behind => {
+            Command::GrantRoot { process, .. } => self.record_grant(process.node, current),
+            Command::AttestDestroyed(payload) => self.record_attestation(payload.node, payload.epoch),
+            Command::Decommission(payload) => self.record_attestation(payload.node, HOLDS_NONE),
+            Command::LeaseExpired(payload) => forget(&mut self.memory, payload.node, payload.epoch),
+            Command::StartIncarnation(start) if start.is_behind => {
                 let last_attempt = row.map_or(0, |row| row.last_attempt);
-                self.may_have_more(before, (present, last_attempt.into()));
+                self.assume_unknown_roots(before, (current, last_attempt.into()));
             }
             Command::StagePages { .. }
             | Command::CreateKeys { .. }
             | Command::AdmitNode { .. }
             | Command::AdmitRecovery { .. }
-            | Command::LetLeave(_)
+            | Command::MarkLeaving(_)
             | Command::RemoveNode(_)
             | Command::RaiseVersion(_)
             | Command::RequestErasure(_)
@@ -84,89 +84,99 @@ impl Reach {
             | Command::Seal(_)
             | Command::RegisterKeys(_)
             | Command::RecordBackup(_)
-            | Command::BeginIncarnation(_)
+            | Command::StartIncarnation(_)
             | Command::PutRetention(_)
             | Command::Expire(_)
-            | Command::CleanFiles(_)
-            | Command::PurgeAgain(_)
+            | Command::AttestPurged(_)
+            | Command::ResetPurged(_)
             | Command::RotateRoot(_)
             | Command::ReplaceLogKey
             | Command::Suspend(_)
             | Command::Readmit(_)
-            | Command::SumUpPlaces(_)
+            | Command::SummariseResidency(_)
             | Command::Declare(_)
             | Command::RecordSite(_)
-            | Command::Measured(_)
+            | Command::AttestRoundTrips(_)
             | Command::LimitDistance(_)
-            | Command::Vouch(_)
-            | Command::JudgeNode(_)
-            | Command::Outside(_) => {}
+            | Command::RecordDocument(_)
+            | Command::ApproveNode(_)
+            | Command::Egress(_) => {}
         }
     }
 
-    fn shared(&mut self, name: Name, leads_to: u64, sharing: &Sharing) {
+    fn record_sharing(&mut self, root_id: RootId, unwraps_epoch: u64, sharing: &Sharing) {
         let root = Root {
-            leads_to,
+            unwraps_epoch,
             sharing: sharing.clone(),
-            keeping: sharing.holders.iter().copied().collect(),
+            remaining_holders: sharing.holders.iter().copied().collect(),
         };
         assert!(
-            self.roots.insert(name, root).is_none(),
+            self.roots.insert(root_id, root).is_none(),
             "an attempt was started twice"
         );
     }
 
     /// Assumes that each old-cluster node may hold a complete later root.
-    fn may_have_more(&mut self, before: &Rows, (present, last_attempt): Name) {
+    fn assume_unknown_roots(&mut self, before: &Rows, (current, last_attempt): RootId) {
         let holders = control::holders(before).expect("decodes");
         let is_retired = |node: &NodeId| holders.iter().any(|(id, row)| id == node && row.retired);
         let nodes = control::admitted(before).expect("decodes").into_iter();
         for (node, attempt) in nodes.filter(|node| !is_retired(node)).zip(last_attempt + 1..) {
-            let alone = Sharing {
+            let sole_holder = Sharing {
                 holders: vec![node],
                 threshold: 1,
             };
-            self.shared((present + 1, attempt), present, &alone);
+            self.record_sharing((current + 1, attempt), current, &sole_holder);
         }
     }
 
-    fn given(&mut self, node: NodeId, leads_to: u64) {
-        self.memory.entry(node).or_default().insert(leads_to);
-        self.unspoken.entry(node).or_default().insert(leads_to);
+    fn record_grant(&mut self, node: NodeId, unwraps_epoch: u64) {
+        self.memory.entry(node).or_default().insert(unwraps_epoch);
+        self.unattested_memory
+            .entry(node)
+            .or_default()
+            .insert(unwraps_epoch);
     }
 
-    fn spoke(&mut self, node: NodeId, epoch: u64) {
-        for root in self.roots.values_mut().filter(|root| root.leads_to < epoch) {
-            root.keeping.remove(&node);
+    fn record_attestation(&mut self, node: NodeId, epoch: u64) {
+        for root in self.roots.values_mut().filter(|root| root.unwraps_epoch < epoch) {
+            root.remaining_holders.remove(&node);
         }
         forget(&mut self.memory, node, epoch);
-        forget(&mut self.unspoken, node, epoch);
+        forget(&mut self.unattested_memory, node, epoch);
     }
 
-    fn leading_to(&self, epoch: u64) -> impl Iterator<Item = &Root> {
-        self.roots.values().filter(move |root| root.leads_to <= epoch)
+    fn roots_unwrapping(&self, epoch: u64) -> impl Iterator<Item = &Root> {
+        self.roots
+            .values()
+            .filter(move |root| root.unwraps_epoch <= epoch)
     }
 
     /// Whether no node holds a root, or enough shares of a root, that can unwrap keys whose last epoch is
     /// `epoch`.
-    pub(super) fn is_out_of_reach(&self, epoch: u64) -> bool {
-        let is_open = |root: &Root| root.keeping.len() >= root.sharing.threshold.into();
-        !self.leading_to(epoch).any(is_open) && !may_have(&self.memory, epoch)
+    pub(super) fn is_unrecoverable(&self, epoch: u64) -> bool {
+        let is_recoverable = |root: &Root| root.remaining_holders.len() >= root.sharing.threshold.into();
+        !self.roots_unwrapping(epoch).any(is_recoverable) && !may_have(&self.memory, epoch)
     }
 
     /// Whether every node has attested, or evidence shows on its behalf, that it holds no part of a root that
     /// can unwrap keys whose last epoch is `epoch`.
-    pub(super) fn is_gone(&self, epoch: u64) -> bool {
-        self.leading_to(epoch).all(|root| root.keeping.is_empty()) && !may_have(&self.unspoken, epoch)
+    pub(super) fn is_fully_destroyed(&self, epoch: u64) -> bool {
+        self.roots_unwrapping(epoch)
+            .all(|root| root.remaining_holders.is_empty())
+            && !may_have(&self.unattested_memory, epoch)
     }
 }
 
 fn forget(memory: &mut BTreeMap<NodeId, BTreeSet<u64>>, node: NodeId, epoch: u64) {
     if let Some(roots) = memory.get_mut(&node) {
-        roots.retain(|leads_to| *leads_to >= epoch);
+        roots.retain(|unwraps_epoch| *unwraps_epoch >= epoch);
     }
 }
 
 fn may_have(memory: &BTreeMap<NodeId, BTreeSet<u64>>, epoch: u64) -> bool {
-    memory.values().flatten().any(|leads_to| *leads_to <= epoch)
+    memory
+        .values()
+        .flatten()
+        .any(|unwraps_epoch| *unwraps_epoch <= epoch)
 }

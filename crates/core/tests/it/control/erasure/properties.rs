@@ -9,7 +9,7 @@ use eunoe_core::control::{
 use eunoe_types::{ErasureId, Kid, NodeId, TimeMs};
 use proptest::prelude::*;
 
-use super::exposure_model::Reach;
+use super::exposure_model::ExposureModel;
 use crate::control::generate::history;
 use crate::support::{Rows, run_from};
 
@@ -63,7 +63,7 @@ fn erasures(rows: &Rows) -> BTreeMap<ErasureId, control::ErasureRow> {
 
 /// Applies a history one command at a time. `check` receives the state before, the command, its reply and the
 /// state after.
-fn each(
+fn check_each_step(
     commands: &[Command<'_>],
     mut check: impl FnMut(&Rows, &Command<'_>, &Reply, &Rows) -> Result<(), TestCaseError>,
 ) -> Result<(), TestCaseError> {
@@ -77,15 +77,15 @@ fn each(
     Ok(())
 }
 
-fn is_returning(rows: &Rows, id: &ErasureId) -> bool {
+fn is_reinstating(rows: &Rows, id: &ErasureId) -> bool {
     let row = control::erasure(rows, id).expect("decodes").expect("exists");
     matches!(row.state, ErasureState::Cancelling { .. })
 }
 
 proptest! {
     #[test]
-    fn a_key_goes_from_use_to_fence_to_end_and_back_only_if_its_erasure_is_taken_back(commands in history()) {
-        each(&commands, |before, command, _, after| {
+    fn key_state_only_advances_unless_its_erasure_is_cancelled(commands in history()) {
+        check_each_step(&commands, |before, command, _, after| {
             for (kid, was) in keys(before) {
                 let now = key(after, &kid).expect("a key's row is never deleted");
                 prop_assert_eq!((now.kind, now.commit, now.key_commit), (was.kind, was.commit, was.key_commit));
@@ -94,11 +94,11 @@ proptest! {
                     (KeyState::Active, KeyState::Fenced { .. }) => prop_assert_eq!(was.parent, now.parent),
                     (KeyState::Fenced { erasure, .. }, KeyState::Active) => {
                         let by_command = matches!(command, Command::CancelErasure(cancel) if cancel.id == erasure);
-                        prop_assert!(by_command || is_returning(before, &erasure));
+                        prop_assert!(by_command || is_reinstating(before, &erasure));
                         prop_assert_eq!(was.parent, now.parent);
                     }
                     (KeyState::Fenced { erasure, .. }, KeyState::Fenced { .. }) => {
-                        prop_assert!(is_returning(before, &erasure), "a fenced key moved to another erasure");
+                        prop_assert!(is_reinstating(before, &erasure), "a fenced key moved to another erasure");
                         prop_assert_eq!(was.parent, now.parent);
                     }
                     (KeyState::Fenced { .. }, KeyState::Erased { epoch }) => {
@@ -113,8 +113,8 @@ proptest! {
     }
 
     #[test]
-    fn a_key_is_created_only_below_keys_in_use(commands in history()) {
-        each(&commands, |_, command, reply, after| {
+    fn key_is_created_only_under_active_ancestors(commands in history()) {
+        check_each_step(&commands, |_, command, reply, after| {
             let (Command::CreateKeys { keys, .. }, Reply::Keys(outcomes)) = (command, reply) else {
                 return Ok(());
             };
@@ -134,8 +134,8 @@ proptest! {
     }
 
     #[test]
-    fn the_lists_of_fenced_keys_and_children_are_those_of_the_keys_states(commands in history()) {
-        each(&commands, |_, _, _, after| {
+    fn fenced_and_child_indexes_match_key_states(commands in history()) {
+        check_each_step(&commands, |_, _, _, after| {
             let (mut fenced, mut children) = (BTreeSet::new(), BTreeSet::new());
             for (kid, row) in keys(after) {
                 if let KeyState::Fenced { index, .. } = row.state {
@@ -152,10 +152,10 @@ proptest! {
     }
 
     #[test]
-    fn an_erasure_counts_its_keys_and_is_as_far_as_they_are(commands in history()) {
+    fn erasure_counts_and_state_match_its_keys(commands in history()) {
         let mut taken: BTreeSet<(ErasureId, Kid)> = BTreeSet::new();
-        each(&commands, |_, command, _, after| {
-            let mut under_way = BTreeSet::new();
+        check_each_step(&commands, |_, command, _, after| {
+            let mut in_progress = BTreeSet::new();
             let all = keys(after);
             for (kid, row) in &all {
                 if let KeyState::Fenced { erasure, .. } = row.state {
@@ -168,15 +168,15 @@ proptest! {
                 let left = all.values().filter(fenced).count() as u64;
                 let open = expanding.iter().filter(|key| key.starts_with(&id.0)).count() as u64;
                 let is_cancel = matches!(command, Command::CancelErasure(cancel) if cancel.id == id);
-                let came_back_at_once = if is_cancel { row.keys } else { 0 };
-                let of_it = taken.iter().filter(|(by, _)| *by == id).count() as u64;
-                prop_assert_eq!(row.keys, of_it.max(came_back_at_once));
+                let reinstated_immediately = if is_cancel { row.keys } else { 0 };
+                let ever_fenced = taken.iter().filter(|(by, _)| *by == id).count() as u64;
+                prop_assert_eq!(row.keys, ever_fenced.max(reinstated_immediately));
                 prop_assert_eq!((row.left, row.expanding), (left, open));
                 match row.state {
                     ErasureState::Requested => prop_assert_eq!((row.keys, row.fenced.1), (0, 0)),
                     ErasureState::Fenced | ErasureState::Cancelling { .. } => {
                         prop_assert!(left > 0 && row.fenced.1 > 0);
-                        under_way.insert((row.fenced.1, id));
+                        in_progress.insert((row.fenced.1, id));
                     }
                     ErasureState::Cancelled { .. } => prop_assert_eq!(left + open, 0),
                     ErasureState::Rekeyed { .. } | ErasureState::Destroyed { .. } => {
@@ -184,25 +184,25 @@ proptest! {
                     }
                 }
             }
-            let listed: BTreeSet<_> = [Stage::Due, Stage::Held, Stage::Returning]
+            let listed: BTreeSet<_> = [Stage::Due, Stage::Held, Stage::Reinstating]
                 .into_iter()
-                .flat_map(|stage| control::under_way(after, stage, None, usize::MAX).expect("reads"))
+                .flat_map(|stage| control::erasures_in_progress(after, stage, None, usize::MAX).expect("reads"))
                 .collect();
-            prop_assert_eq!(listed, under_way);
+            prop_assert_eq!(listed, in_progress);
             Ok(())
         })?;
     }
 
     #[test]
-    fn an_erasure_is_destroyed_only_when_nobody_can_rebuild_a_root_that_led_to_it(commands in history()) {
-        let mut reach = Reach::default();
-        each(&commands, |before, command, reply, after| {
-            reach.follow(before, command, reply);
+    fn erasure_is_destroyed_only_when_its_old_roots_are_unrecoverable(commands in history()) {
+        let mut reach = ExposureModel::default();
+        check_each_step(&commands, |before, command, reply, after| {
+            reach.observe(before, command, reply);
             let (mut rekeyed, mut destroyed) = (BTreeSet::new(), BTreeSet::new());
             for (id, now) in erasures(after) {
                 let was = control::erasure(before, &id).expect("decodes");
-                let by_present = |epoch: u64, full: Option<TimeMs>| {
-                    reach.is_out_of_reach(epoch) && (full.is_none() || reach.is_gone(epoch))
+                let is_justified = |epoch: u64, full: Option<TimeMs>| {
+                    reach.is_unrecoverable(epoch) && (full.is_none() || reach.is_fully_destroyed(epoch))
                 };
                 match (was.map(|row| row.state), now.state) {
                     (None, ErasureState::Requested | ErasureState::Fenced) => {}
@@ -213,19 +213,19 @@ proptest! {
                         ErasureState::Cancelling { .. } | ErasureState::Cancelled { .. },
                     ) => {}
                     (Some(ErasureState::Fenced), ErasureState::Rekeyed { epoch, .. }) => {
-                        let present = control::epoch(after).expect("decodes").expect("exists").epoch;
-                        prop_assert_eq!(epoch + 1, present);
+                        let current = control::epoch(after).expect("decodes").expect("exists").epoch;
+                        prop_assert_eq!(epoch + 1, current);
                     }
                     (Some(ErasureState::Rekeyed { epoch, time }), ErasureState::Destroyed { epoch: last, rekeyed, full, .. }) => {
                         prop_assert_eq!((epoch, time), (last, rekeyed));
-                        prop_assert!(by_present(epoch, full));
+                        prop_assert!(is_justified(epoch, full));
                     }
                     (
                         Some(ErasureState::Destroyed { epoch, rekeyed, time, full: None, .. }),
                         ErasureState::Destroyed { epoch: e, rekeyed: r, time: t, full, .. },
                     ) => {
                         prop_assert_eq!((epoch, rekeyed, time), (e, r, t));
-                        prop_assert!(by_present(epoch, full));
+                        prop_assert!(is_justified(epoch, full));
                     }
                     (was, now) => prop_assert!(false, "an erasure went from {was:?} to {now:?}"),
                 }
@@ -248,14 +248,14 @@ proptest! {
     }
 
     #[test]
-    fn what_is_destroyed_stays_out_of_reach(commands in history()) {
-        let mut reach = Reach::default();
-        each(&commands, |before, command, reply, after| {
-            reach.follow(before, command, reply);
+    fn destroyed_keys_stay_unrecoverable(commands in history()) {
+        let mut reach = ExposureModel::default();
+        check_each_step(&commands, |before, command, reply, after| {
+            reach.observe(before, command, reply);
             for (_, row) in erasures(after) {
                 if let ErasureState::Destroyed { epoch, full, .. } = row.state {
-                    prop_assert!(reach.is_out_of_reach(epoch));
-                    prop_assert!(full.is_none() || reach.is_gone(epoch));
+                    prop_assert!(reach.is_unrecoverable(epoch));
+                    prop_assert!(full.is_none() || reach.is_fully_destroyed(epoch));
                     let missing = control::missing_holders(after, &row).expect("reads");
                     prop_assert_eq!(missing.is_empty(), full.is_some());
                 }
@@ -265,45 +265,45 @@ proptest! {
     }
 
     #[test]
-    fn what_a_node_may_hold_grows_younger_only_by_its_word_or_by_evidence(commands in history()) {
-        each(&commands, |before, command, _, after| {
-            let present = control::epoch(after).expect("decodes").map_or(0, |row| row.epoch);
+    fn holder_bounds_advance_only_by_attestation_or_evidence(commands in history()) {
+        check_each_step(&commands, |before, command, _, after| {
+            let current = control::epoch(after).expect("decodes").map_or(0, |row| row.epoch);
             let held = control::holders(after).expect("decodes");
             for (node, was) in control::holders(before).expect("decodes") {
                 let now = held.iter().find(|(id, _)| *id == node).expect("a holder's row is never deleted").1;
-                let said = if let Command::AttestDestroyed(said) = command && said.node == node {
-                    Some(said.epoch)
-                } else if let Command::Decommission(said) = command && said.node == node {
+                let attested = if let Command::AttestDestroyed(attested) = command && attested.node == node {
+                    Some(attested.epoch)
+                } else if let Command::Decommission(attested) = command && attested.node == node {
                     Some(control::HOLDS_NONE)
                 } else {
                     None
                 };
                 for (was, now) in [(was.share, now.share), (was.memory, now.memory)] {
-                    prop_assert!(now <= was || said == Some(now));
+                    prop_assert!(now <= was || attested == Some(now));
                 }
-                let over = if let Command::LeaseOver(over) = command && (over.node, over.boot) == (node, was.boot) {
-                    Some(over.epoch)
+                let expired = if let Command::LeaseExpired(expired) = command && (expired.node, expired.boot) == (node, was.boot) {
+                    Some(expired.epoch)
                 } else {
-                    said
+                    attested
                 };
-                prop_assert!(now.dark <= was.dark || over == Some(now.dark));
-                prop_assert!(now.retired || now.oldest() <= present);
-                prop_assert!(now.retired == was.retired || (now.retired && said == Some(control::HOLDS_NONE)));
+                prop_assert!(now.memory_by_lease <= was.memory_by_lease || expired == Some(now.memory_by_lease));
+                prop_assert!(now.retired || now.oldest() <= current);
+                prop_assert!(now.retired == was.retired || (now.retired && attested == Some(control::HOLDS_NONE)));
             }
             Ok(())
         })?;
     }
 
     #[test]
-    fn a_node_that_holds_none_for_good_is_given_none(commands in history()) {
+    fn retired_holder_is_never_granted_a_root(commands in history()) {
         let mut retired = BTreeSet::new();
-        each(&commands, |_, command, reply, after| {
-            let given: Vec<NodeId> = match (command, reply) {
-                (Command::BeginEpoch(begin), Reply::Done) => begin.recipients.iter().map(|process| process.node).collect(),
+        check_each_step(&commands, |_, command, reply, after| {
+            let recipients: Vec<NodeId> = match (command, reply) {
+                (Command::StartEpoch(start), Reply::Done) => start.recipients.iter().map(|process| process.node).collect(),
                 (Command::GrantRoot { process, .. }, Reply::Done) => vec![process.node],
                 _ => Vec::new(),
             };
-            prop_assert!(given.iter().all(|node| !retired.contains(node)));
+            prop_assert!(recipients.iter().all(|node| !retired.contains(node)));
             let holders = control::holders(after).expect("decodes");
             retired.extend(holders.iter().filter(|(_, row)| row.retired).map(|(node, _)| *node));
             Ok(())
@@ -311,17 +311,17 @@ proptest! {
     }
 
     #[test]
-    fn pages_are_frozen_only_for_the_attempt_under_way(commands in history()) {
-        each(&commands, |_, _, _, after| {
+    fn pages_are_frozen_only_for_the_attempt_in_progress(commands in history()) {
+        check_each_step(&commands, |_, _, _, after| {
             let epoch = control::epoch(after).expect("decodes");
             let pending = control::pending_epoch(after).expect("decodes");
-            let under_way = epoch.as_ref().is_some_and(|row| row.pending.is_some());
-            prop_assert_eq!(table(after, PENDING).len(), usize::from(under_way));
+            let in_progress = epoch.as_ref().is_some_and(|row| row.pending.is_some());
+            prop_assert_eq!(table(after, PENDING).len(), usize::from(in_progress));
             let named = pending.map_or_else(Vec::new, |list| list.pages);
             let frozen: Vec<_> = named.iter().map(|(tree, page)| [&[*tree][..], &page.to_be_bytes()].concat()).collect();
             // Compared as lists, which also checks that no page is listed twice.
             prop_assert_eq!(table(after, FROZEN), frozen);
-            if !under_way && epoch.is_some_and(|row| row.last_attempt > 0) {
+            if !in_progress && epoch.is_some_and(|row| row.last_attempt > 0) {
                 prop_assert!(table(after, STAGED_PAGE).is_empty(), "staged pages outlived their attempt");
             }
             Ok(())
@@ -331,7 +331,7 @@ proptest! {
     #[test]
     fn a_page_has_the_generation_of_the_attempt_that_replaced_it(commands in history()) {
         let mut replaced = BTreeMap::new();
-        each(&commands, |before, command, reply, after| {
+        check_each_step(&commands, |before, command, reply, after| {
             if let (Command::SwitchEpoch(switch), Reply::Done) = (command, reply) {
                 let list = control::pending_epoch(before).expect("decodes").expect("a re-key is in progress");
                 replaced.extend(list.pages.iter().map(|page| (*page, switch.attempt)));
@@ -351,7 +351,7 @@ proptest! {
 
     #[test]
     fn sweeping_leaves_exactly_the_rows_of_generations_in_use(commands in history()) {
-        each(&commands, |_, _, _, after| {
+        check_each_step(&commands, |_, _, _, after| {
             let mut swept = after.clone();
             // Each command sweeps at least one page.
             for _ in 0..table(after, 0x31).len() {
@@ -366,8 +366,8 @@ proptest! {
             let frozen = table(after, FROZEN);
             let in_use = |key: &Vec<u8>| {
                 let generation = u32::from_be_bytes(id(&key[5..9]));
-                let present = control::page_generation(after, key[0], u32::from_be_bytes(id(&key[1..5])));
-                generation == present.expect("decodes")
+                let current = control::page_generation(after, key[0], u32::from_be_bytes(id(&key[1..5])));
+                generation == current.expect("decodes")
                     || (Some(generation) == attempt && frozen.contains(&key[..5].to_vec()))
             };
             let expected: Vec<_> = table(after, LEAF_ROW).into_iter().filter(in_use).collect();
@@ -377,11 +377,11 @@ proptest! {
     }
 
     #[test]
-    fn a_switch_takes_what_was_staged_and_nothing_else(commands in history()) {
+    fn switch_installs_exactly_what_was_staged(commands in history()) {
         let mut staged: Vec<Vec<u8>> = Vec::new();
-        each(&commands, |_, command, reply, after| {
+        check_each_step(&commands, |_, command, reply, after| {
             match (command, reply) {
-                (Command::BeginEpoch(_) | Command::AbortEpoch { .. }, Reply::Done) => staged.clear(),
+                (Command::StartEpoch(_) | Command::AbortEpoch { .. }, Reply::Done) => staged.clear(),
                 (Command::EpochChunk(_), Reply::Done) => staged.push(command.encode()),
                 (Command::SwitchEpoch(switch), Reply::Done) => {
                     let digest = staged.iter().fold([0; 32], |digest, chunk| chunk_digest(&digest, chunk));

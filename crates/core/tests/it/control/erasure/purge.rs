@@ -1,7 +1,7 @@
 //! Purge tracking. An erasure is purged once every admitted node has attested twice that its files hold none
 //! of the erased data.
 
-use eunoe_core::control::{self, BeginIncarnation, CleanFiles, Command, FilesRow, Rejection, Reply};
+use eunoe_core::control::{self, AttestPurged, Command, PurgeStatusRow, Rejection, Reply, StartIncarnation};
 use eunoe_types::{NodeId, TimeMs};
 
 use crate::control::custody::holders::events;
@@ -13,19 +13,19 @@ const NOW: TimeMs = TimeMs(77);
 fn erased() -> Group {
     let mut group = Group::with_subjects(3);
     group.propose(&request(erasure_id(0), kid(0), 1, false));
-    group.begin(vec![kid(0)], Vec::new());
+    group.start_rekey(vec![kid(0)], Vec::new());
     group.switch();
     group
 }
 
-fn say(group: &mut Group, node: u64, clean: u64, settled: u64) -> Reply {
-    let said = CleanFiles {
+fn attest_purged(group: &mut Group, node: u64, clean: u64, settled: u64) -> Reply {
+    let attestation = AttestPurged {
         node: NodeId(node),
-        files: FilesRow { clean, settled },
+        files: PurgeStatusRow { clean, settled },
         time: NOW,
         signature: UNSIGNED,
     };
-    group.propose(&Command::CleanFiles(signed(REALM, said)))
+    group.propose(&Command::AttestPurged(signed(REALM, attestation)))
 }
 
 fn missing(group: &Group) -> Vec<u64> {
@@ -35,23 +35,24 @@ fn missing(group: &Group) -> Vec<u64> {
 }
 
 #[test]
-fn one_word_of_each_is_not_enough() {
+fn one_attestation_per_node_is_not_enough() {
     let mut group = erased();
-    assert_eq!(control::dead_keys(&group.rows, 0, 9).expect("decode"), [kid(0)]);
+    assert_eq!(control::erased_keys(&group.rows, 0, 9).expect("decode"), [kid(0)]);
     assert_eq!(missing(&group), [1, 2, 3]);
     // Node 1 attests both stages together, which is too early: other nodes may still send it their copies.
-    assert_eq!(say(&mut group, 1, 1, 1), Reply::Done);
-    say(&mut group, 2, 1, 0);
+    assert_eq!(attest_purged(&mut group, 1, 1, 1), Reply::Done);
+    attest_purged(&mut group, 2, 1, 0);
     assert_eq!(
         control::files(&group.rows, NodeId(1)).expect("decodes").settled,
         0
     );
-    say(&mut group, 3, 1, 1);
+    attest_purged(&mut group, 3, 1, 1);
     assert_eq!(missing(&group), [1, 2]);
-    say(&mut group, 1, 1, 1);
+    attest_purged(&mut group, 1, 1, 1);
     assert_eq!(group.erasure(erasure_id(0)).purged, None);
-    let after =
-        |group: &Group, dead| control::oldest_dead_ms(&group.rows, dead, TimeMs(u64::MAX)).expect("decodes");
+    let after = |group: &Group, erased_count| {
+        control::oldest_unpurged_ms(&group.rows, erased_count, TimeMs(u64::MAX)).expect("decodes")
+    };
     let age = |group: &Group| after(group, 0);
     assert!(age(&group) > 0);
     assert_eq!(
@@ -59,55 +60,55 @@ fn one_word_of_each_is_not_enough() {
         0,
         "a node that has purged its own files is only waiting for the others"
     );
-    say(&mut group, 2, 0, 1);
+    attest_purged(&mut group, 2, 0, 1);
     assert_eq!(group.erasure(erasure_id(0)).purged, Some(NOW));
     assert_eq!(missing(&group), [0; 0]);
     assert_eq!(age(&group), 0);
     // The last node's final attestation, and the resulting summary leaf.
-    let said: Vec<String> = events(&group).into_iter().rev().take(2).collect();
+    let newest: Vec<String> = events(&group).into_iter().rev().take(2).collect();
     assert_eq!(
-        said[0],
+        newest[0],
         r#"{"dead":1,"nodes":[1,2,3],"t":"eunoe/files-purged@v1"}"#
     );
     assert!(
-        said[1].starts_with(r#"{"clean":0,"node":2,"settled":1,"sig":""#),
+        newest[1].starts_with(r#"{"clean":0,"node":2,"settled":1,"sig":""#),
         "{}",
-        said[1]
+        newest[1]
     );
-    let words = events(&group);
-    let words = words.iter().filter(|leaf| leaf.contains("eunoe/files-clean@v1"));
+    let leaves = events(&group);
+    let leaves = leaves.iter().filter(|leaf| leaf.contains("eunoe/files-clean@v1"));
     assert_eq!(
-        words.count(),
+        leaves.count(),
         3,
         "an attestation that settles nothing must not append a leaf"
     );
 }
 
 #[test]
-fn a_node_that_is_gone_keeps_nothing_back() {
+fn removed_node_does_not_block_a_purge() {
     let mut group = erased();
     for _ in 0..2 {
-        say(&mut group, 1, 1, 1);
-        say(&mut group, 2, 1, 1);
+        attest_purged(&mut group, 1, 1, 1);
+        attest_purged(&mut group, 2, 1, 1);
     }
     assert_eq!(missing(&group), [1, 2, 3]);
     group.propose(&Command::RemoveNode(NodeId(3)));
     assert!(!control::purge_is_due(&group.rows).expect("decodes"));
-    say(&mut group, 1, 1, 1);
+    attest_purged(&mut group, 1, 1, 1);
     assert_eq!(missing(&group), [2]);
-    say(&mut group, 2, 1, 1);
+    attest_purged(&mut group, 2, 1, 1);
     assert_eq!(group.erasure(erasure_id(0)).purged, Some(NOW));
 }
 
 #[test]
-fn what_a_restore_brought_back_is_purged_only_when_the_nodes_of_now_have_said_so() {
+fn restored_data_is_purged_only_after_the_new_nodes_attest() {
     let mut group = erased();
     for _ in 0..2 {
-        (1..=3).for_each(|node| drop(say(&mut group, node, 1, 1)));
+        (1..=3).for_each(|node| drop(attest_purged(&mut group, node, 1, 1)));
     }
     let id = erasure_id(0);
     assert_eq!(group.erasure(id).purged, Some(NOW));
-    group.propose(&Command::BeginIncarnation(BeginIncarnation {
+    group.propose(&Command::StartIncarnation(StartIncarnation {
         node: node(4),
         keys: [0x4e; 32],
         data: [0xda; 32],
@@ -118,20 +119,26 @@ fn what_a_restore_brought_back_is_purged_only_when_the_nodes_of_now_have_said_so
     let (purged, last) = control::purged_erasures(&group.rows, None, 9).expect("decodes");
     assert_eq!((&purged[..], last), (&[id][..], Some(id)));
     for _ in 0..2 {
-        assert_eq!(group.propose(&Command::PurgeAgain(purged.clone())), Reply::Done);
+        assert_eq!(group.propose(&Command::ResetPurged(purged.clone())), Reply::Done);
         assert_eq!(group.erasure(id).purged, None);
         assert_eq!(missing(&group), [4]);
     }
     let (purged, _) = control::purged_erasures(&group.rows, None, 9).expect("decodes");
     assert_eq!(purged, []);
-    assert!(control::oldest_dead_ms(&group.rows, 0, TimeMs(u64::MAX)).expect("decodes") > 0);
-    say(&mut group, 4, 1, 1);
+    assert!(control::oldest_unpurged_ms(&group.rows, 0, TimeMs(u64::MAX)).expect("decodes") > 0);
+    attest_purged(&mut group, 4, 1, 1);
     assert_eq!(group.erasure(id).purged, Some(NOW));
 }
 
 #[test]
-fn nobody_speaks_of_keys_that_live_or_for_a_node_that_is_none() {
+fn attestation_for_live_keys_or_an_unknown_node_is_rejected() {
     let mut group = erased();
-    assert_eq!(say(&mut group, 1, 2, 0), Reply::Rejected(Rejection::KeyNotErased));
-    assert_eq!(say(&mut group, 9, 1, 0), Reply::Rejected(Rejection::NoSuchNode));
+    assert_eq!(
+        attest_purged(&mut group, 1, 2, 0),
+        Reply::Rejected(Rejection::KeyNotErased)
+    );
+    assert_eq!(
+        attest_purged(&mut group, 9, 1, 0),
+        Reply::Rejected(Rejection::NoSuchNode)
+    );
 }

@@ -2,22 +2,23 @@
 //! histories reach.
 
 use eunoe_core::control::{
-    self, BeginEpoch, Command, EpochRowOf, ErasureState, KeyOutcome, KeyState, Page, PageName, Rejection,
-    Reply, RequestErasure,
+    self, Command, EpochLeafRow, ErasureState, KeyOutcome, KeyState, Page, PageName, Rejection, Reply,
+    RequestErasure, StartEpoch,
 };
 use eunoe_evidence::Grade;
 use eunoe_types::{Kid, NodeId, TimeMs, limits};
 
 use crate::control::group::{
-    BOOT, Group, PAGE, ROOT, TENANT, among, begun, erasure_id, kid, known, process, request, row,
+    BOOT, Group, PAGE, ROOT, TENANT, among, erasure_created, erasure_exists, erasure_id, kid, process,
+    request, row,
 };
 
 #[test]
-fn a_tenants_keys_are_fenced_some_at_a_time_and_die_together() {
+fn tenant_keys_are_fenced_in_batches_and_erased_together() {
     let children = 2 * limits::EXPAND_KEYS_MAX as u32 + 100;
     let mut group = Group::with_subjects(children);
     let id = erasure_id(0);
-    assert_eq!(group.propose(&request(id, TENANT, 1, false)), begun(id));
+    assert_eq!(group.propose(&request(id, TENANT, 1, false)), erasure_created(id));
     let fenced = |group: &Group| {
         control::fenced(&group.rows, None, usize::MAX)
             .expect("reads")
@@ -35,7 +36,7 @@ fn a_tenants_keys_are_fenced_some_at_a_time_and_die_together() {
         "no child key is created while the others are being fenced"
     );
     assert_eq!(
-        group.begin(vec![TENANT], Vec::new()),
+        group.start_rekey(vec![TENANT], Vec::new()),
         Reply::Rejected(Rejection::KeyNotFenced),
         "a re-key before all keys are known would complete the erasure too early"
     );
@@ -58,10 +59,10 @@ fn a_tenants_keys_are_fenced_some_at_a_time_and_die_together() {
         .map(|key| key.kid)
         .collect();
     let (first, second) = keys.split_at(limits::EPOCH_ERASURES_MAX);
-    assert_eq!(group.begin(first.to_vec(), Vec::new()), Reply::Done);
+    assert_eq!(group.start_rekey(first.to_vec(), Vec::new()), Reply::Done);
     group.switch();
     assert_eq!(group.erasure(id).state, ErasureState::Fenced);
-    assert_eq!(group.begin(second.to_vec(), Vec::new()), Reply::Done);
+    assert_eq!(group.start_rekey(second.to_vec(), Vec::new()), Reply::Done);
     group.switch();
     assert_eq!(
         group.erasure(id).state,
@@ -108,11 +109,11 @@ fn fenced_keys_are_read_page_by_page_without_a_gap() {
 }
 
 #[test]
-fn what_takes_two_people_is_fenced_by_the_second_only() {
+fn two_person_erasure_is_fenced_only_by_the_second_request() {
     let mut group = Group::with_subjects(2);
     let id = erasure_id(1);
-    assert_eq!(group.propose(&request(id, kid(0), 1, true)), begun(id));
-    assert_eq!(group.propose(&request(id, kid(0), 1, true)), known(id));
+    assert_eq!(group.propose(&request(id, kid(0), 1, true)), erasure_created(id));
+    assert_eq!(group.propose(&request(id, kid(0), 1, true)), erasure_exists(id));
     assert_eq!(
         (group.erasure(id).state, group.state(kid(0))),
         (ErasureState::Requested, KeyState::Active)
@@ -128,7 +129,7 @@ fn what_takes_two_people_is_fenced_by_the_second_only() {
         group.propose(&other_target),
         Reply::Rejected(Rejection::RequestIdReused)
     );
-    assert_eq!(group.propose(&request(id, kid(0), 3, true)), known(id));
+    assert_eq!(group.propose(&request(id, kid(0), 3, true)), erasure_exists(id));
     assert_eq!(group.erasure(id).state, ErasureState::Fenced);
     assert!(matches!(group.state(kid(0)), KeyState::Fenced { erasure, .. } if erasure == id));
 }
@@ -138,7 +139,7 @@ fn a_certificate_and_a_token_are_never_two_people() {
     for (first, second) in [(false, true), (true, false)] {
         let mut group = Group::with_subjects(1);
         let id = erasure_id(1);
-        let ask = |person: u8, by_token: bool| {
+        let request_by = |person: u8, by_token: bool| {
             let Command::RequestErasure(request) = request(id, kid(0), person, true) else {
                 panic!("expected an erasure request")
             };
@@ -147,24 +148,33 @@ fn a_certificate_and_a_token_are_never_two_people() {
                 ..request
             })
         };
-        assert_eq!(group.propose(&ask(10, first)), begun(id));
+        assert_eq!(group.propose(&request_by(10, first)), erasure_created(id));
         for person in [10, 11, 12, 13] {
-            assert_eq!(group.propose(&ask(person, second)), known(id));
+            assert_eq!(group.propose(&request_by(person, second)), erasure_exists(id));
             assert_eq!(group.erasure(id).state, ErasureState::Requested);
         }
-        assert_eq!(group.propose(&ask(12, first)), known(id));
+        assert_eq!(group.propose(&request_by(12, first)), erasure_exists(id));
         assert_eq!(group.erasure(id).state, ErasureState::Fenced);
     }
 }
 
 #[test]
-fn the_second_person_learns_that_another_erasure_took_the_target() {
+fn second_requester_learns_that_another_erasure_has_the_target() {
     let mut group = Group::with_subjects(1);
     let (waiting, quick) = (erasure_id(1), erasure_id(2));
-    assert_eq!(group.propose(&request(waiting, kid(0), 1, true)), begun(waiting));
-    assert_eq!(group.propose(&request(quick, kid(0), 1, false)), begun(quick));
-    assert_eq!(group.propose(&request(waiting, kid(0), 3, true)), known(quick));
-    assert_eq!(group.begin(vec![kid(0)], Vec::new()), Reply::Done);
+    assert_eq!(
+        group.propose(&request(waiting, kid(0), 1, true)),
+        erasure_created(waiting)
+    );
+    assert_eq!(
+        group.propose(&request(quick, kid(0), 1, false)),
+        erasure_created(quick)
+    );
+    assert_eq!(
+        group.propose(&request(waiting, kid(0), 3, true)),
+        erasure_exists(quick)
+    );
+    assert_eq!(group.start_rekey(vec![kid(0)], Vec::new()), Reply::Done);
     group.switch();
     for id in [waiting, erasure_id(3)] {
         let answer = group.propose(&request(id, kid(0), 3, true));
@@ -173,13 +183,13 @@ fn the_second_person_learns_that_another_erasure_took_the_target() {
 }
 
 #[test]
-fn a_key_or_page_named_twice_is_left_out_and_replaced_once() {
+fn duplicate_key_or_page_is_erased_or_replaced_once() {
     let mut group = Group::with_subjects(1);
     let survivor = Kid([0x77; 16]);
     group.create(survivor, Some(TENANT), vec![row(2, 5, 0, b"sealed")]);
     group.propose(&request(erasure_id(1), kid(0), 1, false));
-    assert_eq!(group.begin(vec![kid(0); 2], vec![(2, 5); 2]), Reply::Done);
-    let staged = EpochRowOf {
+    assert_eq!(group.start_rekey(vec![kid(0); 2], vec![(2, 5); 2]), Reply::Done);
+    let staged = EpochLeafRow {
         tree: 2,
         page: 5,
         tag: [8; 16],
@@ -191,9 +201,9 @@ fn a_key_or_page_named_twice_is_left_out_and_replaced_once() {
         assert_eq!(group.propose(&Command::Sweep), Reply::Done);
     }
     assert!(!control::sweep_is_due(&group.rows).expect("reads"));
-    let kept = control::leaf_row(&group.rows, 2, 5, &[8; 16]).expect("reads");
+    let stored = control::leaf_row(&group.rows, 2, 5, &[8; 16]).expect("reads");
     assert_eq!(
-        kept.as_deref(),
+        stored.as_deref(),
         Some(&b"sealed anew"[..]),
         "the sweep must keep the current generation"
     );
@@ -201,22 +211,22 @@ fn a_key_or_page_named_twice_is_left_out_and_replaced_once() {
 }
 
 #[test]
-fn what_an_attempt_or_a_genesis_left_staged_never_comes_back() {
+fn pages_left_staged_by_an_attempt_or_genesis_are_never_applied() {
     let mut group = Group::with_subjects(0);
     let page = |index, sealed| Page {
         name: PageName { index, ..PAGE },
         sealed,
     };
     // The genesis also used attempt number 1.
-    assert_eq!(group.begin(Vec::new(), Vec::new()), Reply::Done);
+    assert_eq!(group.start_rekey(Vec::new(), Vec::new()), Reply::Done);
     group.switch();
     assert_eq!(control::page(&group.rows, PAGE).expect("reads"), None);
-    assert_eq!(group.begin(Vec::new(), vec![(2, 5)]), Reply::Done);
+    assert_eq!(group.start_rekey(Vec::new(), vec![(2, 5)]), Reply::Done);
     assert_eq!(
         group.chunk(vec![page(4, &b"given up"[..])], Vec::new()),
         Reply::Done
     );
-    assert_eq!(group.begin(Vec::new(), Vec::new()), Reply::Done);
+    assert_eq!(group.start_rekey(Vec::new(), Vec::new()), Reply::Done);
     assert_eq!(group.chunk(vec![page(5, &b"taken"[..])], Vec::new()), Reply::Done);
     group.switch();
     let stored = |index| control::page(&group.rows, PageName { index, ..PAGE }).expect("reads");
@@ -225,9 +235,9 @@ fn what_an_attempt_or_a_genesis_left_staged_never_comes_back() {
 }
 
 #[test]
-fn a_switch_takes_every_page_of_a_large_epoch() {
+fn switch_applies_every_page_of_a_large_epoch() {
     let mut group = Group::with_subjects(0);
-    assert_eq!(group.begin(Vec::new(), Vec::new()), Reply::Done);
+    assert_eq!(group.start_rekey(Vec::new(), Vec::new()), Reply::Done);
     let names = (0..5_000).map(|index| PageName { index, ..PAGE });
     let pages: Vec<Page<'_>> = names.map(|name| Page { name, sealed: b"new" }).collect();
     for chunk in pages.chunks(1_000) {
@@ -246,14 +256,14 @@ fn a_switch_takes_every_page_of_a_large_epoch() {
 }
 
 #[test]
-fn a_switch_needs_what_was_staged_kept_and_looked_at() {
+fn switch_requires_the_digest_stored_shares_and_verifications() {
     let mut group = Group::with_subjects(0);
     let switched = |group: &mut Group| {
         let digest = group.digest();
         group.switch_to(digest)
     };
     assert_eq!(switched(&mut group), Reply::Rejected(Rejection::WrongAttempt));
-    assert_eq!(group.begin(Vec::new(), Vec::new()), Reply::Done);
+    assert_eq!(group.start_rekey(Vec::new(), Vec::new()), Reply::Done);
     assert_eq!(group.chunk(Vec::new(), Vec::new()), Reply::Done);
     assert_eq!(group.switch_to([0; 32]), Reply::Rejected(Rejection::WrongDigest));
     let too_few = Reply::Rejected(Rejection::TooFewHolders);
@@ -276,7 +286,7 @@ fn a_switch_needs_what_was_staged_kept_and_looked_at() {
         too_few,
         "a removed node must not count as a holder"
     );
-    assert_eq!(group.begin_for(1..=2, Vec::new(), Vec::new()), Reply::Done);
+    assert_eq!(group.start_rekey_for(1..=2, Vec::new(), Vec::new()), Reply::Done);
     group.switch();
     assert_eq!((group.epoch().epoch, group.epoch().root_commit), (1, ROOT));
 }
@@ -287,7 +297,7 @@ fn a_root_is_announced_only_to_nodes_of_the_cluster() {
     assert_eq!(group.propose(&Command::RemoveNode(NodeId(3))), Reply::Done);
     let before = control::holders(&group.rows).expect("reads");
     for node in [3, 4] {
-        let answer = group.propose(&Command::BeginEpoch(BeginEpoch {
+        let answer = group.propose(&Command::StartEpoch(StartEpoch {
             epoch: 1,
             attempt: 1,
             keys: Vec::new(),
@@ -301,12 +311,12 @@ fn a_root_is_announced_only_to_nodes_of_the_cluster() {
 }
 
 #[test]
-fn an_erasure_is_destroyed_by_the_last_nodes_word_about_the_past() {
+fn erasure_is_destroyed_when_the_last_holder_attests() {
     let mut group = Group::with_subjects(1);
     group.grant_all();
     let id = erasure_id(1);
     group.propose(&request(id, kid(0), 1, false));
-    assert_eq!(group.begin(vec![kid(0)], Vec::new()), Reply::Done);
+    assert_eq!(group.start_rekey(vec![kid(0)], Vec::new()), Reply::Done);
     assert_eq!(
         group.attest(1, 1),
         Reply::Rejected(Rejection::WrongEpoch),
@@ -345,7 +355,7 @@ fn an_erasure_is_destroyed_by_the_last_nodes_word_about_the_past() {
 }
 
 #[test]
-fn an_attestation_that_comes_again_takes_the_erasures_that_were_too_many_before() {
+fn repeated_attestation_advances_erasures_over_the_batch_limit() {
     let many = limits::EPOCH_ERASURES_MAX as u32 + 20;
     let mut group = Group::with_subjects(many);
     group.grant_all();
@@ -354,25 +364,25 @@ fn an_attestation_that_comes_again_takes_the_erasures_that_were_too_many_before(
     }
     let all: Vec<Kid> = (0..many).map(kid).collect();
     for keys in all.chunks(limits::EPOCH_ERASURES_MAX) {
-        assert_eq!(group.begin(keys.to_vec(), Vec::new()), Reply::Done);
+        assert_eq!(group.start_rekey(keys.to_vec(), Vec::new()), Reply::Done);
         group.switch();
     }
     for node in 1..=3 {
         assert_eq!(group.attest(node, 2), Reply::Done);
     }
-    let open = |group: &Group| {
+    let undestroyed = |group: &Group| {
         let states = (0..many).map(|subject| group.erasure(erasure_id(subject)).state);
         states
             .filter(|state| matches!(state, ErasureState::Rekeyed { .. }))
             .count()
     };
-    assert_eq!(open(&group), 20);
+    assert_eq!(undestroyed(&group), 20);
     assert_eq!(group.attest(3, 2), Reply::Done);
-    assert_eq!(open(&group), 0);
+    assert_eq!(undestroyed(&group), 0);
 }
 
 #[test]
-fn a_key_is_filed_only_where_nothing_is_and_only_in_the_epoch_that_it_was_made_in() {
+fn key_is_stored_only_in_a_free_row_and_in_its_own_epoch() {
     let mut group = Group::with_subjects(0);
     assert_eq!(
         group.create(kid(1), None, vec![row(1, 5, 0, b"first")]),
@@ -385,21 +395,21 @@ fn a_key_is_filed_only_where_nothing_is_and_only_in_the_epoch_that_it_was_made_i
     let stored = control::leaf_row(&group.rows, 1, 5, &[8; 16]).expect("reads");
     assert_eq!(stored.as_deref(), Some(&b"first"[..]));
 
-    assert_eq!(group.begin(Vec::new(), Vec::new()), Reply::Done);
+    assert_eq!(group.start_rekey(Vec::new(), Vec::new()), Reply::Done);
     group.switch();
     for (epoch, outcome) in [
         (0, KeyOutcome::Stale),
         (2, KeyOutcome::Stale),
         (1, KeyOutcome::Created),
     ] {
-        assert_eq!(group.create_of(epoch, kid(3), None, Vec::new()), outcome);
+        assert_eq!(group.create_in_epoch(epoch, kid(3), None, Vec::new()), outcome);
     }
 }
 
 #[test]
 fn a_key_on_a_frozen_page_waits_for_the_end_of_the_attempt() {
     let mut group = Group::with_subjects(0);
-    assert_eq!(group.begin(Vec::new(), vec![(2, 5)]), Reply::Done);
+    assert_eq!(group.start_rekey(Vec::new(), vec![(2, 5)]), Reply::Done);
     assert_eq!(
         group.create(kid(1), None, vec![row(2, 5, 0, b"row")]),
         KeyOutcome::Frozen
@@ -417,7 +427,7 @@ fn a_key_on_a_frozen_page_waits_for_the_end_of_the_attempt() {
         group.create(kid(1), None, vec![row(2, 5, 1, b"row")]),
         KeyOutcome::Created
     );
-    assert_eq!(group.begin(Vec::new(), vec![(2, 5)]), Reply::Done);
+    assert_eq!(group.start_rekey(Vec::new(), vec![(2, 5)]), Reply::Done);
     assert_eq!(group.propose(&Command::AbortEpoch { attempt: 2 }), Reply::Done);
     assert_eq!(
         group.create(kid(3), None, vec![row(2, 5, 1, b"row")]),

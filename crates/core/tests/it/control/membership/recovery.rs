@@ -1,6 +1,6 @@
 //! Recovery holders: nodes that store a share of each root and nothing else.
 
-use eunoe_core::control::{self, BeginEpoch, Command, Rejection, Reply, Sharing};
+use eunoe_core::control::{self, Command, Rejection, Reply, Sharing, StartEpoch};
 use eunoe_types::{Kid, NodeId, TimeMs};
 
 use crate::control::group::{BOOT, Group, erasure_id, kid, node, process, request};
@@ -14,14 +14,14 @@ fn admit(group: &mut Group, id: u64, as_recovery: bool) -> Reply {
 }
 
 /// Starts a re-key whose root is granted to `grantees` and shared among all five nodes.
-fn begin(group: &mut Group, given: &[u64], keys: Vec<Kid>) -> Reply {
+fn start_rekey(group: &mut Group, grantees: &[u64], keys: Vec<Kid>) -> Reply {
     let row = group.epoch();
-    group.propose(&Command::BeginEpoch(BeginEpoch {
+    group.propose(&Command::StartEpoch(StartEpoch {
         epoch: row.epoch + 1,
         attempt: row.last_attempt + 1,
         keys,
         pages: Vec::new(),
-        recipients: given.iter().map(|node| process(NodeId(*node), BOOT)).collect(),
+        recipients: grantees.iter().map(|node| process(NodeId(*node), BOOT)).collect(),
         sharing: Sharing {
             holders: (1..=5).map(NodeId).collect(),
             threshold: 3,
@@ -37,8 +37,8 @@ fn a_recovery_holder_keeps_shares_and_is_never_given_a_root() {
         assert_eq!(admit(&mut group, id, true), Reply::Done);
     }
     group.register(4);
-    let known = control::recovery_holders(&group.rows).expect("decodes");
-    assert_eq!(known, [4, 5].map(NodeId));
+    let holders = control::recovery_holders(&group.rows).expect("decodes");
+    assert_eq!(holders, [4, 5].map(NodeId));
     // A node's role never changes.
     for (id, as_recovery) in [(4, false), (1, true)] {
         let refused = admit(&mut group, id, as_recovery);
@@ -46,16 +46,16 @@ fn a_recovery_holder_keeps_shares_and_is_never_given_a_root() {
     }
 
     assert_eq!(group.grant(4), Reply::Rejected(Rejection::NoSuchNode));
-    let given = begin(&mut group, &[1, 2, 3, 4], Vec::new());
-    assert_eq!(given, Reply::Rejected(Rejection::NoSuchNode));
-    let left_out = begin(&mut group, &[1, 2], Vec::new());
+    let with_recovery_holder = start_rekey(&mut group, &[1, 2, 3, 4], Vec::new());
+    assert_eq!(with_recovery_holder, Reply::Rejected(Rejection::NoSuchNode));
+    let left_out = start_rekey(&mut group, &[1, 2], Vec::new());
     assert_eq!(left_out, Reply::Rejected(Rejection::BadSharing));
-    assert_eq!(begin(&mut group, &[1, 2, 3], Vec::new()), Reply::Done);
+    assert_eq!(start_rekey(&mut group, &[1, 2, 3], Vec::new()), Reply::Done);
     group.switch();
 
     // A recovery holder's share blocks destruction like any other share.
     group.propose(&request(erasure_id(0), kid(0), 1, false));
-    assert_eq!(begin(&mut group, &[1, 2, 3], vec![kid(0)]), Reply::Done);
+    assert_eq!(start_rekey(&mut group, &[1, 2, 3], vec![kid(0)]), Reply::Done);
     group.switch();
     group.attest(1, 2);
     group.attest(2, 2);

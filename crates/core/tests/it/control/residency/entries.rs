@@ -1,12 +1,14 @@
 //! Residency summaries in the transparency log, which cover where nodes and copies of the data are located.
 
-use eunoe_core::control::{self, Command, ControlMachine, Declare, RecordBackup, Rejection, Reply, SetKind};
+use eunoe_core::control::{
+    self, BackupSetKind, Command, ControlMachine, Declare, RecordBackup, Rejection, Reply,
+};
 use eunoe_core::placement::Site;
 use eunoe_evidence::Object;
 use eunoe_merkle::{leaf_hash, root_of};
 use eunoe_types::{NodeId, TimeMs};
 
-use crate::control::group::{BEGUN, Group};
+use crate::control::group::{GENESIS_TIME, Group};
 use crate::support::run;
 
 const MINUTE: u64 = 60_000;
@@ -19,12 +21,16 @@ fn leaf(group: &Group, index: u64) -> String {
 }
 
 /// Checks the count and root of the latest summary against its entries, and returns the entries' types.
-fn summed(group: &Group) -> Vec<String> {
-    let places = control::summed_places(&group.rows)
+fn summarised_types(group: &Group) -> Vec<String> {
+    let residency = control::summarised_residency(&group.rows)
         .expect("decodes")
         .expect("a summary exists");
-    let leaves: Vec<String> = places.entries.iter().map(|index| leaf(group, *index)).collect();
-    let summary = leaf(group, places.summary);
+    let leaves: Vec<String> = residency
+        .entries
+        .iter()
+        .map(|index| leaf(group, *index))
+        .collect();
+    let summary = leaf(group, residency.summary);
     let summary = Object::parse(summary.as_bytes()).expect("canonical");
     assert_eq!(summary.number("count"), Ok(leaves.len() as u64));
     let root = root_of(leaves.iter().map(|leaf| leaf_hash(leaf.as_bytes())));
@@ -37,9 +43,9 @@ fn summed(group: &Group) -> Vec<String> {
     leaves.iter().map(kind).collect()
 }
 
-fn sum_up(group: &mut Group, minutes: u64) {
-    let time = TimeMs(BEGUN.0 + minutes * MINUTE);
-    assert_eq!(group.propose(&Command::SumUpPlaces(time)), Reply::Done);
+fn summarise(group: &mut Group, minutes: u64) {
+    let time = TimeMs(GENESIS_TIME.0 + minutes * MINUTE);
+    assert_eq!(group.propose(&Command::SummariseResidency(time)), Reply::Done);
 }
 
 fn declared(node: u64, provider: &str) -> Command<'static> {
@@ -53,23 +59,23 @@ fn declared(node: u64, provider: &str) -> Command<'static> {
         operator: country("de"),
         provider: country(provider),
         evidence: [0xe5; 32],
-        time: BEGUN,
+        time: GENESIS_TIME,
     })
 }
 
 fn backup(manifest: u8, site: &str) -> Command<'static> {
     Command::RecordBackup(RecordBackup {
-        kind: SetKind::Data,
+        kind: BackupSetKind::Data,
         manifest: [manifest; 32],
         epoch: 0,
         index: 1,
         site: site.to_owned(),
-        time: BEGUN,
+        time: GENESIS_TIME,
     })
 }
 
 #[test]
-fn a_summary_is_of_every_entry_about_a_place_and_of_no_other() {
+fn summary_covers_exactly_the_residency_entries() {
     let mut group = Group::with_subjects(2);
     group.grant_all();
     for command in [
@@ -81,49 +87,52 @@ fn a_summary_is_of_every_entry_about_a_place_and_of_no_other() {
     ] {
         assert_eq!(group.propose(&command), Reply::Done);
     }
-    sum_up(&mut group, 0);
+    summarise(&mut group, 0);
     let (admitted, keys) = (["node-admitted"; 3], ["node-keys"; 3]);
     let later = ["node-claims", "sink", "sink", "node-removed"];
     let all = [&["policy"], &admitted[..], &keys, &later].concat();
-    assert_eq!(summed(&group), all);
+    assert_eq!(summarised_types(&group), all);
 }
 
 #[test]
-fn a_summary_is_of_more_entries_than_documents_of_a_year_make() {
+fn summary_covers_more_entries_than_a_year_of_documents() {
     let mut group = Group::with_subjects(0);
-    let before = control::place_count(&group.rows).expect("reads");
-    let turns = ["us", "de"].into_iter().cycle().take(5_000);
-    let said: Vec<_> = turns.map(|provider| declared(1, provider).encode()).collect();
-    run(&ControlMachine, &mut group.rows, &said, said.len());
-    sum_up(&mut group, 0);
-    let all = summed(&group).len() as u64;
+    let before = control::residency_entry_count(&group.rows).expect("reads");
+    let providers = ["us", "de"].into_iter().cycle().take(5_000);
+    let commands: Vec<_> = providers.map(|provider| declared(1, provider).encode()).collect();
+    run(&ControlMachine, &mut group.rows, &commands, commands.len());
+    summarise(&mut group, 0);
+    let all = summarised_types(&group).len() as u64;
     assert_eq!(all, before + 5_000);
-    assert_eq!(control::place_count(&group.rows).expect("reads"), all);
+    assert_eq!(control::residency_entry_count(&group.rows).expect("reads"), all);
 }
 
 #[test]
-fn it_is_made_anew_when_something_changed_or_it_is_old() {
+fn new_summary_is_appended_after_a_change_or_when_stale() {
     let mut group = Group::with_subjects(0);
     let count = |group: &Group| control::event_count(&group.rows).expect("reads");
-    sum_up(&mut group, 0);
+    summarise(&mut group, 0);
     let first = count(&group);
-    sum_up(&mut group, 9);
+    summarise(&mut group, 9);
     assert_eq!(count(&group), first);
-    sum_up(&mut group, 10);
+    summarise(&mut group, 10);
     assert_eq!(count(&group), first + 1);
     assert_eq!(group.propose(&declared(1, "de")), Reply::Done);
-    sum_up(&mut group, 10);
+    summarise(&mut group, 10);
     assert_eq!(count(&group), first + 3);
-    assert_eq!(summed(&group).last().map(String::as_str), Some("node-claims"));
+    assert_eq!(
+        summarised_types(&group).last().map(String::as_str),
+        Some("node-claims")
+    );
     // A clock was far ahead. No verifier accepts its summary, and the next summary does not have to wait
     // until that time.
-    sum_up(&mut group, 100_000);
-    sum_up(&mut group, 11);
+    summarise(&mut group, 100_000);
+    summarise(&mut group, 11);
     assert_eq!(count(&group), first + 5);
 }
 
 #[test]
-fn what_is_said_of_a_node_is_recorded_when_it_is_new() {
+fn node_declaration_is_recorded_only_when_it_changes() {
     let mut group = Group::with_subjects(0);
     let before = control::event_count(&group.rows).expect("reads");
     for provider in ["us", "us", "de", "us"] {

@@ -3,7 +3,7 @@
 use eunoe_core::control::{self, Command, Readmit, Rejection, Reply, Suspend, SuspensionReason};
 use eunoe_types::{NodeId, TimeMs};
 
-use crate::control::group::{BEGUN, Group, among, kid, request};
+use crate::control::group::{GENESIS_TIME, Group, among, kid, request};
 
 const EVIDENCE: [u8; 32] = [0xe5; 32];
 
@@ -12,7 +12,7 @@ pub(crate) fn suspend(group: &mut Group, node: u64) -> Reply {
         node: NodeId(node),
         reason: SuspensionReason::Moved,
         evidence: EVIDENCE,
-        time: BEGUN,
+        time: GENESIS_TIME,
     }))
 }
 
@@ -43,25 +43,25 @@ fn a_suspended_node_is_given_no_root_and_no_share_until_it_is_admitted_again() {
 
     let refused = Reply::Rejected(Rejection::NoSuchNode);
     assert_eq!(group.grant(3), refused);
-    assert_eq!(group.begin_for(1..=3, Vec::new(), Vec::new()), refused);
+    assert_eq!(group.start_rekey_for(1..=3, Vec::new(), Vec::new()), refused);
     assert_eq!(
-        group.begin_for(1..=2, Vec::new(), Vec::new()),
+        group.start_rekey_for(1..=2, Vec::new(), Vec::new()),
         Reply::Done,
         "the next re-key proceeds without the suspended node"
     );
     group.switch();
 
-    assert_eq!(readmit(&mut group, 3, BEGUN), Reply::Done);
+    assert_eq!(readmit(&mut group, 3, GENESIS_TIME), Reply::Done);
     assert_eq!(suspended(&group), Vec::<u64>::new());
     assert_eq!(group.grant(3), Reply::Done);
-    assert_eq!(group.begin_for(1..=3, Vec::new(), Vec::new()), Reply::Done);
+    assert_eq!(group.start_rekey_for(1..=3, Vec::new(), Vec::new()), Reply::Done);
 }
 
 #[test]
-fn an_attempt_does_not_count_on_a_share_of_a_node_that_is_suspended_meanwhile() {
+fn share_of_a_node_suspended_during_an_attempt_does_not_count() {
     let mut group = Group::with_subjects(0);
     assert_eq!(
-        group.begin_shared(among(1..=3), Vec::new(), Vec::new()),
+        group.start_rekey_with(among(1..=3), Vec::new(), Vec::new()),
         Reply::Done
     );
     assert_eq!(group.share(&[1, 3]), Reply::Done);
@@ -75,22 +75,22 @@ fn an_attempt_does_not_count_on_a_share_of_a_node_that_is_suspended_meanwhile() 
 }
 
 #[test]
-fn asked_again_it_changes_nothing() {
+fn suspend_and_readmit_are_idempotent() {
     let mut group = Group::with_subjects(0);
-    assert_eq!(readmit(&mut group, 3, BEGUN), Reply::Done);
+    assert_eq!(readmit(&mut group, 3, GENESIS_TIME), Reply::Done);
     let before = leaves(&group);
     assert_eq!(suspend(&mut group, 3), Reply::Done);
     assert_eq!(suspend(&mut group, 3), Reply::Done);
     assert_eq!(leaves(&group), before + 1);
     let row = control::suspension(&group.rows, NodeId(3)).expect("decodes");
     assert_eq!(row.map(|row| row.reason), Some(SuspensionReason::Moved));
-    assert_eq!(readmit(&mut group, 3, BEGUN), Reply::Done);
-    assert_eq!(readmit(&mut group, 3, BEGUN), Reply::Done);
+    assert_eq!(readmit(&mut group, 3, GENESIS_TIME), Reply::Done);
+    assert_eq!(readmit(&mut group, 3, GENESIS_TIME), Reply::Done);
     assert_eq!(leaves(&group), before + 2);
 }
 
 #[test]
-fn every_node_can_be_suspended_and_what_was_asked_for_stays() {
+fn erasure_requests_survive_the_suspension_of_all_nodes() {
     let mut group = Group::with_subjects(1);
     for node in 1..=3 {
         assert_eq!(suspend(&mut group, node), Reply::Done);
@@ -102,23 +102,23 @@ fn every_node_can_be_suspended_and_what_was_asked_for_stays() {
         Reply::Erasure { created: true, .. }
     ));
     assert_eq!(
-        group.begin(vec![kid(0)], Vec::new()),
+        group.start_rekey(vec![kid(0)], Vec::new()),
         Reply::Rejected(Rejection::NoSuchNode)
     );
     for node in 1..=3 {
-        assert_eq!(readmit(&mut group, node, BEGUN), Reply::Done);
+        assert_eq!(readmit(&mut group, node, GENESIS_TIME), Reply::Done);
     }
-    assert_eq!(group.begin(vec![kid(0)], Vec::new()), Reply::Done);
+    assert_eq!(group.start_rekey(vec![kid(0)], Vec::new()), Reply::Done);
 }
 
 #[test]
-fn whoever_is_no_node_is_neither_suspended_nor_admitted_again() {
+fn non_member_cannot_be_suspended_or_readmitted() {
     let mut group = Group::with_subjects(0);
     let refused = Reply::Rejected(Rejection::NoSuchNode);
     assert_eq!(suspend(&mut group, 9), refused);
-    assert_eq!(readmit(&mut group, 9, BEGUN), refused);
+    assert_eq!(readmit(&mut group, 9, GENESIS_TIME), refused);
     assert_eq!(suspend(&mut group, 3), Reply::Done);
     assert_eq!(group.propose(&Command::RemoveNode(NodeId(3))), Reply::Done);
     assert_eq!(suspended(&group), Vec::<u64>::new());
-    assert_eq!(readmit(&mut group, 3, BEGUN), refused);
+    assert_eq!(readmit(&mut group, 3, GENESIS_TIME), refused);
 }

@@ -4,9 +4,10 @@
 mod resolve;
 
 use eunoe_core::control::{
-    self, AttestDestroyed, BeginEpoch, BeginIncarnation, CancelErasure, Command, Decommission, EpochChunk,
-    EpochRowOf, EvidenceKind, LeaseOver, MadeRoot, NextLogKey, Page, RecordBackup, RegisterKeys,
-    RequestErasure, SetKind, ShareEpoch, Sharing, SwitchEpoch, VaultRolledBack, VerifyEpoch,
+    self, AttestDestroyed, BackupSetKind, CancelErasure, Command, Decommission, EpochChunk, EpochLeafRow,
+    EvidenceKind, LeaseExpired, NextLogKey, Page, RecordBackup, RegisterKeys, RequestErasure,
+    RootCommitments, ShareEpoch, Sharing, StartEpoch, StartIncarnation, SwitchEpoch, VaultRolledBack,
+    VerifyEpoch,
 };
 use eunoe_types::{BootId, ErasureId, Kid, NodeId, RequesterMac, TimeMs, VaultClass};
 use proptest::collection::vec;
@@ -16,18 +17,18 @@ use crate::control::generate::{FLAWS, Flaw, NODES, NOW, REALM, node, page_name, 
 use crate::control::group::process;
 use crate::support::signatures::{UNSIGNED, keys, signed_by};
 
-pub(crate) use resolve::resolved;
+pub(crate) use resolve::resolve_steps;
 
 /// One step of a history.
 #[derive(Clone, Debug)]
 pub(crate) enum Step {
     /// A command that is proposed unchanged.
-    Is(Command<'static>),
+    Verbatim(Command<'static>),
     /// Creates keys, prepared in the current epoch for the current generations of their pages.
     Create(Command<'static>),
     /// Starts the next attempt at the next epoch, for up to `erasable` of the erasable keys. The root is
     /// shared among nodes that may receive it.
-    Begin { command: BeginEpoch, ripe: usize },
+    Start { command: StartEpoch, erasable: usize },
     /// Shares the attempt's root, which is stored by all of its holders or by just the threshold.
     Share { all: bool, flaw: Option<Flaw> },
     /// The verification result of the holder at this index, wrapping around.
@@ -41,7 +42,7 @@ pub(crate) enum Step {
     /// A truthful attestation: the node holds only the current root, or permanently holds none.
     Attest(AttestDestroyed),
     /// Lease expiry of this node's last known process.
-    LeaseOver(LeaseOver),
+    LeaseExpired(LeaseExpired),
 }
 
 fn kid() -> impl Strategy<Value = Kid> {
@@ -63,7 +64,7 @@ fn request() -> impl Strategy<Value = Command<'static>> {
         (any::<u16>(), vec(kid(), 0..2)),
     )
         .prop_map(
-            |((id, target, tenant), (hold, requester, people, urgent), (time, namesakes))| {
+            |((id, target, tenant), (hold, requester, people, urgent), (time, same_name_keys))| {
                 Command::RequestErasure(RequestErasure {
                     id: ErasureId([id; 16]),
                     // Usually the target that belongs to this id.
@@ -78,7 +79,7 @@ fn request() -> impl Strategy<Value = Command<'static>> {
                     reason: people,
                     urgent,
                     hold_s: u32::from(hold) * 100,
-                    namesakes,
+                    same_name_keys,
                     nonce: urgent.then_some([9; 32]),
                     time: TimeMs(u64::from(time)),
                 })
@@ -94,7 +95,7 @@ fn sharing() -> impl Strategy<Value = Sharing> {
     (vec(node_id(), 0..5), 0u8..6).prop_map(|(holders, threshold)| Sharing { holders, threshold })
 }
 
-fn begin() -> impl Strategy<Value = BeginEpoch> {
+fn start() -> impl Strategy<Value = StartEpoch> {
     let recipients = vec(
         (node_id(), boot()).prop_map(|(node, boot)| process(node, boot)),
         1..6,
@@ -107,7 +108,7 @@ fn begin() -> impl Strategy<Value = BeginEpoch> {
         (recipients, sharing()),
     )
         .prop_map(
-            |(epoch, attempt, keys, pages, (recipients, sharing))| BeginEpoch {
+            |(epoch, attempt, keys, pages, (recipients, sharing))| StartEpoch {
                 epoch,
                 attempt,
                 keys,
@@ -119,12 +120,12 @@ fn begin() -> impl Strategy<Value = BeginEpoch> {
 }
 
 fn share() -> impl Strategy<Value = ShareEpoch> {
-    (0u32..6, vec(node_id(), 0..4), 0usize..4).prop_map(|(attempt, kept, sub_keys)| ShareEpoch {
+    (0u32..6, vec(node_id(), 0..4), 0usize..4).prop_map(|(attempt, stored_by, sub_keys)| ShareEpoch {
         attempt,
-        made: MadeRoot {
+        commitments: RootCommitments {
             root_commit: root_commit(attempt),
             sub_keys: vec![[8; 32]; sub_keys],
-            kept,
+            stored_by,
         },
         log_key: next_log_key(attempt),
     })
@@ -155,7 +156,7 @@ fn root_commit(attempt: u32) -> [u8; 32] {
 
 fn chunk() -> impl Strategy<Value = EpochChunk<'static>> {
     let page = (page_name(), sealed()).prop_map(|(name, sealed)| Page { name, sealed });
-    let row = (1u8..3, 0u32..3, 0u8..6, sealed()).prop_map(|(tree, page, tag, sealed)| EpochRowOf {
+    let row = (1u8..3, 0u32..3, 0u8..6, sealed()).prop_map(|(tree, page, tag, sealed)| EpochLeafRow {
         tree,
         page,
         tag: [tag; 16],
@@ -192,8 +193,8 @@ fn attest() -> impl Strategy<Value = AttestDestroyed> {
     })
 }
 
-fn lease_over() -> impl Strategy<Value = LeaseOver> {
-    (node_id(), boot(), 0u64..6).prop_map(|(node, boot, epoch)| LeaseOver {
+fn lease_expired() -> impl Strategy<Value = LeaseExpired> {
+    (node_id(), boot(), 0u64..6).prop_map(|(node, boot, epoch)| LeaseExpired {
         node,
         boot,
         epoch,
@@ -207,7 +208,7 @@ fn lease_over() -> impl Strategy<Value = LeaseOver> {
 /// Commands about nodes that do not attest for themselves, and about unexpected events.
 fn evidence() -> impl Strategy<Value = Command<'static>> {
     prop_oneof![
-        2 => lease_over().prop_map(Command::LeaseOver),
+        2 => lease_expired().prop_map(Command::LeaseExpired),
         2 => node_id().prop_map(|node| Command::Decommission(Decommission {
             node,
             evidence: [0xe5; 32],
@@ -221,7 +222,7 @@ fn evidence() -> impl Strategy<Value = Command<'static>> {
         1 => prop::bool::weighted(0.3).prop_map(Command::Seal),
         1 => (any::<bool>(), 0u64..4, 0u64..99, node()).prop_map(|(is_data, epoch, index, node)| {
             Command::RecordBackup(RecordBackup {
-                kind: SetKind::ALL[usize::from(is_data)],
+                kind: BackupSetKind::ALL[usize::from(is_data)],
                 manifest: [index as u8; 32],
                 site: node.site,
                 epoch,
@@ -229,7 +230,7 @@ fn evidence() -> impl Strategy<Value = Command<'static>> {
                 time: NOW,
             })
         }),
-        1 => (node(), any::<bool>()).prop_map(|(node, is_behind)| Command::BeginIncarnation(BeginIncarnation {
+        1 => (node(), any::<bool>()).prop_map(|(node, is_behind)| Command::StartIncarnation(StartIncarnation {
             node,
             keys: [0x4e; 32],
             data: [0xda; 32],
@@ -250,9 +251,9 @@ fn evidence() -> impl Strategy<Value = Command<'static>> {
 fn whole_epoch() -> impl Strategy<Value = Vec<Step>> {
     let inside = prop_oneof![
         6 => chunk().prop_map(Step::Chunk),
-        1 => (begin(), 0usize..4).prop_map(|(command, ripe)| Step::Begin { command, ripe }),
-        1 => (0u32..6).prop_map(|attempt| Step::Is(Command::AbortEpoch { attempt })),
-        1 => node().prop_map(|node| Step::Is(Command::AdmitNode { time: NOW, node })),
+        1 => (start(), 0usize..4).prop_map(|(command, erasable)| Step::Start { command, erasable }),
+        1 => (0u32..6).prop_map(|attempt| Step::Verbatim(Command::AbortEpoch { attempt })),
+        1 => node().prop_map(|node| Step::Verbatim(Command::AdmitNode { time: NOW, node })),
         2 => (node_id(), boot()).prop_map(|(node, boot)| Step::Grant(node, boot)),
     ];
     let flaw = proptest::option::weighted(0.1, proptest::sample::select(FLAWS.to_vec()));
@@ -261,10 +262,10 @@ fn whole_epoch() -> impl Strategy<Value = Vec<Step>> {
     let verified = vec(0usize..9, 0..2).prop_map(|more| [0, 1].into_iter().chain(more).map(Step::Verify));
     let checked = (verified, late).prop_map(|(verified, late)| verified.chain(late).collect::<Vec<_>>());
     let end = proptest::option::weighted(0.9, switch().prop_map(Step::Switch));
-    (begin(), 0usize..6, vec(inside, 0..3), (share, checked, end)).prop_map(
-        |(command, ripe, inside, (share, checked, end))| {
-            let begin = Step::Begin { command, ripe };
-            let first = [begin].into_iter().chain(inside).chain([share]);
+    (start(), 0usize..6, vec(inside, 0..3), (share, checked, end)).prop_map(
+        |(command, erasable, inside, (share, checked, end))| {
+            let start = Step::Start { command, erasable };
+            let first = [start].into_iter().chain(inside).chain([share]);
             first.chain(checked).chain(end).collect()
         },
     )
@@ -281,7 +282,7 @@ pub(crate) fn steps() -> impl Strategy<Value = Vec<Step>> {
             newest_tenant: Some(behind / 7),
             time: TimeMs(u64::from(time)),
         })),
-        1 => begin().prop_map(Command::BeginEpoch),
+        1 => start().prop_map(Command::StartEpoch),
         1 => chunk().prop_map(Command::EpochChunk),
         1 => share().prop_map(Command::ShareEpoch),
         1 => verify().prop_map(Command::VerifyEpoch),
@@ -293,20 +294,20 @@ pub(crate) fn steps() -> impl Strategy<Value = Vec<Step>> {
     ];
     let all = |step: fn(NodeId) -> Step| NODES.map(NodeId).map(step).collect::<Vec<_>>();
     prop_oneof![
-        6 => one.prop_map(|command| vec![Step::Is(command)]),
+        6 => one.prop_map(|command| vec![Step::Verbatim(command)]),
         2 => whole_epoch(),
         2 => (node_id(), boot()).prop_map(|(node, boot)| vec![Step::Grant(node, boot)]),
         1 => attest().prop_map(|attest| vec![Step::Attest(attest)]),
         // Every lease expires, or all but a few nodes attest.
-        1 => Just(all(|node| Step::LeaseOver(over(node)))),
+        1 => Just(all(|node| Step::LeaseExpired(lease_expiry_of(node)))),
         1 => proptest::sample::subsequence(NODES.collect::<Vec<_>>(), 4..=7).prop_map(|nodes| {
-            nodes.into_iter().map(|node| Step::Attest(word(NodeId(node)))).collect()
+            nodes.into_iter().map(|node| Step::Attest(attestation_of(NodeId(node)))).collect()
         }),
     ]
 }
 
-fn over(node: NodeId) -> LeaseOver {
-    LeaseOver {
+fn lease_expiry_of(node: NodeId) -> LeaseExpired {
+    LeaseExpired {
         node,
         boot: BootId([0; 16]),
         epoch: 0,
@@ -317,7 +318,7 @@ fn over(node: NodeId) -> LeaseOver {
     }
 }
 
-fn word(node: NodeId) -> AttestDestroyed {
+fn attestation_of(node: NodeId) -> AttestDestroyed {
     AttestDestroyed {
         node,
         boot: BootId([0; 16]),

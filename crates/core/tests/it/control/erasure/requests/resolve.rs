@@ -1,26 +1,26 @@
 //! Resolves steps into commands that match the state in which they are applied.
 
 use eunoe_core::control::{
-    self, AttestDestroyed, BeginEpoch, CancelErasure, Command, ControlMachine, EpochChunk, EpochRow,
-    EpochRowOf, LeaseOver, ShareEpoch, SwitchEpoch, VerifyEpoch,
+    self, AttestDestroyed, CancelErasure, Command, ControlMachine, EpochChunk, EpochLeafRow, EpochRow,
+    LeaseExpired, ShareEpoch, StartEpoch, SwitchEpoch, VerifyEpoch,
 };
 use eunoe_types::{Kid, NodeId};
 
 use super::{Step, next_log_key, root_commit};
 use crate::control::generate::{Flaw, REALM};
-use crate::control::group::{among, made, process};
+use crate::control::group::{among, process, root_commitments};
 use crate::support::signatures::{UNSIGNED, keys, signed};
 use crate::support::{Rows, run_from};
 
 /// Resolves each step of a history against the state at that point. A node that attests registers its keys
 /// first, and signs its command.
-pub(crate) fn resolved(steps: Vec<Step>) -> Vec<Command<'static>> {
+pub(crate) fn resolve_steps(steps: Vec<Step>) -> Vec<Command<'static>> {
     let mut rows = Rows::default();
     let mut commands: Vec<Command<'static>> = Vec::new();
     for step in steps {
-        let (speaker, command) = spoken(&rows, fitted(&rows, step));
+        let (signer, command) = sign_command(&rows, resolve_step(&rows, step));
         let is_new = |node: &NodeId| control::keys_of(&rows, *node).expect("decodes").is_none();
-        let registered = speaker.filter(is_new);
+        let registered = signer.filter(is_new);
         let registered = registered.map(|node| Command::RegisterKeys(keys(REALM, node)));
         for command in registered.into_iter().chain([command]) {
             let index = commands.len() as u64 + 1;
@@ -32,45 +32,61 @@ pub(crate) fn resolved(steps: Vec<Step>) -> Vec<Command<'static>> {
 }
 
 /// Signs a command as its node would. Returns that node, if any, and the command.
-fn spoken(rows: &Rows, command: Command<'static>) -> (Option<NodeId>, Command<'static>) {
-    if let Command::AttestDestroyed(said) = command {
-        (Some(said.node), Command::AttestDestroyed(signed(REALM, said)))
-    } else if let Command::VerifyEpoch(said) = command {
-        (Some(said.node), Command::VerifyEpoch(signed(REALM, said)))
-    } else if let Command::VaultRolledBack(said) = command {
-        (Some(said.node), Command::VaultRolledBack(signed(REALM, said)))
-    } else if let Command::JudgeNode(said) = command {
-        (Some(said.node), Command::JudgeNode(signed(REALM, said)))
-    } else if let Command::LeaseOver(said) = command {
+fn sign_command(rows: &Rows, command: Command<'static>) -> (Option<NodeId>, Command<'static>) {
+    if let Command::AttestDestroyed(attestation) = command {
+        (
+            Some(attestation.node),
+            Command::AttestDestroyed(signed(REALM, attestation)),
+        )
+    } else if let Command::VerifyEpoch(attestation) = command {
+        (
+            Some(attestation.node),
+            Command::VerifyEpoch(signed(REALM, attestation)),
+        )
+    } else if let Command::VaultRolledBack(attestation) = command {
+        (
+            Some(attestation.node),
+            Command::VaultRolledBack(signed(REALM, attestation)),
+        )
+    } else if let Command::ApproveNode(attestation) = command {
+        (
+            Some(attestation.node),
+            Command::ApproveNode(signed(REALM, attestation)),
+        )
+    } else if let Command::LeaseExpired(attestation) = command {
         let mut nodes = control::nodes(rows).expect("decode").into_iter();
         let leader = nodes.find(|node| node.state.is_admitted());
-        let by = leader.map_or(said.by, |node| node.id);
+        let by = leader.map_or(attestation.by, |node| node.id);
         (
             Some(by),
-            Command::LeaseOver(signed(REALM, LeaseOver { by, ..said })),
+            Command::LeaseExpired(signed(REALM, LeaseExpired { by, ..attestation })),
         )
     } else {
         (None, command)
     }
 }
 
-fn fitted(rows: &Rows, step: Step) -> Command<'static> {
+fn resolve_step(rows: &Rows, step: Step) -> Command<'static> {
     let epoch = control::epoch(rows).expect("decodes");
     match (step, epoch) {
-        (Step::Is(Command::CancelErasure(asked)), _) if asked.newest_tenant == Some(0) => {
+        (Step::Verbatim(Command::CancelErasure(cancellation)), _)
+            if cancellation.newest_tenant == Some(0) =>
+        {
             Command::CancelErasure(CancelErasure {
                 newest_tenant: Some(control::newest_tenant(rows).expect("decodes")),
-                ..asked
+                ..cancellation
             })
         }
-        (Step::Is(command), _) => command,
-        (Step::Create(command), epoch) => current(rows, command, epoch.map_or(0, |row| row.epoch)),
-        (Step::Begin { command, ripe }, Some(epoch)) => {
-            Command::BeginEpoch(next_attempt(rows, &epoch, command, ripe))
+        (Step::Verbatim(command), _) => command,
+        (Step::Create(command), epoch) => with_current_epoch(rows, command, epoch.map_or(0, |row| row.epoch)),
+        (Step::Start { command, erasable }, Some(epoch)) => {
+            Command::StartEpoch(next_attempt(rows, &epoch, command, erasable))
         }
         (Step::Chunk(chunk), Some(epoch)) => Command::EpochChunk(next_chunk(rows, &epoch, chunk)),
-        (Step::Share { all, flaw }, epoch) => Command::ShareEpoch(shared(rows, epoch.as_ref(), all, flaw)),
-        (Step::Verify(number), epoch) => Command::VerifyEpoch(found(rows, epoch.as_ref(), number)),
+        (Step::Share { all, flaw }, epoch) => {
+            Command::ShareEpoch(share_command(rows, epoch.as_ref(), all, flaw))
+        }
+        (Step::Verify(number), epoch) => Command::VerifyEpoch(verify_command(rows, epoch.as_ref(), number)),
         (Step::Switch(switch), Some(epoch)) => Command::SwitchEpoch(SwitchEpoch {
             attempt: epoch.last_attempt,
             digest: epoch.pending.map_or([0; 32], |pending| pending.digest),
@@ -84,44 +100,44 @@ fn fitted(rows: &Rows, step: Step) -> Command<'static> {
             },
             ..attest
         }),
-        (Step::LeaseOver(said), Some(epoch)) => {
+        (Step::LeaseExpired(attestation), Some(epoch)) => {
             let holders = control::holders(rows).expect("decodes");
-            let known = holders.iter().find(|(node, _)| *node == said.node);
-            Command::LeaseOver(LeaseOver {
+            let known = holders.iter().find(|(node, _)| *node == attestation.node);
+            Command::LeaseExpired(LeaseExpired {
                 epoch: epoch.epoch,
-                boot: known.map_or(said.boot, |(_, row)| row.boot),
-                ..said
+                boot: known.map_or(attestation.boot, |(_, row)| row.boot),
+                ..attestation
             })
         }
         (Step::Grant(node, boot), epoch) => Command::GrantRoot {
             process: process(node, boot),
             epoch: epoch.map_or(0, |row| row.epoch),
         },
-        (Step::Begin { command, .. }, None) => Command::BeginEpoch(command),
+        (Step::Start { command, .. }, None) => Command::StartEpoch(command),
         (Step::Chunk(chunk), None) => Command::EpochChunk(chunk),
         (Step::Switch(switch), None) => Command::SwitchEpoch(switch),
         (Step::Attest(attest), None) => Command::AttestDestroyed(attest),
-        (Step::LeaseOver(said), None) => Command::LeaseOver(said),
+        (Step::LeaseExpired(attestation), None) => Command::LeaseExpired(attestation),
     }
 }
 
-fn next_attempt(rows: &Rows, epoch: &EpochRow, command: BeginEpoch, ripe: usize) -> BeginEpoch {
+fn next_attempt(rows: &Rows, epoch: &EpochRow, command: StartEpoch, erasable: usize) -> StartEpoch {
     let recipients: Vec<_> = command
         .recipients
         .into_iter()
-        .filter(|process| may_be_given(rows, process.node))
+        .filter(|process| may_receive_root(rows, process.node))
         .collect();
     // Some recipients get a root of which they hold no share.
     let holders = recipients.iter().map(|process| process.node.0);
-    let few = usize::from(command.sharing.threshold.max(1));
-    let mut sharing = among(holders.take(few));
+    let holder_count = usize::from(command.sharing.threshold.max(1));
+    let mut sharing = among(holders.take(holder_count));
     if command.sharing.threshold.is_multiple_of(2) {
         sharing.threshold = sharing.holders.len() as u8;
     }
-    BeginEpoch {
+    StartEpoch {
         epoch: epoch.epoch + 1,
         attempt: epoch.last_attempt + 1,
-        keys: ripe_keys(rows, ripe),
+        keys: erasable_keys(rows, erasable),
         pages: command.pages,
         recipients,
         sharing,
@@ -131,7 +147,7 @@ fn next_attempt(rows: &Rows, epoch: &EpochRow, command: BeginEpoch, ripe: usize)
 fn next_chunk(rows: &Rows, epoch: &EpochRow, chunk: EpochChunk<'static>) -> EpochChunk<'static> {
     let frozen = control::pending_epoch(rows).expect("decodes");
     let frozen = frozen.map_or_else(Vec::new, |list| list.pages);
-    let is_frozen = |row: &EpochRowOf<'_>| frozen.contains(&(row.tree, row.page));
+    let is_frozen = |row: &EpochLeafRow<'_>| frozen.contains(&(row.tree, row.page));
     EpochChunk {
         attempt: epoch.last_attempt,
         number: epoch.pending.map_or(0, |pending| pending.chunks),
@@ -145,24 +161,24 @@ fn pending_root(rows: &Rows, epoch: Option<&EpochRow>) -> Option<control::RootRo
     epoch.and_then(|row| control::pending_root(rows, row).expect("decodes"))
 }
 
-fn shared(rows: &Rows, epoch: Option<&EpochRow>, all: bool, flaw: Option<Flaw>) -> ShareEpoch {
+fn share_command(rows: &Rows, epoch: Option<&EpochRow>, all: bool, flaw: Option<Flaw>) -> ShareEpoch {
     let attempt = epoch.map_or(1, |row| row.last_attempt);
     let mut sharing = pending_root(rows, epoch).map_or_else(|| among([1]), |root| root.sharing);
-    let mut made = made(&sharing, root_commit(attempt));
+    let mut commitments = root_commitments(&sharing, root_commit(attempt));
     if !all {
-        made.kept.truncate(sharing.threshold.into());
+        commitments.stored_by.truncate(sharing.threshold.into());
     }
     if let Some(flaw) = flaw {
-        flaw(&mut sharing, &mut made);
+        flaw(&mut sharing, &mut commitments);
     }
     ShareEpoch {
         attempt,
-        made,
+        commitments,
         log_key: next_log_key(attempt),
     }
 }
 
-fn found(rows: &Rows, epoch: Option<&EpochRow>, number: usize) -> VerifyEpoch {
+fn verify_command(rows: &Rows, epoch: Option<&EpochRow>, number: usize) -> VerifyEpoch {
     let attempt = epoch.map_or(1, |row| row.last_attempt);
     let holders = pending_root(rows, epoch).map_or_else(Vec::new, |root| root.sharing.holders);
     VerifyEpoch {
@@ -179,13 +195,13 @@ fn found(rows: &Rows, epoch: Option<&EpochRow>, number: usize) -> VerifyEpoch {
     }
 }
 
-fn current(rows: &Rows, command: Command<'static>, epoch: u64) -> Command<'static> {
+fn with_current_epoch(rows: &Rows, command: Command<'static>, epoch: u64) -> Command<'static> {
     let Command::CreateKeys { time, mut keys } = command else {
         return command;
     };
     for key in &mut keys {
         key.epoch = epoch;
-        key.returns = control::returned(rows).expect("decodes").number;
+        key.reinstatements = control::reinstated(rows).expect("decodes").number;
         for row in &mut key.rows {
             row.generation = control::page_generation(rows, row.tree, row.page).expect("decodes");
         }
@@ -193,18 +209,18 @@ fn current(rows: &Rows, command: Command<'static>, epoch: u64) -> Command<'stati
     Command::CreateKeys { time, keys }
 }
 
-fn may_be_given(rows: &Rows, id: NodeId) -> bool {
+fn may_receive_root(rows: &Rows, id: NodeId) -> bool {
     let node = control::node(rows, id).expect("decodes");
     let holders = control::holders(rows).expect("decodes");
     let is_retired = holders.iter().any(|(holder, row)| *holder == id && row.retired);
     !is_retired && node.is_some_and(|node| node.state.is_admitted())
 }
 
-fn ripe_keys(rows: &Rows, max: usize) -> Vec<Kid> {
+fn erasable_keys(rows: &Rows, max: usize) -> Vec<Kid> {
     let fenced = control::fenced(rows, None, usize::MAX)
         .expect("reads")
         .into_iter();
-    let is_ripe = |kid: &Kid| match control::key_state(rows, kid)
+    let is_erasable = |kid: &Kid| match control::key_state(rows, kid)
         .expect("decodes")
         .map(|key| key.state)
     {
@@ -214,5 +230,5 @@ fn ripe_keys(rows: &Rows, max: usize) -> Vec<Kid> {
         }
         _ => false,
     };
-    fenced.map(|key| key.kid).filter(is_ripe).take(max).collect()
+    fenced.map(|key| key.kid).filter(is_erasable).take(max).collect()
 }
