@@ -1,6 +1,6 @@
 # Each target runs a script in scripts/, which installs and builds what it needs.
 .DEFAULT_GOAL := help
-.PHONY: help build demo test test-all sim soak soak-disks upgrade compat lint bench bench-peers fuzz proofs
+.PHONY: help build demo test test-all sim soak soak-disks upgrade compat reference lint bench bench-peers fuzz proofs
 
 help: ## List the targets
 	@sed -n 's/^\([a-z-]*\):.*## \(.*\)/  make \1\t\2/p' Makefile | expand -t 16
@@ -31,6 +31,9 @@ upgrade: ## Upgrade a cluster under load, node by node, from another release (FR
 
 compat: ## Check that programs and data of the last release still work
 	@scripts/compat/check.sh
+
+reference: build ## Regenerate the reference for the CLI, the configuration and errors
+	@python3 -B scripts/docs/reference.py "$${CARGO_TARGET_DIR:-target}/debug"
 
 lint: ## Check formatting, clippy, the protocol, scripts, alerts and the chart
 	@scripts/lint.sh

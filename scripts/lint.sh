@@ -14,6 +14,9 @@ python_tool ruff 0.14.0 ruff
 "$venv/bin/ruff" check --no-cache scripts
 python_tool mypy 1.18.2 mypy
 "$venv/bin/python" -m mypy --strict --cache-dir /dev/null scripts
+python3 -B -m unittest discover -q -s scripts/docs
+python3 -B scripts/docs/links.py
+python3 -B scripts/docs/wording.py
 if command -v promtool >/dev/null; then
     scripts/alerts.sh
 else

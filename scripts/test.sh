@@ -28,5 +28,7 @@ else
     cargo test --locked --workspace --no-fail-fast "$@"
     [ "$all" != all ] || cargo test "${faults[@]}" -- sabotage:: failpoints::
 fi
+# The generated reference pages must match the code and the programs that the tests built.
+[ $# -gt 0 ] && [ "$all" != all ] || python3 -B scripts/docs/reference.py "$CARGO_TARGET_DIR/debug" --check
 # Check the instruction limits per message.
 [ $# -gt 0 ] && [ "$all" != all ] || scripts/instructions.sh

@@ -54,7 +54,7 @@ pub(crate) async fn run(cluster: &Cluster, client: &Client, ids: &[String]) -> R
         phase(cluster, client, "erasures alone", None, &quiet).await?,
         phase(cluster, client, "nothing", None, &[]).await?,
         phase(cluster, client, "appends alone", Some(ids), &[]).await?,
-        phase(cluster, client, "erasures beside appends", Some(ids), &under_load).await?,
+        phase(cluster, client, "erasures during appends", Some(ids), &under_load).await?,
     ];
     print(people, &phases);
     let [alone, idle, ..] = &phases;

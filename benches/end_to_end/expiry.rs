@@ -129,8 +129,8 @@ impl Day {
             "fenced_to_destroyed_s": destroyed,
             "rekeyed_to_purged_s": purged,
             "appends_per_second_alone": alone,
-            "appends_per_second_beside": during_purge,
-            "slowest_append_ms_beside": ms(self.during_purge.slowest),
+            "appends_per_second_during_purge": during_purge,
+            "slowest_append_ms_during_purge": ms(self.during_purge.slowest),
         })
     }
 }

@@ -33,7 +33,7 @@ const LAST: usize = 1_000_000;
 const EACH: usize = 10;
 /// One person in this many has pages of messages.
 const TALKATIVE: usize = 20;
-const TEXT: &str = "Could you look whether my parcel is on its way?";
+const TEXT: &str = "Could you look whether my parcel has been sent?";
 /// Number of conversations whose pages are read, sampled evenly.
 const READ: usize = 1_000;
 const LENGTH: Duration = Duration::from_secs(5);

@@ -24,7 +24,9 @@ GLOSSARY = "docs/reference/glossary.md"
 SKIPPED = re.compile(
     r"^(compat/src/gen/|Cargo\.lock$|LICENSE$|docs/plots/|fuzz/(corpus|seeds/)|proto/google/)"
     r"|^scripts/docs/(wording|wording_terms|test_checks)\.py$"
-    r"|\.(jsonl|gz|svg)$|/proptest-regressions/|/golden/(?!.*\.rs$)"
+    r"|\.(jsonl|gz|svg)$|/proptest-regressions/|/golden/"
+    # Monitors store alarms and match acknowledgements by their text.
+    r"|^crates/evidence/src/monitor/alarm\.rs$"
 )
 # Where an identifier is split into words without an underscore: fooBar, HTTPServer.
 HUMP = r"(?<=[a-z0-9])(?=[A-Z])|(?<=[A-Z])(?=[A-Z][a-z])"

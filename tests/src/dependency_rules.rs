@@ -1,7 +1,7 @@
 //! The dependency rules: which crate may depend on which, and which crates may use a given library.
 //!
-//! Adding an allowed dependency or an owner is an architectural decision: update docs/ARCHITECTURE.md with
-//! it.
+//! Adding an allowed dependency or an owner is an architectural decision: update
+//! docs/contributing/architecture.md with it.
 
 use crate::packages::{Dependency, Package};
 

@@ -56,7 +56,7 @@ pub struct S3Location {
 impl std::fmt::Debug for S3Location {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let shown = (&self.bucket, &self.prefix, &self.region, &self.endpoint);
-        f.debug_tuple("S3Place").field(&shown).finish()
+        f.debug_tuple("S3Location").field(&shown).finish()
     }
 }
 

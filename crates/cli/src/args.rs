@@ -99,6 +99,20 @@ mod tests {
     }
 
     #[test]
+    fn help_lists_global_options_apart_from_those_of_a_command() {
+        let help = Arguments::try_parse_from(["eunoe", "append", "-h"])
+            .err()
+            .unwrap()
+            .to_string();
+        let (own, global) = help.split_once("Global options:").unwrap();
+        assert!(own.contains("--text") && !own.contains("--tenant"), "{help}");
+        assert!(
+            global.contains("--tenant") && !global.contains("--text"),
+            "{help}"
+        );
+    }
+
+    #[test]
     fn a_conversation_is_named_in_exactly_one_way() {
         let parse = |extra: &[&str]| {
             let base = ["eunoe", "read", "--tenant", "acme"];

@@ -24,7 +24,7 @@ pub use txn::{Changes, Txn};
 
 /// Format version of the commands, replies and rows that this release writes. Readers reject unknown
 /// versions, so it is never raised for a single encoding: a changed encoding gets its own tag or table
-/// (docs/ARCHITECTURE.md, "Changing a stored form").
+/// (docs/reference/storage-format.md#changing-a-stored-format).
 pub const FORMAT: u8 = 1;
 
 /// The latest cluster version that this release supports. The replicated cluster version gates which commands

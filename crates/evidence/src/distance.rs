@@ -127,13 +127,13 @@ mod tests {
 
     #[test]
     fn only_canonical_coordinates_parse() {
-        for good in [
+        for valid in [
             "0.000,0.000",
             "-0.001,180.000",
             "90.000,-180.000",
             "5.050,-77.487",
         ] {
-            assert_eq!(at(good).to_string(), good);
+            assert_eq!(at(valid).to_string(), valid);
         }
         for bad in [
             "",

@@ -92,12 +92,12 @@ mod tests {
     #[test]
     fn origin_encodes_realm_and_incarnation() {
         let realm = "0a".repeat(16);
-        for good in [
+        for valid in [
             format!("eunoe/{realm}"),
             format!("eunoe/{realm}/2"),
             format!("eunoe/{realm}/17"),
         ] {
-            assert_eq!(decode_realm(&good), Some([10; 16]), "{good}");
+            assert_eq!(decode_realm(&valid), Some([10; 16]), "{valid}");
         }
         for bad in ["", "/", "/0", "/1", "/02", "/2/3", "/x", "/node-2", "0"] {
             assert_eq!(

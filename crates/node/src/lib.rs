@@ -1,4 +1,5 @@
-//! A node without I/O: its Raft groups, keys and background tasks, over any storage engines, links and clocks.
+//! A node without I/O: its Raft groups, keys and background tasks, over any storage engines, links and
+//! clocks.
 //!
 //! `eunoe-server` puts listeners and disks around [`node::Core`]; the simulator runs it as it is. Each
 //! capability has a directory. They share state through [`context`], and no import cycle crosses them.

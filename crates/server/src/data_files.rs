@@ -58,7 +58,7 @@ pub(crate) fn mark_first_run(config: &Config) -> Result<(), Fault> {
 
 /// Records that the node was permanently removed, so that it does not start on this directory again.
 pub(crate) fn mark_removed(data_dir: &Path) -> Result<(), Fault> {
-    let content = b"This node was removed from its cluster for good.\n";
+    let content = b"This node was permanently removed from its cluster.\n";
     let written = write_durably(&data_dir.join(REMOVED_FILE), content);
     written.map_err(|error| Fault::io("record that the node was removed", error))
 }

@@ -35,11 +35,11 @@ fn long_file_is_detected() {
 #[test]
 fn marker_without_an_issue_number_is_detected() {
     let mark = ["TO", "DO"].concat();
-    assert_eq!(violation_count("docs/a.md", &format!("{mark}: later")), 1);
-    assert_eq!(violation_count("docs/a.md", &format!("{mark}(#): later")), 1);
-    assert_eq!(violation_count("docs/a.md", &format!("{mark}(#12): later")), 0);
+    assert_eq!(violation_count("notes.md", &format!("{mark}: later")), 1);
+    assert_eq!(violation_count("notes.md", &format!("{mark}(#): later")), 1);
+    assert_eq!(violation_count("notes.md", &format!("{mark}(#12): later")), 0);
     assert_eq!(
-        violation_count("docs/a.md", &format!("MASTO{mark}N and {mark}S")),
+        violation_count("notes.md", &format!("MASTO{mark}N and {mark}S")),
         0
     );
 }

@@ -129,7 +129,7 @@ async fn backup_set_round_trips_through_s3_and_a_missing_bucket_fails() {
             .unwrap();
         assert!(destination.list(BackupSetKind::Keys).await.unwrap().is_empty());
     }
-    let nowhere = Destination::open(&moto.location("nobody's", "")).unwrap();
+    let nowhere = Destination::open(&moto.location("missing", "")).unwrap();
     let refused = nowhere.write(header, &sources, &|_| {}).await;
     assert!(matches!(refused, Err(BackupError::Destination(_))));
 }

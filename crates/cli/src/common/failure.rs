@@ -132,12 +132,11 @@ fn describe(error: &ClientError) -> String {
         Outcome::NoEffect | Outcome::Partial => "",
         Outcome::Unknown => "; it may or may not have taken effect",
     };
-    format!(
-        "{} {}{field}: {}{outcome}",
-        code_name(error.code),
-        error.reason,
-        error.message()
-    )
+    let (code, message) = (code_name(error.code), error.message());
+    match error.reason == code {
+        true => format!("{code}{field}: {message}{outcome}"),
+        false => format!("{code} {}{field}: {message}{outcome}", error.reason),
+    }
 }
 
 fn outcome_name(outcome: Outcome) -> &'static str {

@@ -99,7 +99,7 @@ pub(crate) fn remove_dir(path: &Path) -> Result<(), Failure> {
 
 /// Creates a directory and any missing parents.
 pub(crate) fn create_dir(path: &Path) -> Result<(), Failure> {
-    fs::create_dir_all(path).map_err(|error| Failure::file("make", path, &error))
+    fs::create_dir_all(path).map_err(|error| Failure::file("create", path, &error))
 }
 
 /// Returns the SHA-256 of a file.

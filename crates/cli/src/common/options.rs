@@ -11,6 +11,7 @@ use super::output::Output;
 
 /// Options that all commands share.
 #[derive(Args)]
+#[command(next_help_heading = "Global options")]
 pub(crate) struct Global {
     /// Output format
     #[arg(long, global = true, value_enum, default_value = "text")]

@@ -32,7 +32,7 @@ impl AllKinds {
             Some("ticket-1"),
             entropy,
         );
-        let peer = new_conversation(cluster, keys, &tenant_id(), None, Some("room"), entropy);
+        let peer = new_conversation(cluster, keys, &tenant_id(), None, Some("group-chat"), entropy);
         Self {
             tenant,
             subject,
@@ -61,7 +61,7 @@ impl AllKinds {
             keys.bucket(rows, &of, bucket(20_000)).expect("reads"),
             Some(self.bucket)
         );
-        for (name, kid) in [("ticket-1", self.support), ("room", self.peer)] {
+        for (name, kid) in [("ticket-1", self.support), ("group-chat", self.peer)] {
             let found = keys.conversation_id(rows, &of, name.as_bytes()).expect("reads");
             assert_eq!(found, Some(ConversationId(kid.0)));
             assert!(

@@ -328,7 +328,7 @@ fn tenant_erasure_covers_its_people_and_frees_its_name() {
         &keys,
         &tenant_id(),
         None,
-        Some("room"),
+        Some("group-chat"),
         &mut world.entropy,
     );
     let messages = [world.message(0), world.message(1)];

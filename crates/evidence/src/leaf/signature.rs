@@ -89,6 +89,7 @@ impl Statement {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum AttestationError {
     /// The signer's key is unknown.
+    // Part of stored alarms; wording: fixed
     #[error("no earlier entry says what the key is")]
     NoKey,
     /// The key is not a curve point, or is one for which a signature proves nothing.
@@ -104,6 +105,7 @@ pub enum AttestationError {
     #[error("another node has the same key")]
     SharedKey,
     /// The attestation may date from an earlier incarnation, whose epochs and keys had the same numbers.
+    // Part of stored alarms; wording: fixed
     #[error("the node is one of a former life of the data")]
     FormerLife,
 }

@@ -1,4 +1,6 @@
 //! Contradictions that a monitor finds in a log.
+//!
+//! The monitor stores alarms and matches acknowledgements by their text, so these messages must not change.
 
 use std::fmt;
 

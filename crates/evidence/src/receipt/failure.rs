@@ -8,7 +8,7 @@ use crate::json::JsonError;
 use crate::leaf::AttestationError;
 use crate::policy::Refused;
 
-/// The clauses of the published verification procedure (docs/audit.md).
+/// The clauses of the published verification procedure (docs/audit/receipts.md).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Clause {
     /// The receipt was issued for this policy.

@@ -1,7 +1,7 @@
 // Checks what eunoe-evidence wrote with golang.org/x/mod/sumdb, and writes a checkpoint for it to check.
 //
-// It takes a folder of files, prints what it checked, and fails on the first thing that is not right. With the word "proof"
-// behind the folder, it looks at one proof and its checkpoint only. Only cosignatures
+// It takes a directory of files, prints what it checked, and fails on the first thing that is not right. With the word "proof"
+// behind the directory, it checks one proof and its checkpoint only. Only cosignatures
 // are checked by code of its own, because sumdb's note package leaves signature types other than 1 to its callers.
 package main
 
@@ -51,7 +51,7 @@ func newCosigner(vkey string) *cosigner {
 	return &cosigner{parts[0], uint32(hash), key[1:]}
 }
 
-// tiles reads tiles of height 8 from the folder, under the paths of c2sp.org/tlog-tiles.
+// tiles reads tiles of height 8 from the directory, under the paths of c2sp.org/tlog-tiles.
 type tiles string
 
 func (t tiles) Height() int                               { return 8 }
@@ -78,9 +78,9 @@ func check(err error) {
 }
 
 func main() {
-	folder := os.Args[1]
+	directory := os.Args[1]
 	read := func(name string) string {
-		bytes, err := os.ReadFile(filepath.Join(folder, name))
+		bytes, err := os.ReadFile(filepath.Join(directory, name))
 		check(err)
 		return string(bytes)
 	}
@@ -128,9 +128,9 @@ func main() {
 	check(tlog.CheckTree(tlog.TreeProof(hashes(lines[1:])), tree.N, tree.Hash, old, oldRoot))
 	fmt.Printf("the tree of %d leaves is its beginning\n", old)
 
-	// Tiles. The reader of x/mod 0.7 leaves some of them unchecked (it begins behind as many tiles as the tree has
+	// Tiles. The reader of x/mod 0.7 leaves some of them unchecked (it starts after as many tiles as the tree has
 	// subtrees, which may share tiles), so the proofs that they give are checked here.
-	reader := tlog.TileHashReader(tree, tiles(folder))
+	reader := tlog.TileHashReader(tree, tiles(directory))
 	for record := int64(0); record < tree.N; record++ {
 		proof, err := tlog.ProveRecord(tree.N, record, reader)
 		check(err)
@@ -154,8 +154,8 @@ func main() {
 	check(err)
 	signed, err := note.Sign(&note.Note{Text: opened.Text}, signer)
 	check(err)
-	check(os.WriteFile(filepath.Join(folder, "go.vkey"), []byte(vkey), 0o644))
-	check(os.WriteFile(filepath.Join(folder, "go.checkpoint"), signed, 0o644))
+	check(os.WriteFile(filepath.Join(directory, "go.vkey"), []byte(vkey), 0o644))
+	check(os.WriteFile(filepath.Join(directory, "go.checkpoint"), signed, 0o644))
 	proof, err := tlog.ProveRecord(tree.N, 0, reader)
 	check(err)
 	var out bytes.Buffer
@@ -164,7 +164,7 @@ func main() {
 		fmt.Fprintf(&out, "%v\n", hash)
 	}
 	fmt.Fprintf(&out, "\n%s", signed)
-	check(os.WriteFile(filepath.Join(folder, "go.proof"), out.Bytes(), 0o644))
+	check(os.WriteFile(filepath.Join(directory, "go.proof"), out.Bytes(), 0o644))
 	fmt.Println("ok")
 }
 

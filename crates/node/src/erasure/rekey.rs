@@ -392,7 +392,7 @@ async fn rekey(shared: &Arc<NodeContext>, keys: Vec<Kid>) -> Result<(), RekeyErr
     // Order matters: the proposal starts before the failpoint is reached.
     let (switched, ()) = join(propose(shared, Command::SwitchEpoch(switch).encode()), submitted).await;
     switched?;
-    tracing::info!(epoch, attempt, keys = count, "starting a re-key");
+    tracing::info!(epoch, attempt, keys = count, "switched to a new epoch");
     Ok(())
 }
 

@@ -33,7 +33,7 @@ steps! {
     /// A message is encrypted and submitted to the Raft log.
     AppendEncrypted "append-sealed";
     /// The start of the leader's re-key attempt is in the Raft log.
-    EpochStarted "epoch-begun";
+    EpochStarted "epoch-started";
     /// The attempt's first pages are in the Raft log.
     ChunkProposed "chunk-proposed";
     /// A share of the new root has arrived but is not yet in the vault.

@@ -116,9 +116,9 @@ mod tests {
         };
         let (nodes, recovery) = ([added(1), added(6)], [NodeId(6)]);
         // Node 7 has not been added yet.
-        for good in [(1, false), (6, true), (7, true), (7, false)] {
-            let own = (NodeId(good.0), good.1);
-            assert!(check_role(own, &nodes, &recovery).is_ok(), "{good:?}");
+        for valid in [(1, false), (6, true), (7, true), (7, false)] {
+            let own = (NodeId(valid.0), valid.1);
+            assert!(check_role(own, &nodes, &recovery).is_ok(), "{valid:?}");
         }
         for (id, is_recovery) in [(1, true), (6, false)] {
             let refused = check_role((NodeId(id), is_recovery), &nodes, &recovery);

@@ -70,7 +70,7 @@ pub async fn hand_over(config: Config, bootstrap_node: &Config) -> Result<(), No
     let holder = opened.map_err(|_| NodeError::Panicked)??;
     let acceptor = Acceptor::peers(&material, directory, HandshakeLimits::default())?;
     tracing::info!(
-        founder = %bootstrap_node.node_id,
+        bootstrap_node = %bootstrap_node.node_id,
         %address,
         "waiting to hand over this node's root share; the node can never run again afterwards"
     );

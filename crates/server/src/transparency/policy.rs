@@ -44,5 +44,6 @@ pub(super) fn policy(
         return Ok(policy + "quorum nodes\n");
     }
     policy += &format!("group witnesses {}{names}\n", audit.quorum);
+    // wording: fixed
     Ok(policy + "group everybody all nodes witnesses\nquorum everybody\n")
 }

@@ -24,7 +24,7 @@ use super::workload::clients::{Workload, read_everything};
 use super::workload::ledger::Ledger;
 use super::workload::request::Caller;
 use super::{Shape, World, clock, settings};
-use crate::history::{Client, History, Node as Asked, Outcome, Reply, Step};
+use crate::history::{Client, History, Node as RaftMember, Outcome, Reply, Step};
 use crate::oracle::{self, liveness};
 
 /// The realm must bootstrap within this time, or liveness is violated.
@@ -253,9 +253,9 @@ impl World {
         }
     }
 
-    pub(super) fn callable_nodes(&self) -> Vec<Asked> {
+    pub(super) fn callable_nodes(&self) -> Vec<RaftMember> {
         self.members()
-            .map(|node| Asked(u32::try_from(node.id.0).unwrap_or(u32::MAX)))
+            .map(|node| RaftMember(u32::try_from(node.id.0).unwrap_or(u32::MAX)))
             .collect()
     }
 

@@ -210,8 +210,8 @@ mod failpoints {
 
     use super::*;
 
-    /// Each seed starts at a different failpoint, so that all are covered. 2012 and 2030 are regression seeds
-    /// (docs/testing.md).
+    /// Each seed starts at a different failpoint, so that all are covered. 2012 and 2030 are regression
+    /// seeds.
     const SEEDS: std::ops::Range<u64> = 2_000..2_031;
 
     #[test]

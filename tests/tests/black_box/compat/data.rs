@@ -12,7 +12,8 @@ use crate::operations::upgrade::run_from_now_on;
 use crate::restore::to_directory;
 use crate::restore::world::{HandOverProcess, NewNode};
 
-/// A stopped cluster of the release, with one conversation kept, one erased, and a backup from before the erasure.
+/// A stopped cluster of the release, with one conversation kept, one erased, and a backup from before the
+/// erasure.
 struct ReleasedData {
     cluster: Cluster,
     directory: TempDir,

@@ -33,7 +33,7 @@ async fn visit(client: &Client, name: &str, reference: &str) -> Transcript {
     let request = input::support(reference, visitor(name), PURPOSE);
     let conversation = client.create_conversation(request).await.unwrap().conversation.id;
     let texts: Vec<String> = (0..2)
-        .map(|number| format!("{reference} says {number}"))
+        .map(|number| format!("{reference} wrote {number}"))
         .collect();
     for text in &texts {
         append_text(client, &conversation, name, text).await.unwrap();

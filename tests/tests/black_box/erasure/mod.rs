@@ -38,7 +38,7 @@ pub(crate) async fn create_chat(client: &Client, name: &str) -> String {
     let request = input::support(name, visitor(name), PURPOSE);
     let id = client.create_conversation(request).await.unwrap().conversation.id;
     for number in 0..MESSAGES {
-        append_text(client, &id, name, &format!("{name} says {number}"))
+        append_text(client, &id, name, &format!("{name} wrote {number}"))
             .await
             .unwrap();
     }

@@ -65,7 +65,7 @@ async fn all_nodes_serve_the_same_log_and_it_verifies_offline() {
     assert_served_to_mirrors(&cluster, &dirs[0]).await;
 
     // The log contains no names, and tampering is detected without a running cluster.
-    let names = Needles::new(&["visitor/anna", "visitor/person-7", "person-7", "anna says"]);
+    let names = Needles::new(&["visitor/anna", "visitor/person-7", "person-7", "anna wrote"]);
     for dir in &dirs {
         let (found, bytes_scanned) = names.find_below(dir);
         assert!(
@@ -128,9 +128,14 @@ async fn assert_messages_leave_no_trace(cluster: &Cluster, client: &Client) {
     let conversation = create_chat(client, "bert").await;
     let before = head_of_log(cluster, 1).await;
     for number in 0..50 {
-        append_text(client, &conversation, "bert", &format!("bert says more {number}"))
-            .await
-            .unwrap();
+        append_text(
+            client,
+            &conversation,
+            "bert",
+            &format!("bert wrote more {number}"),
+        )
+        .await
+        .unwrap();
     }
     assert_eq!(head_of_log(cluster, 1).await, before);
 }

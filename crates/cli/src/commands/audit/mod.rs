@@ -1,7 +1,7 @@
 //! `eunoe audit …`: fetches the transparency log and the verification policy from the cluster. The fetched
 //! data is untrusted until `eunoe verify` or the monitor has checked it.
 
-mod convict;
+mod disproof;
 mod fetch;
 mod monitor;
 
@@ -16,7 +16,7 @@ use crate::common::failure::Failure;
 use crate::common::files::{self, Access};
 use crate::common::options::Global;
 use crate::common::output;
-use convict::ConvictArgs;
+use disproof::DisproofArgs;
 use monitor::MonitorArgs;
 
 /// The commands.
@@ -31,7 +31,8 @@ pub(crate) enum AuditCommand {
     /// key may be compromised. Witnesses must be reconfigured with the new key
     ReplaceKey,
     /// Check a leaked key or root against a log or receipt that claims it was destroyed. Works offline
-    Convict(ConvictArgs),
+    #[command(name = "convict")]
+    Disprove(DisproofArgs),
 }
 
 /// The commands that contact the cluster.
@@ -42,7 +43,7 @@ pub(crate) enum ClusterAuditCommand {
     /// Copy the transparency log into a directory, in C2SP tlog-tiles layout. Existing tiles are kept
     Fetch {
         /// Destination directory
-        folder: PathBuf,
+        directory: PathBuf,
         /// Maximum number of new entries to fetch, which stops a malicious node from serving an endless log
         #[arg(long, value_name = "ENTRIES", default_value_t = 10_000_000)]
         new_max: u64,
@@ -60,7 +61,7 @@ pub(crate) enum ClusterAuditCommand {
 pub(crate) async fn run(global: &Global, command: AuditCommand) -> Result<(), Failure> {
     let command = match command {
         AuditCommand::Monitor(args) => return monitor::monitor(global, &args),
-        AuditCommand::Convict(args) => return convict::convict(global, &args),
+        AuditCommand::Disprove(args) => return disproof::run(global, &args),
         AuditCommand::ReplaceKey => {
             let client = operator_client(global, None).await?;
             client.audit().replace_log_key().await?;
@@ -74,8 +75,8 @@ pub(crate) async fn run(global: &Global, command: AuditCommand) -> Result<(), Fa
     let client = auditor_client(global).await?;
     match command {
         ClusterAuditCommand::Checkpoint => output::bytes(client.audit().checkpoint().await?.as_bytes()),
-        ClusterAuditCommand::Fetch { folder, new_max } => {
-            fetch::fetch(global, &client, &folder, new_max).await
+        ClusterAuditCommand::Fetch { directory, new_max } => {
+            fetch::fetch(global, &client, &directory, new_max).await
         }
         ClusterAuditCommand::Policy { o } => {
             let policy = client.audit().policy().await?;

@@ -80,7 +80,11 @@ fn event_text(event: &TailEvent) -> String {
         }
         TailEvent::Typing(notice) => {
             let who = notice.participant.clone().unwrap_or_default().subject;
-            let what = if notice.active { "types" } else { "stopped typing" };
+            let what = if notice.active {
+                "is typing"
+            } else {
+                "stopped typing"
+            };
             format!("[{} {what}]", printable(&who))
         }
         TailEvent::Erased => "[part of this conversation was erased]".to_owned(),
@@ -113,7 +117,7 @@ mod tests {
             json_of(&typing),
             r#"{"active":true,"event":"typing","participant":{"kind":"agent","state":"OK","subject":"agent/desk"}}"#
         );
-        assert_eq!(event_text(&typing), "[agent/desk types]");
+        assert_eq!(event_text(&typing), "[agent/desk is typing]");
         assert_eq!(json_of(&TailEvent::Erased), r#"{"event":"erased"}"#);
         assert_eq!(
             event_text(&TailEvent::Erased),

@@ -98,7 +98,7 @@ pub(crate) struct SiteArgs {
     /// The site as nodes declare it, for example de/fra/fra1
     site: String,
     /// Latitude and longitude in degrees, with three decimals each, for example 50.110,8.682
-    #[arg(long, value_name = "PLACE", allow_hyphen_values = true)]
+    #[arg(long, value_name = "LAT,LON", allow_hyphen_values = true)]
     at: String,
     /// Evidence for the coordinates. You keep the file, and its SHA-256 is recorded in the transparency log
     #[arg(long, value_name = "FILE")]

@@ -26,7 +26,7 @@ pub(crate) enum VerifyCommand {
     /// that it replaced the policy's key
     Log {
         /// Directory written by `eunoe audit fetch`
-        folder: PathBuf,
+        directory: PathBuf,
         /// Verification policy file
         #[arg(long, value_name = "FILE")]
         policy: PathBuf,
@@ -73,7 +73,11 @@ pub(crate) enum VerifyCommand {
 /// Runs the subcommand.
 pub(crate) fn run(global: &Global, command: VerifyCommand) -> Result<(), Failure> {
     match command {
-        VerifyCommand::Log { folder, policy, age } => log(global, &folder, &policy, &age),
+        VerifyCommand::Log {
+            directory,
+            policy,
+            age,
+        } => log(global, &directory, &policy, &age),
         VerifyCommand::Residency {
             report,
             policy,

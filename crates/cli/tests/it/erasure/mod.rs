@@ -280,3 +280,10 @@ fn unknown_erasure_fails_with_not_found() {
         assert_eq!(error["error"]["code"], "NOT_FOUND");
     }
 }
+
+#[test]
+fn an_error_names_its_code_once() {
+    let output = Cluster::start().run("platform.toml", "text", &["erasure", "show", "d"]);
+    let error = String::from_utf8(output.stderr).unwrap();
+    assert_eq!(error.matches("NOT_FOUND").count(), 1, "{error}");
+}

@@ -37,7 +37,8 @@ pub(crate) fn assert_golden(table: &[(&str, &str)], actual: &[(String, Vec<u8>)]
     }
     let mut report = String::from(
         "stored bytes changed, so old data would be unreadable: keep the old lines and give the new \
-         encoding its own tag (docs/ARCHITECTURE.md, \"Changing a stored form\"). The table would now be:\n",
+         encoding its own tag (docs/reference/storage-format.md#changing-a-stored-format). \
+         The table would now be:\n",
     );
     for (name, bytes) in &actual {
         let known = table.iter().any(|golden| golden.0 == name && golden.1 == bytes);

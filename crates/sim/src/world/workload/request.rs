@@ -339,16 +339,16 @@ impl Caller {
         event: eunoe_node::chat::TailEvent,
         position: eunoe_node::chat::Position,
     ) -> bool {
-        use eunoe_node::chat::TailEvent as Told;
+        use eunoe_node::chat::TailEvent as NodeTailEvent;
         let event = match event {
-            Told::Message(message) => TailEvent::Message(names::row(&message)),
-            Told::Erased => TailEvent::Erased,
-            Told::Closed(_) => TailEvent::Closed,
-            Told::Edited(message) | Told::Redacted(message) => {
+            NodeTailEvent::Message(message) => TailEvent::Message(names::row(&message)),
+            NodeTailEvent::Erased => TailEvent::Erased,
+            NodeTailEvent::Closed(_) => TailEvent::Closed,
+            NodeTailEvent::Edited(message) | NodeTailEvent::Redacted(message) => {
                 self.net.count(Event::ChangeReported);
                 TailEvent::Changed(names::row(&message))
             }
-            Told::Typing(..) | Told::Heartbeat => return false,
+            NodeTailEvent::Typing(..) | NodeTailEvent::Heartbeat => return false,
         };
         self.ledger.tail_event(call, event);
         let now = self.ledger.now();

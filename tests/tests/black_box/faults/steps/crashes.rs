@@ -13,7 +13,7 @@ use crate::erasure::{TENANT, create_chat, poll_erasure, until_full_grade};
 
 /// The steps of a re-key in order, and whether nodes other than the leader reach them.
 const STEPS: [(&str, bool); 11] = [
-    ("epoch-begun", false),
+    ("epoch-started", false),
     ("chunk-proposed", false),
     ("share-arrived", true),
     ("share-kept", true),

@@ -12,7 +12,7 @@ use crate::erasure::{TENANT, assert_intact, create_chat, until_full_grade, wait_
 /// In order: nothing is staged; everything is staged; the switch is in flight; the switch is applied but
 /// nothing is destroyed.
 const MOMENTS: [&str; 4] = [
-    "epoch-begun",
+    "epoch-started",
     "shares-proposed",
     "switch-proposed",
     "switch-applied",

@@ -125,7 +125,7 @@ impl FailpointCluster {
         let nodes = self.cluster.nodes().into_iter();
         let logs: Vec<String> = nodes.map(|node| self.cluster.log(node)).collect();
         let lines = logs.iter().flat_map(|log| log.lines());
-        let lines = lines.filter(|line| line.contains("starting a re-key"));
+        let lines = lines.filter(|line| line.contains("switched to a new epoch"));
         let numbers = lines.map(|line| {
             let number = |name: &str| {
                 let (_, rest) = line

@@ -84,7 +84,7 @@ fn attack(copies: &[&Copies], vaults: &[PathBuf], memory_dumps: &[PathBuf]) -> R
 
 /// Whether any of a person's messages, or their name, was recovered.
 fn is_read(report: &Report, name: &str) -> bool {
-    let prefix = format!("{name} says ");
+    let prefix = format!("{name} wrote ");
     let mut texts = report.texts.iter();
     texts.any(|text| text.text.starts_with(&prefix) || text.text == format!("visitor/{name}"))
 }

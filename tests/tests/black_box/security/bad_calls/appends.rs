@@ -200,7 +200,7 @@ pub(super) fn sequences(world: &World) -> Vec<Row> {
     };
     rows.invalid("no message", STREAM, &stream(TENANT), "message");
     rows.invalid("no tenant", STREAM, &stream(""), "tenant");
-    rows.absent("an unknown tenant", STREAM, &stream("nobody"), "tenant");
+    rows.absent("an unknown tenant", STREAM, &stream("unknown"), "tenant");
     let unreadable = (Code::InvalidArgument, "REQUEST_MALFORMED", "");
     rows.bytes("undecodable bytes", STREAM, vec![0xff; 16], unreadable);
     let too_large = (Code::ResourceExhausted, "REQUEST_TOO_LARGE", "");

@@ -27,7 +27,7 @@ pub(super) const NO_ID: &str = "00000000000000000000000000000000";
 pub(super) fn new() -> CreateConversationRequest {
     CreateConversationRequest {
         tenant: TENANT.into(),
-        ..support("case/new", visitor("nobody"), PURPOSE)
+        ..support("case/new", visitor("unknown"), PURPOSE)
     }
 }
 
@@ -76,7 +76,7 @@ pub(super) fn creations(world: &World) -> Vec<Row> {
     let mut rows = Rows::of(world.certified("platform"));
     let unknown_kind = Participant {
         kind: 77,
-        ..visitor("nobody")
+        ..visitor("unknown")
     };
     let people = |count: usize| (0..count).map(|number| visitor(&number.to_string())).collect();
     let numbered_strings = |count: usize| (0..count).map(|number| number.to_string()).collect();
@@ -106,7 +106,7 @@ pub(super) fn creations(world: &World) -> Vec<Row> {
         ("an unknown kind", CreateConversationRequest { participants: vec![unknown_kind], ..new() }, "participants[0].kind"),
         ("no name", CreateConversationRequest { participants: vec![nameless], ..new() }, "participants[0].subject"),
         ("a name of 129 bytes", CreateConversationRequest { participants: vec![long], ..new() }, "participants[0].subject"),
-        ("one name twice", CreateConversationRequest { participants: vec![visitor("nobody"), visitor("nobody")], ..new() }, "participants[1].subject"),
+        ("one name twice", CreateConversationRequest { participants: vec![visitor("unknown"), visitor("unknown")], ..new() }, "participants[1].subject"),
         ("no purpose", CreateConversationRequest { purposes: Vec::new(), ..new() }, "purposes"),
         ("17 purposes", CreateConversationRequest { purposes: numbered_strings(17), ..new() }, "purposes"),
         ("a purpose of 65 bytes", CreateConversationRequest { purposes: vec!["x".repeat(65)], ..new() }, "purposes[0]"),
@@ -180,7 +180,7 @@ pub(super) fn conversations(world: &World) -> Vec<Row> {
     let not_allowed = (Code::InvalidArgument, "PURPOSE_NOT_ALLOWED", "purpose");
     rows.refused("another purpose", GET, &call, not_allowed);
     let call = GetConversationRequest {
-        tenant: "nobody".into(),
+        tenant: "unknown".into(),
         ..good.clone()
     };
     rows.absent("an unknown tenant", GET, &call, "tenant");
@@ -202,7 +202,7 @@ pub(super) fn lists(world: &World) -> Vec<Row> {
     rows.absent(
         "an unknown subject",
         LIST_CONVERSATIONS,
-        &list("visitor/nobody"),
+        &list("visitor/unknown"),
         "subject",
     );
     let call = ListConversationsRequest {

@@ -109,10 +109,10 @@ fn requester_rows(world: &World, rows: &mut Rows) {
         unnamed,
     );
     // The request id is in use in the tenant's scope, but free in this subject's own scope.
-    rows.caller = World::bearer(&world.issuer.token("subject", "visitor/nobody"));
+    rows.caller = World::bearer(&world.issuer.token("subject", "visitor/unknown"));
     let own_id = RequestErasureRequest {
         request_id: "erasure-1".into(),
-        ..erase(Target::Subject("visitor/nobody".into()))
+        ..erase(Target::Subject("visitor/unknown".into()))
     };
     rows.absent(
         "a subject with a tenant's request id",
@@ -124,7 +124,7 @@ fn requester_rows(world: &World, rows: &mut Rows) {
 
 pub(super) fn refused(world: &World) -> Vec<Row> {
     let mut rows = Rows::of(world.certified("platform"));
-    let unknown_subject = erase(Target::Subject("visitor/nobody".into()));
+    let unknown_subject = erase(Target::Subject("visitor/unknown".into()));
     rows.absent("an unknown subject", REQUEST, &unknown_subject, "subject");
     rows.absent(
         "an unknown conversation",
@@ -146,7 +146,7 @@ pub(super) fn refused(world: &World) -> Vec<Row> {
         "conversation_external_ref",
     );
     let other_tenant = RequestErasureRequest {
-        tenant: "nobody".into(),
+        tenant: "unknown".into(),
         ..erase(anna())
     };
     rows.absent("an unknown tenant", REQUEST, &other_tenant, "tenant");
@@ -234,7 +234,7 @@ pub(super) fn lookups(world: &World) -> Vec<Row> {
     rows.invalid("a negative page size", LIST, &list(-5, ""), "page_size");
     rows.invalid("a malformed token", LIST, &list(0, "!!"), "page_token");
     let unknown = ListErasuresRequest {
-        tenant: "nobody".into(),
+        tenant: "unknown".into(),
         ..list(0, "")
     };
     rows.absent("an unknown tenant", LIST, &unknown, "tenant");

@@ -138,7 +138,7 @@ pub(super) fn typing(world: &World) -> Vec<Row> {
         &chat::typing(&world.open, Some(unknown)),
         "participant.kind",
     );
-    for name in ["bert", "nobody"] {
+    for name in ["bert", "unknown"] {
         let call = chat::typing(&world.open, Some(visitor(name)));
         rows.invalid("not a participant", chat::TYPING, &call, "participant.subject");
     }

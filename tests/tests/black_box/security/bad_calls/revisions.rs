@@ -70,7 +70,7 @@ pub(super) fn edits(world: &World) -> Vec<Row> {
     let foreign = edit(&world.foreign, "carl", 1);
     rows.absent("another tenant's", EDIT, &foreign, "conversation");
     let not_the_author = (Code::PermissionDenied, "NOT_THE_AUTHOR", "author.subject");
-    for name in ["bert", "nobody"] {
+    for name in ["bert", "unknown"] {
         rows.refused(
             "not the author",
             EDIT,

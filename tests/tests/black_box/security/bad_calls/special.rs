@@ -108,7 +108,7 @@ pub(super) async fn handshakes(world: &World) -> Vec<String> {
 pub(super) async fn over_quota(world: &World) {
     let client = client(world, 1);
     let call = AppendMessageRequest {
-        tenant: "nobody".into(),
+        tenant: "unknown".into(),
         message: Some(message(&world.open, "anna", 94)),
     };
     let calls = (0..1_000).map(|_| {
@@ -195,7 +195,7 @@ pub(super) async fn assert_cancelled_stream_keeps_acked_messages(world: &World) 
         })
         .collect();
     let mut sent: Vec<String> = (1..=STREAMED)
-        .map(|number| format!("dora says {number}"))
+        .map(|number| format!("dora wrote {number}"))
         .collect();
     assert_eq!(texts[..ACKED], sent[..ACKED]);
     texts.sort_unstable();

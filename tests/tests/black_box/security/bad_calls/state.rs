@@ -24,7 +24,7 @@ const PEOPLE: &[&str] = &[
     "visitor/gone",
     "visitor/carl",
     "agent/bo",
-    "visitor/nobody",
+    "visitor/unknown",
 ];
 
 /// Everything that a call could change and a client can see, as reported by every node: conversations with
@@ -44,7 +44,7 @@ impl State {
                 address,
                 platform: &platform,
             };
-            for tenant in [TENANT, OTHER, "nobody"] {
+            for tenant in [TENANT, OTHER, "unknown"] {
                 view.conversations(tenant, &mut state.0).await;
                 view.records(tenant, &mut state.0).await;
             }

@@ -1,5 +1,5 @@
-//! Checks the statements in docs/threat-model.md about an attacker who has a node's certificate and its key,
-//! possibly also its signing key, and can reach the other nodes' peer listeners.
+//! Checks the statements in docs/design/threat-model.md about an attacker who has a node's certificate and
+//! its key, possibly also its signing key, and can reach the other nodes' peer listeners.
 
 use std::fs;
 

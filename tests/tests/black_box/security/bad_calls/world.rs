@@ -48,7 +48,7 @@ pub(super) fn message(conversation: &str, name: &str, number: u64) -> MessageInp
             conversation,
             visitor(name),
             PURPOSE,
-            format!("{name} says {number}"),
+            format!("{name} wrote {number}"),
         )
     }
 }

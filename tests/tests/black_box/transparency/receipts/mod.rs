@@ -164,7 +164,7 @@ async fn receipts_of_a_person_a_conversation_and_a_tenant_outlive_the_cluster() 
     destroyed(&client, &held).await;
     cluster.stop().await;
     // The receipts contain no names.
-    let names = Needles::new(&["visitor/anna", "anna says"]);
+    let names = Needles::new(&["visitor/anna", "anna wrote"]);
     for (receipt, _) in &receipts {
         assert!(names.find_in(receipt, &fs::read(receipt).unwrap()).is_empty());
     }
@@ -286,7 +286,7 @@ async fn diverged_node_signs_nothing_and_p6_leaked_root_disproves_destruction() 
     fs::write(&leaked_root, keys::root(&[&nodes[0], &nodes[1]])).unwrap();
     cluster.start_again().await;
     let log = files.file("log");
-    let convict_args = |against: &'static str, evidence: &Path| {
+    let disproof_args = |against: &'static str, evidence: &Path| {
         let all = [
             "audit",
             "convict",
@@ -299,7 +299,7 @@ async fn diverged_node_signs_nothing_and_p6_leaked_root_disproves_destruction() 
     };
     // No entry claims yet that this root is destroyed.
     cluster.cli(&["--node", "1", "audit", "fetch", path(&log)]).await;
-    let (code, output) = offline(&cluster, &texts(&convict_args("--log", &log))).await;
+    let (code, output) = offline(&cluster, &texts(&disproof_args("--log", &log))).await;
     assert!(
         code == Some(3) && output.contains("no entry claims that it is destroyed"),
         "{output}"
@@ -323,7 +323,7 @@ async fn diverged_node_signs_nothing_and_p6_leaked_root_disproves_destruction() 
 
     cluster.cli(&["--node", "1", "audit", "fetch", path(&log)]).await;
     cluster.stop().await;
-    for arguments in [convict_args("--receipt", &receipt), convict_args("--log", &log)] {
+    for arguments in [disproof_args("--receipt", &receipt), disproof_args("--log", &log)] {
         let (code, output) = offline(&cluster, &texts(&arguments)).await;
         assert_eq!(code, Some(0), "{output}");
         assert!(
@@ -393,7 +393,7 @@ async fn p5_no_file_links_to_an_erased_person_and_p7_ticket_is_not_reissued() {
             file.display()
         );
     }
-    let names = Needles::new(&["visitor/anna", "anna says"]);
+    let names = Needles::new(&["visitor/anna", "anna wrote"]);
     let dirs = cluster.nodes().into_iter().map(|node| cluster.node_dir(node));
     for dir in dirs.chain([log.path().to_owned()]) {
         assert!(names.find_below(&dir).0.is_empty());

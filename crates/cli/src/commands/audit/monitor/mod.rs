@@ -21,7 +21,7 @@ use state::{MonitorState, NewAlarms};
 #[derive(Args)]
 pub(crate) struct MonitorArgs {
     /// Directory written by `eunoe audit fetch`
-    folder: PathBuf,
+    directory: PathBuf,
     /// Verification policy file
     #[arg(long, value_name = "FILE")]
     policy: PathBuf,
@@ -38,7 +38,7 @@ pub(crate) struct MonitorArgs {
 
 /// Scans a log for contradictions.
 pub(crate) fn monitor(global: &Global, args: &MonitorArgs) -> Result<(), Failure> {
-    let signed = read_checkpoint(&args.folder)?;
+    let signed = read_checkpoint(&args.directory)?;
     let checkpoint = signed.checkpoint();
     let mut monitor = Monitor::new(checkpoint.origin()).map_err(|error| unproved("origin", &error))?;
     let mut state = MonitorState::open(args.remember.as_deref())?;
@@ -53,7 +53,7 @@ pub(crate) fn monitor(global: &Global, args: &MonitorArgs) -> Result<(), Failure
     // Save only after checking that the state directory belongs to this realm's log.
     state.save()?;
     let mut new_alarms = NewAlarms::default();
-    let read = read_log((&args.folder, &args.policy), &signed, |index, _, entry| {
+    let read = read_log((&args.directory, &args.policy), &signed, |index, _, entry| {
         let found = monitor.feed(index, entry);
         let found = found.map_err(|error| unproved("entries", &error))?;
         state.collect_new_alarms(&found, || monitor.root(), &mut new_alarms);
@@ -97,7 +97,7 @@ fn record_rejected_checkpoints(
     signed: &SignedCheckpoint,
     state: &mut MonitorState,
 ) -> Result<(), Failure> {
-    let mut rejected = saved_checkpoints::load_rejected(&args.folder)?;
+    let mut rejected = saved_checkpoints::load_rejected(&args.directory)?;
     rejected.retain(|candidate| {
         let tree = candidate.checkpoint();
         tree.origin() == signed.checkpoint().origin() && !state.has_tree(tree)
@@ -107,7 +107,7 @@ fn record_rejected_checkpoints(
     }
     let policy = read_policy(&args.policy)?;
     // The entries list the log's keys. Any error in them is reported later, when they are scanned for alarms.
-    let read = read_log((&args.folder, &args.policy), signed, |_, _, _| Ok(()));
+    let read = read_log((&args.directory, &args.policy), signed, |_, _, _| Ok(()));
     let keys = read.as_ref().map(|(log, _)| log.keys());
     for candidate in &rejected {
         if keys.is_ok_and(|keys| keys.have_signed(candidate)) || policy.verify(candidate).is_ok() {

@@ -149,6 +149,7 @@ impl MonitorState {
             let is_fork = matches!(alarm.problem, Problem::Forked { .. });
             let text = match is_fork {
                 // The root hash keeps an acknowledged fork from hiding another one at the same size.
+                // wording: fixed
                 true => format!("{alarm}; here their root begins with {}", hex(&root()[..8])),
                 false => alarm.to_string(),
             };

@@ -193,7 +193,7 @@ fn duplicate_key_or_page_is_erased_or_replaced_once() {
         tree: 2,
         page: 5,
         tag: [8; 16],
-        sealed: b"sealed anew",
+        sealed: b"rewrapped",
     };
     assert_eq!(group.chunk(Vec::new(), vec![staged]), Reply::Done);
     group.switch();
@@ -204,7 +204,7 @@ fn duplicate_key_or_page_is_erased_or_replaced_once() {
     let stored = control::leaf_row(&group.rows, 2, 5, &[8; 16]).expect("reads");
     assert_eq!(
         stored.as_deref(),
-        Some(&b"sealed anew"[..]),
+        Some(&b"rewrapped"[..]),
         "the sweep must keep the current generation"
     );
     assert_eq!(group.erasure(erasure_id(1)).left, 0);

@@ -13,7 +13,7 @@ use crate::common::{files, output};
 
 /// `eunoe audit convict`
 #[derive(Args)]
-pub(crate) struct ConvictArgs {
+pub(crate) struct DisproofArgs {
     /// File with the leaked key or root key: 32 bytes, raw or in hex or base64
     surfaced: PathBuf,
     /// Verification policy file
@@ -36,7 +36,7 @@ struct ClaimSource {
 }
 
 /// Searches for the destruction claim that a leaked key disproves.
-pub(crate) fn convict(global: &Global, args: &ConvictArgs) -> Result<(), Failure> {
+pub(crate) fn run(global: &Global, args: &DisproofArgs) -> Result<(), Failure> {
     let leaked = files::read_secret(&args.surfaced)?;
     let mut scanner = Suspicion::new(&leaked);
     let scan_entry = |scanner: &mut Suspicion, index: u64, entry: &[u8]| {
