@@ -1,4 +1,4 @@
-//! The clap definitions of the command line. The commands are implemented in other modules.
+//! The top-level clap definitions. Each module in `commands` defines and implements its own subcommands.
 
 use clap::{Parser, Subcommand};
 use clap_complete::Shell;

@@ -1,4 +1,4 @@
-//! Names in the data directory.
+//! Names of the Raft log and state directories within a node's data directory.
 
 /// The Raft log's directory within the data directory.
 pub const LOG_DIR: &str = "log";

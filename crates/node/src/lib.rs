@@ -1,8 +1,12 @@
-//! A node without I/O: its Raft groups, keys and background tasks, over any storage engines, links and
-//! clocks.
+//! A node's logic: its request path, Raft groups, keys and background tasks, over any storage engines,
+//! transports and clocks.
 //!
-//! `eunoe-server` puts listeners and disks around [`node::Core`]; the simulator runs it as it is. Each
-//! capability has a directory. They share state through [`context`], and no import cycle crosses them.
+//! `eunoe-server` adds listeners and storage engines to [`node::Node`]; the simulator runs it unchanged. This
+//! crate does no network or engine I/O of its own, but it reads the configuration, opens the vault and
+//! manages a few local files.
+//!
+//! Each capability has a directory. Capabilities share state through [`context`], and no import cycle between
+//! files crosses their directories.
 
 pub mod api_error;
 mod backoff;

@@ -1,4 +1,5 @@
-//! `eunoed`: a node's services, connections and lifecycle.
+//! `eunoed`: the I/O shell around [`eunoe_node`]. It provides the gRPC services, TLS, the peer transport,
+//! disks, telemetry export, start-up and restore, and publishes the transparency log.
 //!
 //! This is a library so that the binary stays small and tests can start a node in-process.
 

@@ -1,4 +1,4 @@
-//! `eunoed`: runs a node, or checks its configuration or its files.
+//! `eunoed`: runs a node, checks its configuration or its files, or takes part in a restore.
 
 use std::path::{Path, PathBuf};
 

@@ -81,7 +81,7 @@ impl Cluster {
     ///
     /// # Panics
     ///
-    /// If the cluster was not started as [`Setup::cuttable`].
+    /// If the cluster was not started as [`Setup::cuttable`](super::Setup::cuttable).
     pub fn cut_off(&self, node: u64) {
         let links = self.links.as_ref().expect("the cluster is cuttable");
         links.cut(Some(node));
@@ -91,7 +91,7 @@ impl Cluster {
     ///
     /// # Panics
     ///
-    /// If the cluster was not started as [`Setup::cuttable`].
+    /// If the cluster was not started as [`Setup::cuttable`](super::Setup::cuttable).
     pub fn heal(&self) {
         let links = self.links.as_ref().expect("the cluster is cuttable");
         links.cut(None);
@@ -102,7 +102,7 @@ impl Cluster {
     ///
     /// # Panics
     ///
-    /// If the cluster was not started as [`Setup::cuttable`].
+    /// If the cluster was not started as [`Setup::cuttable`](super::Setup::cuttable).
     pub fn add_latency(&self, node: u64, delay: Duration) {
         let links = self.links.as_ref().expect("the cluster is cuttable");
         let delayed = Some((node, delay));

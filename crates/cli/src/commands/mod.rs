@@ -1,4 +1,4 @@
-//! One module for each top-level command.
+//! The commands, with one module for each top-level command or group of related commands.
 
 pub(crate) mod audit;
 pub(crate) mod chat;

@@ -2,6 +2,9 @@
 //! log's events.
 //!
 //! It identifies keys only by random ids and stores their records encrypted. It never sees a message.
+//!
+//! Each capability has a directory, with its commands, rows and queries in topic files and its state
+//! transitions in an `apply` module. `machine.rs` dispatches each command to its transition.
 
 mod backup;
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! Replies of the control group.
+//! Replies and rejections of the control group, and the result type of its state transitions.
 
 use eunoe_types::{DecodeError, Decoder, Encoder, ErasureId, limits};
 

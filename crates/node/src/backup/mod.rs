@@ -1,5 +1,6 @@
 //! Backups of a running cluster: writing backup sets to the destination and listing them
-//! (docs/design/erasure.md#backup-and-restore).
+//! (docs/design/erasure.md#backup-and-restore). Submodules export key trees, prune old sets and run the
+//! restore drill.
 //!
 //! Every node has the state of every group, so one node writes a whole backup set. Data is saved first, so
 //! that every key it is encrypted under is in the key trees saved after it.

@@ -1,4 +1,4 @@
-//! Custody of keys: unsealing, leases, vault shares and attestations.
+//! Custody of keys: key lookup and creation, unsealing, leases, vault shares and attestations.
 
 pub mod attester;
 pub mod custodian;

@@ -1,4 +1,4 @@
-//! Opens or creates the node's vault, and destroys obsolete shares in it.
+//! Opens or creates the node's vault, and determines the vault class that the node attests.
 
 use std::path::Path;
 use std::sync::Arc;

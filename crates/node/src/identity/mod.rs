@@ -1,4 +1,5 @@
-//! The identities of peers and requesters. The server reads them from certificates.
+//! The identities of peers and requesters, which the server reads from their credentials, and the directory
+//! of admitted nodes.
 
 pub mod candidate;
 pub mod directory;

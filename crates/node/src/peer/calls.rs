@@ -19,7 +19,7 @@ use super::outcome::{
 /// A transport-independent handle for calling peers. Clones share the connections.
 pub type Peers = Arc<dyn PeerCalls>;
 
-/// Calls to peers. The other end is a [`super::PeerHandler`].
+/// Calls to peers. The other end is a [`PeerHandler`](super::handler::PeerHandler).
 ///
 /// ### To ensure correctness
 ///

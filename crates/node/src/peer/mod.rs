@@ -1,4 +1,4 @@
-//! The contracts between nodes, independent of the transport.
+//! The traits and types of calls between nodes, independent of the transport, and the query of all clocks.
 
 pub mod calls;
 pub(crate) mod clocks;

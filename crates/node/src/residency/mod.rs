@@ -1,4 +1,4 @@
-//! Residency: the placement policy, latency probes and transfers to third countries.
+//! Residency: the placement policy, latency probes, egress records and transfers to third countries.
 
 pub mod egress;
 pub(crate) mod latency;

@@ -1,4 +1,4 @@
-//! Retention: rules, expiry, and the purge of erased ciphertext from files.
+//! Retention: rules, expiry, the purge of erased ciphertext from files, and the removal of stale uploads.
 
 pub(crate) mod compaction;
 pub(crate) mod expiry;

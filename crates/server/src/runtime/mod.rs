@@ -1,4 +1,5 @@
-//! A node's lifecycle: start-up order, the background tasks that run alongside the services, and shutdown.
+//! A node's lifecycle: opens its disk and network stack, starts the node and its listeners in order, and
+//! shuts them down.
 
 pub(crate) mod disk;
 mod errors;

@@ -1,8 +1,9 @@
-//! Telemetry: log lines, spans and metrics. None of them identifies a person, a tenant or a key.
+//! Telemetry output: log lines, and the export of spans and metrics. None of them identifies a person, a
+//! tenant or a key.
 //!
 //! Metrics are always recorded and served on the admin listener. Spans and metrics are exported only if a
-//! collector is configured. Only this module uses OpenTelemetry, so everything that is exported passes
-//! through [`attribute::Attribute`].
+//! collector is configured. [`eunoe_node::telemetry`] records both, and their attributes pass through the
+//! allow-list in [`attribute`].
 
 mod calls;
 mod log;

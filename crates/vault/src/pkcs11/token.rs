@@ -95,7 +95,7 @@ impl Token {
         })
     }
 
-    /// See [`crate::wrapped::Keys::wrap`].
+    /// See [`crate::wrapped::KeyBackend::wrap`].
     pub(super) fn wrap(&mut self, name: &KeyName, secret: &SecretBytes) -> Result<Vec<u8>, VaultError> {
         let session = self.session()?;
         let key = session
@@ -114,7 +114,7 @@ impl Token {
         Ok([&nonce[..], &wrapped].concat())
     }
 
-    /// See [`crate::wrapped::Keys::unwrap`].
+    /// See [`crate::wrapped::KeyBackend::unwrap`].
     pub(super) fn unwrap(
         &mut self,
         name: &KeyName,
@@ -137,7 +137,7 @@ impl Token {
         }
     }
 
-    /// See [`crate::wrapped::Keys::delete`].
+    /// See [`crate::wrapped::KeyBackend::delete`].
     pub(super) fn delete(&mut self, name: &KeyName) -> Result<(), VaultError> {
         let session = self.session()?;
         for key in find(&session, name)? {
@@ -152,7 +152,7 @@ impl Token {
         }
     }
 
-    /// See [`crate::wrapped::Keys::list`].
+    /// See [`crate::wrapped::KeyBackend::list`].
     pub(super) fn list(&mut self, vault: [u8; 16]) -> Result<Vec<KeyName>, VaultError> {
         let session = self.session()?;
         let what = "listing the token's keys";

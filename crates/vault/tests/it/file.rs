@@ -1,4 +1,4 @@
-//! The conformance suite for the `file` vault. `tests/file_vault.rs` has the file-specific tests.
+//! The conformance suite for the `file` vault. `file_vault.rs` has the file-specific tests.
 
 use std::path::PathBuf;
 

@@ -1,4 +1,4 @@
-//! Nodes' permanent signing keys, and the verification of their attestations.
+//! Rows of nodes' permanent signing keys, against which `apply` verifies their attestations.
 //!
 //! The leader proposes other nodes' attestations, so `apply` accepts only those signed with the node's
 //! registered key. That key is never replaced, because a leader could otherwise forge attestations with a key

@@ -1,5 +1,5 @@
-//! Root rotation on demand. The operator names the epoch whose root to replace, which makes the request
-//! idempotent.
+//! The row that records a requested root rotation. The operator names the epoch whose root to replace, which
+//! makes the request idempotent.
 
 use eunoe_types::{DecodeError, Decoder, Encoder, Fault};
 

@@ -1,4 +1,5 @@
-//! Re-key commands. For those that nodes sign, see [`NodeAttestation`](super::NodeAttestation).
+//! Re-key commands and the digest of staged chunks. For the commands that nodes sign, see
+//! [`NodeAttestation`](crate::control::NodeAttestation).
 
 use eunoe_merkle::{leaf_hash, node_hash};
 use eunoe_types::{DecodeError, Decoder, Encoder, Kid, NodeId, TimeMs, limits};

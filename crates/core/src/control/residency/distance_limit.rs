@@ -1,5 +1,5 @@
-//! The optional distance limit: suspends nodes whose round-trip times do not show them to be within it (ADR
-//! 0014).
+//! The command and query for the optional distance limit. A node is suspended if its round-trip times do not
+//! show it to be within the limit (ADR 0014).
 //!
 //! One slow reply proves nothing, and neither does one node's attestation. A node is beyond the limit only if
 //! a majority of all nodes attest so, and each of them is itself shown to be within the limit of a majority.

@@ -1,7 +1,7 @@
 //! Bounds on node locations: round-trip times, attested by the measuring node, and the coordinates of sites.
 //!
 //! These allow or reject nothing unless an operator has set a distance limit
-//! ([`LimitDistance`](super::LimitDistance)).
+//! ([`LimitDistance`](crate::control::LimitDistance)).
 
 use std::num::NonZeroU64;
 

@@ -1,4 +1,4 @@
-//! Queries on retention rules, and on buckets in expiry order.
+//! Queries on retention rules and on buckets in expiry order, and the check that a time has passed.
 
 use eunoe_types::{Bucket, Day, DecodeError, Fault, Kid, RetentionClass, RetentionPeriods, TimeMs, limits};
 

@@ -1,4 +1,4 @@
-//! What goes wrong, and when.
+//! Fault injection: random faults, scripted scenarios, clock jumps, failpoints and injected bugs.
 
 pub(crate) mod day_jumps;
 pub mod failpoints;

@@ -1,4 +1,4 @@
-//! State transitions of the `backup` capability.
+//! State transitions for backups and restores.
 
 mod old_shares;
 pub(crate) mod sets;

@@ -1,4 +1,4 @@
-//! State transitions of the `custody` capability.
+//! State transitions for custody: root grants, holders, node keys, rotation and the seal.
 
 pub(crate) mod grant;
 pub(crate) mod holder;

@@ -1,4 +1,5 @@
-//! Registers node keys and checks signatures against them.
+//! Registers nodes' signing keys, verifies attestations against them, and appends attestations to the
+//! transparency log.
 
 use eunoe_types::{Fault, NodeId};
 

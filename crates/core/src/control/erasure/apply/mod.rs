@@ -1,4 +1,4 @@
-//! State transitions of the `erasure` capability.
+//! State transitions for erasure: fences, cancellation, re-keys and purges.
 
 pub(crate) mod cancel;
 pub(crate) mod epoch;

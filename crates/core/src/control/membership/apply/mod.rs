@@ -1,4 +1,4 @@
-//! State transitions of the `membership` capability.
+//! State transitions for membership: approval, admission and removal of nodes.
 
 pub(crate) mod approval;
 pub(crate) mod lifecycle;

@@ -1,4 +1,4 @@
-//! Admits members and recovery holders.
+//! Admits a node as a regular node or as a recovery holder.
 
 use eunoe_types::{Fault, TimeMs};
 

@@ -1,4 +1,4 @@
-//! State transitions of the `residency` capability.
+//! State transitions for residency: placement, location records, distance limits, suspension and egress.
 
 pub(crate) mod distance_limit;
 pub(crate) mod documents;

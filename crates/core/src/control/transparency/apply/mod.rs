@@ -1,3 +1,3 @@
-//! State transitions of the `transparency` capability.
+//! State transitions for the transparency log's signing key.
 
 pub(crate) mod log_key;
