@@ -72,7 +72,15 @@ pub enum VaultError {
     /// repeated failures.
     #[error("the token rejected the PIN")]
     Pin,
-    /// The token or its library failed, or the session was lost.
+    /// The token is disconnected, busy or restarting, or the session was lost.
+    #[error("{what}: {problem}")]
+    TokenUnavailable {
+        /// The operation that failed.
+        what: &'static str,
+        /// The library's error message.
+        problem: String,
+    },
+    /// The token or its library failed permanently.
     #[error("{what}: {problem}")]
     Token {
         /// The operation that failed.
@@ -128,15 +136,16 @@ pub enum VaultError {
 
 impl VaultError {
     /// Whether a retry may succeed without restarting the node. That is the case if the key backend is
-    /// unreachable or busy, if it rejects the token until the token file is updated, or if slots are waiting
-    /// to expire. All other errors indicate a local problem.
+    /// unreachable or busy, or if slots are waiting to expire. It is also the case for every unexpected
+    /// response of a key server, which may come from a standby or a proxy. All other errors indicate a local
+    /// problem.
     pub fn is_transient(&self) -> bool {
-        if let Self::Refused { status, .. } = self {
-            return is_auth_failure(*status) || *status == 429 || *status >= 500;
-        }
         matches!(
             self,
             Self::TimedOut { .. }
+                | Self::Refused { .. }
+                | Self::Malformed { .. }
+                | Self::TokenUnavailable { .. }
                 | Self::Unreachable { .. }
                 | Self::NoToken { .. }
                 | Self::Full

@@ -26,6 +26,7 @@ use crate::peer::outcome::{PeerState, RootMaterial};
 use crate::transparency::log_key;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
+const VAULT_RETRY_DELAY: Duration = Duration::from_secs(2);
 
 /// Waits until all other members have started, periodically logging those that have not.
 async fn wait_for_members(config: &Config, peers: &Peers) -> Vec<PeerState> {
@@ -244,9 +245,21 @@ async fn distribute_shares(
         .ok()
         .and_then(|position| dealt.share(position));
     let Some(share) = share else { return Ok(false) };
-    let (vault, share) = (Arc::clone(&shared.vault), share.encode());
-    shared.blocking(move || vault.put(slot, &share)).await??;
-    Ok(true)
+    // Retry with the same root, because each new attempt occupies a slot in every other member's vault.
+    loop {
+        let (vault, share) = (Arc::clone(&shared.vault), share.encode());
+        match shared.blocking(move || vault.put(slot, &share)).await? {
+            Ok(()) => return Ok(true),
+            Err(error) if error.is_transient() => {
+                tracing::warn!(%error, "the vault failed to store its share of the first root; retrying");
+            }
+            Err(error) => return Err(error.into()),
+        }
+        tokio::time::sleep(VAULT_RETRY_DELAY).await;
+        if !shared.groups()?.control().leadership().is_leader {
+            return Ok(false);
+        }
+    }
 }
 
 fn prepare(shared: &NodeContext, number: u32) -> Result<PreparedGenesis, NodeError> {

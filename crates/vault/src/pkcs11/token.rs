@@ -36,6 +36,26 @@ const SOFTWARE: &[&str] = &[
     "swtpm",
 ];
 
+/// Return codes of a token that is disconnected, busy or restarting. A later call, which opens a new session,
+/// may succeed. Vendor codes are excluded: one may mean a wrong PIN, and retries would lock the token.
+const TRANSIENT: &[RvError] = &[
+    RvError::DeviceError,
+    RvError::DeviceMemory,
+    RvError::DeviceRemoved,
+    RvError::FunctionCanceled,
+    RvError::FunctionFailed,
+    RvError::HostMemory,
+    RvError::KeyHandleInvalid,
+    RvError::ObjectHandleInvalid,
+    RvError::SessionClosed,
+    RvError::SessionCount,
+    RvError::SessionHandleInvalid,
+    RvError::SlotIdInvalid,
+    RvError::TokenNotPresent,
+    RvError::TokenNotRecognized,
+    RvError::UserNotLoggedIn,
+];
+
 /// The information that a token reports about itself.
 pub(super) struct TokenFacts {
     /// Manufacturer, model and serial number.
@@ -354,9 +374,13 @@ fn find_all(
 
 /// For `map_err`. The library's errors contain only codes and function names.
 fn failed(what: &'static str) -> impl FnOnce(Error) -> VaultError {
-    move |error| VaultError::Token {
-        what,
-        problem: error.to_string(),
+    move |error| {
+        let problem = error.to_string();
+        if matches!(&error, Error::Pkcs11(code, _) if TRANSIENT.contains(code)) {
+            VaultError::TokenUnavailable { what, problem }
+        } else {
+            VaultError::Token { what, problem }
+        }
     }
 }
 
@@ -370,6 +394,21 @@ mod tests {
         assert!(!is_hardware("Example AG", "HSM 7", false));
         assert!(!is_hardware("SoftHSM project", "SoftHSM v2", true));
         assert!(!is_hardware("Kryoptic", "v1", true));
+    }
+
+    #[test]
+    fn a_lost_connection_is_transient_and_a_missing_feature_is_not() {
+        for (code, expected) in [
+            (RvError::DeviceError, true),
+            (RvError::DeviceRemoved, true),
+            (RvError::TokenNotPresent, true),
+            (RvError::SessionHandleInvalid, true),
+            (RvError::MechanismInvalid, false),
+            (RvError::PinIncorrect, false),
+        ] {
+            let error = Error::Pkcs11(code, cryptoki::context::Function::OpenSession);
+            assert_eq!(failed("calling")(error).is_transient(), expected, "{code:?}");
+        }
     }
 
     #[test]

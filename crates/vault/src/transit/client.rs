@@ -20,6 +20,12 @@ const CALL_TIMEOUT: Duration = Duration::from_secs(10);
 /// Maximum response size. Enough for the names of a few thousand keys.
 const RESPONSE_BYTES_MAX: usize = 256 * 1024;
 const CA_BYTES_MAX: u64 = 1 << 20;
+/// Parts of the engine's error messages for a ciphertext that it can never decrypt.
+const UNDECRYPTABLE: [&str; 3] = [
+    "encryption key not found",
+    "message authentication failed",
+    "invalid ciphertext",
+];
 
 /// The method and body of a request.
 #[derive(Clone, Copy)]
@@ -51,12 +57,24 @@ impl TransitResponse {
     /// Whether the engine reports that the name does not exist. An unmounted engine or an unrelated server
     /// also returns 404, but with a different body.
     pub(super) fn is_missing(&self) -> bool {
+        self.status == 404 && self.errors().is_some_and(|errors| errors.is_empty())
+    }
+
+    /// Whether the engine reports that the key is gone or did not produce the ciphertext. Status 400 alone
+    /// does not show that: a proxy may return it, and so does the engine for a soft-deleted key.
+    pub(super) fn is_undecryptable(&self) -> bool {
+        let is_final = |error: &String| UNDECRYPTABLE.iter().any(|text| error.contains(text));
+        self.is_bad_request() && self.errors().is_some_and(|errors| errors.iter().any(is_final))
+    }
+
+    /// The error messages, if the body has the engine's error format.
+    fn errors(&self) -> Option<Vec<String>> {
         #[derive(serde::Deserialize)]
-        struct Missing {
-            errors: Vec<serde_json::Value>,
+        struct Failure {
+            errors: Vec<String>,
         }
-        let errors = || serde_json::from_slice::<Missing>(&self.body).map(|missing| missing.errors);
-        self.status == 404 && errors().is_ok_and(|errors| errors.is_empty())
+        let failure: Failure = serde_json::from_slice(&self.body).ok()?;
+        Some(failure.errors)
     }
 
     /// Parses the `data` field of a successful response.
@@ -217,4 +235,35 @@ fn certificates(path: &Path) -> Result<Vec<Certificate<'static>>, VaultError> {
         return Err(bad("contains no certificate"));
     }
     Ok(certificates)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_engine_can_declare_a_ciphertext_undecryptable() {
+        for (status, body, expected) in [
+            (400, r#"{"errors":["encryption key not found"]}"#, true),
+            (
+                400,
+                r#"{"errors":["cipher: message authentication failed"]}"#,
+                true,
+            ),
+            (400, r#"{"errors":["invalid ciphertext: no prefix"]}"#, true),
+            (400, r#"{"errors":["refusing to use soft-deleted key"]}"#, false),
+            (400, r#"{"errors":["bad request"]}"#, false),
+            (400, r#"{"errors":[]}"#, false),
+            (400, "<html>400 Bad Request</html>", false),
+            (400, "", false),
+            (502, r#"{"errors":["encryption key not found"]}"#, false),
+        ] {
+            let response = TransitResponse {
+                what: "unwrapping",
+                status,
+                body: Zeroizing::new(body.as_bytes().to_vec()),
+            };
+            assert_eq!(response.is_undecryptable(), expected, "{status} {body}");
+        }
+    }
 }

@@ -155,7 +155,7 @@ impl KeyBackend for ServerKeys {
             associated_data: &context(name),
         };
         let response = self.post(what, &format!("decrypt/{}", text(self.node, name)), &request)?;
-        if response.is_bad_request() {
+        if response.is_undecryptable() {
             return Ok(None);
         }
         let decrypted: Decrypted = response.data()?;
@@ -183,6 +183,9 @@ impl KeyBackend for ServerKeys {
         }
         if self.is_gone(&text)? {
             Ok(())
+        } else if deleted.is_bad_request() {
+            // The key exists, so the server or a proxy rejected the deletion.
+            Err(deleted.refused())
         } else {
             Err(VaultError::Undeleted(name.slot))
         }

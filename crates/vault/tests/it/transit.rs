@@ -307,18 +307,10 @@ fn invalid_responses_are_errors() {
 
 #[test]
 fn rejected_or_missing_token_is_a_transient_error() {
-    for (reply, is_transient) in [
-        ("401 Unauthorized", true),
-        ("403 Forbidden", true),
-        ("404 Not Found", false),
-    ] {
+    for reply in ["401 Unauthorized", "403 Forbidden"] {
         let error = error_for_reply(response(reply, "", "{}"));
-        assert_eq!(error.is_transient(), is_transient, "{error}");
-        assert_eq!(
-            error.to_string().contains("vault.token_file"),
-            is_transient,
-            "{error}"
-        );
+        assert!(error.is_transient(), "{error}");
+        assert!(error.to_string().contains("vault.token_file"), "{error}");
     }
     let (dir, options) = fake_server(|_| panic!("no request may be sent without a token"));
     let assert_no_token = || {
@@ -333,6 +325,23 @@ fn rejected_or_missing_token_is_a_transient_error() {
     }
     fs::remove_file(&options.token_file).expect("removes");
     assert_no_token();
+}
+
+#[test]
+fn responses_of_standbys_and_proxies_are_transient_errors() {
+    for status in [
+        "200 OK",
+        "302 Found",
+        "307 Temporary Redirect",
+        "400 Bad Request",
+        "404 Not Found",
+        "408 Request Timeout",
+        "412 Precondition Failed",
+    ] {
+        let error = error_for_reply(response(status, "", "<html>"));
+        assert!(error.is_transient(), "{status}: {error}");
+        assert!(!error.to_string().contains("vault.token_file"), "{error}");
+    }
 }
 
 #[test]
