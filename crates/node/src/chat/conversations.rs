@@ -6,12 +6,12 @@ use eunoe_core::data::{
     ParticipantRow, Profile, Reply,
 };
 use eunoe_custody::Tenant;
-use eunoe_types::{ConversationId, Fault, Kid, RetentionClass, Seq, TenantId, TimeMs, limits};
+use eunoe_types::{ConversationId, Fault, Kid, RetentionClass, Seq, TenantId, TimeMs};
 
 use super::content::{Naming, ROW_CONVERSATION};
 use super::rejection::rejection_error;
 use super::tokens::{decode_conversation, encode_conversation};
-use super::{ConversationName, Edge, MaybeErased, ParticipantView, Person, Reader};
+use super::{ConversationName, Edge, MaybeErased, ParticipantView, Person, Reader, page_size};
 use crate::api_error::{ApiError, ApiResult};
 use crate::env;
 use crate::groups::SubmitError;
@@ -79,13 +79,6 @@ struct EncryptedConversation {
 
 /// The rows of a conversation, still encrypted.
 type Rows = (ConversationRow, HeadRow, Vec<ParticipantRow>);
-
-/// Returns the encrypted size of the caller-supplied fields, an upper bound on their size in a response.
-fn variable_bytes((row, _, participants): &Rows) -> usize {
-    let purposes: usize = row.purposes.iter().map(String::len).sum();
-    let people: usize = participants.iter().map(|person| person.sealed.len()).sum();
-    row.sealed.len() + purposes + people
-}
 
 impl Edge {
     /// Creates a conversation or finds the existing one. Also returns whether it was created.
@@ -293,12 +286,13 @@ impl Edge {
             if rows.0.purposes.iter().any(|allowed| allowed == purpose)
                 && self.may_read(&tenant, reader, &id)?
             {
-                bytes += variable_bytes(&rows);
+                let view = self.decrypt_conversation(&id, rows)?;
+                bytes += view.response_bytes();
                 // The next page starts with this conversation: the cursor is still at the previous one.
-                if bytes > limits::PAGE_BYTES_MAX && !page.is_empty() {
+                if bytes > page_size::RESPONSE_BYTES_MAX && !page.is_empty() {
                     return Ok((page, cursor.map(encode_conversation)));
                 }
-                page.push(self.decrypt_conversation(&id, rows)?);
+                page.push(view);
             }
             cursor = Some(id);
         }

@@ -13,6 +13,7 @@ mod encrypt;
 pub mod fuzzing;
 pub(crate) mod idempotency;
 mod leader_hint;
+mod page_size;
 mod permits;
 mod quota;
 mod read;

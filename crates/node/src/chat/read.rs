@@ -7,13 +7,13 @@ use std::sync::atomic::Ordering;
 use eunoe_core::data::{self, MessageRow, ParticipantKind};
 use eunoe_core::{StateView, VERSION_6, control};
 use eunoe_custody::Tenant;
-use eunoe_types::{ConversationId, Fault, MessageId, Seq, TenantId, TimeMs, limits};
+use eunoe_types::{ConversationId, Fault, MessageId, Seq, TenantId, TimeMs};
 
 use super::cache::{CachedConversation, conversation_not_found};
 use super::decrypt::EncryptedPage;
 use super::rejection::no_such_message;
 use super::tokens::MessagesPage;
-use super::{ConversationName, Edge, MessageView, Position, Reader};
+use super::{ConversationName, Edge, MessageView, Position, Reader, page_size};
 use crate::api_error::{ApiError, ApiResult};
 
 /// How a caller identifies a message.
@@ -152,7 +152,9 @@ impl Edge {
             revision,
             control_index,
         } = end;
-        let seqs = || encrypted.messages.iter().map(|(seq, _)| *seq);
+        let mut messages = self.decrypt_page(id, encrypted)?;
+        page_size::truncate(&mut messages);
+        let seqs = || messages.iter().map(|message| message.seq);
         // An empty forward page means that the caller has read everything up to the head.
         let newest = seqs().max().unwrap_or(if backward { Seq(0) } else { head });
         let next = match seqs().next_back() {
@@ -179,7 +181,7 @@ impl Edge {
             revision,
         };
         Ok(MessagePage {
-            messages: self.decrypt_page(id, encrypted)?,
+            messages,
             next: next.map(MessagesPage::encode),
             head,
             position,
@@ -304,7 +306,7 @@ impl ReadLimit {
     fn page(rows: usize) -> Self {
         Self {
             rows,
-            bytes: limits::PAGE_BYTES_MAX,
+            bytes: page_size::RESPONSE_BYTES_MAX,
         }
     }
 }

@@ -1,15 +1,15 @@
-//! Conversation lists that exceed the response size limit.
+//! Lists of conversations and messages that exceed the response size limit.
 
-use eunoe_client::input;
-use eunoe_client::types::ParticipantKind;
+use eunoe_client::types::{Order, ParticipantKind};
+use eunoe_client::{MessageQuery, input};
 
-use crate::erasure::{PURPOSE, TENANT, URGENT_REKEYS_ONLY, start};
+use crate::erasure::{PURPOSE, TENANT, URGENT_REKEYS_ONLY, append_text, start, visitor};
 
 /// With this many participants, their encrypted references make up most of a conversation's row.
 const PEOPLE: usize = 256;
 const CONVERSATIONS: usize = 100;
-/// Maximum size of a response, including names and framing.
-const RESPONSE_BYTES_MAX: usize = 5 << 20;
+/// The default receive limit of gRPC clients.
+const RESPONSE_BYTES_MAX: usize = 4 << 20;
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make test-all"]
@@ -41,4 +41,33 @@ async fn size_limited_page_of_conversations_resumes_exactly_where_it_ended() {
         "everything fitted into one page, so the test proves nothing"
     );
     assert_eq!(listed, created);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn pages_of_long_messages_fit_a_default_client_in_both_directions() {
+    const MESSAGES: u64 = 48;
+    let cluster = start(URGENT_REKEYS_ONLY).await;
+    let client = cluster.client(TENANT).await;
+    let new = input::support("long", visitor("anna"), PURPOSE);
+    let id = client.create_conversation(new).await.unwrap().conversation.id;
+    let text = "x".repeat(100_000);
+    for _ in 0..MESSAGES {
+        append_text(&client, &id, "anna", &text).await.unwrap();
+    }
+    for order in [Order::Forward, Order::Backward] {
+        let mut pages = client.list_messages(MessageQuery {
+            order,
+            ..MessageQuery::all(input::by_id(&id), PURPOSE)
+        });
+        let mut seqs = Vec::new();
+        while let Some(page) = pages.next_page().await.unwrap() {
+            let bytes = prost::Message::encoded_len(&page);
+            assert!(bytes <= RESPONSE_BYTES_MAX, "{bytes} bytes");
+            seqs.extend(page.messages.iter().map(|message| message.seq));
+        }
+        if order == Order::Backward {
+            seqs.reverse();
+        }
+        assert_eq!(seqs, (1..=MESSAGES).collect::<Vec<_>>());
+    }
 }

@@ -1,0 +1,70 @@
+//! The size of a page in a response. gRPC clients reject a response above 4 MiB by default.
+//!
+//! Stored rows do not predict that size: for example, a response repeats the author in every message.
+
+use super::content::PartContent;
+use super::conversations::ConversationView;
+use super::decrypt::{MaybeErased, MessageView, PartView, ParticipantView};
+
+/// Maximum encoded size of a page's items. Any single item is far smaller.
+pub(super) const RESPONSE_BYTES_MAX: usize = 3 << 20;
+/// Upper bound on the ids, numbers, times and framing of a message or conversation.
+const ITEM_OVERHEAD: usize = 256;
+/// Upper bound on the id, numbers and framing of a part.
+const PART_OVERHEAD: usize = 96;
+/// Upper bound on the framing of a list element, and on a participant's kind and state.
+const ELEMENT_OVERHEAD: usize = 16;
+
+impl MessageView {
+    /// Upper bound on the bytes that the message adds to a response.
+    pub fn response_bytes(&self) -> usize {
+        ITEM_OVERHEAD + participant_bytes(&self.author) + self.parts.iter().map(part_bytes).sum::<usize>()
+    }
+}
+
+impl ConversationView {
+    /// Upper bound on the bytes that the conversation adds to a response.
+    pub fn response_bytes(&self) -> usize {
+        let naming = match &self.naming {
+            MaybeErased::Ok(naming) => naming.title.len() + naming.external_ref.len(),
+            MaybeErased::Erased => 0,
+        };
+        let participants: usize = self.participants.iter().map(participant_bytes).sum();
+        ITEM_OVERHEAD + naming + participants + list_bytes(&self.purposes) + self.retention_class.len()
+    }
+}
+
+/// Drops the messages at the end that do not fit in a response. Always keeps the first.
+pub(super) fn truncate(messages: &mut Vec<MessageView>) {
+    let mut bytes = 0;
+    let first_excess = messages.iter().position(|message| {
+        bytes += message.response_bytes();
+        bytes > RESPONSE_BYTES_MAX
+    });
+    if let Some(count) = first_excess {
+        messages.truncate(count.max(1));
+    }
+}
+
+fn participant_bytes(participant: &ParticipantView) -> usize {
+    match &participant.subject {
+        MaybeErased::Ok(subject) => ELEMENT_OVERHEAD + subject.len(),
+        MaybeErased::Erased => ELEMENT_OVERHEAD,
+    }
+}
+
+fn part_bytes(part: &PartView) -> usize {
+    let content = match &part.content {
+        MaybeErased::Ok(PartContent::Text(text)) => text.len(),
+        MaybeErased::Ok(PartContent::Data { content_type, value }) => content_type.len() + value.len(),
+        MaybeErased::Ok(PartContent::Attachment {
+            name, content_type, ..
+        }) => name.len() + content_type.len(),
+        MaybeErased::Ok(PartContent::Quote(_)) | MaybeErased::Erased => 0,
+    };
+    PART_OVERHEAD + content + list_bytes(&part.about)
+}
+
+fn list_bytes(texts: &[String]) -> usize {
+    texts.iter().map(|text| ELEMENT_OVERHEAD + text.len()).sum()
+}
