@@ -123,14 +123,19 @@ const METHODS: &[(&str, &[Row])] = &[
         "grpc.reflection.v1.ServerReflection",
         &[("ServerReflectionInfo", ALL)],
     ),
+    (
+        "grpc.reflection.v1alpha.ServerReflection",
+        &[("ServerReflectionInfo", ALL)],
+    ),
 ];
 
 /// Services that need no key, which a node serves before it has the root. A method that does need the root
 /// checks for it itself.
-const WORK_SEALED: [&str; 3] = [
+const WORK_SEALED: [&str; 4] = [
     "eunoe.cluster.v1.ClusterService",
     "grpc.health.v1.Health",
     "grpc.reflection.v1.ServerReflection",
+    "grpc.reflection.v1alpha.ServerReflection",
 ];
 
 /// Methods that return people's content or names.
@@ -297,6 +302,15 @@ mod tests {
             }
         }
         assert!(count >= 20, "{count}");
+    }
+
+    #[test]
+    fn both_versions_of_reflection_are_open_to_all_roles() {
+        for version in ["v1", "v1alpha"] {
+            let path = format!("/grpc.reflection.{version}.ServerReflection/ServerReflectionInfo");
+            assert_eq!(roles(&path).map(<[Role]>::len), Some(Role::ALL.len()), "{path}");
+            assert!(works_sealed(&path), "{path}");
+        }
     }
 
     #[test]

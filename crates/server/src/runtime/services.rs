@@ -140,6 +140,13 @@ pub(super) async fn clients(
     tokio::try_join!(service, content).map(drop)
 }
 
+/// Configures reflection. Both of its versions are served, because many clients only know v1alpha.
+fn reflection() -> tonic_reflection::server::Builder<'static> {
+    tonic_reflection::server::Builder::configure()
+        .register_encoded_file_descriptor_set(DESCRIPTORS)
+        .register_encoded_file_descriptor_set(tonic_health::pb::FILE_DESCRIPTOR_SET)
+}
+
 /// Opens the client listener and builds its services.
 async fn client_service(
     core: &Node,
@@ -162,11 +169,8 @@ async fn client_service(
         .max_decoding_message_size(REQUEST_BYTES_MAX);
     let audit = AuditServiceServer::new(Audits::new(audit, shared.faults.clone()))
         .max_decoding_message_size(REQUEST_BYTES_MAX);
-    let reflection = tonic_reflection::server::Builder::configure()
-        .register_encoded_file_descriptor_set(DESCRIPTORS)
-        .register_encoded_file_descriptor_set(tonic_health::pb::FILE_DESCRIPTOR_SET)
-        .build_v1()
-        .map_err(|_| NodeError::Panicked)?;
+    let reflection_v1 = reflection().build_v1().map_err(|_| NodeError::Panicked)?;
+    let reflection_v1alpha = reflection().build_v1alpha().map_err(|_| NodeError::Panicked)?;
     let (reporter, health) = tonic_health::server::health_reporter();
     shared.spawn(report_health(Arc::clone(shared), reporter));
 
@@ -185,7 +189,8 @@ async fn client_service(
         shared.readers.clone(),
     );
     let services = Routes::new(health)
-        .add_service(reflection)
+        .add_service(reflection_v1)
+        .add_service(reflection_v1alpha)
         .add_service(chat)
         .add_service(erasures)
         .add_service(audit)
