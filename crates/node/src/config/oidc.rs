@@ -39,7 +39,9 @@ pub struct Oidc {
 #[derive(Deserialize, Default)]
 #[serde(deny_unknown_fields)]
 pub(super) struct IdentityFile {
-    /// An OpenID Connect issuer whose tokens identify callers. The claim names must all differ.
+    /// An OpenID Connect issuer whose tokens identify callers. The claim names must all differ. If a token
+    /// has no claim with exactly the given name, the name is read as a dotted path, such as
+    /// `realm_access.roles`.
     oidc: Option<OidcFile>,
 }
 
@@ -54,7 +56,7 @@ struct OidcFile {
     jwks_file: PathBuf,
     /// The claim that names the tenant.
     tenant_claim: Option<String>,
-    /// The claim that names the role.
+    /// The claim that names the role: a string, or an array with exactly one known role.
     role_claim: Option<String>,
     /// The claim that names the person, by the tenant's reference.
     subject_claim: Option<String>,

@@ -3,6 +3,7 @@
 //! The issuer's keys come from a file that the platform keeps up to date. A node makes no network call to
 //! verify a token.
 
+mod claims;
 #[cfg(feature = "fuzzing")]
 pub(crate) mod fuzzing;
 mod keys;
@@ -94,7 +95,7 @@ impl TokenError {
             TokenError::Issuer => "the token is not from a trusted issuer",
             TokenError::Audience => "the token was issued for another audience",
             TokenError::Claims => {
-                "the token must have exp, iss, aud, a tenant, a role, and the person's reference"
+                "the token must have exp, iss, aud, a tenant, one known role, and the person's reference"
             }
         }
     }
@@ -265,8 +266,10 @@ impl Issuer {
 
     fn identity(&self, claims: &Map<String, Value>) -> Result<ClientIdentity, TokenError> {
         let config = &self.inner.config;
-        let text = |name: &str| claims.get(name).and_then(Value::as_str).ok_or(TokenError::Claims);
-        let role = Role::from_name(text(&config.role_claim)?).ok_or(TokenError::Claims)?;
+        let claim = |name: &str| claims::find(claims, name);
+        let text = |name: &str| claim(name).and_then(Value::as_str).ok_or(TokenError::Claims);
+        let role = claim(&config.role_claim).and_then(claims::role);
+        let role = role.ok_or(TokenError::Claims)?;
         let tenant = match (text(&config.tenant_claim)?, role) {
             // Operators run the cluster for all tenants. No other role's token may cover all tenants.
             ("*", Role::Operator) => TenantScope::Any,
@@ -285,7 +288,7 @@ impl Issuer {
             .ok()
             .and_then(|after| UNIX_EPOCH.checked_add(after));
         let country = config.country_claim.as_ref();
-        let country = match country.and_then(|claim| claims.get(claim)) {
+        let country = match country.and_then(|name| claim(name)) {
             None => None,
             Some(code) => {
                 let code = code.as_str().map(str::to_ascii_lowercase);

@@ -144,7 +144,7 @@ fn each_invalid_claim_is_rejected_with_its_own_error() {
         ("aud", json!(["a", "b"]), TokenError::Audience),
         ("aud", Value::Null, TokenError::Claims),
         ("role", json!("root"), TokenError::Claims),
-        ("role", json!(["subject"]), TokenError::Claims),
+        ("role", json!(["subject", "agent"]), TokenError::Claims),
         ("role", Value::Null, TokenError::Claims),
         ("tenant", json!("ACME"), TokenError::Claims),
         ("tenant", json!("*"), TokenError::Claims),
@@ -164,6 +164,7 @@ fn each_invalid_claim_is_rejected_with_its_own_error() {
     // Accepted: an expiry within the leeway, and a missing optional claim.
     assert_eq!(fixture.refusal("exp", json!(now() - 5)), None);
     assert_eq!(fixture.refusal("nbf", Value::Null), None);
+    assert_eq!(fixture.refusal("role", json!(["other", "subject"])), None);
 }
 
 #[test]
