@@ -9,7 +9,7 @@ use super::{TenantScope, identity};
 pub(crate) const REALM: Realm = Realm([0xab; 16]);
 
 /// Parsers for DER certificates and the URIs in them. An accepted URI must be the only spelling of its
-/// identity.
+/// identity, except that `*` and `_all` both mean all tenants.
 pub(crate) const READERS: &[Reader] = &[
     ("certificate", |der| {
         let key = identity::spki_sha256(der);
@@ -27,7 +27,8 @@ pub(crate) const READERS: &[Reader] = &[
             return false;
         };
         let tenant = match &client.tenant {
-            TenantScope::Any => "*",
+            TenantScope::Any if bytes.contains(&b'*') => "*",
+            TenantScope::Any => "_all",
             TenantScope::Name(name) => name.as_str(),
         };
         let uri = format!("spiffe://{REALM}/tenant/{tenant}/role/{}", client.role.name());

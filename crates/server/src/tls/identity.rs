@@ -19,7 +19,7 @@ use x509_parser::prelude::{FromDer as _, X509Certificate};
 /// The tenants that a caller may act for.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum TenantScope {
-    /// Any tenant (`*`).
+    /// Any tenant (`*`, or `_all` in a certificate).
     Any,
     /// Only this tenant.
     Name(TenantId),
@@ -115,8 +115,8 @@ pub(super) fn expiry(certificate: &[u8]) -> Result<SystemTime, IdentityError> {
     UNIX_EPOCH.checked_add(after).ok_or(IdentityError::Malformed)
 }
 
-/// Parses a client's certificate: `spiffe://<realm>/tenant/<name|*>/role/<role>`, optionally followed by
-/// `/country/<code>` for the client's location.
+/// Parses a client's certificate: `spiffe://<realm>/tenant/<name|*|_all>/role/<role>`, optionally followed
+/// by `/country/<code>` for the client's location.
 pub(super) fn client(certificate: &[u8], realm: Realm) -> Result<ClientIdentity, IdentityError> {
     client_of(uri(&parse(certificate)?)?, realm)
 }
@@ -210,7 +210,8 @@ fn client_path(path: &str) -> Result<ClientIdentity, IdentityError> {
         known.ok_or(IdentityError::Path)
     });
     let tenant = match tenant {
-        "*" => TenantScope::Any,
+        // SPIFFE forbids `*` in a path. No tenant's name contains an underscore.
+        "*" | "_all" => TenantScope::Any,
         name => TenantScope::Name(TenantId::new(name).map_err(|_| IdentityError::Path)?),
     };
     let role = Role::from_name(role).ok_or(IdentityError::Path)?;
@@ -287,6 +288,9 @@ mod tests {
         }
         let any = read_client(&format!("spiffe://{REALM}/tenant/*/role/operator")).unwrap();
         assert_eq!(any.tenant, TenantScope::Any);
+        let spiffe = read_client(&format!("spiffe://{REALM}/tenant/_all/role/operator"));
+        assert_eq!(spiffe, Ok(any));
+        assert!(TenantId::new("_all").is_err());
     }
 
     #[test]
