@@ -1,11 +1,13 @@
 //! Backup destinations: a directory or an S3-compatible bucket.
 
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
 use eunoe_core::control::BackupSetKind;
 use eunoe_types::{NodeId, TimeMs};
+use futures::TryStreamExt as _;
 use object_store::aws::AmazonS3Builder;
 use object_store::local::LocalFileSystem;
 use object_store::path::Path;
@@ -118,7 +120,11 @@ impl Destination {
 
     /// Lists the backup sets of a kind by descending name, including unfinished ones.
     pub async fn list(&self, kind: BackupSetKind) -> Result<Vec<ListedBackupSet>, BackupError> {
-        let mut names = self.names(kind).await?;
+        let mut names = match self.directory {
+            // A directory may contain only leftover files, which the store does not list.
+            Some(_) => self.names(kind).await?,
+            None => self.names_with_objects(kind).await?,
+        };
         names.sort_unstable_by(|one, other| other.cmp(one));
         names.truncate(SETS_MAX);
         let mut found = Vec::with_capacity(names.len());
@@ -133,6 +139,24 @@ impl Destination {
         let dirs = self.store.list_with_delimiter(Some(&dir)).await?.common_prefixes;
         let names = dirs.iter().filter_map(|dir| dir.filename());
         Ok(names.map(str::to_owned).collect())
+    }
+
+    /// The newest names that have at least one object. A versioned bucket may keep listing the prefix of a
+    /// removed backup set.
+    async fn names_with_objects(&self, kind: BackupSetKind) -> Result<Vec<String>, BackupError> {
+        let dir = self.root.clone().join(kind.name());
+        let mut objects = self.store.list(Some(&dir));
+        let mut names = BTreeSet::new();
+        while let Some(object) = objects.try_next().await? {
+            let mut parts = object.location.prefix_match(&dir).into_iter().flatten();
+            if let (Some(name), Some(_)) = (parts.next(), parts.next()) {
+                names.insert(name.as_ref().to_owned());
+            }
+            if names.len() > SETS_MAX {
+                names.pop_first();
+            }
+        }
+        Ok(names.into_iter().collect())
     }
 
     async fn find(&self, kind: BackupSetKind, name: String) -> Result<ListedBackupSet, BackupError> {
@@ -184,5 +208,32 @@ impl S3Location {
             builder = builder.with_access_key_id(id).with_secret_access_key(secret);
         }
         Ok(builder.build()?)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_prefix_without_objects_is_no_backup_set() {
+        let dir = tempfile::tempdir().unwrap();
+        let kind = BackupSetKind::Data;
+        let sets = dir.path().join(kind.name());
+        fs::create_dir_all(sets.join("removed")).unwrap();
+        fs::create_dir_all(sets.join("unfinished")).unwrap();
+        fs::write(sets.join("unfinished/part"), "x").unwrap();
+        fs::write(sets.join("note"), "x").unwrap();
+        // This store lists an empty directory as a versioned bucket lists a prefix with only delete markers.
+        let bucket = Destination {
+            store: Arc::new(LocalFileSystem::new()),
+            root: Path::from_absolute_path(dir.path()).unwrap(),
+            directory: None,
+        };
+        let listed = bucket.list(kind).await.unwrap();
+        let names: Vec<&str> = listed.iter().map(|set| set.name.as_str()).collect();
+        assert_eq!(names, ["unfinished"]);
     }
 }

@@ -21,12 +21,13 @@ impl Backups {
     ///
     /// FAILED_PRECONDITION `NO_BACKUP` if there is no restorable backup, in which case nothing is removed.
     pub async fn prune(&self, keep: usize, removed: &AtomicU64) -> ApiResult<()> {
+        let mut done = BTreeSet::new();
         loop {
             let read = |view: &dyn eunoe_core::StateView| {
                 Ok::<_, Fault>((control::genesis(view)?, control::last_export(view)?))
             };
             let (genesis, exported) = self.control().with_view(read)??;
-            let found = self.list().await?;
+            let found = without(self.list().await?, &done);
             let prunable = genesis
                 .zip(exported)
                 .and_then(|(genesis, exported)| prunable(&found, &genesis, exported.epoch, keep, env::now()));
@@ -44,9 +45,19 @@ impl Backups {
                 self.destination.remove(kind, name).await.map_err(api_error)?;
                 tracing::info!(set = kind.name(), name, "removed a backup set");
                 removed.fetch_add(1, Ordering::Relaxed);
+                done.insert((kind, name.to_owned()));
             }
         }
     }
+}
+
+/// Omits the backup sets that this call has removed, so that it ends if the destination still lists them.
+fn without(
+    mut found: Vec<(BackupSetKind, ListedBackupSet)>,
+    removed: &BTreeSet<(BackupSetKind, String)>,
+) -> Vec<(BackupSetKind, ListedBackupSet)> {
+    found.retain(|(kind, set)| !removed.contains(&(*kind, set.name.clone())));
+    found
 }
 
 /// Returns the backup sets that can be removed, or `None` if there is nothing to restore from. `exported` is

@@ -158,3 +158,12 @@ fn a_set_that_may_still_be_in_progress_is_kept() {
     }));
     assert_eq!(pruned(&found, 7, 1).expect("some"), [(Data, 30), (Data, 46)]);
 }
+
+#[test]
+fn a_removed_set_that_is_still_listed_is_not_removed_again() {
+    let stale = unfinished(30, 1, false);
+    let removed = BTreeSet::from([(Data, stale.1.name.clone())]);
+    let found = vec![set(Data, 40, (2, 7, 80)), set(Keys, 41, (2, 7, 81)), stale];
+    assert_eq!(pruned(&found, 7, 1).expect("some"), [(Data, 30)]);
+    assert_eq!(pruned(&without(found, &removed), 7, 1).expect("some"), []);
+}
