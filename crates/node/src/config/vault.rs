@@ -49,7 +49,8 @@ pub(super) struct VaultFile {
     /// Required for `transit`: the absolute path of a file with the server's access token.
     token_file: Option<PathBuf>,
     /// For `transit`: the number of days for which the server's operator retains copies of a deleted key, 0
-    /// to 3,660. Until then, a share does not count as destroyed.
+    /// to 3,660. Until then, a share does not count as destroyed. The node logs a warning for 0, which is
+    /// wrong for a server with integrated storage or backups.
     retention_days: Option<u32>,
     /// Required for `transit` over HTTPS: the server's location.
     site: Option<String>,
