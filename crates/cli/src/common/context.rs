@@ -62,8 +62,19 @@ impl ContextFile {
             let hint = "set EUNOE_CONTEXT or --context to a context file; `eunoe dev` writes one";
             Failure::usage(format!("cannot read {}: {error}; {hint}", path.display()))
         })?;
-        toml::from_str(&text)
-            .map_err(|error| Failure::usage(format!("{}: {}", path.display(), error.message())))
+        toml::from_str(&text).map_err(|error| {
+            // The error's own display would quote the line. A missing key has an empty span at the start.
+            let span = error.span().filter(|span| span.end > 0);
+            let line = span.map(|span| {
+                text.bytes()
+                    .take(span.start)
+                    .filter(|byte| *byte == b'\n')
+                    .count()
+                    + 1
+            });
+            let line = line.map(|line| format!("line {line}: ")).unwrap_or_default();
+            Failure::usage(format!("{}: {line}{}", path.display(), error.message()))
+        })
     }
 
     /// Writes the file atomically.
@@ -242,6 +253,19 @@ mod tests {
         file.token_file = Some("t".into());
         assert_eq!(path(&caller(&file, &[])), Path::new("d/t"));
         assert_eq!(path(&caller(&file, &["--token-file", "u"])), Path::new("u"));
+    }
+
+    #[test]
+    fn a_syntax_error_names_its_line() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("context.toml");
+        std::fs::write(
+            &path,
+            "endpoints = []\nca = \"ca.pem\"\nserver_name = localhost\n",
+        )
+        .unwrap();
+        let error = ContextFile::read(&path).unwrap_err().to_string();
+        assert!(error.contains("context.toml: line 3: "), "{error}");
     }
 
     #[test]
