@@ -1,5 +1,5 @@
 //! Command failures, each reported as one line and an exit code: 1 failure, 2 usage error, 3 verification
-//! failed, 4 valid only on an operator's evidence.
+//! failed, 4 valid only on an operator's evidence. A closed standard output gives 141 and no line.
 
 use std::fmt::Display;
 use std::io::Write as _;
@@ -8,7 +8,7 @@ use std::path::Path;
 use eunoe_client::{ClientError, ErrorCode, Outcome};
 use serde_json::{Value, json};
 
-use super::output::Output;
+use super::output::{Output, json_line, printable_lines};
 
 /// The reason why a command failed. It never contains message content.
 #[derive(Debug, thiserror::Error)]
@@ -40,6 +40,9 @@ pub(crate) enum Failure {
     /// A receipt is valid only if the operator's evidence is trusted. The verdict has already been printed.
     #[error("the receipt relies on an operator's evidence for nodes that gave no attestation")]
     OnEvidence,
+    /// The reader of standard output has exited, as `head` does.
+    #[error("standard output is closed")]
+    OutputClosed,
     /// The cluster rejected the call or was unreachable. `prefix` adds context where that helps.
     #[error("{prefix}{}", describe(.error))]
     Client {
@@ -84,21 +87,33 @@ impl Failure {
             Self::Usage(_) => 2,
             Self::Unproved { .. } => 3,
             Self::OnEvidence => 4,
+            // What a shell reports for a process that SIGPIPE ended. The command may be incomplete.
+            Self::OutputClosed => 141,
             Self::Local(_) | Self::Line { .. } | Self::Client { .. } => 1,
         }
     }
 
     /// Prints the failure as one line on standard error.
     pub(crate) fn report(&self, output: Output) {
-        let line = match output {
-            Output::Text => format!("eunoe: {self}"),
-            Output::Json => self.to_json().to_string(),
-        };
-        // If standard error is closed, there is nowhere to report that.
-        let _ = writeln!(std::io::stderr().lock(), "{line}");
+        if let Some(line) = self.line(output) {
+            // If standard error is closed, there is nowhere to report that.
+            let _ = writeln!(std::io::stderr().lock(), "{line}");
+        }
     }
 
-    fn to_json(&self) -> Value {
+    /// Returns the line to report, or `None` if nothing is printed.
+    pub(super) fn line(&self, output: Output) -> Option<String> {
+        if matches!(self, Self::OutputClosed) {
+            return None;
+        }
+        Some(match output {
+            Output::Text => printable_lines(&format!("eunoe: {self}")),
+            Output::Json => json_line(&self.to_json()),
+        })
+    }
+
+    /// Returns an object whose `error` key describes the failure.
+    pub(crate) fn to_json(&self) -> Value {
         let error = match self {
             Self::Usage(message) => json!({"code": "USAGE", "message": message}),
             Self::Local(message) => json!({"code": "FAILED", "message": message}),
@@ -109,6 +124,7 @@ impl Failure {
                 json!({"code": "NOT_VALID", "clause": clause, "message": problem})
             }
             Self::OnEvidence => json!({"code": "ON_EVIDENCE", "message": self.to_string()}),
+            Self::OutputClosed => json!({"code": "FAILED", "message": self.to_string()}),
             Self::Client { prefix, error } => json!({
                 "code": code_name(error.code),
                 "reason": error.reason,

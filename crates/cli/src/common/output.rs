@@ -20,8 +20,8 @@ pub(crate) enum Output {
 /// Prints one result: `json` on one line, or the string that `text` returns.
 pub(crate) fn result(output: Output, json: &Value, text: impl FnOnce() -> String) -> Result<(), Failure> {
     let line = match output {
-        Output::Json => json.to_string(),
-        Output::Text => text(),
+        Output::Json => json_line(json),
+        Output::Text => printable_lines(&text()),
     };
     bytes(format!("{line}\n").as_bytes())
 }
@@ -31,13 +31,20 @@ pub(crate) fn bytes(bytes: &[u8]) -> Result<(), Failure> {
     let mut out = io::stdout().lock();
     out.write_all(bytes)
         .and_then(|()| out.flush())
-        .map_err(|error| Failure::io("write to standard output", &error))
+        .map_err(|error| write_failure(&error))
+}
+
+fn write_failure(error: &io::Error) -> Failure {
+    if error.kind() == io::ErrorKind::BrokenPipe {
+        return Failure::OutputClosed;
+    }
+    Failure::io("write to standard output", error)
 }
 
 /// Prints a progress note to standard error.
 pub(crate) fn note(line: &str) {
     // Failing to print a note must not fail the command.
-    let _ = writeln!(io::stderr().lock(), "{line}");
+    let _ = writeln!(io::stderr().lock(), "{}", printable_lines(line));
 }
 
 /// Creates a progress bar that counts bytes. It is visible only on a terminal.
@@ -59,12 +66,12 @@ pub(crate) fn list(numbers: &[impl ToString]) -> String {
         .join(" ")
 }
 
-/// Makes untrusted text safe for a terminal by escaping control characters, which could move the cursor or
-/// change the window title.
+/// Makes untrusted text safe for a terminal by escaping control characters, which could move the cursor,
+/// change the window title or reverse the rest of the line.
 pub(crate) fn printable(text: &str) -> String {
     let mut safe = String::with_capacity(text.len());
     for c in text.chars() {
-        if c.is_control() {
+        if controls_display(c) {
             safe.extend(c.escape_default());
         } else {
             safe.push(c);
@@ -73,9 +80,60 @@ pub(crate) fn printable(text: &str) -> String {
     safe
 }
 
+/// Like [`printable`], but keeps line feeds.
+pub(crate) fn printable_lines(text: &str) -> String {
+    text.split('\n').map(printable).collect::<Vec<_>>().join("\n")
+}
+
+/// Serializes JSON on one line that is safe for a terminal. It parses to the same value.
+pub(crate) fn json_line(json: &Value) -> String {
+    let mut safe = String::new();
+    // In compact JSON, these characters occur only inside strings.
+    for c in json.to_string().chars() {
+        if controls_display(c) {
+            safe.push_str(&format!("\\u{:04x}", u32::from(c)));
+        } else {
+            safe.push(c);
+        }
+    }
+    safe
+}
+
+/// Returns whether `c` is a control character, a line or paragraph separator, or a bidirectional control.
+fn controls_display(c: char) -> bool {
+    c.is_control()
+        || matches!(c, '\u{61c}' | '\u{200e}' | '\u{200f}')
+        || matches!(c, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn direction_controls_are_escaped_and_joiners_are_kept() {
+        assert_eq!(
+            printable("a\u{202e}b\u{2067}\u{200d}"),
+            "a\\u{202e}b\\u{2067}\u{200d}"
+        );
+        assert_eq!(printable_lines("a\u{202e}\nb\n"), "a\\u{202e}\nb\n");
+    }
+
+    #[test]
+    fn json_is_escaped_without_changing_its_value() {
+        let json = Value::from("ü\u{9b}\u{202e}\n");
+        let line = json_line(&json);
+        assert_eq!(line, "\"ü\\u009b\\u202e\\n\"");
+        assert_eq!(serde_json::from_str::<Value>(&line).unwrap(), json);
+    }
+
+    #[test]
+    fn only_a_closed_pipe_ends_the_command_silently() {
+        let closed = write_failure(&io::ErrorKind::BrokenPipe.into());
+        assert_eq!((closed.line(Output::Text), closed.exit_code()), (None, 141));
+        let full = write_failure(&io::ErrorKind::StorageFull.into());
+        assert!(full.line(Output::Text).is_some());
+    }
 
     #[test]
     fn control_characters_are_escaped() {

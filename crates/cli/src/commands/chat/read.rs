@@ -45,7 +45,7 @@ pub(crate) async fn run(global: &Global, arguments: ReadArgs) -> Result<(), Fail
 
 fn line(output: Output, message: &Message) -> String {
     match output {
-        Output::Json => Value::from(message_json(message)).to_string(),
+        Output::Json => output::json_line(&Value::from(message_json(message))),
         Output::Text => message_text(message),
     }
 }
