@@ -9,3 +9,4 @@ pub(crate) mod files;
 pub(crate) mod json;
 pub(crate) mod options;
 pub(crate) mod output;
+pub(crate) mod reference;

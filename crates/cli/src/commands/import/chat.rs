@@ -7,54 +7,52 @@ use eunoe_types::limits;
 use serde_json::{Map, Value};
 use sha2::{Digest as _, Sha256};
 
+use super::keys;
+use super::place::{Malformed, Place, malformed};
 use crate::common::encoding::hex;
 
 /// The agent to use if the line names none.
 const DEFAULT_AGENT: &str = "agent/desk";
-
-/// The reason why a line was rejected. It never quotes the line's content.
-#[derive(Debug, PartialEq, Eq)]
-pub(super) struct Malformed {
-    /// The field, for example `turns[3].from`, or `line` for the whole line.
-    pub(super) field: String,
-    /// What is wrong with the field.
-    pub(super) problem: String,
-}
+/// The author of every turn from a bot.
+const BOT: &str = "bot/desk";
+/// 2^53. From here on, a floating-point number may be the result of rounding another integer.
+const EXACT_FLOAT_LIMIT: f64 = 9_007_199_254_740_992.0;
 
 /// A conversation to import.
-#[derive(Debug, PartialEq, Eq)]
 pub(super) struct Chat {
-    /// The line number, starting at 1.
-    pub(super) line: u64,
+    /// Where it starts in the file.
+    pub(super) place: Place,
     /// The tenant's own reference.
     pub(super) external_ref: String,
-    visitor: String,
-    agent: String,
+    /// The data subject's reference.
+    pub(super) visitor: String,
+    /// The agent's reference.
+    pub(super) agent: String,
+    /// The keys whose values are not stored.
+    pub(super) unknown_keys: keys::Unknown,
     turns: Vec<Turn>,
 }
 
-#[derive(Debug, PartialEq, Eq)]
 struct Turn {
-    from_visitor: bool,
+    from: ParticipantKind,
     text: String,
 }
 
 impl Chat {
     /// Parses a line.
-    pub(super) fn parse(line: u64, text: &[u8]) -> Result<Self, Malformed> {
-        let value: Value = serde_json::from_slice(text).map_err(|error| {
-            // The parser's error message could quote the line, so report only the column.
-            malformed("line", format!("is not JSON (column {})", error.column()))
-        })?;
+    pub(super) fn parse(place: Place, text: &str) -> Result<Self, Malformed> {
+        let value: Value = serde_json::from_str(text).map_err(|error| not_json(text, &error))?;
         let Value::Object(mut object) = value else {
             return Err(malformed("line", "is not an object"));
         };
         let external_ref = reference(&mut object, "id")?.ok_or_else(|| malformed("id", "is missing"))?;
         check_topics(object.remove("topics"))?;
-        let visitor = reference(&mut object, "visitor")?;
-        let visitor = match visitor {
+        let visitor = match reference(&mut object, "visitor")? {
             Some(visitor) => visitor,
-            None => default_visitor(&external_ref)?,
+            None => {
+                keys::refuse_misspelt_visitor(&object)?;
+                default_visitor(&external_ref)?
+            }
         };
         let agent = reference(&mut object, "agent")?.unwrap_or_else(|| DEFAULT_AGENT.to_owned());
         let turns = match object.remove("turns") {
@@ -62,96 +60,135 @@ impl Chat {
             Some(_) => return Err(malformed("turns", "is not a list")),
             None => return Err(malformed("turns", "is missing")),
         };
+        keys::refuse_private_note(&object)?;
+        let mut unknown_keys = keys::Unknown::default();
+        unknown_keys.count("", &object);
         let turns = turns.into_iter().enumerate();
         let turns = turns
-            .map(|(index, turn)| Turn::parse(index, turn))
+            .map(|(index, turn)| Turn::parse(index, turn, &mut unknown_keys))
             .collect::<Result<_, _>>()?;
         Ok(Self {
-            line,
+            place,
             external_ref,
             visitor,
             agent,
+            unknown_keys,
             turns,
         })
     }
 
     /// Builds the request that creates the conversation. The external reference makes it idempotent.
     pub(super) fn create_request(&self, purpose: &str) -> CreateConversationRequest {
-        let mut request = input::support(&self.external_ref, self.participant(true), purpose);
-        request.participants.push(self.participant(false));
+        let visitor = self.participant(ParticipantKind::Visitor);
+        let mut request = input::support(&self.external_ref, visitor, purpose);
+        request
+            .participants
+            .push(self.participant(ParticipantKind::Agent));
         request
     }
 
     /// Returns the messages in order. Their request ids are deterministic, so importing the line again adds
     /// nothing.
-    pub(super) fn into_messages(self, conversation_id: &str, purpose: &str) -> Vec<MessageInput> {
+    pub(super) fn into_messages(mut self, conversation_id: &str, purpose: &str) -> Vec<MessageInput> {
         let prefix = request_id_prefix(&self.external_ref);
-        let (visitor, agent) = (self.participant(true), self.participant(false));
-        let turns = self.turns.into_iter().enumerate();
+        let turns = std::mem::take(&mut self.turns).into_iter().enumerate();
         turns
             .map(|(index, turn)| {
-                let author = if turn.from_visitor { &visitor } else { &agent };
-                let mut message = input::text_message(conversation_id, author.clone(), purpose, turn.text);
+                let author = self.participant(turn.from);
+                let mut message = input::text_message(conversation_id, author, purpose, turn.text);
                 message.request_id = format!("{prefix}-{}", index + 1);
                 message
             })
             .collect()
     }
 
-    fn participant(&self, visitor: bool) -> Participant {
-        if visitor {
-            input::participant(ParticipantKind::Visitor, self.visitor.clone())
-        } else {
-            input::participant(ParticipantKind::Agent, self.agent.clone())
-        }
+    fn participant(&self, kind: ParticipantKind) -> Participant {
+        let subject = match kind {
+            ParticipantKind::Visitor => self.visitor.as_str(),
+            ParticipantKind::Agent | ParticipantKind::Unspecified => self.agent.as_str(),
+            ParticipantKind::Bot => BOT,
+        };
+        input::participant(kind, subject)
     }
 }
 
 impl Turn {
-    fn parse(index: usize, value: Value) -> Result<Self, Malformed> {
+    fn parse(index: usize, value: Value, unknown_keys: &mut keys::Unknown) -> Result<Self, Malformed> {
         let field = |name: &str| format!("turns[{index}].{name}");
         let Value::Object(mut object) = value else {
             return Err(malformed(format!("turns[{index}]"), "is not an object"));
         };
-        let from_visitor = match object.get("from") {
-            Some(Value::String(from)) if from == "visitor" => true,
-            Some(Value::String(from)) if from == "agent" => false,
-            Some(_) => return Err(malformed(field("from"), "is neither visitor nor agent")),
+        let from = match object.remove("from").as_ref().map(Value::as_str) {
+            Some(Some("visitor")) => ParticipantKind::Visitor,
+            Some(Some("agent")) => ParticipantKind::Agent,
+            Some(Some("bot")) => ParticipantKind::Bot,
+            Some(_) => return Err(malformed(field("from"), "is not visitor, agent or bot")),
             None => return Err(malformed(field("from"), "is missing")),
         };
         let text = match object.remove("text") {
             Some(Value::String(text)) => text,
+            Some(Value::Null) => String::new(),
             Some(_) => return Err(malformed(field("text"), "is not text")),
             None => return Err(malformed(field("text"), "is missing")),
         };
-        if text.is_empty() {
-            return Err(malformed(field("text"), "is empty"));
-        }
         if text.len() > limits::MESSAGE_BYTES_MAX {
             let problem = format!("is longer than {} bytes", limits::MESSAGE_BYTES_MAX);
             return Err(malformed(field("text"), problem));
         }
-        Ok(Self { from_visitor, text })
+        keys::refuse_private_turn(index, &object)?;
+        unknown_keys.count("turns[].", &object);
+        Ok(Self { from, text })
     }
 }
 
-fn malformed(field: impl Into<String>, problem: impl Into<String>) -> Malformed {
-    Malformed {
-        field: field.into(),
-        problem: problem.into(),
-    }
+/// Describes text that is not JSON. The parser's own message could quote the line.
+fn not_json(text: &str, error: &serde_json::Error) -> Malformed {
+    let format = if text.starts_with(['{', '[']) {
+        None
+    } else if text.starts_with("PK\u{3}\u{4}") {
+        Some("a ZIP archive or a spreadsheet")
+    } else if text.contains('\0') {
+        Some("binary data or UTF-32")
+    } else if text.starts_with('<') {
+        Some("XML or HTML")
+    } else {
+        text.contains([',', ';', '\t']).then_some("CSV")
+    };
+    let problem = match (format, error.line()) {
+        (Some(format), _) => format!(
+            "looks like {format}; expected JSON Lines or a JSON array, with one object per conversation that \
+             has the keys id and turns"
+        ),
+        (None, 0 | 1) => format!("is not JSON (column {})", error.column()),
+        (None, line) => format!(
+            "is not JSON (line {line} of the object, column {})",
+            error.column()
+        ),
+    };
+    malformed("line", problem)
 }
 
-/// Takes an optional reference field of 1 to 128 bytes.
+/// Takes an optional reference field: text of 1 to 128 bytes, or an integer.
 fn reference(object: &mut Map<String, Value>, field: &str) -> Result<Option<String>, Malformed> {
     match object.remove(field) {
-        None => Ok(None),
+        None | Some(Value::Null) => Ok(None),
         Some(Value::String(text)) if text.is_empty() => Err(malformed(field, "is empty")),
         Some(Value::String(text)) if text.len() > limits::REFERENCE_BYTES_MAX => {
             let problem = format!("is longer than {} bytes", limits::REFERENCE_BYTES_MAX);
             Err(malformed(field, problem))
         }
         Some(Value::String(text)) => Ok(Some(text)),
+        Some(Value::Number(number)) if !number.is_f64() => Ok(Some(number.to_string())),
+        Some(Value::Number(number)) => match number.as_f64() {
+            // Data frames write the integers of a column with missing values as `7.0`.
+            Some(float) if float.fract() == 0.0 && float.abs() < EXACT_FLOAT_LIMIT => {
+                Ok(Some(format!("{float:.0}")))
+            }
+            Some(_) | None => Err(malformed(
+                field,
+                "is a fraction or too large a number: put it in quotes",
+            )),
+        },
         Some(_) => Err(malformed(field, "is not text")),
     }
 }
@@ -169,7 +206,7 @@ fn default_visitor(external_ref: &str) -> Result<String, Malformed> {
 /// malformed line.
 fn check_topics(topics: Option<Value>) -> Result<(), Malformed> {
     match topics {
-        None => Ok(()),
+        None | Some(Value::Null) => Ok(()),
         Some(Value::Array(topics)) => match topics.iter().position(|topic| !topic.is_string()) {
             Some(index) => Err(malformed(format!("topics[{index}]"), "is not text")),
             None => Ok(()),
@@ -195,14 +232,18 @@ mod tests {
 
     const GOOD: &str = r#"{"id":"t-1","topics":["parcel"],"turns":[{"from":"visitor","text":"Hi"},{"from":"agent","text":"Hello"}]}"#;
 
+    fn parse(text: &str) -> Result<Chat, Malformed> {
+        Chat::parse(Place { line: 1, index: None }, text)
+    }
+
     fn refused(text: &str) -> (String, String) {
-        let malformed = Chat::parse(1, text.as_bytes()).unwrap_err();
+        let malformed = parse(text).err().unwrap();
         (malformed.field, malformed.problem)
     }
 
     #[test]
     fn a_line_becomes_a_conversation_with_its_messages_in_order() {
-        let chat = Chat::parse(4, GOOD.as_bytes()).unwrap();
+        let chat = parse(GOOD).unwrap();
         let request = chat.create_request("support");
         let subjects: Vec<_> = request
             .participants
@@ -237,7 +278,7 @@ mod tests {
     #[test]
     fn visitor_and_agent_may_be_named() {
         let text = r#"{"id":"t","visitor":"v/9","agent":"a/9","turns":[{"from":"agent","text":"x"}]}"#;
-        let request = Chat::parse(1, text.as_bytes()).unwrap().create_request("support");
+        let request = parse(text).unwrap().create_request("support");
         assert_eq!(request.participants[0].subject, "v/9");
         assert_eq!(request.participants[1].subject, "a/9");
     }
@@ -249,7 +290,7 @@ mod tests {
             ("[]", "line", "is not an object"),
             (r#"{"turns":[]}"#, "id", "is missing"),
             (r#"{"id":"","turns":[]}"#, "id", "is empty"),
-            (r#"{"id":7,"turns":[]}"#, "id", "is not text"),
+            (r#"{"id":true,"turns":[]}"#, "id", "is not text"),
             (r#"{"id":"t"}"#, "turns", "is missing"),
             (r#"{"id":"t","turns":{}}"#, "turns", "is not a list"),
             (
@@ -266,7 +307,7 @@ mod tests {
             (
                 r#"{"id":"t","turns":[{"from":"agent","text":"x"},{"from":"me","text":"x"}]}"#,
                 "turns[1].from",
-                "is neither visitor nor agent",
+                "is not visitor, agent or bot",
             ),
             (
                 r#"{"id":"t","turns":[{"from":"agent"}]}"#,
@@ -278,12 +319,7 @@ mod tests {
                 "turns[0].text",
                 "is not text",
             ),
-            (
-                r#"{"id":"t","turns":[{"from":"agent","text":""}]}"#,
-                "turns[0].text",
-                "is empty",
-            ),
-            (r#"{"id":"t","visitor":1,"turns":[]}"#, "visitor", "is not text"),
+            (r#"{"id":"t","visitor":{},"turns":[]}"#, "visitor", "is not text"),
         ];
         for (text, field, problem) in cases {
             assert_eq!(refused(text), (field.to_owned(), problem.to_owned()), "{text}");
@@ -291,11 +327,76 @@ mod tests {
     }
 
     #[test]
+    fn numbers_nulls_bots_and_empty_turns_are_accepted() {
+        let text = r#"{"id":4711,"visitor":8.0,"agent":null,"topics":null,"turns":[
+            {"from":"bot","text":""},{"from":"agent","text":null}]}"#;
+        let chat = parse(text).unwrap();
+        assert_eq!(
+            [&chat.external_ref, &chat.visitor, &chat.agent],
+            ["4711", "8", "agent/desk"]
+        );
+        let messages = chat.into_messages("c", "support");
+        assert!(messages[0].author == Some(input::participant(ParticipantKind::Bot, "bot/desk")));
+        assert!(messages[0].parts == [input::text("")]);
+        assert!(messages[1].parts == [input::text("")]);
+    }
+
+    #[test]
+    fn a_number_that_may_have_been_rounded_is_refused() {
+        for id in ["1.5", "123456789012345678901234567890"] {
+            assert_eq!(refused(&format!(r#"{{"id":{id},"turns":[]}}"#)).0, "id");
+        }
+    }
+
+    #[test]
+    fn other_formats_are_named() {
+        for (text, format) in [
+            ("id;from;text", "CSV"),
+            (r#""id","text""#, "CSV"),
+            ("<?xml", "XML"),
+        ] {
+            let problem = refused(text).1;
+            assert!(problem.starts_with(&format!("looks like {format}")), "{problem}");
+            assert!(problem.contains("expected JSON Lines"), "{problem}");
+        }
+    }
+
+    #[test]
+    fn private_notes_are_refused() {
+        let line = |key: &str| format!(r#"{{"id":"t","turns":[{{"from":"agent","text":"x",{key}}}]}}"#);
+        assert_eq!(refused(&line(r#""private":true"#)).0, "turns[0].private");
+        for key in [r#""isInternal":1"#, r#""public":false"#, r#""type":"Note""#] {
+            assert!(refused(&line(key)).1.contains("private note"), "{key}");
+        }
+        for key in [
+            r#""private":false"#,
+            r#""private":null"#,
+            r#""public":true"#,
+            r#""type":"chat""#,
+        ] {
+            assert!(parse(&line(key)).is_ok(), "{key}");
+        }
+        assert_eq!(
+            refused(r#"{"id":"t","private_note":"x","turns":[]}"#).0,
+            "private_note"
+        );
+    }
+
+    #[test]
+    fn a_misspelt_visitor_is_refused_unless_the_visitor_is_given() {
+        for key in ["Visitor", "visitor_id", "visitorId", "vistor", "visitor "] {
+            assert_eq!(refused(&format!(r#"{{"id":"t","{key}":"v","turns":[]}}"#)).0, key);
+            assert!(parse(&format!(r#"{{"id":"t","visitor":"v","{key}":"v","turns":[]}}"#)).is_ok());
+        }
+        assert!(parse(r#"{"id":"t","visits":3,"turns":[]}"#).is_ok());
+    }
+
+    #[test]
     fn limits_hold_before_anything_is_sent() {
         let long = |field: &str, bytes: usize| {
             format!(r#"{{"id":"t","{field}":"{}","turns":[]}}"#, "x".repeat(bytes))
         };
-        assert!(Chat::parse(1, long("visitor", 128).as_bytes()).is_ok());
+        assert!(parse(&long("visitor", 128)).is_ok());
         assert_eq!(refused(&long("visitor", 129)).0, "visitor");
         let id = format!(r#"{{"id":"{}","turns":[]}}"#, "x".repeat(125));
         assert_eq!(refused(&id).0, "id");
@@ -309,13 +410,13 @@ mod tests {
     proptest! {
         #[test]
         fn the_parser_never_panics(bytes in proptest::collection::vec(any::<u8>(), 0..200)) {
-            let _ = Chat::parse(1, &bytes);
+            let _ = parse(&String::from_utf8_lossy(&bytes));
         }
 
         #[test]
         fn an_error_does_not_quote_the_line(secret in "[a-z]{12}") {
             let text = format!(r#"{{"id":"t","turns":[{{"from":"{secret}","text":"{secret}"}}]}}"#);
-            let malformed = Chat::parse(1, text.as_bytes()).unwrap_err();
+            let malformed = parse(&text).err().unwrap();
             let debug_text = format!("{malformed:?}");
             prop_assert!(!debug_text.contains(&secret));
         }

@@ -1,22 +1,27 @@
 //! Fuzzing entry point for import files.
 
 use eunoe_types::fuzzing::Bytes;
+use indicatif::ProgressBar;
 
-use super::source::{Lines, decompressed};
+use super::source::Chats;
+use super::tally::Tally;
+use crate::common::failure::Failure;
+use crate::common::output::Output;
 
 /// Reads the whole file like an import that skips malformed lines. Returns whether every line was valid.
 pub(crate) fn is_good(file: &Bytes) -> bool {
-    let Ok(mut reader) = decompressed(Box::new(std::io::Cursor::new(file.clone()))) else {
+    let Ok(mut chats) = Chats::new(Box::new(std::io::Cursor::new(file.clone()))) else {
         return false;
     };
-    let mut lines = Lines::default();
+    let tally = Tally::new(true, Output::Text, ProgressBar::hidden());
     let mut good = true;
     loop {
-        match lines.next(&mut reader) {
+        match chats.next(&tally) {
             Ok(None) => return good,
             Err(_) => return false,
-            Ok(Some(Err(malformed))) => {
-                assert!(!malformed.field.is_empty(), "the error names no field");
+            Ok(Some(Err(failure))) => {
+                let has_field = matches!(failure, Failure::Line { field, .. } if !field.is_empty());
+                assert!(has_field, "the error names no field");
                 good = false;
             }
             Ok(Some(Ok(chat))) => {

@@ -1,12 +1,18 @@
 //! `eunoe import`: imports conversations from a file concurrently, preserving the order within each and
 //! adding nothing twice.
 
+mod batch;
 mod chat;
+mod decode;
 #[cfg(feature = "fuzzing")]
 pub(crate) mod fuzzing;
+mod keys;
 mod pipeline;
+mod place;
+mod records;
 mod source;
 mod tally;
+mod warnings;
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -18,6 +24,7 @@ use serde_json::json;
 
 use crate::common::failure::Failure;
 use crate::common::options::{Global, seconds};
+use crate::common::output::Output;
 use crate::common::{context, output};
 use pipeline::Pipeline;
 use source::Source;
@@ -26,40 +33,59 @@ use tally::Tally;
 /// Number of parsed lines buffered ahead of the upload.
 const LINES_AHEAD: usize = 256;
 
-/// Imports the file and prints what was added.
+/// Imports the file and prints what was added, even if the import fails.
 pub(crate) async fn run(global: &Global, arguments: ImportArgs) -> Result<(), Failure> {
     let started = Instant::now();
     let mut context = context::for_tenant(global)?;
     context.timeouts.call = arguments.patience;
-    let source = Source::open(&arguments.file, arguments.skip_bad)?;
+    let source = Source::open(&arguments.file)?;
     let client = Client::connect(context).await?;
     let bar = output::progress_bar(source.size_bytes());
-    let tally = Arc::new(Tally::default());
+    let tally = Arc::new(Tally::new(arguments.skip_bad, global.output, bar.clone()));
 
     let (sender, lines) = tokio::sync::mpsc::channel(LINES_AHEAD);
-    let reading = {
+    let (done, reading) = tokio::sync::oneshot::channel();
+    let reader = {
         let (tally, bar) = (Arc::clone(&tally), bar.clone());
         let limit = arguments.conversations.unwrap_or(u64::MAX);
-        tokio::task::spawn_blocking(move || source.feed(&sender, limit, &tally, &bar))
+        move || {
+            // The receiver is closed if the pipeline has failed.
+            let _ = done.send(source.feed(&sender, limit, &tally, &bar));
+        }
     };
+    // The runtime would wait for a blocking task, and a read from an idle pipe never returns.
+    std::thread::Builder::new()
+        .spawn(reader)
+        .map_err(|error| Failure::io("start reading the file", &error))?;
     let pipeline = Pipeline::new(client, global.purpose.clone(), Arc::clone(&tally));
     // All lines before a malformed one are fully imported before its error is returned.
-    let imported = pipeline.run(lines).await;
-    let read = reading
-        .await
-        .map_err(|error| Failure::io("read the file to its end", &error))?;
+    let imported = match pipeline.run(lines).await {
+        Ok(()) => reading
+            .await
+            .unwrap_or_else(|error| Err(Failure::io("read the file to its end", &error))),
+        Err(failure) => Err(failure),
+    };
     bar.finish_and_clear();
-    imported.and(read)?;
-    print(global, &tally, started.elapsed().as_secs_f64())
+    let imported = imported.and_then(|()| tally.require_a_good_line());
+    let printed = print(global, &tally, started.elapsed().as_secs_f64());
+    imported.and(printed)
 }
 
 fn print(global: &Global, tally: &Tally, seconds: f64) -> Result<(), Failure> {
     let counts = tally.counts();
+    let warnings = tally.warnings();
+    if global.output == Output::Text {
+        for warning in warnings.text() {
+            output::note(&format!("eunoe: warning: {warning}"));
+        }
+    }
     let json = json!({
         "conversations": counts.conversations,
         "messages": counts.messages,
         "skipped": counts.skipped,
         "already_stored": counts.already_stored,
+        "unknown_keys": warnings.unknown_keys().counts(),
+        "warnings": warnings.to_json(),
         // The measurement is only accurate to milliseconds.
         "seconds": (seconds * 1_000.0).round() / 1_000.0,
     });
@@ -75,9 +101,10 @@ fn print(global: &Global, tally: &Tally, seconds: f64) -> Result<(), Failure> {
 /// `eunoe import`
 #[derive(Args)]
 pub(crate) struct ImportArgs {
-    /// JSON lines, plain or gzip: {"id", "turns":[{"from":"visitor"|"agent","text"}], "visitor"?, "agent"?}
+    /// JSON lines or a JSON array, plain or gzip, or - for standard input:
+    /// {"id", "turns":[{"from":"visitor"|"agent"|"bot","text"}], "visitor"?, "agent"?}
     pub(crate) file: PathBuf,
-    /// Skip and count malformed lines instead of stopping at the first one
+    /// Skip and name lines that are malformed or that the cluster rejects, instead of stopping
     #[arg(long)]
     pub(crate) skip_bad: bool,
     /// Import only the first N conversations of the file

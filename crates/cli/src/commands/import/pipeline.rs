@@ -5,12 +5,11 @@
 use std::mem;
 use std::sync::Arc;
 
-use eunoe_client::types::{MessageInput, part};
-use eunoe_client::{Client, ClientError};
-use eunoe_types::limits;
+use eunoe_client::Client;
 use tokio::sync::mpsc::Receiver;
 use tokio::task::{JoinError, JoinSet};
 
+use super::batch::{Batch, CreatedChat, is_fatal, skip_or_fail, worse};
 use super::chat::Chat;
 use super::tally::Tally;
 use crate::common::failure::Failure;
@@ -19,10 +18,6 @@ use crate::common::failure::Failure;
 const OPENING_MAX: usize = 64;
 /// Maximum number of batches in flight.
 const BATCHES_MAX: usize = 8;
-/// Headroom for the last conversation of a batch. Most conversations have no more messages than this.
-const LAST_CONVERSATION_MESSAGES: usize = 50;
-/// Approximate size of a message excluding its text. The SDK splits by the exact size.
-const MESSAGE_OVERHEAD_BYTES: usize = 160;
 
 /// An import in progress.
 pub(super) struct Pipeline {
@@ -32,20 +27,7 @@ pub(super) struct Pipeline {
     opening: JoinSet<Result<CreatedChat, Failure>>,
     sending: JoinSet<Result<(), Failure>>,
     filling: Batch,
-}
-
-/// A created conversation and its messages.
-struct CreatedChat {
-    line: u64,
-    messages: Vec<MessageInput>,
-}
-
-/// The messages for one task, and the line number of each.
-#[derive(Default)]
-struct Batch {
-    messages: Vec<MessageInput>,
-    lines: Vec<u64>,
-    bytes: usize,
+    result: Result<(), Failure>,
 }
 
 impl Pipeline {
@@ -57,22 +39,13 @@ impl Pipeline {
             opening: JoinSet::new(),
             sending: JoinSet::new(),
             filling: Batch::default(),
+            result: Ok(()),
         }
     }
 
-    /// Imports conversations until the channel closes or an error occurs. No spawned task outlives this call.
+    /// Imports conversations until the channel closes or an error occurs. Calls in flight are awaited, so
+    /// that the counts include them. After a rejected line, the started conversations are completed.
     pub(super) async fn run(mut self, mut chats: Receiver<Chat>) -> Result<(), Failure> {
-        let result = self.drive(&mut chats).await;
-        if result.is_err() {
-            // Closing the channel stops the reader.
-            chats.close();
-            self.opening.shutdown().await;
-            self.sending.shutdown().await;
-        }
-        result
-    }
-
-    async fn drive(&mut self, chats: &mut Receiver<Chat>) -> Result<(), Failure> {
         let mut more = true;
         while more || !self.opening.is_empty() {
             tokio::select! {
@@ -81,19 +54,29 @@ impl Pipeline {
                     None => more = false,
                 },
                 Some(opened) = self.opening.join_next() => {
-                    self.filling.add(joined(opened)?);
+                    match joined(opened) {
+                        Ok(chat) => self.filling.add(chat),
+                        Err(failure) => self.record(skip_or_fail(failure, &self.tally)),
+                    }
                     if self.filling.is_full() {
-                        self.send().await?;
+                        self.send().await;
                     }
                 }
-                Some(sent) = self.sending.join_next() => joined(sent)?,
+                Some(sent) = self.sending.join_next() => self.record(joined(sent)),
             }
+            more &= self.result.is_ok();
         }
-        self.send().await?;
+        // Closing the channel stops the reader.
+        chats.close();
+        self.send().await;
         while let Some(sent) = self.sending.join_next().await {
-            joined(sent)?;
+            self.record(joined(sent));
         }
-        Ok(())
+        self.result
+    }
+
+    fn record(&mut self, result: Result<(), Failure>) {
+        self.result = worse(mem::replace(&mut self.result, Ok(())), result);
     }
 
     fn open(&mut self, chat: Chat) {
@@ -103,106 +86,38 @@ impl Pipeline {
             Arc::clone(&self.tally),
         );
         self.opening.spawn(async move {
-            let line = chat.line;
-            let created = client
-                .create_conversation(chat.create_request(&purpose))
-                .await
-                .map_err(|error| at_line(line, error))?;
+            let place = chat.place;
+            let created = client.create_conversation(chat.create_request(&purpose)).await;
+            let created = created.map_err(|error| Failure::Client {
+                prefix: format!("{place}: "),
+                error,
+            })?;
             if created.created {
                 tally.conversation_created();
             }
             let messages = chat.into_messages(&created.conversation.id, &purpose);
-            Ok(CreatedChat { line, messages })
+            Ok(CreatedChat::new(place, messages, created.conversation.head_seq))
         });
     }
 
-    /// Sends the current batch once fewer than the maximum number are in flight.
-    async fn send(&mut self) -> Result<(), Failure> {
+    /// Sends the current batch once fewer than the maximum number are in flight. Drops it after a fatal
+    /// failure.
+    async fn send(&mut self) {
         while self.sending.len() >= BATCHES_MAX
             && let Some(sent) = self.sending.join_next().await
         {
-            joined(sent)?;
+            self.record(joined(sent));
         }
         let batch = mem::take(&mut self.filling);
+        if self.result.as_ref().is_err_and(is_fatal) {
+            return;
+        }
         let (client, tally) = (self.client.clone(), Arc::clone(&self.tally));
-        self.sending.spawn(async move {
-            let results = client.append_many(batch.messages).await;
-            let mut failure = None;
-            for (line, result) in batch.lines.into_iter().zip(results) {
-                match result {
-                    Ok(ack) => tally.message_acked(ack.replayed),
-                    Err(error) if failure.is_none() => failure = Some(at_line(line, error)),
-                    Err(_) => {}
-                }
-            }
-            failure.map_or(Ok(()), Err)
-        });
-        Ok(())
+        self.sending
+            .spawn(async move { batch.send(&client, &tally).await });
     }
-}
-
-impl Batch {
-    fn add(&mut self, opened: CreatedChat) {
-        self.lines.extend(opened.messages.iter().map(|_| opened.line));
-        self.bytes += opened.messages.iter().map(size).sum::<usize>();
-        self.messages.extend(opened.messages);
-    }
-
-    /// Returns whether the batch should be sent. A batch ends with a whole conversation, and the headroom
-    /// usually lets it fit in a single call.
-    fn is_full(&self) -> bool {
-        self.messages.len() >= limits::BATCH_MESSAGES_MAX - LAST_CONVERSATION_MESSAGES
-            || self.bytes >= limits::BATCH_BYTES_MAX / 2
-    }
-}
-
-fn size(message: &MessageInput) -> usize {
-    let text = message.parts.iter().map(|part| match &part.content {
-        Some(part::Content::Text(text)) => text.len(),
-        _ => 0,
-    });
-    MESSAGE_OVERHEAD_BYTES + text.sum::<usize>()
-}
-
-fn at_line(line: u64, error: ClientError) -> Failure {
-    let prefix = format!("line {line}: ");
-    Failure::Client { prefix, error }
 }
 
 fn joined<T>(result: Result<Result<T, Failure>, JoinError>) -> Result<T, Failure> {
     result.unwrap_or_else(|error| Err(Failure::io("complete an import task", &error)))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn opened(line: u64, turns: usize, bytes: usize) -> CreatedChat {
-        let turn = format!(r#"{{"from":"visitor","text":"{}"}}"#, "x".repeat(bytes));
-        let turns = vec![turn; turns].join(",");
-        let text = format!(r#"{{"id":"t-{line}","turns":[{turns}]}}"#);
-        let chat = Chat::parse(line, text.as_bytes()).unwrap();
-        let messages = chat.into_messages("c", "support");
-        CreatedChat { line, messages }
-    }
-
-    #[test]
-    fn a_batch_knows_the_line_of_each_message() {
-        let mut batch = Batch::default();
-        batch.add(opened(3, 2, 5));
-        batch.add(opened(9, 1, 5));
-        assert_eq!(batch.lines, [3, 3, 9]);
-        assert_eq!(batch.messages.len(), 3);
-        assert!(!batch.is_full());
-    }
-
-    #[test]
-    fn many_messages_or_many_bytes_fill_a_batch() {
-        let mut many = Batch::default();
-        many.add(opened(1, limits::BATCH_MESSAGES_MAX, 1));
-        assert!(many.is_full());
-        let mut large = Batch::default();
-        large.add(opened(1, 9, limits::MESSAGE_BYTES_MAX));
-        assert!(large.is_full());
-    }
 }

@@ -1,54 +1,49 @@
-//! Reads a plain or gzip import file line by line. Lines are bounded in size and validated before they are
-//! passed on.
+//! Reads the conversations of an import file or of standard input. Each is validated before it is passed on.
 
 use std::collections::HashMap;
+use std::collections::hash_map::Entry;
 use std::fs::File;
-use std::io::{BufRead, BufReader, Read};
+use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
-use flate2::bufread::MultiGzDecoder;
 use indicatif::ProgressBar;
-use sha2::{Digest as _, Sha256};
 use tokio::sync::mpsc::Sender;
 
-use super::chat::{Chat, Malformed};
+use super::chat::Chat;
+use super::decode::{self, Decoded, Encoding};
+use super::place::{Malformed, Place, malformed};
+use super::records::Records;
 use super::tally::Tally;
+use super::warnings::fingerprint;
 use crate::common::failure::Failure;
-
-/// Maximum line length. A conversation is held in memory while it is sent.
-const LINE_BYTES_MAX: usize = 64 * 1024 * 1024;
-const BUFFER_BYTES: usize = 256 * 1024;
-const GZIP_MAGIC: [u8; 2] = [0x1f, 0x8b];
 
 /// A file to import.
 pub(super) struct Source {
     path: PathBuf,
-    file: File,
+    content: Box<dyn Read + Send>,
     size_bytes: u64,
-    skip_bad: bool,
-}
-
-/// The result of reading a line.
-#[derive(Debug, PartialEq, Eq)]
-enum Line {
-    Whole,
-    TooLong,
-    EndOfFile,
 }
 
 impl Source {
-    pub(super) fn open(path: &Path, skip_bad: bool) -> Result<Self, Failure> {
+    /// Opens a file, or standard input if `path` is `-`.
+    pub(super) fn open(path: &Path) -> Result<Self, Failure> {
+        if path == Path::new("-") {
+            return Ok(Self {
+                path: "standard input".into(),
+                content: Box::new(io::stdin()),
+                size_bytes: 0,
+            });
+        }
         let opened = File::open(path).and_then(|file| Ok((file.metadata()?.len(), file)));
         let (size_bytes, file) = opened.map_err(|error| Failure::file("open", path, &error))?;
         Ok(Self {
             path: path.to_owned(),
-            file,
+            content: Box::new(file),
             size_bytes,
-            skip_bad,
         })
     }
 
-    /// Returns the size of the file on disk, before decompression.
+    /// Returns the size of the file on disk, before decompression, or 0 if it is unknown.
     pub(super) fn size_bytes(&self) -> u64 {
         self.size_bytes
     }
@@ -62,14 +57,11 @@ impl Source {
         tally: &Tally,
         bar: &ProgressBar,
     ) -> Result<(), Failure> {
-        let (path, skip_bad) = (self.path, self.skip_bad);
-        let unreadable = |error: std::io::Error| Failure::file("read", &path, &error);
-        let raw = BufReader::with_capacity(BUFFER_BYTES, bar.wrap_read(self.file));
-        let mut reader = decompressed(Box::new(raw)).map_err(unreadable)?;
-        let mut lines = Lines::default();
+        let unreadable = |error: io::Error| Failure::file("read", &self.path, &error);
+        let mut chats = Chats::new(Box::new(bar.wrap_read(self.content))).map_err(unreadable)?;
         let mut taken = 0;
         while taken < limit
-            && let Some(next) = lines.next(&mut reader).map_err(unreadable)?
+            && let Some(next) = chats.next(tally).map_err(unreadable)?
         {
             match next {
                 Ok(chat) => {
@@ -78,101 +70,65 @@ impl Source {
                         return Ok(());
                     }
                 }
-                Err(_) if skip_bad => tally.line_skipped(),
-                Err(Malformed { field, problem }) => {
-                    let line = lines.number;
-                    return Err(Failure::Line { line, field, problem });
-                }
+                Err(failure) => tally.skip_or_fail(failure)?,
             }
         }
         Ok(())
     }
 }
 
-/// Wraps the reader in a decompressor if the content is gzip.
-pub(super) fn decompressed(mut raw: Box<dyn BufRead>) -> std::io::Result<Box<dyn BufRead>> {
-    if !raw.fill_buf()?.starts_with(&GZIP_MAGIC) {
-        return Ok(raw);
-    }
-    let unzipped = MultiGzDecoder::new(raw);
-    Ok(Box::new(BufReader::with_capacity(BUFFER_BYTES, unzipped)))
-}
-
-/// The state of the line reader.
-#[derive(Default)]
-pub(super) struct Lines {
-    number: u64,
-    buffer: Vec<u8>,
-    /// Maps the digest of each reference to its line. Two conversations with the same reference would be
+/// The conversations of a file.
+pub(super) struct Chats {
+    records: Records,
+    encoding: Encoding,
+    /// Maps the digest of each reference to its place. Two conversations with the same reference would be
     /// merged.
-    first_lines: HashMap<[u8; 16], u64>,
+    first_places: HashMap<[u8; 16], Place>,
 }
 
-impl Lines {
-    /// Returns the next conversation, or the reason why its line is rejected. Skips blank lines.
-    pub(super) fn next(
-        &mut self,
-        reader: &mut dyn BufRead,
-    ) -> std::io::Result<Option<Result<Chat, Malformed>>> {
-        loop {
-            let line = self.read_line(reader)?;
-            self.number += 1;
-            match line {
-                Line::EndOfFile => return Ok(None),
-                Line::TooLong => {
-                    let problem = format!("is longer than {LINE_BYTES_MAX} bytes");
-                    let field = "line".to_owned();
-                    return Ok(Some(Err(Malformed { field, problem })));
-                }
-                Line::Whole if self.buffer.trim_ascii().is_empty() => {}
-                Line::Whole => return Ok(Some(self.parse())),
-            }
-        }
+impl Chats {
+    /// Detects the compression and the encoding.
+    pub(super) fn new(raw: Box<dyn Read>) -> io::Result<Self> {
+        let (reader, encoding) = decode::open(raw)?;
+        Ok(Self {
+            records: Records::new(reader),
+            encoding,
+            first_places: HashMap::new(),
+        })
     }
 
-    fn parse(&mut self) -> Result<Chat, Malformed> {
-        let chat = Chat::parse(self.number, &self.buffer)?;
-        let digest = Sha256::digest(chat.external_ref.as_bytes());
-        let mut key = [0; 16];
-        key.copy_from_slice(&digest[..16]);
-        match self.first_lines.insert(key, self.number) {
-            None => Ok(chat),
-            Some(earlier) => {
-                self.first_lines.insert(key, earlier);
-                Err(Malformed {
-                    field: "id".to_owned(),
-                    problem: format!("duplicates the id in line {earlier}"),
-                })
-            }
-        }
-    }
-
-    fn read_line(&mut self, reader: &mut dyn BufRead) -> std::io::Result<Line> {
-        self.buffer.clear();
-        let limit = LINE_BYTES_MAX as u64 + 1;
-        if reader.take(limit).read_until(b'\n', &mut self.buffer)? == 0 {
-            return Ok(Line::EndOfFile);
-        }
-        if self.buffer.len() <= LINE_BYTES_MAX || self.buffer.ends_with(b"\n") {
-            return Ok(Line::Whole);
-        }
-        skip_line(reader)?;
-        Ok(Line::TooLong)
-    }
-}
-
-/// Discards the rest of a line without buffering it.
-fn skip_line(reader: &mut dyn BufRead) -> std::io::Result<()> {
-    loop {
-        let available = reader.fill_buf()?;
-        let end = available.iter().position(|byte| *byte == b'\n');
-        let (used, done) = match end {
-            Some(end) => (end + 1, true),
-            None => (available.len(), available.is_empty()),
+    /// Returns the next conversation, or the reason why its line is rejected. Adds its warnings to `tally`.
+    pub(super) fn next(&mut self, tally: &Tally) -> io::Result<Option<Result<Chat, Failure>>> {
+        let Some((place, record)) = self.records.next()? else {
+            return Ok(None);
         };
-        reader.consume(used);
-        if done {
-            return Ok(());
+        let chat = record.and_then(|bytes| {
+            let decoded = decode::record(&bytes, self.encoding);
+            let chat = self.parse(place, &decoded)?;
+            tally.warnings().inspect(&chat, &decoded);
+            Ok(chat)
+        });
+        Ok(Some(chat.map_err(|malformed| malformed.at(place))))
+    }
+
+    fn parse(&mut self, place: Place, decoded: &Decoded) -> Result<Chat, Malformed> {
+        let chat = Chat::parse(place, &decoded.text)?;
+        for (field, reference) in [
+            ("id", &chat.external_ref),
+            ("visitor", &chat.visitor),
+            ("agent", &chat.agent),
+        ] {
+            // Replacement could give two people the same reference.
+            if decoded.has_replacements && reference.contains(char::REPLACEMENT_CHARACTER) {
+                return Err(malformed(field, "contains a lone surrogate or an invalid byte"));
+            }
+        }
+        match self.first_places.entry(fingerprint(&chat.external_ref)) {
+            Entry::Vacant(entry) => {
+                entry.insert(place);
+                Ok(chat)
+            }
+            Entry::Occupied(entry) => Err(malformed("id", format!("duplicates the id in {}", entry.get()))),
         }
     }
 }
@@ -185,6 +141,7 @@ mod tests {
     use flate2::write::GzEncoder;
 
     use super::*;
+    use crate::common::output::Output;
 
     fn line(id: &str) -> String {
         format!("{{\"id\":\"{id}\",\"turns\":[{{\"from\":\"agent\",\"text\":\"x\"}}]}}\n")
@@ -196,12 +153,12 @@ mod tests {
         let path = dir.path().join("chats");
         std::fs::write(&path, content).unwrap();
         let (sender, mut receiver) = tokio::sync::mpsc::channel(100);
-        let tally = Tally::default();
-        let source = Source::open(&path, skip_bad).unwrap();
+        let tally = Tally::new(skip_bad, Output::Text, ProgressBar::hidden());
+        let source = Source::open(&path).unwrap();
         let fed = source.feed(&sender, limit, &tally, &ProgressBar::hidden());
         let mut references = Vec::new();
         while let Ok(chat) = receiver.try_recv() {
-            references.push(format!("{}:{}", chat.line, chat.external_ref));
+            references.push(format!("{}:{}", chat.place.line, chat.external_ref));
         }
         (
             references,
@@ -218,6 +175,63 @@ mod tests {
         let expected = (vec!["1:a".to_owned(), "3:b".to_owned()], Ok(()), 0);
         assert_eq!(feed(text.as_bytes(), false, 9), expected);
         assert_eq!(feed(&encoder.finish().unwrap(), false, 9), expected);
+    }
+
+    fn ids(content: &[u8]) -> String {
+        let (references, fed, _) = feed(content, false, 9);
+        fed.unwrap();
+        references.join(" ")
+    }
+
+    #[test]
+    fn encodings_are_detected() {
+        let text = format!("{}{}", line("ü€"), line("b"));
+        for text in [format!("\u{feff}{text}"), text] {
+            let little: Vec<u8> = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
+            let big: Vec<u8> = text.encode_utf16().flat_map(u16::to_be_bytes).collect();
+            for content in [text.into_bytes(), little, big] {
+                assert_eq!(ids(&content), "1:ü€ 2:b");
+            }
+        }
+        assert_eq!(ids(b"{\"id\":\"\xfc\x80\",\"turns\":[]}"), "1:ü€");
+        let joined = format!("\u{feff}{}\u{feff}{}", line("a"), line("b"));
+        assert_eq!(ids(joined.as_bytes()), "1:a 2:b");
+    }
+
+    #[test]
+    fn every_line_ending_is_accepted() {
+        let text = format!("{} \n{}", line("a"), line("b"));
+        for ending in ["\n", "\r\n", "\r"] {
+            assert_eq!(ids(text.replace('\n', ending).as_bytes()), "1:a 3:b");
+        }
+        assert_eq!(ids(b"{\"id\":\"a\",\r\"turns\":[]}\n"), "1:a");
+    }
+
+    #[test]
+    fn arrays_and_indented_objects_are_read() {
+        let array = format!("[\n{},{}]\n", line(r#"a\"],"#), line("b"));
+        assert_eq!(ids(array.as_bytes()), "2:a\"], 3:b");
+        assert_eq!(ids(b" [ ] "), "");
+        let indented = "{\n \"id\": 1,\n \"turns\": []\n}\n{\n \"id\": 2,\n \"turns\": []\n}\n";
+        assert_eq!(ids(indented.as_bytes()), "1:1 5:2");
+    }
+
+    #[test]
+    fn an_error_in_an_array_names_the_element() {
+        let (_, fed, _) = feed(br#"[{"id":1,"turns":[]},{"id":2}]"#, false, 9);
+        assert_eq!(fed.unwrap_err(), "line 1: [1].turns: is missing");
+        let (references, fed, _) = feed(br#"[{"id":1,"turns":[]},"#, false, 9);
+        assert_eq!(references, ["1:1"]);
+        assert_eq!(fed.unwrap_err(), "line 1: line: the file ends inside the array");
+    }
+
+    #[test]
+    fn a_lone_surrogate_in_a_reference_is_refused() {
+        let (_, fed, _) = feed(line(r"a\ud83d").as_bytes(), false, 9);
+        assert_eq!(
+            fed.unwrap_err(),
+            "line 1: id: contains a lone surrogate or an invalid byte"
+        );
     }
 
     #[test]

@@ -1,14 +1,26 @@
-//! Progress counters of an import.
+//! Records the progress of an import: counters, skipped lines and warnings.
 
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use indicatif::ProgressBar;
+use serde_json::json;
+
+use super::warnings::Warnings;
+use crate::common::failure::Failure;
+use crate::common::output::{self, Output};
 
 /// Counters shared by the reader and the workers.
-#[derive(Default)]
 pub(super) struct Tally {
     conversations: AtomicU64,
     messages: AtomicU64,
     already_stored: AtomicU64,
     skipped: AtomicU64,
+    imported_lines: AtomicU64,
+    warnings: Mutex<Warnings>,
+    skip_bad: bool,
+    output: Output,
+    bar: ProgressBar,
 }
 
 /// A snapshot of the counters.
@@ -20,17 +32,60 @@ pub(super) struct Counts {
     pub(super) messages: u64,
     /// Messages that an earlier import had added.
     pub(super) already_stored: u64,
-    /// Malformed lines.
+    /// Lines that were malformed or that the cluster rejected.
     pub(super) skipped: u64,
 }
 
 impl Tally {
+    /// Starts at zero. `bar` is hidden while a skipped line is named.
+    pub(super) fn new(skip_bad: bool, output: Output, bar: ProgressBar) -> Self {
+        Self {
+            conversations: AtomicU64::new(0),
+            messages: AtomicU64::new(0),
+            already_stored: AtomicU64::new(0),
+            skipped: AtomicU64::new(0),
+            imported_lines: AtomicU64::new(0),
+            warnings: Mutex::default(),
+            skip_bad,
+            output,
+            bar,
+        }
+    }
+
     pub(super) fn conversation_created(&self) {
         self.conversations.fetch_add(1, Ordering::Relaxed);
     }
 
-    pub(super) fn line_skipped(&self) {
+    /// Counts a line whose turns are all stored.
+    pub(super) fn line_imported(&self) {
+        self.imported_lines.fetch_add(1, Ordering::Relaxed);
+    }
+
+    /// Counts a bad line and names it on standard error, or returns its failure without `--skip-bad`.
+    pub(super) fn skip_or_fail(&self, failure: Failure) -> Result<(), Failure> {
+        if !self.skip_bad {
+            return Err(failure);
+        }
         self.skipped.fetch_add(1, Ordering::Relaxed);
+        let note = match self.output {
+            Output::Text => format!("eunoe: skipped {failure}"),
+            Output::Json => output::json_line(&json!({"skipped": failure.to_json()["error"]})),
+        };
+        self.bar.suspend(|| output::note(&note));
+        Ok(())
+    }
+
+    /// Fails if there were lines and all of them were skipped.
+    pub(super) fn require_a_good_line(&self) -> Result<(), Failure> {
+        if self.counts().skipped > 0 && self.imported_lines.load(Ordering::Relaxed) == 0 {
+            return Err(Failure::local("every line was skipped"));
+        }
+        Ok(())
+    }
+
+    /// Locks the warnings.
+    pub(super) fn warnings(&self) -> MutexGuard<'_, Warnings> {
+        self.warnings.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     pub(super) fn message_acked(&self, replayed: bool) {

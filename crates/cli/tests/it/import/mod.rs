@@ -1,6 +1,7 @@
 //! Tests `eunoe import` against an in-process cluster: no duplicates, no reordering, and malformed lines are
 //! reported.
 
+mod reports;
 mod service;
 
 use std::fs;
@@ -51,14 +52,17 @@ impl Cluster {
         path
     }
 
-    fn import(&self, file: &Path, extra: &[&str]) -> Output {
-        Command::new(env!("CARGO_BIN_EXE_eunoe"))
-            .args(["--output", "json", "--tenant", "acme", "import"])
+    fn command(&self, format: &str, file: &Path) -> Command {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_eunoe"));
+        command
+            .args(["--output", format, "--tenant", "acme", "import"])
             .arg(file)
-            .args(extra)
-            .env("EUNOE_CONTEXT", self.dir.path().join("context.toml"))
-            .output()
-            .unwrap()
+            .env("EUNOE_CONTEXT", self.dir.path().join("context.toml"));
+        command
+    }
+
+    fn import(&self, file: &Path, extra: &[&str]) -> Output {
+        self.command("json", file).args(extra).output().unwrap()
     }
 
     /// Runs an import and returns the counts of conversations, messages, already stored messages and skipped
@@ -67,8 +71,12 @@ impl Cluster {
         let output = self.import(file, extra);
         let errors = String::from_utf8_lossy(&output.stderr);
         assert!(output.status.success(), "{errors}");
-        assert!(errors.is_empty(), "no progress bar without a terminal: {errors}");
         let summary: Value = serde_json::from_slice(&output.stdout).unwrap();
+        assert_eq!(
+            summary["skipped"],
+            errors.lines().count(),
+            "one line per skipped line, and no progress bar without a terminal: {errors}"
+        );
         assert!(summary["seconds"].as_f64().is_some());
         ["conversations", "messages", "already_stored", "skipped"].map(|name| summary[name].as_u64().unwrap())
     }
@@ -125,7 +133,7 @@ fn malformed_line_stops_the_import_after_the_preceding_lines() {
     let error: Value = serde_json::from_slice(&output.stderr).unwrap();
     assert_eq!(
         error.to_string(),
-        r#"{"error":{"code":"MALFORMED_LINE","field":"turns[0].from","line":2,"message":"is neither visitor nor agent"}}"#
+        r#"{"error":{"code":"MALFORMED_LINE","field":"turns[0].from","line":2,"message":"is not visitor, agent or bot"}}"#
     );
     cluster.store.assert_in_order(3);
     assert_eq!(cluster.counts(&file, &["--skip-bad"]), [1, 2, 3, 1]);

@@ -38,6 +38,20 @@ impl Store {
         self.0.lock().unwrap().refused_text = Some(text.to_owned());
     }
 
+    /// Appends a message as another client would.
+    pub(crate) fn append_directly(&self, reference: &str, text: &str) {
+        let mut content = self.0.lock().unwrap();
+        let id = content.conversations[reference].clone();
+        content.messages.entry(id).or_default().push(text.to_owned());
+    }
+
+    /// Returns the texts of a conversation, in order.
+    pub(crate) fn texts(&self, reference: &str) -> Vec<String> {
+        let content = self.0.lock().unwrap();
+        let texts = content.messages.get(&content.conversations[reference]);
+        texts.cloned().unwrap_or_default()
+    }
+
     /// Asserts that there are `count` messages and that each text is `<reference> <n>`, with n counting from
     /// 1.
     pub(crate) fn assert_in_order(&self, count: usize) {
@@ -66,6 +80,9 @@ impl StoreData {
         let messages = self.messages.entry(message.conversation_id.clone()).or_default();
         let key = (message.conversation_id, message.request_id);
         let known = self.positions.get(&key).copied();
+        if known.is_some_and(|seq| messages[seq as usize - 1] != *text) {
+            return Err(status(Code::AlreadyExists, "REQUEST_ID_REUSED"));
+        }
         let seq = known.unwrap_or_else(|| {
             messages.push(text.clone());
             let seq = messages.len() as u64;
@@ -120,8 +137,10 @@ impl ChatService for Chat {
         let created = !content.conversations.contains_key(&request.external_ref);
         let known = content.conversations.entry(request.external_ref);
         let id = known.or_insert(next).clone();
+        let head_seq = content.messages.get(&id).map_or(0, Vec::len) as u64;
         let conversation = Some(Conversation {
             id,
+            head_seq,
             ..Default::default()
         });
         Ok(Response::new(CreateConversationResponse {
@@ -148,7 +167,11 @@ impl ChatService for Chat {
                 return result_of(Err(status(Code::Aborted, "EARLIER_REFUSED")));
             }
             let appended = content.append(message);
-            if appended.is_err() {
+            // As on a real node, a reused request id does not stop the later messages.
+            if appended
+                .as_ref()
+                .is_err_and(|status| status.code() != Code::AlreadyExists)
+            {
                 refused.push(conversation);
             }
             result_of(appended)

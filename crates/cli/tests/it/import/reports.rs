@@ -1,0 +1,125 @@
+//! What an import stores and reports when lines are changed, rejected or unusual.
+
+use std::fs::File;
+use std::path::Path;
+
+use serde_json::{Value, json};
+
+use super::{Cluster, chat};
+
+fn lines(output: &[u8]) -> Vec<Value> {
+    let text = std::str::from_utf8(output).unwrap();
+    text.lines()
+        .map(|line| serde_json::from_str(line).unwrap())
+        .collect()
+}
+
+fn conversation(texts: &[&str]) -> String {
+    let turns: Vec<_> = texts
+        .iter()
+        .map(|text| json!({"from": "visitor", "text": text}))
+        .collect();
+    json!({"id": "g", "turns": turns}).to_string()
+}
+
+#[test]
+fn a_changed_line_stores_nothing() {
+    let cluster = Cluster::start();
+    cluster.counts(&cluster.file(&conversation(&["a", "b", "c"])), &[]);
+    cluster.store.append_directly("g", "other");
+    for (texts, turn) in [
+        (&["a", "c", "d", "e"][..], 2),
+        (&["new", "a", "b", "c"][..], 1),
+        (&["a", "x", "c", "d", "e"][..], 2),
+    ] {
+        let output = cluster.import(&cluster.file(&conversation(texts)), &[]);
+        assert_eq!(output.status.code(), Some(1));
+        let error = &lines(&output.stderr)[0]["error"];
+        assert_eq!(error["reason"], "REQUEST_ID_REUSED");
+        let expected = format!("line 1: turn {turn} differs from what was imported: error from the node");
+        assert_eq!(error["message"], expected);
+        assert_eq!(cluster.store.texts("g"), ["a", "b", "c", "other"]);
+    }
+    let grown = cluster.file(&conversation(&["a", "b", "c", "d", "e"]));
+    assert_eq!(cluster.counts(&grown, &[]), [0, 2, 3, 0]);
+    assert_eq!(cluster.store.texts("g"), ["a", "b", "c", "other", "d", "e"]);
+}
+
+#[test]
+fn a_rejected_line_is_skipped_and_named() {
+    let cluster = Cluster::start();
+    cluster.store.refuse("c0 1");
+    let text: String = (0..400).map(|n| chat(&format!("c{n}"), 5)).collect();
+    let output = cluster.import(&cluster.file(&text), &["--skip-bad"]);
+    assert!(output.status.success());
+    let skipped = lines(&output.stderr);
+    assert_eq!(skipped.len(), 1);
+    assert_eq!(skipped[0]["skipped"]["message"], "line 1: error from the node");
+    assert_eq!(lines(&output.stdout)[0]["skipped"], 1);
+    cluster.store.assert_in_order(1_995);
+}
+
+#[test]
+fn a_failed_import_reports_what_it_stored() {
+    let cluster = Cluster::start();
+    cluster.store.refuse("c0 1");
+    let text: String = (0..400).map(|n| chat(&format!("c{n}"), 40)).collect();
+    let output = cluster.import(&cluster.file(&text), &[]);
+    assert_eq!(output.status.code(), Some(1));
+    let summary = &lines(&output.stdout)[0];
+    let count = |name: &str| usize::try_from(summary[name].as_u64().unwrap()).unwrap();
+    cluster.store.assert_in_order(count("messages"));
+    assert_eq!(count("messages"), (count("conversations") - 1) * 40);
+}
+
+#[test]
+fn skipping_every_line_is_a_failure() {
+    let cluster = Cluster::start();
+    let output = cluster.import(&cluster.file("id;text\n1;hello\n"), &["--skip-bad"]);
+    assert_eq!(output.status.code(), Some(1));
+    let errors = lines(&output.stderr);
+    assert_eq!(errors[0]["skipped"]["line"], 1);
+    assert_eq!(errors[1]["skipped"]["line"], 2);
+    assert_eq!(errors[2]["error"]["message"], "every line was skipped");
+}
+
+#[test]
+fn a_dash_reads_standard_input() {
+    let cluster = Cluster::start();
+    let input = File::open(cluster.file(&chat("a", 3))).unwrap();
+    let output = cluster
+        .command("json", Path::new("-"))
+        .stdin(input)
+        .output()
+        .unwrap();
+    assert!(output.status.success());
+    cluster.store.assert_in_order(3);
+}
+
+#[test]
+fn unknown_keys_repairs_and_confusable_references_are_reported() {
+    let cluster = Cluster::start();
+    let file = cluster.file(concat!(
+        r#"{"id":1,"visitor":"quill","status":"closed","turns":[{"from":"bot","text":"x\ud83d","time":1}]}"#,
+        "\n",
+        r#"{"id":2,"visitor":"Quill","turns":[{"from":"visitor","text":"","time":2}]}"#,
+    ));
+    let summary = &lines(&cluster.import(&file, &[]).stdout)[0];
+    assert_eq!(summary["unknown_keys"], json!({"status": 1, "turns[].time": 2}));
+    let warnings = summary["warnings"].as_array().unwrap().iter();
+    let warnings: Value = warnings
+        .map(|warning| json!([warning["field"], warning["lines"]]))
+        .collect();
+    assert_eq!(warnings, json!([["line", [1]], ["visitor", [2]]]));
+    assert_eq!(cluster.store.texts("1"), ["x\u{fffd}"]);
+    let output = cluster.command("text", &file).output().unwrap();
+    let errors = String::from_utf8(output.stderr).unwrap();
+    assert!(
+        errors.contains("unknown key turns[].time is not stored (count: 2)"),
+        "{errors}"
+    );
+    assert!(
+        errors.contains("only in case") && !errors.contains("uill"),
+        "{errors}"
+    );
+}
