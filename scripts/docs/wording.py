@@ -89,6 +89,9 @@ class Checker:
         as_name = re.compile(rf"""(?:\.|::|--){name}\b|[`"']{name}\\?[`"']""")
         if any(map(covers, as_name.finditer(text))):
             return True
+        if block and text[: hit.start()].endswith("\n  "):
+            # A subcommand in the list that `--help` prints.
+            return True
         if path.endswith(".proto"):
             return bool(re.match(r" = \d+;", text[hit.end() :]))
         # A Rust field, variant or variable may have the name if the file also declares or uses the public item.

@@ -11,7 +11,7 @@ const UTF8_BOM: &[u8] = "\u{feff}".as_bytes();
 /// Length of `\uXXXX`.
 const ESCAPE_BYTES: usize = 6;
 
-/// What the start of a file says about its encoding.
+/// The encoding that the start of a file indicates.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Encoding {
     /// UTF-8 with a byte order mark.

@@ -42,8 +42,8 @@ impl Unknown {
     }
 
     fn add(&mut self, name: &str, count: u64) {
-        let has_room = self.0.len() < NAMES_MAX || self.0.contains_key(name);
-        let name = if has_room { name } else { OTHER };
+        let fits = self.0.len() < NAMES_MAX || self.0.contains_key(name);
+        let name = if fits { name } else { OTHER };
         *self.0.entry(name.to_owned()).or_default() += count;
     }
 }
@@ -76,7 +76,7 @@ pub(super) fn refuse_misspelt_visitor(line: &Map<String, Value>) -> Result<(), M
     })
 }
 
-/// Refuses a line that has a private note beside its turns.
+/// Refuses a line that has a private note in addition to its turns.
 pub(super) fn refuse_private_note(line: &Map<String, Value>) -> Result<(), Malformed> {
     let problem = "is a private note, which cannot be imported: remove the note";
     refuse(line, "", problem, |key, value| is_note(key) && is_set(value))

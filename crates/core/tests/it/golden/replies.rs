@@ -81,6 +81,25 @@ const DATA: &[(&str, &str)] = &[
     ("reply 27", "01010a01"),
 ];
 
+/// Rejections whose row in the table has another name than the variant.
+const LABELS: &[(&str, &str)] = &[
+    ("SiteNotAllowed", "SiteOutside"),
+    ("TenantCreated", "TenantMade"),
+    ("Superseded", "AskedAgain"),
+    ("KeyMismatch", "OtherKeys"),
+    ("LeaseNotExpired", "LeaseNotOver"),
+    ("RuleVersionMismatch", "OtherVersion"),
+    ("AnotherLeaving", "AnotherLeaves"),
+    ("NodeTooFar", "NodeFar"),
+    ("NotApproved", "NotJudged"),
+];
+
+fn label(rejection: impl std::fmt::Debug) -> String {
+    let name = format!("{rejection:?}");
+    let listed = LABELS.iter().find(|(variant, _)| *variant == name);
+    listed.map_or(name, |(_, label)| (*label).to_owned())
+}
+
 fn control_replies() -> Vec<(String, control::Reply)> {
     use control::{KeyOutcome, Rejection, Reply};
     let outcomes = vec![
@@ -139,7 +158,7 @@ fn control_replies() -> Vec<(String, control::Reply)> {
     ];
     plain
         .into_iter()
-        .chain(rejections.map(|rejection| (format!("{rejection:?}"), Reply::Rejected(rejection))))
+        .chain(rejections.map(|rejection| (label(rejection), Reply::Rejected(rejection))))
         .collect()
 }
 
