@@ -227,6 +227,49 @@ fn distances_text(residency: &Residency) -> impl Iterator<Item = String> {
     sites.chain(distances)
 }
 
+fn node_text((id, node): (&u64, &NodeHistory)) -> Vec<String> {
+    let state = match (node.is_removed, node.is_suspended()) {
+        (true, _) => "later removed",
+        (false, true) => "SUSPENDED",
+        (false, false) => "admitted",
+    };
+    let mut lines = vec![format!(
+        "node {id}  {}  admitted {}, {state}",
+        printable(&node.site),
+        time(node.admitted_ms)
+    )];
+    lines.extend(node.verdicts.as_ref().map(|Verdicts { by, of }| {
+        let (count, by) = (by.len(), list(by));
+        format!("  {count} of {of} nodes approved its certificate: {by}")
+    }));
+    lines.extend(node.suspensions.iter().map(|one| {
+        let until = one
+            .until
+            .map_or_else(|| "now".to_owned(), |(until, _)| time(until));
+        let (from, reason) = (time(one.from_ms), printable(&one.reason));
+        format!(
+            "  suspended {from} to {until}: {reason}, evidence {}",
+            hex(&one.evidence)
+        )
+    }));
+    lines.extend(node.documents.iter().map(|one| {
+        let (kind, since) = (printable(&one.kind), time(one.time_ms));
+        format!(
+            "  {kind} document recorded {since}, evidence {}",
+            hex(&one.evidence)
+        )
+    }));
+    lines.extend(node.claims.last().map(|one| {
+        let (operator, provider) = (printable(&one.operator), printable(&one.provider));
+        format!(
+            "  operator jurisdiction {operator}, provider jurisdiction {provider}, as declared by the \
+                 operator; evidence {}",
+            hex(&one.evidence)
+        )
+    }));
+    lines
+}
+
 fn as_text(origin: &str, residency: &Residency, agreement: &Agreement) -> String {
     let mut lines = vec![format!(
         "valid: everything that the log {origin} records up to {} about the location of nodes and copies, \
@@ -241,47 +284,7 @@ fn as_text(origin: &str, residency: &Residency, agreement: &Agreement) -> String
                 .to_owned(),
         );
     }
-    for (id, node) in &residency.nodes {
-        let state = match (node.is_removed, node.is_suspended()) {
-            (true, _) => "later removed",
-            (false, true) => "SUSPENDED",
-            (false, false) => "admitted",
-        };
-        lines.push(format!(
-            "node {id}  {}  admitted {}, {state}",
-            printable(&node.site),
-            time(node.admitted_ms)
-        ));
-        lines.extend(node.verdicts.as_ref().map(|Verdicts { by, of }| {
-            let (count, by) = (by.len(), list(by));
-            format!("  {count} of {of} nodes approved its certificate: {by}")
-        }));
-        lines.extend(node.suspensions.iter().map(|one| {
-            let until = one
-                .until
-                .map_or_else(|| "now".to_owned(), |(until, _)| time(until));
-            let (from, reason) = (time(one.from_ms), printable(&one.reason));
-            format!(
-                "  suspended {from} to {until}: {reason}, evidence {}",
-                hex(&one.evidence)
-            )
-        }));
-        lines.extend(node.documents.iter().map(|one| {
-            let (kind, since) = (printable(&one.kind), time(one.time_ms));
-            format!(
-                "  {kind} document recorded {since}, evidence {}",
-                hex(&one.evidence)
-            )
-        }));
-        lines.extend(node.claims.last().map(|one| {
-            let (operator, provider) = (printable(&one.operator), printable(&one.provider));
-            format!(
-                "  operator jurisdiction {operator}, provider jurisdiction {provider}, as declared by the \
-                 operator; evidence {}",
-                hex(&one.evidence)
-            )
-        }));
-    }
+    lines.extend(residency.nodes.iter().flat_map(node_text));
     lines.extend(distances_text(residency));
     if residency.distances.is_empty() {
         lines.push("no distances were measured: that requires two nodes at recorded sites".to_owned());

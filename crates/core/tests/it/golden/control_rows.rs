@@ -362,7 +362,7 @@ fn golden_rows_decode() {
 }
 
 #[test]
-fn golden_erasure_and_epoch_rows_decode() {
+fn golden_epoch_rows_decode() {
     let rows = golden();
     let epoch = control::epoch(&rows)
         .expect("decodes")
@@ -403,6 +403,11 @@ fn golden_erasure_and_epoch_rows_decode() {
     assert_eq!(control::log_key(&rows).expect("decodes"), Some([0x4c; 32]));
     let log_key = control::log_key_row(&rows).expect("decodes");
     assert_eq!((log_key.exposed_since, log_key.next), (Some(3), None));
+}
+
+#[test]
+fn golden_erasure_rows_decode() {
+    let rows = golden();
     let erasures = control::erasures_of(&rows, &Kid([0x21; 16]), None, 9).expect("decodes");
     let states: Vec<_> = erasures.iter().map(|(_, row)| (row.number, row.state)).collect();
     let destroyed = ErasureState::Destroyed {

@@ -148,16 +148,20 @@ fn site_has_the_coordinates_of_its_latest_record() {
     }
 }
 
+fn limit(km: u64) -> Command<'static> {
+    Command::LimitDistance(LimitDistance {
+        km,
+        time: GENESIS_TIME,
+    })
+}
+
+fn suspended(group: &Group) -> Vec<NodeId> {
+    control::suspended(&group.rows).expect("decodes")
+}
+
 #[test]
 fn node_is_suspended_if_a_majority_reports_it_beyond_the_distance_limit() {
     let mut group = Group::with_subjects(0);
-    let limit = |km| {
-        Command::LimitDistance(LimitDistance {
-            km,
-            time: GENESIS_TIME,
-        })
-    };
-    let suspended = |group: &Group| control::suspended(&group.rows).expect("decodes");
     assert_eq!(
         group.propose(&limit(1_000)),
         Reply::Rejected(Rejection::WrongVersion),
