@@ -29,7 +29,7 @@ pub const FORMAT: u8 = 1;
 
 /// The latest cluster version that this release supports. The replicated cluster version gates which commands
 /// are used.
-pub const CLUSTER_VERSION: u32 = 6;
+pub const CLUSTER_VERSION: u32 = 7;
 
 /// Cluster version 2: cancelling a tenant's erasure requires knowing the newest tenant, and nodes beyond the
 /// distance limit can be suspended.
@@ -48,6 +48,9 @@ pub const VERSION_5: u32 = 5;
 
 /// Cluster version 6: the page token for messages records what was in effect before the first page.
 pub const VERSION_6: u32 = 6;
+
+/// Cluster version 7: the commands and rows listed in docs/reference/storage-format.md#cluster-version-7.
+pub const VERSION_7: u32 = 7;
 
 /// Consumes and checks the format version byte of an encoded value.
 fn known_format(d: &mut eunoe_types::Decoder<'_>) -> Result<(), eunoe_types::DecodeError> {
