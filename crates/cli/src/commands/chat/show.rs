@@ -3,11 +3,12 @@
 
 use eunoe_client::types::part::Content;
 use eunoe_client::types::{
-    Attachment, ContentState, Conversation, ConversationState, Message, Participant, ParticipantKind,
+    Attachment, ContentState, Conversation, ConversationState, Message, Part, Participant, ParticipantKind,
     Profile, Redaction, Timestamp,
 };
 use serde_json::{Map, Value, json};
 
+use crate::common::encoding::hex;
 use crate::common::json::{insert_text, insert_time, short};
 use crate::common::output::printable;
 
@@ -90,7 +91,8 @@ fn participant_text(participant: &Participant, subject: &str) -> String {
     }
 }
 
-/// Formats a message as JSON. `text` is present only if the whole message is readable.
+/// Formats a message as JSON. `text` is present only if the whole message is readable. `parts` is present if
+/// the message is partly erased, or has a data part or a quotation.
 pub(super) fn message_json(message: &Message) -> Map<String, Value> {
     let mut object = Map::new();
     object.insert("seq".to_owned(), message.seq.into());
@@ -125,21 +127,65 @@ pub(super) fn message_json(message: &Message) -> Map<String, Value> {
         if !data.is_empty() {
             object.insert("data".to_owned(), data.into());
         }
-        let attachments: Vec<Value> = attachments(message)
-            .map(|attachment| {
-                json!({
-                    "id": attachment.id,
-                    "name": attachment.name,
-                    "content_type": attachment.content_type,
-                    "bytes": attachment.size,
-                })
-            })
-            .collect();
+        let attachments: Vec<Value> = attachments(message).map(attachment_json).collect();
         if !attachments.is_empty() {
             object.insert("attachments".to_owned(), attachments.into());
         }
     }
+    let is_plain = |part: &Part| matches!(part.content, Some(Content::Text(_) | Content::Attachment(_)));
+    if !readable_parts(message).iter().all(is_plain) {
+        let parts: Vec<Value> = message.parts.iter().map(part_json).collect();
+        object.insert("parts".to_owned(), parts.into());
+    }
     object
+}
+
+/// Returns the parts if at least one of them is readable. An erased part has no content.
+fn readable_parts(message: &Message) -> &[Part] {
+    match message.state() {
+        ContentState::Ok | ContentState::PartlyErased => &message.parts,
+        ContentState::Unspecified | ContentState::Erased | ContentState::Redacted => &[],
+    }
+}
+
+fn part_json(part: &Part) -> Value {
+    match &part.content {
+        None => json!({"state": "ERASED"}),
+        Some(Content::Text(text)) => json!({"state": "OK", "text": text}),
+        Some(Content::Data(data)) => {
+            let mut fields = json!({"content_type": data.content_type, "bytes": data.value.len()});
+            match std::str::from_utf8(&data.value) {
+                Ok(text) => fields["text"] = text.into(),
+                Err(_) => fields["hex"] = hex(&data.value).into(),
+            }
+            json!({"state": "OK", "data": fields})
+        }
+        Some(Content::QuotedMessageId(id)) => json!({"state": "OK", "quoted_message_id": id}),
+        Some(Content::Attachment(file)) => json!({"state": "OK", "attachment": attachment_json(file)}),
+    }
+}
+
+fn part_text(part: &Part) -> String {
+    match &part.content {
+        None => "[ERASED]".to_owned(),
+        Some(Content::Text(text)) => text.clone(),
+        Some(Content::Data(data)) => {
+            let text = std::str::from_utf8(&data.value).ok();
+            let text = text.map(|text| format!(": {text}")).unwrap_or_default();
+            format!("[{}, {} bytes{text}]", data.content_type, data.value.len())
+        }
+        Some(Content::QuotedMessageId(id)) => format!("[quotes {id}]"),
+        Some(Content::Attachment(file)) => format!("[{}, {} bytes, {}]", file.name, file.size, file.id),
+    }
+}
+
+fn attachment_json(attachment: &Attachment) -> Value {
+    json!({
+        "id": attachment.id,
+        "name": attachment.name,
+        "content_type": attachment.content_type,
+        "bytes": attachment.size,
+    })
 }
 
 fn attachments(message: &Message) -> impl Iterator<Item = &Attachment> {
@@ -166,16 +212,15 @@ pub(super) fn message_text(message: &Message) -> String {
         .as_ref()
         .map(Timestamp::to_string)
         .unwrap_or_default();
-    let content = if message.state() == ContentState::Ok {
-        let files = attachments(message).map(|file| {
-            let name = printable(&file.name);
-            format!("[{name}, {} bytes, {}]", file.size, file.id)
-        });
-        let text = Some(printable(&text_of(message))).filter(|text| !text.is_empty());
-        text.into_iter().chain(files).collect::<Vec<_>>().join(" ")
-    } else {
-        format!("[{}]", content_state(message.state()))
-    };
+    let state =
+        (message.state() != ContentState::Ok).then(|| format!("[{}]", content_state(message.state())));
+    let parts = readable_parts(message).iter().map(part_text);
+    let pieces: Vec<String> = state
+        .into_iter()
+        .chain(parts)
+        .filter(|piece| !piece.is_empty())
+        .collect();
+    let content = printable(&pieces.join(" "));
     let author = participant_text(&author, &author.subject);
     let edited = if message.edits > 0 { "  (edited)" } else { "" };
     format!("{:>6}  {time}  {author}: {content}{edited}", message.seq)
@@ -264,11 +309,51 @@ mod tests {
     }
 
     #[test]
-    fn a_partly_erased_message_has_no_text_field() {
+    fn a_partly_erased_message_shows_its_readable_parts() {
         let mut message = message();
+        message.parts.push(Part::default());
         message.set_state(ContentState::PartlyErased);
-        assert!(!line(&message).contains("parcel"));
-        assert!(line(&message).contains(r#""state":"PARTLY_ERASED""#));
+        let json = message_json(&message);
+        assert_eq!(json["state"], "PARTLY_ERASED");
+        assert!(!json.contains_key("text"));
+        assert_eq!(
+            json["parts"],
+            json!([{"state": "OK", "text": "Where is my parcel?"}, {"state": "ERASED"}])
+        );
+        assert!(message_text(&message).ends_with(": [PARTLY_ERASED] Where is my parcel? [ERASED]"));
+    }
+
+    #[test]
+    fn data_parts_and_quotations_are_shown() {
+        let data = |content_type: &str, value: &'static [u8]| {
+            Content::Data(eunoe_client::types::Data {
+                content_type: content_type.to_owned(),
+                value: value.into(),
+            })
+        };
+        let contents = [
+            Content::QuotedMessageId("0c".to_owned()),
+            data("text/csv", b"a\nb"),
+            data("image/png", b"\x89P"),
+        ];
+        let parts = contents.map(|content| Part {
+            content: Some(content),
+            ..Default::default()
+        });
+        let message = Message {
+            parts: parts.to_vec(),
+            ..message()
+        };
+        assert_eq!(
+            message_json(&message)["parts"],
+            json!([
+                {"state": "OK", "quoted_message_id": "0c"},
+                {"state": "OK", "data": {"content_type": "text/csv", "bytes": 3, "text": "a\nb"}},
+                {"state": "OK", "data": {"content_type": "image/png", "bytes": 2, "hex": "8950"}},
+            ])
+        );
+        let expected = r": [quotes 0c] [text/csv, 3 bytes: a\nb] [image/png, 2 bytes]";
+        assert!(message_text(&message).ends_with(expected));
     }
 
     #[test]
