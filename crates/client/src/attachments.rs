@@ -203,6 +203,7 @@ async fn send(
     }
 }
 
-fn unreadable(_: std::io::Error) -> ClientError {
-    ClientError::unreadable("the content to upload cannot be read")
+/// Names only the kind of the error, because the message of the caller's reader could quote the content.
+fn unreadable(error: std::io::Error) -> ClientError {
+    ClientError::unreadable(format!("the content to upload cannot be read: {}", error.kind()))
 }

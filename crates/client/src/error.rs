@@ -66,7 +66,7 @@ impl ClientError {
     }
 
     /// The content that the caller supplied cannot be read.
-    pub(crate) fn unreadable(message: &'static str) -> Self {
+    pub(crate) fn unreadable(message: impl Into<Cow<'static, str>>) -> Self {
         Self::local(ErrorCode::InvalidArgument, "UNREADABLE_CONTENT", message)
     }
 

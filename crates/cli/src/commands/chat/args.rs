@@ -177,7 +177,7 @@ pub(crate) struct AttachPut {
     /// The author's reference. Defaults to the first participant with that role
     #[arg(long, value_name = "SUBJECT")]
     pub(crate) author: Option<String>,
-    /// File to upload
+    /// File or pipe to upload, or - for standard input
     pub(crate) file: PathBuf,
     /// Display name of the attachment. Defaults to the file name
     #[arg(long)]

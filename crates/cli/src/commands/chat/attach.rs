@@ -1,11 +1,14 @@
 //! `eunoe attach …`
 
+use std::io::Cursor;
 use std::path::Path;
 
 use eunoe_client::types::{AttachmentHeader, MessageInput};
 use eunoe_client::{Client, input};
+use eunoe_types::limits::ATTACHMENT_BYTES_MAX;
 use serde_json::json;
 use tokio::fs::File;
+use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncSeek};
 
 use super::append::resolve;
 use super::args::{AttachCommand, AttachGet, AttachPut};
@@ -72,19 +75,50 @@ pub(super) async fn upload(
     header: AttachmentHeader,
     path: &Path,
 ) -> Result<(String, u64), Failure> {
-    let file = File::open(path).await;
-    let mut file = file.map_err(|error| Failure::file("open", path, &error))?;
-    let size = file.metadata().await.map_or(0, |metadata| metadata.len());
+    let (mut content, size) = open(path).await?;
     let bar = output::progress_bar(size);
     let uploaded = client
-        .put_attachment(header, &mut file, |bytes| bar.set_position(bytes))
+        .put_attachment(header, &mut content, |bytes| bar.set_position(bytes))
         .await;
     bar.finish_and_clear();
     Ok((uploaded?, size))
 }
 
+/// Content that can be sent again when an upload is retried.
+trait Rewindable: AsyncRead + AsyncSeek + Unpin + Send {}
+
+impl<T: AsyncRead + AsyncSeek + Unpin + Send> Rewindable for T {}
+
+/// Opens the content to upload and returns it with its size. A pipe cannot rewind and has no size, so it is
+/// read into memory.
+async fn open(path: &Path) -> Result<(Box<dyn Rewindable>, u64), Failure> {
+    let file = File::open(dash_as_stdin(path)).await;
+    let file = file.map_err(|error| Failure::file("open", path, &error))?;
+    let unreadable = |error: std::io::Error| Failure::file("read", path, &error);
+    let metadata = file.metadata().await.map_err(unreadable)?;
+    if metadata.is_file() && metadata.len() > 0 {
+        return Ok((Box::new(file), metadata.len()));
+    }
+    let mut content = Vec::new();
+    let mut limited = file.take(ATTACHMENT_BYTES_MAX as u64 + 1);
+    let size = limited.read_to_end(&mut content).await.map_err(unreadable)?;
+    if size > ATTACHMENT_BYTES_MAX {
+        let problem = format!("it is longer than {ATTACHMENT_BYTES_MAX} bytes");
+        return Err(Failure::file("upload", path, &problem));
+    }
+    Ok((Box::new(Cursor::new(content)), size as u64))
+}
+
+fn dash_as_stdin(path: &Path) -> &Path {
+    if path == Path::new("-") {
+        Path::new("/dev/stdin")
+    } else {
+        path
+    }
+}
+
 pub(super) fn attachment_name(file: &Path) -> Result<String, Failure> {
-    let name = file.file_name().and_then(|name| name.to_str());
+    let name = dash_as_stdin(file).file_name().and_then(|name| name.to_str());
     name.map(str::to_owned)
         .ok_or_else(|| Failure::usage("the file name is missing or not valid UTF-8: specify one with --name"))
 }
@@ -111,4 +145,42 @@ async fn get(global: &Global, arguments: AttachGet) -> Result<(), Failure> {
     output::result(global.output, &json, || {
         format!("{}  {} bytes", path.display(), content.len())
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::Write as _;
+    use std::os::fd::AsRawFd as _;
+
+    use tokio::io::AsyncSeekExt as _;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_pipe_is_read_and_can_be_sent_again() {
+        let (reader, mut writer) = std::io::pipe().unwrap();
+        writer.write_all(b"invoice").unwrap();
+        drop(writer);
+        let path = format!("/dev/fd/{}", reader.as_raw_fd());
+        let (mut content, size) = open(Path::new(&path)).await.unwrap();
+        assert_eq!(size, 7);
+        for _ in 0..2 {
+            let mut text = String::new();
+            content.rewind().await.unwrap();
+            content.read_to_string(&mut text).await.unwrap();
+            assert_eq!(text, "invoice");
+        }
+    }
+
+    #[tokio::test]
+    async fn a_directory_and_an_endless_stream_are_refused_with_the_cause() {
+        let dir = tempfile::tempdir().unwrap();
+        for (path, cause) in [
+            (dir.path(), "Is a directory"),
+            (Path::new("/dev/zero"), "is longer than 67108864 bytes"),
+        ] {
+            let error = open(path).await.err().unwrap().to_string();
+            assert!(error.contains(cause), "{error}");
+        }
+    }
 }
