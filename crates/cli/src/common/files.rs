@@ -23,8 +23,13 @@ pub(crate) fn write(path: &Path, content: &str, access: Access) -> Result<(), Fa
     write_bytes(path, content.as_bytes(), access)
 }
 
-/// Atomically replaces a file.
+/// Atomically replaces a file. A pipe or a device is written to instead.
 pub(crate) fn write_bytes(path: &Path, content: &[u8], access: Access) -> Result<(), Failure> {
+    if !is_replaceable(path) {
+        let opened = OpenOptions::new().append(true).open(path);
+        let written = opened.and_then(|mut file| file.write_all(content));
+        return written.map_err(|error| Failure::file("write", path, &error));
+    }
     let temporary = path.with_extension(format!("{}.tmp", std::process::id()));
     let mode = match access {
         Access::Public => 0o644,
@@ -41,7 +46,18 @@ pub(crate) fn write_bytes(path: &Path, content: &[u8], access: Access) -> Result
             file.sync_all()
         })
         .and_then(|()| fs::rename(&temporary, path));
+    if written.is_err() {
+        // The content may be private. The first error is the one to report.
+        let _ = fs::remove_file(&temporary);
+    }
     written.map_err(|error| Failure::file("write", path, &error))
+}
+
+/// Returns whether `path` is missing or a regular file, and not a name for an open descriptor.
+fn is_replaceable(path: &Path) -> bool {
+    let descriptors = ["/dev/stdout", "/dev/stderr", "/dev/fd", "/proc/self/fd"];
+    let is_special = fs::metadata(path).is_ok_and(|metadata| !metadata.is_file());
+    !is_special && !descriptors.iter().any(|name| path.starts_with(name))
 }
 
 /// Reads a file.
@@ -110,6 +126,9 @@ pub(crate) fn digest_of(path: &Path) -> Result<[u8; 32], Failure> {
 
 #[cfg(test)]
 mod tests {
+    use std::io::Read as _;
+    use std::os::fd::AsRawFd as _;
+
     use super::*;
 
     #[test]
@@ -124,5 +143,25 @@ mod tests {
             write(&path, &both, Access::Public).unwrap();
             assert_eq!(read_certificate(&path).unwrap_err().exit_code(), 2, "{key}");
         }
+    }
+
+    #[test]
+    fn a_pipe_is_written_to() {
+        let (mut reader, writer) = std::io::pipe().unwrap();
+        let path = format!("/dev/fd/{}", writer.as_raw_fd());
+        write(Path::new(&path), "invoice", Access::Private).unwrap();
+        let mut received = [0; 7];
+        reader.read_exact(&mut received).unwrap();
+        assert_eq!(&received, b"invoice");
+    }
+
+    #[test]
+    fn writing_to_a_directory_leaves_no_copy() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("out");
+        create_dir(&path).unwrap();
+        let error = write(&path, "invoice", Access::Private).unwrap_err();
+        assert!(error.to_string().contains("Is a directory"), "{error}");
+        assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 1);
     }
 }
