@@ -1,8 +1,30 @@
 //! Finds spellings of a subject reference that look like another spelling. The cluster compares references
 //! byte for byte, so erasing one spelling leaves the others.
 
+use serde_json::json;
 use unicode_normalization::{UnicodeNormalization as _, is_nfc};
 use unicode_properties::{GeneralCategory, UnicodeGeneralCategory as _};
+
+use super::output::{self, Output};
+
+/// Warns on standard error about the references of one command, each given with the name of its argument.
+pub(crate) fn warn<'a>(format: Output, references: impl IntoIterator<Item = (&'static str, &'a String)>) {
+    let mut earlier: Vec<(String, &String)> = Vec::new();
+    for (field, reference) in references {
+        let shared = folded(reference);
+        let is_respelt = earlier
+            .iter()
+            .any(|(other, exact)| *other == shared && *exact != reference);
+        let respelt = is_respelt.then_some("differs from an earlier reference only in case or invisibly");
+        for problem in problems(reference).chain(respelt) {
+            output::note(&match format {
+                Output::Text => format!("eunoe: warning: {field}: {problem}"),
+                Output::Json => output::json_line(&json!({"warning": {"field": field, "message": problem}})),
+            });
+        }
+        earlier.push((shared, reference));
+    }
+}
 
 /// Returns what makes `reference` easy to confuse. The descriptions do not quote it.
 pub(crate) fn problems(reference: &str) -> impl Iterator<Item = &'static str> {

@@ -5,5 +5,6 @@ mod dev;
 mod erasure;
 mod import;
 mod monitor;
+mod references;
 mod support;
 mod witness;

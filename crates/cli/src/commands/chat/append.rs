@@ -10,10 +10,14 @@ use super::{kind_of, name_of};
 use crate::common::context::tenant_client;
 use crate::common::failure::Failure;
 use crate::common::options::{ConversationSelector, Global};
-use crate::common::output;
+use crate::common::{output, reference};
 
 /// Appends the message and prints its sequence number and id.
 pub(crate) async fn run(global: &Global, arguments: AppendArgs) -> Result<(), Failure> {
+    reference::warn(
+        global.output,
+        arguments.author.iter().map(|author| ("--author", author)),
+    );
     let client = tenant_client(global).await?;
     let kind = kind_of(arguments.from);
     let (conversation_id, author) = resolve(&client, global, arguments.which, kind, arguments.author).await?;

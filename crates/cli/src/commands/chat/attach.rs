@@ -17,7 +17,7 @@ use crate::common::context::tenant_client;
 use crate::common::failure::Failure;
 use crate::common::files::{self, Access};
 use crate::common::options::Global;
-use crate::common::output;
+use crate::common::{output, reference};
 
 /// Runs the command.
 pub(crate) async fn run(global: &Global, command: AttachCommand) -> Result<(), Failure> {
@@ -29,6 +29,10 @@ pub(crate) async fn run(global: &Global, command: AttachCommand) -> Result<(), F
 
 /// Uploads a file and appends a message that references it.
 async fn put(global: &Global, arguments: AttachPut) -> Result<(), Failure> {
+    reference::warn(
+        global.output,
+        arguments.author.iter().map(|author| ("--author", author)),
+    );
     let name = match &arguments.name {
         Some(name) => name.clone(),
         None => attachment_name(&arguments.file)?,

@@ -12,10 +12,11 @@ use crate::commands::erasure;
 use crate::common::context::tenant_client;
 use crate::common::failure::Failure;
 use crate::common::options::Global;
-use crate::common::output;
+use crate::common::{output, reference};
 
 /// Runs the command.
 pub(crate) async fn run(global: &Global, command: ConversationCommand) -> Result<(), Failure> {
+    reference::warn(global.output, references(&command));
     let client = tenant_client(global).await?;
     match command {
         ConversationCommand::Create(arguments) => {
@@ -53,6 +54,22 @@ pub(crate) async fn run(global: &Global, command: ConversationCommand) -> Result
                 left = left.saturating_sub(page.conversations.len());
             }
             Ok(())
+        }
+    }
+}
+
+/// Returns the subject references in a command, with the names of their arguments.
+fn references(command: &ConversationCommand) -> Vec<(&'static str, &String)> {
+    match command {
+        ConversationCommand::Create(arguments) => {
+            let visitors = arguments.visitor.iter().map(|subject| ("--visitor", subject));
+            let agents = arguments.agent.iter().map(|subject| ("--agent", subject));
+            let bots = arguments.bot.iter().map(|subject| ("--bot", subject));
+            visitors.chain(agents).chain(bots).collect()
+        }
+        ConversationCommand::List { subject, .. } => vec![("--subject", subject)],
+        ConversationCommand::Show(_) | ConversationCommand::Close(_) | ConversationCommand::Erase(_) => {
+            Vec::new()
         }
     }
 }

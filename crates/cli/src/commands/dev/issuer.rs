@@ -15,7 +15,7 @@ use super::layout::Layout;
 use crate::common::failure::Failure;
 use crate::common::files::{self, Access};
 use crate::common::options::{Global, seconds};
-use crate::common::output;
+use crate::common::{output, reference};
 
 /// The tokens' `iss` claim.
 pub(super) const ISSUER: &str = "https://issuer.eunoe.invalid";
@@ -74,6 +74,10 @@ pub(super) fn ensure_created(layout: &Layout) -> Result<(), Failure> {
 
 /// Prints a token.
 pub(super) fn run(global: &Global, dir: &Path, arguments: &TokenArgs) -> Result<(), Failure> {
+    reference::warn(
+        global.output,
+        arguments.subject.iter().map(|subject| ("--subject", subject)),
+    );
     let (layout, _) = Layout::existing(dir)?;
     let token = token(&layout, global, arguments)?;
     output::result(global.output, &json!({"token": token}), || token.clone())

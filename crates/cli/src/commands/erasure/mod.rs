@@ -11,7 +11,7 @@ use crate::common::context::{any_tenant_client, tenant_client, tenant_client_as}
 use crate::common::failure::Failure;
 use crate::common::files::{self, Access};
 use crate::common::options::Global;
-use crate::common::output;
+use crate::common::{output, reference};
 use args::{ErasureCommand, ErasureSelector, SubjectCommand, TenantCommand};
 
 pub(crate) use erase::conversation;
@@ -19,6 +19,7 @@ pub(crate) use erase::conversation;
 /// `eunoe subject …`
 pub(crate) async fn subject(global: &Global, command: SubjectCommand) -> Result<(), Failure> {
     let SubjectCommand::Erase { subject, options } = command;
+    reference::warn(global.output, [("subject", &subject)]);
     let client = tenant_client(global).await?;
     erase::subject(global, &client, subject, options).await
 }
