@@ -6,10 +6,14 @@ use std::io::Read as _;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use eunoe_types::text_file;
+
 use crate::ClientError;
 
 /// The largest token that a node accepts.
 const TOKEN_BYTES_MAX: usize = 12_288;
+/// Room for the largest token in UTF-16, with a byte order mark and a line ending.
+const TOKEN_FILE_BYTES_MAX: usize = 2 * (TOKEN_BYTES_MAX + 3);
 
 /// PEM data, given as a path or as bytes.
 #[derive(Clone)]
@@ -24,10 +28,12 @@ impl Pem {
     /// Returns the PEM text. `what` describes it in the error message.
     pub(crate) fn read(&self, what: &str) -> Result<Vec<u8>, ClientError> {
         match self {
-            Pem::Bytes(bytes) => Ok(bytes.clone()),
-            Pem::Path(path) => std::fs::read(path).map_err(|error| {
-                ClientError::bad_context(format!("cannot read {}: {error}", self.name(what)))
-            }),
+            Pem::Bytes(bytes) => Ok(text_file::normalize(bytes)),
+            Pem::Path(path) => std::fs::read(path)
+                .map(|bytes| text_file::normalize(&bytes))
+                .map_err(|error| {
+                    ClientError::bad_context(format!("cannot read {}: {error}", self.name(what)))
+                }),
         }
     }
 
@@ -71,22 +77,26 @@ pub enum Token {
 impl Token {
     /// Returns the token without surrounding whitespace.
     pub(crate) fn read(&self) -> Result<String, ClientError> {
+        let too_long =
+            || ClientError::bad_context(format!("the token is longer than {TOKEN_BYTES_MAX} bytes"));
         let text = match self {
             Token::Text(text) => text.clone(),
             Token::Path(path) => {
-                let mut text = String::new();
+                let unreadable = |error: std::io::Error| {
+                    ClientError::bad_context(format!("cannot read the token {}: {error}", path.display()))
+                };
+                let mut bytes = Vec::new();
                 std::fs::File::open(path)
-                    .and_then(|file| file.take(TOKEN_BYTES_MAX as u64 + 1).read_to_string(&mut text))
-                    .map_err(|error| {
-                        ClientError::bad_context(format!("cannot read the token {}: {error}", path.display()))
-                    })?;
-                text
+                    .and_then(|file| file.take(TOKEN_FILE_BYTES_MAX as u64 + 1).read_to_end(&mut bytes))
+                    .map_err(unreadable)?;
+                if bytes.len() > TOKEN_FILE_BYTES_MAX {
+                    return Err(too_long());
+                }
+                text_file::decode(&bytes).map_err(unreadable)?
             }
         };
         if text.len() > TOKEN_BYTES_MAX {
-            return Err(ClientError::bad_context(format!(
-                "the token is longer than {TOKEN_BYTES_MAX} bytes"
-            )));
+            return Err(too_long());
         }
         match text.trim() {
             "" => Err(ClientError::bad_context("the token is empty")),
@@ -186,6 +196,26 @@ impl Context {
             tenant: tenant.into(),
             server_name: "localhost".to_owned(),
             timeouts: Timeouts::default(),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn tokens_and_certificates_that_a_windows_shell_saved_are_read() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("saved");
+        let line = "a".repeat(TOKEN_BYTES_MAX - 1);
+        let text = format!("\u{feff}{line}\r\n");
+        let utf16: Vec<u8> = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
+        for saved in [text.into_bytes(), utf16] {
+            std::fs::write(&path, saved).unwrap();
+            assert_eq!(Token::Path(path.clone()).read().unwrap(), line);
+            let pem = Pem::Path(path.clone()).read("the CA certificate").unwrap();
+            assert_eq!(pem, format!("{line}\n").into_bytes());
         }
     }
 }

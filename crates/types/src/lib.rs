@@ -15,6 +15,7 @@ mod log_position;
 mod retention;
 mod role;
 pub mod sabotage;
+pub mod text_file;
 mod time;
 mod vault_class;
 

@@ -23,8 +23,8 @@ pub(crate) fn read_line(path: &Path, what: &'static str) -> Result<SecretBytes, 
     if content.len() > BYTES_MAX {
         return Err(bad("is larger than 4096 bytes"));
     }
-    let line = content.strip_suffix(b"\n").unwrap_or(&content);
-    let line = line.strip_suffix(b"\r").unwrap_or(line);
+    let text = Zeroizing::new(eunoe_types::text_file::normalize(&content));
+    let line = text.trim_ascii_end();
     if line.is_empty() {
         return Err(bad("is empty"));
     }
@@ -47,7 +47,13 @@ mod tests {
 
     #[test]
     fn one_line_is_read_with_or_without_a_line_ending() {
-        for content in [&b"s3cret"[..], b"s3cret\n", b"s3cret\r\n"] {
+        for content in [
+            &b"s3cret"[..],
+            b"s3cret\n",
+            b"s3cret\r\n",
+            b"\xef\xbb\xbfs3cret\r\n\r\n",
+            b"\xff\xfes\x003\0c\0r\0e\0t\0",
+        ] {
             assert_eq!(read(content).expect("a line").expose(), b"s3cret");
         }
     }

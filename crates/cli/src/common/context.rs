@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use eunoe_client::{Client, ClientCertificate, Context, Pem, Token};
-use eunoe_types::{Role, TenantId};
+use eunoe_types::{Role, TenantId, text_file};
 use serde::{Deserialize, Serialize};
 
 use super::failure::Failure;
@@ -58,7 +58,8 @@ fn localhost() -> String {
 
 impl ContextFile {
     fn read(path: &Path) -> Result<Self, Failure> {
-        let text = std::fs::read_to_string(path).map_err(|error| {
+        let text = std::fs::read(path).and_then(|bytes| text_file::decode(&bytes));
+        let text = text.map_err(|error| {
             let hint = "set EUNOE_CONTEXT or --context to a context file; `eunoe dev` writes one";
             Failure::usage(format!("cannot read {}: {error}; {hint}", path.display()))
         })?;
@@ -213,6 +214,16 @@ mod tests {
         let path = dir.path().join("context.toml");
         file.write(&path).unwrap();
         assert_eq!(ContextFile::read(&path).unwrap(), file);
+    }
+
+    #[test]
+    fn a_context_in_utf16_is_read() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("context.toml");
+        let saved: Vec<u8> = FILE.encode_utf16().flat_map(u16::to_le_bytes).collect();
+        std::fs::write(&path, saved).unwrap();
+        let clean: ContextFile = toml::from_str(FILE).unwrap();
+        assert_eq!(ContextFile::read(&path).unwrap(), clean);
     }
 
     #[test]

@@ -18,7 +18,7 @@ pub(crate) fn read_receipt(
 ) -> Result<(Receipt, Verdict), Failure> {
     let policy = read_policy(policy)?;
     let receipt =
-        Receipt::parse(&files::read_bytes(receipt)?).map_err(|error| unproved("receipt", &error))?;
+        Receipt::parse(&files::read_document(receipt)?).map_err(|error| unproved("receipt", &error))?;
     let nonce = nonce.map(files::read_secret).transpose()?;
     let requester_proof = Kept {
         ticket,
@@ -30,11 +30,14 @@ pub(crate) fn read_receipt(
 }
 
 pub(crate) fn read_ticket(path: &Path) -> Result<Ticket, Failure> {
-    Ticket::parse(&files::read_bytes(path)?).map_err(|error| unproved("ticket", &error))
+    Ticket::parse(&files::read_document(path)?).map_err(|error| unproved("ticket", &error))
 }
 
+/// Reads a policy. Its hash is that of the form that the cluster issues, with one final line feed.
 pub(crate) fn read_policy(path: &Path) -> Result<Policy, Failure> {
-    Policy::parse(&files::read_bytes(path)?).map_err(|error| unproved("policy", &error))
+    let mut text = files::read_document(path)?;
+    text.push(b'\n');
+    Policy::parse(&text).map_err(|error| unproved("policy", &error))
 }
 
 /// Reads the checkpoint of a log copy without verifying its signatures.
@@ -71,5 +74,25 @@ pub(crate) fn unproved(clause: &'static str, error: &dyn std::fmt::Display) -> F
     Failure::Unproved {
         clause,
         problem: error.to_string(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_policy_keeps_its_hash_however_it_was_saved() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("policy");
+        let clean = Policy::parse(b"# ours\nquorum none\n").unwrap();
+        for saved in [
+            "\u{feff}# ours\r\nquorum none\r\n",
+            "# ours\nquorum none",
+            "# ours\nquorum none\n\n",
+        ] {
+            std::fs::write(&path, saved).unwrap();
+            assert_eq!(read_policy(&path).unwrap().sha256(), clean.sha256(), "{saved:?}");
+        }
     }
 }

@@ -5,6 +5,7 @@ use std::io::Write as _;
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
 
+use eunoe_types::text_file;
 use sha2::{Digest as _, Sha256};
 
 use super::failure::Failure;
@@ -67,7 +68,12 @@ pub(crate) fn read_bytes(path: &Path) -> Result<Vec<u8>, Failure> {
 
 /// Reads a 32-byte secret that is stored raw, as hex or as base64.
 pub(crate) fn read_secret(path: &Path) -> Result<[u8; 32], Failure> {
-    eunoe_evidence::surfaced_bytes(&read_bytes(path)?).ok_or_else(|| {
+    let bytes = read_bytes(path)?;
+    // Only the unchanged file can be the raw form.
+    let text = Some(text_file::normalize(&bytes)).filter(|text| text.len() != 32);
+    let secret = eunoe_evidence::surfaced_bytes(&bytes);
+    let secret = secret.or_else(|| eunoe_evidence::surfaced_bytes(&text?));
+    secret.ok_or_else(|| {
         let path = path.display();
         Failure::usage(format!(
             "{path} does not contain 32 bytes in raw, hex or base64 form"
@@ -75,9 +81,19 @@ pub(crate) fn read_secret(path: &Path) -> Result<[u8; 32], Failure> {
     })
 }
 
-/// Reads a text file.
+/// Reads a text file, whichever encoding and line endings it was saved with.
 pub(crate) fn read(path: &Path) -> Result<String, Failure> {
-    fs::read_to_string(path).map_err(|error| Failure::file("read", path, &error))
+    text_file::decode(&read_bytes(path)?).map_err(|error| Failure::file("read", path, &error))
+}
+
+/// Reads a receipt, ticket, report or policy as it was before an editor or a shell saved it, without final
+/// line endings. Invalid text is left for the parser to reject.
+pub(crate) fn read_document(path: &Path) -> Result<Vec<u8>, Failure> {
+    let mut text = text_file::normalize(&read_bytes(path)?);
+    while text.ends_with(b"\n") {
+        text.pop();
+    }
+    Ok(text)
 }
 
 /// Reads a certificate that will be sent to other machines. Fails if the file contains a private key.
@@ -163,5 +179,22 @@ mod tests {
         let error = write(&path, "invoice", Access::Private).unwrap_err();
         assert!(error.to_string().contains("Is a directory"), "{error}");
         assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 1);
+    }
+
+    #[test]
+    fn files_that_a_windows_shell_saved_are_read() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("saved");
+        let hex = "0a".repeat(32);
+        let text = format!("\u{feff}{hex}\r\n\r\n");
+        let utf16: Vec<u8> = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
+        for saved in [text.into_bytes(), utf16] {
+            fs::write(&path, saved).unwrap();
+            assert_eq!(read(&path).unwrap(), format!("{hex}\n\n"));
+            assert_eq!(read_document(&path).unwrap(), hex.as_bytes());
+            assert_eq!(read_secret(&path).unwrap(), [10; 32]);
+        }
+        fs::write(&path, [b'\r'; 32]).unwrap();
+        assert_eq!(read_secret(&path).unwrap(), [b'\r'; 32]);
     }
 }

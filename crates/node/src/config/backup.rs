@@ -143,7 +143,8 @@ impl BackupConfig {
             BackupTarget::S3(s3) => s3,
         };
         let credentials = s3.access_key.as_ref().map(|(id, path)| {
-            let text = std::fs::read_to_string(path).map_err(|source| ConfigError::Read {
+            let text = std::fs::read(path).and_then(|bytes| eunoe_types::text_file::decode(&bytes));
+            let text = text.map_err(|source| ConfigError::Read {
                 path: path.clone(),
                 source,
             })?;

@@ -7,7 +7,7 @@ use std::path::PathBuf;
 #[derive(Debug, thiserror::Error)]
 pub enum ConfigError {
     /// The file cannot be read.
-    #[error("{path} cannot be read", path = path.display())]
+    #[error("{path} cannot be read: {source}", path = path.display())]
     Read {
         /// The file.
         path: PathBuf,

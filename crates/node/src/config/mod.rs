@@ -208,7 +208,8 @@ impl Default for Limits {
 impl Config {
     /// Reads and validates the file at `path`, without opening the files that it refers to.
     pub fn load(path: &Path) -> Result<Self, ConfigError> {
-        let text = std::fs::read_to_string(path).map_err(|source| ConfigError::Read {
+        let text = std::fs::read(path).and_then(|bytes| eunoe_types::text_file::decode(&bytes));
+        let text = text.map_err(|source| ConfigError::Read {
             path: path.to_owned(),
             source,
         })?;

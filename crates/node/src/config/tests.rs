@@ -236,7 +236,18 @@ fn more_members_than_voters_are_for_joining_only() {
 #[test]
 fn the_error_for_a_missing_file_names_it() {
     let error = Config::load(Path::new("/nowhere/eunoe.toml")).unwrap_err();
-    assert_eq!(error.to_string(), "/nowhere/eunoe.toml cannot be read");
+    let expected = "/nowhere/eunoe.toml cannot be read: No such file";
+    assert!(error.to_string().starts_with(expected), "{error}");
+}
+
+#[test]
+fn a_file_in_utf16_is_read() {
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("eunoe.toml");
+    let text = format!("\u{feff}{}", GOOD.replace('\n', "\r\n"));
+    let saved: Vec<u8> = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
+    std::fs::write(&path, saved).unwrap();
+    assert_eq!(Config::load(&path).unwrap().data_dir, Path::new("/var/lib/eunoe"));
 }
 
 #[test]
@@ -300,7 +311,7 @@ fn the_secret_of_a_bucket_is_read_from_its_file_and_never_shown() {
             .location()
             .unwrap_err()
             .to_string()
-            .ends_with("secret cannot be read")
+            .contains("secret cannot be read: No such file")
     );
     std::fs::write(&file, "two words").unwrap();
     let refused = config.location().unwrap_err().to_string();

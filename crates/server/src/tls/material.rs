@@ -318,7 +318,7 @@ fn read(path: &Path) -> Option<Vec<u8>> {
     let mut bytes = Vec::new();
     let file = File::open(path).ok()?;
     file.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes).ok()?;
-    (bytes.len() as u64 <= FILE_BYTES_MAX).then_some(bytes)
+    (bytes.len() as u64 <= FILE_BYTES_MAX).then(|| eunoe_types::text_file::normalize(&bytes))
 }
 
 fn certificates(pem: Option<&[u8]>, path: &Path) -> Result<Vec<CertificateDer<'static>>, TlsError> {

@@ -224,6 +224,7 @@ fn certificates(path: &Path) -> Result<Vec<Certificate<'static>>, VaultError> {
     File::open(path)
         .and_then(|file| file.take(CA_BYTES_MAX).read_to_end(&mut pem))
         .map_err(VaultError::io("reading the CA file"))?;
+    let pem = eunoe_types::text_file::normalize(&pem);
     let items: Result<Vec<PemItem<'static>>, _> = parse_pem(&pem).collect();
     let mut certificates = Vec::new();
     for item in items.map_err(|_| bad("is not valid PEM"))? {

@@ -62,7 +62,7 @@ impl ErasureSelector {
         let erasures = client.erasures();
         match &self.ticket {
             None => Ok(erasures),
-            Some(path) => Ok(erasures.with_ticket(files::read(path)?)),
+            Some(path) => Ok(erasures.with_ticket(files::read(path)?.trim_end())),
         }
     }
 }

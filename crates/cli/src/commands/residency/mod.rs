@@ -53,7 +53,7 @@ pub(crate) fn verify(
     within: Option<u64>,
 ) -> Result<(), Failure> {
     let policy = read_policy(policy)?;
-    let report = ResidencyReport::parse(&files::read_bytes(report)?);
+    let report = ResidencyReport::parse(&files::read_document(report)?);
     let report = report.map_err(|error| unproved(error.clause(), &error))?;
     let verified = report.verify(&policy);
     let (residency, agreement) = verified.map_err(|error| unproved(error.clause(), &error))?;

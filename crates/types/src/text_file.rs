@@ -1,0 +1,92 @@
+//! Undoes what editors and shells do to a text file that a user supplies, such as a configuration, a token or
+//! a certificate: byte order marks, UTF-16 and line endings.
+
+use std::io;
+
+const BOM: &[u8] = "\u{feff}".as_bytes();
+/// A byte that never occurs in UTF-8.
+const INVALID: u8 = 0xff;
+
+/// Converts UTF-16 to UTF-8, removes byte order marks and ends every line with a line feed. Invalid text stays
+/// invalid. The result is the only copy that is made, so a caller can zeroize it.
+pub fn normalize(bytes: &[u8]) -> Vec<u8> {
+    // These files start with an ASCII character, so in UTF-16 exactly one of the first two bytes is zero.
+    let mut text = match bytes {
+        [0xff, 0xfe, ..] | [1..=0x7f, 0, ..] => from_utf16(bytes, u16::from_le_bytes),
+        [0xfe, 0xff, ..] | [0, 1..=0x7f, ..] => from_utf16(bytes, u16::from_be_bytes),
+        _ => bytes.to_vec(),
+    };
+    let (mut read, mut written) = (0_usize, 0_usize);
+    while let Some(&byte) = text.get(read) {
+        // Concatenated files, such as a certificate chain, have a mark at the start of each part.
+        let starts_line = written == 0 || text[written - 1] == b'\n';
+        if starts_line && text[read..].starts_with(BOM) {
+            read += BOM.len();
+            continue;
+        }
+        read += if text[read..].starts_with(b"\r\n") { 2 } else { 1 };
+        text[written] = if byte == b'\r' { b'\n' } else { byte };
+        written += 1;
+    }
+    text.truncate(written);
+    text
+}
+
+/// Like [`normalize`], but fails with the number of the first line that is not valid text.
+pub fn decode(bytes: &[u8]) -> io::Result<String> {
+    String::from_utf8(normalize(bytes)).map_err(|error| {
+        let valid = &error.as_bytes()[..error.utf8_error().valid_up_to()];
+        let line = valid.split(|byte| *byte == b'\n').count();
+        let problem = format!("line {line} is neither UTF-8 nor UTF-16: save the file as UTF-8");
+        io::Error::new(io::ErrorKind::InvalidData, problem)
+    })
+}
+
+fn from_utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Vec<u8> {
+    // Two bytes become at most three, so the buffer is never reallocated.
+    let mut text = Vec::with_capacity(bytes.len() / 2 * 3 + 1);
+    let pairs = bytes.chunks_exact(2);
+    let is_cut = !pairs.remainder().is_empty();
+    for decoded in char::decode_utf16(pairs.map(|pair| unit([pair[0], pair[1]]))) {
+        match decoded {
+            Ok(c) => text.extend_from_slice(c.encode_utf8(&mut [0; 4]).as_bytes()),
+            Err(_) => text.push(INVALID),
+        }
+    }
+    text.extend(is_cut.then_some(INVALID));
+    text
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_way_to_save_a_file_gives_the_same_text() {
+        let clean = "a = \"K\u{f6}ln \u{1f600}\"\n\nb = 2\n";
+        for ending in ["\n", "\r\n", "\r"] {
+            for mark in ["", "\u{feff}"] {
+                let text = format!("{mark}{}", clean.replace('\n', ending));
+                let little: Vec<u8> = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
+                let big: Vec<u8> = text.encode_utf16().flat_map(u16::to_be_bytes).collect();
+                for saved in [text.into_bytes(), little, big] {
+                    assert_eq!(decode(&saved).unwrap(), clean);
+                }
+            }
+        }
+    }
+
+    #[test]
+    fn a_mark_is_removed_only_at_the_start_of_a_line() {
+        let joined = "\u{feff}a\n\u{feff}b\u{feff}";
+        assert_eq!(decode(joined.as_bytes()).unwrap(), "a\nb\u{feff}");
+    }
+
+    #[test]
+    fn invalid_text_is_refused_with_its_line() {
+        for saved in [&b"a\r\nK\xf6ln"[..], b"a\0\n\0b", b"a\0\n\0\x3d\xd8"] {
+            let error = decode(saved).unwrap_err().to_string();
+            assert!(error.starts_with("line 2 is neither"), "{error}");
+        }
+    }
+}
