@@ -42,9 +42,11 @@ impl Chat {
     /// Parses a line.
     pub(super) fn parse(place: Place, text: &str) -> Result<Self, Malformed> {
         let value: Value = serde_json::from_str(text).map_err(|error| not_json(text, &error))?;
+        keys::refuse_repeated(text, &value)?;
         let Value::Object(mut object) = value else {
             return Err(malformed("line", "is not an object"));
         };
+        keys::refuse_wrapper(&object)?;
         let external_ref = reference(&mut object, "id")?.ok_or_else(|| malformed("id", "is missing"))?;
         check_topics(object.remove("topics"))?;
         let visitor = match reference(&mut object, "visitor")? {
@@ -118,7 +120,9 @@ impl Turn {
         let Value::Object(mut object) = value else {
             return Err(malformed(format!("turns[{index}]"), "is not an object"));
         };
-        let from = match object.remove("from").as_ref().map(Value::as_str) {
+        let role = |value: Value| value.as_str().map(|role| role.trim().to_ascii_lowercase());
+        let role = object.remove("from").map(role);
+        let from = match role.as_ref().map(Option::as_deref) {
             Some(Some("visitor")) => ParticipantKind::Visitor,
             Some(Some("agent")) => ParticipantKind::Agent,
             Some(Some("bot")) => ParticipantKind::Bot,
@@ -339,6 +343,12 @@ mod tests {
         assert!(messages[0].author == Some(input::participant(ParticipantKind::Bot, "bot/desk")));
         assert!(messages[0].parts == [input::text("")]);
         assert!(messages[1].parts == [input::text("")]);
+    }
+
+    #[test]
+    fn a_role_may_have_capitals_and_spaces() {
+        let chat = parse(r#"{"id":"t","turns":[{"from":" Agent ","text":"x"}]}"#).unwrap();
+        assert_eq!(chat.turns[0].from, ParticipantKind::Agent);
     }
 
     #[test]

@@ -14,6 +14,8 @@ const NAME_BYTES_MAX: usize = 64;
 const OTHER: &str = "(other)";
 /// Endings with which a key still identifies the visitor, as in `visitor_id`.
 const VISITOR_SUFFIXES: [&str; 8] = ["", "id", "uuid", "ref", "reference", "key", "email", "name"];
+/// Keys under which exports group the properties of a turn.
+const TURN_DETAILS: [&str; 6] = ["meta", "metadata", "attributes", "properties", "flags", "extra"];
 const PRIVATE_NOTE: &str =
     "marks a private note, which the visitor could read if it were imported: remove the note";
 
@@ -84,20 +86,65 @@ pub(super) fn refuse_private_note(line: &Map<String, Value>) -> Result<(), Malfo
 
 /// Refuses a turn that is marked as a private note.
 pub(super) fn refuse_private_turn(index: usize, turn: &Map<String, Value>) -> Result<(), Malformed> {
+    refuse(turn, &format!("turns[{index}]."), PRIVATE_NOTE, |key, value| {
+        // Other nested objects, such as an author or an attachment, do not describe the turn.
+        let nested = value.as_object().filter(|_| TURN_DETAILS.contains(&key));
+        let mut nested = nested.into_iter().flatten();
+        marks_private(key, value) || nested.any(|(key, value)| marks_private(&simplified(key), value))
+    })
+}
+
+/// Returns whether a simplified key and its value mark a turn as private.
+fn marks_private(key: &str, value: &Value) -> bool {
     let is_private =
         |word: &str| is_note(word) || matches!(word, "private" | "internal" | "note" | "whisper");
-    refuse(
-        turn,
-        &format!("turns[{index}]."),
-        PRIVATE_NOTE,
-        |key, value| match key.strip_prefix("is").unwrap_or(key) {
-            "public" => !value.is_null() && !is_set(value),
-            "type" | "kind" | "visibility" | "messagetype" | "parttype" => {
-                value.as_str().is_some_and(|word| is_private(&simplified(word)))
-            }
-            key => is_private(key) && is_set(value),
-        },
-    )
+    match key.strip_prefix("is").unwrap_or(key) {
+        "public" => !value.is_null() && !is_set(value),
+        "type" | "kind" | "visibility" | "messagetype" | "parttype" => {
+            value.as_str().is_some_and(|word| is_private(&simplified(word)))
+        }
+        key => is_private(key) && is_set(value),
+    }
+}
+
+/// Refuses a line in which an object has a key twice, because the parser keeps only the last value. `value` is
+/// the parsed `text`.
+pub(super) fn refuse_repeated(text: &str, value: &Value) -> Result<(), Malformed> {
+    // Outside strings, JSON has one colon per key.
+    let (mut colons, mut in_string) = (0, false);
+    let mut bytes = text.bytes();
+    while let Some(byte) = bytes.next() {
+        match byte {
+            b'\\' => _ = bytes.next(),
+            b'"' => in_string = !in_string,
+            b':' if !in_string => colons += 1,
+            _ => {}
+        }
+    }
+    if key_count(value) < colons {
+        return Err(malformed(
+            "line",
+            "has the same key twice in one object: remove one",
+        ));
+    }
+    Ok(())
+}
+
+/// Counts the keys at every depth. The parser limits the depth.
+fn key_count(value: &Value) -> usize {
+    match value {
+        Value::Object(fields) => fields.len() + fields.values().map(key_count).sum::<usize>(),
+        Value::Array(items) => items.iter().map(key_count).sum(),
+        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => 0,
+    }
+}
+
+/// Refuses an object that is no conversation but has a list of them, as in `{"chats": […]}`.
+pub(super) fn refuse_wrapper(line: &Map<String, Value>) -> Result<(), Malformed> {
+    let problem = "is a list of conversations inside an object: import only the list, for example with jq";
+    refuse(line, "", problem, |_, value| {
+        !line.contains_key("turns") && value.pointer("/0/turns").is_some()
+    })
 }
 
 /// Refuses the first key for which `is_refused` holds. It receives the simplified key.
@@ -147,5 +194,39 @@ mod tests {
         unknown.count("", &(0..300).map(|n| (format!("k{n}"), Value::Null)).collect());
         assert_eq!(unknown.counts().len(), NAMES_MAX);
         assert_eq!(unknown.counts().values().sum::<u64>(), 301);
+    }
+
+    #[test]
+    fn a_private_mark_is_found_in_the_details_of_a_turn() {
+        let field = |text: &str| {
+            let turn: Map<String, Value> = serde_json::from_str(text).unwrap();
+            refuse_private_turn(2, &turn)
+                .err()
+                .map(|malformed| malformed.field)
+        };
+        assert_eq!(
+            field(r#"{"metadata":{"isPrivate":true}}"#).unwrap(),
+            "turns[2].metadata"
+        );
+        assert_eq!(field(r#"{"metadata":{"private":false}}"#), None);
+        assert_eq!(field(r#"{"author":{"type":"internal"}}"#), None);
+    }
+
+    #[test]
+    fn only_a_key_that_one_object_has_twice_is_refused() {
+        for (text, is_refused) in [
+            (r#"{"visitor":"a","visitor":"b"}"#, true),
+            (r#"{"turns":[{"text":"a","text":"b"}]}"#, true),
+            (r#"{"a:":"\":\\","turns":[{"text":":"},{"text":":"}]}"#, false),
+        ] {
+            let value: Value = serde_json::from_str(text).unwrap();
+            assert_eq!(refuse_repeated(text, &value).is_err(), is_refused, "{text}");
+        }
+    }
+
+    #[test]
+    fn a_list_of_conversations_inside_an_object_is_named() {
+        let line: Map<String, Value> = serde_json::from_str(r#"{"chats":[{"id":1,"turns":[]}]}"#).unwrap();
+        assert_eq!(refuse_wrapper(&line).unwrap_err().field, "chats");
     }
 }
