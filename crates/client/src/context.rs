@@ -12,7 +12,7 @@ use crate::ClientError;
 
 /// The largest token that a node accepts.
 const TOKEN_BYTES_MAX: usize = 12_288;
-/// Room for the largest token in UTF-16, with a byte order mark and a line ending.
+/// Space for the largest token in UTF-16, with a byte order mark and a line ending.
 const TOKEN_FILE_BYTES_MAX: usize = 2 * (TOKEN_BYTES_MAX + 3);
 
 /// PEM data, given as a path or as bytes.

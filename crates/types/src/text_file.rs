@@ -7,8 +7,8 @@ const BOM: &[u8] = "\u{feff}".as_bytes();
 /// A byte that never occurs in UTF-8.
 const INVALID: u8 = 0xff;
 
-/// Converts UTF-16 to UTF-8, removes byte order marks and ends every line with a line feed. Invalid text stays
-/// invalid. The result is the only copy that is made, so a caller can zeroize it.
+/// Converts UTF-16 to UTF-8, removes byte order marks and turns line endings into line feeds. Invalid text
+/// stays invalid. The result is the only copy that is made, so a caller can zeroize it.
 pub fn normalize(bytes: &[u8]) -> Vec<u8> {
     // These files start with an ASCII character, so in UTF-16 exactly one of the first two bytes is zero.
     let mut text = match bytes {

@@ -107,8 +107,8 @@ fn marks_private(key: &str, value: &Value) -> bool {
     }
 }
 
-/// Refuses a line in which an object has a key twice, because the parser keeps only the last value. `value` is
-/// the parsed `text`.
+/// Refuses a line in which an object has a key twice, because the parser keeps only the last value. `value`
+/// is the parsed `text`.
 pub(super) fn refuse_repeated(text: &str, value: &Value) -> Result<(), Malformed> {
     // Outside strings, JSON has one colon per key.
     let (mut colons, mut in_string) = (0, false);
