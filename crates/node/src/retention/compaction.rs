@@ -29,8 +29,7 @@ const INTERVAL: Duration = Duration::from_secs(1);
 const RETRY_DELAY: Duration = Duration::from_secs(5);
 /// A compaction that takes longer is restarted, and what blocked it is logged.
 const COMPACTION_MAX: Duration = Duration::from_secs(24 * 3_600);
-/// Initial timeout of a snapshot attempt, doubled on each retry. openraft forgets to purge entries that a
-/// follower still needed when the node lost leadership, until there is more to purge.
+/// Initial timeout of a snapshot attempt, doubled on each retry.
 const SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(10);
 /// Approximate bytes of state rewritten per step.
 const STEP_BYTES: u64 = 256 << 20;

@@ -229,12 +229,15 @@ impl GroupHandle {
 
     /// Requests a log purge up to `index`, but no further than the newest snapshot.
     pub async fn trigger_purge(&self, index: u64) -> Result<(), ReadError> {
-        self.inner
-            .raft
-            .trigger()
-            .purge_log(index)
-            .await
-            .map_err(|_| ReadError::Stopped)
+        let metrics = self.metrics();
+        let last = metrics.snapshot.map(|snapshot| snapshot.index.min(index));
+        let last = last.filter(|last| Some(*last) > metrics.purged.map(|purged| purged.index));
+        let requested = self.inner.raft.trigger().purge_log(index).await;
+        requested.map_err(|_| ReadError::Stopped)?;
+        if let Some(last) = last {
+            self.inner.meter.pins().purge_requested(last);
+        }
+        Ok(())
     }
 
     /// Returns a copy of openraft's metrics. Its core blocks while the original is borrowed.

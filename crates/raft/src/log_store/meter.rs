@@ -118,6 +118,7 @@ impl LogMeter {
     }
 
     pub(super) fn purged(&self, upto: u64) {
+        self.pins.purged(upto);
         let mut inner = self.lock();
         while inner.marks.front().is_some_and(|(index, _)| *index <= upto) {
             inner.marks.pop_front();

@@ -1,4 +1,7 @@
 //! Log pins: they retain entries that a snapshot already covers but a follower still needs.
+//!
+//! An append stream also pins entries, inside openraft: it defers a log purge until every open stream is past
+//! it.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
@@ -21,6 +24,12 @@ struct Inner {
     sent: Vec<Weak<u64>>,
     /// Nodes that received a snapshot and are catching up from the log.
     received: BTreeMap<NodeId, Receiver>,
+    /// The last index of the log purge that was requested and has not happened yet.
+    requested: Option<u64>,
+    /// The last index of a log purge that must not wait for append streams any longer.
+    forced: Option<u64>,
+    /// The last index that was purged since start-up.
+    purged: Option<u64>,
 }
 
 struct Receiver {
@@ -79,6 +88,41 @@ impl LogPins {
         sent.chain(received).fold(last, u64::min)
     }
 
+    /// Records that a log purge up to `index` is requested.
+    pub(crate) fn purge_requested(&self, index: u64) {
+        let mut inner = self.lock();
+        if Some(index) > inner.purged {
+            inner.requested = inner.requested.max(Some(index));
+        }
+    }
+
+    /// Whether a requested log purge has not happened yet.
+    pub(crate) fn is_purge_deferred(&self) -> bool {
+        self.lock().requested.is_some()
+    }
+
+    /// Makes the deferred log purge close the append streams that it waits for. Returns whether that is a
+    /// change.
+    pub(crate) fn force_purge(&self) -> bool {
+        let mut inner = self.lock();
+        let is_new = inner.forced.is_none() && inner.requested.is_some();
+        inner.forced = inner.requested;
+        is_new
+    }
+
+    /// Whether the append stream of a node that has all entries up to `matched` blocks a forced log purge.
+    pub(crate) fn blocks_forced_purge(&self, matched: Option<u64>) -> bool {
+        matched < self.lock().forced
+    }
+
+    /// Records that the log is purged up to `index`.
+    pub(crate) fn purged(&self, index: u64) {
+        let mut inner = self.lock();
+        inner.purged = inner.purged.max(Some(index));
+        inner.requested = inner.requested.filter(|last| *last > index);
+        inner.forced = inner.forced.filter(|last| *last > index);
+    }
+
     /// Locks the pins. No code panics while holding the lock.
     fn lock(&self) -> MutexGuard<'_, Inner> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
@@ -102,6 +146,19 @@ mod tests {
         pins.matched(NODE, 9);
         assert_eq!(pins.purgeable(9), 9);
         assert_eq!(pins.purgeable(20), 20, "it is treated like any other node");
+    }
+
+    #[test]
+    fn a_forced_purge_concerns_only_the_streams_behind_it_until_it_happens() {
+        let pins = LogPins::default();
+        pins.purge_requested(7);
+        assert!(pins.is_purge_deferred() && !pins.blocks_forced_purge(Some(6)));
+        assert!(pins.force_purge());
+        assert!(pins.blocks_forced_purge(Some(6)) && !pins.blocks_forced_purge(Some(7)));
+        pins.purged(7);
+        pins.purge_requested(7);
+        assert!(!pins.is_purge_deferred() && !pins.force_purge());
+        assert!(!pins.blocks_forced_purge(Some(6)));
     }
 
     #[tokio::test(start_paused = true)]

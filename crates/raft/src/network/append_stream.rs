@@ -150,8 +150,8 @@ fn results<'a>(
     stream.boxed()
 }
 
-/// Passes on a peer's response, unless the peer has lost entries that it acknowledged or its higher vote
-/// names this node.
+/// Passes on a peer's response, unless the peer has lost entries that it acknowledged, lags so far that
+/// the log cannot be kept for it, or its higher vote names this node.
 fn checked(
     peer: &Peer,
     vote: &Vote,
@@ -166,7 +166,9 @@ fn checked(
                 peer.pins.matched(id, last.index);
                 peer.followers.matched(id, *last);
             }
-            false
+            // After an error openraft purges the log and sends this peer a snapshot.
+            peer.pins
+                .blocks_forced_purge(last.as_ref().map(|last| last.index))
         }
         Err(StreamAppendError::Conflict(missing)) => peer.has_lost(vote, missing),
         Err(StreamAppendError::HigherVote(higher)) => peer.names_this_node(higher),

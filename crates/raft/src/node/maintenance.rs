@@ -4,6 +4,9 @@
 //! a log that is too large or under forced compaction. The log is then purged up to the snapshot, with two
 //! exceptions: a tail that lets a briefly absent follower catch up without a snapshot, and the entries after
 //! a snapshot that a follower is receiving or has just installed.
+//!
+//! A leader also keeps the entries that it is still sending to a slow follower. At the critical size it keeps
+//! none of these, and the follower gets a snapshot.
 
 use std::collections::BTreeMap;
 use std::sync::Weak;
@@ -19,7 +22,8 @@ use crate::{GroupHandle, RaftConfig};
 /// For each group with a requested snapshot, the minimum index that it must cover.
 type Pending = BTreeMap<GroupId, u64>;
 
-/// Once the log exceeds this multiple of its size limit, the pins of snapshot receivers are ignored.
+/// Once the log exceeds this multiple of its size limit, the pins of snapshot receivers and slow followers
+/// are ignored.
 const CRITICAL_SIZE_FACTOR: u64 = 4;
 
 /// Whether a group pins the oldest log file while that file should be freed.
@@ -79,6 +83,19 @@ async fn maintain(group: &GroupHandle, pressure: LogPressure, config: &RaftConfi
     }
     let (purged, applied) = (index(&metrics.purged), index(&metrics.last_applied));
     let meter = &group.inner.meter;
+    if metrics.state.is_leader() && meter.pins().is_purge_deferred() {
+        if pressure != LogPressure::Critical {
+            // openraft purges all that was requested or nothing. A follower with a constant lag would never
+            // reach a goal that keeps moving.
+            return;
+        }
+        if meter.pins().force_purge() {
+            tracing::warn!(
+                group = %group.id(),
+                "the Raft log is too large to keep for a slow follower, which gets a snapshot instead"
+            );
+        }
+    }
     // A pinning group purges all it can, except the entries after a snapshot in flight. Its receiver would
     // otherwise need another snapshot, repeatedly.
     let purgeable = match pressure {
@@ -106,8 +123,12 @@ fn wants_snapshot(
         LogPressure::Pinning => metrics.purged >= metrics.snapshot,
         LogPressure::Critical => true,
     };
+    // openraft does not resume a deferred log purge when it stops leading, and ignores a repeated request. It
+    // does resume it after a snapshot, for which the next leader's first entry is enough.
+    let resumes_purge = !metrics.state.is_leader() && group.inner.meter.pins().is_purge_deferred();
     let has_new_entries = metrics.last_applied > metrics.snapshot;
-    has_new_entries && (frees || group.inner.meter.since_snapshot() >= config.snapshot_log_bytes)
+    has_new_entries
+        && (frees || resumes_purge || group.inner.meter.since_snapshot() >= config.snapshot_log_bytes)
 }
 
 async fn request_snapshot(group: &GroupHandle, metrics: &Metrics, pending: &mut Pending) {

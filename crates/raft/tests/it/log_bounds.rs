@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
+use std::time::Duration;
 
 use eunoe_raft::RaftConfig;
 
@@ -178,5 +179,67 @@ async fn a_node_that_just_installed_a_snapshot_does_not_need_the_next_one() {
     cluster.net.heal();
     cluster.assert_all_contain(0..count).await;
     assert_eq!(cluster.net.snapshots(2, true), 1);
+    cluster.shutdown().await;
+}
+
+/// Starts three nodes that have the same log. Returns the leader and a follower too.
+async fn in_step(config: RaftConfig) -> (Cluster<MemStates>, u64, u64) {
+    let config = RaftConfig {
+        append_timeout: config.election_timeout_min,
+        ..config
+    };
+    let cluster = Cluster::<MemStates>::start(3, config).await;
+    cluster.acknowledge(&[1, 2, 3], 0, 100).await;
+    cluster.assert_all_contain([0]).await;
+    let leader = cluster.leader().await;
+    (cluster, leader, 1 + leader % 3)
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_slow_follower_gets_a_snapshot_once_the_log_is_too_large() {
+    let limited = RaftConfig {
+        log_disk_bytes_max: 256 << 10,
+        ..small()
+    };
+    let (cluster, leader, slow) = in_step(limited).await;
+    // A request holds at most 1 MiB.
+    cluster.net.delay_appends(slow, Duration::from_secs(3));
+    let writing = async {
+        let mut number = 1;
+        while cluster.net.snapshots(slow, true) == 0 {
+            cluster.acknowledge(&[1, 2, 3], number, 40_000).await;
+            number += 1;
+            tokio::time::sleep(Duration::from_millis(5)).await;
+        }
+        number
+    };
+    let count = within("a snapshot for the slow follower", writing).await;
+    eventually("a log below the critical size", || {
+        cluster.group(leader).status().live_log_bytes < 1 << 20
+    })
+    .await;
+    cluster.net.delay_appends(slow, Duration::ZERO);
+    cluster.assert_all_contain(0..count).await;
+    cluster.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_deferred_log_purge_happens_after_a_leader_change() {
+    let (cluster, leader, slow) = in_step(config()).await;
+    cluster.net.delay_appends(slow, 10 * TIMEOUT);
+    for number in 1..20 {
+        cluster.acknowledge(&[1, 2, 3], number, 40_000).await;
+    }
+    let group = cluster.group(leader);
+    let last = group.read_barrier(TIMEOUT).await.unwrap();
+    group.trigger_snapshot().await.unwrap();
+    eventually("a snapshot", || group.status().snapshot >= Some(last)).await;
+    // The slow follower lacks these entries, so openraft defers the log purge.
+    group.trigger_purge(last.index).await.unwrap();
+    let successor = NodeId(6 - leader - slow);
+    group.transfer_leader(successor, TIMEOUT).await.unwrap();
+    eventually("the log purge", || group.status().purged >= Some(last)).await;
+    cluster.net.delay_appends(slow, Duration::ZERO);
+    cluster.assert_all_contain(0..20).await;
     cluster.shutdown().await;
 }

@@ -22,6 +22,8 @@ pub(crate) struct Net {
     streams: Mutex<BTreeMap<(u64, u64), u64>>,
     /// Snapshots that were installed or refused, by receiver.
     snapshots: Mutex<BTreeMap<(u64, bool), u64>>,
+    /// The delay before each append request, by receiver.
+    append_delays: Mutex<BTreeMap<u64, Duration>>,
     damages_snapshots: AtomicBool,
     snapshots_paused: watch::Sender<bool>,
     /// Whether a snapshot was ever paused.
@@ -53,6 +55,16 @@ impl Net {
 
     pub(crate) fn heal(&self) {
         self.cuts.lock().unwrap().clear();
+    }
+
+    /// Makes `to` a slow follower: its streams accept one request per `delay`, and no request times out.
+    pub(crate) fn delay_appends(&self, to: u64, delay: Duration) {
+        self.append_delays.lock().unwrap().insert(to, delay);
+    }
+
+    fn append_delay(&self, to: u64) -> Duration {
+        let delays = self.append_delays.lock().unwrap();
+        delays.get(&to).copied().unwrap_or_default()
     }
 
     /// Sets whether a bit is flipped in every snapshot chunk.
@@ -135,6 +147,19 @@ fn until_cut<T: Send + 'static>(
     passed.boxed()
 }
 
+/// Waits for the append delay of `to` before it takes each request.
+fn delayed(net: Arc<Net>, to: u64, requests: BoxStream<'static, Bytes>) -> BoxStream<'static, Bytes> {
+    let passed = stream::unfold((net, requests), move |(net, mut requests)| async move {
+        let started = tokio::time::Instant::now();
+        while started.elapsed() < net.append_delay(to) {
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+        let request = requests.next().await?;
+        Some((request, (net, requests)))
+    });
+    passed.boxed()
+}
+
 impl PeerTransport for Link {
     fn call(
         &self,
@@ -175,6 +200,7 @@ impl PeerTransport for Link {
             let node = net.node(from, to)?;
             // As with a real connection, the requests end when the response stream is dropped.
             let (open, closed) = tokio::sync::oneshot::channel::<()>();
+            let requests = delayed(Arc::clone(&net), to.0, requests);
             let requests = until_cut(Arc::clone(&net), from, to.0, requests).take_until(closed);
             let answers = node
                 .handle_append_stream(NodeId(from), group, requests)
