@@ -17,7 +17,7 @@ use crate::custody::attester::{Signer, SigningParts};
 use crate::custody::granted_leases::GrantedLeases;
 use crate::env::{BootClock, SystemEntropy};
 use crate::error::NodeError;
-use crate::groups::Groups;
+use crate::groups::{Groups, Reachability};
 use crate::health::{Faults, Health};
 use crate::identity::candidate::Authorities;
 use crate::identity::directory::PeerDirectory;
@@ -59,6 +59,7 @@ pub struct NodeContext {
     pub quorums: Quorums,
     groups: RwLock<Option<Arc<Groups>>>,
     draining: AtomicBool,
+    pub(crate) reachability: Reachability,
     keeps_share: RwLock<Option<bool>>,
     vault_is_unresponsive: AtomicBool,
     pub(crate) granted_leases: GrantedLeases,
@@ -110,6 +111,7 @@ impl NodeContext {
             quorums: Quorums::default(),
             groups: RwLock::new(None),
             draining: AtomicBool::new(false),
+            reachability: Reachability::default(),
             keeps_share: RwLock::new(None),
             vault_is_unresponsive: AtomicBool::new(false),
             granted_leases: GrantedLeases::default(),

@@ -25,7 +25,7 @@ use crate::groups::Groups;
 use crate::health::HealthState;
 use crate::identity::candidate::Authorities;
 use crate::identity::directory::PeerDirectory;
-use crate::membership::{bootstrap, drain, version};
+use crate::membership::{bootstrap, drain, step_down, version};
 use crate::peer::calls::Peers;
 use crate::peer::handler::PeerHandler;
 use crate::peer_handler::Handler;
@@ -157,6 +157,11 @@ impl Node {
         let groups = shared.groups()?;
         shared.spawn(placement::follow_members(Arc::clone(shared)));
         shared.spawn(bootstrap::bootstrap_realm(Arc::clone(shared)));
+        if !shared.config.recovery {
+            // A node that cannot be called may win an election and never get beyond the steps below.
+            shared.spawn(step_down::probe_voters(Arc::clone(shared)));
+            shared.spawn(step_down::step_down_while_outranked(Arc::clone(shared)));
+        }
         starting("bootstrapping or joining the cluster");
         let all: Vec<_> = groups.all().cloned().collect();
         bootstrap::bootstrap_groups(shared, &all).await?;

@@ -166,6 +166,7 @@ pub fn state(shared: &NodeContext, requester: NodeId) -> PeerState {
         initialised_groups: bootstrap::initialised_groups(handles),
         genesis: shared.has_genesis(),
         draining: shared.is_draining(),
+        reaches: shared.reachability.reached(),
         knows_requester: has_started_before(shared, requester).unwrap_or_default(),
         started: groups.is_some(),
         boot: shared.boot,

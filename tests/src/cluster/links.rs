@@ -44,6 +44,8 @@ struct Listen {
 struct LinkFaults {
     /// The node whose links are cut.
     cut: Option<u64>,
+    /// The node that no other node can call.
+    uncallable: Option<u64>,
     /// The node whose links are slow, and the delay added in each direction.
     delayed: Option<(u64, Duration)>,
 }
@@ -71,7 +73,8 @@ impl Links {
 
     /// Cuts the links of one node and heals all others.
     fn cut(&self, node: Option<u64>) {
-        self.faults.send_modify(|faults| faults.cut = node);
+        self.faults
+            .send_modify(|faults| (faults.cut, faults.uncallable) = (node, None));
     }
 }
 
@@ -87,7 +90,17 @@ impl Cluster {
         links.cut(Some(node));
     }
 
-    /// Ends the partition started by [`Self::cut_off`] and delivers the traffic that was held back.
+    /// Holds back the traffic on all connections that other nodes open to `node`. Its own connections work.
+    ///
+    /// # Panics
+    ///
+    /// If the cluster was not started as [`Setup::cuttable`](super::Setup::cuttable).
+    pub fn block_calls_to(&self, node: u64) {
+        let links = self.links.as_ref().expect("the cluster is cuttable");
+        links.faults.send_modify(|faults| faults.uncallable = Some(node));
+    }
+
+    /// Ends [`Self::cut_off`] and [`Self::block_calls_to`], and delivers the traffic that was held back.
     ///
     /// # Panics
     ///
@@ -208,7 +221,9 @@ async fn connect(stream: TcpStream, to: SocketAddr, ends: [u64; 2], faults: watc
 
 async fn wait_until_healed(faults: &watch::Receiver<LinkFaults>, ends: [u64; 2]) {
     let mut faults = faults.clone();
-    let is_connected = |faults: &LinkFaults| faults.cut.is_none_or(|node| !ends.contains(&node));
+    let is_connected = |faults: &LinkFaults| {
+        faults.cut.is_none_or(|node| !ends.contains(&node)) && faults.uncallable != Some(ends[1])
+    };
     faults.wait_for(is_connected).await.map(drop).unwrap_or_default();
 }
 

@@ -5,6 +5,7 @@ mod batcher;
 mod membership;
 mod proposal;
 mod proposer;
+mod ranking;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,6 +22,7 @@ use crate::peer::calls::Peers;
 use batcher::ProposalBatcher;
 pub use membership::{ChangeError, change, change_locally, transfer_leadership};
 pub use proposer::may_propose;
+pub(crate) use ranking::{Ranking, Reachability};
 
 /// How long a caller's operation waits for a leader. Shorter than an SDK attempt, so that the caller learns
 /// that there is no leader.

@@ -3,14 +3,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use eunoe_core::control;
 use eunoe_raft::GroupHandle;
 use eunoe_types::{GroupId, NodeId};
 use tokio::time::Instant;
 
+use super::step_down::{rank, suspended, transfer_to_best};
 use crate::context::NodeContext;
 use crate::error::NodeError;
-use crate::groups::{Groups, transfer_leadership};
+use crate::groups::transfer_leadership;
 
 /// How often leader balance is checked.
 const INTERVAL: Duration = Duration::from_secs(2);
@@ -34,7 +34,7 @@ pub async fn drain(shared: &Arc<NodeContext>) -> Vec<GroupId> {
         .collect();
     let transfers = led
         .iter()
-        .map(async |group| match transfer_leadership(group, &suspended).await {
+        .map(async |group| match give_up(shared, group, &suspended).await {
             Some(to) => {
                 tracing::info!(group = %group.id(), %to, "leadership transferred");
                 None
@@ -48,11 +48,16 @@ pub async fn drain(shared: &Arc<NodeContext>) -> Vec<GroupId> {
         .collect()
 }
 
-/// Returns the nodes that must not lead. Empty if the state cannot be read, in which case this node is about
-/// to shut down.
-fn suspended(groups: &Groups) -> Vec<NodeId> {
-    let suspended = groups.control().with_view(control::suspended);
-    suspended.ok().and_then(Result::ok).unwrap_or_default()
+/// Transfers leadership of a group to one of the best other voters, or else to any that is not suspended.
+async fn give_up(shared: &NodeContext, group: &GroupHandle, suspended: &[NodeId]) -> Option<NodeId> {
+    let ranking = rank(shared, group, suspended);
+    match transfer_to_best(group, &ranking).await {
+        Some(to) => Some(to),
+        None => {
+            let barred = [suspended.to_vec(), ranking.best()].concat();
+            transfer_leadership(group, &barred).await
+        }
+    }
 }
 
 /// Transfers leadership of the control group whenever this node leads it while suspended. It may be elected
@@ -95,6 +100,7 @@ pub(crate) async fn balance_leaders(shared: Arc<NodeContext>) {
             };
             if led_since.elapsed() >= MIN_TENURE
                 && let Some(preferred) = preferred(group)
+                && rank(&shared, group, &suspended(&groups)).is_best(preferred)
             {
                 try_transfer(&shared, group, preferred).await;
             }

@@ -4,4 +4,5 @@ pub mod admission;
 pub(crate) mod bootstrap;
 pub mod drain;
 pub(crate) mod retire;
+pub(crate) mod step_down;
 pub(crate) mod version;

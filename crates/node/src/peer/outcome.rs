@@ -220,6 +220,8 @@ pub struct PeerState {
     pub genesis: bool,
     /// Whether it is transferring its leaderships and accepting no new ones.
     pub draining: bool,
+    /// The voters that answered its last call to them. Releases before cluster version 7 report none.
+    pub reaches: Vec<NodeId>,
     /// Whether the requesting node is a voter or has received the root before.
     pub knows_requester: bool,
     /// Whether its id is bound to its current disk and its groups are running.

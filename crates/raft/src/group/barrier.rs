@@ -98,6 +98,11 @@ impl Barrier {
         self.transferred.send_replace(Some(vote));
     }
 
+    /// Watches the vote whose leadership this node transferred last.
+    pub(crate) fn watch_transfers(&self) -> watch::Receiver<Option<Vote>> {
+        self.transferred.subscribe()
+    }
+
     /// Returns the position from a round that starts after this call.
     async fn position(&self, local_only: bool) -> Result<LogId, RoundError> {
         let (answer, position) = oneshot::channel();

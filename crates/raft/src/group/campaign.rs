@@ -1,4 +1,5 @@
-//! The first election after start-up.
+//! When this node runs for election: immediately after start-up, and late while another node would lead
+//! better.
 //!
 //! Nodes that start together would all wait a full election timeout for a leader that does not exist, so they
 //! campaign immediately. The campaign starts with a pre-vote, which a leader and the nodes in contact with it
@@ -7,10 +8,28 @@
 use eunoe_types::{GroupId, NodeId};
 use tokio::time::{Instant, sleep};
 
-use super::LeaderContact;
 use super::read_index::current_vote;
+use super::{GroupHandle, LeaderContact};
 use crate::RaftConfig;
 use crate::state::machine::GroupRaft;
+
+/// How many election timeouts other nodes get to elect one of themselves. They need up to two, because the
+/// last leader's lease must expire first.
+const DEFERRED_TIMEOUTS: u32 = 3;
+
+impl GroupHandle {
+    /// Leaves elections to other nodes, which have been the better leaders since the given time, or ends
+    /// that. The caller must repeat the call periodically.
+    ///
+    /// This node still runs for election if the group stays without a leader, because it may be the only one
+    /// with all entries. It also accepts a leadership transfer.
+    pub fn defer_elections(&self, since: Option<Instant>) {
+        let limit = self.inner.election_timeout_max * DEFERRED_TIMEOUTS;
+        let has_leader = self.time_since_quorum().is_some_and(|elapsed| elapsed < limit);
+        let defers = since.is_some_and(|since| has_leader || since.elapsed() < limit);
+        self.inner.raft.runtime_config().elect(!defers);
+    }
+}
 
 /// Campaigns until an election starts or a leader makes contact, and at most until openraft would campaign by
 /// itself.

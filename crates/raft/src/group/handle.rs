@@ -48,6 +48,7 @@ pub(crate) struct GroupInner {
     pub(crate) usage_waiter: UsageWaiter,
     pub(crate) leader_contact: LeaderContact,
     pub(crate) followers: Followers,
+    pub(crate) election_timeout_max: Duration,
 }
 
 /// The time of the last message from a leader. Clones share the value.

@@ -11,7 +11,10 @@ use openraft::errors::Fatal;
 
 use super::{NodeParts, TaskSet, recovery};
 use crate::admission::Admission;
-use crate::group::{Barrier, GroupFailure, GroupInner, LeaderContact, campaign_at_startup, watch_leadership};
+use crate::group::{
+    Barrier, GroupFailure, GroupInner, LeaderContact, campaign_at_startup, follow_successors,
+    watch_leadership,
+};
 use crate::log_store::{LogMeter, LogStore};
 use crate::network::{Followers, Network};
 use crate::state::machine::GroupRaft;
@@ -154,6 +157,13 @@ impl<L: LogEngine, F: StateFactory> Parts<L, F> {
             leader_contact.clone(),
             config.clone(),
         ));
+        let transfers = barrier.watch_transfers();
+        tasks.spawn(follow_successors(
+            raft.clone(),
+            network.clone(),
+            transfers,
+            config.clone(),
+        ));
         let watched = raft.clone();
         tasks.spawn(async move {
             if let Some(failure) = watch_leadership(group, watched, leadership_tx).await {
@@ -182,6 +192,7 @@ impl<L: LogEngine, F: StateFactory> Parts<L, F> {
             usage_waiter,
             leader_contact,
             followers: network.followers,
+            election_timeout_max: config.election_timeout_max,
         };
         GroupHandle {
             inner: Arc::new(inner),

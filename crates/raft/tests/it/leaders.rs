@@ -339,6 +339,55 @@ async fn reads_do_not_block_an_election_after_a_failed_transfer() {
     cluster.shutdown().await;
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_leader_that_cannot_be_called_transfers_leadership_and_learns_the_result() {
+    let cluster = Cluster::start(3, config()).await;
+    cluster.acknowledge(&[1, 2, 3], 1, 50).await;
+    cluster.assert_all_contain([1]).await;
+    let old = cluster.leader().await;
+    let (group, successor) = (cluster.group(old), 1 + old % 3);
+    cluster.net.refuse_calls_to(old);
+    group.transfer_leader(NodeId(successor), TIMEOUT).await.unwrap();
+    assert!(!group.leadership().is_leader);
+    cluster.acknowledge(&[successor, 1 + successor % 3], 2, 50).await;
+    cluster.net.heal();
+    cluster.assert_all_contain([1, 2]).await;
+    cluster.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_node_that_defers_elections_runs_only_if_no_other_node_wins() {
+    let mut cluster = Cluster::start(3, config()).await;
+    cluster.acknowledge(&[1, 2, 3], 1, 50).await;
+    cluster.assert_all_contain([1]).await;
+    let old = cluster.leader().await;
+    let deferring = 1 + old % 3;
+    let other = 1 + deferring % 3;
+    let (group, since) = (cluster.group(deferring), Some(tokio::time::Instant::now()));
+    // Only the deferring node gets this entry, so the other one cannot win.
+    cluster.net.isolate(old, [other]);
+    cluster.acknowledge(&[old, deferring], 2, 50).await;
+    group.defer_elections(since);
+    let pre_votes = |cluster: &Cluster, from, to| cluster.net.calls(from, to, CallKind::PreVote);
+    let before = (
+        pre_votes(&cluster, deferring, other),
+        pre_votes(&cluster, other, deferring),
+    );
+    cluster.crash(old).await;
+    eventually("the other node runs for election", || {
+        pre_votes(&cluster, other, deferring) > before.1 + 2
+    })
+    .await;
+    assert_eq!(pre_votes(&cluster, deferring, other), before.0);
+    eventually("the deferring node leads", || {
+        group.defer_elections(since);
+        group.leadership().is_leader
+    })
+    .await;
+    cluster.assert_all_contain([1, 2]).await;
+    cluster.shutdown().await;
+}
+
 /// Returns settings with election timeouts longer than any test waits.
 fn without_timeouts() -> RaftConfig {
     RaftConfig {

@@ -403,6 +403,7 @@ impl<R: RaftInbound, H: PeerHandler> PeerService for PeerServer<R, H> {
             begun: state.initialised_groups.iter().map(|group| group.0).collect(),
             genesis: state.genesis,
             draining: state.draining,
+            reaches: state.reaches.iter().map(|node| node.0).collect(),
             knows_asker: state.knows_requester,
             started: state.started,
             boot_id: Bytes::copy_from_slice(state.boot.as_bytes()),

@@ -268,6 +268,7 @@ pub(crate) fn state() -> PeerState {
         initialised_groups: vec![GroupId(0), GroupId(3)],
         genesis: true,
         draining: false,
+        reaches: vec![NodeId(2), NodeId(5)],
         knows_requester: true,
         started: true,
         boot: BootId([9; 16]),

@@ -5,3 +5,4 @@ mod kill_loop;
 pub(crate) mod partition;
 mod soak;
 pub(crate) mod steps;
+mod uncallable;

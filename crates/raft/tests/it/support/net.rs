@@ -17,6 +17,8 @@ pub(crate) struct Net {
     nodes: Mutex<BTreeMap<u64, RaftNode>>,
     /// The cut links, as (sender, receiver).
     cuts: Mutex<BTreeSet<(u64, u64)>>,
+    /// The nodes that cannot be called. Their own calls are answered.
+    uncallable: Mutex<BTreeSet<u64>>,
     calls: Mutex<BTreeMap<(u64, u64, u8), u64>>,
     /// Number of append streams requested, by sender and receiver.
     streams: Mutex<BTreeMap<(u64, u64), u64>>,
@@ -53,7 +55,13 @@ impl Net {
         self.cuts.lock().unwrap().insert((from, to));
     }
 
+    /// Makes all calls to `id` fail. Its own calls are still answered.
+    pub(crate) fn refuse_calls_to(&self, id: u64) {
+        self.uncallable.lock().unwrap().insert(id);
+    }
+
     pub(crate) fn heal(&self) {
+        self.uncallable.lock().unwrap().clear();
         self.cuts.lock().unwrap().clear();
     }
 
@@ -113,7 +121,7 @@ impl Net {
     }
 
     fn node(&self, from: u64, to: NodeId) -> Result<RaftNode, TransportError> {
-        if self.is_cut(from, to.0) {
+        if self.is_cut(from, to.0) || self.uncallable.lock().unwrap().contains(&to.0) {
             return Err(TransportError::Unreachable);
         }
         let nodes = self.nodes.lock().unwrap();
