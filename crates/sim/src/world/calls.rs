@@ -11,7 +11,7 @@ use futures::stream::{BoxStream, Stream, StreamExt as _};
 use tokio::sync::{Semaphore, mpsc, oneshot};
 use tokio_util::task::AbortOnDropHandle;
 
-use super::net::{Host, Micros, Net, Process};
+use super::net::{Blocked, Host, Micros, Net, Process};
 
 /// Maximum number of stream items buffered for the receiver.
 const STREAM_ITEMS: usize = 4_096;
@@ -44,6 +44,14 @@ where
     T: Send + 'static,
     S: FnOnce(&Process) -> BoxFuture<'static, T> + Send + 'static,
 {
+    match net.blocked_call(from, to) {
+        Some(Blocked::Refused) => {
+            tokio::time::sleep(Duration::from_millis(1)).await;
+            return Err(TransportError::Unreachable);
+        }
+        Some(Blocked::Dropped) => return std::future::pending().await,
+        None => {}
+    }
     let (answer, answered) = oneshot::channel();
     let back = net.clone();
     net.send(from, to, move |process| match process {

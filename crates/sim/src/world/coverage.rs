@@ -30,6 +30,10 @@ events! {
     NodeCutOff "a node cut off";
     /// A link was cut in one direction.
     OneWayCut "a link cut one way";
+    /// The other nodes served while a leader could call them but could not be called.
+    Uncallable "a majority that served while a leader could not be called";
+    /// The same, after all nodes were restarted.
+    UncallableAfterRestart "a majority that served after a restart with one node that could not be called";
     /// The cluster was partitioned in two.
     Partition "a partition";
     /// Links were clogged one by one and reopened in a different order.

@@ -56,6 +56,15 @@ pub(super) enum Link {
     Clogged,
 }
 
+/// What happens to the calls that other nodes make to a host. The host's own calls are still answered.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Blocked {
+    /// They fail immediately, as at an address where nothing listens.
+    Refused,
+    /// They time out, as behind a firewall.
+    Dropped,
+}
+
 /// The delay and loss that apply to packets.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct LinkConditions {
@@ -90,6 +99,8 @@ struct State {
     random: SmallRng,
     conditions: LinkConditions,
     links: BTreeMap<(Host, Host), Link>,
+    /// The host that other nodes cannot call.
+    uncallable: Option<(Host, Blocked)>,
     processes: BTreeMap<Host, Process>,
     /// Packets in flight, by arrival time and sequence number.
     in_flight: BTreeMap<(Micros, u64), Packet>,
@@ -112,6 +123,7 @@ impl Net {
             random: SmallRng::seed_from_u64(seed),
             conditions: NORMAL_CONDITIONS,
             links: BTreeMap::new(),
+            uncallable: None,
             processes: BTreeMap::new(),
             in_flight: BTreeMap::new(),
             held: Vec::new(),
@@ -193,8 +205,20 @@ impl Net {
         }
     }
 
+    /// Sets or clears the host that other nodes cannot call.
+    pub(super) fn set_uncallable(&self, uncallable: Option<(Host, Blocked)>) {
+        self.lock().uncallable = uncallable;
+    }
+
+    /// How a new call is blocked, if it is.
+    pub(super) fn blocked_call(&self, from: Host, to: Host) -> Option<Blocked> {
+        let (host, blocked) = self.lock().uncallable?;
+        (to == host && from != host && from != CLIENTS).then_some(blocked)
+    }
+
     /// Opens all links.
     pub(super) fn open_all(&self) {
+        self.set_uncallable(None);
         let blocked: BTreeSet<(Host, Host)> = self.lock().links.keys().copied().collect();
         for (from, to) in blocked {
             self.set_link(from, to, Link::Open);

@@ -48,7 +48,8 @@ pub struct Options {
     pub keeps_trace: bool,
     /// A bug to inject into the simulated environment.
     pub bug: Option<InjectedBug>,
-    /// Whether attachments and day jumps may occur. Regression seeds recorded without them need this off.
+    /// Whether attachments, day jumps and an uncallable node may occur. Regression seeds recorded without
+    /// them need this off.
     pub wide: bool,
     /// A bug to inject into the nodes' code.
     #[cfg(feature = "sabotage")]
@@ -177,6 +178,10 @@ impl World {
                 self.describe_stalled_nodes()
             ));
             return self.report(violations);
+        }
+        let has_uncallable_node = options.wide && self.random.random_ratio(2, 5);
+        if has_uncallable_node && let Err(violation) = self.outlast_uncallable_node() {
+            return self.report(vec![violation]);
         }
         let stop = self.start_clients();
         let end = self.now + options.safety_ms * MS;

@@ -6,3 +6,4 @@ pub(crate) mod injected_bugs;
 mod late_cancellation;
 pub(crate) mod nemesis;
 pub mod scenarios;
+mod uncallable;

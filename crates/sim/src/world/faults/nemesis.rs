@@ -27,6 +27,8 @@ const BEYOND_LEASE: std::ops::Range<Micros> = 6_000 * MS..9_000 * MS;
 pub(super) enum Heal {
     /// Reopens a link.
     Open(Host, Host),
+    /// Makes all nodes callable.
+    Callable,
     /// Restores normal link conditions.
     Network,
     /// Restarts a node's process.
@@ -51,7 +53,7 @@ impl Default for Plan {
 }
 
 impl Plan {
-    fn heal_at(&mut self, at: Micros, heal: Heal) {
+    pub(super) fn heal_at(&mut self, at: Micros, heal: Heal) {
         self.heals.push((at, heal));
     }
 
@@ -93,6 +95,7 @@ impl World {
     fn heal_fault(&mut self, action: Heal) {
         match action {
             Heal::Open(from, to) => self.net.set_link(from, to, Link::Open),
+            Heal::Callable => self.net.set_uncallable(None),
             Heal::Network => self.net.set_conditions(NORMAL_CONDITIONS),
             Heal::Start(node) => self.start(node),
             Heal::Disk(node) => self.nodes[node].disk.recover(),
