@@ -5,6 +5,7 @@
 //! This checks only the *claimed* location, not whether the node is really there.
 
 mod adequacy;
+mod aws;
 mod country;
 mod date;
 mod policy;
@@ -12,6 +13,7 @@ mod region;
 mod site;
 
 pub use adequacy::Adequacy;
+pub use aws::aws_region_country;
 pub use country::Country;
 pub use date::Date;
 pub(crate) use policy::allows_in_apply;

@@ -134,6 +134,16 @@ impl Rule {
         }
     }
 
+    /// Returns the text that ends a refusal, if a site in an allowed country can violate the rule.
+    fn advice(self) -> &'static str {
+        if matches!(self, Self::RegionElsewhere { .. }) {
+            "; if your provider uses that name for another location, name the place and the facility after \
+             the city instead, as in de/ber/ber1"
+        } else {
+            ""
+        }
+    }
+
     /// Whether the site was allowed until a date that has passed.
     pub fn is_end(self) -> bool {
         matches!(self, Self::NoLonger { .. } | Self::AdequacyEnded { .. })
@@ -169,9 +179,10 @@ impl fmt::Display for Rule {
 /// Why a policy does not allow a site.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "site {site} (country {country}) is not allowed by placement policy {policy}: {rule} (rule {id})",
+    "site {site} (country {country}) is not allowed by placement policy {policy}: {rule} (rule {id}){advice}",
     country = .site.country(),
-    id = .rule.id()
+    id = .rule.id(),
+    advice = .rule.advice()
 )]
 pub struct Refusal {
     /// The policy.

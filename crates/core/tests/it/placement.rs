@@ -365,7 +365,9 @@ fn a_refusal_names_site_country_policy_and_rule() {
         (
             refusal(Policy::Eu27, "de/eu-central-2/a1"),
             "site de/eu-central-2/a1 (country DE) is not allowed by placement policy EU27: \
-             the cloud region in its name is in CH (rule REGION_ELSEWHERE)",
+             the cloud region in its name is in CH (rule REGION_ELSEWHERE); if your provider uses that \
+             name for another location, name the place and the facility after the city instead, as in \
+             de/ber/ber1",
         ),
         (
             refusal(

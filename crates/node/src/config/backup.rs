@@ -3,11 +3,13 @@
 use std::path::PathBuf;
 
 use eunoe_backup::{DestinationLocation, S3Location};
-use eunoe_core::placement::Site;
+use eunoe_core::placement::{Site, aws_region_country};
 use serde::Deserialize;
 
 use super::{ConfigError, is_text, require};
 
+/// The domains of Amazon's S3 endpoints.
+const AMAZON_DOMAINS: [&str; 3] = [".amazonaws.com", ".amazonaws.com.cn", ".amazonaws.eu"];
 /// Maximum length of a secret in bytes.
 const SECRET_BYTES_MAX: usize = 1_024;
 
@@ -63,7 +65,7 @@ struct S3File {
     /// The prefix of all object names.
     #[serde(default)]
     prefix: String,
-    /// The bucket's region.
+    /// The bucket's region. At Amazon it must be in the country of `backup.site`.
     region: String,
     /// The service's HTTP or HTTPS URL, if it is not Amazon's.
     endpoint: Option<String>,
@@ -82,7 +84,7 @@ impl BackupFile {
                 require(directory.is_absolute(), "backup.directory", "must be absolute")?;
                 BackupTarget::Directory(directory)
             }
-            (None, Some(s3)) => BackupTarget::S3(s3.read()?),
+            (None, Some(s3)) => BackupTarget::S3(s3.read(&site)?),
             (Some(_), Some(_)) | (None, None) => {
                 return Err(ConfigError::field("backup", "must have either directory or s3"));
             }
@@ -92,7 +94,20 @@ impl BackupFile {
 }
 
 impl S3File {
-    fn read(self) -> Result<S3Config, ConfigError> {
+    /// Whether the bucket is Amazon's. Other providers use the same region names for other locations.
+    fn is_at_amazon(&self) -> bool {
+        self.endpoint.as_ref().is_none_or(|url| {
+            let authority = url.split('/').nth(2).unwrap_or_default();
+            let host = authority
+                .split(':')
+                .next()
+                .unwrap_or_default()
+                .to_ascii_lowercase();
+            AMAZON_DOMAINS.iter().any(|domain| host.ends_with(domain))
+        })
+    }
+
+    fn read(self, site: &Site) -> Result<S3Config, ConfigError> {
         require(
             is_text(&self.bucket),
             "backup.s3.bucket",
@@ -108,6 +123,13 @@ impl S3File {
             self.endpoint.as_ref().is_none_or(is_url),
             "backup.s3.endpoint",
             "must be an http or https URL",
+        )?;
+        let country = aws_region_country(&self.region).filter(|_| self.is_at_amazon());
+        require(
+            country.is_none_or(|country| country == site.country()),
+            "backup.s3.region",
+            "is an AWS region outside the country of backup.site; correct one of them, or set \
+             backup.s3.endpoint if the bucket is at another provider",
         )?;
         let access_key = match (self.access_key_id, self.secret_key_file) {
             (Some(id), Some(secret)) => Some((id, secret)),
@@ -167,3 +189,7 @@ impl BackupConfig {
         }))
     }
 }
+
+#[cfg(test)]
+#[path = "backup_test.rs"]
+mod tests;
