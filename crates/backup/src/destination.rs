@@ -3,19 +3,17 @@
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::Duration;
 
 use eunoe_core::control::BackupSetKind;
 use eunoe_types::{NodeId, TimeMs};
 use futures::TryStreamExt as _;
-use object_store::aws::AmazonS3Builder;
 use object_store::local::LocalFileSystem;
 use object_store::path::Path;
-use object_store::{ClientOptions, ObjectStore, ObjectStoreExt as _, RetryConfig};
+use object_store::{ObjectStore, ObjectStoreExt as _};
 use sha2::{Digest as _, Sha256};
 
 use crate::removal::REMOVED;
-use crate::{BackupError, Header, SetManifest};
+use crate::{BackupError, Header, S3Location, SetManifest};
 
 /// The file whose presence marks a backup set as complete.
 pub(crate) const MANIFEST: &str = "MANIFEST";
@@ -23,11 +21,6 @@ pub(crate) const MANIFEST: &str = "MANIFEST";
 const SETS_MAX: usize = 1_000;
 /// The maximum size of a manifest.
 const MANIFEST_BYTES_MAX: u64 = 64 << 20;
-/// Timeout for one request. Large files are sent in parts.
-const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
-/// How long to keep retrying an unresponsive destination.
-const RETRY_TIMEOUT: Duration = Duration::from_secs(90);
-const RETRIES: usize = 4;
 
 /// The location of a destination.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -36,30 +29,6 @@ pub enum DestinationLocation {
     Directory(PathBuf),
     /// A bucket.
     S3(S3Location),
-}
-
-/// An S3-compatible bucket.
-#[derive(Clone, PartialEq, Eq)]
-pub struct S3Location {
-    /// Its name.
-    pub bucket: String,
-    /// The prefix of all object names. May be empty.
-    pub prefix: String,
-    /// Its region, as its provider names it.
-    pub region: String,
-    /// The service's URL, unless it is Amazon's: `https://…`, or `http://…`, which exposes the ciphertext in
-    /// transit.
-    pub endpoint: Option<String>,
-    /// The id and secret of the access key. If absent, the machine's role is used.
-    pub credentials: Option<(String, String)>,
-}
-
-/// Omits the credentials.
-impl std::fmt::Debug for S3Location {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let shown = (&self.bucket, &self.prefix, &self.region, &self.endpoint);
-        f.debug_tuple("S3Location").field(&shown).finish()
-    }
 }
 
 /// A store for backup sets.
@@ -182,32 +151,6 @@ impl Destination {
             manifest,
             is_removed: bytes == REMOVED,
         })
-    }
-}
-
-impl S3Location {
-    fn client(&self) -> Result<object_store::aws::AmazonS3, BackupError> {
-        let is_plain = |endpoint: &String| endpoint.starts_with("http://");
-        let options = ClientOptions::new()
-            .with_timeout(REQUEST_TIMEOUT)
-            .with_allow_http(self.endpoint.as_ref().is_some_and(is_plain));
-        let retry = RetryConfig {
-            max_retries: RETRIES,
-            retry_timeout: RETRY_TIMEOUT,
-            ..RetryConfig::default()
-        };
-        let mut builder = AmazonS3Builder::new()
-            .with_bucket_name(&self.bucket)
-            .with_region(&self.region)
-            .with_client_options(options)
-            .with_retry(retry);
-        if let Some(endpoint) = &self.endpoint {
-            builder = builder.with_endpoint(endpoint);
-        }
-        if let Some((id, secret)) = &self.credentials {
-            builder = builder.with_access_key_id(id).with_secret_access_key(secret);
-        }
-        Ok(builder.build()?)
     }
 }
 

@@ -20,9 +20,11 @@ mod error;
 pub mod fuzzing;
 mod manifest;
 mod removal;
+mod s3;
 mod transfer;
 
-pub use destination::{Destination, DestinationLocation, ListedBackupSet, S3Location};
+pub use destination::{Destination, DestinationLocation, ListedBackupSet};
 pub use error::BackupError;
 pub use manifest::{Header, Part, SetManifest};
+pub use s3::{KeyFiles, KeyId, S3Credentials, S3Location, read_secret};
 pub use transfer::{Source, WrittenBackupSet};

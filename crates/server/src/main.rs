@@ -125,6 +125,9 @@ fn check_config(path: &Path) -> Outcome {
     }
     TlsMaterial::load(&config)?;
     config.oidc.as_ref().map(Issuer::load).transpose()?;
+    if let Some(backup) = &config.backup {
+        backup.check_key_files()?;
+    }
     Ok(SUCCESS)
 }
 

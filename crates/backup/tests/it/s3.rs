@@ -1,21 +1,17 @@
 //! Backup sets in a bucket on moto, an S3-compatible server that stops with the test. This tests the requests
 //! made to S3, not its durability.
 
-use std::net::{TcpListener, TcpStream};
-use std::path::{Path, PathBuf};
+use std::net::TcpStream;
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
-use eunoe_backup::{BackupError, Destination, DestinationLocation, Header, S3Location, Source};
+use eunoe_backup::{BackupError, Destination, DestinationLocation, S3Location};
 use eunoe_core::control::BackupSetKind;
-use eunoe_store::mem::MemStates;
-use eunoe_store::{Snapshot, StateEngine as _, StateFactory as _, snapshot};
-use eunoe_types::{GroupId, Incarnation, NodeId, Realm, TimeMs};
+
+use crate::bucket::{access_key, build_snapshot, free_port, header, location, program, source};
 
 /// As in scripts/tools/moto.sh.
 const VERSION: &str = "5.2.5";
-/// Larger than one part of a multipart upload.
-const LARGE: usize = 20 << 20;
 
 struct Moto {
     process: Child,
@@ -24,12 +20,9 @@ struct Moto {
 
 impl Moto {
     fn start() -> Self {
-        let port = TcpListener::bind("127.0.0.1:0")
-            .unwrap()
-            .local_addr()
-            .unwrap()
-            .port();
-        let process = Command::new(program())
+        let port = free_port();
+        let path = format!("moto-{VERSION}/bin/moto_server");
+        let process = Command::new(program(&path, "scripts/tools/moto.sh"))
             .args(["-H", "127.0.0.1", "-p", &port.to_string()])
             .stdout(Stdio::null())
             .stderr(Stdio::null())
@@ -54,11 +47,8 @@ impl Moto {
 
     fn location(&self, bucket: &str, prefix: &str) -> DestinationLocation {
         DestinationLocation::S3(S3Location {
-            bucket: bucket.to_owned(),
             prefix: prefix.to_owned(),
-            region: "us-east-1".to_owned(),
-            endpoint: Some(self.endpoint.clone()),
-            credentials: Some(("id".to_owned(), "secret".to_owned())),
+            ..location(&self.endpoint, bucket, access_key())
         })
     }
 }
@@ -70,48 +60,11 @@ impl Drop for Moto {
     }
 }
 
-fn program() -> PathBuf {
-    let cache = |variable: &str, below: &str| std::env::var_os(variable).map(|at| Path::new(&at).join(below));
-    let cache = cache("EUNOE_CACHE", "")
-        .or_else(|| cache("XDG_CACHE_HOME", "eunoe"))
-        .or_else(|| cache("HOME", ".cache/eunoe"))
-        .expect("a home directory");
-    let program = cache.join(format!("moto-{VERSION}/bin/moto_server"));
-    assert!(
-        program.exists(),
-        "moto is missing: scripts/tools/moto.sh --help puts it at {}",
-        program.display()
-    );
-    program
-}
-
-fn build_snapshot(dir: &Path) -> Snapshot {
-    let states = MemStates::new(dir.join("states"));
-    let engine = states.open(GroupId::CONTROL).unwrap();
-    let rows = [(vec![1], Some(vec![7; LARGE])), (vec![2], Some(vec![8; 10]))];
-    engine.commit(rows.into(), b"7").unwrap();
-    snapshot::build(&engine, &dir.join("made"), "1", b"meta").unwrap()
-}
-
 #[tokio::test]
 async fn backup_set_round_trips_through_s3_and_a_missing_bucket_fails() {
     let (dir, moto) = (tempfile::tempdir().unwrap(), Moto::start());
     let snapshot = build_snapshot(dir.path());
-    let header = Header {
-        kind: BackupSetKind::Keys,
-        realm: Realm([1; 16]),
-        incarnation: Incarnation(1),
-        data_groups: 4,
-        epoch: 3,
-        control_index: 9,
-        created: TimeMs(1_000),
-        node: NodeId(2),
-    };
-    let sources = [Source {
-        group: GroupId::CONTROL,
-        index: 9,
-        snapshot: &snapshot,
-    }];
+    let (header, sources) = (header(1_000), [source(&snapshot)]);
     for prefix in ["", "production/eu"] {
         let destination = Destination::open(&moto.location("eunoe", prefix)).unwrap();
         assert!(destination.list(BackupSetKind::Keys).await.unwrap().is_empty());

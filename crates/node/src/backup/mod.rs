@@ -256,7 +256,9 @@ impl Backups {
     async fn time_of(&self, kind: BackupSetKind) -> ApiResult<TimeMs> {
         let now = env::now();
         let latest = self.destination.latest_by(self.parts.node, kind).await;
-        let after = latest.map_err(api_error)?.map(|latest| latest.0 + 1);
+        let after = latest
+            .map_err(api_error)?
+            .map(|latest| latest.0.saturating_add(1));
         let after = after.filter(|after| *after <= now.0.saturating_add(CLOCK_BACK_MS_MAX));
         Ok(now.max(TimeMs(after.unwrap_or_default())))
     }

@@ -19,6 +19,10 @@ pub fn open(core: &Node) -> Result<Option<Arc<Backups>>, NodeError> {
     let Some(config) = &shared.config.backup else {
         return Ok(None);
     };
+    // The agent or volume that supplies the files may be late, and the node must serve without backups.
+    if let Err(error) = config.check_key_files() {
+        tracing::warn!(%error, "backups and key exports fail until the bucket's access key is readable");
+    }
     let backups = Backups::new(BackupParts {
         node: shared.config.node_id,
         realm: shared.config.realm,
@@ -26,7 +30,7 @@ pub fn open(core: &Node) -> Result<Option<Arc<Backups>>, NodeError> {
         raft: core.raft.clone(),
         keyring: Arc::clone(&shared.keyring),
         site: config.site,
-        location: config.location()?,
+        location: config.location(),
         scratch,
         free_bytes: super::space::free_bytes,
     });

@@ -1,8 +1,9 @@
 //! `[backup]`: the backup destination.
 
-use std::path::PathBuf;
+use std::io::ErrorKind;
+use std::path::{Path, PathBuf};
 
-use eunoe_backup::{DestinationLocation, S3Location};
+use eunoe_backup::{DestinationLocation, KeyFiles, KeyId, S3Credentials, S3Location, read_secret};
 use eunoe_core::placement::{Site, aws_region_country};
 use serde::Deserialize;
 
@@ -10,8 +11,6 @@ use super::{ConfigError, is_text, require};
 
 /// The domains of Amazon's S3 endpoints.
 const AMAZON_DOMAINS: [&str; 3] = [".amazonaws.com", ".amazonaws.com.cn", ".amazonaws.eu"];
-/// Maximum length of a secret in bytes.
-const SECRET_BYTES_MAX: usize = 1_024;
 
 /// The backup destination. Must be the same on all nodes.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -42,8 +41,10 @@ pub struct S3Config {
     pub region: String,
     /// The service's URL, if it is not Amazon S3.
     pub endpoint: Option<String>,
-    /// The access key id and the file with its secret. Without them the machine's own role is used.
-    pub access_key: Option<(String, PathBuf)>,
+    /// The access key. Without one, the environment's credentials or role are used.
+    pub access_key: Option<KeyFiles>,
+    /// Whether uploads carry a checksum.
+    pub upload_checksums: bool,
 }
 
 #[derive(Deserialize)]
@@ -69,11 +70,18 @@ struct S3File {
     region: String,
     /// The service's HTTP or HTTPS URL, if it is not Amazon's.
     endpoint: Option<String>,
-    /// The id of the access key. Set both this and `secret_key_file`, or neither to use the machine's own
-    /// role.
+    /// The id of the access key. Set both this and `secret_key_file`, or neither to use the `AWS_*` variables
+    /// or the role of the pod, task or machine.
     access_key_id: Option<String>,
-    /// A file with the secret of the access key.
+    /// A file with the id of the access key, instead of `access_key_id`. It is read for each request.
+    access_key_id_file: Option<PathBuf>,
+    /// A file with the secret of the access key. It is read for each request.
     secret_key_file: Option<PathBuf>,
+    /// A file with the session token of a temporary access key. It is read for each request.
+    session_token_file: Option<PathBuf>,
+    /// Whether uploads carry their SHA-256, which Object Lock requires. Turn it off if the provider rejects
+    /// the header `x-amz-checksum-sha256`.
+    upload_checksums: Option<bool>,
 }
 
 impl BackupFile {
@@ -131,62 +139,110 @@ impl S3File {
             "is an AWS region outside the country of backup.site; correct one of them, or set \
              backup.s3.endpoint if the bucket is at another provider",
         )?;
-        let access_key = match (self.access_key_id, self.secret_key_file) {
-            (Some(id), Some(secret)) => Some((id, secret)),
-            (None, None) => None,
-            (Some(_), None) | (None, Some(_)) => {
-                return Err(ConfigError::field(
-                    "backup.s3",
-                    "must have both access_key_id and secret_key_file, or neither",
-                ));
-            }
-        };
-        Ok(S3Config {
+        let config = S3Config {
+            access_key: self.access_key()?,
             bucket: self.bucket,
             prefix: self.prefix,
             region: self.region,
             endpoint: self.endpoint,
-            access_key,
-        })
+            upload_checksums: self.upload_checksums.unwrap_or(true),
+        };
+        require(
+            config.location().has_valid_url(),
+            "backup.s3",
+            "must have an endpoint, region and bucket that form a valid URL",
+        )?;
+        Ok(config)
+    }
+
+    fn access_key(&self) -> Result<Option<KeyFiles>, ConfigError> {
+        let refused = |problem| Err(ConfigError::field("backup.s3", problem));
+        let id = match (&self.access_key_id, &self.access_key_id_file) {
+            (Some(id), None) => {
+                require(
+                    is_text(id),
+                    "backup.s3.access_key_id",
+                    "must be the id of an access key",
+                )?;
+                Some(KeyId::Text(id.clone()))
+            }
+            (None, file) => file.clone().map(KeyId::File),
+            (Some(_), Some(_)) => return refused("must not have both access_key_id and access_key_id_file"),
+        };
+        match (id, self.secret_key_file.clone(), self.session_token_file.clone()) {
+            (Some(id), Some(secret), session_token) => Ok(Some(KeyFiles {
+                id,
+                secret,
+                session_token,
+            })),
+            (None, None, None) => Ok(None),
+            (None, None, Some(_)) => refused("must have an access key if it has session_token_file"),
+            (Some(_), None, _) | (None, Some(_), _) => {
+                refused("must have both access_key_id and secret_key_file, or neither")
+            }
+        }
+    }
+}
+
+impl S3Config {
+    fn location(&self) -> S3Location {
+        let credentials = match &self.access_key {
+            Some(files) => S3Credentials::from_files(files.clone()),
+            None => S3Credentials::from_variables(&self.region, |name| std::env::var(name).ok()),
+        };
+        S3Location {
+            bucket: self.bucket.clone(),
+            prefix: self.prefix.clone(),
+            region: self.region.clone(),
+            endpoint: self.endpoint.clone(),
+            credentials,
+            upload_checksums: self.upload_checksums,
+        }
     }
 }
 
 impl BackupConfig {
-    /// Returns the location used to open the destination. Reads the secret file, if there is one.
+    /// Returns the location used to open the destination. Reads no file.
+    pub fn location(&self) -> DestinationLocation {
+        match &self.target {
+            BackupTarget::Directory(directory) => DestinationLocation::Directory(directory.clone()),
+            BackupTarget::S3(s3) => DestinationLocation::S3(s3.location()),
+        }
+    }
+
+    /// Checks that the files of the access key, if there is one, are usable now.
     ///
     /// # Errors
     ///
     /// An error names the file but never includes its contents.
-    pub fn location(&self) -> Result<DestinationLocation, ConfigError> {
-        let s3 = match &self.target {
-            BackupTarget::Directory(directory) => {
-                return Ok(DestinationLocation::Directory(directory.clone()));
-            }
-            BackupTarget::S3(s3) => s3,
+    pub fn check_key_files(&self) -> Result<(), ConfigError> {
+        let BackupTarget::S3(S3Config {
+            access_key: Some(files),
+            ..
+        }) = &self.target
+        else {
+            return Ok(());
         };
-        let credentials = s3.access_key.as_ref().map(|(id, path)| {
-            let text = std::fs::read(path).and_then(|bytes| eunoe_types::text_file::decode(&bytes));
-            let text = text.map_err(|source| ConfigError::Read {
-                path: path.clone(),
-                source,
-            })?;
-            let secret = text.trim();
-            let is_valid =
-                (1..=SECRET_BYTES_MAX).contains(&secret.len()) && !secret.contains(char::is_whitespace);
-            require(
-                is_valid,
-                "backup.s3.secret_key_file",
-                "must name a file with one secret",
-            )?;
-            Ok::<_, ConfigError>((id.clone(), secret.to_owned()))
-        });
-        Ok(DestinationLocation::S3(S3Location {
-            bucket: s3.bucket.clone(),
-            prefix: s3.prefix.clone(),
-            region: s3.region.clone(),
-            endpoint: s3.endpoint.clone(),
-            credentials: credentials.transpose()?,
-        }))
+        if let KeyId::File(path) = &files.id {
+            check_file(path, "backup.s3.access_key_id_file")?;
+        }
+        if let Some(path) = &files.session_token {
+            check_file(path, "backup.s3.session_token_file")?;
+        }
+        check_file(&files.secret, "backup.s3.secret_key_file")
+    }
+}
+
+fn check_file(path: &Path, field: &str) -> Result<(), ConfigError> {
+    match read_secret(path) {
+        Ok(_) => Ok(()),
+        Err(error) if error.kind() == ErrorKind::InvalidData => {
+            Err(ConfigError::field(field, "must name a file with one secret"))
+        }
+        Err(source) => Err(ConfigError::Read {
+            path: path.to_owned(),
+            source,
+        }),
     }
 }
 

@@ -293,38 +293,6 @@ fn a_backup_goes_to_a_directory_or_to_a_bucket() {
 }
 
 #[test]
-fn the_secret_of_a_bucket_is_read_from_its_file_and_never_shown() {
-    let temp_dir = tempfile::tempdir().unwrap();
-    let file = temp_dir.path().join("secret");
-    let config = BackupConfig {
-        site: Site::parse("fr/par/par9").unwrap(),
-        target: BackupTarget::S3(S3Config {
-            bucket: "eunoe".to_owned(),
-            prefix: String::new(),
-            region: "eu-west-3".to_owned(),
-            endpoint: None,
-            access_key: Some(("id".to_owned(), file.clone())),
-        }),
-    };
-    assert!(
-        config
-            .location()
-            .unwrap_err()
-            .to_string()
-            .contains("secret cannot be read: No such file")
-    );
-    std::fs::write(&file, "two words").unwrap();
-    let refused = config.location().unwrap_err().to_string();
-    assert_eq!(
-        refused,
-        "backup.s3.secret_key_file must name a file with one secret"
-    );
-    std::fs::write(&file, "hidden\n").unwrap();
-    let shown = format!("{:?}", config.location().unwrap());
-    assert!(shown.contains("eunoe") && !shown.contains("hidden"), "{shown}");
-}
-
-#[test]
 fn external_sinks_must_satisfy_the_placement_policy() {
     let vault = "kind = \"transit\"\naddress = \"https://bao\"\nca_file = \"/ca\"\ntoken_file = \"/t\"";
     for (table, field) in [

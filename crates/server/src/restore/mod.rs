@@ -140,12 +140,9 @@ async fn start(
     target: &Target,
     material: &TlsMaterial,
 ) -> Result<Restored, RestoreError> {
-    let location = config
-        .backup
-        .as_ref()
-        .ok_or(RestoreError::NoDestination)?
-        .location()?;
-    let destination = Destination::open(&location)?;
+    let backup = config.backup.as_ref().ok_or(RestoreError::NoDestination)?;
+    backup.check_key_files()?;
+    let destination = Destination::open(&backup.location())?;
     let sets = CandidateSets::list(&destination, config, options).await?;
     let context = RestoreContext {
         config,

@@ -4,6 +4,7 @@
 mod drills;
 mod incarnations;
 mod interrupted;
+mod outage;
 mod pruning;
 mod recovery;
 mod volume;
