@@ -30,6 +30,14 @@ extraVolumes: []
 extraVolumeMounts: []
 extraEnv: []
 
+# The pods' service account, through which they get a role for the backup bucket.
+serviceAccount:
+  create: false
+  # Defaults to the release's name if `create` is true, and otherwise to the namespace's default account.
+  name: ""
+  # Annotations of the created account, such as eks.amazonaws.com/role-arn.
+  annotations: {}
+
 storage:
   # Must provide ext4 or xfs volumes that are never snapshotted. null selects the default storage class.
   className: null

@@ -19,6 +19,9 @@ spec:
       labels: {{- include "eunoe.labels" $ | nindent 8 }}
         eunoe/node: {{ .id | quote }}
     spec:
+      {{- if or $.Values.serviceAccount.create $.Values.serviceAccount.name }}
+      serviceAccountName: {{ $.Values.serviceAccount.name | default $.Release.Name | quote }}
+      {{- end }}
       automountServiceAccountToken: false
       enableServiceLinks: false
       # Allow time to transfer leaderships before stopping.
