@@ -122,8 +122,8 @@ async fn a_web_identity_is_exchanged_once_while_its_credentials_last() {
     assert_eq!(requests.len(), 1);
     assert_eq!(
         requests[0].line(),
-        "POST /?Action=AssumeRoleWithWebIdentity&Version=2011-06-15&RoleArn=arn%3Aaws%3Aiam%3A%3A1%3Arole%2Feunoe\
-         &RoleSessionName=eunoe&WebIdentityToken=a.b.c HTTP/1.1"
+        "POST /?Action=AssumeRoleWithWebIdentity&Version=2011-06-15\
+         &RoleArn=arn%3Aaws%3Aiam%3A%3A1%3Arole%2Feunoe&RoleSessionName=eunoe&WebIdentityToken=a.b.c HTTP/1.1"
     );
 }
 

@@ -1,4 +1,4 @@
-//! An HTTP server on loopback that records its requests and stands in for a bucket or an issuer of credentials.
+//! An HTTP server on loopback that records its requests and acts as a bucket or an issuer of credentials.
 
 use std::sync::{Arc, Mutex};
 

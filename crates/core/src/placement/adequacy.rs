@@ -50,8 +50,8 @@ const DECISIONS: &[Decision] = &[
     whole("2003/821/EC", "GG", Date::new(2003, 11, 21), None),
     whole("2004/411/EC", "IM", Date::new(2004, 4, 28), None),
     whole("2008/393/EC", "JE", Date::new(2008, 5, 8), None),
-    // Covers all recipients under the Faroese act, which excludes the Danish state's own authorities. It counts
-    // as whole: a partial decision allows no site, and would stop the clusters that have a node there.
+    // Covers all recipients under the Faroese act, which excludes the Danish state's own authorities. It
+    // counts as whole: a partial decision allows no site, and would stop the clusters that have a node there.
     whole("2010/146/EU", "FO", Date::new(2010, 3, 5), None),
     whole("2010/625/EU", "AD", Date::new(2010, 10, 19), None),
     whole("2011/61/EU", "IL", Date::new(2011, 1, 31), None),
