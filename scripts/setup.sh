@@ -24,7 +24,7 @@ need libclang-common-14-dev have_clang_headers
 need python3 command -v python3
 
 if [ "${1:-}" != build ]; then
-    # buf, OpenBao and moto come as Python packages.
+    # buf, OpenBao, moto and the installer of MinIO come as Python packages.
     need python3-venv python3 -c 'import ensurepip, venv'
     # The tests check the transparency log's formats with Go's verifiers.
     need golang-go command -v go
@@ -38,7 +38,7 @@ if [ "${1:-}" != build ]; then
     need xfsprogs test -x /usr/sbin/mkfs.xfs -o -x /sbin/mkfs.xfs
     # The instruction-count benchmarks.
     need valgrind command -v valgrind
-    # The installation rehearsal.
+    # The installation rehearsal. The tests with MinIO also use curl.
     need iproute2 command -v ip
     need curl command -v curl
     need openssl command -v openssl

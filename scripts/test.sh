@@ -10,6 +10,7 @@ scripts/rocksdb.sh
 scripts/prune-cache.sh
 scripts/tools/openbao.sh version >/dev/null
 scripts/tools/moto.sh --help >/dev/null
+scripts/tools/minio.sh --version >/dev/null
 # The black-box tests run the programs, which a run of selected tests may not build.
 [ $# -eq 0 ] || scripts/build.sh
 all="$([ $# -gt 0 ] || echo "${EUNOE_TESTS:-}")"

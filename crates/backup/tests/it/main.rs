@@ -4,6 +4,7 @@
 mod bucket;
 mod checksums;
 mod credentials;
+mod minio;
 mod mock;
 mod s3;
 mod sets;
