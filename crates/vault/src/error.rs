@@ -117,6 +117,12 @@ pub enum VaultError {
         #[source]
         source: io::Error,
     },
+    /// The backend does not reflect an earlier write yet, for example because a standby answers.
+    #[error("{what}: the key backend does not reflect an earlier write yet")]
+    Lagging {
+        /// The operation that failed.
+        what: &'static str,
+    },
     /// A key still exists after it was deleted.
     #[error("the key of slot {}.{} still exists after its deletion", .0.epoch, .0.attempt)]
     Undeleted(Slot),
@@ -136,7 +142,7 @@ pub enum VaultError {
 
 impl VaultError {
     /// Whether a retry may succeed without restarting the node. That is the case if the key backend is
-    /// unreachable or busy, or if slots are waiting to expire. It is also the case for every unexpected
+    /// unreachable, busy or lagging, or if slots are waiting to expire. It is also the case for every unexpected
     /// response of a key server, which may come from a standby or a proxy. All other errors indicate a local
     /// problem.
     pub fn is_transient(&self) -> bool {
@@ -148,6 +154,8 @@ impl VaultError {
                 | Self::TokenUnavailable { .. }
                 | Self::Unreachable { .. }
                 | Self::NoToken { .. }
+                | Self::Lagging { .. }
+                | Self::Undeleted(_)
                 | Self::Full
                 | Self::Gone(_)
         )

@@ -20,12 +20,10 @@ const CALL_TIMEOUT: Duration = Duration::from_secs(10);
 /// Maximum response size. Enough for the names of a few thousand keys.
 const RESPONSE_BYTES_MAX: usize = 256 * 1024;
 const CA_BYTES_MAX: u64 = 1 << 20;
+/// The engine's error message for a key that the responding server does not have.
+const KEY_UNKNOWN: &str = "encryption key not found";
 /// Parts of the engine's error messages for a ciphertext that it can never decrypt.
-const UNDECRYPTABLE: [&str; 3] = [
-    "encryption key not found",
-    "message authentication failed",
-    "invalid ciphertext",
-];
+const UNDECRYPTABLE: [&str; 3] = [KEY_UNKNOWN, "message authentication failed", "invalid ciphertext"];
 
 /// The method and body of a request.
 #[derive(Clone, Copy)]
@@ -65,6 +63,12 @@ impl TransitResponse {
     pub(super) fn is_undecryptable(&self) -> bool {
         let is_final = |error: &String| UNDECRYPTABLE.iter().any(|text| error.contains(text));
         self.is_bad_request() && self.errors().is_some_and(|errors| errors.iter().any(is_final))
+    }
+
+    /// Whether the responding server reports that it has no such key to decrypt with.
+    pub(super) fn is_key_unknown(&self) -> bool {
+        let is_unknown = |error: &String| error.contains(KEY_UNKNOWN);
+        self.is_bad_request() && self.errors().is_some_and(|errors| errors.iter().any(is_unknown))
     }
 
     /// The error messages, if the body has the engine's error format.

@@ -1,12 +1,16 @@
 //! Keys in the transit engine. Each is named after its slot, created once, used once and then deleted.
 
+use std::collections::VecDeque;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use eunoe_crypto::SecretBytes;
 use serde::{Deserialize, Serialize};
 use zeroize::{Zeroize as _, Zeroizing};
 
-use super::client::{Client, Request, TransitResponse};
+use super::client::{Client, Request};
+use super::engine::{Engine, poll};
 use crate::wrapped::{KeyBackend, KeyName};
 use crate::{Slot, VaultError};
 
@@ -14,11 +18,15 @@ const WRAP_DOMAIN: &[u8] = b"eunoe/vault/transit/v1";
 const KEY_TYPE: &str = "aes256-gcm96";
 /// Larger than any ciphertext of 32 bytes in base64, including nonce, tag and version.
 const CIPHERTEXT_BYTES_MAX: usize = 256;
+/// The number of deleted keys that are remembered.
+const DELETED_MAX: usize = 64;
 
 /// The keys of one node's vaults on a server.
 pub(super) struct ServerKeys {
-    client: Client,
+    engine: Engine,
     node: u64,
+    /// The keys deleted last. A standby that still lists one must not be taken for a rollback.
+    deleted: Mutex<VecDeque<KeyName>>,
 }
 
 #[derive(Serialize)]
@@ -67,41 +75,33 @@ impl Drop for Decrypted {
     }
 }
 
-#[derive(Serialize)]
-struct Deletable {
-    deletion_allowed: bool,
-}
-
-#[derive(Deserialize)]
-struct KeyList {
-    keys: Vec<String>,
-}
-
 impl ServerKeys {
     pub(super) fn new(client: Client, node: u64) -> Self {
-        Self { client, node }
-    }
-
-    fn post(
-        &self,
-        what: &'static str,
-        path: &str,
-        body: &impl Serialize,
-    ) -> Result<TransitResponse, VaultError> {
-        // Reserve enough to avoid reallocation, because the body may contain a key.
-        let mut json = Zeroizing::new(Vec::with_capacity(1024));
-        serde_json::to_writer(&mut *json, body).map_err(|_| VaultError::Malformed { what })?;
-        self.client.send(what, path, Request::Post(&json))
-    }
-
-    /// Whether the server has no such key.
-    fn is_gone(&self, name: &str) -> Result<bool, VaultError> {
-        let what = "looking up a key";
-        let response = self.client.send(what, &format!("keys/{name}"), Request::Get)?;
-        if response.is_missing() {
-            return Ok(true);
+        Self {
+            engine: Engine::new(client),
+            node,
+            deleted: Mutex::default(),
         }
-        response.data::<KeyFacts>().map(|_| false)
+    }
+
+    /// The key's properties, or `None` if the responding server has no such key. That may be out of date.
+    fn look_up(&self, name: &str) -> Result<Option<KeyFacts>, VaultError> {
+        let path = format!("keys/{name}");
+        let response = self.engine.client.send("looking up a key", &path, Request::Get)?;
+        if response.is_missing() {
+            return Ok(None);
+        }
+        response.data().map(Some)
+    }
+
+    /// Whether the key exists, according to a current listing.
+    fn exists(&self, name: &KeyName) -> Result<bool, VaultError> {
+        let names = self.engine.current_names(&prefix(self.node, &name.vault))?;
+        Ok(names.contains(&text(self.node, name)))
+    }
+
+    fn deleted(&self) -> MutexGuard<'_, VecDeque<KeyName>> {
+        self.deleted.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Creates the key and verifies that it cannot be exported.
@@ -113,11 +113,12 @@ impl ServerKeys {
             exportable: false,
             allow_plaintext_backup: false,
         };
-        let created = self.post(what, &path, &request)?;
+        let created = self.engine.post(what, &path, &request)?;
         if !created.is_success() {
             return Err(created.refused());
         }
-        let actual: KeyFacts = self.client.send(what, &path, Request::Get)?.data()?;
+        self.engine.forget_marker();
+        let actual = poll(|| self.look_up(name))?.ok_or(VaultError::Lagging { what })?;
         if actual.exportable || actual.allow_plaintext_backup {
             return Err(VaultError::Medium("the server's keys can be exported".to_owned()));
         }
@@ -138,7 +139,10 @@ impl KeyBackend for ServerKeys {
             plaintext: &plaintext,
             associated_data: &context(name),
         };
-        let encrypted: Encrypted = self.post(what, &format!("encrypt/{text}"), &request)?.data()?;
+        let encrypted: Encrypted = self
+            .engine
+            .post(what, &format!("encrypt/{text}"), &request)?
+            .data()?;
         if encrypted.ciphertext.len() > CIPHERTEXT_BYTES_MAX {
             return Err(VaultError::Malformed { what });
         }
@@ -154,7 +158,12 @@ impl KeyBackend for ServerKeys {
             ciphertext,
             associated_data: &context(name),
         };
-        let response = self.post(what, &format!("decrypt/{}", text(self.node, name)), &request)?;
+        let response = self
+            .engine
+            .post(what, &format!("decrypt/{}", text(self.node, name)), &request)?;
+        if response.is_key_unknown() && self.exists(name)? {
+            return Err(VaultError::Lagging { what });
+        }
         if response.is_undecryptable() {
             return Ok(None);
         }
@@ -166,40 +175,31 @@ impl KeyBackend for ServerKeys {
     }
 
     fn delete(&self, name: &KeyName) -> Result<(), VaultError> {
-        let what = "deleting a key";
         let text = text(self.node, name);
-        let path = format!("keys/{text}");
-        let deletable = Deletable {
-            deletion_allowed: true,
-        };
-        // A bad request may mean that the key is already gone. The lookup below decides.
-        let allowed = self.post(what, &format!("{path}/config"), &deletable)?;
-        if !allowed.is_success() && !allowed.is_bad_request() {
-            return Err(allowed.refused());
+        let is_absent = || Ok::<_, VaultError>(self.look_up(&text)?.is_none().then_some(()));
+        // Only the active server accepts a deletion, but a standby may reject one from an old state.
+        let is_confirmed = self.engine.remove(&text)? && poll(is_absent)?.is_some();
+        if !is_confirmed && self.exists(name)? {
+            return Err(VaultError::Undeleted(name.slot));
         }
-        let deleted = self.client.send(what, &path, Request::Delete)?;
-        if !deleted.is_success() && !deleted.is_bad_request() {
-            return Err(deleted.refused());
-        }
-        if self.is_gone(&text)? {
-            Ok(())
-        } else if deleted.is_bad_request() {
-            // The key exists, so the server or a proxy rejected the deletion.
-            Err(deleted.refused())
-        } else {
-            Err(VaultError::Undeleted(name.slot))
-        }
+        let mut deleted = self.deleted();
+        deleted.push_front(*name);
+        deleted.truncate(DELETED_MAX);
+        Ok(())
     }
 
     fn list(&self, vault: &[u8; 16]) -> Result<Vec<KeyName>, VaultError> {
-        let what = "listing the server's keys";
-        let response = self.client.send(what, "keys?list=true", Request::Get)?;
-        if response.is_missing() {
-            return Ok(Vec::new());
+        let ours = |names: Vec<String>| -> Vec<KeyName> {
+            names
+                .iter()
+                .filter_map(|text| name(self.node, vault, text))
+                .collect()
+        };
+        let listed = ours(self.engine.names()?);
+        if !listed.iter().any(|key| self.deleted().contains(key)) {
+            return Ok(listed);
         }
-        let listed: KeyList = response.data()?;
-        let ours = |text: &String| name(self.node, vault, text);
-        Ok(listed.keys.iter().filter_map(ours).collect())
+        Ok(ours(self.engine.current_names(&prefix(self.node, vault))?))
     }
 }
 

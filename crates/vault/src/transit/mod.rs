@@ -5,6 +5,7 @@
 
 mod address;
 mod client;
+mod engine;
 mod keys;
 
 use std::path::{Path, PathBuf};

@@ -158,8 +158,16 @@ impl<K: KeyBackend> WrappedVault<K> {
         };
         let state = self.encrypt_slot(&name, secret, inner.entropy.as_mut())?;
         catalog.set(slot, Some(state));
-        if !self.decrypt_slot(&catalog, slot)?.matches(secret) {
-            return Err(VaultError::ReadBack);
+        match self.decrypt_slot(&catalog, slot) {
+            Ok(stored) if stored.matches(secret) => {}
+            Ok(_) => return Err(VaultError::ReadBack),
+            // A replicated backend may not have the new key everywhere yet.
+            Err(VaultError::Dead(_)) => {
+                return Err(VaultError::Lagging {
+                    what: "reading a new secret back",
+                });
+            }
+            Err(error) => return Err(error),
         }
         inner.write(&mut catalog)
     }

@@ -8,4 +8,5 @@ mod openbao;
 mod own_process;
 mod pkcs11;
 mod softhsm;
+mod standby;
 mod transit;
