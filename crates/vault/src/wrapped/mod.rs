@@ -8,6 +8,7 @@ mod catalog;
 mod keys;
 
 use std::path::Path;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -50,6 +51,9 @@ impl Retention {
 pub(crate) struct WrappedVault<K> {
     keys: K,
     retention: Retention,
+    // Outside the lock, because async tasks read these while a call waits for the backend.
+    id: [u8; 16],
+    counter: AtomicU64,
     // Held for the whole of each call, so that the data it read cannot change before it writes.
     state: Mutex<Inner>,
 }
@@ -57,8 +61,6 @@ pub(crate) struct WrappedVault<K> {
 struct Inner {
     file: CatalogFile,
     entropy: Box<dyn Entropy>,
-    id: [u8; 16],
-    counter: u64,
     /// The time that a majority of the nodes' clocks have reached, once it has been reported.
     passed: Option<TimeMs>,
 }
@@ -112,11 +114,11 @@ impl<K: KeyBackend> WrappedVault<K> {
         Self {
             keys,
             retention,
+            id: catalog.id,
+            counter: AtomicU64::new(catalog.counter),
             state: Mutex::new(Inner {
                 file,
                 entropy,
-                id: catalog.id,
-                counter: catalog.counter,
                 passed: None,
             }),
         }
@@ -124,8 +126,7 @@ impl<K: KeyBackend> WrappedVault<K> {
 
     /// The vault's id and change counter.
     pub(crate) fn identity(&self) -> ([u8; 16], u64) {
-        let inner = self.lock();
-        (inner.id, inner.counter)
+        (self.id, self.counter.load(Ordering::Relaxed))
     }
 
     /// See [`crate::ErasableVault::put`].
@@ -169,7 +170,7 @@ impl<K: KeyBackend> WrappedVault<K> {
             }
             Err(error) => return Err(error),
         }
-        inner.write(&mut catalog)
+        self.write(&inner, &mut catalog)
     }
 
     /// See [`crate::ErasableVault::get`].
@@ -180,7 +181,7 @@ impl<K: KeyBackend> WrappedVault<K> {
 
     /// See [`crate::ErasableVault::destroy`].
     pub(crate) fn destroy(&self, slot: Slot) -> Result<Destroyed, VaultError> {
-        let mut inner = self.lock();
+        let inner = self.lock();
         let mut catalog = self.read(&inner)?;
         let is_full = catalog.counts().1 >= PENDING_MAX && !self.retention.period.is_zero();
         // Only its key shows that such a slot exists. Deleting the key without a catalog entry would make the
@@ -201,7 +202,7 @@ impl<K: KeyBackend> WrappedVault<K> {
             if catalog.counts().1 > PENDING_MAX {
                 return Err(VaultError::Full);
             }
-            inner.write(&mut catalog)?;
+            self.write(&inner, &mut catalog)?;
         }
         Ok(pending.map_or(Destroyed::Now, |until| Destroyed::Pending { until }))
     }
@@ -313,14 +314,12 @@ impl<K: KeyBackend> WrappedVault<K> {
         }
         Ok(!names.is_empty())
     }
-}
 
-impl Inner {
     /// Increments the counter and writes the catalog.
-    fn write(&mut self, catalog: &mut Catalog) -> Result<(), VaultError> {
+    fn write(&self, inner: &Inner, catalog: &mut Catalog) -> Result<(), VaultError> {
         catalog.counter = next(catalog.counter)?;
-        self.file.write(catalog)?;
-        self.counter = catalog.counter;
+        inner.file.write(catalog)?;
+        self.counter.store(catalog.counter, Ordering::Relaxed);
         Ok(())
     }
 }

@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 
 use eunoe_crypto::OsEntropy;
 
@@ -171,6 +170,15 @@ fn a_failed_destruction_stays_listed_and_can_be_retried() {
         assert_eq!(vault.destroy(SLOT).expect("destroyed"), Destroyed::Now);
         assert_eq!(vault.list().expect("lists"), []);
     }
+}
+
+#[test]
+fn identity_is_available_while_a_call_waits_for_the_backend() {
+    let world = World::new(0);
+    let vault = world.create();
+    vault.put(SLOT, &secret()).expect("kept");
+    let _call = vault.lock();
+    assert_eq!(vault.identity().1, 1);
 }
 
 #[test]
