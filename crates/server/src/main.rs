@@ -128,6 +128,9 @@ fn check_config(path: &Path) -> Outcome {
     if let Some(backup) = &config.backup {
         backup.check_key_files()?;
     }
+    if let Some(warning) = config.vault.warning() {
+        eprintln!("eunoed: warning: {warning}");
+    }
     Ok(SUCCESS)
 }
 

@@ -49,10 +49,11 @@ impl KeyFiles {
 /// [`ErrorKind::InvalidData`] if the file is empty, too large or has more than one word. No error includes
 /// the file's contents.
 pub fn read_secret(path: &Path) -> io::Result<String> {
-    let mut text = String::new();
+    let mut content = Vec::new();
     let bytes = File::open(path)?
         .take(FILE_BYTES_MAX + 1)
-        .read_to_string(&mut text)?;
+        .read_to_end(&mut content)?;
+    let text = eunoe_types::text_file::decode(&content)?;
     let secret = text.trim();
     if bytes as u64 > FILE_BYTES_MAX || secret.is_empty() || secret.contains(char::is_whitespace) {
         return Err(io::Error::new(

@@ -40,7 +40,7 @@ fn the_secret_of_a_bucket_is_checked_on_request_and_never_shown() {
     );
     let config = read("fr/par/par9", &lines).unwrap();
     let refusal = || config.check_key_files().unwrap_err().to_string();
-    assert!(refusal().ends_with("secret cannot be read"));
+    assert!(refusal().contains("secret cannot be read: No such file"));
     std::fs::write(&file, "two words").unwrap();
     assert_eq!(
         refusal(),

@@ -25,6 +25,27 @@ pub enum VaultConfig {
     Transit(TransitOptions, Option<Site>),
 }
 
+impl VaultConfig {
+    /// A warning about a valid setting that may overstate or prevent destruction.
+    pub fn warning(&self) -> Option<&'static str> {
+        let Self::Transit(options, _) = self else {
+            return None;
+        };
+        match options.retention_days {
+            None => Some(
+                "vault.retention_days is not set, so this node's shares do not count as destroyed unless \
+                 the key server stores nothing on disk; set it to the time for which the server retains a \
+                 deleted key",
+            ),
+            Some(0) => Some(
+                "vault.retention_days is 0, so receipts treat a deleted key as destroyed immediately; a key \
+                 server with integrated storage or backups retains copies of it",
+            ),
+            Some(_) => None,
+        }
+    }
+}
+
 #[derive(Deserialize, Default)]
 #[serde(deny_unknown_fields)]
 pub(super) struct VaultFile {
@@ -49,8 +70,9 @@ pub(super) struct VaultFile {
     /// Required for `transit`: the absolute path of a file with the server's access token.
     token_file: Option<PathBuf>,
     /// For `transit`: the number of days for which the server's operator retains copies of a deleted key, 0
-    /// to 3,660. Until then, a share does not count as destroyed. The node logs a warning for 0, which is
-    /// wrong for a server with integrated storage or backups.
+    /// to 3,660. Until then, a share does not count as destroyed. 0 is wrong for a server with
+    /// integrated storage or backups. If this key is not set, the period is unknown and no share counts as
+    /// destroyed, unless the server stores nothing on disk.
     retention_days: Option<u32>,
     /// Required for `transit` over HTTPS: the server's location.
     site: Option<String>,
@@ -106,9 +128,9 @@ impl VaultFile {
             None if !address.is_https() => None,
             ca_file => Some(absolute(ca_file, "vault.ca_file")?),
         };
-        let retention_days = self.retention_days.take().unwrap_or(0);
+        let retention_days = self.retention_days.take();
         require(
-            retention_days <= RETENTION_DAYS_MAX,
+            retention_days.is_none_or(|days| days <= RETENTION_DAYS_MAX),
             "vault.retention_days",
             "must be 0 to 3660",
         )?;
@@ -198,7 +220,7 @@ site = "fr/par/par1"
             ca_file: Some("/etc/eunoe/bao.pem".into()),
             token_file: "/run/eunoe/token".into(),
             node: 7,
-            retention_days: 0,
+            retention_days: None,
         };
         let site = Site::parse("fr/par/par1").expect("a site");
         assert_eq!(
@@ -208,12 +230,20 @@ site = "fr/par/par1"
         let local = TransitOptions {
             address: TransitAddress::new("http://127.0.0.1:8200", "ns/t").expect("an address"),
             ca_file: None,
-            retention_days: 30,
+            retention_days: Some(30),
             ..options
         };
         let text = "kind = \"transit\"\naddress = \"http://127.0.0.1:8200\"\nmount = \"ns/t\"\n\
             token_file = \"/run/eunoe/token\"\nretention_days = 30";
         assert_eq!(read(text), Ok(VaultConfig::Transit(local, None)));
+    }
+
+    #[test]
+    fn an_absent_or_zero_retention_is_warned_about() {
+        let warning = |line: &str| read(&format!("{TRANSIT}{line}")).expect("valid").warning();
+        assert!(warning("").is_some_and(|text| text.contains("is not set")));
+        assert!(warning("retention_days = 0").is_some_and(|text| text.contains("is 0")));
+        assert_eq!(warning("retention_days = 1"), None);
     }
 
     #[test]

@@ -39,11 +39,8 @@ pub fn open(config: &Config, is_new: bool) -> Result<Arc<dyn ErasableVault>, Nod
     let vault = open_at(&path, config, is_new && !path.exists())?;
     let descriptor = vault.descriptor();
     tracing::info!(kind = descriptor.kind, class = %descriptor.class, "opened the vault");
-    if matches!(&config.vault, VaultConfig::Transit(options, _) if options.retention_days == 0) {
-        tracing::warn!(
-            "vault.retention_days is 0, so receipts treat a deleted key as destroyed immediately; a key \
-             server with integrated storage or backups retains copies of it"
-        );
+    if let Some(warning) = config.vault.warning() {
+        tracing::warn!("{warning}");
     }
     if attested_class(config, &*vault) == VaultClass::Test {
         tracing::warn!(

@@ -20,7 +20,8 @@ pub enum TransitAddressError {
 /// A server's address and where its transit engine is mounted.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TransitAddress {
-    base: String,
+    api: String,
+    mount: String,
     is_https: bool,
 }
 
@@ -56,7 +57,8 @@ impl TransitAddress {
             ));
         }
         Ok(Self {
-            base: format!("{}/v1/{mount}", address.trim_end_matches('/')),
+            api: format!("{}/v1", address.trim_end_matches('/')),
+            mount: mount.to_owned(),
             is_https,
         })
     }
@@ -68,7 +70,12 @@ impl TransitAddress {
 
     /// The URL of `path` below the mount.
     pub(super) fn url(&self, path: &str) -> String {
-        format!("{}/{path}", self.base)
+        format!("{}/{}/{path}", self.api, self.mount)
+    }
+
+    /// The URL of the server's status, which needs no permission.
+    pub(super) fn status_url(&self) -> String {
+        format!("{}/sys/seal-status", self.api)
     }
 }
 

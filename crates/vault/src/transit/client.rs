@@ -161,7 +161,31 @@ impl Client {
         path: &str,
         request: Request<'_>,
     ) -> Result<TransitResponse, VaultError> {
-        let url = self.address.url(path);
+        self.send_to(what, self.address.url(path), request)
+    }
+
+    /// The type of the server's storage, if it reports one.
+    pub(super) fn storage_type(&self) -> Option<String> {
+        #[derive(serde::Deserialize)]
+        struct Status {
+            storage_type: String,
+        }
+        let response = self.send_to(
+            "querying the server's status",
+            self.address.status_url(),
+            Request::Get,
+        );
+        let response = response.ok().filter(TransitResponse::is_success)?;
+        let status: Status = serde_json::from_slice(&response.body).ok()?;
+        Some(status.storage_type)
+    }
+
+    fn send_to(
+        &self,
+        what: &'static str,
+        url: String,
+        request: Request<'_>,
+    ) -> Result<TransitResponse, VaultError> {
         let token = secret_file::read_line(&self.token_file, "the file").map_err(no_token)?;
         let mut token = HeaderValue::from_bytes(token.expose()).map_err(|_| VaultError::NoToken {
             problem: "the file does not contain a valid token".to_owned(),

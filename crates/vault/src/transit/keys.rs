@@ -201,6 +201,10 @@ impl KeyBackend for ServerKeys {
         }
         Ok(ours(self.engine.current_names(&prefix(self.node, vault))?))
     }
+
+    fn is_volatile(&self) -> bool {
+        self.engine.client.storage_type().as_deref() == Some("inmem")
+    }
 }
 
 fn context(name: &KeyName) -> String {

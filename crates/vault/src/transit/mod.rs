@@ -35,14 +35,15 @@ pub struct TransitOptions {
     /// The id of the node that owns the keys. It is part of their names.
     pub node: u64,
     /// The number of days for which the server's operator retains copies of a deleted key. Until then the
-    /// slot does not count as destroyed.
-    pub retention_days: u32,
+    /// slot does not count as destroyed. With `None`, it counts as destroyed only if the server keeps its
+    /// keys in memory alone.
+    pub retention_days: Option<u32>,
 }
 
 /// A vault whose keys are in a transit engine.
 pub struct TransitVault {
     vault: WrappedVault<ServerKeys>,
-    retention_days: u32,
+    retention_days: Option<u32>,
 }
 
 impl TransitVault {
@@ -91,7 +92,9 @@ fn connect(options: &TransitOptions) -> Result<ServerKeys, VaultError> {
 
 fn retention(options: &TransitOptions, now: Box<dyn Fn() -> TimeMs + Send + Sync>) -> Retention {
     Retention {
-        period: Duration::from_secs(u64::from(options.retention_days) * SECONDS_PER_DAY),
+        period: options
+            .retention_days
+            .map(|days| Duration::from_secs(u64::from(days) * SECONDS_PER_DAY)),
         now,
     }
 }
@@ -104,10 +107,10 @@ impl ErasableVault for TransitVault {
             class: VaultClass::Delegated,
             id,
             counter,
-            medium: format!(
-                "transit engine, copies of deleted keys kept for {} days",
-                self.retention_days
-            ),
+            medium: match self.retention_days {
+                Some(days) => format!("transit engine, copies of deleted keys kept for {days} days"),
+                None => "transit engine, copies of deleted keys kept for an unknown time".to_owned(),
+            },
             unsafe_medium: None,
         }
     }

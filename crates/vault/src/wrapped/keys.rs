@@ -49,4 +49,9 @@ pub(crate) trait KeyBackend: Send + Sync {
 
     /// The keys of `vault` that exist.
     fn list(&self, vault: &[u8; 16]) -> Result<Vec<KeyName>, VaultError>;
+
+    /// Whether the backend reports that it keeps keys only in memory, so that a deleted key has no copies.
+    fn is_volatile(&self) -> bool {
+        false
+    }
 }

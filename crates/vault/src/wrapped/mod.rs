@@ -22,10 +22,14 @@ use crate::vault::check_secret;
 use crate::{Destroyed, SLOTS, Slot, VaultError};
 
 const SEAL_DOMAIN: &[u8] = b"eunoe/vault/wrapped/v1";
+/// Added to the time of a deletion whose retention period is unknown, in place of that period. No clock
+/// reaches the sum.
+const UNKNOWN_PERIOD_MS: u64 = 1 << 62;
 
 /// How long copies of a deleted key are retained, and the clock that measures it.
 pub(crate) struct Retention {
-    pub(crate) period: Duration,
+    /// `None` if it is unknown. Copies then do not expire until the vault is opened with a period.
+    pub(crate) period: Option<Duration>,
     pub(crate) now: Box<dyn Fn() -> TimeMs + Send + Sync>,
 }
 
@@ -33,7 +37,7 @@ impl Retention {
     /// No retention: a deleted key is gone immediately.
     pub(crate) fn none() -> Self {
         Self {
-            period: Duration::ZERO,
+            period: Some(Duration::ZERO),
             now: Box::new(TimeMs::default),
         }
     }
@@ -41,9 +45,26 @@ impl Retention {
     /// When the copies of a key that is deleted now will expire. `passed` is the time that a majority of
     /// clocks have reached.
     fn expiry(&self, passed: Option<TimeMs>) -> TimeMs {
-        let period = u64::try_from(self.period.as_millis()).unwrap_or(u64::MAX);
         let now = (self.now)().max(passed.unwrap_or_default());
-        TimeMs(now.0.saturating_add(period))
+        TimeMs(now.0.saturating_add(self.period_ms()))
+    }
+
+    /// Applies the period to the slots that were destroyed while it was unknown.
+    fn resolve(&self, catalog: &mut Catalog) {
+        for (_, state) in &mut catalog.slots {
+            if let State::Pending { until } = state
+                && let Some(deleted_at) = until.0.checked_sub(UNKNOWN_PERIOD_MS)
+            {
+                *until = TimeMs(deleted_at.saturating_add(self.period_ms()));
+            }
+        }
+    }
+
+    fn period_ms(&self) -> u64 {
+        let known = self
+            .period
+            .and_then(|period| u64::try_from(period.as_millis()).ok());
+        known.unwrap_or(UNKNOWN_PERIOD_MS)
     }
 }
 
@@ -183,7 +204,11 @@ impl<K: KeyBackend> WrappedVault<K> {
     pub(crate) fn destroy(&self, slot: Slot) -> Result<Destroyed, VaultError> {
         let inner = self.lock();
         let mut catalog = self.read(&inner)?;
-        let is_full = catalog.counts().1 >= PENDING_MAX && !self.retention.period.is_zero();
+        let has_copies = match self.retention.period {
+            Some(period) => !period.is_zero(),
+            None => !self.keys.is_volatile(),
+        };
+        let is_full = catalog.counts().1 >= PENDING_MAX && has_copies;
         // Only its key shows that such a slot exists. Deleting the key without a catalog entry would make the
         // slot appear fully destroyed.
         if is_full && catalog.get(slot).is_none() {
@@ -193,7 +218,7 @@ impl<K: KeyBackend> WrappedVault<K> {
         let pending = match catalog.get(slot) {
             // A key that reappeared must have been copied, so its copies expire later than recorded.
             Some(State::Pending { until }) if !deleted => Some(*until),
-            _ if deleted && !self.retention.period.is_zero() => Some(self.retention.expiry(inner.passed)),
+            _ if deleted && has_copies => Some(self.retention.expiry(inner.passed)),
             _ => None,
         };
         let state = pending.map(|until| State::Pending { until });
@@ -239,6 +264,7 @@ impl<K: KeyBackend> WrappedVault<K> {
     /// Reads the current catalog, without pending slots that have expired.
     fn read(&self, inner: &Inner) -> Result<Catalog, VaultError> {
         let mut catalog = inner.file.read()?;
+        self.retention.resolve(&mut catalog);
         let now = (self.retention.now)();
         catalog.remove_expired(inner.passed.map_or(now, |passed| passed.min(now)));
         Ok(catalog)

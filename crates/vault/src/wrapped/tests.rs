@@ -80,7 +80,7 @@ struct World {
     directory: tempfile::TempDir,
     keys: MemKeys,
     now: Arc<AtomicU64>,
-    retention: Duration,
+    retention: Option<Duration>,
 }
 
 impl World {
@@ -89,7 +89,7 @@ impl World {
             directory: tempfile::tempdir().expect("a directory"),
             keys: MemKeys::default(),
             now: Arc::new(AtomicU64::new(1000 * DAY)),
-            retention: Duration::from_secs(86_400) * days,
+            retention: Some(Duration::from_secs(86_400) * days),
         }
     }
 
@@ -216,6 +216,25 @@ fn a_slot_is_pending_until_the_copies_of_its_key_expire() {
     assert_eq!(vault.list().expect("lists"), []);
     assert_eq!(vault.destroy(SLOT).expect("gone"), Destroyed::Now);
     assert!(matches!(vault.get(SLOT), Err(VaultError::NotFound(_))));
+}
+
+#[test]
+fn copies_of_unknown_retention_expire_only_once_a_period_is_given() {
+    let mut world = World::new(0);
+    world.retention = None;
+    let vault = world.create();
+    vault.put(SLOT, &secret()).expect("kept");
+    assert!(matches!(vault.destroy(SLOT), Ok(Destroyed::Pending { .. })));
+    assert!(world.keys.lock().keys.is_empty());
+    world.days_pass(3000);
+    assert_eq!(vault.list().expect("lists"), [SLOT]);
+    drop(vault);
+    // The period counts from the deletion.
+    world.retention = Some(Duration::from_millis(3001 * DAY));
+    let vault = world.open("mem").expect("opens");
+    assert_eq!(vault.list().expect("lists"), [SLOT]);
+    world.days_pass(1);
+    assert_eq!(vault.list().expect("lists"), []);
 }
 
 #[test]

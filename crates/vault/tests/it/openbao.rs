@@ -118,7 +118,7 @@ impl OpenBao {
             address,
             token_file: self.token_file(),
             node: NODE,
-            retention_days: 0,
+            retention_days: None,
         }
     }
 

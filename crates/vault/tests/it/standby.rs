@@ -137,8 +137,8 @@ fn a_deleted_key_that_a_standby_still_lists_has_not_reappeared() {
     let vault = &standby.vault;
     vault.put(slot(1), &secret(1)).expect("kept");
     let keys = standby.server.keys();
-    // The first listing, the two writes, the lookup and the second listing.
-    standby.lag(keys.clone(), 5);
+    // The status, the first listing, the two writes, the lookup and the second listing.
+    standby.lag(keys.clone(), 6);
     assert_eq!(vault.destroy(slot(1)).expect("destroyed"), Destroyed::Now);
     standby.lag(keys, 1);
     assert_eq!(vault.list().expect("lists"), []);

@@ -142,7 +142,7 @@ fn copies_that_the_operator_keeps_make_a_destruction_pending() {
     const DAY: u64 = 86_400_000;
     let server = OpenBao::start();
     let mut options = server.options();
-    options.retention_days = 30;
+    options.retention_days = Some(30);
     let now = Arc::new(AtomicU64::new(DAY));
     let clock = Arc::clone(&now);
     let vault = TransitVault::create(
@@ -259,7 +259,7 @@ fn fake_server(reply: impl Fn(&mut TcpStream) + Send + 'static) -> (tempfile::Te
         ca_file: None,
         token_file,
         node: 1,
-        retention_days: 0,
+        retention_days: None,
     };
     (dir, options)
 }

@@ -53,7 +53,7 @@ async fn a_cluster_with_vaults_of_all_kinds_destroys_starts_cold_and_survives_th
         reported[..2],
         [(1, "delegated".to_owned()), (2, "test".to_owned())]
     );
-    assert!(cluster.log(SERVER).contains("vault.retention_days is 0"));
+    assert!(cluster.log(SERVER).contains("vault.retention_days is not set"));
 
     let client = cluster.client(TENANT).await;
     let (anna, bert) = (
