@@ -70,9 +70,9 @@ pub enum VaultError {
     },
     /// The token rejected the PIN. The vault does not retry until it is reopened, because tokens lock after
     /// repeated failures.
-    #[error("the token rejected the PIN")]
+    #[error("the token rejected the PIN; fix vault.pin_file and restart the node")]
     Pin,
-    /// The token is disconnected, busy or restarting, or the session was lost.
+    /// The token is disconnected, busy or restarting, the session was lost, or the PIN file is unreadable.
     #[error("{what}: {problem}")]
     TokenUnavailable {
         /// The operation that failed.
@@ -141,10 +141,10 @@ pub enum VaultError {
 }
 
 impl VaultError {
-    /// Whether a retry may succeed without restarting the node. That is the case if the key backend is
-    /// unreachable, busy or lagging, or if slots are waiting to expire. It is also the case for every unexpected
-    /// response of a key server, which may come from a standby or a proxy. All other errors indicate a local
-    /// problem.
+    /// Whether a running node continues and retries. That is the case if the key backend is unreachable, busy
+    /// or lagging, if it rejects the credentials, or if slots are waiting to expire. It is also the case for
+    /// every unexpected response of a key server, which may come from a standby or a proxy. All other errors
+    /// indicate a local problem.
     pub fn is_transient(&self) -> bool {
         matches!(
             self,
@@ -154,6 +154,7 @@ impl VaultError {
                 | Self::TokenUnavailable { .. }
                 | Self::Unreachable { .. }
                 | Self::NoToken { .. }
+                | Self::Pin
                 | Self::Lagging { .. }
                 | Self::Undeleted(_)
                 | Self::Full

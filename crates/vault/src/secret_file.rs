@@ -34,6 +34,15 @@ pub(crate) fn read_line(path: &Path, what: &'static str) -> Result<SecretBytes, 
     Ok(SecretBytes::from(line))
 }
 
+/// Describes an error of [`read_line`]. For an I/O error that is its source, which logs would omit.
+pub(crate) fn problem(error: &VaultError) -> String {
+    if let VaultError::Io { source, .. } = error {
+        source.to_string()
+    } else {
+        error.to_string()
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -53,7 +53,7 @@ pub(crate) enum KeyRegistration {
 pub struct Signer {
     node: NodeId,
     realm: Realm,
-    vault: VaultClass,
+    vault: Mutex<VaultClass>,
     pub(crate) attester: Attester,
     cosigner: Cosigner,
     cosigned: Mutex<CosignState>,
@@ -73,11 +73,17 @@ impl Signer {
         Ok(Self {
             node,
             realm,
-            vault,
+            vault: Mutex::new(vault),
             attester: Attester::from_seed(parts.attest.expose()),
             cosigner,
             cosigned: Mutex::new(cosigned),
         })
+    }
+
+    /// Reads the vault's class again. A token that was unavailable at start-up reports it only later.
+    pub(crate) fn update_vault_class(&self, config: &Config, vault: &dyn ErasableVault) {
+        let class = vaults::attested_class(config, vault);
+        *self.vault.lock().unwrap_or_else(PoisonError::into_inner) = class;
     }
 
     /// Signs an attestation of this node.
@@ -96,7 +102,7 @@ impl Signer {
             boot,
             epoch,
             time: env::now(),
-            vault: self.vault,
+            vault: *self.vault.lock().unwrap_or_else(PoisonError::into_inner),
             signature: UNSIGNED,
         })
     }

@@ -185,6 +185,7 @@ async fn destroy_obsolete_shares(
     let scanned = scanned.await?;
     let is_unresponsive = scanned.as_ref().is_err_and(VaultError::is_transient);
     shared.set_vault_is_unresponsive(is_unresponsive);
+    shared.signer.update_vault_class(&shared.config, &*shared.vault);
     let (slots, is_listed, read) = match scanned {
         Ok(scanned) => scanned,
         Err(error @ VaultError::Gone(_)) => {

@@ -45,7 +45,7 @@ pub fn open(config: &Config, is_new: bool) -> Result<Arc<dyn ErasableVault>, Nod
     if attested_class(config, &*vault) == VaultClass::Test {
         tracing::warn!(
             "receipts will mark this node as a test or development node: its vault or its memory may \
-             retain copies"
+             retain copies, or its PKCS#11 token has not been reached yet"
         );
     }
     Ok(vault)

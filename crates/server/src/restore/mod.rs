@@ -201,6 +201,8 @@ async fn prepare_node(context: &RestoreContext<'_>, sets: CandidateSets) -> Resu
     // A node that offered its share may not have handed it over after all.
     trees::check_majority(&voters, &given, &context.options.lost)?;
     let vault = vaults::open(config, true)?;
+    // Opening a vault does not require its token or key server, but the following steps do.
+    vault.list().map_err(NodeError::from)?;
     offline.start_incarnation(config, (keys.1, data.1), is_behind)?;
     let signing = data_files::signing(&config.data_dir)?;
     let signer = Signer::new(config, &*vault, signing);

@@ -1,14 +1,17 @@
 //! The `pkcs11` provider: one non-extractable AES key per slot in a token, destroyed together with the slot.
 
+mod connection;
 mod token;
 mod worker;
 
 use std::path::{Path, PathBuf};
+use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
+use cryptoki::session::Session;
 use eunoe_crypto::{Entropy, SecretBytes};
 
-use self::token::{Token, TokenFacts};
+use self::connection::{Connection, SharedFacts};
 use self::worker::Worker;
 use crate::wrapped::{KeyBackend, KeyName, Retention, WrappedVault};
 use crate::{Destroyed, ErasableVault, Slot, VaultClass, VaultDescriptor, VaultError};
@@ -31,11 +34,11 @@ pub struct Pkcs11Options {
 /// A vault whose keys are in a PKCS#11 token. A process can have at most one per library.
 pub struct Pkcs11Vault {
     vault: WrappedVault<TokenKeys>,
-    facts: TokenFacts,
+    facts: SharedFacts,
 }
 
 impl Pkcs11Vault {
-    /// Checks the token, then creates a vault with its catalog at `path`, which must not exist.
+    /// Creates a vault with its catalog at `path`, which must not exist. The token need not be available.
     pub fn create(
         path: &Path,
         options: Pkcs11Options,
@@ -46,7 +49,8 @@ impl Pkcs11Vault {
         Ok(Self { vault, facts })
     }
 
-    /// Opens the vault with its catalog at `path`.
+    /// Opens the vault with its catalog at `path`. The token need not be available. The class is `Test` until
+    /// it has been reached.
     pub fn open(path: &Path, options: Pkcs11Options, entropy: Box<dyn Entropy>) -> Result<Self, VaultError> {
         let (keys, facts) = connect(options)?;
         let vault = WrappedVault::open(path, KIND, keys, Retention::none(), entropy)?;
@@ -54,25 +58,37 @@ impl Pkcs11Vault {
     }
 }
 
-fn connect(options: Pkcs11Options) -> Result<(TokenKeys, TokenFacts), VaultError> {
-    let worker = Worker::start(CALL_TIMEOUT, "opening the token", move || Token::open(&options))?;
-    let facts = worker.call("querying the token's information", |token| token.facts())?;
-    Ok((TokenKeys(worker), facts))
+/// Loads the library and tries to log in. Fails only for a wrong PIN or an unsuitable library or token.
+fn connect(options: Pkcs11Options) -> Result<(TokenKeys, SharedFacts), VaultError> {
+    let facts = SharedFacts::default();
+    let reported = Arc::clone(&facts);
+    let load = move || Connection::load(options, reported);
+    let keys = TokenKeys(Worker::start(CALL_TIMEOUT, "loading the token's library", load)?);
+    match keys.call("opening the token", |_| Ok(())) {
+        Ok(()) | Err(VaultError::TokenUnavailable { .. } | VaultError::TimedOut { .. }) => Ok((keys, facts)),
+        Err(error) => Err(error),
+    }
 }
 
 impl ErasableVault for Pkcs11Vault {
     fn descriptor(&self) -> VaultDescriptor {
         let (id, counter) = self.vault.identity();
+        let facts = self.facts.lock().unwrap_or_else(PoisonError::into_inner);
         VaultDescriptor {
             kind: KIND,
-            class: if self.facts.is_hardware {
+            class: if facts.as_ref().is_some_and(|facts| facts.is_hardware) {
                 VaultClass::Hsm
             } else {
                 VaultClass::Test
             },
             id,
             counter,
-            medium: self.facts.description.clone(),
+            medium: facts
+                .as_ref()
+                .map_or("a token that has not been reached", |facts| {
+                    facts.description.as_str()
+                })
+                .to_owned(),
             unsafe_medium: None,
         }
     }
@@ -95,31 +111,44 @@ impl ErasableVault for Pkcs11Vault {
 }
 
 /// The key backend, which calls the token on its worker thread.
-struct TokenKeys(Worker<Token>);
+struct TokenKeys(Worker<Connection>);
+
+impl TokenKeys {
+    fn call<R: Send + 'static>(
+        &self,
+        what: &'static str,
+        call: impl FnOnce(&Session) -> Result<R, VaultError> + Send + 'static,
+    ) -> Result<R, VaultError> {
+        self.0.call(what, move |connection| connection.with_session(call))
+    }
+}
 
 impl KeyBackend for TokenKeys {
     fn wrap(&self, name: &KeyName, secret: &SecretBytes) -> Result<Vec<u8>, VaultError> {
         let (name, secret) = (*name, SecretBytes::from(secret.expose()));
-        self.0
-            .call("wrapping with the token", move |token| token.wrap(&name, &secret))
+        self.call("wrapping with the token", move |session| {
+            token::wrap(session, &name, &secret)
+        })
     }
 
     fn unwrap(&self, name: &KeyName, wrapped: &[u8]) -> Result<Option<SecretBytes>, VaultError> {
         let (name, wrapped) = (*name, wrapped.to_vec());
-        self.0.call("unwrapping with the token", move |token| {
-            token.unwrap(&name, &wrapped)
+        self.call("unwrapping with the token", move |session| {
+            token::unwrap(session, &name, &wrapped)
         })
     }
 
     fn delete(&self, name: &KeyName) -> Result<(), VaultError> {
         let name = *name;
-        self.0
-            .call("destroying a key of the token", move |token| token.delete(&name))
+        self.call("destroying a key of the token", move |session| {
+            token::delete(session, &name)
+        })
     }
 
     fn list(&self, vault: &[u8; 16]) -> Result<Vec<KeyName>, VaultError> {
         let vault = *vault;
-        self.0
-            .call("listing the token's keys", move |token| token.list(vault))
+        self.call("listing the token's keys", move |session| {
+            token::list(session, vault)
+        })
     }
 }

@@ -211,15 +211,10 @@ impl Client {
     }
 }
 
-/// Puts the source of an I/O error into the message, because logs omit the source and here it is the useful
-/// part.
 fn no_token(error: VaultError) -> VaultError {
-    let problem = if let VaultError::Io { source, .. } = &error {
-        source.to_string()
-    } else {
-        error.to_string()
-    };
-    VaultError::NoToken { problem }
+    VaultError::NoToken {
+        problem: secret_file::problem(&error),
+    }
 }
 
 fn read(body: Body) -> io::Result<Zeroizing<Vec<u8>>> {

@@ -17,7 +17,7 @@ use eunoe_types::TimeMs;
 pub use self::address::{TransitAddress, TransitAddressError};
 use self::client::Client;
 use self::keys::ServerKeys;
-use crate::wrapped::{KeyBackend as _, Retention, WrappedVault};
+use crate::wrapped::{Retention, WrappedVault};
 use crate::{Destroyed, ErasableVault, Slot, VaultClass, VaultDescriptor, VaultError};
 
 const KIND: &str = "transit";
@@ -47,7 +47,7 @@ pub struct TransitVault {
 }
 
 impl TransitVault {
-    /// Checks access to the server, then creates a vault with its catalog at `path`, which must not exist.
+    /// Creates a vault with its catalog at `path`, which must not exist. The server need not be reachable.
     /// `now` returns the wall-clock time.
     pub fn create(
         path: &Path,
@@ -56,7 +56,6 @@ impl TransitVault {
         entropy: Box<dyn Entropy>,
     ) -> Result<Self, VaultError> {
         let keys = connect(options)?;
-        keys.list(&[0; 16])?;
         let vault = WrappedVault::create(path, KIND, keys, retention(options, now), entropy)?;
         Ok(Self {
             vault,

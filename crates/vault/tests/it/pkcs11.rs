@@ -167,23 +167,57 @@ fn a_wrong_pin_is_shown_to_the_token_once() {
 #[test]
 fn what_is_missing_is_named() {
     with_token("pkcs11::what_is_missing_is_named", |token| {
-        let attempt = |change: &dyn Fn(&mut Pkcs11Options)| {
+        let attempt = |name: &str, change: &dyn Fn(&mut Pkcs11Options)| {
             let mut options = token.options();
             change(&mut options);
-            let failed = Pkcs11Vault::create(&token.path("vault"), options, Box::new(OsEntropy));
-            assert!(!token.path("vault").exists());
-            failed.err().expect("refused").to_string()
+            let created = Pkcs11Vault::create(&token.path(name), options, Box::new(OsEntropy));
+            created
+                .and_then(|vault| vault.list())
+                .expect_err("refused")
+                .to_string()
         };
-        let no_library = attempt(&|options| options.module = "/nowhere.so".into());
+        let no_library = attempt("vault", &|options| options.module = "/nowhere.so".into());
         assert!(
             no_library.starts_with("loading the token's library"),
             "{no_library}"
         );
-        let no_token = attempt(&|options| options.token = "other".to_owned());
+        let no_token = attempt("second", &|options| options.token = "other".to_owned());
         assert_eq!(no_token, "finding the token: no token has the label");
-        let no_pin = attempt(&|options| options.pin_file = "/nowhere".into());
-        assert_eq!(no_pin, "the PIN file");
+        let no_pin = attempt("third", &|options| options.pin_file = "/nowhere".into());
+        assert!(no_pin.starts_with("reading vault.pin_file: "), "{no_pin}");
         let lost = open(token, "vault").err().expect("there is none");
         assert_eq!(lost.to_string(), "opening the vault's catalog");
+    });
+}
+
+#[test]
+fn a_vault_opens_without_its_token_and_uses_it_once_it_returns() {
+    let test = "pkcs11::a_vault_opens_without_its_token_and_uses_it_once_it_returns";
+    with_token(test, |token| {
+        create(token, "vault").put(slot(1), &secret(1)).expect("kept");
+        fs::rename(token.store(), token.path("away")).expect("renames");
+        let vault = open(token, "vault").expect("opens");
+        // Without its directory, SoftHSM fails to initialise with CKR_GENERAL_ERROR.
+        assert!(vault.get(slot(1)).expect_err("no token").is_transient());
+        fs::create_dir(token.store()).expect("a directory");
+        assert!(vault.destroy(slot(1)).expect_err("no token").is_transient());
+        assert!(!vault.descriptor().medium.contains("SoftHSM"));
+        fs::rename(token.path("away"), token.store()).expect("renames");
+        assert!(vault.get(slot(1)).expect("held").matches(&secret(1)));
+        assert!(vault.descriptor().medium.contains("SoftHSM"));
+    });
+}
+
+#[test]
+fn a_missing_or_empty_pin_file_is_an_outage() {
+    with_token("pkcs11::a_missing_or_empty_pin_file_is_an_outage", |token| {
+        let vault = create(token, "vault");
+        vault.put(slot(1), &secret(1)).expect("kept");
+        fs::rename(token.path("pin"), token.path("away")).expect("renames");
+        assert!(vault.list().expect_err("no file").is_transient());
+        fs::write(token.path("pin"), "").expect("writes");
+        assert!(vault.list().expect_err("no PIN").is_transient());
+        fs::rename(token.path("away"), token.path("pin")).expect("renames");
+        assert!(vault.get(slot(1)).expect("held").matches(&secret(1)));
     });
 }

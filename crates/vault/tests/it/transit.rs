@@ -47,8 +47,11 @@ fn never() -> Box<dyn Fn() -> TimeMs + Send + Sync> {
     Box::new(|| TimeMs(0))
 }
 
+/// Creates a vault and makes its first request.
 fn try_create(path: &Path, options: &TransitOptions) -> Result<TransitVault, VaultError> {
-    TransitVault::create(path, options, never(), Box::new(OsEntropy))
+    let vault = TransitVault::create(path, options, never(), Box::new(OsEntropy))?;
+    vault.list()?;
+    Ok(vault)
 }
 
 fn create(server: &OpenBao, name: &str) -> TransitVault {
@@ -199,12 +202,19 @@ fn destroy_fails_unless_the_server_deleted_the_key() {
     ));
     assert!(matches!(vault.list(), Err(VaultError::Unreachable { .. })));
     drop(vault);
-    // A node may start before its server, but creating a vault requires a working server.
+    // A node may start before its server, even for the first time.
     let vault = open(&server, "vault").expect("opens");
     assert!(matches!(vault.get(slot(1)), Err(VaultError::Unreachable { .. })));
-    let created = try_create(&server.path("other"), &server.options());
-    assert!(matches!(created, Err(VaultError::Unreachable { .. })));
-    assert!(!server.path("other").exists());
+    let created = TransitVault::create(
+        &server.path("other"),
+        &server.options(),
+        never(),
+        Box::new(OsEntropy),
+    );
+    assert!(matches!(
+        created.expect("creates").list(),
+        Err(VaultError::Unreachable { .. })
+    ));
 }
 
 #[test]
@@ -313,9 +323,10 @@ fn rejected_or_missing_token_is_a_transient_error() {
         assert!(error.to_string().contains("vault.token_file"), "{error}");
     }
     let (dir, options) = fake_server(|_| panic!("no request may be sent without a token"));
+    let vault = TransitVault::create(&dir.path().join("vault"), &options, never(), Box::new(OsEntropy));
+    let vault = vault.expect("creates");
     let assert_no_token = || {
-        let created = try_create(&dir.path().join("vault"), &options);
-        let error = created.err().expect("no token");
+        let error = vault.list().expect_err("no token");
         assert!(matches!(error, VaultError::NoToken { .. }) && error.is_transient());
         assert!(error.to_string().contains("vault.token_file"), "{error}");
     };
