@@ -188,7 +188,7 @@ async fn attempt(shared: &Arc<NodeContext>) -> Result<(), NodeError> {
     };
     // Every holder stores its share before anything that needs the root is proposed.
     if !distribute_shares(shared, slot, &prepared.dealt).await? {
-        tracing::warn!("not every member stored its share of the first root; retrying");
+        tracing::warn!("the leader changed before every member stored its share of the first root");
         return Ok(());
     }
     for command in prepared.commands {
@@ -212,8 +212,8 @@ async fn attempt(shared: &Arc<NodeContext>) -> Result<(), NodeError> {
     Ok(())
 }
 
-/// Sends the first root's shares to all members. Returns false if one did not store its share, in which case
-/// this node stores none.
+/// Sends the first root's shares to all members. Returns false if this node stops leading first. It stores its
+/// own share last.
 async fn distribute_shares(
     shared: &Arc<NodeContext>,
     slot: Slot,
@@ -227,25 +227,38 @@ async fn distribute_shares(
         .collect();
     members.sort_unstable();
     let own = shared.config.node_id;
-    let others = members.iter().enumerate().filter(|(_, id)| **id != own);
-    let given = others.map(async |(position, id)| {
-        let share = dealt.share(position).map(|share| share.encode());
-        let given = RootMaterial {
-            slot,
-            root: None,
-            share,
-        };
-        shared.peers.install_root(*id, given, &**shared).await.is_ok()
-    });
-    if join_all(given).await.contains(&false) {
-        return Ok(false);
+    let mut waiting: Vec<(usize, NodeId)> = members.iter().copied().enumerate().collect();
+    waiting.retain(|(_, id)| *id != own);
+    // Retry with the same root. Each new attempt would occupy a slot in every working vault, and nothing
+    // frees one before bootstrap.
+    let mut delay = POLL_INTERVAL;
+    loop {
+        let given = waiting.into_iter().map(async |(position, id)| {
+            let share = dealt.share(position).map(|share| share.encode());
+            let given = RootMaterial {
+                slot,
+                root: None,
+                share,
+            };
+            let installed = shared.peers.install_root(id, given, &**shared).await;
+            installed.is_err().then_some((position, id))
+        });
+        waiting = join_all(given).await.into_iter().flatten().collect();
+        if waiting.is_empty() {
+            break;
+        }
+        tracing::warn!("not every member stored its share of the first root; retrying");
+        tokio::time::sleep(delay).await;
+        delay = VAULT_RETRY_DELAY.min(delay * 2);
+        if !shared.groups()?.control().leadership().is_leader || shared.has_genesis() {
+            return Ok(false);
+        }
     }
     let share = members
         .binary_search(&own)
         .ok()
         .and_then(|position| dealt.share(position));
     let Some(share) = share else { return Ok(false) };
-    // Retry with the same root, because each new attempt occupies a slot in every other member's vault.
     loop {
         let (vault, share) = (Arc::clone(&shared.vault), share.encode());
         match shared.blocking(move || vault.put(slot, &share)).await? {

@@ -17,7 +17,7 @@ use ureq::{Agent, http};
 const VERSION: &str = "2.7.2";
 const ROOT: &str = "root-of-this-test";
 /// The policy that docs/operations/vaults.md gives operators.
-const POLICY: &str = include_str!("../../../../docs/operations/transit-policy.hcl");
+pub(crate) const POLICY: &str = include_str!("../../../../docs/operations/transit-policy.hcl");
 /// The node that the policy is for.
 const NODE: u64 = 1;
 
@@ -189,7 +189,7 @@ impl Drop for OpenBao {
     }
 }
 
-fn program() -> PathBuf {
+pub(crate) fn program() -> PathBuf {
     let cache = |variable: &str, below: &str| std::env::var_os(variable).map(|at| Path::new(&at).join(below));
     let cache = cache("EUNOE_CACHE", "")
         .or_else(|| cache("XDG_CACHE_HOME", "eunoe"))
@@ -205,7 +205,7 @@ fn program() -> PathBuf {
 }
 
 /// A currently free port. The next port is free too, because the server also uses it.
-fn free_port() -> u16 {
+pub(crate) fn free_port() -> u16 {
     (0..100)
         .find_map(|_| {
             let first = TcpListener::bind("127.0.0.1:0").ok()?;

@@ -1,7 +1,9 @@
 //! Installation, lifecycle, telemetry, upgrades and vaults.
 
 mod install;
+mod key_servers;
 mod lifecycle;
+mod outages;
 mod telemetry;
 pub(crate) mod upgrade;
 mod vaults;

@@ -3,7 +3,7 @@
 
 #[expect(dead_code, reason = "the vault crate's own tests use all of it")]
 #[path = "../../../../crates/vault/tests/it/openbao.rs"]
-mod openbao;
+pub(super) mod openbao;
 #[path = "../../../../crates/vault/tests/it/own_process.rs"]
 mod own_process;
 #[expect(dead_code, reason = "the vault crate's own tests use all of it")]
