@@ -143,6 +143,18 @@ impl Issuer {
         Self::load_at(config, Instant::now())
     }
 
+    /// Like [`Issuer::load`], but if the file is unusable, tokens are rejected until a reload succeeds.
+    /// Callers with certificates and other nodes do not depend on the issuer.
+    pub fn load_or_reject_all(config: &Oidc) -> Self {
+        Self::load(config).unwrap_or_else(|error| {
+            tracing::error!(%error, "all tokens are rejected until the file is fixed");
+            let issuer = Self::of(config.clone(), KeySet::new(), None, Instant::now());
+            let last_file = &issuer.inner.last_file;
+            last_file.lock().unwrap_or_else(PoisonError::into_inner).valid = false;
+            issuer
+        })
+    }
+
     fn load_at(config: &Oidc, now: Instant) -> Result<Self, IssuerError> {
         let file = read(&config.jwks_file);
         let keys = parse(file.as_deref()).map_err(|error| IssuerError::of(config, error))?;

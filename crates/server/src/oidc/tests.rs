@@ -359,3 +359,28 @@ fn ambiguous_or_unusable_key_sets_are_rejected() {
     assert_eq!(parse(&many), Err(KeySetError::TooMany));
     assert_eq!(keys::parse(b"[]").err(), Some(KeySetError::Malformed));
 }
+
+#[test]
+fn keys_that_are_unusable_at_start_up_are_loaded_later() {
+    let fixture = TestIssuer::new();
+    let (config, token) = (
+        fixture.issuer().inner.config.clone(),
+        fixture.token(&valid_claims()),
+    );
+    let keys = std::fs::read(fixture.path()).unwrap();
+    for content in [None, Some(""), Some("{\"keys\": [")] {
+        match content {
+            None => std::fs::remove_file(fixture.path()).unwrap(),
+            Some(content) => std::fs::write(fixture.path(), content).unwrap(),
+        }
+        let issuer = Issuer::load_or_reject_all(&config);
+        assert_eq!(issuer.verify(&token).err(), Some(TokenError::Signature));
+        assert!(matches!(
+            issuer.reload(),
+            Ok(ReloadOutcome::StillInvalid) | Err(_)
+        ));
+        std::fs::write(fixture.path(), &keys).unwrap();
+        assert_eq!(issuer.reload().unwrap(), ReloadOutcome::Reloaded);
+        assert!(issuer.verify(&token).is_ok());
+    }
+}

@@ -2,19 +2,12 @@
 
 use eunoe_node::error::NodeError;
 
-use crate::oidc::IssuerError;
 use crate::serve::ServerFailed;
 use crate::telemetry::TelemetryError;
 use crate::tls::TlsError;
 
 impl From<TlsError> for NodeError {
     fn from(error: TlsError) -> Self {
-        Self::Setup(error.into())
-    }
-}
-
-impl From<IssuerError> for NodeError {
-    fn from(error: IssuerError) -> Self {
         Self::Setup(error.into())
     }
 }

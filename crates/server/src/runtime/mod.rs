@@ -1,6 +1,7 @@
 //! A node's lifecycle: opens its disk and network stack, starts the node and its listeners in order, and
 //! shuts them down.
 
+mod credentials;
 pub(crate) mod disk;
 mod errors;
 pub mod fsck;
@@ -54,6 +55,7 @@ enum ExitReason {
 
 /// Runs a node until shutdown is requested (`Ok`) or it faults.
 pub async fn run(config: Config) -> Result<(), NodeError> {
+    credentials::wait(&config).await;
     let disk = {
         let config = config.clone();
         Blocking::Pool

@@ -20,7 +20,7 @@ impl NetworkStack {
     /// Loads the certificates and keys named in the configuration.
     pub(super) fn open(config: &Config) -> Result<Self, NodeError> {
         let material = TlsMaterial::load(config)?;
-        let issuer = config.oidc.as_ref().map(Issuer::load).transpose()?;
+        let issuer = config.oidc.as_ref().map(Issuer::load_or_reject_all);
         let directory = PeerDirectory::new(config.placement, config.peer_entries());
         let links = PeerLinks::new(material.clone(), directory.clone());
         Ok(Self {

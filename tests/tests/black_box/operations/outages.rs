@@ -1,13 +1,14 @@
 //! Nodes start and keep running while an outside service or one of its files is unavailable.
 
 use std::collections::BTreeMap;
-use std::io;
 use std::net::{Shutdown, TcpListener, TcpStream};
 use std::path::Path;
+use std::{fs, io};
 
 use eunoe_client::erasure_types::ErasureState;
 use eunoe_crypto::{OsEntropy, SecretBytes};
 use eunoe_tests::cluster::{Cluster, Setup};
+use eunoe_tests::wait::until_true;
 use eunoe_types::TimeMs;
 use eunoe_vault::{Destroyed, ErasableVault as _, Slot, TransitAddress, TransitOptions, TransitVault};
 use serde_json::Value;
@@ -138,6 +139,36 @@ async fn a_new_cluster_waits_for_its_key_server() {
     })
     .await;
     until_shared_among(&cluster, &[1, 2, 3]).await;
+    let client = cluster.client(TENANT).await;
+    assert_intact(&client, &create_chat(&client, "anna").await).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_starts_before_its_authority_and_the_issuers_keys_are_written() {
+    let cluster = Cluster::start_with(Setup {
+        nodes: 1,
+        ..Setup::default()
+    })
+    .await;
+    cluster.kill(1).await;
+    let (ca, away) = (cluster.dir().join("tls/ca.pem"), cluster.dir().join("away"));
+    fs::rename(&ca, &away).unwrap();
+    fs::remove_file(cluster.dir().join("oidc/jwks.json")).unwrap();
+    let (_child, _process) = cluster.start_as_child(1).await;
+    until_true("the node waits", async || {
+        cluster.log(1).contains("waiting for a file")
+    })
+    .await;
+    fs::rename(&away, &ca).unwrap();
+    until_true("the node serves again", async || {
+        cluster.log(1).matches("the node serves").count() == 2
+    })
+    .await;
+    assert!(
+        cluster
+            .log(1)
+            .contains("all tokens are rejected until the file is fixed")
+    );
     let client = cluster.client(TENANT).await;
     assert_intact(&client, &create_chat(&client, "anna").await).await;
 }
